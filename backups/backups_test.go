@@ -496,7 +496,7 @@ func TestOneRunAtATime(t *testing.T) {
 			if _, err := v.run(ctx, day); !errors.Is(err, fault.Busy) {
 				t.Errorf("a second run: %v", err)
 			}
-			if _, err := Hold(v.path); !errors.Is(err, fault.Busy) {
+			if _, err := Lock(v.path); !errors.Is(err, fault.Busy) {
 				t.Errorf("a restore: %v", err)
 			}
 			_, err := v.servers.Name(id).BackupSince(ctx, id, base, w)
@@ -509,7 +509,7 @@ func TestOneRunAtATime(t *testing.T) {
 	if err := os.Remove(filepath.Join(v.path, lockName)); err != nil { // as in a copy
 		t.Fatal(err)
 	}
-	release, err := Hold(v.path)
+	release, err := Lock(v.path)
 	if err != nil {
 		t.Fatal(err)
 	}

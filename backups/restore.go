@@ -32,8 +32,8 @@ type State struct {
 	needs []*State // of removed name servers: Verify reads them too
 }
 
-// Hold keeps runs from changing the directory until release is called.
-func Hold(path string) (release func(), err error) {
+// Lock keeps runs from changing the directory until release is called.
+func Lock(path string) (release func(), err error) {
 	if empty, _ := IsEmpty(path); !empty { // a copy may lack the file, which the next run would make
 		_ = fsbackend.MakeHostFile(filepath.Join(path, lockName)) // it exists, or the directory is read-only
 	}

@@ -45,7 +45,7 @@ type objectPage struct {
 	Versions  []version
 	MoreOld   bool // there are more versions than are shown
 	Retention *s3api.Retention
-	Hold      bool
+	LegalHold bool
 	Locked    bool // the bucket has object lock
 }
 
@@ -140,7 +140,7 @@ func (req *request) readLock(p *objectPage, head *s3api.Head) error {
 		return err
 	}
 	p.Locked = conf.Status == s3api.Enabled
-	p.Hold = head.LegalHold == "ON"
+	p.LegalHold = head.LegalHold == "ON"
 	p.Retention = head.Retention
 	return nil
 }

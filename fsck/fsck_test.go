@@ -31,7 +31,7 @@ type site struct {
 	fs      *memfs.FS
 	volume  discovery.Volume
 	owners  map[cluster.ServiceID]*fake.Owner // the latest of each service
-	held    cluster.ServiceID                 // by somebody else
+	locked  cluster.ServiceID                 // by somebody else
 	links   []cluster.Link                    // of the objects, by key k0, k1, ...
 	orphan  cluster.Link
 	running *run // the servers, on running.o.FS. Those of a killed site go on there.
@@ -39,7 +39,7 @@ type site struct {
 
 // own returns the owner of the next generation of a service.
 func (st *site) own(_ context.Context, id cluster.ServiceID) (Owner, error) {
-	if id == st.held {
+	if id == st.locked {
 		return nil, fault.New(fault.Exists, "held by another process")
 	}
 	st.owners[id] = cmp.Or(st.owners[id], &fake.Owner{}).Next()
@@ -259,13 +259,13 @@ func TestLostBytes(t *testing.T) {
 func TestNameServerLost(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
-	st.held = st.volume.Names[1]
+	st.locked = st.volume.Names[1]
 	_, err := Run(t.Context(), Options{FS: st.fs, Volume: st.volume, Own: st.own, Objects: objectOptions, Repair: true,
 		OrphanAge: old, BelieveOrphans: true}, func(Problem) {})
 	if !errors.Is(err, fault.Exists) {
 		t.Fatalf("got %v", err)
 	}
-	st.held = 0
+	st.locked = 0
 	for dir, f := range st.files(st.volume.Names[1]) {
 		if strings.HasPrefix(f, "manifest") || strings.Contains(f, "root") {
 			h, err := st.fs.Open(dir + f)

@@ -95,8 +95,8 @@ type names struct {
 	cells map[int]bool // whose names are examined now
 	next  int          // first cell that was not examined yet
 
-	mu   sync.Mutex
-	held map[cluster.Link]struct{} // objects of the names that were examined
+	mu         sync.Mutex
+	referenced map[cluster.Link]struct{} // objects of the names that were examined
 
 	buckets bucketCache
 }
@@ -194,7 +194,7 @@ func (r *run) bucketListers(yield func(cluster.BucketLister) bool) {
 // examineSome examines the names of the next cells that differ: about limit names at most. It
 // returns false when no cells are left.
 func (n *names) examineSome(ctx context.Context, limit int) (more bool, err error) {
-	n.held = map[cluster.Link]struct{}{}
+	n.referenced = map[cluster.Link]struct{}{}
 	n.cells, n.next = n.sums.Suspects(n.next, limit, false)
 	if len(n.cells) == 0 {
 		return false, nil
@@ -215,8 +215,8 @@ func (n *names) examine(ctx context.Context, name nameOf) error {
 		n.problem(name.server, false, fault.New(fault.Corrupt, "%s: %s", n.where(ctx, name), what))
 	}
 	n.mu.Lock()
-	_, twice := n.held[l]
-	n.held[l] = struct{}{}
+	_, twice := n.referenced[l]
+	n.referenced[l] = struct{}{}
 	n.mu.Unlock()
 	if twice {
 		report("object %s of %s also belongs to another name", l.Object, l.Server)

@@ -40,8 +40,8 @@ func TestNamesMemory(t *testing.T) {
 		var err error
 		more, err = n.examineSome(ctx, limit)
 		must.Succeed(t, err)
-		if len(n.held) > 2*limit {
-			t.Errorf("a pass has %d names in memory, the limit is %d", len(n.held), limit)
+		if len(n.referenced) > 2*limit {
+			t.Errorf("a pass has %d names in memory, the limit is %d", len(n.referenced), limit)
 		}
 	}
 	if len(reported) != count || int(r.sum.Problems) != count || passes < count/limit/2 {

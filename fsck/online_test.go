@@ -371,15 +371,15 @@ func TestOnlineFollowsSlots(t *testing.T) {
 func TestOnlineRests(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		busy  time.Duration
-		share int
-		held  int64
-		want  time.Duration
+		busy     time.Duration
+		share    int
+		retained int64
+		want     time.Duration
 	}{{-time.Hour, 0, 0, 0}, {time.Hour, 0, 0, 9 * time.Second}, {time.Hour, 100, 0, 0}, {time.Hour, 1, 0, maxRest},
 		{time.Hour, 0, 2 * hurryBytes, time.Second}} {
 		r := online{OnlineOptions: OnlineOptions{Share: tc.share}, busyUntil: time.Now().Add(tc.busy),
 			state:  &State{Step: stepTables, Tasks: []task{{Service: 1}}},
-			status: map[cluster.ServiceID]cluster.CheckStatus{1: {HeldBytes: tc.held}}}
+			status: map[cluster.ServiceID]cluster.CheckStatus{1: {HeldBytes: tc.retained}}}
 		if got := r.restAfter(time.Second); got != tc.want {
 			t.Errorf("%+v: a rest of %v", tc, got)
 		}

@@ -65,20 +65,20 @@ func (c *call) passedRetention() ([]byte, error) {
 func (c *call) newLocks(attrs []cluster.Attribute) ([]cluster.Attribute, error) {
 	mode := c.header("X-Amz-Object-Lock-Mode")
 	until := c.header("X-Amz-Object-Lock-Retain-Until-Date")
-	hold := c.header("X-Amz-Object-Lock-Legal-Hold")
+	legalHold := c.header("X-Amz-Object-Lock-Legal-Hold")
 	conf := attr(c.bkt.Attrs, cluster.AttrLock)
-	if mode == "" && until == "" && hold == "" && conf == nil {
+	if mode == "" && until == "" && legalHold == "" && conf == nil {
 		return attrs, nil
 	}
 	if conf == nil {
 		return nil, c.lockedBucket()
 	}
-	switch hold {
+	switch legalHold {
 	case "":
 	case "ON", "OFF":
-		attrs = cluster.SetAttribute(attrs, cluster.AttrLegalHold, cluster.EncodeLegalHold(hold == "ON"))
+		attrs = cluster.SetAttribute(attrs, cluster.AttrLegalHold, cluster.EncodeLegalHold(legalHold == "ON"))
 	default:
-		return nil, badArgument("x-amz-object-lock-legal-hold", hold, "Legal Hold must be either of 'ON' or 'OFF'")
+		return nil, badArgument("x-amz-object-lock-legal-hold", legalHold, "Legal Hold must be either of 'ON' or 'OFF'")
 	}
 	if (mode == "") != (until == "") {
 		return nil, invalidArgument(
@@ -129,7 +129,7 @@ func describeLocks(e *cluster.Entry, allows func(access.Action) (bool, error), s
 		if err != nil {
 			return err
 		}
-		status, err := holdStatus(v)
+		status, err := legalHoldStatus(v)
 		if err != nil {
 			return err
 		}
@@ -140,7 +140,7 @@ func describeLocks(e *cluster.Entry, allows func(access.Action) (bool, error), s
 	return nil
 }
 
-func holdStatus(v []byte) (string, error) {
+func legalHoldStatus(v []byte) (string, error) {
 	on, err := cluster.ParseLegalHold(v)
 	if on {
 		return "ON", err
@@ -323,7 +323,7 @@ func (g *Gateway) getObjectLegalHold(c *call) error {
 	if err != nil {
 		return err
 	}
-	status, err := holdStatus(v)
+	status, err := legalHoldStatus(v)
 	if err != nil {
 		return err
 	}

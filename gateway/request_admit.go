@@ -283,16 +283,16 @@ func (c *call) reserve(bytes, objects int64) error {
 		if q.quota == (limits.Quota{}) {
 			continue
 		}
-		held, used, ok := c.g.throttle.Reserve(c.r.Context(), q.of, q.quota, add)
+		reserved, used, ok := c.g.throttle.Reserve(c.r.Context(), q.of, q.quota, add)
 		if !ok && add.Objects > 0 && !throttle.Exceeds(used, limits.Quota{Bytes: add.Bytes}, q.quota) && c.replaces() {
 			// Only the number of objects is at its limit, and it stays the same.
 			add.Objects = 0
-			held, used, ok = c.g.throttle.Reserve(c.r.Context(), q.of, q.quota, add)
+			reserved, used, ok = c.g.throttle.Reserve(c.r.Context(), q.of, q.quota, add)
 		}
 		if !ok {
 			return c.quotaExceeded(q.of.Kind(), q.quota, used, add)
 		}
-		c.reserved = append(c.reserved, held)
+		c.reserved = append(c.reserved, reserved)
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ const (
 )
 
 // objectLock is the retention and the legal hold that a request asks for, as it writes them.
-type objectLock struct{ mode, until, hold string }
+type objectLock struct{ mode, until, legalHold string }
 
 // lockValue returns the value of a key about object lock.
 func (f *conditions) lockValue(key string) []string {
@@ -34,7 +34,7 @@ func (f *conditions) lockValue(key string) []string {
 	case keyLockMode:
 		return one(f.lock.mode)
 	case keyLegalHold:
-		return one(f.lock.hold)
+		return one(f.lock.legalHold)
 	}
 	until, ok := s3.ParseISOTime(f.lock.until)
 	switch {
@@ -64,7 +64,7 @@ func (f *conditions) askedLock() *objectLock {
 	case "PutObjectLegalHold":
 		var doc s3.LegalHold
 		f.peek(&doc)
-		return &objectLock{hold: doc.Status}
+		return &objectLock{legalHold: doc.Status}
 	case "DeleteObject", "DeleteObjects": // they may bypass a retention, but set none
 		return &objectLock{}
 	default:

@@ -534,25 +534,25 @@ func (f *follower) tell() {
 
 // keyLocks let one worker at a time change a key at the target.
 type keyLocks struct {
-	mu   sync.Mutex
-	held map[[2]string]chan struct{} // closed when the key is free
+	mu     sync.Mutex
+	locked map[[2]string]chan struct{} // closed when the key is free
 }
 
 func (l *keyLocks) lock(ctx context.Context, bucket, key string) (unlock func(), err error) {
 	id := [2]string{bucket, key}
 	for {
 		l.mu.Lock()
-		other, held := l.held[id]
-		if !held {
+		other, locked := l.locked[id]
+		if !locked {
 			mine := make(chan struct{})
-			if l.held == nil {
-				l.held = map[[2]string]chan struct{}{}
+			if l.locked == nil {
+				l.locked = map[[2]string]chan struct{}{}
 			}
-			l.held[id] = mine
+			l.locked[id] = mine
 			l.mu.Unlock()
 			return func() {
 				l.mu.Lock()
-				delete(l.held, id)
+				delete(l.locked, id)
 				l.mu.Unlock()
 				close(mine)
 			}, nil

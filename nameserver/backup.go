@@ -262,7 +262,7 @@ func isRestored(k, v []byte) bool {
 		return false
 	case table.TagSeal: // the deletion that holds a bucket may have ended since
 		end, err := table.DecodeSeal(v)
-		return err != nil || end.State != table.Held
+		return err != nil || end.State != table.Closed
 	}
 	return !isDerived(k[0]) // the server makes them anew
 }

@@ -13,7 +13,7 @@ import (
 
 // HoldBucket implements [cluster.NameServer].
 func (s *Server) HoldBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch) error {
-	return s.closeBucket(ctx, id, table.Seal{State: table.Held, Epoch: epoch})
+	return s.closeBucket(ctx, id, table.Seal{State: table.Closed, Epoch: epoch})
 }
 
 // SealBucket implements [cluster.NameServer]. The bucket disappears for clients at once. The
@@ -43,7 +43,7 @@ func (s *Server) closeBucket(ctx context.Context, id cluster.BucketID, want tabl
 				id, old.Epoch, want.Epoch)
 		case old.Sealed():
 			next.State = old.State
-		case old.State != table.Held:
+		case old.State != table.Closed:
 			if err := s.checkContent(tx, id, want.State == table.SealedForced); err != nil {
 				return err
 			}
@@ -163,7 +163,7 @@ func (s *Server) UnsealBucket(ctx context.Context, id cluster.BucketID, epoch cl
 // checkNotSealed returns fault.NoBucket when the bucket is held or sealed in the state of r.
 func (s *Server) checkNotSealed(r reader, id cluster.BucketID) error {
 	v, err := s.sealOf(r, id)
-	if err == nil && (v.Sealed() || v.State == table.Held) {
+	if err == nil && (v.Sealed() || v.State == table.Closed) {
 		err = fault.New(fault.NoBucket, "bucket %s is being deleted", id)
 	}
 	return err

@@ -65,8 +65,8 @@ func (c *checker) queuedGroup(bucket cluster.BucketID, prefix []byte) error {
 	return nil
 }
 
-// hold notes that a version, or a part of a running upload, refers to a link.
-func (c *checker) hold(bucket cluster.BucketID, l cluster.Link, holder fmt.Stringer) error {
+// addReferrer notes that a version, or a part of a running upload, refers to a link.
+func (c *checker) addReferrer(bucket cluster.BucketID, l cluster.Link, holder fmt.Stringer) error {
 	if l.IsZero() {
 		return nil
 	}
@@ -106,7 +106,7 @@ func (c *checker) hold(bucket cluster.BucketID, l cluster.Link, holder fmt.Strin
 func (c *checker) remove(l cluster.Link) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if _, held := c.holders[l]; !held {
+	if _, referenced := c.holders[l]; !referenced {
 		c.removing[l] = true
 	}
 }
@@ -155,8 +155,8 @@ func (c *checker) linkIndex() error {
 func (c *checker) found(l cluster.Link) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, held := c.holders[l]
-	found := held || c.queued[l] || c.removing[l]
+	_, referenced := c.holders[l]
+	found := referenced || c.queued[l] || c.removing[l]
 	delete(c.holders, l)
 	delete(c.queued, l)
 	return found

@@ -17,7 +17,7 @@ var _ cluster.NameChecker = (*Server)(nil)
 func (s *Server) CheckStatus(context.Context) (st cluster.CheckStatus, err error) {
 	err = s.view(func(snap *store.Snapshot) error {
 		st = cluster.CheckStatus{Time: time.Now(), Requests: s.counters.keyRequests.Load(),
-			Entries: int64(snap.Entries()), HeldBytes: s.store.HeldBytes()}
+			Entries: int64(snap.Entries()), HeldBytes: s.store.RetainedBytes()}
 		return nil
 	})
 	return st, err

@@ -135,7 +135,7 @@ func (c *checker) partsOf(bucket cluster.BucketID, key string, id cluster.Upload
 
 func (c *checker) part(u *partsOf, p *cluster.Part) error {
 	if u.running {
-		return c.holdPart(u.name.bucket, p, u)
+		return c.addPartReferrer(u.name.bucket, p, u)
 	}
 	for l := range p.Objects {
 		if !u.kept[l] {
@@ -145,10 +145,10 @@ func (c *checker) part(u *partsOf, p *cluster.Part) error {
 	return nil
 }
 
-// holdPart is hold for all links of a part.
-func (c *checker) holdPart(bucket cluster.BucketID, p *cluster.Part, of fmt.Stringer) error {
+// addPartReferrer is addReferrer for all links of a part.
+func (c *checker) addPartReferrer(bucket cluster.BucketID, p *cluster.Part, of fmt.Stringer) error {
 	for l := range p.Objects {
-		if err := c.hold(bucket, l, partOf{p.Number, of}); err != nil {
+		if err := c.addReferrer(bucket, l, partOf{p.Number, of}); err != nil {
 			return err
 		}
 	}

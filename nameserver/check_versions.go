@@ -111,7 +111,7 @@ func (c *checker) version(name nameOf, raw table.RawEntry) error {
 		return c.embeddedObject(name, raw)
 	}
 	if e.PartCount == 0 {
-		return c.hold(name.bucket, e.Content, name)
+		return c.addReferrer(name.bucket, e.Content, name)
 	}
 	if wiped, err := c.isWiped(name.bucket); err != nil || wiped {
 		return err
@@ -132,7 +132,7 @@ func (c *checker) version(name nameOf, raw table.RawEntry) error {
 		}
 		size += p.Size
 		if c.exact != nil { // otherwise partTables counts them
-			if err := c.holdPart(name.bucket, p, name); err != nil {
+			if err := c.addPartReferrer(name.bucket, p, name); err != nil {
 				return err
 			}
 		}

@@ -202,8 +202,8 @@ func (c *cut) end() {
 	c.changed = nil
 }
 
-// holds reports whether the cut may need the objects of a garbage entry (invariant 2).
-func (c *cut) holds(garbageKey []byte) bool {
+// retains reports whether the cut may need the objects of a garbage entry (invariant 2).
+func (c *cut) retains(garbageKey []byte) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	if c.snap == nil {

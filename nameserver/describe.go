@@ -130,7 +130,7 @@ func Describe(key, value []byte) (string, error) {
 		if v.State == table.Unsealed {
 			return fmt.Sprintf("bucket %s was unsealed, epoch %d", id, v.Epoch), err
 		}
-		if v.State == table.Held {
+		if v.State == table.Closed {
 			return fmt.Sprintf("bucket %s is held for its deletion, epoch %d", id, v.Epoch), err
 		}
 		forced := ""

@@ -162,7 +162,7 @@ func formats() map[string]struct {
 			table.Seal{State: table.SealedForced},
 			func(b []byte) (any, error) { return table.DecodeSeal(b) },
 		},
-		"seal-3": {table.Seal{State: table.Held, Epoch: 7}.Encode(), table.Seal{State: table.Held, Epoch: 7},
+		"seal-3": {table.Seal{State: table.Closed, Epoch: 7}.Encode(), table.Seal{State: table.Closed, Epoch: 7},
 			func(b []byte) (any, error) { return table.DecodeSeal(b) }},
 		"seal-2": {
 			table.Seal{State: table.Unsealed, Epoch: 7}.Encode(),

@@ -163,7 +163,7 @@ func (s *Server) dueEntries(r reader, server cluster.ServiceID, limit int, byHan
 		if s.staysQueued(&g) {
 			continue
 		}
-		if !s.isDue(g.Due, now) || slices.ContainsFunc(cuts, func(c *cut) bool { return c.holds(it.Key()) }) {
+		if !s.isDue(g.Due, now) || slices.ContainsFunc(cuts, func(c *cut) bool { return c.retains(it.Key()) }) {
 			break // entries are almost sorted by time
 		}
 		if !downloads().needs(&g, now) {

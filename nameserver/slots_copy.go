@@ -84,7 +84,7 @@ func (c *slotCopier) sendSeals(ctx context.Context) error {
 // sentSeal returns a value of table.TagSeal for the receiver. A hold becomes a seal, because 0.2.0
 // knows no holds. The receiver takes it only if it has nothing that a seal would remove.
 func sentSeal(value []byte) []byte {
-	if v, err := table.DecodeSeal(value); err == nil && v.State == table.Held {
+	if v, err := table.DecodeSeal(value); err == nil && v.State == table.Closed {
 		return table.Seal{State: table.SealedEmpty, Epoch: v.Epoch}.Encode()
 	}
 	return bytes.Clone(value)

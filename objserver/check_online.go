@@ -28,7 +28,7 @@ const (
 func (s *Server) CheckStatus(context.Context) (st cluster.CheckStatus, err error) {
 	err = s.store.View(func(sn *store.Snapshot) error {
 		st = cluster.CheckStatus{Time: time.Now(), Requests: uint64(s.load()), Entries: int64(sn.Entries()),
-			HeldBytes: s.store.HeldBytes(), Objects: s.objects.Load(), Trash: s.trashed.Load()}
+			HeldBytes: s.store.RetainedBytes(), Objects: s.objects.Load(), Trash: s.trashed.Load()}
 		return nil
 	})
 	return st, err

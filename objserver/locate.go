@@ -25,7 +25,7 @@ import (
 // blocks of a deleted object. The checksums show that. After every failure, and when time is up,
 // the gateway lets the server send the rest.
 //
-// Server.Hold does the same for long ranges, whose pins the gateway renews while it reads, and for
+// Server.Pin does the same for long ranges, whose pins the gateway renews while it reads, and for
 // the objects that Locate cannot describe.
 const (
 	pinFor       = 15 * time.Second // how long blocks stay after Locate
@@ -34,7 +34,7 @@ const (
 	mountTimeout = 5 * time.Second  // how long it waits for the mount, as for an answer of the server
 	maxLocated   = 1 << 18          // ranges that are pinned at the same time
 	minNear      = 16<<10 + 1       // smaller ranges are sent together with others
-	maxNear      = 64 << 20         // larger ranges need Hold
+	maxNear      = 64 << 20         // larger ranges need Pin
 	nearBuffers  = 48 << 20
 
 	// After a failure, the server sends everything for so long. This process may never be able to
@@ -210,25 +210,25 @@ func (l *loan) begin(ctx context.Context, id cluster.ObjectID, offset, length in
 			return &location{id: id, offset: offset, head: h, extents: extentIterator{size: h.Size, b: extents}}, err
 		}
 	}
-	holder, ok := l.n.Remote.(cluster.Holder)
+	pinner, ok := l.n.Remote.(cluster.Pinner)
 	if !ok || length < bigBuffer {
 		return nil, nil
 	}
-	hold := cluster.HoldID(rand.Uint64())
-	b, err := holder.Hold(ctx, hold, id, offset, length)
+	pinID := cluster.PinID(rand.Uint64())
+	b, err := pinner.Pin(ctx, pinID, id, offset, length)
 	if err != nil || b == nil {
 		return nil, err
 	}
-	l.stop = l.renew(ctx, holder, hold)
+	l.stop = l.renew(ctx, pinner, pinID)
 	return decodeLocation(b)
 }
 
 // renew keeps a hold until stop is called, also while the client pauses. So a long download
 // survives when its object is replaced.
-func (l *loan) renew(ctx context.Context, holder cluster.Holder, hold cluster.HoldID) (stop func()) {
+func (l *loan) renew(ctx context.Context, pinner cluster.Pinner, pinID cluster.PinID) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	stopTimer := pause.Every(renewAfter, func() {
-		if at := time.Since(l.since); ctx.Err() == nil && holder.RenewHold(ctx, hold) == nil {
+		if at := time.Since(l.since); ctx.Err() == nil && pinner.RenewPin(ctx, pinID) == nil {
 			l.renewed.Store(int64(at))
 		}
 	})

@@ -143,8 +143,8 @@ type Server struct {
 	trashed        atomic.Int64  // objects in the trash. Never too small while a transaction runs.
 	trashedBytes   atomic.Int64
 
-	located            atomic.Int64 // ranges that Locate and Hold have pinned
-	holds              holds
+	located            atomic.Int64 // ranges that Locate and Pin have pinned
+	pinTimers          pinTimers
 	pinLonger          time.Duration // tests add this to pinFor
 	objects, liveBytes atomic.Int64  // sums over the region records
 	n                  counters

@@ -352,7 +352,7 @@ func (a *Agent) step() {
 	clear(a.accepted)
 	if a.services != nil {
 		a.logMountLocked(now)
-		d := a.placement.decide(now, a.lookAt, a.services, a.heldLocked)
+		d := a.placement.decide(now, a.lookAt, a.services, a.conditionOfLocked)
 		for _, h := range d.suspected {
 			a.log.Warn("host suspected: no heartbeat", logkey.Host, h.String())
 			pause.Wake(a.lookNow) // the last look may have left out the services of that host
@@ -433,7 +433,7 @@ func (a *Agent) logMountLocked(now time.Duration) {
 // forever is the retry time of a job whose process is being started.
 const forever = time.Duration(math.MaxInt64)
 
-func (a *Agent) heldLocked(id cluster.ServiceID) discovery.Condition {
+func (a *Agent) conditionOfLocked(id cluster.ServiceID) discovery.Condition {
 	if j := a.jobs[id]; j != nil {
 		return a.conditionLocked(j)
 	}

@@ -46,7 +46,7 @@ func TestNoHandoverOnFullStorage(t *testing.T) {
 		if plan != nil {
 			plan.Hosts[0].Drained = true
 		}
-		b.held[os0], b.held[os0+1] = discovery.Active, discovery.Active
+		b.conditions[os0], b.conditions[os0+1] = discovery.Active, discovery.Active
 		const lastRefusal = 2 * balanceAfter
 		for n := range lastRefusal + roomFor {
 			var err error

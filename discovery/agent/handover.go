@@ -53,7 +53,7 @@ func (a *Agent) Accept(ctx context.Context, id cluster.ServiceID) error {
 	switch _, known := a.serviceLocked(id); {
 	case !s.Released:
 		return fault.New(fault.Precondition, "agent: service %s is not released", id)
-	case !known, a.heldLocked(id) == discovery.Failed, a.leaving, a.trials.cause != "", a.placement.own.cutOff,
+	case !known, a.conditionOfLocked(id) == discovery.Failed, a.leaving, a.trials.cause != "", a.placement.own.cutOff,
 		!a.placement.hosts[a.opts.Host].alive(a.now(), suspectAfter*a.opts.Unit):
 		return fault.New(fault.Unavailable, "agent: this host cannot start service %s now", id)
 	}
@@ -70,7 +70,7 @@ func (a *Agent) offerService(id cluster.ServiceID, promised cluster.HostID) {
 	var refused []cluster.HostID
 	for a.opts.Offer != nil && len(refused) < maxOffers {
 		a.mu.Lock()
-		to, found := a.placement.successor(a.now(), id, a.services, a.heldLocked, promised, refused)
+		to, found := a.placement.successor(a.now(), id, a.services, a.conditionOfLocked, promised, refused)
 		anyHost := a.leaving || !a.placement.isWanted(a.opts.Host)
 		a.mu.Unlock()
 		if !found {
@@ -95,7 +95,7 @@ func (a *Agent) offerService(id cluster.ServiceID, promised cluster.HostID) {
 // services. It returns the last heartbeat of that host. Earlier offers count, although no heartbeat
 // shows them yet.
 func (p *placement) successor(now time.Duration, id cluster.ServiceID, services []serviceState,
-	held func(cluster.ServiceID) discovery.Condition, promised cluster.HostID, refused []cluster.HostID,
+	conditionOf func(cluster.ServiceID) discovery.Condition, promised cluster.HostID, refused []cluster.HostID,
 ) (_ discovery.Heartbeat, found bool) {
 	delete(p.offers, id)
 	others := slices.DeleteFunc(p.living(), func(h cluster.HostID) bool { return h == p.self })
@@ -106,10 +106,10 @@ func (p *placement) successor(now time.Duration, id cluster.ServiceID, services 
 	if len(hosts) == 0 || p.own.cutOff {
 		return discovery.Heartbeat{}, false
 	}
-	l := p.countServices(services, held)
+	l := p.countServices(services, conditionOf)
 	recent := p.commonUnits(suspectAfter)
 	for _, s := range services {
-		if o, offered := p.offers[s.id]; offered && now-o.at < recent && p.hostOf(s, held) == 0 {
+		if o, offered := p.offers[s.id]; offered && now-o.at < recent && p.hostOf(s, conditionOf) == 0 {
 			l.add(o.to, s.id.Type(), 1)
 		}
 	}
@@ -142,14 +142,14 @@ func (p *placement) awaitsSuccessor(now time.Duration) bool {
 // and after the first heartbeat of the new agent.
 
 // isOutdated reports whether the heartbeat of a living host lists a service that another one runs.
-func (p *placement) isOutdated(held func(cluster.ServiceID) discovery.Condition) bool {
+func (p *placement) isOutdated(conditionOf func(cluster.ServiceID) discovery.Condition) bool {
 	seen := map[cluster.ServiceID]bool{}
 	for id, s := range p.hosts {
 		if id == p.self || !s.live {
 			continue
 		}
 		for _, server := range activeServers(&s.beat) {
-			if seen[server] || held(server) == discovery.Active {
+			if seen[server] || conditionOf(server) == discovery.Active {
 				return true
 			}
 			seen[server] = true

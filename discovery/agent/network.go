@@ -395,13 +395,13 @@ func (p *placement) isAway() bool {
 // servicesToLeave returns the services that this host must stop, because it is cut off. It stops
 // them together, since nobody can use them. It stops none while other hosts answer.
 func (p *placement) servicesToLeave(now time.Duration, services []serviceState,
-	held func(cluster.ServiceID) discovery.Condition,
+	conditionOf func(cluster.ServiceID) discovery.Condition,
 ) (leave []cluster.ServiceID) {
 	if !p.isAway() || now-p.hosts[p.self].cutOffAt < p.units(leaveAfter) || p.own.answers() {
 		return nil
 	}
 	for _, one := range services {
-		if c := held(one.id); c == discovery.Active || c == discovery.Starting {
+		if c := conditionOf(one.id); c == discovery.Active || c == discovery.Starting {
 			leave = append(leave, one.id)
 		}
 	}

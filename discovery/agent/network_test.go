@@ -253,7 +253,7 @@ func TestReturningHostKeepsServices(t *testing.T) {
 	b := newBench()
 	all := running{1: {ns0}, 2: nil, 3: nil}
 	service := serviceState{id: ns0, generation: 1, host: 1}
-	b.held[ns0] = discovery.Active
+	b.conditions[ns0] = discovery.Active
 	b.alive(1, all, service)
 	b.own = ownNetwork{cutOff: true, times: 1}
 	for i := range 2 * returnAfter {

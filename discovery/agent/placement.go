@@ -184,7 +184,7 @@ type decision struct {
 // last successful look found them. looked is when that look began. held returns the condition of a
 // service on this host, "" when the agent does not have it.
 func (p *placement) decide(now, looked time.Duration, services []serviceState,
-	held func(cluster.ServiceID) discovery.Condition,
+	conditionOf func(cluster.ServiceID) discovery.Condition,
 ) (d decision) {
 	p.noteClaims(services)
 	d.suspected, d.changed = p.updateHosts(looked)
@@ -193,19 +193,19 @@ func (p *placement) decide(now, looked time.Duration, services []serviceState,
 		return d // invariant 1 in doc.go
 	}
 	if !p.hosts[p.self].alive(now, p.units(suspectAfter)) {
-		d.take = p.ownOnFullStorage(services, held)
+		d.take = p.ownOnFullStorage(services, conditionOf)
 		return d
 	}
-	loads := p.countServices(services, held)
+	loads := p.countServices(services, conditionOf)
 	away := p.isAway()
 	allRun := true
 	var open []serviceState
 	for _, s := range services {
-		if c := held(s.id); c == discovery.Starting || c == discovery.Active || s.running {
+		if c := conditionOf(s.id); c == discovery.Starting || c == discovery.Active || s.running {
 			delete(p.free, s.id)
 			continue
 		}
-		if s.host == p.self && !s.released && held(s.id) == "" && !away { // a former agent of this host ran it
+		if s.host == p.self && !s.released && conditionOf(s.id) == "" && !away { // a former agent of this host ran it
 			d.take = append(d.take, s)
 			loads.add(p.self, s.id.Type(), 1)
 			continue
@@ -218,19 +218,19 @@ func (p *placement) decide(now, looked time.Duration, services []serviceState,
 		allRun = allRun && p.free[s.id] == nil
 	}
 	for _, s := range open {
-		host := p.chooseHost(now, s, loads, held)
+		host := p.chooseHost(now, s, loads, conditionOf)
 		loads.add(host, s.id.Type(), 1)
 		if host == p.self {
 			p.noteTaken(now, s.id)
 			d.take = append(d.take, s)
 		}
 	}
-	d.leave = p.servicesToLeave(now, services, held)
+	d.leave = p.servicesToLeave(now, services, conditionOf)
 	if len(open) == 0 && len(d.take) == 0 && !p.hosts[p.self].cutOff && !p.handingOver && now >= p.tightUntil &&
 		len(p.awaited(now)) == 0 && !p.awaitsSuccessor(now) {
-		d.give = p.misplacedService(now, services, held)
+		d.give = p.misplacedService(now, services, conditionOf)
 		if d.give == 0 && allRun && !p.isTrading(now) {
-			d.give = p.serviceToHandOver(now, services, loads, held)
+			d.give = p.serviceToHandOver(now, services, loads, conditionOf)
 		}
 		p.handingOver = d.give != 0
 	}
@@ -253,11 +253,11 @@ func (p *placement) noteHeartbeat(now time.Duration, err error) {
 
 // ownOnFullStorage returns the services that this host starts without heartbeats: while the storage
 // is full, those that it ran last. No other agent takes them then, and only deletes make room.
-func (p *placement) ownOnFullStorage(services []serviceState, held func(cluster.ServiceID) discovery.Condition) (
+func (p *placement) ownOnFullStorage(services []serviceState, conditionOf func(cluster.ServiceID) discovery.Condition) (
 	take []serviceState,
 ) {
 	for _, s := range services {
-		if p.full && s.host == p.self && !s.running && held(s.id) == "" {
+		if p.full && s.host == p.self && !s.running && conditionOf(s.id) == "" {
 			take = append(take, s)
 		}
 	}
@@ -446,8 +446,8 @@ func (l loads) compare(t cluster.ServiceType, a, b cluster.HostID) int {
 }
 
 // hostOf returns the living host that runs a service, 0 for none.
-func (p *placement) hostOf(s serviceState, held func(cluster.ServiceID) discovery.Condition) cluster.HostID {
-	if c := held(s.id); c == discovery.Starting || c == discovery.Active {
+func (p *placement) hostOf(s serviceState, conditionOf func(cluster.ServiceID) discovery.Condition) cluster.HostID {
+	if c := conditionOf(s.id); c == discovery.Starting || c == discovery.Active {
 		return p.self
 	}
 	if h := p.hosts[s.host]; s.host != p.self && h != nil && h.live && h.beat.Lists(s.id) {
@@ -457,10 +457,10 @@ func (p *placement) hostOf(s serviceState, held func(cluster.ServiceID) discover
 }
 
 // countServices counts the services of each living host.
-func (p *placement) countServices(services []serviceState, held func(cluster.ServiceID) discovery.Condition) loads {
+func (p *placement) countServices(services []serviceState, conditionOf func(cluster.ServiceID) discovery.Condition) loads {
 	l := loads{}
 	for _, s := range services {
-		if h := p.hostOf(s, held); h != 0 {
+		if h := p.hostOf(s, conditionOf); h != 0 {
 			l.add(h, s.id.Type(), 1)
 		}
 	}
@@ -473,11 +473,11 @@ func (p *placement) countServices(services []serviceState, held func(cluster.Ser
 // host with the highest rank. When that host does not take it within 8N, it is the next one of all
 // usable hosts by rank.
 func (p *placement) chooseHost(now time.Duration, s serviceState, l loads,
-	held func(cluster.ServiceID) discovery.Condition,
+	conditionOf func(cluster.ServiceID) discovery.Condition,
 ) cluster.HostID {
 	gaveUp := func(h cluster.HostID) bool {
 		if h == p.self {
-			return held(s.id) == discovery.Failed
+			return conditionOf(s.id) == discovery.Failed
 		}
 		return p.hosts[h].beat.Condition(s.id) == discovery.Failed
 	}
@@ -562,7 +562,7 @@ func (p *placement) hasRested(now time.Duration) bool {
 // one of its own host. So the hosts do not hand over more services than necessary, although they do
 // it at the same time.
 func (p *placement) serviceToHandOver(now time.Duration, services []serviceState, l loads,
-	held func(cluster.ServiceID) discovery.Condition,
+	conditionOf func(cluster.ServiceID) discovery.Condition,
 ) cluster.ServiceID {
 	givers := p.living()
 	receivers := slices.DeleteFunc(slices.Clone(givers), func(h cluster.HostID) bool { return !p.isFit(h) })
@@ -572,10 +572,10 @@ func (p *placement) serviceToHandOver(now time.Duration, services []serviceState
 	movable := loads{}
 	own := map[cluster.ServiceType]cluster.ServiceID{}
 	for _, s := range services {
-		h := p.hostOf(s, held)
+		h := p.hostOf(s, conditionOf)
 		t := s.id.Type()
 		switch {
-		case h == 0, h == p.self && held(s.id) != discovery.Active: // this service must serve first
+		case h == 0, h == p.self && conditionOf(s.id) != discovery.Active: // this service must serve first
 			return 0
 		case p.boundTo(s.id) == h, h == p.self && p.keeps(now, s.id): // it stays
 		case !p.isWanted(h) || p.hosts[h].cutOff: // this host hands over all its services anyway
@@ -594,7 +594,7 @@ func (p *placement) serviceToHandOver(now time.Duration, services []serviceState
 		case 0:
 			return 0
 		case p.self:
-			if p.isOutdated(held) {
+			if p.isOutdated(conditionOf) {
 				return 0
 			}
 			return own[t]
@@ -641,7 +641,7 @@ func (l loads) nextHandover(movable loads, givers, receivers []cluster.HostID) (
 // misplacedService returns a service of this host that the administrator wants elsewhere, 0 for
 // none. So a host hands over all its services when it is drained or removed, and a fit host lives.
 func (p *placement) misplacedService(now time.Duration, services []serviceState,
-	held func(cluster.ServiceID) discovery.Condition,
+	conditionOf func(cluster.ServiceID) discovery.Condition,
 ) cluster.ServiceID {
 	pause := doubled(p.units(wishPause), p.failedHandovers, maxPauseDoublings)
 	if p.plan == nil || now-p.handedOverAt < pause {
@@ -649,7 +649,7 @@ func (p *placement) misplacedService(now time.Duration, services []serviceState,
 	}
 	leave := !p.isWanted(p.self) && slices.ContainsFunc(p.living(), p.isFit)
 	for _, s := range services {
-		if held(s.id) != discovery.Active || p.keeps(now, s.id) {
+		if conditionOf(s.id) != discovery.Active || p.keeps(now, s.id) {
 			continue
 		}
 		if h := p.boundTo(s.id); leave || h != 0 && h != p.self {

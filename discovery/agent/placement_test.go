@@ -23,13 +23,13 @@ const (
 // bench is the placement of host 1 with a clock.
 type bench struct {
 	*placement
-	now  time.Duration
-	seq  uint64
-	held map[cluster.ServiceID]discovery.Condition
+	now        time.Duration
+	seq        uint64
+	conditions map[cluster.ServiceID]discovery.Condition
 }
 
 func newBench() *bench {
-	return &bench{placement: newPlacement(1, unit, 1), now: 1, held: map[cluster.ServiceID]discovery.Condition{}}
+	return &bench{placement: newPlacement(1, unit, 1), now: 1, conditions: map[cluster.ServiceID]discovery.Condition{}}
 }
 
 // beats publishes a heartbeat for each host, with the services that it runs.
@@ -55,7 +55,7 @@ func (b *bench) alive(n int, hosts map[cluster.HostID][]cluster.ServiceID, servi
 }
 
 func (b *bench) ask(services ...serviceState) decision {
-	return b.decide(b.now, b.now, services, func(id cluster.ServiceID) discovery.Condition { return b.held[id] })
+	return b.decide(b.now, b.now, services, func(id cluster.ServiceID) discovery.Condition { return b.conditions[id] })
 }
 
 func (d decision) taken() (ids []cluster.ServiceID) {
@@ -79,7 +79,7 @@ func ranked(from cluster.ServiceID, mine bool, hosts ...cluster.HostID) cluster.
 	}
 }
 
-func holdsNone(cluster.ServiceID) discovery.Condition { return "" }
+func noCondition(cluster.ServiceID) discovery.Condition { return "" }
 
 type running = map[cluster.HostID][]cluster.ServiceID
 
@@ -148,14 +148,14 @@ func TestDecide(t *testing.T) {
 			looked := b.now
 			b.now += 4 * unit
 			b.beats(all)
-			return b.decide(b.now, looked, []serviceState{{id: mine}}, holdsNone)
+			return b.decide(b.now, looked, []serviceState{{id: mine}}, noCondition)
 		}, nil},
 		{"silence counts up to the last look", func(b *bench) decision {
 			b.alive(3, running{1: nil, 2: {mine}, 3: nil}, serviceState{id: mine, generation: 4, host: 2})
 			looked := b.now
 			b.now += 3 * unit
 			b.beats(running{1: nil})
-			return b.decide(b.now, looked, []serviceState{{id: mine, generation: 4, host: 2}}, holdsNone)
+			return b.decide(b.now, looked, []serviceState{{id: mine, generation: 4, host: 2}}, noCondition)
 		}, nil},
 		{"a living host had no time to list it before the mount was full", func(b *bench) decision {
 			b.alive(1, all, serviceState{id: mine, generation: 4, host: 2})
@@ -163,11 +163,11 @@ func TestDecide(t *testing.T) {
 			return b.alive(1, all, serviceState{id: mine, generation: 4, host: 2})
 		}, nil},
 		{"given up here: another host's turn", func(b *bench) decision {
-			b.held[mine] = discovery.Failed
+			b.conditions[mine] = discovery.Failed
 			return b.alive(6, all, serviceState{id: mine, generation: 4, host: 1})
 		}, nil},
 		{"another host gave it up: the next by rank, and so on", func(b *bench) decision {
-			b.held[other] = ""
+			b.conditions[other] = ""
 			var d decision
 			for range 40 { // 8N for each host that does not take it
 				d = b.alive(1, all, serviceState{id: other, generation: 4, host: 9})
@@ -277,7 +277,7 @@ func TestShares(t *testing.T) {
 				b := newBench()
 				b.self = h
 				for _, id := range ids {
-					b.held[id] = discovery.Active
+					b.conditions[id] = discovery.Active
 				}
 				if d := b.alive(balanceAfter+2, all, services...); d.give != 0 {
 					t.Errorf("%d services on %d hosts: host %s hands %s over: %v", 2*total, hosts, h, d.give, all)
@@ -293,7 +293,7 @@ func TestBalance(t *testing.T) {
 	three := []serviceState{{id: os0, generation: 1, host: 1}, {id: os0 + 1, generation: 1, host: 1},
 		{id: os0 + 2, generation: 1, host: 2}}
 	has := func(b *bench) {
-		b.held[os0], b.held[os0+1] = discovery.Active, discovery.Active
+		b.conditions[os0], b.conditions[os0+1] = discovery.Active, discovery.Active
 	}
 	hosts := running{1: {os0, os0 + 1}, 2: {os0 + 2}, 3: nil}
 	b := newBench()
@@ -328,7 +328,7 @@ func TestBalance(t *testing.T) {
 	}
 	// Three hosts have one of two services at most: no handover can improve that.
 	b = newBench()
-	b.held[os0] = discovery.Active
+	b.conditions[os0] = discovery.Active
 	two := []serviceState{three[0], {id: os0 + 1, generation: 1, host: 2}}
 	if d := b.alive(60, running{1: {os0}, 2: {os0 + 1}, 3: nil}, two...); d.give != 0 ||
 		len(d.take) != 0 {
@@ -359,14 +359,14 @@ func TestBalanceEnds(t *testing.T) {
 			for i := range cluster.ServiceID(1 + random.IntN(12)) {
 				h := cluster.HostID(1 + random.IntN(len(hosts)))
 				services = append(services, serviceState{id: first + i, generation: 1, host: h})
-				hosts[h].held[first+i] = discovery.Active
+				hosts[h].conditions[first+i] = discovery.Active
 			}
 		}
 		begin := services
 		for range 300 {
 			all := running{}
 			for h, b := range hosts {
-				all[h] = slices.Sorted(maps.Keys(b.held))
+				all[h] = slices.Sorted(maps.Keys(b.conditions))
 			}
 			next := slices.Clone(services)
 			for h, b := range hosts {
@@ -375,11 +375,11 @@ func TestBalanceEnds(t *testing.T) {
 					switch {
 					case s.id == d.give:
 						next[i].released = true
-						delete(b.held, s.id)
+						delete(b.conditions, s.id)
 						b.handedOver(b.now, true)
 					case slices.Contains(d.taken(), s.id):
 						next[i] = serviceState{id: s.id, generation: s.generation + 1, host: h}
-						b.held[s.id] = discovery.Active
+						b.conditions[s.id] = discovery.Active
 					}
 				}
 			}

@@ -31,7 +31,7 @@ func TestDrainedHost(t *testing.T) {
 	b.plan = planOf(1, 2)
 	services := []serviceState{{id: ns0, generation: 1, host: 1}, {id: os0, generation: 1, host: 1}}
 	for _, s := range services {
-		b.held[s.id] = discovery.Active
+		b.conditions[s.id] = discovery.Active
 	}
 	if d := b.alive(4, running{1: {ns0, os0}, 2: nil}, services...); d.give != 0 {
 		t.Fatalf("host 1 hands over %s, although nobody wants that", d.give)
@@ -48,7 +48,7 @@ func TestDrainedHost(t *testing.T) {
 			continue
 		}
 		given = append(given, d.give)
-		delete(b.held, d.give)
+		delete(b.conditions, d.give)
 		for i := range services {
 			if services[i].id == d.give {
 				services[i].generation = 2
@@ -68,7 +68,7 @@ func TestLastHostIsDrained(t *testing.T) {
 	b := newBench()
 	b.plan = planOf(1)
 	b.plan.Hosts[0].Drained = true
-	b.held[ns0] = discovery.Active
+	b.conditions[ns0] = discovery.Active
 	if d := b.alive(40, running{1: {ns0}}, serviceState{id: ns0, generation: 1, host: 1}); d.give != 0 {
 		t.Errorf("the only host hands over %s", d.give)
 	}
@@ -87,7 +87,7 @@ func TestBinding(t *testing.T) {
 		if taken := len(d.take) == 1; taken != (to == 1) {
 			t.Errorf("bound to host %d: host 1 takes %v", to, d.taken())
 		}
-		b.held[id] = discovery.Active
+		b.conditions[id] = discovery.Active
 		d = b.alive(1, running{1: {id}, 2: nil}, serviceState{id: id, generation: 1, host: 1})
 		if gives := d.give == id; gives != (to == 2) {
 			t.Errorf("bound to host %d: host 1 hands over %v", to, d.give)
@@ -102,7 +102,7 @@ func TestBoundHostGaveUp(t *testing.T) {
 	b := newBench()
 	b.plan = planOf(1, 2)
 	b.plan.Bindings = []configuration.Binding{{Service: ns0, Host: 1}}
-	b.held[ns0] = discovery.Failed
+	b.conditions[ns0] = discovery.Failed
 	if d := b.alive(4, running{1: {ns0}, 2: nil}, serviceState{id: ns0}); len(d.take) > 0 {
 		t.Error("host 1 takes the service again")
 	}
@@ -152,7 +152,7 @@ func TestFirstAddedHost(t *testing.T) {
 			services = append(services, serviceState{id: id, generation: 1, host: h + 1})
 		}
 	}
-	b.held[ns0], b.held[os0] = discovery.Active, discovery.Active
+	b.conditions[ns0], b.conditions[os0] = discovery.Active, discovery.Active
 	b.alive(4, r, services...)
 	b.plan = planOf(2)
 	for range 40 {
@@ -199,7 +199,7 @@ func TestHandOverOnlyToFitHosts(t *testing.T) {
 		}
 		var services []serviceState
 		for _, id := range ids {
-			b.held[id] = discovery.Active
+			b.conditions[id] = discovery.Active
 			services = append(services, serviceState{id: id, generation: 1, host: 1, running: true})
 		}
 		if c.bound != 0 {
@@ -262,8 +262,8 @@ func TestReturned(t *testing.T) {
 		if taken == 0 {
 			t.Fatal("host 1 does not take the service that host 2 gave up")
 		}
-		b.held[ns0] = discovery.Active
-		defer delete(b.held, ns0)
+		b.conditions[ns0] = discovery.Active
+		defer delete(b.conditions, ns0)
 		for {
 			beat("")
 			if b.ask(serviceState{id: ns0, generation: 2, host: 1}).give == ns0 {
@@ -279,7 +279,7 @@ func TestReturned(t *testing.T) {
 		}
 	}
 	// A new binding is followed at once, also to the same host.
-	b.held[ns0] = discovery.Active
+	b.conditions[ns0] = discovery.Active
 	b.noteTaken(b.now, ns0)
 	bindings := b.plan.Bindings
 	here := serviceState{id: ns0, generation: 2, host: 1}
@@ -304,7 +304,7 @@ func TestBalanceKeepsReturned(t *testing.T) {
 	services := []serviceState{{id: ns0, generation: 1, host: 1}, {id: ns0 + 1, generation: 1, host: 1}}
 	for _, failed := range []cluster.ServiceID{ns0, ns0 + 1} {
 		b := newBench()
-		b.held[ns0], b.held[ns0+1] = discovery.Active, discovery.Active
+		b.conditions[ns0], b.conditions[ns0+1] = discovery.Active, discovery.Active
 		b.alive(1, running{1: nil, 2: nil}, services...)
 		b.hosts[2].beat.Running = []discovery.Running{{Service: failed, Condition: discovery.Failed}}
 		b.noteTaken(b.now, failed)
@@ -437,7 +437,7 @@ func TestGatewayRemovedDuringStart(t *testing.T) {
 			close(r.stopped)
 		}
 		a.work.Wait()
-		if a.heldLocked(id) != "" {
+		if a.conditionOfLocked(id) != "" {
 			t.Error("the agent still has the removed gateway")
 		}
 	})

@@ -184,7 +184,7 @@ func TestNoHandoverToAwaitedHost(t *testing.T) {
 	t.Parallel()
 	b := newBench()
 	s := serviceState{id: ns0, generation: 4, host: 1}
-	b.held[ns0] = discovery.Active
+	b.conditions[ns0] = discovery.Active
 	b.alive(3, running{1: {ns0}, 2: nil}, s)
 	b.alive(24, nil, s)
 	b.plan = planOf(1, 2)

@@ -66,8 +66,8 @@ func (t *Tree) apply(ctx context.Context, lsn uint64, changes iter.Seq[Change], 
 	t.writeBuf = t.writeBuf[:0]
 	if err != nil {
 		t.endCompaction() // the next try may need all free pages
-		if held := t.space.abort(a.quarantine); len(held) > 0 {
-			t.pending = append(t.pending, release{tx: a.tx, pages: held})
+		if retained := t.space.abort(a.quarantine); len(retained) > 0 {
+			t.pending = append(t.pending, release{tx: a.tx, pages: retained})
 		}
 		if a.fatal {
 			t.failed = fault.Wrap(fault.Unavailable, err, "btree: an earlier sync failed")

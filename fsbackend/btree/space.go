@@ -262,7 +262,7 @@ func (s *space) commit() []PageID {
 
 // abort undoes the transaction. With quarantine, a root on disk may reach the pages that it
 // allocated: they stay busy, and abort returns them.
-func (s *space) abort(quarantine bool) (held []PageID) {
+func (s *space) abort(quarantine bool) (retained []PageID) {
 	for _, f := range s.files {
 		f.liveCount = f.undoCount
 		f.bits = f.undoBits
@@ -281,7 +281,7 @@ func (s *space) abort(quarantine bool) (held []PageID) {
 				continue
 			}
 			for ; word != 0; word &= word - 1 {
-				held = append(held, f.key.page(w*64+bits.TrailingZeros64(word)))
+				retained = append(retained, f.key.page(w*64+bits.TrailingZeros64(word)))
 			}
 		}
 		clear(f.fresh)
@@ -291,7 +291,7 @@ func (s *space) abort(quarantine bool) (held []PageID) {
 	}
 	s.freed = nil
 	s.live = s.undone
-	return held
+	return retained
 }
 
 // release lets pages be reused that no root needs any more.

@@ -176,11 +176,11 @@ func TestRandomAgainstModel(t *testing.T) {
 	fs := newFS(t)
 	tr := openTree(t, fs, nil)
 	m := model{}
-	type held struct {
+	type openSnapshot struct {
 		s *Snapshot
 		m model
 	}
-	var snaps []held
+	var snaps []openSnapshot
 	steps := 150
 	if !longtest.On(t) {
 		steps = 40
@@ -192,7 +192,7 @@ func TestRandomAgainstModel(t *testing.T) {
 		}
 		m.edit(edits)
 		if rng.IntN(6) == 0 {
-			snaps = append(snaps, held{tr.Snapshot(), maps.Clone(m)})
+			snaps = append(snaps, openSnapshot{tr.Snapshot(), maps.Clone(m)})
 		}
 		if len(snaps) > 0 && rng.IntN(8) == 0 {
 			i := rng.IntN(len(snaps))

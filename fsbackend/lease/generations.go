@@ -163,11 +163,11 @@ func (o *Options) findProof(f formerOwner) (proof, error) {
 		return released, nil
 	}
 	if f.claim.host == o.Host {
-		held, exists, err := o.tryLock(lockName(f.claim.nonce))
+		locked, exists, err := o.tryLock(lockName(f.claim.nonce))
 		switch {
 		case err != nil:
 			return unproven, err
-		case held:
+		case locked:
 			return stillRunning, nil
 		case o.Boot == UnknownBoot || f.claim.boot == UnknownBoot:
 			// A sandbox has locks of its own: the owner may run in another one.
@@ -198,7 +198,7 @@ func (o *Options) wasReleased(f formerOwner) bool {
 func lockName(n nonce) string { return localDir + "/" + hex.EncodeToString(n[:]) + ".lock" }
 
 // tryLock reports whether a host-local file is locked, and whether it exists.
-func (o *Options) tryLock(name string) (held, exists bool, err error) {
+func (o *Options) tryLock(name string) (locked, exists bool, err error) {
 	h, err := o.Local.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, false, nil
@@ -224,8 +224,8 @@ func (o *Options) removeOldLocks(s generations) {
 		if err != nil || c.host != o.Host {
 			continue
 		}
-		held, exists, err := o.tryLock(lockName(c.nonce))
-		if err != nil || held || !exists {
+		locked, exists, err := o.tryLock(lockName(c.nonce))
+		if err != nil || locked || !exists {
 			return
 		}
 		_ = o.Local.Remove(lockName(c.nonce)) // a file that remains does no harm

@@ -470,8 +470,8 @@ func TestCancelledAcquire(t *testing.T) {
 					t.Errorf("host-local files %q, %v", names, err)
 				}
 				for _, name := range names {
-					if held, exists, err := o.tryLock(localDir + "/" + name); held || !exists || err != nil {
-						t.Errorf("%s: locked %v, exists %v, %v; want a proven exit", name, held, exists, err)
+					if locked, exists, err := o.tryLock(localDir + "/" + name); locked || !exists || err != nil {
+						t.Errorf("%s: locked %v, exists %v, %v; want a proven exit", name, locked, exists, err)
 					}
 				}
 			})

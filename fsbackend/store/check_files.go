@@ -72,6 +72,6 @@ func (s *Store) lookAtLog(ctx context.Context, durable uint64) (found []error, e
 	return found, err
 }
 
-// HeldBytes returns the size of the old pages that cannot be reused yet. It grows with each
+// RetainedBytes returns the size of the old pages that cannot be reused yet. It grows with each
 // checkpoint while a snapshot is open.
-func (s *Store) HeldBytes() int64 { return s.tree.Stats().PendingPages * btree.PageBytes }
+func (s *Store) RetainedBytes() int64 { return s.tree.Stats().PendingPages * btree.PageBytes }

@@ -19,9 +19,9 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
-// openHeld opens a store in a bubble of synctest. Each checkpoint waits until the test receives
+// openGated opens a store in a bubble of synctest. Each checkpoint waits until the test receives
 // from held. Until then, its memtable is frozen.
-func openHeld(t *testing.T, fsys fsbackend.FS) (s *Store, held <-chan struct{}) {
+func openGated(t *testing.T, fsys fsbackend.FS) (s *Store, gate <-chan struct{}) {
 	t.Helper()
 	ch := make(chan struct{})
 	o := openOptions(fsys, &fake.Owner{Gen: 1})
@@ -69,9 +69,9 @@ func TestIterLayers(t *testing.T) {
 		}
 	}
 	synctest.Test(t, func(t *testing.T) {
-		s, held := openHeld(t, newFS(t))
+		s, gate := openGated(t, newFS(t))
 		mustLog(t, s, change("tree"))
-		go func() { <-held }()
+		go func() { <-gate }()
 		if err := s.Checkpoint(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -90,8 +90,8 @@ func TestIterLayers(t *testing.T) {
 			checkIter(t, tx.Iter, want, keys)
 			return err
 		})
-		<-held
-		go func() { <-held }()
+		<-gate
+		go func() { <-gate }()
 		mustClose(t, s)
 	})
 }
@@ -201,7 +201,7 @@ func TestSweep(t *testing.T) {
 func TestCheckpointWaits(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, held := openHeld(t, newFS(t))
+		s, gate := openGated(t, newFS(t))
 		start := func(ctx context.Context) <-chan error {
 			done := make(chan error, 1)
 			go func() { done <- s.Checkpoint(ctx) }()
@@ -222,13 +222,13 @@ func TestCheckpointWaits(t *testing.T) {
 		if err := <-fourth; !errors.Is(err, context.Canceled) {
 			t.Errorf("after the context has ended: %v", err)
 		}
-		<-held
+		<-gate
 		synctest.Wait()
 		if err := errors.Join(<-first, <-second); err != nil || len(third) > 0 || s.Stats().RootLSN != 1 {
 			t.Errorf("first memtable: %v, root at %d", err, s.Stats().RootLSN)
 		}
 		wantContents(t, s, map[string]string{"!b": "1"}) // the first one was swept
-		<-held
+		<-gate
 		if err := <-third; err != nil || s.Stats().RootLSN != 2 {
 			t.Errorf("second memtable: %v, root at %d", err, s.Stats().RootLSN)
 		}

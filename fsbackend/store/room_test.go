@@ -15,8 +15,8 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
-// holdCheckpoints makes each checkpoint wait until the test sends its result.
-func holdCheckpoints(o *Options) chan<- error {
+// gateCheckpoints makes each checkpoint wait until the test sends its result.
+func gateCheckpoints(o *Options) chan<- error {
 	results := make(chan error)
 	o.Sweep = func(ctx context.Context, _ uint64, _ iter.Seq2[[]byte, []byte]) error {
 		select {
@@ -81,7 +81,7 @@ func TestFullMemtables(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
-		results := holdCheckpoints(&o)
+		results := gateCheckpoints(&o)
 		s := mustOpen(t, o)
 		defer s.abandon()
 		fill(t, s, 1)
@@ -131,7 +131,7 @@ func TestPauses(t *testing.T) {
 			mustClose(t, s)
 			o.Owner = &fake.Owner{Gen: 2, Prior: 1}
 			o.StallFor = stallFor
-			results := holdCheckpoints(&o)
+			results := gateCheckpoints(&o)
 			s = mustOpen(t, o)
 			check := func(when string, fn func(*Tx) error, atLeast, atMost time.Duration) {
 				t.Helper()
@@ -190,7 +190,7 @@ func TestFullLog(t *testing.T) {
 		o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
 		o.LogBytes = 256 << 10
 		o.MemtableBytes = 64 << 20
-		results := holdCheckpoints(&o)
+		results := gateCheckpoints(&o)
 		s := mustOpen(t, o)
 		value := strings.Repeat("v", 40_000) // one for each segment
 		want := map[string]string{}

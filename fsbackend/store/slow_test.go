@@ -196,7 +196,7 @@ func TestStallIsNotBusy(t *testing.T) {
 			fsys := stalledFS{newFS(t), new(atomic.Pointer[chan struct{}])}
 			o := smallOptions(fsys, &fake.Owner{Gen: 1})
 			o.StallFor = time.Second
-			checkpoints := holdCheckpoints(&o)
+			checkpoints := gateCheckpoints(&o)
 			s := mustOpen(t, o)
 			mustUpdate(t, s, put("a", "1"))
 			beginCheckpoint(t, s)

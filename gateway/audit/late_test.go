@@ -40,7 +40,7 @@ func landLate(t *testing.T, skip, delay int, changeProcess bool) {
 	}
 	stuck := new(faultfs.Stuck)
 	mount.Add(faultfs.Rule{Ops: faultfs.Changes, Skip: skip, Count: 1, Stuck: stuck})
-	for stuck.Held() == 0 {
+	for stuck.Delayed() == 0 {
 		add("before")
 	}
 	if changeProcess {

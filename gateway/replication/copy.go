@@ -211,13 +211,13 @@ func (v *version) open(ctx context.Context, query string, sum []byte) (*http.Res
 
 // copiedHeaders are the headers of an object that its copy gets, besides x-amz-meta-*.
 var copiedHeaders = []string{"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language",
-	"Content-Type", "Expires", "X-Amz-Website-Redirect-Location", "X-Amz-Storage-Class", holdHeader}
+	"Content-Type", "Expires", "X-Amz-Website-Redirect-Location", "X-Amz-Storage-Class", legalHoldHeader}
 
 const (
-	tagCountHeader = "X-Amz-Tagging-Count"
-	holdHeader     = "X-Amz-Object-Lock-Legal-Hold"
-	modeHeader     = "X-Amz-Object-Lock-Mode"
-	untilHeader    = "X-Amz-Object-Lock-Retain-Until-Date"
+	tagCountHeader  = "X-Amz-Tagging-Count"
+	legalHoldHeader = "X-Amz-Object-Lock-Legal-Hold"
+	modeHeader      = "X-Amz-Object-Lock-Mode"
+	untilHeader     = "X-Amz-Object-Lock-Retain-Until-Date"
 )
 
 // headers returns the headers of the request that creates the copy. given are the version's
@@ -431,7 +431,7 @@ func (v *version) addIgnored(ctx context.Context, asked http.Header, copied stri
 	type property struct{ subresource, asked, shown string }
 	all := slices.DeleteFunc([]property{
 		{"tagging", "X-Amz-Tagging", tagCountHeader}, {"retention", modeHeader, untilHeader},
-		{"legal-hold", holdHeader, holdHeader},
+		{"legal-hold", legalHoldHeader, legalHoldHeader},
 	}, func(p property) bool { return asked.Get(p.asked) == "" })
 	if len(all) == 0 || !v.to.isOutside() || copied == "" {
 		return nil

@@ -223,7 +223,7 @@ func (d *delivery) advance(ctx context.Context, i int) {
 	if c.Kind == cluster.ChangeUpdated { // the changes before it may have made the copies
 		if err := d.read(ctx, c); err != nil {
 			d.warn(c, "", err)
-			d.holdBack()
+			d.postpone()
 			return
 		}
 	}
@@ -240,8 +240,8 @@ func (d *delivery) advance(ctx context.Context, i int) {
 	}
 }
 
-// holdBack lets the remaining changes wait for the next delivery, so that they overtake nothing.
-func (d *delivery) holdBack() {
+// postpone lets the remaining changes wait for the next delivery, so that they overtake nothing.
+func (d *delivery) postpone() {
 	for i := range d.conf.Rules {
 		d.waits[d.conf.place(d.conf.Rules[i].To.BucketName())] = true
 	}
@@ -427,7 +427,7 @@ func (d *delivery) store(ctx context.Context, c *change, s Status, copies Copies
 	err := d.r.o.SetReplica(ctx, c.Change, encodeReplica(s, copies))
 	if err != nil && fault.KindOf(err) != fault.NotFound {
 		d.warn(c, "", err)
-		d.holdBack()
+		d.postpone()
 		return false
 	}
 	return true

@@ -185,7 +185,7 @@ func (q *request) parseQuery(raw string) error {
 					" is given more than once.")
 			}
 		}
-		if subresources[name] && holdsSubresource(value) {
+		if subresources[name] && hasSubresource(value) {
 			return s3.ErrInvalidArgument.With("The value of query parameter " + name + " looks like another parameter.")
 		}
 		if len(q.params) == 0 && strings.HasPrefix(name, "ostor-") {
@@ -196,11 +196,11 @@ func (q *request) parseQuery(raw string) error {
 	return nil
 }
 
-// holdsSubresource reports whether a value looks like more signed parameters in the string to sign,
+// hasSubresource reports whether a value looks like more signed parameters in the string to sign,
 // where values are not escaped. Without this check, the URL for one part of an upload
 // (partNumber=1&uploadId=x) could be used to write the object itself: partNumber=1%26uploadId%3Dx
 // has the same signature and no uploadId.
-func holdsSubresource(value string) bool {
+func hasSubresource(value string) bool {
 	_, more, _ := strings.Cut(value, "&")
 	for part := range strings.SplitSeq(more, "&") {
 		if name, _, _ := strings.Cut(part, "="); subresources[name] {

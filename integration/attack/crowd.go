@@ -50,12 +50,12 @@ const (
 
 var attacks = []attack{
 	{name: "none"}, // the first one
-	{name: "idle forms", conns: 1100, connect: holdForm},
-	{name: "idle forms, proxied", conns: 1100, proxied: true, connect: holdForm},
+	{name: "idle forms", conns: 1100, connect: trickleForm},
+	{name: "idle forms, proxied", conns: 1100, proxied: true, connect: trickleForm},
 	{name: "idle connections", conns: 3000, files: 600, prepare: putSmall, connect: askOnce},
 	{name: "dripping forms", conns: 1100, connect: func(c *crowd, k *conn) error {
 		begin := append(c.form(), "--b\r\nContent-Disposition: form-data; name=\"key\"\r\n\r\n"...)
-		return c.hold(k, begin, []byte("line\r\n"), 2*time.Second)
+		return c.trickle(k, begin, []byte("line\r\n"), 2*time.Second)
 	}},
 	{name: "slow uploads", conns: 1100, connect: uploadSlowly},
 	{name: "slow uploads, proxied", conns: 1100, proxied: true, connect: uploadSlowly},
@@ -153,9 +153,9 @@ func (c *crowd) repeat(k *conn, next func() []byte) error {
 	}
 }
 
-// hold sends the beginning of a request, and then a piece of its body now and then, until the
+// trickle sends the beginning of a request, and then a piece of its body now and then, until the
 // server replies or closes the connection.
-func (c *crowd) hold(k *conn, begin, piece []byte, every time.Duration) error {
+func (c *crowd) trickle(k *conn, begin, piece []byte, every time.Duration) error {
 	_, err := k.Write(begin)
 	for err == nil {
 		_ = k.SetReadDeadline(time.Now().Add(every)) // Peek returns the error
@@ -182,11 +182,11 @@ func (c *crowd) form() []byte {
 	return nobody.head("POST", "/no-such-bucket", 1<<20, "Content-Type: multipart/form-data; boundary=b")
 }
 
-func holdForm(c *crowd, k *conn) error { return c.hold(k, c.form(), nil, time.Minute) }
+func trickleForm(c *crowd, k *conn) error { return c.trickle(k, c.form(), nil, time.Minute) }
 
 // stall sends all but the last byte of the request, if there is one.
 func stall(c *crowd, k *conn) error {
-	return c.hold(k, c.request[:max(0, len(c.request)-1)], nil, time.Minute)
+	return c.trickle(k, c.request[:max(0, len(c.request)-1)], nil, time.Minute)
 }
 
 func repeat(c *crowd, k *conn) error { return c.repeat(k, func() []byte { return c.request }) }
@@ -204,7 +204,7 @@ func askOnce(c *crowd, k *conn) error {
 
 // uploadSlowly uploads an object with 1 KiB a second.
 func uploadSlowly(c *crowd, k *conn) error {
-	return c.hold(k, c.head("PUT", smallKey, 1<<20), make([]byte, 1<<10), time.Second)
+	return c.trickle(k, c.head("PUT", smallKey, 1<<20), make([]byte, 1<<10), time.Second)
 }
 
 // readSlowly reads a large object with 1 KiB a second.

@@ -46,7 +46,7 @@ func roundTrip(t *testing.T, repo repository) *host {
 	}
 	complete(h.client)
 	h.run(h.bucketCommand(repo, "photos/holiday/small", "--at", first.Time))
-	h.holds("photos/holiday/small", content("small", 5000))
+	h.wantContent("photos/holiday/small", content("small", 5000))
 
 	if third := h.backUp(repo); third.Written > first.Written/4 {
 		t.Errorf("the backup of the restored store writes its contents again: %+v after %+v", third, first)

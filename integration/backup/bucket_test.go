@@ -50,11 +50,11 @@ func TestPrefixReturns(t *testing.T) {
 	h.shows(damaged)
 
 	h.run(h.bucketCommand(repo, "photos/holiday/", "--keep-newer"))
-	h.holds("photos/holiday/small", "overwritten")
-	h.holds("photos/holiday/large", content("large", 1500_000))
+	h.wantContent("photos/holiday/small", "overwritten")
+	h.wantContent("photos/holiday/large", content("large", 1500_000))
 
 	h.run(h.bucketCommand(repo, "photos/holiday/"))
-	h.holds("photos/holiday/new", "stays")
+	h.wantContent("photos/holiday/new", "stays")
 	got := h.view()
 	same(t, got.below("photos/holiday/").without("new"), want.below("photos/holiday/"))
 	same(t, got.without("photos/holiday/"), damaged.without("photos/holiday/"))
@@ -80,9 +80,9 @@ func TestVersionsReturn(t *testing.T) {
 	h.delete("ledger/year")
 	ransom := h.put("ledger/secret", "pay")
 	h.run(h.bucketCommand(repo, "ledger"))
-	h.holds("ledger/year", content("new", 9000))
-	h.holds("ledger/secret", content("secret", 9000))
-	h.holds("ledger/secret?versionId="+ransom, "pay")
+	h.wantContent("ledger/year", content("new", 9000))
+	h.wantContent("ledger/secret", content("secret", 9000))
+	h.wantContent("ledger/secret?versionId="+ransom, "pay")
 	h.do(404, "GET", "ledger/hidden", "")
 
 	once := h.view()
@@ -104,7 +104,7 @@ func TestRestoreUnderAnotherName(t *testing.T) {
 	// The new objects are complete without the old ones, also as the source of another restore.
 	h.deleteBucket("photos")
 	h.put("new-prefix/copy", "", "X-Amz-Copy-Source: new-photos/holiday/sse-kms", sse+": aws:kms")
-	h.holds("new-prefix/copy", content("kms", 150_000))
+	h.wantContent("new-prefix/copy", content("kms", 150_000))
 	h.backUp(repo)
 	h.run(h.bucketCommand(repo, "new-photos", "--as", "third"))
 	same(t, h.view().below("third/"), want.below("photos/"))

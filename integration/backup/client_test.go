@@ -76,7 +76,7 @@ func (c client) delete(target string) {
 	c.do(204, "DELETE", target, "")
 }
 
-func (c client) holds(target, want string) {
+func (c client) wantContent(target, want string) {
 	c.Helper()
 	if got := c.do(200, "GET", target, "").Body; got != want {
 		c.Errorf("%s has %d bytes %.20q, want %d bytes %.20q", target, len(got), got, len(want), want)
@@ -104,7 +104,7 @@ func (c client) upload(target, body string, header ...string) (complete func(cli
 		c.Helper()
 		c.do(200, "POST", running, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+etag+
 			"</ETag></Part></CompleteMultipartUpload>")
-		c.holds(target, body)
+		c.wantContent(target, body)
 	}
 }
 

@@ -54,7 +54,7 @@ func TestDamagedContentHeals(t *testing.T) {
 
 	h.put("photos/copy", "newer")
 	h.exits(1, "damaged", h.bucketCommand(repo, "photos/copy"))
-	h.holds("photos/copy", "newer")
+	h.wantContent("photos/copy", "newer")
 
 	if made := h.backUp(repo); made.Healed == 0 || made.Lost != 0 {
 		t.Errorf("the next backup heals nothing: %+v", made)

@@ -59,12 +59,12 @@ func TestDeletedSourceOfACopyComesBack(t *testing.T) {
 			h.Programs = today
 			h.exits(1, "damaged after its deletion", h.Command("ostor-ctl", "fsck", h.Dir, "--rebuild"))
 			h.serve().do(410, "GET", "photos/film", "")
-			h.holds("photos/clip", film[5:][:1<<20])
+			h.wantContent("photos/clip", film[5:][:1<<20])
 			h.Stop()
 			h.exits(0, "repaired.*photos/film", h.at(repo, "fsck", h.Dir, "--repair"))
 			h.ctl("fsck", "--payloads")
-			h.serve().holds("photos/film", film)
-			h.holds("photos/clip", film[5:][:1<<20])
+			h.serve().wantContent("photos/film", film)
+			h.wantContent("photos/clip", film[5:][:1<<20])
 		})
 	}
 }

@@ -129,7 +129,7 @@ func TestEachKindIsRepaired(t *testing.T) {
 						t.Error("the range has other bytes")
 					}
 					h.put("photos/encrypted", "", "X-Amz-Copy-Source: photos/holiday/large", sse+": AES256")
-					h.holds("photos/encrypted", large)
+					h.wantContent("photos/encrypted", large)
 					h.delete("photos/encrypted")
 					h.shows(want)
 					h.Stop()
@@ -181,7 +181,7 @@ func TestRepairIsNoChange(t *testing.T) {
 	h.Stop()
 	h.rotAll()
 
-	h.serveWith(repo, "--scrub-rate", "0").holds("source/read", content("read", 300_000))
+	h.serveWith(repo, "--scrub-rate", "0").wantContent("source/read", content("read", 300_000))
 	h.awaitOutput("Repaired: 1 ", "status")
 	h.put("source/later", "text")
 	h.await(200, "HEAD", "copy/later")
@@ -193,7 +193,7 @@ func TestRepairIsNoChange(t *testing.T) {
 
 	h.Run("ostor", "admin", "replicate-bucket", h.Dir, "-b", "source")
 	h.await(200, "HEAD", "copy/unread")
-	h.holds("copy/unread", content("unread", 3_000_000))
+	h.wantContent("copy/unread", content("unread", 3_000_000))
 	h.awaitOutput("Repaired: 2 ", "status")
 }
 
@@ -211,7 +211,7 @@ func TestPeopleLearnOfRepairs(t *testing.T) {
 	hostname, err := os.Hostname()
 	must.Succeed(t, err)
 
-	h.serveWith(repo).holds("photos/saved", content("saved", 300_000))
+	h.serveWith(repo).wantContent("photos/saved", content("saved", 300_000))
 	h.awaitOutput("(?s)All is well.*Repaired: 1 damaged object.*"+saved+" on host "+hostname, "status")
 	h.ctl("status")
 	h.do(500, "GET", "photos/new%1B%5B31m", "")
@@ -346,7 +346,7 @@ func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
 	// The repository is silent for longer than a call may take, and for less than a read waits.
 	for end := time.Now().Add(8 * time.Second); time.Now().Before(end); {
 		h.putMany("photos/intact", 20, 100_000)
-		h.holds("photos/intact7", content("photos/intact7", 100_000))
+		h.wantContent("photos/intact7", content("photos/intact7", 100_000))
 		time.Sleep(time.Second)
 	}
 	close(answer)

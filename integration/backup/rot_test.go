@@ -312,7 +312,7 @@ func (r *rotting) finish() {
 	r.run(r.verifyCommand(r.repo))
 	r.serve()
 	for _, o := range r.objects {
-		r.holds(o.target, o.body)
+		r.wantContent(o.target, o.body)
 	}
 }
 

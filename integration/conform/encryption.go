@@ -293,9 +293,9 @@ func kmsCases() section {
 		{"another key for a locked object", secure(
 			put("/{c}", "").with("x-amz-bucket-object-lock-enabled: true"),
 			put("/{c}/k", "secret").with("x-amz-server-side-encryption: AES256").save("v=@x-amz-version-id"),
-			put("/{c}/k?legal-hold", held("ON")),
+			put("/{c}/k?legal-hold", legalHoldXML("ON")),
 			update("/{c}/k", arn("finance"), "").fails(403, denied).shows("Object Lock"),
-			put("/{c}/k?legal-hold", held("OFF")),
+			put("/{c}/k?legal-hold", legalHoldXML("OFF")),
 			put("/{c}/k?retention", retained("GOVERNANCE", "2130-01-01T00:00:00Z")),
 			update("/{c}/k", arn("finance"), "").fails(403, denied),
 			update("/{c}/k", arn("finance"), "").with(bypass).fails(403, denied),

@@ -19,7 +19,7 @@ func retained(mode, until string) string {
 		until + "</RetainUntilDate></Retention>"
 }
 
-func held(status string) string {
+func legalHoldXML(status string) string {
 	return `<LegalHold xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><Status>` + status + "</Status></LegalHold>"
 }
 
@@ -29,7 +29,7 @@ func lockCases() section {
 	locked := put("/{c}", "").with("x-amz-bucket-object-lock-enabled: true")
 	conf := func(doc string) step { return put("/{c}?object-lock", doc) }
 	retain := func(mode, until string) step { return put("/{c}/k?retention", retained(mode, until)) }
-	hold := func(status string) step { return put("/{c}/k?legal-hold", held(status)) }
+	hold := func(status string) step { return put("/{c}/k?legal-hold", legalHoldXML(status)) }
 	version := put("/{c}/k", "abc").save("v=@x-amz-version-id")
 	gone := do("DELETE", "/{c}/k?versionId={v}").gives(204)
 	const early, late = "2130-01-01T00:00:00Z", "2130-01-03T00:00:00Z"
@@ -73,7 +73,7 @@ func lockCases() section {
 			put("/{b}/k", "abc"),
 			put("/{b}/k?retention", retained("GOVERNANCE", early)).fails(400, "InvalidRequest"),
 			get("/{b}/k?retention").fails(400, "InvalidRequest"),
-			put("/{b}/k?legal-hold", held("ON")).fails(400, "InvalidRequest"),
+			put("/{b}/k?legal-hold", legalHoldXML("ON")).fails(400, "InvalidRequest"),
 			get("/{b}/k?legal-hold").fails(400, "InvalidRequest"),
 			with(put("/{b}/k", "abc"), "GOVERNANCE", early).fails(400, "InvalidRequest"),
 			put("/{b}/k", "abc").with("x-amz-object-lock-legal-hold: ON").fails(400, "InvalidRequest"),
@@ -157,11 +157,11 @@ func lockCases() section {
 			hold("on").fails(400, "MalformedXML"),
 			put("/{c}/k?legal-hold", "<LegalHold/>").fails(400, "MalformedXML"),
 			hold("OFF").by(alt).fails(403, denied),
-			put("/{c}/none?legal-hold", held("ON")).fails(404, "NoSuchKey"),
+			put("/{c}/none?legal-hold", legalHoldXML("ON")).fails(404, "NoSuchKey"),
 			retain("GOVERNANCE", early),
 			head("/{c}/k").replyHeader("x-amz-object-lock-mode: GOVERNANCE", "x-amz-object-lock-legal-hold: ON"),
 			get("/{c}/k").replyHeader("x-amz-object-lock-legal-hold: ON"),
-			put("/{c}/k?legal-hold&versionId={v}", held("OFF")).replyHeader("x-amz-version-id: {v}"),
+			put("/{c}/k?legal-hold&versionId={v}", legalHoldXML("OFF")).replyHeader("x-amz-version-id: {v}"),
 			get("/{c}/k?legal-hold").shows("<Status>OFF</Status>"),
 			gone.locked(),
 			gone.with(bypass),

@@ -42,8 +42,8 @@ func (c *tab) upload(size int64, names ...string) {
 	c.do("upload", chromedp.SetUploadFiles(css("[data-files]"), files))
 }
 
-// holdUploads keeps the bytes of uploads in the browser, until the script calls release.
-func (c *tab) holdUploads() {
+// pauseUploads keeps the bytes of uploads in the browser, until the script calls release.
+func (c *tab) pauseUploads() {
 	c.t.Helper()
 	c.await(`(() => {
 		const { send, abort } = XMLHttpRequest.prototype;
@@ -109,7 +109,7 @@ func TestConsoleUploadQuestions(t *testing.T) {
 	for _, answer := range []struct{ button, key, result string }{
 		{"Skip", "e", "1 skipped"}, {"Replace", "f", "f uploaded"},
 	} {
-		c.holdUploads()
+		c.pauseUploads()
 		c.upload(large, answer.key)
 		c.await("held.size == 2")
 		s.aws(t, "s3api", "put-object", "--bucket", "photos", "--key", "inbox/"+answer.key)
@@ -122,7 +122,7 @@ func TestConsoleUploadQuestions(t *testing.T) {
 		c.awaitText("main", "You may upload to it")
 	}
 
-	c.holdUploads()
+	c.pauseUploads()
 	c.upload(large, "g", "h", "i", "j", "k", "l")
 	c.await("held.size == 4")
 	c.choose("✕")

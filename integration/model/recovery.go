@@ -282,7 +282,7 @@ func (p *Process) readPages(root *Root) (damage string) {
 // "".
 func (p *Process) replay(sealed []Segment) (damage string) {
 	for _, segment := range sealed {
-		if segment.log.unlinked || !p.holds(segment) {
+		if segment.log.unlinked || !p.hasSegment(segment) {
 			return fmt.Sprintf("sealed log of gen %d damaged between LSN %d and %d",
 				segment.log.generation, segment.from, segment.to)
 		}
@@ -293,8 +293,9 @@ func (p *Process) replay(sealed []Segment) (damage string) {
 	return ""
 }
 
-// holds reports whether a log still has the records of a sealed segment, with any way of reading.
-func (p *Process) holds(s Segment) bool {
+// hasSegment reports whether a log still has the records of a sealed segment, with any way of
+// reading.
+func (p *Process) hasSegment(s Segment) bool {
 	for _, read := range p.w.rules.reads() {
 		differs := func(r *Record) bool { return read(s.log, p.host, int(r.lsn%logRecords)) != r }
 		if !slices.ContainsFunc(s.records, differs) {

@@ -249,7 +249,7 @@ func TestLateWriteAfterTakeover(t *testing.T) {
 						s.die(srv)
 					}
 				}
-				if stuck.Held() == 0 {
+				if stuck.Delayed() == 0 {
 					t.Fatal("no write is delayed, so this test checks nothing")
 				}
 

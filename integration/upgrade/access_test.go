@@ -139,7 +139,7 @@ func websites(c client) func() {
 	}
 	return func() {
 		c.put("dir/index", "new", public)
-		c.anonymous().holds("/dir/", "new", host)
+		c.anonymous().wantContent("/dir/", "new", host)
 	}
 }
 

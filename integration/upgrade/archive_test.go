@@ -65,7 +65,7 @@ func backupsOfRelease(s *store) {
 	for _, a := range archives {
 		a.check(saved[a.name])
 		s.restoreWhole(a)
-		c.holds("key", version(string(inLog)))
+		c.wantContent("key", version(string(inLog)))
 		s.host.stop(s, syscall.SIGTERM)
 		must.Succeed(s.T, os.RemoveAll(s.path(s.place)))
 	}
@@ -90,13 +90,13 @@ func backupsOfRelease(s *store) {
 		a.hasFormat(2)
 		a.run("restore", s.mount(), "--bucket", c.bucket, "--at", first.Time, "--as", c.in(a.name).bucket)
 		c.in(a.name).await(200, "HEAD key", "")
-		c.in(a.name).holds("key", version(string(inTree)))
+		c.in(a.name).wantContent("key", version(string(inTree)))
 	}
 
 	// The newest backup has files of the release and of today.
 	s.host.stop(s, syscall.SIGKILL)
 	s.restoreWhole(archives[len(archives)-1])
-	c.holds("key", version("today"))
+	c.wantContent("key", version("today"))
 	s.receivers.open.Store(true)
 	s.goOn()
 }
@@ -131,7 +131,7 @@ func restoredAs(c client) func() {
 	restored.askAll("key")
 	return func() {
 		restored.put("again", "", restored.source("key"))
-		restored.holds("again", body)
+		restored.wantContent("again", body)
 	}
 }
 

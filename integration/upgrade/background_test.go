@@ -152,12 +152,12 @@ func replication(c client) func() {
 		for from, to := range map[client]client{near: nearCopy, far: farCopy} {
 			from.put("key", "new")
 			from.await(200, "HEAD key", "COMPLETED")
-			to.holds("key", "new")
+			to.wantContent("key", "new")
 			versions := to.do(200, "GET ?versions&prefix=key", "").elements("VersionId")
 			if len(versions) < 2 {
 				c.Fatalf("%s lacks the version that the release has stored", to.bucket)
 			}
-			to.holds("key?versionId="+versions[1], content("replica", 9000))
+			to.wantContent("key?versionId="+versions[1], content("replica", 9000))
 			to.await(200, "GET key?tagging&versionId="+versions[1], "<Key>a</Key>")
 		}
 		far.await(200, "HEAD marked", "COMPLETED")
@@ -183,7 +183,7 @@ func lifecycle(c client) func() {
 	return func() {
 		c.put("tagged-later?tagging", tagging("life", "short"))
 		c.await(404, "HEAD tagged-later", "")
-		c.holds("late", "stays")
+		c.wantContent("late", "stays")
 	}
 }
 

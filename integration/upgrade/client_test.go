@@ -81,8 +81,8 @@ func (c client) delete(target string, header ...string) reply {
 	return c.do(204, "DELETE "+target, "", header...)
 }
 
-// holds checks the content of an object.
-func (c client) holds(target, want string, header ...string) {
+// wantContent checks the content of an object.
+func (c client) wantContent(target, want string, header ...string) {
 	c.Helper()
 	if got := c.do(200, "GET "+target, "", header...).body; got != want {
 		c.Errorf("%s/%s has %d bytes %.20q, want %d bytes %.20q", c.bucket, target, len(got), got, len(want), want)

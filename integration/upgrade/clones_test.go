@@ -41,12 +41,12 @@ func TestClonesOfReleases(t *testing.T) {
 		s.fsck()
 		s.inspect()
 		h.start(s)
-		c.holds("copy", clip)
+		c.wantContent("copy", clip)
 		h.stop(s, syscall.SIGTERM)
 
 		s.damage(clip[1000:])
 		h.startWith(s, "--backup-dir", s.path(a.name))
-		c.holds("copy", clip)
+		c.wantContent("copy", clip)
 		wait.For(s.T, "the repair", func() error { // a read does not wait for it
 			_, err := s.output("ostor-ctl", "fsck", s.mount(), "--payloads", "--running")
 			return err

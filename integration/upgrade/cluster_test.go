@@ -175,6 +175,6 @@ func classes(c client) func() {
 	return func() {
 		running.complete()
 		c.await(200, "HEAD upload", "STANDARD_IA")
-		c.holds("upload", body)
+		c.wantContent("upload", body)
 	}
 }

@@ -143,16 +143,16 @@ func (s *store) bucketOfDrive(name string) client { return s.client(name).manage
 // goOnWithDrive uses what was imported, stops the server, and checks the store.
 func (s *store) goOnWithDrive() {
 	audit, history := s.bucketOfDrive("audit"), s.bucketOfDrive("history")
-	audit.anonymous().holds("dir/blocks", fileOfDrive(2_500_000))
+	audit.anonymous().wantContent("dir/blocks", fileOfDrive(2_500_000))
 	audit.as(alice).put("copy", "", audit.source("sse-s3.txt"))
-	audit.as(reader).holds("copy", fileOfDrive(17_000_000))
+	audit.as(reader).wantContent("copy", fileOfDrive(17_000_000))
 	audit.as(reader).do(403, "PUT a", "x")
 	history.put("key", "new")
 	versions := history.do(200, "GET ?versions", "").elements("VersionId")
 	if len(versions) != 4 {
 		s.Fatalf("the key has the versions %q, want a new one and MinIO's three", versions)
 	}
-	history.holds("key?versionId="+versions[1], fileOfDrive(2_500_000))
+	history.wantContent("key?versionId="+versions[1], fileOfDrive(2_500_000))
 	s.host.stop(s, syscall.SIGTERM)
 	s.fsck()
 }

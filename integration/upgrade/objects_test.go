@@ -33,13 +33,13 @@ func sizes(c client) func() {
 		c.put("1", content("larger", 9000))
 		c.put("8192", "smaller")
 		c.delete("65536")
-		c.holds("1", content("larger", 9000))
-		c.holds("8192", "smaller")
+		c.wantContent("1", content("larger", 9000))
+		c.wantContent("8192", "smaller")
 		c.do(404, "GET 65536", "")
 		for _, size := range all[2:12] { // new blocks must not reuse the blocks of old objects
 			c.put(fmt.Sprint("new-", size), content("new", size))
 		}
-		c.holds("4096", content("4096", 4096))
+		c.wantContent("4096", content("4096", 4096))
 	}
 }
 
@@ -64,7 +64,7 @@ func metadata(c client) func() {
 	return func() {
 		c.do(412, "PUT plain", "new", "If-None-Match: *")
 		c.put("plain", "new", "If-Match: "+etag)
-		c.holds("plain", "new")
+		c.wantContent("plain", "new")
 	}
 }
 
@@ -83,7 +83,7 @@ func tags(c client) func() {
 	return func() {
 		c.put("later?tagging", tagging("d", "4"))
 		c.await(200, "GET later?tagging", "<Key>d</Key>")
-		c.holds("later", content("later", 5000))
+		c.wantContent("later", content("later", 5000))
 		c.delete("?tagging")
 	}
 }
@@ -155,14 +155,14 @@ func versions(c client) func() {
 	suspended.askAll("?versioning", "?versions", "key")
 	return func() {
 		c.delete("key?versionId=" + marker)
-		c.holds("key", "second")
+		c.wantContent("key", "second")
 		c.put("key", "third")
-		c.holds("key", "third")
+		c.wantContent("key", "third")
 		c.delete("key?versionId=" + second)
-		c.holds("key?versionId="+first, content("first", 5000))
+		c.wantContent("key?versionId="+first, content("first", 5000))
 		suspended.put("key", "again")
-		suspended.holds("key?versionId=null", "again")
-		suspended.holds("key?versionId="+kept, "kept")
+		suspended.wantContent("key?versionId=null", "again")
+		suspended.wantContent("key?versionId="+kept, "kept")
 	}
 }
 
@@ -256,11 +256,11 @@ func uploads(c client) func() {
 	return func() {
 		running.add(1, "", c.source("done"), fmt.Sprint("X-Amz-Copy-Source-Range: bytes=0-", minPart-1))
 		running.complete()
-		c.anonymous().holds("running", large+small)
+		c.anonymous().wantContent("running", large+small)
 		c.await(200, "HEAD running", "X-Amz-Meta-Kind:[running]")
 		c.await(200, "GET running?tagging", "<Key>a</Key>")
 		summed.complete()
-		c.holds("summed", small)
+		c.wantContent("summed", small)
 		whole.complete("X-Amz-Checksum-Crc32: y/Q5Jg==")
 		c.delete(unwanted.target)
 		done.complete() // a client that has missed the reply
@@ -285,9 +285,9 @@ func copies(c client) func() {
 		c.delete("source")
 		c.delete("a")
 		c.put("other", content("other", len(body)))
-		c.holds("b", body)
-		c.holds("new", body)
-		c.holds("range", body[1000:201000])
+		c.wantContent("b", body)
+		c.wantContent("new", body)
+		c.wantContent("range", body[1000:201000])
 	}
 }
 
@@ -349,10 +349,10 @@ func encryption(c client) func() {
 	return func() {
 		for name, kind := range kinds {
 			running[name].complete(kind.read...)
-			c.holds(name+"-running", body, kind.read...)
+			c.wantContent(name+"-running", body, kind.read...)
 		}
 		c.put("copy", "", c.source("kms"))
-		c.holds("copy", body)
+		c.wantContent("copy", body)
 		c.await(200, "HEAD copy", "AES256")
 	}
 }

@@ -37,7 +37,7 @@ func TestRepairsOfReleases(t *testing.T) {
 
 		s.damage(early)
 		startWithBackups()
-		c.holds("early", early)
+		c.wantContent("early", early)
 		recorded := s.awaitRepairs(1)
 		h.stop(s, syscall.SIGKILL)
 
@@ -53,10 +53,10 @@ func TestRepairsOfReleases(t *testing.T) {
 
 		s.damage(late)
 		startWithBackups()
-		c.holds("late", late)
+		c.wantContent("late", late)
 		s.awaitRepairs(2)
 		c.delete("early")
-		c.holds("copy", early)
+		c.wantContent("copy", early)
 		h.stop(s, syscall.SIGTERM)
 		s.fsck()
 	})

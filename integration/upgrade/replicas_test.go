@@ -33,7 +33,7 @@ func TestReplicasOfReleases(t *testing.T) {
 		old.delete("key")
 		old.put("key", "second")
 		old.await(200, "HEAD key", "COMPLETED")
-		now.holds("key", "second")
+		now.wantContent("key", "second")
 		now.put("key", "third")
 		now.put("key?tagging", "<Tagging><TagSet><Tag><Key>a</Key><Value>sent</Value></Tag></TagSet></Tagging>")
 		old.await(200, "GET key?tagging", "sent")
@@ -68,7 +68,7 @@ func TestLateReplicasAfterGoingBack(t *testing.T) {
 		s.fsck()
 		s.host.start(s)
 		c.hasVersions("new", 3)
-		c.holds(late, "late")
+		c.wantContent(late, "late")
 		c.await(200, "GET "+late+"&tagging", "kept")
 		c.delete(late)
 		c.delete(marker)
@@ -88,7 +88,7 @@ func startReplicating(s *store) client {
 // hasVersions checks the current version of the key, and the number of all versions.
 func (c client) hasVersions(current string, n int) {
 	c.Helper()
-	c.holds("key", current)
+	c.wantContent("key", current)
 	if list := c.do(200, "GET ?versions", ""); len(list.elements("VersionId")) != n {
 		c.Errorf("want %d versions, got %s", n, list.body)
 	}

@@ -51,9 +51,9 @@ func stripes(c client) func() {
 		c.delete("long")
 		c.delete("short")
 		added := c.putStriped("new", 4<<20)
-		c.holds("new", added)
-		c.holds("copy", long)
-		c.holds("range", short[1_000_000:2_200_000])
+		c.wantContent("new", added)
+		c.wantContent("copy", long)
+		c.wantContent("range", short[1_000_000:2_200_000])
 		c.askAll("new", "copy")
 	}
 }

@@ -74,7 +74,7 @@ func (s *store) checkWrites(a acknowledged) {
 		if size < 0 {
 			w.do(404, "GET "+key, "")
 		} else {
-			w.holds(key, content(key, size))
+			w.wantContent(key, content(key, size))
 		}
 	}
 }

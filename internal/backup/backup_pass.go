@@ -102,7 +102,7 @@ func (p *pass) save(ctx context.Context) (repository.Run, error) {
 		}
 		err = p.saveCut(ctx, c)
 		// The report needs the names of buckets, which only a pass over all names sees.
-		p.exact = c == p.first && (p.lostCount == 0 || !c.continues() && c.held(ctx, p.volume))
+		p.exact = c == p.first && (p.lostCount == 0 || !c.continues() && c.retainedGarbage(ctx, p.volume))
 		c.close(ctx)
 		if err == nil {
 			return p.out.Close()

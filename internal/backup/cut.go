@@ -203,9 +203,9 @@ func (c *cut) close(ctx context.Context) {
 	_ = c.send(ctx, cluster.CutClose) // otherwise it ends by itself
 }
 
-// held reports whether all name servers have held back the cut's garbage until now. Only then is an
-// object that cannot be read really lost (guarantee 2).
-func (c *cut) held(ctx context.Context, v *volume) bool {
+// retainedGarbage reports whether all name servers have held back the cut's garbage until now. Only
+// then is an object that cannot be read really lost (guarantee 2).
+func (c *cut) retainedGarbage(ctx context.Context, v *volume) bool {
 	now, err := v.NewestVolume()
 	return err == nil && slices.Equal(now.Names, c.desc.Names) && c.send(ctx, cluster.CutRenew) == nil
 }

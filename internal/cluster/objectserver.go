@@ -75,16 +75,16 @@ type Locator interface {
 	Locate(ctx context.Context, id ObjectID, offset, length int64) (record []byte, err error)
 }
 
-// Holder is a [Locator] for ranges of any length, in objects of any size.
-type Holder interface {
-	// Hold is like Locate, in another format of package objserver. hold is a random number.
-	Hold(ctx context.Context, hold HoldID, id ObjectID, offset, length int64) (location []byte, err error)
-	// RenewHold keeps the bytes some seconds longer. It returns fault.NotFound if it is too late.
-	RenewHold(ctx context.Context, hold HoldID) error
+// Pinner is a [Locator] for ranges of any length, in objects of any size.
+type Pinner interface {
+	// Pin is like Locate, in another format of package objserver. pin is a random number.
+	Pin(ctx context.Context, pin PinID, id ObjectID, offset, length int64) (location []byte, err error)
+	// RenewPin keeps the bytes some seconds longer. It returns fault.NotFound if it is too late.
+	RenewPin(ctx context.Context, pin PinID) error
 }
 
-// HoldID names a call of [Holder.Hold].
-type HoldID uint64
+// PinID names a call of [Pinner.Pin].
+type PinID uint64
 
 // BatchReader is an object server in another process that sends many small objects in one reply.
 type BatchReader interface {

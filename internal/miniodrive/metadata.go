@@ -27,9 +27,9 @@ const (
 	metaChecksum   = internal + "crc"
 	metaTags       = "x-amz-tagging"
 
-	lockMode  = "X-Amz-Object-Lock-Mode"
-	lockUntil = "X-Amz-Object-Lock-Retain-Until-Date"
-	lockHold  = "X-Amz-Object-Lock-Legal-Hold"
+	lockMode      = "X-Amz-Object-Lock-Mode"
+	lockUntil     = "X-Amz-Object-Lock-Retain-Until-Date"
+	lockLegalHold = "X-Amz-Object-Lock-Legal-Hold"
 )
 
 // add returns what is lost if the entry is there in another letter case. MinIO serves either one.
@@ -144,10 +144,10 @@ func describeTags(h http.Header, stored string) (lost []string) {
 func fitLocks(h http.Header, lockable bool) (lost []string) {
 	mode := strings.ToUpper(h.Get(lockMode))
 	until := h.Get(lockUntil)
-	hold := strings.ToUpper(h.Get(lockHold))
+	legalHold := strings.ToUpper(h.Get(lockLegalHold))
 	h.Del(lockMode)
 	h.Del(lockUntil)
-	h.Del(lockHold)
+	h.Del(lockLegalHold)
 	why := "is incomplete or invalid"
 	if !lockable {
 		why = "needs a bucket with object lock"
@@ -159,10 +159,10 @@ func fitLocks(h http.Header, lockable bool) (lost []string) {
 	} else if mode != "" {
 		lost = append(lost, fmt.Sprintf("its retention %.80q, which %s", mode+" "+until, why))
 	}
-	if lockable && (hold == "ON" || hold == "OFF") {
-		h.Set(lockHold, hold)
-	} else if hold != "" && hold != "OFF" {
-		lost = append(lost, fmt.Sprintf("its legal hold %.80q, which %s", hold, why))
+	if lockable && (legalHold == "ON" || legalHold == "OFF") {
+		h.Set(lockLegalHold, legalHold)
+	} else if legalHold != "" && legalHold != "OFF" {
+		lost = append(lost, fmt.Sprintf("its legal hold %.80q, which %s", legalHold, why))
 	}
 	return lost
 }

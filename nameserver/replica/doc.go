@@ -60,7 +60,7 @@
 //
 // Member.maintenanceJob checks four times per Options.Patience whether something has to be done.
 // Member.ask asks the backup whether it follows, once for all readers that wait. Member.termJob
-// and, on CephFS, Member.holdJob look at the mount now and then. Close waits for all of them.
+// and, on CephFS, Member.capabilityJob look at the mount now and then. Close waits for all of them.
 //
 // # Locks
 //

@@ -32,7 +32,7 @@ type Member struct {
 	unstored *batch        // the backup has it, but the store here had no room; guarded by busy
 	asking   chan struct{} // lock, capacity 1: held while a question to the backup is sent
 
-	stateChanged chan struct{} // wakes holdJob; capacity 1
+	stateChanged chan struct{} // wakes capabilityJob; capacity 1
 
 	mu            sync.Mutex
 	state         state     // durable
@@ -105,7 +105,7 @@ func Open(o Options) (*Member, error) {
 	m.jobs.Start(m.run, m.maintenanceJob())
 	m.jobs.Start(m.run, m.termJob())
 	if fsbackend.OnCephFS(o.FS) {
-		m.jobs.Start(m.run, m.holdJob())
+		m.jobs.Start(m.run, m.capabilityJob())
 	}
 	return m, nil
 }

@@ -139,20 +139,20 @@ func (m *Member) unlessClosed(do func() error) error {
 	}
 }
 
-// holdJob keeps the hold of this host on the directory in which awaitDirectory waits. The end of a
-// term takes the hold away, so the job runs at once when the next term begins. Without the hold,
-// the partner would not wait there after the loss of this host, and its reads would stop.
-func (m *Member) holdJob() worker.Job {
-	hold := func(context.Context) (time.Duration, error) {
+// capabilityJob keeps the hold of this host on the directory in which awaitDirectory waits. The end
+// of a term takes the hold away, so the job runs at once when the next term begins. Without the
+// hold, the partner would not wait there after the loss of this host, and its reads would stop.
+func (m *Member) capabilityJob() worker.Job {
+	renew := func(context.Context) (time.Duration, error) {
 		if s := m.currentState(); s.role != primary && s.role != backup {
 			return worker.Idle, nil
 		}
-		return holdEvery * m.opts.Patience, m.logFailure(m.unlessClosed(m.holdWaitingRoom))
+		return capabilityEvery * m.opts.Patience, m.logFailure(m.unlessClosed(m.listWaitingRoom))
 	}
-	return worker.Job{Name: m.jobName("hold"), Wake: m.stateChanged, Run: hold}
+	return worker.Job{Name: m.jobName("hold"), Wake: m.stateChanged, Run: renew}
 }
 
-func (m *Member) holdWaitingRoom() error {
+func (m *Member) listWaitingRoom() error {
 	_, err := m.opts.FS.List(m.terms.waitingRoom())
 	if errors.Is(err, fs.ErrNotExist) {
 		err = m.createWaitingRoom()
@@ -172,5 +172,5 @@ func (m *Member) createWaitingRoom() error {
 	return err
 }
 
-// holdEvery is the pause of holdJob, in units of Patience.
-const holdEvery = 2
+// capabilityEvery is the pause of capabilityJob, in units of Patience.
+const capabilityEvery = 2

@@ -29,7 +29,7 @@ func onCephFS(t *testing.T, run func(t *testing.T, p *pair, mounts [2]*cephlike.
 			defer mounts[i].Return()
 		}
 		p.settle()
-		time.Sleep(2 * holdEvery * failoverTimeout)
+		time.Sleep(2 * capabilityEvery * failoverTimeout)
 		p.add()
 		synctest.Wait()
 		run(t, p, mounts)
@@ -85,7 +85,7 @@ func TestReadsGoOnWhileALostHostBlocks(t *testing.T) {
 func TestReadsGoOnRightAfterANewTerm(t *testing.T) {
 	t.Parallel()
 	for lost, name := range []string{"home", "partner"} {
-		for phase := time.Duration(0); phase < holdEvery*failoverTimeout; phase += failoverTimeout / 2 {
+		for phase := time.Duration(0); phase < capabilityEvery*failoverTimeout; phase += failoverTimeout / 2 {
 			t.Run(fmt.Sprint(name, " after ", phase), func(t *testing.T) {
 				onCephFS(t, func(t *testing.T, p *pair, mounts [2]*cephlike.Mount) {
 					time.Sleep(phase)

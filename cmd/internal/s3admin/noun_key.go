@@ -35,8 +35,8 @@ If a key has leaked:
 		keyDisable(open), keyEnable(open), keyLeftovers(open), keyReplace(open))
 }
 
-// heldKey is an access key with its holder.
-type heldKey struct {
+// ownedKey is an access key with its holder.
+type ownedKey struct {
 	admin.Key
 	Account string `json:"account"`
 	User    string `json:"user,omitempty"`
@@ -47,30 +47,30 @@ type heldKey struct {
 }
 
 // keysOf returns the own keys of a user, and then the keys of their key sets.
-func keysOf(w admin.Who, u *admin.User, secrets bool) []heldKey {
-	all := []heldKey{}
+func keysOf(w admin.Who, u *admin.User, secrets bool) []ownedKey {
+	all := []ownedKey{}
 	for _, set := range slices.Concat([]admin.Account{{Keys: u.Keys}}, u.Accounts) {
 		for _, k := range set.Keys {
-			held := heldKey{Key: k, Account: w.Account, User: w.User, KeySet: set.Name, State: "active", set: set}
-			held.set.Keys = nil
+			owned := ownedKey{Key: k, Account: w.Account, User: w.User, KeySet: set.Name, State: "active", set: set}
+			owned.set.Keys = nil
 			switch {
 			case k.Expires != nil && !k.Expires.After(time.Now()):
-				held.State = "expired"
+				owned.State = "expired"
 			case k.Inactive && !k.Disabled:
-				held.State = "inactive"
+				owned.State = "inactive"
 			case k.Disabled || set.Disabled || u.Disabled:
-				held.State = "disabled"
+				owned.State = "disabled"
 			}
 			if !secrets {
-				held.SecretKey = ""
+				owned.SecretKey = ""
 			}
-			all = append(all, held)
+			all = append(all, owned)
 		}
 	}
 	return all
 }
 
-func (t *table) addKeys(keys []heldKey) {
+func (t *table) addKeys(keys []ownedKey) {
 	for i := range keys {
 		k := &keys[i]
 		text := k.AccessKey + "  " + k.State
@@ -157,7 +157,7 @@ func keyList(open opener) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		keys := []heldKey{}
+		keys := []ownedKey{}
 		for _, p := range people {
 			if *user == "" || p.ID == w.ID {
 				keys = append(keys, p.Keys...)
@@ -190,7 +190,7 @@ func keyList(open opener) *cobra.Command {
 
 // keyDetails is all that decides what an access key can do, besides the policies of its holder.
 type keyDetails struct {
-	heldKey
+	ownedKey
 	Kind            string          `json:"type"` // personal or application
 	Label           string          `json:"label,omitempty"`
 	Policy          json.RawMessage `json:"policy,omitempty"`
@@ -207,11 +207,11 @@ func readKey(ctx context.Context, c *client, key string, secrets secretsWanted) 
 	if err != nil {
 		return nil, err
 	}
-	at := slices.IndexFunc(p.Keys, func(k heldKey) bool { return k.AccessKey == key })
+	at := slices.IndexFunc(p.Keys, func(k ownedKey) bool { return k.AccessKey == key })
 	if at < 0 {
 		return nil, fault.New(fault.NotFound, "the access key %q was deleted meanwhile", key)
 	}
-	k := &keyDetails{heldKey: p.Keys[at], Kind: "personal", Policy: p.Keys[at].set.Policy, holder: p.Who,
+	k := &keyDetails{ownedKey: p.Keys[at], Kind: "personal", Policy: p.Keys[at].set.Policy, holder: p.Who,
 		UserDisabled: p.Disabled && p.User != "", AccountDisabled: p.Locked}
 	k.System = p.System && k.Policy == nil
 	if k.KeySet != "" {
@@ -247,7 +247,7 @@ func (k *keyDetails) reasons() string {
 
 func (k *keyDetails) fields() table {
 	t := whoFields(k.holder)
-	t.addKeys([]heldKey{k.heldKey})
+	t.addKeys([]ownedKey{k.ownedKey})
 	t.add("created", timeText(&k.Created))
 	t.add("expires", cmp.Or(timeText(k.Expires), "never"))
 	t.add("last used", cmp.Or(timeText(k.LastUsed), "never"))

@@ -267,7 +267,7 @@ func (p *purge) deleteBuckets(ctx context.Context, has *holdings) error {
 // bucketTries bounds how often the deletion of a bucket starts over because others change it.
 const bucketTries = 5
 
-func (p *purge) deleteBucket(ctx context.Context, b *heldBucket, bar *progress.Bar) (err error) {
+func (p *purge) deleteBucket(ctx context.Context, b *bucketToPurge, bar *progress.Bar) (err error) {
 	for range bucketTries {
 		if err := p.checkDisabled(ctx); err != nil {
 			return err
@@ -283,7 +283,7 @@ func (p *purge) deleteBucket(ctx context.Context, b *heldBucket, bar *progress.B
 	return err
 }
 
-func (p *purge) tryDeleteBucket(ctx context.Context, b *heldBucket, bar *progress.Bar) error {
+func (p *purge) tryDeleteBucket(ctx context.Context, b *bucketToPurge, bar *progress.Bar) error {
 	path := "/buckets/" + url.PathEscape(b.Name)
 	now, etag, err := callIf[admin.Bucket](ctx, p.c, "GET", path, "", nil)
 	if err != nil || now.Owner != p.who.ID {

@@ -14,22 +14,22 @@ import (
 
 // holdings are what ostor account purge deletes.
 type holdings struct {
-	Account           string       `json:"account"`
-	ID                string       `json:"id"`
-	State             string       `json:"state"` // unchanged, protected or deleted
-	Users             []string     `json:"users"`
-	Roles             []string     `json:"roles"`
-	Groups            []string     `json:"groups"`
-	Policies          []string     `json:"policies"` // the managed ones
-	IdentityProviders []string     `json:"identityProviders"`
-	Keys              int64        `json:"keys"`
-	Buckets           []heldBucket `json:"buckets"`
+	Account           string          `json:"account"`
+	ID                string          `json:"id"`
+	State             string          `json:"state"` // unchanged, protected or deleted
+	Users             []string        `json:"users"`
+	Roles             []string        `json:"roles"`
+	Groups            []string        `json:"groups"`
+	Policies          []string        `json:"policies"` // the managed ones
+	IdentityProviders []string        `json:"identityProviders"`
+	Keys              int64           `json:"keys"`
+	Buckets           []bucketToPurge `json:"buckets"`
 
 	memberIDs      []string
 	administrators bool // the account or one of its users may use the management API
 }
 
-type heldBucket struct {
+type bucketToPurge struct {
 	Name       string       `json:"name"`
 	Usage      *admin.Usage `json:"usage,omitempty"` // nil while a name server cannot say it
 	ObjectLock bool         `json:"objectLock"`
@@ -38,7 +38,7 @@ type heldBucket struct {
 
 func newHoldings(w admin.Who) *holdings {
 	return &holdings{Account: w.Account, ID: w.ID, Users: []string{}, Roles: []string{}, Groups: []string{},
-		Policies: []string{}, IdentityProviders: []string{}, Buckets: []heldBucket{}}
+		Policies: []string{}, IdentityProviders: []string{}, Buckets: []bucketToPurge{}}
 }
 
 // survey finds all that the account has, and searches its buckets for protected versions.
@@ -63,7 +63,7 @@ func (p *purge) survey(ctx context.Context) (*holdings, error) {
 	err = eachBucket(ctx, p.c, p.who.ID, false, func(page *admin.BucketPage) error {
 		for i := range page.Buckets {
 			b := &page.Buckets[i]
-			has.Buckets = append(has.Buckets, heldBucket{Name: b.Name, Usage: b.Usage, ObjectLock: b.ObjectLock})
+			has.Buckets = append(has.Buckets, bucketToPurge{Name: b.Name, Usage: b.Usage, ObjectLock: b.ObjectLock})
 		}
 		return nil
 	})
@@ -89,7 +89,7 @@ func (h *holdings) addPerson(p *person) {
 
 // searchLocks reads all versions in the buckets with object lock.
 func (p *purge) searchLocks(ctx context.Context, has *holdings) error {
-	var buckets []*heldBucket
+	var buckets []*bucketToPurge
 	var total int64
 	for i := range has.Buckets {
 		if b := &has.Buckets[i]; b.ObjectLock {
@@ -116,7 +116,7 @@ func (p *purge) searchLocks(ctx context.Context, has *holdings) error {
 }
 
 // versions counts the versions and delete markers.
-func (b *heldBucket) versions() int64 {
+func (b *bucketToPurge) versions() int64 {
 	if b.Usage == nil {
 		return 0
 	}
@@ -131,7 +131,7 @@ func (h *holdings) versions() (n int64) {
 }
 
 func (h *holdings) isProtected() bool {
-	return slices.ContainsFunc(h.Buckets, func(b heldBucket) bool { return b.Locks.Protected > 0 })
+	return slices.ContainsFunc(h.Buckets, func(b bucketToPurge) bool { return b.Locks.Protected > 0 })
 }
 
 // refusal returns the error for an account with protected versions.

@@ -39,7 +39,7 @@ type person struct {
 	Created  time.Time       `json:"created"`
 	Groups   []string        `json:"operatorGroups"`
 	Policy   json.RawMessage `json:"operatorPolicy,omitempty"`
-	Keys     []heldKey       `json:"keys"`
+	Keys     []ownedKey      `json:"keys"`
 
 	Roles  []adminpolicy.Role `json:"roles,omitempty"`  // of an administrator
 	Access *admin.UserAccess  `json:"access,omitempty"` // only of show

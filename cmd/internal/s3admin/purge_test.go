@@ -177,8 +177,8 @@ func TestPurgeAfterLockOfOtherAccount(t *testing.T) {
 	must.Succeed(t, c.s3.PutBucketPolicy(t.Context(), "vault", `{"Statement":[{"Effect":"Allow","Principal":{"AWS":"`+
 		friend+`"},"Action":"s3:*","Resource":"arn:aws:s3:::vault/*"}]}`))
 	err := c.purgeWith("DELETE /buckets/vault", func() error {
-		held := s3api.Object{Bucket: "vault", Key: "a"}
-		return c.client(c.AccessKey, c.SecretKey).PutObjectLegalHold(t.Context(), held, true)
+		owned := s3api.Object{Bucket: "vault", Key: "a"}
+		return c.client(c.AccessKey, c.SecretKey).PutObjectLegalHold(t.Context(), owned, true)
 	})
 	if err == nil || !strings.Contains(err.Error(), "has just protected 1 version") {
 		t.Errorf("got %v", err)

@@ -66,7 +66,7 @@ func TestMoveAsksBeforeItDropsACL(t *testing.T) {
 	b.moves("with its ACL", from, "key=a&name=b")
 	b.setPolicy(from, "Deny", "s3:*ObjectAcl")
 	b.moves("lacks s3:GetObjectAcl", from, "key=a&name=b")
-	holds(t, from, objects{"a": "1"})
+	wantObjects(t, from, objects{"a": "1"})
 	b.moves("1 object renamed", from, "key=a&name=b&resets=1")
 	b.moves("1 object moved", from, "key=b&resets=1&bucket="+to)
 	if got := aclOf(t, to, "b"); got != aclOf(t, to, "private") {
@@ -84,11 +84,11 @@ func TestMoveBetweenAccounts(t *testing.T) {
 	wantStatus(t, access, secret, 200, "PUT", own+"/mine", "")
 	partner.moves("It belongs to another account", foreign, "key=a&name=b")
 	partner.moves("the bucket belongs to another account", own, "key=mine&bucket="+foreign)
-	holds(t, foreign, objects{"a": "1"})
+	wantObjects(t, foreign, objects{"a": "1"})
 	partner.moves("1 object renamed", foreign, "key=a&name=b&resets=1")
 	partner.moves("1 object moved", own, "key=mine&resets=1&bucket="+foreign)
 	b.setPolicy(foreign, "Allow", "s3:ListBucket")
-	holds(t, foreign, objects{"b": "1", "mine": ""}) // the bucket's owner can read both
+	wantObjects(t, foreign, objects{"b": "1", "mine": ""}) // the bucket's owner can read both
 }
 
 func TestMoveWithRestrictedKey(t *testing.T) {
@@ -118,5 +118,5 @@ func TestMoveKeepsKMSKey(t *testing.T) {
 	if got := propertiesOf(t, to, "a"); got != want || !strings.Contains(got, "payroll") {
 		t.Errorf("the copy has\n%s, want\n%s", got, want)
 	}
-	holds(t, to, objects{"a": "1"})
+	wantObjects(t, to, objects{"a": "1"})
 }

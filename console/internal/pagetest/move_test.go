@@ -52,8 +52,8 @@ func (b *browser) fill(bucket string, all objects) {
 	}
 }
 
-// holds wants exactly these objects in a bucket.
-func holds(t *testing.T, bucket string, want objects) {
+// wantObjects wants exactly these objects in a bucket.
+func wantObjects(t *testing.T, bucket string, want objects) {
 	t.Helper()
 	got := objects{}
 	for _, listed := range found(`<Key>(.*?)</Key>`, get(t, bucket, "list-type=2&encoding-type=url")) {
@@ -103,7 +103,7 @@ func TestMove(t *testing.T) {
 		if test.after == nil {
 			test.after = test.before
 		}
-		holds(t, bucket, test.after)
+		wantObjects(t, bucket, test.after)
 	}
 }
 
@@ -120,8 +120,8 @@ func TestMoveInSteps(t *testing.T) {
 		t.Error("no page has shown the progress")
 	}
 	want["d/0"] = "taken"
-	holds(t, "steps", objects{"d/0": "x"})
-	holds(t, "steps-to", want)
+	wantObjects(t, "steps", objects{"d/0": "x"})
+	wantObjects(t, "steps-to", want)
 }
 
 func TestMoveWithoutRights(t *testing.T) {
@@ -134,9 +134,9 @@ func TestMoveWithoutRights(t *testing.T) {
 		b.moves(says, "move-denied", "key=a&key=b&folder=d")
 	}
 	b.setPolicy("move-denied", "Deny", "s3:DeleteObject")
-	holds(t, "move-denied", both)
+	wantObjects(t, "move-denied", both)
 	b.moves("a was copied, but could not be deleted", "move-denied", "key=a&key=b&folder=d")
-	holds(t, "move-denied", objects{"a": "1", "b": "2", "d/a": "1"})
+	wantObjects(t, "move-denied", objects{"a": "1", "b": "2", "d/a": "1"})
 }
 
 func TestMoveWithCustomerKey(t *testing.T) {
@@ -175,7 +175,7 @@ func TestMoveWhileOthersWrite(t *testing.T) {
 				put(t, bucket, test.writes, "new")
 			}
 		}, nil).moves(test.says, bucket, "key=a&name=b")
-		holds(t, bucket, test.want)
+		wantObjects(t, bucket, test.want)
 	}
 }
 

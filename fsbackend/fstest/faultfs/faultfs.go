@@ -269,7 +269,7 @@ func (r *Rule) apply(of *file, verb, name string, land func() error) error {
 	case r.Lie:
 		return nil
 	case r.Stuck != nil:
-		return r.Stuck.hold(of, r.failure(verb, name), land)
+		return r.Stuck.delay(of, r.failure(verb, name), land)
 	case r.Land == Whole:
 		_ = land()
 	}

@@ -291,7 +291,7 @@ func TestStuckLandsLate(t *testing.T) {
 		t.Fatal(err)
 	}
 	copy(p, "used") // the caller may reuse its buffer
-	if below() != dots || stuck.Held() != 1 {
+	if below() != dots || stuck.Delayed() != 1 {
 		t.Fatal("the write was done too early")
 	}
 	h2, err := f.Open("file") // another owner writes to the file

@@ -183,7 +183,7 @@ func (f *file) read(p []byte, off int64, readAt func(p []byte, off int64) (int, 
 	switch {
 	case r.Stuck != nil:
 		var n int
-		err := r.Stuck.hold(f, r.failure("read", f.Name()), func() (err error) {
+		err := r.Stuck.delay(f, r.failure("read", f.Name()), func() (err error) {
 			if r.Stuck.Hang { // otherwise the caller has returned already and may reuse its buffer
 				n, err = readAt(p, off)
 			}
@@ -258,7 +258,7 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	case r.Stuck != nil:
 		kept := append([]byte(nil), p...) // the caller may reuse its buffer before the write is done
 		n := 0
-		err := r.Stuck.hold(f, failure, func() error {
+		err := r.Stuck.delay(f, failure, func() error {
 			m, err := f.under.WriteAt(kept, off)
 			if r.Stuck.Hang {
 				n = m

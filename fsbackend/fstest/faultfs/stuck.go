@@ -8,26 +8,26 @@ import "sync"
 type Stuck struct {
 	Hang bool // the caller waits until Release. Otherwise it gets the error of the rule at once
 
-	mu   sync.Mutex
-	held []*heldOp
-	more chan struct{} // closed when another operation is delayed
+	mu      sync.Mutex
+	delayed []*delayedOp
+	more    chan struct{} // closed when another operation is delayed
 }
 
-type heldOp struct {
+type delayedOp struct {
 	land func() error
 	end  func() // called when the operation was done or dropped
 	done chan error
 }
 
-// hold keeps an operation until Release or Drop. The file of the operation stays open that long. It
-// is nil for an operation on a name.
-func (s *Stuck) hold(of *file, failure error, land func() error) error {
-	op := &heldOp{land: land, end: func() {}, done: make(chan error, 1)}
+// delay keeps an operation until Release or Drop. The file of the operation stays open that long.
+// It is nil for an operation on a name.
+func (s *Stuck) delay(of *file, failure error, land func() error) error {
+	op := &delayedOp{land: land, end: func() {}, done: make(chan error, 1)}
 	if of != nil && !s.Hang {
 		op.end = of.keepOpen()
 	}
 	s.mu.Lock()
-	s.held = append(s.held, op)
+	s.delayed = append(s.delayed, op)
 	if s.more != nil {
 		close(s.more)
 		s.more = nil
@@ -39,18 +39,18 @@ func (s *Stuck) hold(of *file, failure error, land func() error) error {
 	return <-op.done
 }
 
-// Held returns the number of delayed operations.
-func (s *Stuck) Held() int {
+// Delayed returns the number of delayed operations.
+func (s *Stuck) Delayed() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.held)
+	return len(s.delayed)
 }
 
 // Wait waits until at least n operations are delayed.
 func (s *Stuck) Wait(n int) {
 	for {
 		s.mu.Lock()
-		if len(s.held) >= n {
+		if len(s.delayed) >= n {
 			s.mu.Unlock()
 			return
 		}
@@ -67,11 +67,11 @@ func (s *Stuck) Wait(n int) {
 // for each. Callers that were waiting continue.
 func (s *Stuck) Release() []error {
 	s.mu.Lock()
-	held := s.held
-	s.held = nil
+	delayed := s.delayed
+	s.delayed = nil
 	s.mu.Unlock()
-	errs := make([]error, len(held))
-	for i, op := range held {
+	errs := make([]error, len(delayed))
+	for i, op := range delayed {
 		errs[i] = op.land()
 		op.end()
 		op.done <- errs[i]
@@ -82,10 +82,10 @@ func (s *Stuck) Release() []error {
 // Drop forgets all delayed operations, so they are never done. Callers that were waiting get err.
 func (s *Stuck) Drop(err error) {
 	s.mu.Lock()
-	held := s.held
-	s.held = nil
+	delayed := s.delayed
+	s.delayed = nil
 	s.mu.Unlock()
-	for _, op := range held {
+	for _, op := range delayed {
 		op.end()
 		op.done <- err
 	}

@@ -335,7 +335,7 @@ func (c *Cluster) Status() Status {
 	st := Status{JournalBytes: s.journal.Load(), Rules: []RuleStatus{}, Stores: s.storeStatus()}
 	for i, h := range s.hosts {
 		h.mu.Lock()
-		one := HostStatus{Host: i, Power: !h.off.Load(), Frozen: h.frozen != nil, Stuck: len(h.held),
+		one := HostStatus{Host: i, Power: !h.off.Load(), Frozen: h.frozen != nil, Stuck: len(h.delayed),
 			Waiting: int(h.waiting.Load()), Budget: -1, Boots: h.boot.Load()}
 		if i < len(c.points) {
 			one.Mount = c.points[i]

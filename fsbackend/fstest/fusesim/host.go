@@ -31,18 +31,18 @@ type simHost struct {
 	off     atomic.Bool  // has no power
 	waiting atomic.Int32 // number of callers in wait
 
-	mu     sync.Mutex // protects the fields below
-	cut    syscall.Errno
-	frozen chan struct{} // closed by heal; nil = not frozen
-	held   []heldOp      // delayed operations, in order
-	wake   chan struct{} // closed by release. Operations that hang because of a rule wait for it
-	lost   bool          // release has dropped these operations
-	budget *budget       // nil = no limit
-	files  map[*file]struct{}
+	mu      sync.Mutex // protects the fields below
+	cut     syscall.Errno
+	frozen  chan struct{} // closed by heal; nil = not frozen
+	delayed []delayedOp   // delayed operations, in order
+	wake    chan struct{} // closed by release. Operations that hang because of a rule wait for it
+	lost    bool          // release has dropped these operations
+	budget  *budget       // nil = no limit
+	files   map[*file]struct{}
 }
 
-// heldOp is an operation that is done later.
-type heldOp struct {
+// delayedOp is an operation that is done later.
+type delayedOp struct {
 	land func() syscall.Errno
 }
 
@@ -134,7 +134,7 @@ func (h *simHost) enter(
 		h.mu.Unlock()
 		return verdict{}, errno
 	case "error":
-		h.hold(late)
+		h.delay(late)
 		return verdict{}, r.errno
 	}
 	v := verdict{errno: r.errno, land: r.Land, flip: r.Flip, lie: r.Lie}
@@ -163,7 +163,7 @@ func (h *simHost) wait(ctx context.Context, until chan struct{}, late func() fun
 		case <-again:
 		}
 		if caller, ok := fuse.FromContext(ctx); !ok || killed(caller.Pid) {
-			h.hold(late)
+			h.delay(late)
 			return syscall.EINTR
 		}
 		again = time.After(killPoll)
@@ -189,54 +189,54 @@ func killed(tid uint32) bool {
 	return true
 }
 
-func (h *simHost) hold(late func() func() syscall.Errno) {
+func (h *simHost) delay(late func() func() syscall.Errno) {
 	if late == nil {
 		return
 	}
 	land := late()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.held = append(h.held, heldOp{land})
+	h.delayed = append(h.delayed, delayedOp{land})
 }
 
 // release does all delayed operations in the order in which they were issued, or forgets them. It
 // returns their number.
 func (h *simHost) release(drop bool) int {
 	h.mu.Lock()
-	held := h.held
+	delayed := h.delayed
 	wake := h.wake
-	h.held = nil
+	h.delayed = nil
 	h.wake = nil
 	h.lost = drop
 	h.mu.Unlock()
 	if !drop {
-		for _, op := range held {
+		for _, op := range delayed {
 			_ = op.land() // the caller has gone
 		}
 	}
 	if wake != nil {
 		close(wake)
 	}
-	return len(held)
+	return len(delayed)
 }
 
 // heal ends a partition or a freeze. Before that, it does the operations that were issued in the
 // meantime. It returns their number.
 func (h *simHost) heal() int {
 	h.mu.Lock()
-	held := h.held
+	delayed := h.delayed
 	frozen := h.frozen
-	h.held = nil
+	h.delayed = nil
 	h.frozen = nil
 	h.cut = 0
 	h.mu.Unlock()
-	for _, op := range held {
+	for _, op := range delayed {
 		_ = op.land()
 	}
 	if frozen != nil {
 		close(frozen)
 	}
-	return len(held)
+	return len(delayed)
 }
 
 // run runs an operation that returns only an errno. boot is the boot in which it started. late

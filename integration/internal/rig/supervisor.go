@@ -26,10 +26,10 @@ type Supervisor struct {
 	t      T
 	wanted func() map[string]*exec.Cmd
 
-	mu      sync.Mutex
-	running map[string]*harness.Process // the present or last process with each name
-	held    map[string]bool             // these must not start
-	allHeld bool
+	mu         sync.Mutex
+	running    map[string]*harness.Process // the present or last process with each name
+	blocked    map[string]bool             // these must not start
+	allBlocked bool
 }
 
 // Supervise runs the commands that wanted returns, by their names. It calls wanted several times
@@ -38,7 +38,7 @@ func Supervise(t T, logPath string, wanted func() map[string]*exec.Cmd) *Supervi
 	t.Helper()
 	log, err := os.OpenFile(logPath, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	must.Succeed(t, err)
-	s := &Supervisor{Log: log, t: t, wanted: wanted, running: map[string]*harness.Process{}, held: map[string]bool{}}
+	s := &Supervisor{Log: log, t: t, wanted: wanted, running: map[string]*harness.Process{}, blocked: map[string]bool{}}
 	stop := pause.Every(250*time.Millisecond, s.startMissing)
 	t.Cleanup(func() {
 		stop()
@@ -53,11 +53,11 @@ func Supervise(t T, logPath string, wanted func() map[string]*exec.Cmd) *Supervi
 func (s *Supervisor) startMissing() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.allHeld {
+	if s.allBlocked {
 		return
 	}
 	for name, cmd := range s.wanted() {
-		if last := s.running[name]; s.held[name] || last != nil && last.Running() {
+		if last := s.running[name]; s.blocked[name] || last != nil && last.Running() {
 			continue
 		}
 		cmd.Stderr = s.Log
@@ -85,7 +85,7 @@ func (s *Supervisor) Signal(name string, sig syscall.Signal) {
 // End ends a process with a signal. It stays down until [Supervisor.Start].
 func (s *Supervisor) End(name string, sig syscall.Signal) {
 	s.mu.Lock()
-	s.held[name] = true
+	s.blocked[name] = true
 	p := s.running[name]
 	s.mu.Unlock()
 	if p != nil {
@@ -97,7 +97,7 @@ func (s *Supervisor) End(name string, sig syscall.Signal) {
 // Start starts a process after [Supervisor.End].
 func (s *Supervisor) Start(name string) {
 	s.mu.Lock()
-	delete(s.held, name)
+	delete(s.blocked, name)
 	s.mu.Unlock()
 	s.startMissing()
 }
@@ -111,7 +111,7 @@ func (s *Supervisor) Restart(name string, sig syscall.Signal) {
 // EndAll ends all processes at once. They stay down until [Supervisor.StartAll].
 func (s *Supervisor) EndAll(sig syscall.Signal) {
 	s.mu.Lock()
-	s.allHeld = true
+	s.allBlocked = true
 	all := slices.Collect(maps.Values(s.running))
 	s.mu.Unlock()
 	for _, p := range all {
@@ -125,7 +125,7 @@ func (s *Supervisor) EndAll(sig syscall.Signal) {
 // StartAll starts the processes after [Supervisor.EndAll].
 func (s *Supervisor) StartAll() {
 	s.mu.Lock()
-	s.allHeld = false
+	s.allBlocked = false
 	s.mu.Unlock()
 	s.startMissing()
 }

@@ -182,7 +182,7 @@ func (b *bucket) list(ctx context.Context, query url.Values, prefix string) list
 	})
 	isForeign := func(e s3client.Entry) bool { return !strings.HasPrefix(e.Key, prefix) }
 	return func(yield func([]s3client.Entry, error) bool) {
-		var held []s3client.Entry // of the last key, which the next page may continue
+		var pending []s3client.Entry // of the last key, which the next page may continue
 		for !pages.Done {
 			page, err := pages.Next(ctx)
 			if i := slices.IndexFunc(page, isForeign); i >= 0 {
@@ -192,13 +192,13 @@ func (b *bucket) list(ctx context.Context, query url.Values, prefix string) list
 				yield(nil, err)
 				return
 			}
-			page = slices.Concat(held, page)
+			page = slices.Concat(pending, page)
 			slices.SortStableFunc(page, func(x, y s3client.Entry) int { return strings.Compare(x.Key, y.Key) })
 			n := len(page)
 			for !pages.Done && n > 0 && page[n-1].Key == page[len(page)-1].Key {
 				n--
 			}
-			held = page[n:]
+			pending = page[n:]
 			if n > 0 && !yield(page[:n], nil) {
 				return
 			}

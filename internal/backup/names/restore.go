@@ -27,7 +27,7 @@
 // # Goroutines
 //
 // One goroutine for each name server finds out whether it runs. The caller waits for all of them.
-// The package has no locks. A restore from a directory holds backups.Hold, and then one lease at a
+// The package has no locks. A restore from a directory holds backups.Lock, and then one lease at a
 // time.
 package names
 
@@ -71,7 +71,7 @@ type Result struct {
 
 // FromDir returns stopped name servers to a point in time.
 func FromDir(ctx context.Context, e *daemon.Env, o Options) (*Result, error) {
-	release, err := backups.Hold(o.Dir)
+	release, err := backups.Lock(o.Dir)
 	if err != nil {
 		return nil, err
 	}

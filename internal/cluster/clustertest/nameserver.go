@@ -39,7 +39,7 @@ func NameServer(t *testing.T, open func(t *testing.T) NameServerSetup) {
 		{"Seal", testSeal},
 		{"SealForce", testSealForce},
 		{"SealEpochs", testSealEpochs},
-		{"Hold", testHold},
+		{"Hold", testCloseBucket},
 		{"Guards", testGuards},
 		{"GuardExpiry", testGuardExpiry},
 		{"Entry", testEntry},
@@ -467,9 +467,9 @@ func testSealForce(s *suite) {
 	equal(s, u, cluster.UploadPage{})
 }
 
-// testHold closes a bucket and opens it again, which must change nothing. Only a seal aborts the
-// uploads.
-func testHold(s *suite) {
+// testCloseBucket closes a bucket and opens it again, which must change nothing. Only a seal aborts
+// the uploads.
+func testCloseBucket(s *suite) {
 	id, parts := s.upload("up", 2)
 	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 3))
 	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 4))

@@ -315,11 +315,11 @@ func (m *Move) renameBelow(name string) error {
 // Cancel ends a move that is not done, and lets the old store serve again. It deletes the copy if
 // target has it, and reports whether it has done so. target is nil if the directory is gone.
 func Cancel(ctx context.Context, source, target fsbackend.FS) (deleted bool, err error) {
-	held, err := lock(source)
+	sourceLock, err := lock(source)
 	if err != nil {
 		return false, err
 	}
-	defer func() { err = errors.Join(err, held.Close()) }()
+	defer func() { err = errors.Join(err, sourceLock.Close()) }()
 	record, _, err := Read(source)
 	if err != nil {
 		return false, err

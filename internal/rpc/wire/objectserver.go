@@ -32,7 +32,7 @@ type ObjectServer struct{ To ObjectCaller }
 var (
 	_ cluster.ObjectServer = ObjectServer{}
 	_ cluster.Locator      = ObjectServer{}
-	_ cluster.Holder       = ObjectServer{}
+	_ cluster.Pinner       = ObjectServer{}
 	_ cluster.Trash        = ObjectServer{}
 )
 
@@ -198,43 +198,43 @@ func (s ObjectServer) Locate(ctx context.Context, id cluster.ObjectID, offset, l
 	return locate.send(ctx, s.To, readObjectRequest{id, offset, length})
 }
 
-type holdRequest struct {
-	Hold  cluster.HoldID
+type pinRequest struct {
+	Pin   cluster.PinID
 	Range readObjectRequest
 }
 
-var holdRange = newCall(76, "HOLD_RANGE", idempotent,
-	func(c *codec, v *holdRequest) {
-		u64(c, &v.Hold)
+var pinRange = newCall(76, "HOLD_RANGE", idempotent,
+	func(c *codec, v *pinRequest) {
+		u64(c, &v.Pin)
 		readObject.request(c, &v.Range)
 	},
 	(*codec).bytes,
-	func(srv objectServer, ctx context.Context, r holdRequest) ([]byte, error) {
-		h, ok := srv.ObjectServer.(cluster.Holder)
+	func(srv objectServer, ctx context.Context, r pinRequest) ([]byte, error) {
+		h, ok := srv.ObjectServer.(cluster.Pinner)
 		if !ok {
 			return nil, nil
 		}
-		return h.Hold(ctx, r.Hold, r.Range.ID, r.Range.Offset, r.Range.Length)
+		return h.Pin(ctx, r.Pin, r.Range.ID, r.Range.Offset, r.Range.Length)
 	})
 
-// Hold implements cluster.Holder.
-func (s ObjectServer) Hold(ctx context.Context, hold cluster.HoldID, id cluster.ObjectID, offset, length int64) (
+// Pin implements cluster.Pinner.
+func (s ObjectServer) Pin(ctx context.Context, pin cluster.PinID, id cluster.ObjectID, offset, length int64) (
 	[]byte, error) {
-	return holdRange.send(ctx, s.To, holdRequest{hold, readObjectRequest{id, offset, length}})
+	return pinRange.send(ctx, s.To, pinRequest{pin, readObjectRequest{id, offset, length}})
 }
 
-var renewHold = newCall(77, "RENEW_HOLD", idempotent, u64[cluster.HoldID], empty,
-	noReply(func(srv objectServer, ctx context.Context, hold cluster.HoldID) error {
-		h, ok := srv.ObjectServer.(cluster.Holder)
+var renewPin = newCall(77, "RENEW_HOLD", idempotent, u64[cluster.PinID], empty,
+	noReply(func(srv objectServer, ctx context.Context, pin cluster.PinID) error {
+		h, ok := srv.ObjectServer.(cluster.Pinner)
 		if !ok {
 			return fault.New(fault.NotFound, "this object server holds no ranges")
 		}
-		return h.RenewHold(ctx, hold)
+		return h.RenewPin(ctx, pin)
 	}))
 
-// RenewHold implements cluster.Holder.
-func (s ObjectServer) RenewHold(ctx context.Context, hold cluster.HoldID) error {
-	return renewHold.do(ctx, s.To, hold)
+// RenewPin implements cluster.Pinner.
+func (s ObjectServer) RenewPin(ctx context.Context, pin cluster.PinID) error {
+	return renewPin.do(ctx, s.To, pin)
 }
 
 var usedBytes = newCall(59, "USED_BYTES", idempotent, empty, u64[int64],

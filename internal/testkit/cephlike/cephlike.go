@@ -17,14 +17,14 @@ import (
 type Cluster struct {
 	fs fsbackend.FS
 
-	mu      sync.Mutex
-	holds   map[string][]*Mount // by directory
-	changed chan struct{}       // closed when a client is evicted or comes back
+	mu           sync.Mutex
+	capabilities map[string][]*Mount // by directory
+	changed      chan struct{}       // closed when a client is evicted or comes back
 }
 
 // New returns a cluster that stores its files in fsys.
 func New(fsys fsbackend.FS) *Cluster {
-	return &Cluster{fs: fsys, holds: map[string][]*Mount{}, changed: make(chan struct{})}
+	return &Cluster{fs: fsys, capabilities: map[string][]*Mount{}, changed: make(chan struct{})}
 }
 
 // Mount is the client of one host.
@@ -92,8 +92,8 @@ func (m *Mount) look(dir string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.awaitLocked(func() bool { return !m.lost && m.changing[dir] == 0 })
-	if !slices.Contains(c.holds[dir], m) {
-		c.holds[dir] = append(c.holds[dir], m)
+	if !slices.Contains(c.capabilities[dir], m) {
+		c.capabilities[dir] = append(c.capabilities[dir], m)
 	}
 }
 
@@ -104,9 +104,9 @@ func (m *Mount) change(dir string) {
 	defer c.mu.Unlock()
 	blocks := func(other *Mount) bool { return other.lost && !other.evicted }
 	m.changing[dir]++
-	c.awaitLocked(func() bool { return !m.lost && !slices.ContainsFunc(c.holds[dir], blocks) })
+	c.awaitLocked(func() bool { return !m.lost && !slices.ContainsFunc(c.capabilities[dir], blocks) })
 	m.changing[dir]--
-	c.holds[dir] = nil
+	c.capabilities[dir] = nil
 	c.wakeLocked()
 }
 

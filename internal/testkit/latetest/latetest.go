@@ -221,7 +221,7 @@ func (r *run) stop() {
 
 // landIfDue ends a step.
 func (r *run) landIfDue() {
-	if r.stuck.Held() == 0 {
+	if r.stuck.Delayed() == 0 {
 		return
 	}
 	if r.delay > 0 {

@@ -63,25 +63,25 @@ func Raw(w io.Writer) io.Writer {
 }
 
 type writer struct {
-	mu   sync.Mutex
-	to   io.Writer
-	held string // the beginning of a character
+	mu      sync.Mutex
+	to      io.Writer
+	partial string // the beginning of a character
 }
 
 func (w *writer) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.held == "" && isPlainASCII(p) { // nearly all lines of an access log
+	if w.partial == "" && isPlainASCII(p) { // nearly all lines of an access log
 		return w.to.Write(p)
 	}
-	s := w.held + string(p)
+	s := w.partial + string(p)
 	end := len(s)
 	for i := max(end-utf8.UTFMax+1, 0); i < end; i++ {
 		if !utf8.FullRuneInString(s[i:]) {
 			end = i
 		}
 	}
-	w.held = s[end:]
+	w.partial = s[end:]
 	if _, err := io.WriteString(w.to, Text(s[:end])); err != nil {
 		return 0, err
 	}

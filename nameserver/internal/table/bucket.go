@@ -76,7 +76,7 @@ const (
 	SealedEmpty  SealState = 0 // the bucket was empty
 	SealedForced SealState = 1 // the content of the bucket is garbage
 	Unsealed     SealState = 2 // the seal was taken back
-	Held         SealState = 3 // closed until the deletion is decided; nothing is removed
+	Closed       SealState = 3 // closed until the deletion is decided; nothing is removed
 	NeverSealed  SealState = 255
 )
 
@@ -85,8 +85,8 @@ func (v Seal) Sealed() bool { return v.State <= SealedForced }
 
 func (v Seal) Encode() []byte {
 	format := byte(formatSeal)
-	if v.State == Held {
-		format = formatHold
+	if v.State == Closed {
+		format = formatClosed
 	}
 	return binary.LittleEndian.AppendUint64([]byte{format, byte(v.State)}, uint64(v.Epoch))
 }
@@ -96,8 +96,8 @@ func DecodeSeal(b []byte) (Seal, error) {
 	switch {
 	case len(b) == 2 && b[0] == 1 && b[1] <= byte(SealedForced): // format 1 has no epoch, which counts as 0
 		return Seal{State: SealState(b[1])}, nil
-	case len(b) == 10 && (b[0] == formatSeal && b[1] <= byte(Unsealed) || b[0] == formatHold && b[1] == byte(Held)):
+	case len(b) == 10 && (b[0] == formatSeal && b[1] <= byte(Unsealed) || b[0] == formatClosed && b[1] == byte(Closed)):
 		return Seal{SealState(b[1]), cluster.Epoch(binary.LittleEndian.Uint64(b[2:]))}, nil
 	}
-	return Seal{}, fault.Undecodable("the seal", b, formatHold)
+	return Seal{}, fault.Undecodable("the seal", b, formatClosed)
 }

@@ -10,50 +10,50 @@ import (
 	"ostor/internal/fault"
 )
 
-// Hold implements cluster.Holder.
-func (s *Server) Hold(ctx context.Context, hold cluster.HoldID, id cluster.ObjectID, offset, length int64) (
+// Pin implements cluster.Pinner.
+func (s *Server) Pin(ctx context.Context, pinID cluster.PinID, id cluster.ObjectID, offset, length int64) (
 	[]byte, error) {
 	return s.lend(ctx, id, offset, length, (*location).encode, func(release func()) {
-		s.holds.add(hold, pinFor+s.pinLonger, release)
+		s.pinTimers.add(pinID, pinFor+s.pinLonger, release)
 	})
 }
 
-// RenewHold implements cluster.Holder.
-func (s *Server) RenewHold(_ context.Context, hold cluster.HoldID) error {
+// RenewPin implements cluster.Pinner.
+func (s *Server) RenewPin(_ context.Context, pinID cluster.PinID) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
 	defer s.leave()
-	if !s.holds.renew(hold, pinFor+s.pinLonger) {
-		return fault.New(fault.NotFound, "objserver: hold %x has ended", hold)
+	if !s.pinTimers.renew(pinID, pinFor+s.pinLonger) {
+		return fault.New(fault.NotFound, "objserver: hold %x has ended", pinID)
 	}
 	return nil
 }
 
-// holds has the timers that end the pins of Hold.
-type holds struct {
+// pinTimers has the timers that end the pins of Pin.
+type pinTimers struct {
 	mu     sync.Mutex
-	timers map[cluster.HoldID]*time.Timer
+	timers map[cluster.PinID]*time.Timer
 }
 
-func (h *holds) add(id cluster.HoldID, d time.Duration, release func()) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.timers == nil {
-		h.timers = make(map[cluster.HoldID]*time.Timer)
+func (p *pinTimers) add(id cluster.PinID, d time.Duration, release func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.timers == nil {
+		p.timers = make(map[cluster.PinID]*time.Timer)
 	}
-	h.timers[id] = time.AfterFunc(d, func() {
-		h.mu.Lock()
-		delete(h.timers, id)
-		h.mu.Unlock()
+	p.timers[id] = time.AfterFunc(d, func() {
+		p.mu.Lock()
+		delete(p.timers, id)
+		p.mu.Unlock()
 		release()
 	})
 }
 
-func (h *holds) renew(id cluster.HoldID, d time.Duration) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	t := h.timers[id]
+func (p *pinTimers) renew(id cluster.PinID, d time.Duration) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	t := p.timers[id]
 	if t == nil || !t.Stop() {
 		return false
 	}
