@@ -401,19 +401,19 @@ func (p *entitiesPage) Link(e *entity.Entity) entityLink { return entityLink{e.R
 
 func nameHas(name, text string) bool { return strings.Contains(entity.Fold(name), entity.Fold(text)) }
 
-// holdersPart has some of the users of a group, or of the entities that have a policy.
-type holdersPart struct {
+// identitiesPart has some of the users of a group, or of the entities that have a policy.
+type identitiesPart struct {
 	listPart[entityLink]
 	Of         entityLink
 	Count      int64
 	Find, Next string
 }
 
-func (req *request) readHolders(r *reader, action string, of entityLink) holdersPart {
+func (req *request) readIdentities(r *reader, action string, of entityLink) identitiesPart {
 	q := req.r.URL.Query()
-	p := holdersPart{Of: of, Find: strings.TrimSpace(q.Get("find"))}
+	p := identitiesPart{Of: of, Find: strings.TrimSpace(q.Get("find"))}
 	p.listPart = readPart(r, action, of.Ref, func(e *entity.Entity) (rows []entityLink) {
-		rights, boundary, err := r.Holders(e)
+		rights, boundary, err := r.IdentitiesOf(e)
 		r.ok(err)
 		all := slices.Compact(r.links(slices.Concat(rights, boundary)...))
 		p.Count = int64(len(all))

@@ -12,15 +12,15 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// keyHolder is a user with the page that shows their keys.
-type keyHolder struct {
+// keyOwner is a user with the page that shows their keys.
+type keyOwner struct {
 	user         string // "" = the user
 	section, url string
 }
 
-var ownKeys = keyHolder{"", "Access keys", "./account/keys"}
+var ownKeys = keyOwner{"", "Access keys", "./account/keys"}
 
-func keysOfUser(l entityLink) keyHolder { return keyHolder{l.Name, l.Of().Title, l.URL()} }
+func keysOfUser(l entityLink) keyOwner { return keyOwner{l.Name, l.Of().Title, l.URL()} }
 
 // keysPage has the user's keys, and the form for a new one.
 type keysPage struct {
@@ -104,7 +104,7 @@ func (req *request) changeOwnKeys() error {
 	return req.changeKeys(ownKeys)
 }
 
-func (req *request) changeKeys(h keyHolder) error {
+func (req *request) changeKeys(h keyOwner) error {
 	switch do, key := req.field("do"), req.field("key"); do {
 	case "key":
 		return req.createApplicationKey(h)
@@ -122,7 +122,7 @@ func (req *request) changeKeys(h keyHolder) error {
 	return errOldPage
 }
 
-func (req *request) removeExpired(h keyHolder) error {
+func (req *request) removeExpired(h keyOwner) error {
 	return req.changeIAM(h.url, "Expired keys removed.", func(t *iam.Tx) error {
 		e, err := t.Keys(h.user)
 		if err != nil {
@@ -137,7 +137,7 @@ func (req *request) removeExpired(h keyHolder) error {
 	})
 }
 
-func (req *request) createApplicationKey(h keyHolder) error {
+func (req *request) createApplicationKey(h keyOwner) error {
 	s, err := req.readScope()
 	if err != nil {
 		return err
@@ -156,7 +156,7 @@ func (req *request) createApplicationKey(h keyHolder) error {
 	return req.createKey(h, wanted, s.path())
 }
 
-func (req *request) createKey(h keyHolder, wanted entity.Key, path string) error {
+func (req *request) createKey(h keyOwner, wanted entity.Key, path string) error {
 	var made entity.Key
 	err := req.inAccount(func(t *iam.Tx) (err error) {
 		made, err = t.CreateKey(h.user, wanted)
@@ -173,7 +173,7 @@ func (req *request) createKey(h keyHolder, wanted entity.Key, path string) error
 	return req.showKeyOf(h, made, path)
 }
 
-func (req *request) showKeyOf(h keyHolder, k entity.Key, path string) error {
+func (req *request) showKeyOf(h keyOwner, k entity.Key, path string) error {
 	return req.showNewKeys(h.section,
-		&newKeyPage{Holder: cmp.Or(h.user, req.email()), Back: h.url, Keys: []entity.Key{k}, path: path})
+		&newKeyPage{Identity: cmp.Or(h.user, req.email()), Back: h.url, Keys: []entity.Key{k}, path: path})
 }

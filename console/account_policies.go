@@ -11,11 +11,11 @@ import (
 
 // editorPage edits an inline policy, or a managed policy that does not exist yet.
 type editorPage struct {
-	Section entityKind
-	Holder  string // of an inline policy
-	URL     string // takes the form, and is the way back
-	Name    string // "" = a new policy
-	Policy  policyPart
+	Section  entityKind
+	Identity string // of an inline policy
+	URL      string // takes the form, and is the way back
+	Name     string // "" = a new policy
+	Policy   policyPart
 }
 
 // showDraft opens the editor with the policy of the scope in the form.
@@ -95,12 +95,12 @@ func (req *request) createManaged(k entityKind) error {
 // managedPage is the page of a managed policy.
 type managedPage struct {
 	entityLink
-	Entity   *entity.Entity // nil without GetPolicy
-	Policy   policyPart     // has no text without GetPolicyVersion
-	Versions listPart[entity.Version]
-	Default  int
-	Dropped  int // the version that makes room for the next one; 0 = there is room
-	Holders  holdersPart
+	Entity     *entity.Entity // nil without GetPolicy
+	Policy     policyPart     // has no text without GetPolicyVersion
+	Versions   listPart[entity.Version]
+	Default    int
+	Dropped    int // the version that makes room for the next one; 0 = there is room
+	Identities identitiesPart
 }
 
 func (req *request) showManaged(l entityLink) error {
@@ -120,13 +120,13 @@ func (req *request) showManaged(l entityLink) error {
 			slices.Reverse(all)
 			return all
 		})
-		p.Holders = req.readHolders(r, "ListEntitiesForPolicy", l)
+		p.Identities = req.readIdentities(r, "ListEntitiesForPolicy", l)
 	})
 	switch {
 	case err != nil:
 		return req.showRefusal(l.Of().Title, err)
 	case req.isPart():
-		return req.fragment("account-policy", "holder-rows", p.Holders)
+		return req.fragment("account-policy", "identity-rows", p.Identities)
 	}
 	return req.show("account-policy", l.Of().Title, l.Name, p)
 }

@@ -12,7 +12,7 @@ import (
 
 // newKeyPage shows keys that were just made. It is the only page with a secret key.
 type newKeyPage struct {
-	Holder   string
+	Identity string
 	Back     string // URL
 	Keys     []entity.Key
 	Endpoint endpoint

@@ -100,7 +100,7 @@ func (req *request) newKey() admin.NewKey {
 }
 
 func (req *request) showKeys(u *admin.User, keys []admin.Key) error {
-	p := &newKeyPage{Holder: nameOf(*u), Back: operatorURL(*u)}
+	p := &newKeyPage{Identity: nameOf(*u), Back: operatorURL(*u)}
 	for _, k := range keys {
 		p.Keys = append(p.Keys, entity.Key{AccessKey: k.AccessKey, Secret: k.SecretKey})
 	}

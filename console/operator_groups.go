@@ -48,10 +48,10 @@ func compareFolded(a, b string) int { return strings.Compare(strings.ToLower(a),
 
 // operatorGroupPage is the page of an operator group, also of one that does not exist yet.
 type operatorGroupPage struct {
-	Name      string
-	Policy    policyPart
-	Holders   []navItem
-	More, New bool
+	Name       string
+	Policy     policyPart
+	Identities []navItem
+	More, New  bool
 }
 
 // newGroupPolicy allows reading everything. People change it more easily than they write one.
@@ -91,9 +91,9 @@ func (req *request) showOperatorGroup() error {
 	names := fullNames{}
 	for i := range users.Users {
 		u := &users.Users[i]
-		p.Holders = append(p.Holders, navItem{Text: names.of(req, u), URL: operatorURL(*u)})
+		p.Identities = append(p.Identities, navItem{Text: names.of(req, u), URL: operatorURL(*u)})
 	}
-	slices.SortFunc(p.Holders, func(a, b navItem) int { return compareFolded(a.Text, b.Text) })
+	slices.SortFunc(p.Identities, func(a, b navItem) int { return compareFolded(a.Text, b.Text) })
 	p.More = users.Next != ""
 	return req.show("operator-group", operatorGroupsSection, p.Name, p)
 }

@@ -220,5 +220,5 @@ func (e *Env) open(ctx context.Context, id cluster.ServiceID, l *lease.Lease, se
 // hasLinks reports whether a name server may have a name that refers to an object.
 func hasLinks(ctx context.Context, s *nameserver.Server) bool {
 	found := errors.New("there is one")
-	return s.EachLink(ctx, func(cluster.ServiceID, cluster.LinkHolder, int64) error { return found }) != nil
+	return s.EachLink(ctx, func(cluster.ServiceID, cluster.Referrer, int64) error { return found }) != nil
 }

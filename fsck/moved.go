@@ -264,14 +264,14 @@ func (s *search) addCandidates(ctx context.Context, server cluster.ServiceID, ba
 	named := map[cluster.ObjectID]bool{}
 	free := ids
 	for _, ns := range s.names {
-		holders, err := ns.FindLinks(ctx, server, ids)
+		referrers, err := ns.FindLinks(ctx, server, ids)
 		if err == nil {
 			free, err = ns.Unnamed(ctx, server, free)
 		}
 		if err != nil {
 			return err
 		}
-		for _, h := range holders {
+		for _, h := range referrers {
 			named[h.Object] = true
 		}
 	}

@@ -104,7 +104,7 @@ type names struct {
 // nameOf is a name of an object: its name server, and where the bytes are.
 type nameOf struct {
 	server cluster.ServiceID
-	cluster.LinkHolder
+	cluster.Referrer
 	link cluster.Link
 	size int64
 }
@@ -120,7 +120,7 @@ func (n *names) each(ctx context.Context, fn func(nameOf) error) error {
 		if ns == nil {
 			continue
 		}
-		err := ns.EachLink(ctx, func(server cluster.ServiceID, h cluster.LinkHolder, size int64) error {
+		err := ns.EachLink(ctx, func(server cluster.ServiceID, h cluster.Referrer, size int64) error {
 			return fn(nameOf{id, h, cluster.Link{Server: server, Object: h.Object}, size})
 		})
 		if errors.Is(err, fault.Corrupt) {
@@ -142,7 +142,7 @@ func (n *names) compare(ctx context.Context) error {
 		}
 		n.begin("compare the names of name server %s with the objects", id)
 		var links atomic.Int64
-		err := ns.EachLink(ctx, func(server cluster.ServiceID, h cluster.LinkHolder, size int64) error {
+		err := ns.EachLink(ctx, func(server cluster.ServiceID, h cluster.Referrer, size int64) error {
 			links.Add(1)
 			name := nameOf{id, h, cluster.Link{Server: server, Object: h.Object}, size}
 			if n.objects[server] != nil {
@@ -180,7 +180,7 @@ func (n *names) compare(ctx context.Context) error {
 
 // where describes a name in reports.
 func (n *names) where(ctx context.Context, name nameOf) string {
-	return n.buckets.describe(ctx, name.LinkHolder, n.bucketListers)
+	return n.buckets.describe(ctx, name.Referrer, n.bucketListers)
 }
 
 func (r *run) bucketListers(yield func(cluster.BucketLister) bool) {
@@ -263,7 +263,7 @@ type bucketCache struct {
 	names map[cluster.BucketID]string
 }
 
-func (c *bucketCache) describe(ctx context.Context, h cluster.LinkHolder, from iter.Seq[cluster.BucketLister]) string {
+func (c *bucketCache) describe(ctx context.Context, h cluster.Referrer, from iter.Seq[cluster.BucketLister]) string {
 	c.once.Do(func() { c.names = bucketNames(ctx, from) })
 	return fmt.Sprintf("bucket %s, key %q, version %s, part %d", cmp.Or(c.names[h.Bucket], h.Bucket.String()), h.Key,
 		h.Version, h.Part)

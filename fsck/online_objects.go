@@ -50,7 +50,7 @@ func (r *online) nameDamaged(ctx context.Context, t *taskStep, damaged []cluster
 		t.found(t.Service, "%s", d.Problem)
 		for _, id := range d.IDs {
 			for _, n := range names[id] {
-				t.found(n.server, "%s: its bytes are damaged: %s", r.where(ctx, n.LinkHolder), d.Problem)
+				t.found(n.server, "%s: its bytes are damaged: %s", r.where(ctx, n.Referrer), d.Problem)
 			}
 		}
 	}
@@ -82,8 +82,8 @@ func (r *online) checkNamed(ctx context.Context, t *taskStep, objects []cluster.
 	for _, id := range shared {
 		for _, n := range names[id] {
 			if first := names[id][0]; n.Bucket != first.Bucket || n.Key != first.Key { // else its slot is moving
-				t.found(n.server, "%s: object %s of %s also belongs to another name: %s", r.where(ctx, n.LinkHolder),
-					id, t.Service, r.where(ctx, first.LinkHolder))
+				t.found(n.server, "%s: object %s of %s also belongs to another name: %s", r.where(ctx, n.Referrer),
+					id, t.Service, r.where(ctx, first.Referrer))
 			}
 		}
 	}
@@ -152,12 +152,12 @@ func (r *online) namesOf(ctx context.Context, server cluster.ServiceID, ids []cl
 	names := map[cluster.ObjectID][]nameOf{}
 	for some := range slices.Chunk(ids, cluster.MaxFindLinks) {
 		for _, id := range r.volume.Names {
-			holders, err := r.Servers.Name(id).FindLinks(ctx, server, some)
+			referrers, err := r.Servers.Name(id).FindLinks(ctx, server, some)
 			if err != nil {
 				return names, err
 			}
-			for _, h := range holders {
-				names[h.Object] = append(names[h.Object], nameOf{server: id, LinkHolder: h})
+			for _, h := range referrers {
+				names[h.Object] = append(names[h.Object], nameOf{server: id, Referrer: h})
 			}
 		}
 	}

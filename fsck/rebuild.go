@@ -226,7 +226,7 @@ func (r *run) collectNames(ctx context.Context) error {
 				"name server %s is damaged, and a rebuild would drop the objects of its lost names: restore it first",
 				id)
 		}
-		err = n.EachLink(ctx, func(server cluster.ServiceID, h cluster.LinkHolder, size int64) error {
+		err = n.EachLink(ctx, func(server cluster.ServiceID, h cluster.Referrer, size int64) error {
 			add(cluster.Link{Server: server, Object: h.Object}, size)
 			return nil
 		})

@@ -29,7 +29,7 @@ func (r *run) refillMissing(ctx context.Context) error {
 			if r.objects[n.link.Server] == nil {
 				continue
 			}
-			name := objserver.NameOf(ctx, r.names[n.server], n.LinkHolder)
+			name := objserver.NameOf(ctx, r.names[n.server], n.Referrer)
 			name.BucketName = buckets[n.Bucket]
 			r.refill(ctx, n, cluster.Sought{ID: n.Object, ObjectInfo: cluster.ObjectInfo{Size: n.size}, NoSum: true,
 				Names: []cluster.ObjectName{name}, Anywhere: true, Written: n.Object.Made(), Since: since})

@@ -20,8 +20,8 @@ type slotShare struct {
 }
 
 // EachLink leaves out old copies of names.
-func (n *name) EachLink(ctx context.Context, fn func(cluster.ServiceID, cluster.LinkHolder, int64) error) error {
-	return n.Server.EachLink(ctx, func(server cluster.ServiceID, h cluster.LinkHolder, size int64) error {
+func (n *name) EachLink(ctx context.Context, fn func(cluster.ServiceID, cluster.Referrer, int64) error) error {
+	return n.Server.EachLink(ctx, func(server cluster.ServiceID, h cluster.Referrer, size int64) error {
 		if n.stale.Has(n.placement.SlotOf(h.Bucket, h.Key)) {
 			return nil
 		}

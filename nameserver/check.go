@@ -110,11 +110,11 @@ const (
 type exact struct {
 	linkCells, groupCells, embeddedCells map[int]bool
 
-	mu      sync.Mutex
-	known   map[string]bool           // groups by prefix that are queued or have a version; true = a version
-	data    map[cluster.ObjectID]bool // embedded objects that a version has
-	queued  map[cluster.Link]bool     // queued links, except the links of guards
-	holders map[cluster.Link]string   // link -> version or part that refers to it
+	mu        sync.Mutex
+	known     map[string]bool           // groups by prefix that are queued or have a version; true = a version
+	data      map[cluster.ObjectID]bool // embedded objects that a version has
+	queued    map[cluster.Link]bool     // queued links, except the links of guards
+	referrers map[cluster.Link]string   // link -> version or part that refers to it
 
 	// removing has links that may be in neither of the last two: the links of ended guards, and the
 	// links of queued part tables, uploads and buckets.
@@ -175,7 +175,7 @@ func (c *checker) comparing() []func() error {
 // limit for each comparison. It returns false when no cells are left.
 func (c *checker) examine(limit int) (more bool, err error) {
 	x := &exact{known: map[string]bool{}, data: map[cluster.ObjectID]bool{}, queued: map[cluster.Link]bool{},
-		holders: map[cluster.Link]string{}, removing: map[cluster.Link]bool{}}
+		referrers: map[cluster.Link]string{}, removing: map[cluster.Link]bool{}}
 	x.linkCells, c.next[0] = c.links.Suspects(c.next[0], limit, !c.indexed)
 	x.groupCells, c.next[1] = c.groups.Suspects(c.next[1], limit, false)
 	x.embeddedCells, c.next[2] = c.embedded.Suspects(c.next[2], limit, false)

@@ -66,7 +66,7 @@ func (c *checker) queuedGroup(bucket cluster.BucketID, prefix []byte) error {
 }
 
 // addReferrer notes that a version, or a part of a running upload, refers to a link.
-func (c *checker) addReferrer(bucket cluster.BucketID, l cluster.Link, holder fmt.Stringer) error {
+func (c *checker) addReferrer(bucket cluster.BucketID, l cluster.Link, referrer fmt.Stringer) error {
 	if l.IsZero() {
 		return nil
 	}
@@ -87,18 +87,18 @@ func (c *checker) addReferrer(bucket cluster.BucketID, l cluster.Link, holder fm
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if other, ok := c.holders[l]; ok {
-		return violated(6, "%s and %s both refer to object %s", other, holder, l.Object)
+	if other, ok := c.referrers[l]; ok {
+		return violated(6, "%s and %s both refer to object %s", other, referrer, l.Object)
 	}
 	if c.queued[l] {
-		return violated(6, "%s refers to object %s, which is in the garbage queue", holder, l.Object)
+		return violated(6, "%s refers to object %s, which is in the garbage queue", referrer, l.Object)
 	}
 	text := "another name"
 	if c.textBytes < exactTextBytes {
-		text = holder.String()
+		text = referrer.String()
 		c.textBytes += len(text)
 	}
-	c.holders[l] = text
+	c.referrers[l] = text
 	return nil
 }
 
@@ -106,7 +106,7 @@ func (c *checker) addReferrer(bucket cluster.BucketID, l cluster.Link, holder fm
 func (c *checker) remove(l cluster.Link) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if _, referenced := c.holders[l]; !referenced {
+	if _, referenced := c.referrers[l]; !referenced {
 		c.removing[l] = true
 	}
 }
@@ -141,8 +141,8 @@ func (c *checker) linkIndex() error {
 	if err != nil || c.exact == nil {
 		return err
 	}
-	for l, holder := range c.holders {
-		return differs("object %s of %s has no entry", l.Object, holder)
+	for l, referrer := range c.referrers {
+		return differs("object %s of %s has no entry", l.Object, referrer)
 	}
 	for l := range c.queued {
 		return differs("object %s of the garbage queue has no entry", l.Object)
@@ -155,9 +155,9 @@ func (c *checker) linkIndex() error {
 func (c *checker) found(l cluster.Link) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, referenced := c.holders[l]
+	_, referenced := c.referrers[l]
 	found := referenced || c.queued[l] || c.removing[l]
-	delete(c.holders, l)
+	delete(c.referrers, l)
 	delete(c.queued, l)
 	return found
 }

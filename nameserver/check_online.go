@@ -98,9 +98,9 @@ func (s *Server) addCutLinks(ctx context.Context, snap *store.Snapshot, tag byte
 		p.Rows++
 		return true
 	}
-	err := s.linksOf(ctx, snap, it, next, func(server cluster.ServiceID, h cluster.LinkHolder, size int64) error {
+	err := s.linksOf(ctx, snap, it, next, func(server cluster.ServiceID, h cluster.Referrer, size int64) error {
 		if r.Slots.Has(placement.SlotOf(h.Bucket, h.Key)) {
-			p.Links = append(p.Links, cluster.NamedLink{LinkHolder: h, Server: server, Size: size})
+			p.Links = append(p.Links, cluster.NamedLink{Referrer: h, Server: server, Size: size})
 		}
 		return nil
 	})

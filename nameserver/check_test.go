@@ -153,10 +153,10 @@ func TestCheckMemory(t *testing.T) {
 				}
 				return err
 			}
-			if n := len(c.holders); n > 2*limit {
+			if n := len(c.referrers); n > 2*limit {
 				t.Errorf("a pass has %d links in memory, the limit is %d", n, limit)
 			}
-			total += len(c.holders)
+			total += len(c.referrers)
 		}
 	})
 	if err != nil {

@@ -103,7 +103,7 @@ func TestReadsLeaveGarbageAlone(t *testing.T) {
 				return err
 			},
 			"each link": func() error {
-				return s.EachLink(ctxb, func(cluster.ServiceID, cluster.LinkHolder, int64) error { return nil })
+				return s.EachLink(ctxb, func(cluster.ServiceID, cluster.Referrer, int64) error { return nil })
 			},
 			"each guard": func() error { return s.EachGuarded(ctxb, func(cluster.Link) error { return nil }) },
 			"backup": func() error {

@@ -89,7 +89,7 @@ func eachReferenceOfKey(r reader, bucket cluster.BucketID, key string, fn func(r
 
 // FindLinks implements [cluster.NameServer].
 func (s *Server) FindLinks(_ context.Context, server cluster.ServiceID, ids []cluster.ObjectID) (
-	found []cluster.LinkHolder, err error) {
+	found []cluster.Referrer, err error) {
 	if err := checkObjectsOf(server, ids, cluster.MaxFindLinks); err != nil {
 		return nil, err
 	}
@@ -120,21 +120,21 @@ func (s *Server) FindLinks(_ context.Context, server cluster.ServiceID, ids []cl
 			wanted[n][id] = true
 		}
 		for n, objects := range wanted {
-			var holders []cluster.LinkHolder
+			var referrers []cluster.Referrer
 			err := eachReferenceOfKey(snap, n.bucket, n.key, func(ref reference) {
 				if ref.link.Server == server && objects[ref.link.Object] {
-					holders = append(holders, ref.holder(n.bucket, n.key))
+					referrers = append(referrers, ref.referrer(n.bucket, n.key))
 				}
 			})
 			if errors.Is(err, fault.Corrupt) || fault.IsNewer(err) { // the index knows at least the key
-				holders = holders[:0]
+				referrers = referrers[:0]
 				for id := range objects {
-					holders = append(holders, cluster.LinkHolder{Object: id, Bucket: n.bucket, Key: n.key})
+					referrers = append(referrers, cluster.Referrer{Object: id, Bucket: n.bucket, Key: n.key})
 				}
 			} else if err != nil {
 				return err
 			}
-			found = append(found, holders...)
+			found = append(found, referrers...)
 		}
 		return nil
 	})
@@ -144,9 +144,9 @@ func (s *Server) FindLinks(_ context.Context, server cluster.ServiceID, ids []cl
 	return found, nil
 }
 
-// holder describes a reference that belongs to a key.
-func (ref *reference) holder(bucket cluster.BucketID, key string) cluster.LinkHolder {
-	return cluster.LinkHolder{Object: ref.link.Object, Bucket: bucket, Key: key, Version: ref.version, Part: ref.part}
+// referrer describes a reference that belongs to a key.
+func (ref *reference) referrer(bucket cluster.BucketID, key string) cluster.Referrer {
+	return cluster.Referrer{Object: ref.link.Object, Bucket: bucket, Key: key, Version: ref.version, Part: ref.part}
 }
 
 // checkObjectsOf checks a request about objects of an object server.
@@ -164,7 +164,7 @@ func checkObjectsOf(server cluster.ServiceID, ids []cluster.ObjectID, limit int)
 // one durable state. It leaves out garbage. It calls fn on all processors at the same time, and
 // stops at the first error of fn. Values that do not decode are skipped, and Check reports them.
 func (s *Server) EachLink(ctx context.Context,
-	fn func(server cluster.ServiceID, h cluster.LinkHolder, size int64) error) error {
+	fn func(server cluster.ServiceID, h cluster.Referrer, size int64) error) error {
 	return s.view(func(snap *store.Snapshot) error {
 		for _, tag := range referenceTables {
 			links := func(ctx context.Context, it *store.Iter) error { return s.linksOf(ctx, snap, it, it.Next, fn) }
@@ -179,7 +179,7 @@ func (s *Server) EachLink(ctx context.Context,
 
 // linksOf is EachLink for a range of one table. next moves the iterator.
 func (s *Server) linksOf(ctx context.Context, snap *store.Snapshot, it *store.Iter, next func() bool,
-	fn func(server cluster.ServiceID, h cluster.LinkHolder, size int64) error) error {
+	fn func(server cluster.ServiceID, h cluster.Referrer, size int64) error) error {
 	canceled := cancelCheck{ctx: ctx}
 	var upload []byte // store key of the upload of the last part
 	running := false  // that upload has not ended
@@ -226,7 +226,7 @@ func (s *Server) linksOf(ctx context.Context, snap *store.Snapshot, it *store.It
 				ref.size = cluster.StoredBytes(ref.size)
 			}
 			if fnErr == nil {
-				fnErr = fn(ref.link.Server, ref.holder(bucket, key), ref.size)
+				fnErr = fn(ref.link.Server, ref.referrer(bucket, key), ref.size)
 			}
 		})
 		if fnErr != nil {

@@ -27,7 +27,7 @@ func TestEncryptedSizes(t *testing.T) {
 	sizes := func() map[cluster.ObjectID]int64 {
 		found := map[cluster.ObjectID]int64{}
 		var mu sync.Mutex
-		must.Succeed(t, s.EachLink(ctxb, func(_ cluster.ServiceID, h cluster.LinkHolder, size int64) error {
+		must.Succeed(t, s.EachLink(ctxb, func(_ cluster.ServiceID, h cluster.Referrer, size int64) error {
 			mu.Lock()
 			defer mu.Unlock()
 			found[h.Object] = size

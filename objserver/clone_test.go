@@ -312,25 +312,25 @@ func TestDamageOfClones(t *testing.T) {
 		t.Fatal(err)
 	}
 	flip(t, fs, block.Name(testDir), tiny(0).BlockOffset(block.Pool, block.Block)+1000)
-	names := &holders{}
+	names := &allReferenced{}
 	s.opts.Names = func() ([]cluster.NameServer, error) { return []cluster.NameServer{names}, nil }
 	var found []Damage
 	r, err := s.ScrubObjects(t.Context(), cluster.ObjectID{}, ScrubPace{}, func(d Damage) { found = append(found, d) })
 	if err != nil || r.Damaged != 1 || len(found) != 1 || len(found[0].Holders) != 2 {
 		t.Fatalf("got %+v, %+v, %v", r, found, err)
 	}
-	if !slices.ContainsFunc(found[0].Holders, func(h cluster.LinkHolder) bool { return h.Object == id }) {
+	if !slices.ContainsFunc(found[0].Holders, func(h cluster.Referrer) bool { return h.Object == id }) {
 		t.Errorf("the clone is not named: %+v", found[0])
 	}
 }
 
-// holders is a name server that knows every object.
-type holders struct{ cluster.NameServer }
+// allReferenced is a name server that knows every object.
+type allReferenced struct{ cluster.NameServer }
 
-func (holders) FindLinks(_ context.Context, _ cluster.ServiceID, ids []cluster.ObjectID) (
-	found []cluster.LinkHolder, err error) {
+func (allReferenced) FindLinks(_ context.Context, _ cluster.ServiceID, ids []cluster.ObjectID) (
+	found []cluster.Referrer, err error) {
 	for _, id := range ids {
-		found = append(found, cluster.LinkHolder{Object: id, Key: "key"})
+		found = append(found, cluster.Referrer{Object: id, Key: "key"})
 	}
 	return found, nil
 }

@@ -32,11 +32,11 @@ func (c *copies) findNames(ctx context.Context) (failure error) {
 		if len(ids) == 0 {
 			break
 		}
-		holders, err := ns.FindLinks(ctx, c.s.opts.ID, ids)
+		referrers, err := ns.FindLinks(ctx, c.s.opts.ID, ids)
 		if err != nil {
 			failure = errNamesAway
 		}
-		for _, h := range holders {
+		for _, h := range referrers {
 			if s := unnamed[h.Object]; s != nil {
 				s.Names = append(s.Names, NameOf(ctx, ns, h))
 				delete(unnamed, h.Object)
@@ -51,8 +51,8 @@ func (c *copies) findNames(ctx context.Context) (failure error) {
 
 // NameOf asks the name server of a holder for the rest of its name. It leaves out what it cannot
 // find.
-func NameOf(ctx context.Context, ns cluster.Keys, h cluster.LinkHolder) cluster.ObjectName {
-	name := cluster.ObjectName{LinkHolder: h}
+func NameOf(ctx context.Context, ns cluster.Keys, h cluster.Referrer) cluster.ObjectName {
+	name := cluster.ObjectName{Referrer: h}
 	isIn := func(e *cluster.Entry, parts []cluster.Part) bool {
 		for l, content := range cluster.Contents(e, parts) {
 			if l.Object == h.Object {
@@ -77,7 +77,7 @@ func NameOf(ctx context.Context, ns cluster.Keys, h cluster.LinkHolder) cluster.
 }
 
 // versionWith returns a version of a holder's key, and some parts around the holder's number.
-func versionWith(ctx context.Context, ns cluster.Keys, h cluster.LinkHolder, v cluster.VersionID) (
+func versionWith(ctx context.Context, ns cluster.Keys, h cluster.Referrer, v cluster.VersionID) (
 	_ *cluster.Entry, parts []cluster.Part) {
 	e, err := ns.Lookup(ctx, cluster.LookupRequest{Bucket: h.Bucket, Key: h.Key, Version: v})
 	for offset := int64(0); err == nil && e.PartCount > 0 && offset < e.Size; {
@@ -93,7 +93,7 @@ func versionWith(ctx context.Context, ns cluster.Keys, h cluster.LinkHolder, v c
 // maxOfKey is how many uploads, and how many versions, of one key are searched for a part.
 const maxOfKey = 1000
 
-func inUploads(ctx context.Context, ns cluster.NameServer, h cluster.LinkHolder,
+func inUploads(ctx context.Context, ns cluster.NameServer, h cluster.Referrer,
 	isIn func(*cluster.Entry, []cluster.Part) bool) bool {
 	page, _ := ns.ListUploads(ctx, cluster.ListUploadsRequest{Bucket: h.Bucket, Prefix: h.Key, Limit: maxOfKey})
 	return slices.ContainsFunc(page.Uploads, func(listed cluster.Upload) bool {
@@ -109,7 +109,7 @@ func inUploads(ctx context.Context, ns cluster.NameServer, h cluster.LinkHolder,
 	})
 }
 
-func inVersions(ctx context.Context, ns cluster.NameServer, h cluster.LinkHolder, except cluster.VersionID,
+func inVersions(ctx context.Context, ns cluster.NameServer, h cluster.Referrer, except cluster.VersionID,
 	isIn func(*cluster.Entry, []cluster.Part) bool) bool {
 	page, _ := ns.ListVersions(ctx, cluster.ListVersionsRequest{Bucket: h.Bucket, Prefix: h.Key, Limit: maxOfKey})
 	return slices.ContainsFunc(page.Entries, func(e cluster.Entry) bool {

@@ -106,10 +106,10 @@ func (c *clinic) lastOutcome() Repair {
 }
 
 func (c *clinic) FindLinks(_ context.Context, _ cluster.ServiceID, ids []cluster.ObjectID) (
-	found []cluster.LinkHolder, _ error) {
+	found []cluster.Referrer, _ error) {
 	for _, id := range ids {
 		if _, unnamed := c.unnamed.Load(id); !unnamed {
-			found = append(found, cluster.LinkHolder{Object: id, Key: id.String()})
+			found = append(found, cluster.Referrer{Object: id, Key: id.String()})
 		}
 	}
 	return found, nil

@@ -35,7 +35,7 @@ type Damage struct {
 	Err    error
 	// Holders has the names of the object and of its clones, up to 1000. It is nil if there are
 	// none, or if the name servers did not answer.
-	Holders []cluster.LinkHolder
+	Holders []cluster.Referrer
 }
 
 // ScrubReport is the result of a scrub.
@@ -166,11 +166,11 @@ func (p *scrubber) reportDamaged(ctx context.Context, damaged []Damage) {
 			object[id] = i
 		}
 	}
-	holders, err := p.s.linkHolders(ctx, ids)
+	referrers, err := p.s.findReferrers(ctx, ids)
 	if err != nil {
 		p.s.log.Warn("could not look up the names of damaged objects", logkey.Error, err.Error())
 	}
-	for _, h := range holders {
+	for _, h := range referrers {
 		if i, ok := object[h.Object]; ok {
 			damaged[i].Holders = append(damaged[i].Holders, h)
 		}
@@ -180,8 +180,8 @@ func (p *scrubber) reportDamaged(ctx context.Context, damaged []Damage) {
 	}
 }
 
-// linkHolders asks all name servers for the names of objects.
-func (s *Server) linkHolders(ctx context.Context, ids []cluster.ObjectID) (found []cluster.LinkHolder, err error) {
+// findReferrers asks all name servers for the names of objects.
+func (s *Server) findReferrers(ctx context.Context, ids []cluster.ObjectID) (found []cluster.Referrer, err error) {
 	if s.opts.Names == nil {
 		return nil, nil
 	}

@@ -78,7 +78,7 @@ func TestScrubLocates(t *testing.T) {
 			continue
 		}
 		file, off := damage(t, st, id, i == 2)
-		h, err := st.s.linkHolders(t.Context(), []cluster.ObjectID{id})
+		h, err := st.s.findReferrers(t.Context(), []cluster.ObjectID{id})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -111,14 +111,14 @@ func (m *mover) eachPage(ctx context.Context, ns cluster.NameServer, fn func([]c
 
 // moveAll moves the objects that have names.
 func (m *mover) moveAll(ctx context.Context, ns cluster.NameServer, ids []cluster.ObjectID) error {
-	holders, err := ns.FindLinks(ctx, m.server, ids)
+	referrers, err := ns.FindLinks(ctx, m.server, ids)
 	if err != nil {
 		return fmt.Errorf("find the names of objects of server %s: %w", m.server, err)
 	}
 	var copies errgroup.Group
 	copies.SetLimit(m.workers)
-	seen := make(map[cluster.ObjectID]bool, len(holders)) // a part can be in two tables
-	for _, h := range holders {
+	seen := make(map[cluster.ObjectID]bool, len(referrers)) // a part can be in two tables
+	for _, h := range referrers {
 		if seen[h.Object] {
 			continue
 		}
@@ -147,7 +147,7 @@ func (m *mover) moveAll(ctx context.Context, ns cluster.NameServer, ids []cluste
 var errLost = &relocate.LossError{Err: fault.New(fault.NotFound, "the object server is lost")}
 
 // count adds the result for one object.
-func (m *mover) count(h cluster.LinkHolder, size int64, err error) {
+func (m *mover) count(h cluster.Referrer, size int64, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var gone *goneError
@@ -173,7 +173,7 @@ func (m *mover) count(h cluster.LinkHolder, size int64, err error) {
 
 // confirm returns the error of an object that could not be read, or a goneError if the object has
 // lost its name meanwhile.
-func (m *mover) confirm(ctx context.Context, ns cluster.NameServer, h cluster.LinkHolder, cause error) error {
+func (m *mover) confirm(ctx context.Context, ns cluster.NameServer, h cluster.Referrer, cause error) error {
 	still, err := ns.FindLinks(ctx, m.server, []cluster.ObjectID{h.Object})
 	if err != nil {
 		return err
@@ -206,7 +206,7 @@ type goneError struct{ error }
 func (e *goneError) Unwrap() error { return e.error }
 
 // move copies an object to another server, and gives the copy to its name.
-func (m *mover) move(ctx context.Context, h cluster.LinkHolder) (size int64, err error) {
+func (m *mover) move(ctx context.Context, h cluster.Referrer) (size int64, err error) {
 	ns, err := m.names.KeysFor(h.Bucket, h.Key)
 	if err != nil {
 		return 0, err

@@ -55,7 +55,7 @@ type Progress struct {
 
 // Damaged is an object with a name that cannot be moved.
 type Damaged struct {
-	cluster.LinkHolder
+	cluster.Referrer
 	Error string
 }
 

@@ -131,7 +131,7 @@ func (a *Accounts) ReplaceLostKeys(ctx context.Context) (changed []User, err err
 	}
 	for _, id := range ids {
 		u, err := a.change(ctx, id, cluster.AnyEpoch, func(u *userRecord) error {
-			for _, keys := range u.holders() {
+			for _, keys := range u.keyLists() {
 				*keys = slices.DeleteFunc(*keys, func(k keyRecord) bool { return a.isLost(u, k) })
 			}
 			if len(u.Keys) == 0 {

@@ -115,8 +115,8 @@ func (u *userRecord) version() int {
 	return 1
 }
 
-// holders returns the keys of the user and of their key sets.
-func (u *userRecord) holders() []*[]keyRecord {
+// keyLists returns the keys of the user and of their key sets.
+func (u *userRecord) keyLists() []*[]keyRecord {
 	all := []*[]keyRecord{&u.Keys}
 	for i := range u.KeySets {
 		all = append(all, &u.KeySets[i].Keys)
@@ -125,7 +125,7 @@ func (u *userRecord) holders() []*[]keyRecord {
 }
 
 func (u *userRecord) allKeys() (all []keyRecord) {
-	for _, keys := range u.holders() {
+	for _, keys := range u.keyLists() {
 		all = append(all, *keys...)
 	}
 	return all
@@ -137,7 +137,7 @@ func (u *userRecord) hasInactiveKey() bool {
 
 // setInactive switches all keys off or on.
 func (u *userRecord) setInactive(off bool) {
-	for _, keys := range u.holders() {
+	for _, keys := range u.keyLists() {
 		for i := range *keys {
 			(*keys)[i].Inactive = off
 		}
@@ -146,7 +146,7 @@ func (u *userRecord) setInactive(off bool) {
 
 // key returns an access key and the key set that has it, nil for the user's own keys. k is nil when
 // the user does not have the key.
-func (u *userRecord) key(accessKey string) (holder *keySetRecord, k *keyRecord) {
+func (u *userRecord) key(accessKey string) (keySet *keySetRecord, k *keyRecord) {
 	find := func(keys []keyRecord) *keyRecord {
 		at := slices.IndexFunc(keys, func(k keyRecord) bool { return k.AccessKey == accessKey })
 		if at < 0 {
@@ -259,7 +259,7 @@ func decodeUser(name string, b []byte) (*userRecord, error) {
 	case checkRights(u) != nil:
 		return bad("impossible groups, policies, trusts or roles")
 	}
-	for _, keys := range u.holders() {
+	for _, keys := range u.keyLists() {
 		if len(*keys) > maxKeys {
 			return bad("too many access keys")
 		}

@@ -103,7 +103,7 @@ func (a *Accounts) readKeyLocks(ctx context.Context, u *userRecord) error {
 	if err != nil {
 		return fmt.Errorf("account: read the disabled keys of user %s: %w", u.ID, err)
 	}
-	for _, keys := range u.holders() {
+	for _, keys := range u.keyLists() {
 		for i := range *keys {
 			k := &(*keys)[i]
 			k.locked = k.Inactive && slices.Contains(u.storedLocks, keyLockName(u.ID, k.AccessKey))

@@ -209,7 +209,7 @@ func (a *Accounts) GenerateKey(ctx context.Context, id cluster.UserID) (KeyPair,
 // when the user does not have it.
 func (a *Accounts) RevokeKey(ctx context.Context, id cluster.UserID, accessKey string) error {
 	_, err := a.change(ctx, id, cluster.AnyEpoch, func(u *userRecord) error {
-		for _, keys := range u.holders() {
+		for _, keys := range u.keyLists() {
 			before := len(*keys)
 			*keys = slices.DeleteFunc(*keys, func(k keyRecord) bool { return k.AccessKey == accessKey })
 			if len(*keys) < before {

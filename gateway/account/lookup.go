@@ -181,7 +181,7 @@ func (a *Accounts) fetch(ctx context.Context, key string) (f found, err error) {
 	if err != nil {
 		return f, err
 	}
-	holder, k := u.key(key)
+	keySet, k := u.key(key)
 	switch {
 	case k.locked:
 		refused := u.refuse("The access key is disabled by the operator.")
@@ -191,15 +191,15 @@ func (a *Accounts) fetch(ctx context.Context, key string) (f found, err error) {
 		return f, u.refuse("The access key is disabled.")
 	case !k.works(a.now()):
 		return f, u.refuse("The access key expired at " + s3.ErrorTime(k.Expires) + ".")
-	case holder != nil && holder.Disabled:
-		return f, u.refuse("The key set " + holder.Name + " is disabled.")
+	case keySet != nil && keySet.Disabled:
+		return f, u.refuse("The key set " + keySet.Name + " is disabled.")
 	}
 	f, err = a.credentialOf(ctx, u)
 	if err != nil {
 		return f, err
 	}
-	if holder != nil && holder.Policy != nil {
-		err = a.restrict(&f.credential, u, holder)
+	if keySet != nil && keySet.Policy != nil {
+		err = a.restrict(&f.credential, u, keySet)
 		if err != nil {
 			return f, err
 		}
@@ -210,7 +210,7 @@ func (a *Accounts) fetch(ctx context.Context, key string) (f found, err error) {
 	f.expires = k.Expires
 	f.credential.AccessKey = key
 	f.credential.Expiring = !k.Expires.IsZero()
-	f.credential.Application = holder != nil
+	f.credential.Application = keySet != nil
 	f.credential.Issued = k.Created
 	f.credential.Secret, err = a.secretOf(u, *k)
 	return f, err
@@ -218,19 +218,19 @@ func (a *Accounts) fetch(ctx context.Context, key string) (f found, err error) {
 
 // restrict limits a credential to what the policy of its key set allows too. No policy can allow
 // the management API.
-func (a *Accounts) restrict(c *s3.Credential, u *userRecord, holder *keySetRecord) error {
+func (a *Accounts) restrict(c *s3.Credential, u *userRecord, keySet *keySetRecord) error {
 	var p *policy.Policy
 	var err error
-	if holder.Notes != nil {
-		text := customerText{cluster.UserID(c.UserID), string(holder.Policy), holder.Notes.Source}
+	if keySet.Notes != nil {
+		text := customerText{cluster.UserID(c.UserID), string(keySet.Policy), keySet.Notes.Source}
 		p, err = a.written.parse(text, a.now())
 	} else {
-		p, err = a.policies.parse(u.policyName(userName(u.ID)+"/"+holder.Name), holder.Policy, a.now())
+		p, err = a.policies.parse(u.policyName(userName(u.ID)+"/"+keySet.Name), keySet.Policy, a.now())
 	}
 	if err != nil {
 		return err
 	}
-	name := "account " + holder.Name + " of user " + u.Email
+	name := "account " + keySet.Name + " of user " + u.Email
 	c.Identity = c.Identity.With(policy.Layer{Of: name, Kind: policy.SessionPolicy,
 		Policies: []policy.Named{{Name: name, Policy: p}}})
 	c.Restricted = true

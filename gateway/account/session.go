@@ -600,7 +600,7 @@ func (a *Accounts) AdoptNewestKey(ctx context.Context, endSessions bool, progres
 
 // reseal encrypts all secrets of a user again. Secrets that are damaged stay as they are.
 func (a *Accounts) reseal(u *userRecord) error {
-	for _, keys := range u.holders() {
+	for _, keys := range u.keyLists() {
 		for i := range *keys {
 			k := &(*keys)[i]
 			secret, err := a.secretOf(u, *k)

@@ -272,23 +272,23 @@ func (t *Tx) Names(ctx context.Context, k entity.Kind) (map[string]entity.ID, er
 	return ids, err
 }
 
-// Holders returns the entities that are in a group or have a policy attached, and the users and
-// roles whose boundary the policy is.
-func (t *Tx) Holders(ctx context.Context, id entity.ID) (rights, boundary []entity.ID, err error) {
+// IdentitiesOf returns the entities that are in a group or have a policy attached, and the users
+// and roles whose boundary the policy is.
+func (t *Tx) IdentitiesOf(ctx context.Context, id entity.ID) (rights, boundary []entity.ID, err error) {
 	all, err := t.scanUntouched(ctx, useIndex(t.root.e.ID, id))
-	for name, holder := range all {
+	for name, identity := range all {
 		if strings.HasPrefix(name, asBoundary) {
-			boundary = append(boundary, holder)
+			boundary = append(boundary, identity)
 		} else {
-			rights = append(rights, holder)
+			rights = append(rights, identity)
 		}
 	}
-	for holder, s := range t.staged {
+	for identity, s := range t.staged {
 		if !s.deleted && s.e.Boundary == id {
-			boundary = append(boundary, holder)
+			boundary = append(boundary, identity)
 		}
 		if !s.deleted && (slices.Contains(s.e.Groups, id) || slices.Contains(s.e.Attached, id)) {
-			rights = append(rights, holder)
+			rights = append(rights, identity)
 		}
 	}
 	return rights, boundary, err

@@ -156,7 +156,7 @@ func (u *userRecord) countedBytes(encoded []byte) int {
 	}
 	active := *u
 	active.KeySets = slices.Clone(u.KeySets)
-	for _, keys := range active.holders() {
+	for _, keys := range active.keyLists() {
 		*keys = slices.Clone(*keys)
 	}
 	active.setInactive(false)

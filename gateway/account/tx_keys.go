@@ -124,7 +124,7 @@ func (a *keySetRecord) describe(k *entity.Key) error {
 // SetKey changes a key that the user has. An empty secret stays as it is.
 func (t *Tx) SetKey(user *entity.Entity, k entity.Key) error {
 	u := t.staged[user.ID].user
-	holder, r := u.key(k.AccessKey)
+	keySet, r := u.key(k.AccessKey)
 	if r == nil {
 		return errNoKey(u.ID, k.AccessKey)
 	}
@@ -137,12 +137,12 @@ func (t *Tx) SetKey(user *entity.Entity, k entity.Key) error {
 	}
 	if r.locked && k.Locked { // the lock stays with this key, and does not spread to its key set
 		k.Inactive = true
-		k.Locked = holder != nil && holder.Disabled
+		k.Locked = keySet != nil && keySet.Disabled
 	} else {
 		r.locked = false
 	}
-	if holder != nil {
-		if err := holder.describe(&k); err != nil {
+	if keySet != nil {
+		if err := keySet.describe(&k); err != nil {
 			return err
 		}
 	}
@@ -167,7 +167,7 @@ func (t *Tx) DeleteKey(user *entity.Entity, accessKey string) {
 	u := t.staged[user.ID].user
 	isIt := func(k keyRecord) bool { return k.AccessKey == accessKey }
 	u.KeySets = slices.DeleteFunc(u.KeySets, func(a keySetRecord) bool { return len(a.Keys) == 1 && isIt(a.Keys[0]) })
-	for _, keys := range u.holders() {
+	for _, keys := range u.keyLists() {
 		*keys = slices.DeleteFunc(*keys, isIt)
 	}
 	user.Keys = u.entityKeys()

@@ -117,15 +117,15 @@ func (p *past) each(fn func(*audit.Entry)) error {
 	return err
 }
 
-// holderOf returns the id of the user who has a key or has had it, "" if that is not known. It
+// ownerOf returns the id of the user who has a key or has had it, "" if that is not known. It
 // returns fault.NotFound if neither the store nor the entries in p.known have the key.
-func (p *past) holderOf(key string) (string, error) {
+func (p *past) ownerOf(key string) (string, error) {
 	id, err := p.m.Accounts.FindKey(p.ctx, key)
 	if !isMissing(err) {
 		return id.String(), err
 	}
 	if k := p.known.Key(key); k != nil {
-		return k.Holder, nil
+		return k.Owner, nil
 	}
 	return "", fault.New(fault.NotFound, "nobody has the access key %q, and the audit log does not know it",
 		account.ShownKey(key))
@@ -165,12 +165,12 @@ func (m *Manager) keyHistory(ctx context.Context, key string) (h KeyHistory, _ e
 	if err := p.each(p.known.Add); err != nil {
 		return h, err
 	}
-	holder, err := p.holderOf(key)
+	owner, err := p.ownerOf(key)
 	if err != nil {
 		return h, err
 	}
-	if holder != "" {
-		h.Holder = new(p.who(holder))
+	if owner != "" {
+		h.Holder = new(p.who(owner))
 	}
 	if k := p.known.Key(key); k != nil {
 		h.Created = p.event(k.Created)
@@ -192,7 +192,7 @@ func (m *Manager) leftovers(ctx context.Context, key string, since time.Time) (L
 	if err != nil {
 		return l, err
 	}
-	holder, err := p.holderOf(key)
+	owner, err := p.ownerOf(key)
 	if err != nil {
 		return l, err
 	}
@@ -213,9 +213,9 @@ func (m *Manager) leftovers(ctx context.Context, key string, since time.Time) (L
 	}
 	l.Keys = trail.Keys()
 	warn := func(format string, values ...any) { l.Warnings = append(l.Warnings, fmt.Sprintf(format, values...)) }
-	if last, ok := keyless[holder]; ok {
+	if last, ok := keyless[owner]; ok {
 		warn("Until %s, a release before 0.6.0 has logged changes by %s without their key: see ostor audit "+
-			"--user %s", last.Format(time.RFC3339), p.who(holder), holder)
+			"--user %s", last.Format(time.RFC3339), p.who(owner), owner)
 	}
 	for _, e := range trail.Unfinished {
 		warn("The audit log does not say how this change has ended: %s %s %s", e.Time.Format(time.RFC3339), e.Action,

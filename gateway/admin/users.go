@@ -270,11 +270,11 @@ type AccountChange struct {
 
 // addLastUse adds when the keys of a user were used.
 func (m *Manager) addLastUse(ctx context.Context, u *User) error {
-	holders := [][]Key{u.Keys}
+	keyLists := [][]Key{u.Keys}
 	for _, a := range u.Accounts {
-		holders = append(holders, a.Keys)
+		keyLists = append(keyLists, a.Keys)
 	}
-	for _, keys := range holders {
+	for _, keys := range keyLists {
 		for i := range keys {
 			at, err := m.Accounts.LastUse(ctx, keys[i].AccessKey)
 			if err != nil {

@@ -206,7 +206,7 @@ func (w *world) tidy(ctx context.Context, h *history, p point) error {
 	}
 	var sizes atomic.Int64 // of all names
 	for _, n := range w.Names {
-		err := n.EachLink(ctx, func(_ cluster.ServiceID, _ cluster.LinkHolder, size int64) error {
+		err := n.EachLink(ctx, func(_ cluster.ServiceID, _ cluster.Referrer, size int64) error {
 			sizes.Add(size)
 			return nil
 		})

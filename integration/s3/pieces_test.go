@@ -196,7 +196,7 @@ func (s *site) compareObjects() (n int) {
 	}
 	var found atomic.Int64
 	for _, ns := range s.cluster.Names {
-		must.Succeed(s.t, ns.EachLink(s.t.Context(), func(_ cluster.ServiceID, h cluster.LinkHolder, size int64) error {
+		must.Succeed(s.t, ns.EachLink(s.t.Context(), func(_ cluster.ServiceID, h cluster.Referrer, size int64) error {
 			if got, _ := sizes.LoadAndDelete(h.Object); got != size {
 				s.t.Errorf("an object of part %d of %q has %v bytes, want %d", h.Part, h.Key, got, size)
 			}

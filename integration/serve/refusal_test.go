@@ -16,9 +16,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestHoldersLearnNoReason checks that a refusal names the signer only to the signer. Anybody may
+// TestKeyOwnersLearnNoReason checks that a refusal names the signer only to the signer. Anybody may
 // hold a presigned URL or form.
-func TestHoldersLearnNoReason(t *testing.T) {
+func TestKeyOwnersLearnNoReason(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
 	s := startStore(t, c, dir)

@@ -42,15 +42,15 @@ func BenchmarkFind(b *testing.B) {
 				it, want := benchItem(i * 7_654_321 % n)
 				begun := time.Now()
 				got := make([]byte, len(want))
-				holder := cluster.LinkHolder{Bucket: it.In, Key: it.Entry.Key}
+				referrer := cluster.Referrer{Bucket: it.In, Key: it.Entry.Key}
 				if renamed {
-					holder.Key = "renamed"
+					referrer.Key = "renamed"
 				}
 				f := NewFinder(e).(*Finder)
 				saved := must.Get(f.Find(b.Context(), cluster.Sought{ID: it.Entry.Content.Object, Since: begun,
 					ObjectInfo: cluster.ObjectInfo{Size: it.Entry.Size, CRC32C: checksum.CRC32C(want)},
 					Anywhere:   true, Written: it.Entry.Modified,
-					Names: []cluster.ObjectName{{LinkHolder: holder}}}))
+					Names: []cluster.ObjectName{{Referrer: referrer}}}))
 				must.Do(saved.ReadAt(b.Context(), got, 0))
 				if string(got) != string(want) {
 					b.Fatal("other bytes")

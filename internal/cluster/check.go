@@ -34,7 +34,7 @@ type NameChecker interface {
 	// answer while names may be missing, so their results must not be used to delete anything.
 	ListNamed(ctx context.Context, server ServiceID, after, last ObjectID) (LinkPage, error)
 	Unnamed(ctx context.Context, server ServiceID, ids []ObjectID) ([]ObjectID, error)
-	FindLinks(ctx context.Context, server ServiceID, ids []ObjectID) ([]LinkHolder, error)
+	FindLinks(ctx context.Context, server ServiceID, ids []ObjectID) ([]Referrer, error)
 }
 
 // ObjectChecker is the Checker of an object server.
@@ -97,7 +97,7 @@ type CutLinkPage struct {
 
 // NamedLink is what a name says about an object.
 type NamedLink struct {
-	LinkHolder
+	Referrer
 	Server ServiceID
 	Size   int64
 }

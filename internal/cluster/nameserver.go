@@ -76,7 +76,7 @@ type NameServer interface {
 	ListLinks(ctx context.Context, server ServiceID, after, last ObjectID) (LinkPage, error)
 	// FindLinks returns the names that refer to the given objects of an object server, in any
 	// order. ids has at most MaxFindLinks elements.
-	FindLinks(ctx context.Context, server ServiceID, ids []ObjectID) ([]LinkHolder, error)
+	FindLinks(ctx context.Context, server ServiceID, ids []ObjectID) ([]Referrer, error)
 	// RefuseGuards makes this name server refuse new guards for an object server that is being
 	// removed, with fault.GuardGone. The order is durable. RefuseGuards returns what still refers
 	// to the object server here. So when it returns Unused, nothing here refers to the object
@@ -219,8 +219,8 @@ type LinkPage struct {
 	Index uint64
 }
 
-// LinkHolder is a name that refers to an object.
-type LinkHolder struct {
+// Referrer is a name that refers to an object.
+type Referrer struct {
 	Object  ObjectID
 	Bucket  BucketID
 	Key     string
@@ -290,7 +290,7 @@ type UpdateEntryRequest struct {
 type ReplaceLinkRequest struct {
 	Bucket   BucketID
 	Key      string
-	Version  VersionID // that has the object; zero for a part, as in LinkHolder
+	Version  VersionID // that has the object; zero for a part, as in Referrer
 	Old, New Link
 }
 

@@ -26,7 +26,7 @@ func TestOwnKeys(t *testing.T) {
 	s.fails(fault.Denied, "ann", appKey("", "app"), ownKeys("ann", true))
 	s.ok("root", ownKeys("ann", true))
 	s.ok("ann", appKey("", "app"), updateKey("", "app", newSecret),
-		func(t *Tx) error { return errors.Join(only(t.Keys("")), only(t.KeyHolder("ListAccessKeys", "app"))) })
+		func(t *Tx) error { return errors.Join(only(t.Keys("")), only(t.KeyOwner("ListAccessKeys", "app"))) })
 	s.reads("app", true)
 	s.ok("ann", updateKey("", "app", restrict))
 	s.reads("app", false)
@@ -35,7 +35,7 @@ func TestOwnKeys(t *testing.T) {
 		deleteKey("", "ann"), updateKey("", "ann", switchOff), give(ann, "Allow", "*"), disable(ben, true), purge(ben),
 		putRule("Allow", "*"),
 		func(t *Tx) error { return only(t.CreateKey("", entity.Key{})) },
-		func(t *Tx) error { return only(t.KeyHolder("ListAccessKeys", "bens")) })
+		func(t *Tx) error { return only(t.KeyOwner("ListAccessKeys", "bens")) })
 	s.fails(fault.Exists, "ann", appKey("", "bens"), appKey("", "root"))
 	s.ok("root", give(ann, "Deny", "iam:CreateAccessKey"), ownKeys("ben", false))
 	s.fails(fault.Denied, "ann", appKey("", "new"))
@@ -215,7 +215,7 @@ func TestKeyOfRoleIsNoUsersKey(t *testing.T) {
 		return err
 	})
 	must.Succeed(s.t, only(s.Accounts.AddKey(t.Context(), role.ID, account.NewKey{AccessKey: "roles"})))
-	s.fails(fault.NotFound, "root", func(t *Tx) error { return only(t.KeyHolder("DeleteAccessKey", "roles")) })
+	s.fails(fault.NotFound, "root", func(t *Tx) error { return only(t.KeyOwner("DeleteAccessKey", "roles")) })
 	s.ok("root", create(rule))
 	s.fails(fault.Invalid, "root", putRule("Deny", "s3:Typo"))
 }

@@ -23,9 +23,9 @@ type New struct {
 }
 
 var (
-	principals = []entity.Kind{entity.User, entity.Role}
-	holders    = []entity.Kind{entity.User, entity.Role, entity.Group}
-	taggable   = []entity.Kind{entity.User, entity.Role, entity.Policy, entity.IdentityProvider}
+	principals    = []entity.Kind{entity.User, entity.Role}
+	identityKinds = []entity.Kind{entity.User, entity.Role, entity.Group}
+	taggable      = []entity.Kind{entity.User, entity.Role, entity.Policy, entity.IdentityProvider}
 )
 
 // Create makes an entity. A user has no keys and no rights at first. The caller is authorized
@@ -157,7 +157,7 @@ func (t *Tx) Rename(r entity.Ref, name, path string) error {
 // SetDisabled disables or enables a user or role, or all users of a group. What the operator has
 // disabled, only the operator enables.
 func (t *Tx) SetDisabled(r entity.Ref, disabled bool) error {
-	e, err := t.edit(question{action: "Update" + r.Kind.Noun()}, r, holders...)
+	e, err := t.edit(question{action: "Update" + r.Kind.Noun()}, r, identityKinds...)
 	switch {
 	case err != nil || disabled == e.Disabled():
 		return err
@@ -246,7 +246,7 @@ func (t *Tx) remove(r entity.Ref, todo func(*entity.Entity) string) error {
 	if at := slices.IndexFunc(e.Keys, func(k entity.Key) bool { return k.Locked }); at >= 0 && !t.isOperator() {
 		return errLocked("access key " + e.Keys[at].AccessKey) // it could be made again, with its secret
 	}
-	rights, boundary, err := t.Holders(e)
+	rights, boundary, err := t.IdentitiesOf(e)
 	first := todo(e)
 	switch {
 	case err != nil:

@@ -45,10 +45,10 @@ func (t *Tx) Keys(user string) (*entity.Entity, error) {
 	return t.open(question{action: "ListAccessKeys", ownKey: true}, entity.User.Named(user))
 }
 
-// KeyHolder returns the user who has an access key, to a caller who may do an action to the key,
+// KeyOwner returns the user who has an access key, to a caller who may do an action to the key,
 // such as ListAccessKeys or DeleteAccessKey. Its Ref().Name is the user for the other methods. A
 // key of another account is as missing as one that nobody has.
-func (t *Tx) KeyHolder(action, accessKey string) (*entity.Entity, error) {
+func (t *Tx) KeyOwner(action, accessKey string) (*entity.Entity, error) {
 	e, err := t.store.ByKey(t.ctx, accessKey)
 	if err != nil {
 		return nil, err

@@ -27,7 +27,7 @@ func (t *Tx) managed(r entity.Ref) (*entity.Entity, error) {
 // policies see its ARN as iam:PolicyARN, so a delegation can be limited to some policies.
 func (t *Tx) Attach(to, policy entity.Ref) error {
 	p, missing := t.managed(policy)
-	e, err := t.edit(question{action: "Attach" + to.Kind.Noun() + "Policy", policy: p}, to, holders...)
+	e, err := t.edit(question{action: "Attach" + to.Kind.Noun() + "Policy", policy: p}, to, identityKinds...)
 	err = cmp.Or(err, missing)
 	if err != nil || slices.Contains(e.Attached, p.ID) {
 		return err
@@ -42,7 +42,7 @@ func (t *Tx) Attach(to, policy entity.Ref) error {
 // Detach takes a managed policy away. It returns fault.NotFound if that is not attached.
 func (t *Tx) Detach(from, policy entity.Ref) error {
 	p, missing := t.managed(policy)
-	e, err := t.edit(question{action: "Detach" + from.Kind.Noun() + "Policy", policy: p}, from, holders...)
+	e, err := t.edit(question{action: "Detach" + from.Kind.Noun() + "Policy", policy: p}, from, identityKinds...)
 	err = cmp.Or(err, missing)
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func (t *Tx) DeleteBoundary(of entity.Ref) error {
 // PutInline adds or replaces an inline policy of a user, role or group. They are in the record of
 // their holder, so their sizes count together.
 func (t *Tx) PutInline(of entity.Ref, name string, d entity.Document) error {
-	e, err := t.edit(question{action: "Put" + of.Kind.Noun() + "Policy"}, of, holders...)
+	e, err := t.edit(question{action: "Put" + of.Kind.Noun() + "Policy"}, of, identityKinds...)
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func InlineOf(e *entity.Entity, name string) (entity.Inline, error) {
 
 // DeleteInline removes an inline policy.
 func (t *Tx) DeleteInline(of entity.Ref, name string) error {
-	e, err := t.edit(question{action: "Delete" + of.Kind.Noun() + "Policy"}, of, holders...)
+	e, err := t.edit(question{action: "Delete" + of.Kind.Noun() + "Policy"}, of, identityKinds...)
 	if err != nil {
 		return err
 	}

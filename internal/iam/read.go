@@ -123,11 +123,11 @@ func (t *Tx) Resolve(ids ...entity.ID) (all []*entity.Entity, err error) {
 	return all, nil
 }
 
-// Holders returns the users of a group or the entities that a policy is attached to, and the users
-// and roles whose boundary it is. The caller got e for GetGroup or ListEntitiesForPolicy, or shows
-// only numbers.
-func (t *Tx) Holders(e *entity.Entity) (rights, boundary []entity.ID, err error) {
-	return t.store.Holders(t.ctx, e.ID)
+// IdentitiesOf returns the users of a group or the entities that a policy is attached to, and the
+// users and roles whose boundary it is. The caller got e for GetGroup or ListEntitiesForPolicy, or
+// shows only numbers.
+func (t *Tx) IdentitiesOf(e *entity.Entity) (rights, boundary []entity.ID, err error) {
+	return t.store.IdentitiesOf(t.ctx, e.ID)
 }
 
 // Usage returns how many entities of a kind the account has, and may have.

@@ -20,17 +20,17 @@ type revokedGroup struct {
 	members []string
 }
 
-func (r *revocations) grant(holder string, at time.Time) {
+func (r *revocations) grant(identity string, at time.Time) {
 	if r.oldest == nil {
 		r.oldest = map[string]time.Time{}
 	}
-	if oldest, ok := r.oldest[holder]; !ok || at.Before(oldest) {
-		r.oldest[holder] = at
+	if oldest, ok := r.oldest[identity]; !ok || at.Before(oldest) {
+		r.oldest[identity] = at
 	}
 }
 
-func (r *revocations) isStale(holder string, revoked time.Time) bool {
-	oldest, ok := r.oldest[holder]
+func (r *revocations) isStale(identity string, revoked time.Time) bool {
+	oldest, ok := r.oldest[identity]
 	return ok && !revoked.IsZero() && !oldest.After(revoked)
 }
 

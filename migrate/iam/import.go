@@ -66,12 +66,12 @@ func (r *Report) Failed() int { return r.Groups.Failed + r.Users.Failed + r.Acco
 type importer struct {
 	Options
 	*plan
-	send    admin.Sender // nil = the cluster has only the owner
-	owner   *admin.User
-	report  *Report
-	holders map[string]*admin.User // users of the account, by access key
-	taken   map[string]bool        // names of groups that this import uses, and with a space in front of users
-	placed  []string               // the names of plan.groups in ostor; "" = failed
+	send      admin.Sender // nil = the cluster has only the owner
+	owner     *admin.User
+	report    *Report
+	keyOwners map[string]*admin.User // users of the account, by access key
+	taken     map[string]bool        // names of groups that this import uses, and with a space in front of users
+	placed    []string               // the names of plan.groups in ostor; "" = failed
 }
 
 // Import brings the content of an export to a cluster. send needs the keys of a system account.
@@ -104,7 +104,7 @@ func Check(ctx context.Context, e *Export, o Options, owner string) (*Report, er
 
 func run(ctx context.Context, send admin.Sender, e *Export, o Options, owner *admin.User) (*Report, error) {
 	i := &importer{Options: o, plan: newPlan(e, &o, time.Now()), send: send, owner: owner, report: &Report{},
-		holders: map[string]*admin.User{}, taken: map[string]bool{" " + strings.ToLower(owner.Email): true}}
+		keyOwners: map[string]*admin.User{}, taken: map[string]bool{" " + strings.ToLower(owner.Email): true}}
 	if err := i.eachUser(ctx, "owner", o.Owner, func(u *admin.User) { i.know(u) }); err != nil {
 		return nil, err
 	}
@@ -125,11 +125,11 @@ func run(ctx context.Context, send admin.Sender, e *Export, o Options, owner *ad
 // know notes which access keys a user has.
 func (i *importer) know(u *admin.User) {
 	for _, k := range u.Keys {
-		i.holders[k.AccessKey] = u
+		i.keyOwners[k.AccessKey] = u
 	}
 	for _, a := range u.Accounts {
 		for _, k := range a.Keys {
-			i.holders[k.AccessKey] = u
+			i.keyOwners[k.AccessKey] = u
 		}
 	}
 }
@@ -279,7 +279,7 @@ func (i *importer) checkKey(ctx context.Context, k *account.NewKey) error {
 	if err := k.Check(i.now); err != nil {
 		return err
 	}
-	u := i.holders[k.AccessKey]
+	u := i.keyOwners[k.AccessKey]
 	if u == nil {
 		var err error
 		u, err = i.find(ctx, "key", k.AccessKey)
@@ -335,7 +335,7 @@ func (i *importer) keepOwner(ctx context.Context, m *wantedUser) error {
 
 // putUser creates or finds a user, with their key sets.
 func (i *importer) putUser(ctx context.Context, m *wantedUser) error {
-	u := i.holders[m.key.AccessKey]
+	u := i.keyOwners[m.key.AccessKey]
 	hasKey := func(k admin.Key) bool { return k.AccessKey == m.key.AccessKey }
 	err := i.checkRights(m, nil)
 	switch {

@@ -83,10 +83,10 @@ func (n *auditNames) find(ctx context.Context, text string) ([]admin.Who, error)
 		return append(namesakes, living), nil
 	}
 	found := n.named(ctx, text)
-	if k := n.logged.Key(text); found == nil && k != nil && k.Holder != "" {
-		holder := n.namesOf(ctx, k.Holder)[k.Holder]
-		holder.ID = k.Holder
-		found = []admin.Who{holder}
+	if k := n.logged.Key(text); found == nil && k != nil && k.Owner != "" {
+		keyOwner := n.namesOf(ctx, k.Owner)[k.Owner]
+		keyOwner.ID = k.Owner
+		found = []admin.Who{keyOwner}
 	}
 	names := map[string]bool{}
 	for _, w := range found {

@@ -201,10 +201,10 @@ func (s *servedStore) moveByRandomIDs(from, to cluster.ServiceID) {
 	s.Helper()
 	names, err := s.running.NameServers()
 	s.no(err)
-	holders, err := names[0].FindLinks(s.Context(), from, s.linksTo(from))
+	referrers, err := names[0].FindLinks(s.Context(), from, s.linksTo(from))
 	s.no(err)
 	moved := map[cluster.ObjectID]bool{} // a part can be in two tables
-	for _, h := range holders {
+	for _, h := range referrers {
 		if moved[h.Object] {
 			continue
 		}

@@ -131,32 +131,32 @@ func (s *site) stopAgent(ctx context.Context) error {
 	lock := filepath.Join(s.Settings.Local, daemon.AgentLock)
 	isPackaged := parse.IsBelow(lock, filepath.Dir(daemon.PackagedDir)) // else the unit may be of another cluster
 	mainPID, _ := strconv.Atoi(agentUnit.property(ctx, "MainPID"))
-	if isPackaged && agentUnit.isInstalled(ctx) || slices.Contains(holdersOf(lock), mainPID) {
+	if isPackaged && agentUnit.isInstalled(ctx) || slices.Contains(lockersOf(lock), mainPID) {
 		if err := agentUnit.disable(ctx); err != nil {
 			return err
 		}
 	}
-	holders := holdersOf(lock)
-	for _, pid := range holders {
+	pids := lockersOf(lock)
+	for _, pid := range pids {
 		if err := syscall.Kill(pid, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
 			return err
 		}
 		s.note("The agent did not run as %s.service. Make sure that nothing starts it again.", agentUnit)
 	}
 	return await(ctx, func() error {
-		switch now := holdersOf(lock); {
+		switch now := lockersOf(lock); {
 		case len(now) == 0:
 			return nil
-		case len(now) == 1 && !slices.Contains(holders, now[0]):
+		case len(now) == 1 && !slices.Contains(pids, now[0]):
 			return refuse("something has started the agent again, as process %d: stop it there", now[0])
 		}
 		return errors.New("the agent does not stop: does its mount hang?")
 	})
 }
 
-// holdersOf returns the processes that have a lock on a file. It looks only at files of that name,
+// lockersOf returns the processes that have a lock on a file. It looks only at files of that name,
 // because others can be on a mount that hangs.
-func holdersOf(file string) (pids []int) {
+func lockersOf(file string) (pids []int) {
 	want, err := os.Stat(file)
 	if err != nil {
 		return nil

@@ -35,7 +35,7 @@ If a key has leaked:
 		keyDisable(open), keyEnable(open), keyLeftovers(open), keyReplace(open))
 }
 
-// ownedKey is an access key with its holder.
+// ownedKey is an access key with its owner.
 type ownedKey struct {
 	admin.Key
 	Account string `json:"account"`
@@ -88,7 +88,7 @@ func (t *table) addKeys(keys []ownedKey) {
 	}
 }
 
-// printNew prints a new key with its holder.
+// printNew prints a new key with its owner.
 func (v *verb) printNew(w admin.Who, k *admin.Key) error {
 	t := whoFields(w)
 	t.add("access key", k.AccessKey)
@@ -118,14 +118,14 @@ func (v *verb) secretsFlag() secretsWanted {
 	}
 }
 
-// findHolder returns who has an access key. It takes nothing else, such as the name of a user.
-func findHolder(ctx context.Context, c *client, key string) (admin.Who, error) {
+// findKeyOwner returns who has an access key. It takes nothing else, such as the name of a user.
+func findKeyOwner(ctx context.Context, c *client, key string) (admin.Who, error) {
 	page, err := call[admin.UserPage](ctx, c, "GET", "/users?key="+url.QueryEscape(key), nil)
 	if err != nil {
 		return admin.Who{}, err
 	}
 	if len(page.Users) == 0 {
-		return admin.Who{}, errNoHolder(ctx, c, key)
+		return admin.Who{}, errNoKeyOwner(ctx, c, key)
 	}
 	return admin.FindWho(ctx, c.do, page.Users[0].ID)
 }
@@ -188,7 +188,7 @@ func keyList(open opener) *cobra.Command {
 	})
 }
 
-// keyDetails is all that decides what an access key can do, besides the policies of its holder.
+// keyDetails is all that decides what an access key can do, besides the policies of its owner.
 type keyDetails struct {
 	ownedKey
 	Kind            string          `json:"type"` // personal or application
@@ -199,11 +199,11 @@ type keyDetails struct {
 	AccountDisabled bool            `json:"accountDisabled,omitempty"`
 	Refused         string          `json:"refused,omitempty"` // all reasons for which the key does not work
 
-	holder admin.Who
+	owner admin.Who
 }
 
 func readKey(ctx context.Context, c *client, key string, secrets secretsWanted) (*keyDetails, error) {
-	p, err := readPerson(ctx, c, findHolder, key, secrets)
+	p, err := readPerson(ctx, c, findKeyOwner, key, secrets)
 	if err != nil {
 		return nil, err
 	}
@@ -211,7 +211,7 @@ func readKey(ctx context.Context, c *client, key string, secrets secretsWanted) 
 	if at < 0 {
 		return nil, fault.New(fault.NotFound, "the access key %q was deleted meanwhile", key)
 	}
-	k := &keyDetails{ownedKey: p.Keys[at], Kind: "personal", Policy: p.Keys[at].set.Policy, holder: p.Who,
+	k := &keyDetails{ownedKey: p.Keys[at], Kind: "personal", Policy: p.Keys[at].set.Policy, owner: p.Who,
 		UserDisabled: p.Disabled && p.User != "", AccountDisabled: p.Locked}
 	k.System = p.System && k.Policy == nil
 	if k.KeySet != "" {
@@ -246,7 +246,7 @@ func (k *keyDetails) reasons() string {
 }
 
 func (k *keyDetails) fields() table {
-	t := whoFields(k.holder)
+	t := whoFields(k.owner)
 	t.addKeys([]ownedKey{k.ownedKey})
 	t.add("created", timeText(&k.Created))
 	t.add("expires", cmp.Or(timeText(k.Expires), "never"))
@@ -351,7 +351,7 @@ it. The holder keeps their other keys.`,
 		"ostor key delete "+exampleKey)
 	return v.do(func(ctx context.Context, c *client) error {
 		key := v.names[0]
-		w, err := findHolder(ctx, c, key)
+		w, err := findKeyOwner(ctx, c, key)
 		if err != nil {
 			return err
 		}

@@ -56,7 +56,7 @@ Never enable a key that has leaked. Use ostor key replace.`,
 
 func (v *verb) switchKey(ctx context.Context, c *client, disable bool) error {
 	key := v.names[0]
-	w, err := findHolder(ctx, c, key)
+	w, err := findKeyOwner(ctx, c, key)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ so that the setting root-user or ostor apply does not bring it back.`,
 			return err
 		}
 		old := v.names[0]
-		w, err := findHolder(ctx, c, old)
+		w, err := findKeyOwner(ctx, c, old)
 		if err != nil {
 			return err
 		}
@@ -117,8 +117,8 @@ so that the setting root-user or ostor apply does not bring it back.`,
 	})
 }
 
-// errNoHolder returns the error for an access key that nobody has, with what the audit log knows.
-func errNoHolder(ctx context.Context, c *client, key string) error {
+// errNoKeyOwner returns the error for an access key that nobody has, with what the audit log knows.
+func errNoKeyOwner(ctx context.Context, c *client, key string) error {
 	h, err := call[admin.KeyHistory](ctx, c, "GET", "/keys/"+url.PathEscape(key)+"/history", nil)
 	switch {
 	case strings.HasPrefix(key, account.TemporaryPrefix) && (err != nil || h.Created == nil && h.Deleted == nil):

@@ -71,24 +71,24 @@ func (s *subcommand) change(ctx context.Context, c *client, f func(u *admin.User
 	}
 }
 
-// holder is what has a policy: a user or a group.
-type holder struct {
+// identityFlags is what has a policy: a user or a group.
+type identityFlags struct {
 	*subcommand
 	group, account *string
 }
 
-// withHolder adds the flags that name a user, one of their accounts, or a group.
-func (s *subcommand) withHolder() holder {
+// withIdentity adds the flags that name a user, one of their accounts, or a group.
+func (s *subcommand) withIdentity() identityFlags {
 	s.addUser()
-	h := holder{s, s.Flags().StringP("group", "g", "", "`NAME` of an operator group"), s.accountFlag()}
+	id := identityFlags{s, s.Flags().StringP("group", "g", "", "`NAME` of an operator group"), s.accountFlag()}
 	s.MarkFlagsMutuallyExclusive("email", "id", "group")
 	s.MarkFlagsMutuallyExclusive("account", "group")
 	s.MarkFlagsOneRequired("email", "id", "group")
-	return h
+	return id
 }
 
 // path returns where the API has the holder.
-func (h holder) path(ctx context.Context, c *client) (string, error) {
+func (h identityFlags) path(ctx context.Context, c *client) (string, error) {
 	if *h.group != "" {
 		return "/groups/" + url.PathEscape(*h.group), nil
 	}
@@ -115,7 +115,7 @@ type withPolicy struct {
 }
 
 func setPolicy(open opener) *cobra.Command {
-	h := newCommand(open, &cobra.Command{
+	id := newCommand(open, &cobra.Command{
 		Use:   "set-policy {-e ADDRESS | -i ID | -g GROUP} [-n KEYSET] -f FILE [-V ID]",
 		Short: "set the policy of an account, user, key set or operator group",
 		Long: `set-policy sets the policy of an account, user, key set or operator group. FILE is a JSON document
@@ -130,11 +130,11 @@ like a bucket policy, but without principals. The effect depends on who gets the
   join it with join-group. If the group does not exist, set-policy creates it.`,
 		Example: `  ostor admin set-policy -g readers -f readers.json
   ostor admin set-policy -e bob@example.com -f - < policy.json`,
-	}).withHolder()
-	file := h.Flags().StringP("file", "f", "", "`FILE` with the policy; - is the standard input")
-	h.require("file")
-	return h.run(func(ctx context.Context, c *client) error {
-		doc, err := readInput(h.InOrStdin(), *file, parse.PolicyLimit)
+	}).withIdentity()
+	file := id.Flags().StringP("file", "f", "", "`FILE` with the policy; - is the standard input")
+	id.require("file")
+	return id.run(func(ctx context.Context, c *client) error {
+		doc, err := readInput(id.InOrStdin(), *file, parse.PolicyLimit)
 		if err != nil {
 			return err
 		}
@@ -143,15 +143,15 @@ like a bucket policy, but without principals. The effect depends on who gets the
 		} else if doc[v.Start] != '{' { // null would remove the policy
 			return fault.New(fault.Invalid, "the policy in %s is no JSON object; rm-policy removes a policy", *file)
 		}
-		path, err := h.path(ctx, c)
+		path, err := id.path(ctx, c)
 		if err != nil {
 			return err
 		}
 		method := "PATCH"
-		if *h.group != "" {
+		if *id.group != "" {
 			method = "PUT"
 		}
-		holder, err := call[admin.User](ctx, c, method, path, withPolicy{doc}) // or a group, or a key set
+		identity, err := call[admin.User](ctx, c, method, path, withPolicy{doc}) // or a group, or a key set
 		if errors.Is(err, fault.Invalid) && len(doc) <= policy.MaxBytes {
 			// The API has seen the policy in one line, so it cannot say where the mistake is.
 			if _, mistake := policy.ParseIdentity(doc); mistake != nil {
@@ -161,22 +161,22 @@ like a bucket policy, but without principals. The effect depends on who gets the
 		if err != nil {
 			return err
 		}
-		h.warnOfManagement(&holder)
-		if !*h.asJSON {
+		id.warnOfManagement(&identity)
+		if !*id.asJSON {
 			return nil
 		}
-		return writeJSON(h.OutOrStdout(), withPolicy{holder.Policy})
+		return writeJSON(id.OutOrStdout(), withPolicy{identity.Policy})
 	})
 }
 
 func queryPolicy(open opener) *cobra.Command {
-	h := newCommand(open, &cobra.Command{
+	id := newCommand(open, &cobra.Command{
 		Use:     "query-policy {-e ADDRESS | -i ID | -g GROUP} [-n KEYSET] [-V ID]",
 		Short:   "print the policy of an account, user, key set or operator group",
 		Example: "  ostor admin query-policy -g readers",
-	}).withHolder()
-	return h.run(func(ctx context.Context, c *client) error {
-		path, err := h.path(ctx, c)
+	}).withIdentity()
+	return id.run(func(ctx context.Context, c *client) error {
+		path, err := id.path(ctx, c)
 		if err != nil {
 			return err
 		}
@@ -184,8 +184,8 @@ func queryPolicy(open opener) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if *h.asJSON {
-			return writeJSON(h.OutOrStdout(), p)
+		if *id.asJSON {
+			return writeJSON(id.OutOrStdout(), p)
 		}
 		if p.Policy == nil {
 			return fault.New(fault.NotFound, "there is no policy from set-policy. "+
@@ -195,7 +195,7 @@ func queryPolicy(open opener) *cobra.Command {
 		if err := json.Indent(&text, p.Policy, "", "  "); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintln(h.OutOrStdout(), text.String())
+		_, err = fmt.Fprintln(id.OutOrStdout(), text.String())
 		return err
 	})
 }
@@ -423,11 +423,11 @@ func (s *subcommand) explain(ctx context.Context, c *client, user, action, resou
 			return err
 		}
 		q.Set("user", id)
-		holders, err := call[admin.UserPage](ctx, c, "GET", "/users?key="+url.QueryEscape(user), nil)
+		owners, err := call[admin.UserPage](ctx, c, "GET", "/users?key="+url.QueryEscape(user), nil)
 		if err != nil {
 			return err
 		}
-		if len(holders.Users) > 0 && holders.Users[0].ID == id && holders.Users[0].Email != user {
+		if len(owners.Users) > 0 && owners.Users[0].ID == id && owners.Users[0].Email != user {
 			q.Set("key", user)
 		}
 	}

@@ -50,7 +50,7 @@ func Run(ctx context.Context, m *migrate.Migration, o Options) (r Result, err er
 	if err != nil {
 		return r, err
 	}
-	owner, err := u.holderOf(ctx, o.Keys.AccessKeyID)
+	owner, err := u.ownerOf(ctx, o.Keys.AccessKeyID)
 	switch {
 	case owner == nil && o.Export == nil:
 		return r, nil // the copy needs no management API, and says what is wrong with its keys
@@ -93,7 +93,7 @@ type userMove struct {
 // self, so with --iam its account takes the place of self, also for buckets that self has copied
 // already. Later runs find that user by the buckets, with or without --iam.
 func (u *userMove) chooseOwner(ctx context.Context, self *admin.User) (*admin.User, error) {
-	root, err := u.holderOf(ctx, u.source.AccessKey)
+	root, err := u.ownerOf(ctx, u.source.AccessKey)
 	if err != nil || root == nil || root.ID == self.ID || !u.mayOwn(root) {
 		return self, err
 	}
@@ -155,8 +155,8 @@ func (u *userMove) bucketsByOwner(ctx context.Context) (map[string][]string, err
 	return owned, nil
 }
 
-// holderOf returns the user of ostor who has an access key, nil if nobody has.
-func (u *userMove) holderOf(ctx context.Context, accessKey string) (*admin.User, error) {
+// ownerOf returns the user of ostor who has an access key, nil if nobody has.
+func (u *userMove) ownerOf(ctx context.Context, accessKey string) (*admin.User, error) {
 	return u.firstUser(ctx, "key", accessKey)
 }
 

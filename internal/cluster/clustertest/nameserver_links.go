@@ -110,16 +110,16 @@ func testLinks(s *suite) {
 
 	found, err := s.ns.FindLinks(s.ctx, os1, sortedIDs(old.Content, cur.Content, done, part, strays[1]))
 	s.no(err)
-	slices.SortFunc(found, func(a, b cluster.LinkHolder) int { return bytes.Compare(a.Object[:], b.Object[:]) })
-	want := []cluster.LinkHolder{
+	slices.SortFunc(found, func(a, b cluster.Referrer) int { return bytes.Compare(a.Object[:], b.Object[:]) })
+	want := []cluster.Referrer{
 		{Object: old.Content.Object, Bucket: s.bucket, Key: "k", Version: old.Version},
 		{Object: cur.Content.Object, Bucket: s.bucket, Key: "k", Version: cur.Version},
 		{Object: part.Object, Bucket: s.bucket, Key: "running", Part: 7},
 	}
 	// The part of the completed upload may also be reported as a part of the upload.
 	found = slices.DeleteFunc(found,
-		func(h cluster.LinkHolder) bool { return h.Object == done.Object && h.Key == "done" && h.Part == 7 })
-	slices.SortFunc(want, func(a, b cluster.LinkHolder) int { return bytes.Compare(a.Object[:], b.Object[:]) })
+		func(h cluster.Referrer) bool { return h.Object == done.Object && h.Key == "done" && h.Part == 7 })
+	slices.SortFunc(want, func(a, b cluster.Referrer) int { return bytes.Compare(a.Object[:], b.Object[:]) })
 	equal(s, found, want)
 
 	_, err = s.ns.UnknownLinks(s.ctx, cluster.NewServiceID(cluster.TypeName, 1), ask)

@@ -76,7 +76,7 @@ func leave(c *call) error { return c.Leave(c.required("UserName"), c.ref().Name)
 
 func getGroup(c *call) error {
 	return c.about(c.ref(), func(e *entity.Entity) error {
-		ids, _, err := c.Holders(e)
+		ids, _, err := c.IdentitiesOf(e)
 		if err != nil {
 			return err
 		}

@@ -50,7 +50,7 @@ func listKeys(c *call) error {
 
 func getLastUse(c *call) error {
 	accessKey := c.required("AccessKeyId")
-	e, err := c.KeyHolder(c.action, accessKey)
+	e, err := c.KeyOwner(c.action, accessKey)
 	if err != nil {
 		return err
 	}

@@ -73,9 +73,9 @@ func listAttached(c *call) error {
 	})
 }
 
-// holders returns the entities that use a policy as PolicyUsageFilter says.
-func (c *call) holders(policy *entity.Entity) []entity.ID {
-	rights, boundary, err := c.Holders(policy)
+// identitiesOf returns the entities that use a policy as PolicyUsageFilter says.
+func (c *call) identitiesOf(policy *entity.Entity) []entity.ID {
+	rights, boundary, err := c.IdentitiesOf(policy)
 	c.note(err)
 	switch c.choice("PolicyUsageFilter", "PermissionsPolicy", "PermissionsBoundary") {
 	case "PermissionsPolicy":
@@ -102,7 +102,7 @@ func listPolicies(c *call) error {
 	all = slices.DeleteFunc(append(all, entity.BuiltIn()...), func(e *entity.Entity) bool {
 		builtIn := e.Ref().BuiltIn
 		return builtIn && scope == "Local" || !builtIn && scope == "AWS" || c.isElsewhere(e) ||
-			onlyUsed && len(c.holders(e)) == 0
+			onlyUsed && len(c.identitiesOf(e)) == 0
 	})
 	return replyPage(c, "Policies", all, func(e *entity.Entity) string {
 		if e.Ref().BuiltIn {
@@ -112,7 +112,7 @@ func listPolicies(c *call) error {
 	}, c.brief)
 }
 
-func listHolders(c *call) error {
+func listIdentities(c *call) error {
 	only := c.choice("EntityFilter", "User", "Role", "Group", "LocalManagedPolicy", "AWSManagedPolicy")
 	ofKind := func(all []*entity.Entity, noun string) []*entity.Entity {
 		return slices.DeleteFunc(slices.Clone(all), func(e *entity.Entity) bool {
@@ -121,7 +121,7 @@ func listHolders(c *call) error {
 		})
 	}
 	return c.about(c.ref(), func(e *entity.Entity) error {
-		all, content := page(c, ofKind(c.resolve(c.holders(e)), only), byNameAndID)
+		all, content := page(c, ofKind(c.resolve(c.identitiesOf(e)), only), byNameAndID)
 		for _, noun := range []string{"Group", "User", "Role"} {
 			content = append(content, list("Policy"+noun+"s", ofKind(all, noun), showName))
 		}

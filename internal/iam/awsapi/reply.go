@@ -61,7 +61,7 @@ func (c *call) brief(e *entity.Entity) Element {
 		c.note(err)
 		all = append(all, document("AssumeRolePolicyDocument", trust), number("MaxSessionDuration", e.Trust.Seconds))
 	case entity.Policy:
-		rights, boundary, err := c.Holders(e)
+		rights, boundary, err := c.IdentitiesOf(e)
 		c.note(err)
 		all = append(all, text("DefaultVersionId", versionID(e.Versions.Default)), boolean("IsAttachable", true),
 			number("AttachmentCount", len(rights)), number("PermissionsBoundaryUsageCount", len(boundary)),

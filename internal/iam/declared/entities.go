@@ -251,10 +251,10 @@ func (p *pass) setRights(e *entity.Entity, d *diff, want *Rights) error {
 	if err := p.setInline(e, d, want); err != nil {
 		return err
 	}
-	holder := e.Kind.Named(e.Name)
+	identity := e.Kind.Named(e.Name)
 	return p.setLinks(d, links{"policies", entity.Policy, e.Attached, want.Policies,
-		func(policy entity.Ref) error { return p.tx.Attach(holder, policy) },
-		func(policy entity.Ref) error { return p.tx.Detach(holder, policy) }})
+		func(policy entity.Ref) error { return p.tx.Attach(identity, policy) },
+		func(policy entity.Ref) error { return p.tx.Detach(identity, policy) }})
 }
 
 // setInline replaces the inline policies that stand for Rights. Others stay: there may be no copy.
@@ -274,7 +274,7 @@ func (p *pass) setInline(e *entity.Entity, d *diff, want *Rights) error {
 	for _, group := range e.ProviderGroups {
 		p.Kept = append(p.Kept, p.item("group", group, e.Name))
 	}
-	holder := e.Kind.Named(e.Name)
+	identity := e.Kind.Named(e.Name)
 	var put []entity.Inline // after all removals, because their sizes count together
 	for _, next := range all {
 		old, _ := iam.InlineOf(e, next.Name) // a missing one has no text
@@ -283,7 +283,7 @@ func (p *pass) setInline(e *entity.Entity, d *diff, want *Rights) error {
 		}
 		*d = append(*d, Field{strings.TrimPrefix(next.Name, inlinePrefix), summary(old), summary(next)})
 		if old.Text != "" {
-			if err := p.tx.DeleteInline(holder, old.Name); err != nil {
+			if err := p.tx.DeleteInline(identity, old.Name); err != nil {
 				return err
 			}
 		}
@@ -292,7 +292,7 @@ func (p *pass) setInline(e *entity.Entity, d *diff, want *Rights) error {
 		}
 	}
 	for _, next := range put {
-		err := p.inStore(func() error { return p.tx.PutInline(holder, next.Name, next.Document) })
+		err := p.inStore(func() error { return p.tx.PutInline(identity, next.Name, next.Document) })
 		if err != nil {
 			return err
 		}

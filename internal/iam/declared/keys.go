@@ -14,20 +14,20 @@ import (
 // applyKeys applies the keys of a user, or of the root user for "". New keys are application keys
 // by default: only these can carry the mark, and the setting root-user leaves them alone.
 func (p *pass) applyKeys(user string, keys []Key) error {
-	holder, err := p.find(entity.User.Named(user))
+	identity, err := p.find(entity.User.Named(user))
 	if err != nil {
 		return err
 	}
-	holder = cmp.Or(holder, &entity.Entity{})
+	identity = cmp.Or(identity, &entity.Entity{})
 	of := cmp.Or(user, p.Account.Address())
 	for _, want := range keys {
-		action, d, err := p.applyKey(holder, user, &want)
+		action, d, err := p.applyKey(identity, user, &want)
 		if err != nil {
 			return want.wrap("key", want.Name, err)
 		}
 		p.note(action, p.item("key", want.Name, of), d)
 	}
-	for _, k := range holder.Keys {
+	for _, k := range identity.Keys {
 		listed := slices.ContainsFunc(keys, func(want Key) bool { return want.Name == k.AccessKey })
 		if !listed && (user != "" || k.Description == mark) {
 			p.Kept = append(p.Kept, p.item("key", k.AccessKey, of))
@@ -36,8 +36,8 @@ func (p *pass) applyKeys(user string, keys []Key) error {
 	return nil
 }
 
-func (p *pass) applyKey(holder *entity.Entity, user string, want *Key) (Action, diff, error) {
-	k, exists := holder.Key(want.Name)
+func (p *pass) applyKey(identity *entity.Entity, user string, want *Key) (Action, diff, error) {
+	k, exists := identity.Key(want.Name)
 	if !exists {
 		// Also a key that is to be deleted: otherwise it would seem revoked, and still work.
 		if err := p.checkFree(want.Name); err != nil || want.Delete {
@@ -52,7 +52,7 @@ func (p *pass) applyKey(holder *entity.Entity, user string, want *Key) (Action, 
 	if want.Delete {
 		return Delete, nil, p.tx.DeleteKey(user, want.Name)
 	}
-	same, err := p.service.Accounts.HasKey(p.ctx, holder.ID,
+	same, err := p.service.Accounts.HasKey(p.ctx, identity.ID,
 		account.NewKey{AccessKey: want.Name, Secret: want.SecretKey, Expires: k.Expires})
 	d := want.configure(&k)
 	if !same {

@@ -34,7 +34,7 @@ func (e *Entity) IsAccount() bool { return e.ID == e.AccountID }
 
 // Key is an access key. If several keys have had its name, it is the last of them.
 type Key struct {
-	Holder           string       // the id of a user
+	Owner            string       // the id of a user
 	Created, Deleted *audit.Entry // nil = not in the log
 }
 
@@ -50,8 +50,8 @@ func (r *Register) Add(e *audit.Entry) {
 	if signer := cmp.Or(e.ParentKey, e.AccessKey); signer != "" && r.keys[signer] == nil {
 		r.keys[signer] = &Key{}
 	}
-	if e.AccessKey != "" && (r.keys[e.AccessKey] == nil || r.keys[e.AccessKey].Holder == "") {
-		r.keys[e.AccessKey] = &Key{Holder: e.User}
+	if e.AccessKey != "" && (r.keys[e.AccessKey] == nil || r.keys[e.AccessKey].Owner == "") {
+		r.keys[e.AccessKey] = &Key{Owner: e.User}
 	}
 	if e.State != audit.Done || e.Via == "s3" { // the values of S3 are documents that customers write
 		return
@@ -70,38 +70,38 @@ func (r *Register) Add(e *audit.Entry) {
 	}
 	event := &audit.Entry{Time: e.Time, Via: e.Via, Address: e.Address, User: e.User, AccessKey: e.AccessKey,
 		ParentKey: e.ParentKey}
-	for key, holder := range before {
-		if r.keys[key] == nil || r.keys[key].Holder != holder {
-			r.keys[key] = &Key{Holder: holder}
+	for key, owner := range before {
+		if r.keys[key] == nil || r.keys[key].Owner != owner {
+			r.keys[key] = &Key{Owner: owner}
 		}
 		if after[key] == "" {
 			r.keys[key].Deleted = event
 		}
 	}
-	for key, holder := range after {
-		if before[key] != holder {
-			r.keys[key] = &Key{Holder: holder, Created: event}
+	for key, owner := range after {
+		if before[key] != owner {
+			r.keys[key] = &Key{Owner: owner, Created: event}
 		}
 	}
 }
 
 // read notes the entities in the old or the new values of an entry. It returns the holders of the
 // access keys in them.
-func (r *Register) read(values json.RawMessage) (holders map[string]string) {
-	holders = map[string]string{}
+func (r *Register) read(values json.RawMessage) (owners map[string]string) {
+	owners = map[string]string{}
 	var u operatorView
 	if json.Unmarshal(values, &u) == nil && u.ID != "" && u.Email != "" {
 		r.entities[u.ID] = u.entity()
 		for _, set := range append(u.Accounts, u.keyList) {
 			for _, k := range set.Keys {
-				holders[k.AccessKey] = u.ID
+				owners[k.AccessKey] = u.ID
 			}
 		}
-		return holders
+		return owners
 	}
 	var byARN map[string]customerView
 	if json.Unmarshal(values, &byARN) != nil {
-		return holders
+		return owners
 	}
 	for arn, v := range byARN {
 		if v.ID == "" || !strings.HasPrefix(arn, "arn:") {
@@ -113,10 +113,10 @@ func (r *Register) read(values json.RawMessage) (holders map[string]string) {
 		var keys []entity.Key
 		_ = json.Unmarshal(v.Keys, &keys) // A long list appears only as its hash.
 		for _, k := range keys {
-			holders[k.AccessKey] = v.ID
+			owners[k.AccessKey] = v.ID
 		}
 	}
-	return holders
+	return owners
 }
 
 // operatorView is a user in an entry of the management API.

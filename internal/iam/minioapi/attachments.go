@@ -42,7 +42,7 @@ func eachPolicy(t *iam.Tx, r *request, f func(*iam.Tx, *entity.Entity, string) (
 	if (in.User == "") == (in.Group == "") || len(in.Policies) == 0 {
 		return nil, fault.New(fault.Invalid, "name some policies, and either a user or a group")
 	}
-	e, err := holder(t, in.User+in.Group, in.Group != "")
+	e, err := findIdentity(t, in.User+in.Group, in.Group != "")
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func eachPolicy(t *iam.Tx, r *request, f func(*iam.Tx, *entity.Entity, string) (
 	return changed, nil
 }
 
-func holder(t *iam.Tx, name string, isGroup bool) (*entity.Entity, error) {
+func findIdentity(t *iam.Tx, name string, isGroup bool) (*entity.Entity, error) {
 	kind := entity.User
 	missing := errNoUser
 	if isGroup {
@@ -109,7 +109,7 @@ func detach(t *iam.Tx, from *entity.Entity, name string) (changed bool, err erro
 
 // setPolicies replaces all policies of a user or group, for `mc admin policy set` of an older mc.
 func setPolicies(t *iam.Tx, r *request) error {
-	e, err := holder(t, r.query.Get("userOrGroup"), r.query.Get("isGroup") == "true")
+	e, err := findIdentity(t, r.query.Get("userOrGroup"), r.query.Get("isGroup") == "true")
 	if err != nil {
 		return err
 	}
@@ -129,17 +129,17 @@ func setPolicies(t *iam.Tx, r *request) error {
 }
 
 type attachments struct {
-	Time     time.Time       `json:"timestamp"`
-	Users    []holderMapping `json:"userMappings,omitempty"`
-	Groups   []holderMapping `json:"groupMappings,omitempty"`
-	Policies []policyMapping `json:"policyMappings,omitempty"`
+	Time     time.Time         `json:"timestamp"`
+	Users    []identityMapping `json:"userMappings,omitempty"`
+	Groups   []identityMapping `json:"groupMappings,omitempty"`
+	Policies []policyMapping   `json:"policyMappings,omitempty"`
 }
 
-type holderMapping struct {
-	User     string          `json:"user,omitempty"`
-	Group    string          `json:"group,omitempty"`
-	Policies []string        `json:"policies"`
-	Groups   []holderMapping `json:"memberOfMappings,omitempty"`
+type identityMapping struct {
+	User     string            `json:"user,omitempty"`
+	Group    string            `json:"group,omitempty"`
+	Policies []string          `json:"policies"`
+	Groups   []identityMapping `json:"memberOfMappings,omitempty"`
 }
 
 type policyMapping struct {
@@ -152,11 +152,11 @@ type policyMapping struct {
 func listAttachments(t *iam.Tx, r *request) (out attachments, err error) {
 	users, groups, policies := r.query["user"], r.query["group"], r.query["policy"]
 	out.Time = r.clock().UTC()
-	out.Users, err = mapHolders(t, entity.User, users)
+	out.Users, err = mapIdentities(t, entity.User, users)
 	if err != nil {
 		return out, err
 	}
-	out.Groups, err = mapHolders(t, entity.Group, groups)
+	out.Groups, err = mapIdentities(t, entity.Group, groups)
 	if err != nil {
 		return out, err
 	}
@@ -166,10 +166,10 @@ func listAttachments(t *iam.Tx, r *request) (out attachments, err error) {
 	return out, err
 }
 
-// mapHolders leaves out the users or groups that do not exist or have no policies.
-func mapHolders(t *iam.Tx, k entity.Kind, wanted []string) (all []holderMapping, err error) {
+// mapIdentities leaves out the users or groups that do not exist or have no policies.
+func mapIdentities(t *iam.Tx, k entity.Kind, wanted []string) (all []identityMapping, err error) {
 	for _, name := range distinct(wanted) {
-		switch m, err := mapHolder(t, k.Named(name)); {
+		switch m, err := mapIdentity(t, k.Named(name)); {
 		case err != nil && !errors.Is(err, fault.NotFound):
 			return nil, err
 		case len(m.Policies)+len(m.Groups) > 0:
@@ -179,7 +179,7 @@ func mapHolders(t *iam.Tx, k entity.Kind, wanted []string) (all []holderMapping,
 	return all, nil
 }
 
-func mapHolder(t *iam.Tx, r entity.Ref) (m holderMapping, err error) {
+func mapIdentity(t *iam.Tx, r entity.Ref) (m identityMapping, err error) {
 	e, err := get(t, r, "ListAttached"+r.Kind.Noun()+"Policies")
 	if err != nil {
 		return m, err
@@ -192,7 +192,7 @@ func mapHolder(t *iam.Tx, r entity.Ref) (m holderMapping, err error) {
 	m.User = e.Name
 	groups, err := groupsOf(t, e)
 	if err == nil {
-		m.Groups, err = mapHolders(t, entity.Group, names(groups))
+		m.Groups, err = mapIdentities(t, entity.Group, names(groups))
 	}
 	return m, err
 }
@@ -207,23 +207,23 @@ func mapPolicies(t *iam.Tx, wanted []string) (all []policyMapping, err error) {
 	if err != nil {
 		return nil, err
 	}
-	holders := map[string]map[entity.Kind][]string{}
+	identities := map[string]map[entity.Kind][]string{}
 	for _, e := range slices.Concat(users, groups) {
 		policies, err := policiesOf(t, e)
 		if err != nil {
 			return nil, err
 		}
 		for _, name := range policies {
-			if holders[name] == nil {
-				holders[name] = map[entity.Kind][]string{}
+			if identities[name] == nil {
+				identities[name] = map[entity.Kind][]string{}
 			}
-			holders[name][e.Kind] = append(holders[name][e.Kind], e.Name)
+			identities[name][e.Kind] = append(identities[name][e.Kind], e.Name)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(holders)) {
+	for _, name := range slices.Sorted(maps.Keys(identities)) {
 		if len(wanted) == 0 || slices.Contains(wanted, name) ||
 			slices.Contains(wanted, strings.TrimPrefix(name, operatorGroup)) {
-			all = append(all, policyMapping{name, holders[name][entity.User], holders[name][entity.Group]})
+			all = append(all, policyMapping{name, identities[name][entity.User], identities[name][entity.Group]})
 		}
 	}
 	return all, nil

@@ -19,9 +19,9 @@ func members(list, more string) string {
 	return `PUT update-group-members {"group":"ann-group","members":["` + list + `"]` + more + `}`
 }
 
-func (c client) putInline(kind, holder, name string, statements ...string) {
+func (c client) putInline(kind, identity, name string, statements ...string) {
 	c.t.Helper()
-	c.iam("Put"+kind+"Policy&"+kind+"Name="+holder+"&PolicyName="+name+"&PolicyDocument="+
+	c.iam("Put"+kind+"Policy&"+kind+"Name="+identity+"&PolicyName="+name+"&PolicyDocument="+
 		url.QueryEscape(policyOf(statements...)), 200)
 }
 
@@ -124,10 +124,10 @@ func TestReplies(t *testing.T) {
 	c := fill(startStore(t), "ann")
 	c.run(addUser("idle"), ofGroup(attach(`readonly","ann-policy`, "ann-group")))
 	const group = `[{"group":"ann-group","policies":["ann-policy","readonly"]}]}`
-	const holders = `"policyMappings":[{"policy":"ann-policy","users":["ann-user"],"groups":["ann-group"]}`
+	const identities = `"policyMappings":[{"policy":"ann-policy","users":["ann-user"],"groups":["ann-group"]}`
 	for _, r := range [][2]string{
-		{entities, holders + ","},
-		{entities + "?policy=ann-policy&user=idle", `Z",` + holders + "]"},
+		{entities, identities + ","},
+		{entities + "?policy=ann-policy&user=idle", `Z",` + identities + "]"},
 		{entities + "?group=ann-group&group=ann-group", group},
 		{entities + "?user=ann-user", `"user":"ann-user","policies":["ann-policy"],"memberOfMappings":` + group},
 		{"GET group?group=ann-group", `"members":["ann-user"]`},

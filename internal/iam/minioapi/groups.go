@@ -78,7 +78,7 @@ func getGroup(t *iam.Tx, r *request) (groupInfo, error) {
 	if err != nil {
 		return groupInfo{}, err
 	}
-	ids, _, err := t.Holders(g)
+	ids, _, err := t.IdentitiesOf(g)
 	members, errMembers := namesOf(t, ids)
 	policies, errPolicies := policiesOf(t, g)
 	return groupInfo{g.Name, statusOf(g), members, strings.Join(policies, ",")}, cmp.Or(err, errMembers, errPolicies)

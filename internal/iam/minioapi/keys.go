@@ -90,7 +90,7 @@ func isLogin(u *entity.Entity, k entity.Key) bool {
 // secret.
 func openKey(t *iam.Tx, r *request, action string) (*entity.Entity, entity.Key, error) {
 	accessKey := r.query.Get("accessKey")
-	u, err := t.KeyHolder(action, accessKey)
+	u, err := t.KeyOwner(action, accessKey)
 	if err != nil {
 		return nil, entity.Key{}, err
 	}
@@ -196,12 +196,12 @@ func impliedPolicy(t *iam.Tx, u *entity.Entity) (json.RawMessage, error) {
 	if u.IsRoot() {
 		return miniopolicy.Canned["consoleAdmin"], nil
 	}
-	m, err := mapHolder(t, u.Ref())
+	m, err := mapIdentity(t, u.Ref())
 	if err != nil {
 		return nil, err
 	}
 	var docs []json.RawMessage
-	for _, of := range append([]holderMapping{m}, m.Groups...) {
+	for _, of := range append([]identityMapping{m}, m.Groups...) {
 		for _, name := range of.Policies {
 			info, err := describePolicy(t, name)
 			if err != nil {

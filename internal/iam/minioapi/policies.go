@@ -42,15 +42,15 @@ func replaceBuiltIn(t *iam.Tx, old entity.Ref) error {
 	if err != nil {
 		return err
 	}
-	ids, _, err := t.Holders(p)
+	ids, _, err := t.IdentitiesOf(p)
 	if err != nil {
 		return err
 	}
-	holders, err := t.Resolve(ids...)
+	identities, err := t.Resolve(ids...)
 	if err != nil {
 		return err
 	}
-	for _, h := range holders {
+	for _, h := range identities {
 		if err := t.Detach(h.Ref(), old); err != nil {
 			return err
 		}

@@ -67,8 +67,8 @@ func repaired(ctx context.Context, servers Servers, server cluster.ServiceID, ma
 	}
 	named := map[cluster.ObjectID]bool{}
 	err := servers.EachNameServer(func(ns cluster.NameServer) error {
-		holders, err := ns.FindLinks(ctx, server, ids)
-		for _, h := range holders {
+		referrers, err := ns.FindLinks(ctx, server, ids)
+		for _, h := range referrers {
 			named[h.Object] = true
 		}
 		return err
@@ -121,6 +121,6 @@ func isGarbage(ctx context.Context, ns cluster.NameServer, server cluster.Servic
 	if !errors.Is(statErr, fault.NotFound) {
 		return false
 	}
-	holders, err := ns.FindLinks(ctx, server, []cluster.ObjectID{id})
-	return err == nil && len(holders) == 0
+	referrers, err := ns.FindLinks(ctx, server, []cluster.ObjectID{id})
+	return err == nil && len(referrers) == 0
 }

@@ -79,7 +79,7 @@ type Responder struct {
 	version string
 
 	mu         sync.Mutex
-	holder     Request // the last request of the rollout that has the reservation
+	reservedBy Request // the last request of the rollout that has the reservation
 	until      time.Time
 	restarting bool
 }
@@ -119,10 +119,10 @@ func (r *Responder) Answer(ctx context.Context, q Request) (Reply, error) {
 func (r *Responder) reserve(q Request) (other string, reserved bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if q.Rollout != r.holder.Rollout && time.Now().Before(r.until) {
-		return r.holder.Operator, false
+	if q.Rollout != r.reservedBy.Rollout && time.Now().Before(r.until) {
+		return r.reservedBy.Operator, false
 	}
-	r.holder = q
+	r.reservedBy = q
 	r.until = time.Now().Add(reservedFor)
 	if q.Action == Release {
 		r.until = time.Time{}

@@ -59,7 +59,7 @@ func (s NameServer) ListLinks(ctx context.Context, server cluster.ServiceID, aft
 	return listLinks.send(ctx, s.To, linkRange{server, after, last})
 }
 
-func linkHolder(c *codec, v *cluster.LinkHolder) {
+func referrer(c *codec, v *cluster.Referrer) {
 	id(c, &v.Object)
 	u64(c, &v.Bucket)
 	c.string(&v.Key)
@@ -68,14 +68,14 @@ func linkHolder(c *codec, v *cluster.LinkHolder) {
 }
 
 var findLinks = newCall(32, "FIND_LINKS", idempotent, linksFields,
-	func(c *codec, v *[]cluster.LinkHolder) { list(c, v, linkHolder) },
-	func(srv cluster.NameServer, ctx context.Context, r linksRequest) ([]cluster.LinkHolder, error) {
+	func(c *codec, v *[]cluster.Referrer) { list(c, v, referrer) },
+	func(srv cluster.NameServer, ctx context.Context, r linksRequest) ([]cluster.Referrer, error) {
 		return srv.FindLinks(ctx, r.Server, r.Objects)
 	})
 
 // FindLinks implements cluster.NameServer.
 func (s NameServer) FindLinks(ctx context.Context, server cluster.ServiceID, ids []cluster.ObjectID) (
-	[]cluster.LinkHolder, error) {
+	[]cluster.Referrer, error) {
 	return findLinks.send(ctx, s.To, linksRequest{server, ids})
 }
 

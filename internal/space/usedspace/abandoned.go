@@ -28,17 +28,17 @@ func isMuchSpace(abandoned, contents int64) bool {
 func (store Store) noticeAbandoned(ctx context.Context, ids []cluster.ServiceID,
 	names []cluster.NameSpace) []admin.Notice {
 	var usage cluster.ClassUsage
-	var holders []cluster.ServiceID
+	var servers []cluster.ServiceID
 	for i := range names {
 		usage.Add(&names[i].Usage)
 		if names[i].Usage.UploadBytes > 0 {
-			holders = append(holders, ids[i])
+			servers = append(servers, ids[i])
 		}
 	}
 	if !isMuchSpace(usage.UploadBytes, usage.TotalBytes()) {
 		return nil
 	}
-	counts, _ := askServers(ctx, "name server", holders,
+	counts, _ := askServers(ctx, "name server", servers,
 		func(ctx context.Context, id cluster.ServiceID) (cluster.AbandonedUploads, error) {
 			n, err := store.countAbandoned(ctx, id)
 			// A server that is slow, or runs an older release, must not hide the other counts.

@@ -51,8 +51,8 @@ func (req *request) createEntity(k entityKind) error {
 	})
 }
 
-// holderPage is the page of something that has policies: a user, a group or a role.
-type holderPage struct {
+// identityPage is the page of something that has policies: a user, a group or a role.
+type identityPage struct {
 	entityLink
 	Entity   *entity.Entity // nil without GetUser, GetGroup or GetRole
 	Attached listPart[entityLink]
@@ -64,8 +64,8 @@ type holderPage struct {
 	Keys   keysPart
 	Groups listPart[entityLink]
 
-	Users holdersPart // of a group
-	Trust string      // of a role
+	Users identitiesPart // of a group
+	Trust string         // of a role
 
 	Policies, Buckets picker
 	Others            picker // groups for a user, users for a group
@@ -73,7 +73,7 @@ type holderPage struct {
 
 // MayDisable reports whether the page offers Disable. The operator can lock a user whom the account
 // has disabled, but not themselves.
-func (p *holderPage) MayDisable() bool {
+func (p *identityPage) MayDisable() bool {
 	switch {
 	case p.Entity == nil:
 		return true
@@ -84,27 +84,27 @@ func (p *holderPage) MayDisable() bool {
 }
 
 // GroupsURL returns the list of the account's groups.
-func (p *holderPage) GroupsURL() string { return p.In.kind(entity.Group).List() }
+func (p *identityPage) GroupsURL() string { return p.In.kind(entity.Group).List() }
 
-func (req *request) showHolder(l entityLink) error {
+func (req *request) showIdentity(l entityLink) error {
 	if name := req.r.URL.Query().Get("inline"); name != "" {
 		return req.showInline(l, name)
 	}
-	p := &holderPage{entityLink: l}
-	if err := req.readAccount(func(r *reader) { req.readHolder(r, p) }); err != nil {
+	p := &identityPage{entityLink: l}
+	if err := req.readAccount(func(r *reader) { req.readIdentity(r, p) }); err != nil {
 		return req.showRefusal(l.Of().Title, err)
 	}
 	if req.isPart() {
-		return req.fragment("account-holder", "holder-rows", p.Users)
+		return req.fragment("account-identity", "identity-rows", p.Users)
 	}
 	if req.account != nil && p.Entity != nil && p.Kind.IsPrincipal() {
 		req.shownUser = p.Entity.ID.String()
 	}
 	p.Buckets, p.Self = req.accountBuckets(), p.Entity != nil && idText(uint64(p.Entity.ID)) == req.self()
-	return req.show("account-holder", l.Of().Title, l.Name, p)
+	return req.show("account-identity", l.Of().Title, l.Name, p)
 }
 
-func (req *request) readHolder(r *reader, p *holderPage) {
+func (req *request) readIdentity(r *reader, p *identityPage) {
 	noun := p.Kind.Noun()
 	p.Entity = r.get("Get"+noun, p.Ref)
 	p.Attached = readPart(r, "ListAttached"+noun+"Policies", p.Ref,
@@ -116,7 +116,7 @@ func (req *request) readHolder(r *reader, p *holderPage) {
 	}
 	switch {
 	case p.Kind == entity.Group:
-		p.Users = req.readHolders(r, "GetGroup", p.entityLink)
+		p.Users = req.readIdentities(r, "GetGroup", p.entityLink)
 		p.Others = r.picker(entity.User)
 	case p.Kind == entity.User:
 		p.Keys = req.readKeys(r, p.Name)
@@ -130,8 +130,8 @@ func (req *request) readHolder(r *reader, p *holderPage) {
 	}
 }
 
-// changeHolder makes one of the changes that the page of a user, group or role offers.
-func (req *request) changeHolder(l entityLink) error {
+// changeIdentity makes one of the changes that the page of a user, group or role offers.
+func (req *request) changeIdentity(l entityLink) error {
 	if err := req.readForm(); err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func (req *request) changeHolder(l entityLink) error {
 	case "trust":
 		return change("Trust policy saved.", func(t *iam.Tx) error { return t.SetTrust(l.Ref, req.document().Text) })
 	case "draft":
-		return req.showDraft(&editorPage{Section: l.Of(), Holder: l.Name, URL: l.URL()})
+		return req.showDraft(&editorPage{Section: l.Of(), Identity: l.Name, URL: l.URL()})
 	case "create", "save":
 		return change("Policy saved.", func(t *iam.Tx) error { return req.putInline(t, l.Ref, do == "create") })
 	case "delete-inline":
