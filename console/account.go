@@ -295,15 +295,15 @@ type entityLink struct {
 	In accountID
 }
 
-// builtInMark tells a built-in policy from a customer's policy of the same name. No name has a
+// builtInPrefix tells a built-in policy from a customer's policy of the same name. No name has a
 // colon.
-const builtInMark = "aws:"
+const builtInPrefix = "aws:"
 
 // parseLink reads an [entityLink.Value].
 func (req *request) parseLink(k entity.Kind, value string) entityLink {
 	l := entityLink{k.Named(strings.TrimSpace(value)), req.in()}
 	if k == entity.Policy {
-		l.Name, l.BuiltIn = strings.CutPrefix(l.Name, builtInMark)
+		l.Name, l.BuiltIn = strings.CutPrefix(l.Name, builtInPrefix)
 	}
 	return l
 }
@@ -318,7 +318,7 @@ func (a accountID) links(all []*entity.Entity) (links []entityLink) {
 // Value stands for the entity in forms and URLs.
 func (l entityLink) Value() string {
 	if l.BuiltIn {
-		return builtInMark + l.Name
+		return builtInPrefix + l.Name
 	}
 	return l.Name
 }

@@ -68,7 +68,7 @@ func (e *Env) noteOrigin(volume, id cluster.ServiceID, o discovery.Origin, chang
 	}
 	e.Log.Warn("the files of this service are a copy, perhaps made while it ran: objects may be unreadable; "+
 		"stop ostor and run ostor fsck", logkey.Service, id.String())
-	if err := marksOf(e.FS, volume).Add(loss.Mark{Kind: loss.Copied, Service: volume}); err != nil {
+	if err := lossDirOf(e.FS, volume).Add(loss.Record{Kind: loss.Copied, Service: volume}); err != nil {
 		e.Log.Warn("cannot mark the store as a copy, so the status does not report it until the next start",
 			logkey.Service, id.String(), logkey.Error, err)
 	}
@@ -89,5 +89,5 @@ func (e *Env) TrustCopies(v discovery.Volume) error {
 			}
 		}
 	}
-	return marksOf(e.FS, v.ID).Remove(loss.Mark{Kind: loss.Copied, Service: v.ID})
+	return lossDirOf(e.FS, v.ID).Remove(loss.Record{Kind: loss.Copied, Service: v.ID})
 }

@@ -52,8 +52,8 @@ func TestCopiedFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		warned = strings.Contains(log.String(), "are a copy")
-		if marks, err := marksOf(e.FS, v.ID).List(); err != nil || warned != (len(marks) == 1) {
-			t.Errorf("the log warns: %t, but the marks for the status are %v, %v", warned, marks, err)
+		if losses, err := lossDirOf(e.FS, v.ID).List(); err != nil || warned != (len(losses) == 1) {
+			t.Errorf("the log warns: %t, but the marks for the status are %v, %v", warned, losses, err)
 		}
 		return warned
 	}

@@ -90,7 +90,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	reg = volumeRegisterer(reg, t.Volume().ID)
 	clusterKey := newKeyPresence(e)
 	if err := errors.Join(reg.Register(exporter.Settings(t.Settings)), reg.Register(keys),
-		reg.Register(exporter.Losses(marksOf(e.FS, t.Volume().ID), t)),
+		reg.Register(exporter.Losses(lossDirOf(e.FS, t.Volume().ID), t)),
 		reg.Register(exporter.Backups(e.FS)), reg.Register(exporter.Repairs(e.FS, t.Volume().ID)),
 		reg.Register(clusterKey), e.monitorConnectivity(t, reg)); err != nil {
 		return nil, errors.Join(err, access.Close())

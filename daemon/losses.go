@@ -18,7 +18,7 @@ import (
 	"ostor/internal/ops/loss"
 )
 
-func marksOf(fsys fsbackend.FS, volume cluster.ServiceID) loss.Marks {
+func lossDirOf(fsys fsbackend.FS, volume cluster.ServiceID) loss.Dir {
 	return loss.In(fsys, discovery.VolumeDir(volume))
 }
 
@@ -39,15 +39,15 @@ func RecheckLosses(ctx context.Context, c Config, fsys fsbackend.FS) error {
 }
 
 func (e *Env) recheckLosses(ctx context.Context, volume cluster.ServiceID) error {
-	marks := marksOf(e.FS, volume)
-	if all, err := marks.List(); err != nil || len(all) == 0 {
+	lossDir := lossDirOf(e.FS, volume)
+	if all, err := lossDir.List(); err != nil || len(all) == 0 {
 		return err
 	}
 	t, err := e.Topology(discovery.Volume{ID: volume})
 	if err != nil {
 		return err
 	}
-	_, err = marks.Recheck(ctx, t)
+	_, err = lossDir.Recheck(ctx, t)
 	return errors.Join(err, t.Close())
 }
 
@@ -65,24 +65,24 @@ func (e *Env) ObjectKey() func(context.Context, [8]byte) ([]byte, error) {
 
 // MarkRestored records that a name server gets names of an earlier time. From then on,
 // objects without a name are kept until fsck has searched them for objects that have moved.
-func (e *Env) MarkRestored(id cluster.ServiceID) error { return e.mark(loss.Restored, id) }
+func (e *Env) MarkRestored(id cluster.ServiceID) error { return e.recordLoss(loss.Restored, id) }
 
-// mark adds a mark for a service, whose files may be lost.
-func (e *Env) mark(kind loss.Kind, id cluster.ServiceID) error {
+// recordLoss adds a record for a service, whose files may be lost.
+func (e *Env) recordLoss(kind loss.Kind, id cluster.ServiceID) error {
 	past, err := discovery.CheckFiles(e.FS, id)
 	if past.Volume == 0 {
 		return err
 	}
-	return marksOf(e.FS, past.Volume).Add(loss.Mark{Kind: kind, Service: id})
+	return lossDirOf(e.FS, past.Volume).Add(loss.Record{Kind: kind, Service: id})
 }
 
 // checkSearched returns fault.Precondition while names of a volume may lack objects that have
 // moved. These objects look like orphans.
 func (e *Env) checkSearched(volume cluster.ServiceID) error {
-	marks, err := marksOf(e.FS, volume).List()
-	if i := slices.IndexFunc(marks, func(m loss.Mark) bool { return m.Kind == loss.Restored }); i >= 0 {
+	losses, err := lossDirOf(e.FS, volume).List()
+	if i := slices.IndexFunc(losses, func(r loss.Record) bool { return r.Kind == loss.Restored }); i >= 0 {
 		return fault.New(fault.Precondition, "name server %s has names of an earlier time, and objects without a name "+
-			"may have their bytes: stop ostor and run ostor fsck --rebuild", marks[i].Service)
+			"may have their bytes: stop ostor and run ostor fsck --rebuild", losses[i].Service)
 	}
 	return err
 }

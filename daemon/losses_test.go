@@ -60,7 +60,7 @@ func TestDamageIsCounted(t *testing.T) {
 	scrub := e.NewDamageLog(v.ID, v.Objects()[0])
 	want := func(when string, n int) {
 		t.Helper()
-		c := exporter.Losses(marksOf(e.FS, v.ID), silentServers{})
+		c := exporter.Losses(lossDirOf(e.FS, v.ID), silentServers{})
 		<-c.Refresh()
 		if lost, ok := metricstest.Values(t, c)["ostor_lost_objects"]; !ok || int(lost) != n {
 			t.Errorf("%s: %v objects are lost, want %d", when, lost, n)

@@ -177,7 +177,7 @@ func (e *Env) AcceptLoss(ctx context.Context, id cluster.ServiceID) error {
 			return err
 		}
 		if id.Type() == cluster.TypeObject {
-			if err := e.mark(loss.Incomplete, id); err != nil {
+			if err := e.recordLoss(loss.Incomplete, id); err != nil {
 				return err
 			}
 		}

@@ -98,7 +98,7 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 			return nil, err
 		}
 		if srv.Unconfirmed() != nil {
-			if err := e.mark(loss.Unconfirmed, id); err != nil {
+			if err := e.recordLoss(loss.Unconfirmed, id); err != nil {
 				s.log.Warn("cannot record unconfirmed names for ostor status", logkey.Error, err)
 			}
 		}

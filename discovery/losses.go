@@ -15,15 +15,15 @@ const lossWait = time.Second
 
 var _ cluster.LossRecorder = (*Topology)(nil)
 
-// RecordLoss implements cluster.LossRecorder. One goroutine at a time writes a mark. Close does not
-// wait for it: it ends when the mount answers, or with the process.
+// RecordLoss implements cluster.LossRecorder. One goroutine at a time writes a record. Close does
+// not wait for it: it ends when the mount answers, or with the process.
 func (t *Topology) RecordLoss(l cluster.Link, cause error) {
-	var mark loss.Mark
+	var record loss.Record
 	switch fault.KindOf(cause) {
 	case fault.NotFound:
-		mark = loss.Of(loss.Missing, l)
+		record = loss.Of(loss.Missing, l)
 	case fault.Corrupt:
-		mark = loss.Of(loss.Damaged, l)
+		record = loss.Of(loss.Damaged, l)
 	default:
 		return
 	}
@@ -35,7 +35,7 @@ func (t *Topology) RecordLoss(l cluster.Link, cause error) {
 	go func() {
 		defer cancel()
 		defer t.marking.Store(false)
-		if err := loss.In(t.opts.FS, VolumeDir(t.opts.Volume)).Add(mark); err != nil {
+		if err := loss.In(t.opts.FS, VolumeDir(t.opts.Volume)).Add(record); err != nil {
 			t.log.Warn("cannot record a lost object for ostor status", logkey.Error, err)
 		}
 	}()

@@ -175,13 +175,13 @@ func (r *RepairRecord) dropUnmarked(fsys fsbackend.FS) error {
 	if len(r.Unrepaired) == 0 {
 		return nil
 	}
-	marks, err := loss.In(fsys, VolumeDir(r.Volume)).List()
+	losses, err := loss.In(fsys, VolumeDir(r.Volume)).List()
 	if err != nil {
 		return err
 	}
 	r.Unrepaired = slices.DeleteFunc(r.Unrepaired, func(o UnrepairedObject) bool {
 		id, _ := cluster.ParseObjectID(o.Object)
-		return !slices.Contains(marks, loss.Mark{Kind: loss.Damaged, Service: r.Service, Object: id})
+		return !slices.Contains(losses, loss.Record{Kind: loss.Damaged, Service: r.Service, Object: id})
 	})
 	return nil
 }

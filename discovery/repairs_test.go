@@ -26,8 +26,8 @@ func TestRepairs(t *testing.T) {
 	fsys := memfs.New()
 	record := sampleRepairs()
 	place := record.Files[0].DamagePlace
-	marks := loss.In(fsys, VolumeDir(record.Volume))
-	mark := loss.Mark{Kind: loss.Damaged, Service: record.Service, Object: damagedObject}
+	lossDir := loss.In(fsys, VolumeDir(record.Volume))
+	mark := loss.Record{Kind: loss.Damaged, Service: record.Service, Object: damagedObject}
 	plant(t, fsys, RepairsDir, "1000000000000001", []byte("damaged"))
 	plant(t, fsys, RepairsDir, "1000000000000002", record.Append(nil)) // misplaced
 	expect := func(volume cluster.ServiceID, after time.Duration, want string) {
@@ -47,7 +47,7 @@ func TestRepairs(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(0, 0, "3 2 0 <nil>")
-	if err := marks.Add(mark); err != nil {
+	if err := lossDir.Add(mark); err != nil {
 		t.Fatal(err)
 	}
 	expect(record.Volume, 0, "3 2 1 <nil>")

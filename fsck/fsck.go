@@ -179,9 +179,9 @@ type run struct {
 	// a name server may lack names (nameserver.Server.Unconfirmed), or links to moved objects
 	unsure bool
 
-	moved      int64       // names that have got the objects to which their bytes had moved
-	searched   bool        // for such objects, on all services
-	unreadable []loss.Mark // of names whose objects are damaged
+	moved      int64         // names that have got the objects to which their bytes had moved
+	searched   bool          // for such objects, on all services
+	unreadable []loss.Record // of names whose objects are damaged
 
 	counting bool                // objects without a name are only counted
 	unnamed  cluster.OrphanCount // of all object servers

@@ -82,9 +82,9 @@ func (r *run) recordLosses(ctx context.Context) error {
 	var lost int64
 	var err error
 	if r.sum.Problems > r.sum.Repaired {
-		lost, err = r.markLost(ctx)
+		lost, err = r.updateLosses(ctx)
 	} else {
-		err = r.replaceMarks(nil)
+		err = r.replaceLosses(nil)
 	}
 	if lost > 0 && !r.o.Rebuild && r.awaitsSearch() {
 		r.problem(r.o.Volume.ID, false, fault.New(fault.Precondition, "names were restored, and the missing bytes may "+
@@ -96,18 +96,18 @@ func (r *run) recordLosses(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// markLost replaces the marks of the volume, and returns how many names have no object.
-func (r *run) markLost(ctx context.Context) (count int64, err error) {
-	var marks []loss.Mark
+// updateLosses replaces the records of the volume, and returns how many names have no object.
+func (r *run) updateLosses(ctx context.Context) (count int64, err error) {
+	var losses []loss.Record
 	unlisted := map[cluster.ServiceID]bool{}
 	err = r.eachLost(ctx, func(lost []nameOf) error {
 		count += int64(len(lost))
 		for _, n := range lost {
-			if len(marks) < loss.MaxObjects {
-				marks = append(marks, loss.Of(loss.Missing, n.link))
+			if len(losses) < loss.MaxObjects {
+				losses = append(losses, loss.Of(loss.Missing, n.link))
 			} else if !unlisted[n.link.Server] {
 				unlisted[n.link.Server] = true
-				marks = append(marks, loss.Mark{Kind: loss.Incomplete, Service: n.link.Server})
+				losses = append(losses, loss.Record{Kind: loss.Incomplete, Service: n.link.Server})
 			}
 		}
 		return nil
@@ -115,16 +115,16 @@ func (r *run) markLost(ctx context.Context) (count int64, err error) {
 	if err != nil {
 		return count, err
 	}
-	return count, r.replaceMarks(marks)
+	return count, r.replaceLosses(losses)
 }
 
 // awaitsSearch reports whether names may still lack objects that have moved.
 func (r *run) awaitsSearch() bool {
-	marks, err := r.marks().List()
-	return err != nil || slices.ContainsFunc(marks, func(m loss.Mark) bool { return m.Kind == loss.Restored })
+	losses, err := r.lossDir().List()
+	return err != nil || slices.ContainsFunc(losses, func(r loss.Record) bool { return r.Kind == loss.Restored })
 }
 
-func (r *run) marks() loss.Marks { return loss.In(r.o.FS, discovery.VolumeDir(r.o.Volume.ID)) }
+func (r *run) lossDir() loss.Dir { return loss.In(r.o.FS, discovery.VolumeDir(r.o.Volume.ID)) }
 
 // noteDamaged records a name whose object cannot be read.
 func (r *run) noteDamaged(l cluster.Link) {
@@ -135,10 +135,10 @@ func (r *run) noteDamaged(l cluster.Link) {
 	}
 }
 
-// replaceMarks replaces the marks about which the check knows everything. missing are the new marks
-// of missing objects.
-func (r *run) replaceMarks(missing []loss.Mark) error {
-	checked := func(m loss.Mark) bool {
+// replaceLosses replaces the records about which the check knows everything. missing are the new
+// records of missing objects.
+func (r *run) replaceLosses(missing []loss.Record) error {
+	checked := func(m loss.Record) bool {
 		switch {
 		case r.missing, m.Kind == loss.Copied: // that mark ends together with the notes of the services
 			return false
@@ -151,5 +151,5 @@ func (r *run) replaceMarks(missing []loss.Mark) error {
 		}
 		return true
 	}
-	return r.marks().Replace(checked, append(missing, r.unreadable...))
+	return r.lossDir().Replace(checked, append(missing, r.unreadable...))
 }

@@ -60,7 +60,7 @@ func FindMoved(ctx context.Context, o Options) (f Found, err error) {
 	}
 	f.Moved = r.moved
 	f.Complete = r.searched
-	f.Lost, err = r.markLost(ctx)
+	f.Lost, err = r.updateLosses(ctx)
 	return f, err
 }
 

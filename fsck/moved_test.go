@@ -134,10 +134,10 @@ func TestFindMoved(t *testing.T) {
 			must.Succeed(t, o.r.close(t.Context()))
 
 			s, said := st.check(Options{Rebuild: true})
-			marks, err := loss.In(st.fs, discovery.VolumeDir(st.volume.ID)).List()
+			losses, err := loss.In(st.fs, discovery.VolumeDir(st.volume.ID)).List()
 			must.Succeed(t, err)
-			if s.Problems != 1 || (s.Repaired == 1) != c.found || (len(marks) == 0) != c.found {
-				t.Fatalf("%+v, marks %v\n%s", s, marks, strings.Join(said, "\n"))
+			if s.Problems != 1 || (s.Repaired == 1) != c.found || (len(losses) == 0) != c.found {
+				t.Fatalf("%+v, marks %v\n%s", s, losses, strings.Join(said, "\n"))
 			}
 			if !c.found {
 				return
@@ -178,7 +178,7 @@ func TestMovedWithoutTree(t *testing.T) {
 		o.name(cluster.Entry{Key: key, Size: int64(size), ETag: "x", Content: lost})
 		o.store(relocate.Successor(lost.Object), make([]byte, size))
 	}
-	must.Succeed(t, r.marks().Add(loss.Mark{Kind: loss.Restored, Service: st.volume.Names[0]}))
+	must.Succeed(t, r.lossDir().Add(loss.Record{Kind: loss.Restored, Service: st.volume.Names[0]}))
 	st.fs = st.fs.CrashClone(memfs.Everything)
 	for dir, f := range st.files(server) {
 		if strings.HasPrefix(f, "tree-") || f == "roots" {

@@ -51,7 +51,7 @@ func (r *run) rebuild(ctx context.Context, id cluster.ServiceID) error {
 	}
 	r.reading(all)
 	report, err := objserver.Rebuild(ctx, objserver.RebuildOptions{Options: r.objectOptions(id, past, owner),
-		Wanted: r.wanted[id], Marks: old.marks, Sums: old.sums, SkipUnreadable: r.o.SkipUnreadable,
+		Wanted: r.wanted[id], Marks: old.trash, Sums: old.sums, SkipUnreadable: r.o.SkipUnreadable,
 		KeepOld: r.unsure})
 	r.reading(0)
 	if fault.IsNewer(err) { // nothing was written, so the owner ends cleanly
@@ -74,7 +74,7 @@ func (r *run) rebuild(ctx context.Context, id cluster.ServiceID) error {
 
 // oldTree is what a rebuild takes over from the tree that it replaces.
 type oldTree struct {
-	marks []cluster.TrashedObject
+	trash []cluster.TrashedObject
 	sums  map[cluster.ObjectID]uint32
 }
 
@@ -110,13 +110,13 @@ func (r *run) keepObjects(ctx context.Context, id cluster.ServiceID, past discov
 		wanted[o] = max(wanted[o], 0) // 0: no loss if it is incomplete
 		return true
 	})
-	for last := (cluster.ObjectID{}); err == nil; last = old.marks[len(old.marks)-1].Object {
+	for last := (cluster.ObjectID{}); err == nil; last = old.trash[len(old.trash)-1].Object {
 		var page []cluster.TrashedObject
 		page, err = s.ListTrash(ctx, last, 0)
 		if len(page) == 0 {
 			break
 		}
-		old.marks = append(old.marks, page...)
+		old.trash = append(old.trash, page...)
 	}
 	if err == nil || fault.KindOf(err) == fault.Corrupt {
 		old.sums, err = s.DeletedSums(ctx)

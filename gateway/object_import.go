@@ -147,7 +147,7 @@ func (i *fromImport) written() time.Time { return i.time }
 
 func (i *fromImport) etag(computed string) string { return cmp.Or(i.givenETag, computed) }
 
-func (i *fromImport) mark(_ *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note) {
+func (i *fromImport) annotate(_ *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note) {
 	a := i.from.Attribute()
 	return cluster.SetAttribute(e.Attrs, a.ID, a.Value), nil
 }

@@ -27,9 +27,9 @@ type fromReplica struct {
 
 func (r fromReplica) written() time.Time { return r.time }
 
-// mark notes that the version is a replica. Replicas are not replicated again. The name server
+// annotate notes that the version is a replica. Replicas are not replicated again. The name server
 // finds the place of the replica by these attributes, and recognises a repeat by them.
-func (r fromReplica) mark(c *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note) {
+func (r fromReplica) annotate(c *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note) {
 	record := replicaorder.Record{Position: r.position, Writer: c.who.self(), RandomETag: c.getsRandomETag(&e)}
 	attrs := cluster.SetAttribute(e.Attrs, cluster.AttrReplica, replication.ReplicaOf(c.header(s3.ReplicaOfHeader)))
 	return cluster.SetAttribute(attrs, cluster.AttrOrder, record.Encode()), nil
@@ -77,7 +77,7 @@ func (c *call) deleteOrReplicate(ctx context.Context, r cluster.DeleteEntryReque
 		return cluster.Deleted{}, err
 	}
 	marker := cluster.Entry{Key: r.Key, DeleteMarker: true, Modified: r.Modified, Owner: r.Owner}
-	marker.Attrs, _ = from.mark(c, marker)
+	marker.Attrs, _ = from.annotate(c, marker)
 	e, err := ns.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: r.Bucket, Versioning: r.Versioning, Entry: marker,
 		Notes: r.Notes})
 	if fault.KindOf(err) == fault.Invalid { // the name server runs a release before 0.6.0

@@ -32,7 +32,7 @@ func (c *call) createPlanned(
 	}
 	var copies []cluster.Note
 	r.Entry.ETag = c.origin.etag(e.ETag)
-	r.Entry.Attrs, copies = c.origin.mark(c, e)
+	r.Entry.Attrs, copies = c.origin.annotate(c, e)
 	r.Notes = append(r.Notes, copies...)
 	if err := c.followOwner(&r.Entry); err != nil {
 		return cluster.Entry{}, err
@@ -79,9 +79,9 @@ type origin interface {
 	written() time.Time
 	// etag returns the ETag of a version. computed is the ETag of its content.
 	etag(computed string) string
-	// mark returns the attributes of a new version with the attributes that its origin adds, and
-	// the notes that cause its replication.
-	mark(c *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note)
+	// annotate returns the attributes of a new version with the attributes that its origin adds,
+	// and the notes that cause its replication.
+	annotate(c *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note)
 	// repeated is called when a version with this size (negative = any) and ETag could not be
 	// created. It returns err, or the version if an earlier request has created it.
 	repeated(ctx context.Context, c *call, ns cluster.Keys, size int64, etag string, err error) (cluster.Entry, error)
@@ -93,7 +93,7 @@ type fromClient struct{}
 func (fromClient) written() time.Time          { return time.Time{} }
 func (fromClient) etag(computed string) string { return computed }
 
-func (fromClient) mark(c *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note) {
+func (fromClient) annotate(c *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note) {
 	if attr(c.bkt.Attrs, cluster.AttrReplication) == nil && attr(e.Attrs, cluster.AttrReplica) == nil {
 		return e.Attrs, nil
 	}

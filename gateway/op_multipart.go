@@ -50,7 +50,7 @@ func (g *Gateway) createMultipartUpload(c *call) error {
 		Template: m.entry(c.key),
 	}
 	u.Template.Checksum = sum
-	u.Template.Attrs, _ = c.origin.mark(c, u.Template) // completeMultipartUpload makes the note
+	u.Template.Attrs, _ = c.origin.annotate(c, u.Template) // completeMultipartUpload makes the note
 	if err := ns.CreateUpload(c.r.Context(), c.bkt.ID, u); err != nil {
 		return err
 	}
@@ -161,7 +161,7 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 	case unmet != nil:
 		return unmet
 	default:
-		_, copies := c.origin.mark(c, u.Template)
+		_, copies := c.origin.annotate(c, u.Template)
 		r.Notes = append(r.Notes, copies...)
 		if objectkey.ObjectHeaders.In(c.r.Header) { // it is not needed here, but must not be a wrong one
 			if _, err := c.encryptionOfUpload(&u); err != nil {

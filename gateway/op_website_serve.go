@@ -209,11 +209,11 @@ func (c *call) redirectTo(status int, protocol string, host *string, path string
 	}
 	to := protocol + "://" + *host + path
 	if query := c.r.URL.RawQuery; query != "" {
-		mark := "?"
+		separator := "?"
 		if strings.Contains(path, "?") {
-			mark = "&"
+			separator = "&"
 		}
-		to += mark + query
+		to += separator + query
 	}
 	return c.redirect(status, to)
 }

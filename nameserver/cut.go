@@ -106,7 +106,7 @@ func (c *cut) pause(ctx context.Context, st *store.Store, limit time.Duration) e
 	return nil
 }
 
-func (s *Server) takeCut(c *cut, since cluster.CutMark) (t *cluster.TakenCut, err error) {
+func (s *Server) takeCut(c *cut, since cluster.CutPosition) (t *cluster.TakenCut, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ended || c.resume == nil || c.snap != nil {

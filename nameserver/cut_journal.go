@@ -178,11 +178,11 @@ func (j *journal) file(upTo store.Position) {
 
 // between returns the mark of a log record, and the keys of the items that have changed between an
 // earlier mark and that record, if it knows them.
-func (j *journal) between(since cluster.CutMark, lsn uint64) (mark cluster.CutMark, keys []string, known bool) {
-	mark = cluster.CutMark{Journal: j.id, LSN: lsn}
+func (j *journal) between(since cluster.CutPosition, lsn uint64) (position cluster.CutPosition, keys []string, known bool) {
+	position = cluster.CutPosition{Journal: j.id, LSN: lsn}
 	parts := j.changesSince(since)
 	if parts == nil || since.LSN > lsn {
-		return mark, nil, false
+		return position, nil, false
 	}
 	anchored, anchor := since.Journal == j.id, anchorKey(since.Journal)
 	for _, changes := range parts {
@@ -192,31 +192,31 @@ func (j *journal) between(since cluster.CutMark, lsn uint64) (mark cluster.CutMa
 			case key[0] == tagAnchor:
 				anchored = anchored || bytes.Equal(key, anchor)
 			case key[0] == table.TagSlots: // names have come or gone without a change of their keys
-				return mark, nil, false
+				return position, nil, false
 			default:
 				item, err := itemKeyOf(key)
 				if err != nil {
-					return mark, nil, false
+					return position, nil, false
 				}
 				keys = append(keys, string(item))
 			}
 		}
 	}
 	if !anchored {
-		return mark, nil, false
+		return position, nil, false
 	}
 	slices.Sort(keys)
-	return mark, slices.Compact(keys), true
+	return position, slices.Compact(keys), true
 }
 
 // changesSince returns at least all changes after a mark, or nil.
-func (j *journal) changesSince(since cluster.CutMark) []journalChanges {
+func (j *journal) changesSince(since cluster.CutPosition) []journalChanges {
 	j.filing.Lock()
 	defer j.filing.Unlock()
 	j.unread = 0
 	on, base, tail := j.state()
 	switch {
-	case !on || since == cluster.CutMark{}:
+	case !on || since == cluster.CutPosition{}:
 		return nil
 	case base.LSN <= since.LSN:
 		return []journalChanges{tail}

@@ -45,7 +45,7 @@ func (j *journalSite) restart(clean bool) {
 }
 
 // cut also returns the keys that have changed.
-func (j *journalSite) cut(since cluster.CutMark) (taken *cluster.TakenCut, keys []string) {
+func (j *journalSite) cut(since cluster.CutPosition) (taken *cluster.TakenCut, keys []string) {
 	taken = newCut(j.T, j.s, 1, since)
 	defer cutSteps(j.T, j.s, cluster.CutRequest{ID: 1}, cluster.CutClose)
 	for _, item := range cutItems(j.T, j.s, cluster.ReadCutRequest{ID: 1, Changes: true}) {
@@ -56,12 +56,12 @@ func (j *journalSite) cut(since cluster.CutMark) (taken *cluster.TakenCut, keys 
 	return taken, keys
 }
 
-func (j *journalSite) mark() cluster.CutMark {
-	taken, _ := j.cut(cluster.CutMark{})
+func (j *journalSite) position() cluster.CutPosition {
+	taken, _ := j.cut(cluster.CutPosition{})
 	return taken.Mark
 }
 
-func (j *journalSite) knows(since cluster.CutMark) bool {
+func (j *journalSite) knows(since cluster.CutPosition) bool {
 	taken, _ := j.cut(since)
 	return taken.Continues
 }
@@ -75,7 +75,7 @@ func (j *journalSite) files() []string {
 func TestJournalOutlivesItsServer(t *testing.T) {
 	j := newJournalSite(t)
 	rnd := testseed.Rand(t)
-	marks := [2]cluster.CutMark{j.mark(), j.mark()}
+	positions := [2]cluster.CutPosition{j.position(), j.position()}
 	changed := [2]map[string]bool{{}, {}}
 	for range 400 {
 		switch n := rnd.IntN(20); {
@@ -89,11 +89,11 @@ func TestJournalOutlivesItsServer(t *testing.T) {
 			j.restart(n == 12)
 		default:
 			i := n / 19
-			taken, keys := j.cut(marks[i])
+			taken, keys := j.cut(positions[i])
 			if want := slices.Sorted(maps.Keys(changed[i])); !taken.Continues || !slices.Equal(keys, want) {
 				t.Fatalf("the cut continues: %v, with %q, want %q", taken.Continues, keys, want)
 			}
-			marks[i] = taken.Mark
+			positions[i] = taken.Mark
 			changed[i] = map[string]bool{}
 		}
 	}
@@ -104,23 +104,23 @@ func TestJournalOutlivesItsServer(t *testing.T) {
 
 func TestJournalWithAGap(t *testing.T) {
 	t.Parallel()
-	for name, harm := range map[string]func(*journalSite, *cluster.CutMark){
-		"a mark of another history": func(_ *journalSite, m *cluster.CutMark) { m.Journal++ },
-		"a mark of an undone cut":   func(_ *journalSite, m *cluster.CutMark) { m.LSN += 2 },
-		"a damaged file": func(j *journalSite, _ *cluster.CutMark) {
+	for name, harm := range map[string]func(*journalSite, *cluster.CutPosition){
+		"a mark of another history": func(_ *journalSite, m *cluster.CutPosition) { m.Journal++ },
+		"a mark of an undone cut":   func(_ *journalSite, m *cluster.CutPosition) { m.LSN += 2 },
+		"a damaged file": func(j *journalSite, _ *cluster.CutPosition) {
 			f, err := j.fs.Open(j.s.journal.files.dir + "/" + j.files()[0])
 			must.Succeed(j, err)
 			defer f.Close()
 			_, err = f.WriteAt([]byte("damage"), 30)
 			must.Succeed(j, err)
 		},
-		"a checkpoint of an older release": func(j *journalSite, _ *cluster.CutMark) {
+		"a checkpoint of an older release": func(j *journalSite, _ *cluster.CutPosition) {
 			j.s.journal.reset(false, store.Position{})
 		},
-		"a file that cannot be written": func(j *journalSite, _ *cluster.CutMark) {
+		"a file that cannot be written": func(j *journalSite, _ *cluster.CutPosition) {
 			j.s.journal.files.fs = faultfs.New(j.fs, 1, faultfs.Rule{Ops: faultfs.OpCreate})
 		},
-		"a move of slots": func(j *journalSite, _ *cluster.CutMark) {
+		"a move of slots": func(j *journalSite, _ *cluster.CutPosition) {
 			must.Succeed(j, j.s.store.Update(ctxb, func(tx *store.Tx) error {
 				tx.Delete(table.SlotsKey)
 				return nil
@@ -129,21 +129,21 @@ func TestJournalWithAGap(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			j := newJournalSite(t)
-			mark := j.mark()
+			position := j.position()
 			j.put("a")
 			j.restart(true)
-			if !j.knows(mark) {
+			if !j.knows(position) {
 				t.Fatal("the intact journal has no answer")
 			}
-			harm(j, &mark)
+			harm(j, &position)
 			j.put("b")
 			j.restart(true)
-			if j.knows(mark) {
+			if j.knows(position) {
 				t.Error("the journal answers")
 			}
-			mark = j.mark()
+			position = j.position()
 			j.restart(true)
-			if !j.knows(mark) {
+			if !j.knows(position) {
 				t.Error("the journal does not recover")
 			}
 		})
@@ -157,23 +157,23 @@ func TestJournalForgets(t *testing.T) {
 		j.put(strings.Repeat("k", 1000))
 		must.Succeed(t, j.s.Flush(ctxb))
 	}
-	var marks []cluster.CutMark
+	var positions []cluster.CutPosition
 	for range 20 {
-		marks = append(marks, j.mark())
+		positions = append(positions, j.position())
 		change()
 	}
-	if j.knows(marks[5]) || !j.knows(marks[12]) || len(j.files()) > 11 {
+	if j.knows(positions[5]) || !j.knows(positions[12]) || len(j.files()) > 11 {
 		t.Errorf("a full journal must know its last changes, and no others; it has %q", j.files())
 	}
 	for range 12 {
 		change()
 	}
-	if len(j.files()) > 0 || j.knows(marks[19]) {
+	if len(j.files()) > 0 || j.knows(positions[19]) {
 		t.Errorf("a journal that nobody reads goes on, with %q", j.files())
 	}
-	mark := j.mark()
+	position := j.position()
 	change()
-	if !j.knows(mark) {
+	if !j.knows(position) {
 		t.Error("the journal does not begin again")
 	}
 }

@@ -27,7 +27,7 @@ func cutSteps(t *testing.T, s *Server, r cluster.CutRequest, steps ...cluster.Cu
 	return reply.Taken
 }
 
-func newCut(t *testing.T, s *Server, id cluster.CutID, since cluster.CutMark) *cluster.TakenCut {
+func newCut(t *testing.T, s *Server, id cluster.CutID, since cluster.CutPosition) *cluster.TakenCut {
 	t.Helper()
 	return cutSteps(t, s, cluster.CutRequest{ID: id, Since: since, Pause: time.Hour}, cluster.CutOpen, cluster.CutPause,
 		cluster.CutTake)
@@ -55,7 +55,7 @@ func TestCutOfADeadBackupEnds(t *testing.T) {
 		st, s := delayed(t)
 		before := put(t, st, s, 1, "k", cluster.Unversioned)
 		needed := put(t, st, s, 1, "k", cluster.Unversioned)
-		newCut(t, s, 1, cluster.CutMark{})
+		newCut(t, s, 1, cluster.CutPosition{})
 		cutSteps(t, s, cluster.CutRequest{ID: 2, Pause: time.Hour}, cluster.CutOpen, cluster.CutPause)
 		begun := time.Now()
 		put(t, st, s, 1, "k", cluster.Unversioned)
@@ -84,7 +84,7 @@ func TestCutOfADeadBackupEnds(t *testing.T) {
 func TestCutGoesOnAfterEachItem(t *testing.T) {
 	t.Parallel()
 	st, s := delayed(t)
-	first := newCut(t, s, 1, cluster.CutMark{})
+	first := newCut(t, s, 1, cluster.CutPosition{})
 	for _, key := range []string{"a", "a\x00", "a\x00\x01o", "a/", "ao", "b"} {
 		for range 3 {
 			put(t, st, s, 1, key, cluster.VersioningEnabled)

@@ -40,8 +40,8 @@ type lateServer struct {
 	rand    *rand.Rand
 	allowed map[string][]string // the ETags that each key may have; "" = none
 
-	first   cluster.CutMark // of the first cut
-	changed []string        // keys that were acknowledged after it
+	first   cluster.CutPosition // of the first cut
+	changed []string            // keys that were acknowledged after it
 
 	s        *Server
 	released bool
@@ -55,12 +55,12 @@ func (l *lateServer) Start(mount fsbackend.FS) (err error) {
 }
 
 func (l *lateServer) Work(int) error {
-	if l.first == (cluster.CutMark{}) {
+	if l.first == (cluster.CutPosition{}) {
 		if err := l.s.journal.start(ctxb, l.s.store); err != nil {
 			return err
 		}
 		sn := l.s.store.Snapshot()
-		l.first = cluster.CutMark{Journal: l.s.journal.id, LSN: sn.LSN()}
+		l.first = cluster.CutPosition{Journal: l.s.journal.id, LSN: sn.LSN()}
 		sn.Close()
 		l.s.journal.anchor(ctxb, l.s.store)
 	}

@@ -38,7 +38,7 @@ func TestLinksOfDeletedParts(t *testing.T) {
 		must.Succeed(t, err)
 		versions = slices.Delete(versions, i, i+1)
 		parts = slices.Delete(parts, i, i+1)
-		newCut(t, s, 1, cluster.CutMark{})
+		newCut(t, s, 1, cluster.CutPosition{})
 		page, err := s.CutLinks(ctxb, cluster.ReadCutRequest{ID: 1, Slots: allSlotsBut(&cluster.SlotSet{})})
 		must.Succeed(t, err)
 		cutSteps(t, s, cluster.CutRequest{ID: 1}, cluster.CutClose)

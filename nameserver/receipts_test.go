@@ -396,7 +396,7 @@ func TestReceiptsGoAway(t *testing.T) {
 		if n := count(); n != 2 {
 			t.Errorf("changes one after the other have left %d receipts, want one for keys and one for records", n)
 		}
-		newCut(t, s, 1, cluster.CutMark{})
+		newCut(t, s, 1, cluster.CutPosition{})
 		if n := len(cutItems(t, s, cluster.ReadCutRequest{ID: 1, Slots: everySlot})); n != 40 {
 			t.Errorf("a snapshot has %d items, want 40", n)
 		}

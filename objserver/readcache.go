@@ -142,12 +142,12 @@ func (c *ReadCache) seenBefore(key frameKey) bool {
 	}
 	h := maphash.Comparable(c.seed, key)
 	last := c.seen[h%uint64(len(c.seen))][:]
-	mark := uint32(h >> 32)
-	if slices.Contains(last, mark) {
+	tag := uint32(h >> 32)
+	if slices.Contains(last, tag) {
 		return true
 	}
 	copy(last[1:], last)
-	last[0] = mark
+	last[0] = tag
 	return false
 }
 

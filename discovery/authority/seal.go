@@ -44,8 +44,8 @@ func Unseal(password string, sealed []byte) (private string, err error) {
 	}
 	// A released ostor-ctl sealed with the byte order mark of a password file. Logins ignore the
 	// mark (SASLprep), so nobody knows that their password has one.
-	for _, mark := range []string{"", "\ufeff"} {
-		box, err := sealer(mark+password, sealed[:saltBytes])
+	for _, bom := range []string{"", "\ufeff"} {
+		box, err := sealer(bom+password, sealed[:saltBytes])
 		if err != nil {
 			return "", err
 		}

@@ -248,8 +248,8 @@ func (p *proof) finish(ctx context.Context, lost bool) (done bool, waiting strin
 		return false, "looking for the last new names", nil
 	}
 	if lost {
-		marks := loss.In(o.FS, discovery.VolumeDir(v.ID))
-		if err := marks.Add(loss.Mark{Kind: loss.Incomplete, Service: o.Server}); err != nil {
+		lossDir := loss.In(o.FS, discovery.VolumeDir(v.ID))
+		if err := lossDir.Add(loss.Record{Kind: loss.Incomplete, Service: o.Server}); err != nil {
 			return false, "", err
 		}
 	}

@@ -214,7 +214,7 @@ func (b *builder) encode(buf []byte, n int, id PageID, tx TxID) *page {
 			at += branchCellBytes
 			at += copy(buf[at:], suffix)
 		case it.big.size > 0:
-			le.PutUint16(buf[at+2:], overflowMark)
+			le.PutUint16(buf[at+2:], overflowSentinel)
 			at += leafCellBytes
 			at += copy(buf[at:], suffix)
 			le.PutUint64(buf[at:], uint64(it.big.ref.id))

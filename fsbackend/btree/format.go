@@ -19,16 +19,16 @@ const (
 
 	formatVersion = 1
 
-	pageMagic       = 0x3154424f // "OBT1"
-	pageHeaderBytes = 40
-	maxInlineBytes  = PageBytes / 4 // longer values are in overflow pages
-	slotBytes       = 2
-	leafCellBytes   = 4  // before the key: key length, value length
-	branchCellBytes = 14 // before the key: key length, child, checksum of the child
-	overflowRef     = 16 // first page, length, checksum of the value
-	overflowMark    = 0xffff
-	overflowBytes   = PageBytes - pageHeaderBytes // payload of an overflow page
-	maxRunPages     = (MaxValueBytes + overflowBytes - 1) / overflowBytes
+	pageMagic        = 0x3154424f // "OBT1"
+	pageHeaderBytes  = 40
+	maxInlineBytes   = PageBytes / 4 // longer values are in overflow pages
+	slotBytes        = 2
+	leafCellBytes    = 4  // before the key: key length, value length
+	branchCellBytes  = 14 // before the key: key length, child, checksum of the child
+	overflowRef      = 16 // first page, length, checksum of the value
+	overflowSentinel = 0xffff
+	overflowBytes    = PageBytes - pageHeaderBytes // payload of an overflow page
+	maxRunPages      = (MaxValueBytes + overflowBytes - 1) / overflowBytes
 
 	maxFilePages   = 65024 // pages of one file: as many as a map page has bits
 	dirEntryBytes  = 32

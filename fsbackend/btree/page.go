@@ -95,7 +95,7 @@ func (p *page) bounds() string {
 		}
 		end := off + head + int(le.Uint16(p.buf[off:]))
 		if p.kind == kindLeaf {
-			if v := int(le.Uint16(p.buf[off+2:])); v == overflowMark {
+			if v := int(le.Uint16(p.buf[off+2:])); v == overflowSentinel {
 				end += overflowRef
 			} else {
 				end += v
@@ -152,7 +152,7 @@ func (p *page) value(i int) ([]byte, overflow) {
 	o := p.cell(i)
 	at := o + leafCellBytes + int(le.Uint16(p.buf[o:]))
 	v := int(le.Uint16(p.buf[o+2:]))
-	if v != overflowMark {
+	if v != overflowSentinel {
 		return p.buf[at : at+v : at+v], overflow{}
 	}
 	return nil, overflow{

@@ -30,7 +30,7 @@ func (a *Accounts) effectsOfChange(ctx context.Context, u *userRecord, was userS
 	}
 	changes = append(changes, u.lockChanges(u.allKeys())...)
 	if was.disabled && !u.Disabled {
-		changes = append(changes, a.mark(signOutsName(u.ID)))
+		changes = append(changes, a.newCutoff(signOutsName(u.ID)))
 	}
 	if u.sealed {
 		changes = append(changes, u.sealingKey.guard())

@@ -95,8 +95,8 @@ type session struct {
 	Name    string          `json:"session,omitempty"`
 	// SignedIn is when a session of the console began, in nanoseconds since 1970; 0 = it is none.
 	SignedIn int64 `json:"signed_in,omitempty"`
-	// After is one more than the latest mark when the token was made (session_end.go); 0 in tokens
-	// of 0.3.0.
+	// After is one more than the latest cutoff when the token was made (session_end.go); 0 in
+	// tokens of 0.3.0.
 	After int64 `json:"after,omitempty"`
 	// ParentCreated tells the parent from a later key with the same secret. It is in milliseconds
 	// since 1970, and 0 in tokens of 0.3.0.
@@ -217,8 +217,8 @@ func (a *Accounts) newSession(ctx context.Context, n *NewSession) (*session, err
 		s.Proof = proofOf(c.Secret)
 		s.ParentCreated = c.Issued.UnixMilli()
 	}
-	mark, err := a.latestMark(ctx, s)
-	s.After = mark + 1
+	cutoff, err := a.latestCutoff(ctx, s)
+	s.After = cutoff + 1
 	return s, err
 }
 
@@ -278,7 +278,7 @@ func (a *Accounts) Session(ctx context.Context, accessKey, token string) (c s3.C
 		return c, &KeyError{Err: s3.ErrExpiredToken, User: s.User, Parent: s.Parent,
 			Reason: "The temporary key expired at " + s3.ErrorTime(time.Unix(s.Expires, 0)) + "."}
 	}
-	c, err = a.walk(ctx, s, func(who *s3.Credential) error { return a.checkMark(ctx, s, who) })
+	c, err = a.walk(ctx, s, func(who *s3.Credential) error { return a.checkCutoff(ctx, s, who) })
 	if err != nil {
 		return s3.Credential{}, s.ended(err)
 	}

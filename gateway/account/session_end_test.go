@@ -165,9 +165,9 @@ func TestMarksEndTokensOfReleases(t *testing.T) {
 	t.Parallel()
 	const second = int64(time.Second)
 	for _, s := range []session{{Issued: 100}, {Expires: 100 + int64(MaxSession)/second}} {
-		for mark, want := range map[int64]bool{0: false, 100*second - 1: false, 100 * second: true} {
-			if s.endedBy(mark) != want {
-				t.Errorf("%+v is ended by the mark %d: %v", s, mark, !want)
+		for cutoff, want := range map[int64]bool{0: false, 100*second - 1: false, 100 * second: true} {
+			if s.endedBy(cutoff) != want {
+				t.Errorf("%+v is ended by the mark %d: %v", s, cutoff, !want)
 			}
 		}
 	}
@@ -189,7 +189,7 @@ func TestConsoleSessionEndsWithItsKey(t *testing.T) {
 			t.Error("the session is back")
 		}
 		must.Succeed(t, w.admin.RevokeKey(t.Context(), w.iamUser, chosen.AccessKey))
-		if _, left := w.fake.users.records[keyMarkName(w.iamUser, chosen.AccessKey)]; left {
+		if _, left := w.fake.users.records[keyCutoffName(w.iamUser, chosen.AccessKey)]; left {
 			t.Error("the mark of a revoked key is left")
 		}
 	})

@@ -21,7 +21,7 @@ import (
 type signOuts struct {
 	Ended []int64 `json:"ended,omitempty"` // when these sessions began, ascending
 	UpTo  int64   `json:"up_to,omitempty"` // all that began until then have ended
-	// Enabled is when the user was last enabled: a mark (session_end.go). Earlier sessions have
+	// Enabled is when the user was last enabled: a cutoff (session_end.go). Earlier sessions have
 	// ended, for a root user also those of the IAM users and roles.
 	Enabled int64 `json:"enabled,omitempty"`
 }
@@ -50,8 +50,8 @@ func (a *Accounts) CheckSignIn(ctx context.Context, who *s3.Credential, began ti
 		if err != nil {
 			return f, err
 		}
-		mark, err := a.readMark(ctx, &marked)
-		if err == nil && (at <= max(own.UpTo, mark) || slices.Contains(own.Ended, at)) {
+		cutoff, err := a.readCutoff(ctx, &marked)
+		if err == nil && (at <= max(own.UpTo, cutoff) || slices.Contains(own.Ended, at)) {
 			err = s3.ErrInvalidAccessKeyID
 		}
 		return f, err

@@ -35,7 +35,7 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 		known = cmp.Or(c.entry.ClientID(), s3.NullVersion)
 	}
 	h := d.replicaHeaders(c, known)
-	v := version{r: d.r, to: to, key: c.Key, query: "versionId=" + escape(known), mark: h, attrs: c.entry.Attrs,
+	v := version{r: d.r, to: to, key: c.Key, query: "versionId=" + escape(known), replicaHeader: h, attrs: c.entry.Attrs,
 		locks: cluster.GetAttribute(d.bucket.Attrs, cluster.AttrLock) != nil, keepsACL: d.conf.keepsACL(rule)}
 	if err := v.checkKey(ctx); err != nil {
 		return "", err
@@ -118,17 +118,17 @@ func (c *change) knownMD5() []byte {
 
 // version is a version that is being copied.
 type version struct {
-	r        *Replicator
-	from, to *bucket
-	key      string
-	attrs    []cluster.Attribute
-	arrival  arrival     // of a new copy
-	query    string      // of requests for this version
-	mark     http.Header // of requests that change its copy
-	grants   http.Header // say who may access a new copy
-	locks    bool        // its bucket has object lock
-	keepsACL bool        // its copy has the same ACL
-	endsSoon bool        // its retention was sent, but may have passed by the clock of the destination
+	r             *Replicator
+	from, to      *bucket
+	key           string
+	attrs         []cluster.Attribute
+	arrival       arrival     // of a new copy
+	query         string      // of requests for this version
+	replicaHeader http.Header // of requests that change its copy
+	grants        http.Header // say who may access a new copy
+	locks         bool        // its bucket has object lock
+	keepsACL      bool        // its copy has the same ACL
+	endsSoon      bool        // its retention was sent, but may have passed by the clock of the destination
 }
 
 // grantHeaders returns the headers that give a new object an ACL. value is the value of
@@ -223,7 +223,7 @@ const (
 // headers returns the headers of the request that creates the copy. given are the version's
 // headers. It returns errNoEncryption if the destination would ignore the headers about encryption.
 func (v *version) headers(ctx context.Context, rule *Rule, given http.Header) (http.Header, error) {
-	h := v.mark.Clone()
+	h := v.replicaHeader.Clone()
 	maps.Copy(h, v.grants)
 	for name, values := range given {
 		name = http.CanonicalHeaderKey(name)
@@ -417,7 +417,7 @@ func (v *version) fillUpload(ctx context.Context, query string, size int64) (id 
 		return "", err
 	}
 	var result struct{} // a reply that ends before its document says nothing
-	h, err := v.to.send(ctx, http.MethodPost, v.key, query, v.mark.Clone(), payloadOf(text), &result)
+	h, err := v.to.send(ctx, http.MethodPost, v.key, query, v.replicaHeader.Clone(), payloadOf(text), &result)
 	if err != nil {
 		return "", err
 	}

@@ -84,7 +84,7 @@ func Subresource(id uint16) string {
 // The stamp was read before the value that is sent with it, so the value can be newer. That does no
 // harm: the newer change has a later stamp, and reaches the destination too.
 func (v *version) updateHeaders(subresource string) http.Header {
-	h := v.mark.Clone()
+	h := v.replicaHeader.Clone()
 	for _, r := range replicated {
 		if stamp, ok := replicaorder.StampOf(v.attrs, r.id); ok && r.subresource == subresource {
 			h.Set(s3.ReplicaStampHeader, stamp.String())

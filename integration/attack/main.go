@@ -89,8 +89,8 @@ func (r *report) remark(format string, args ...any) {
 	r.remarks = append(r.remarks, fmt.Sprintf(format, args...))
 }
 
-// mark returns the last column of a row.
-func (r *report) mark(broken bool) string {
+// verdict returns the last column of a row.
+func (r *report) verdict(broken bool) string {
 	if !broken {
 		return " "
 	}
@@ -130,7 +130,7 @@ func (c config) underLoad(r *report) error {
 		}
 		if err != nil {
 			fmt.Printf("| %-21s | failed |%6s|%8s|%8s|%8s|%8s|%6s|%11s| %s |\n", a.name, "", "", "", "", "", "", "",
-				r.mark(true))
+				r.verdict(true))
 			r.remark("%s: %v", a.name, err)
 			continue
 		}
@@ -190,7 +190,7 @@ func (f *result) print(r *report, attack string, alone []notice) {
 		broken := rate < leastRate || f.peak > mostMemory || !n.good()
 		fmt.Printf("| %-21s | %-6s | %4.2f | %6.1f | %6.0f | %6.0f | %6d | %4d | %9.0f | %s |\n", attack,
 			tenants[i].name, rate, milliseconds(n.at(.5)), milliseconds(n.at(.99)), milliseconds(n.at(1)), n.errors,
-			f.peak>>20, f.replies, r.mark(broken))
+			f.peak>>20, f.replies, r.verdict(broken))
 		if n.errors > 0 {
 			r.remark("%s, tenant %s: the last error: %s", attack, tenants[i].name, n.last)
 		}
@@ -239,7 +239,7 @@ Odd requests. The tenants' values are the worst of all three.
 			}
 		}
 		fmt.Printf("| %-35s | %8d | %10d | %6.0f | %6.0f | %6d | %s |\n", t.name, found.sent, len(found.unexpected),
-			milliseconds(p99), milliseconds(last), failures, r.mark(broken))
+			milliseconds(p99), milliseconds(last), failures, r.verdict(broken))
 	}
 }
 

@@ -38,12 +38,12 @@ func moveToMachine(cmd *exec.Cmd, mount int) {
 	cmd.Args = []string{"test-clusterfs", "-machine", machineIP(mount), "-command", line}
 }
 
-// exitMark begins the line with the exit code of a command.
-const exitMark = "clusterfs-exit "
+// exitPrefix begins the line with the exit code of a command.
+const exitPrefix = "clusterfs-exit "
 
 // remoteScript runs a command. It shows the command's standard error only after a failure.
 const remoteScript = `%s </dev/null 2>/run/log$$; code=$?; [ $code = 0 ] || cat /run/log$$; rm /run/log$$; ` +
-	`echo; echo ` + exitMark + "$code; exit\n"
+	`echo; echo ` + exitPrefix + "$code; exit\n"
 
 // runOnMachine runs a command line, prints its output, and returns its exit code. If the machine
 // loses power, runOnMachine returns when it is back and answers a keep-alive probe with a reset.
@@ -63,7 +63,7 @@ func runOnMachine(ip, command string) (code int, err error) {
 		if err != nil {
 			return 0, err
 		}
-		if code, ended := strings.CutPrefix(line, exitMark); ended {
+		if code, ended := strings.CutPrefix(line, exitPrefix); ended {
 			return strconv.Atoi(strings.TrimSpace(code))
 		}
 		fmt.Print(line)

@@ -19,9 +19,9 @@ func (w *twin) background(line string) *harness.Process {
 	return harness.Start(w.t, w.mc(line), syscall.SIGKILL)
 }
 
-// mark writes an object until a watcher has printed its name. mc does not say when it has
+// writeSentinel writes an object until a watcher has printed its name. mc does not say when it has
 // connected, and some builds of MinIO send events only when others follow.
-func (w *twin) mark(p *harness.Process, name string) {
+func (w *twin) writeSentinel(p *harness.Process, name string) {
 	w.t.Helper()
 	rig.Wait.Until(w.t, name, func() bool {
 		w.do("cp src/a.txt s/box/mark-" + name)
@@ -35,13 +35,13 @@ func TestMinIOWatch(t *testing.T) {
 		w.do("mb s/box", "mb --with-lock s/lock")
 		watchers := []*harness.Process{w.background("watch --json s/box"), w.background("watch --json s")}
 		for _, p := range watchers {
-			w.mark(p, "begin")
+			w.writeSentinel(p, "begin")
 		}
 		w.do("cp src/a.txt s/box/d/ü+%41&", "cp src/dir/b.csv s/box/b", "tag set s/box/b a=b", "tag remove s/box/b",
 			"rm s/box/b", "cp src/a.txt s/lock/k", "legalhold set s/lock/k", "retention set governance 1d s/lock/k",
 			"rm s/lock/k", "od if=/dev/zero of=s/box/parts size=5MiB parts=2")
 		for _, p := range watchers {
-			w.mark(p, "end")
+			w.writeSentinel(p, "end")
 			p.Kill()
 			for line := range strings.Lines(p.Printed()) {
 				var e struct {
@@ -90,15 +90,15 @@ func TestMinIOMirror(t *testing.T) {
 	mirror := w.background("mirror --watch --remove --overwrite from to")
 	watch := w.background("watch from/box")
 	awaitCopy()
-	w.mark(mirror, "begin")
-	w.mark(watch, "begin")
+	w.writeSentinel(mirror, "begin")
+	w.writeSentinel(watch, "begin")
 	w.do("mb s/new", "cp --attr Color=red src/a.txt s/new/a", "rm s/box/before")
 	awaitCopy()
 	to.wants("stat s/new/a", "red")
 
 	// A restart of the name server loses its feed. mc must hear of that.
 	own := w.background("watch s/box")
-	w.mark(own, "own")
+	w.writeSentinel(own, "own")
 	must.Succeed(t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
 	w.start("ostor").do("cp src/a.txt s/box/after")
 	for _, p := range []*harness.Process{watch, own} {

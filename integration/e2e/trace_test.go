@@ -210,8 +210,8 @@ func TestMinIOTrace(t *testing.T) {
 	all := w.background("admin trace s")
 	failed := w.background("admin trace --errors --verbose s")
 	app := w.background("admin trace --json app")
-	w.mark(all, "all")
-	w.mark(app, "app")
+	w.writeSentinel(all, "all")
+	w.writeSentinel(app, "app")
 	rig.Wait.Until(t, "the refusal", func() bool {
 		w.anonymous("GET", "/box/private")
 		return strings.Contains(failed.Printed(), "is refused, because")
@@ -229,19 +229,19 @@ func TestOneWatcherTooMany(t *testing.T) {
 	w := newTwin(t).start("ostor")
 	w.do("mb s/box")
 	first := w.background("admin trace s")
-	w.mark(first, "first")
+	w.writeSentinel(first, "first")
 	last := first
 	for i := range 7 {
 		last = w.background("admin trace s")
-		w.mark(last, fmt.Sprint("next", i))
+		w.writeSentinel(last, fmt.Sprint("next", i))
 	}
 	refused := w.background("admin trace s")
 	rig.Wait.Until(t, "the refusal", func() bool { return !refused.Running() })
 	if !strings.Contains(refused.Printed(), "too many are watching") {
 		t.Errorf("mc has printed\n%s\n%s", refused.Printed(), refused.Log())
 	}
-	w.mark(first, "still-first")
-	w.mark(last, "still-last")
+	w.writeSentinel(first, "still-first")
+	w.writeSentinel(last, "still-last")
 	if strings.Contains(first.Printed(), "TraceError") {
 		t.Errorf("the first watcher has missed requests:\n%s", first.Printed())
 	}

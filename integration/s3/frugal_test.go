@@ -63,7 +63,7 @@ func TestFrugal(t *testing.T) {
 		return
 	}
 	debug.SetGCPercent(400) // collections take most of the time
-	watchHeap(new(gcMark))
+	watchHeap(new(gcSentinel))
 	for _, api := range frugalAPIs {
 		t.Run(api.name, func(t *testing.T) {
 			routes := api.routes(newFrugalSite(t))
@@ -211,10 +211,10 @@ func heapMetric(name string) uint64 {
 // heapPeak is the most memory that was in use after a collection.
 var heapPeak atomic.Uint64
 
-type gcMark struct{ _ *int }
+type gcSentinel struct{ _ *int }
 
 // watchHeap updates heapPeak after each collection, and enforces memoryCap.
-func watchHeap(mark *gcMark) {
+func watchHeap(mark *gcSentinel) {
 	live := heapMetric("/gc/heap/live:bytes")
 	if live > memoryCap {
 		debug.SetTraceback("all") // it shows the route

@@ -189,10 +189,10 @@ type content struct {
 
 const (
 	minPart    = 5 << 20
-	secretMark = "<<nobody may read this>>"
+	secretText = "<<nobody may read this>>"
 )
 
-var public, secret = noise(""), noise(secretMark)
+var public, secret = noise(""), noise(secretText)
 
 // noise returns random bytes, with a mark in every 256 of them.
 func noise(mark string) []byte {

@@ -150,7 +150,7 @@ func (u *run) findPlainText(t *testing.T) {
 		if err != nil || !d.Type().IsRegular() {
 			return err
 		}
-		found, err := contains(path, secretMark)
+		found, err := contains(path, secretText)
 		if found {
 			wrong = append(wrong, fmt.Errorf("%s has the plain text of an encrypted object", path))
 		}

@@ -30,14 +30,14 @@ func (r *run) saveVolume(ctx context.Context, snapshot *repository.Snapshot,
 	v *repository.Volume) (at time.Time, err error) {
 	var changes []repository.Run
 	for n := range maxPasses {
-		p := pass{run: r, volume: r.volumes[v.ID], base: slices.Concat(v.Tree.Runs, changes), since: v.Marks,
+		p := pass{run: r, volume: r.volumes[v.ID], base: slices.Concat(v.Tree.Runs, changes), since: v.Positions,
 			cutAge: cmp.Or(r.cutAge, firstCutAge) << n, out: r.writer.NewRun(), namer: namer{volume: v.ID}}
 		added, err := p.save(ctx)
 		if err != nil {
 			return at, err
 		}
 		changes = append(changes, added)
-		v.Marks = p.first.marks()
+		v.Positions = p.first.positions()
 		snapshot.Changed += p.changed
 		if p.exact {
 			snapshot.Lost += p.lostCount
@@ -55,7 +55,7 @@ func (r *run) saveVolume(ctx context.Context, snapshot *repository.Snapshot,
 			return p.first.time, err
 		}
 		if p.lostCount > 0 { // only a comparison of all names finds them again
-			v.Marks = nil
+			v.Positions = nil
 		}
 		// The clients change names faster than the passes save them.
 		if n > 0 {
@@ -73,7 +73,7 @@ type pass struct {
 	*run
 	volume *volume
 	base   []repository.Run
-	since  marks // the state of base
+	since  cutPositions // the state of base
 	cutAge time.Duration
 	out    *repository.RunWriter
 

@@ -120,7 +120,7 @@ func (r *run) saveSnapshot(ctx context.Context, parent *repository.Snapshot) (sn
 		if before := parent.Volume(v.ID); before != nil {
 			v.Tree = before.Tree
 			if parent.Lost == 0 && r.writer.CanKeepAll() {
-				v.Marks = before.Marks
+				v.Positions = before.Positions
 			}
 		}
 		at, err = r.saveVolume(ctx, snap, v)

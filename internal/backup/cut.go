@@ -46,8 +46,8 @@ import (
 //     Why: it holds back garbage, so that its objects can still be read. It expires without
 //     renewals, so that a killed backup does not fill the store.
 
-// marks has the position of a cut at each name server.
-type marks = map[cluster.ServiceID]cluster.CutMark
+// cutPositions has the position of a cut at each name server.
+type cutPositions = map[cluster.ServiceID]cluster.CutPosition
 
 // cut is the state of all name servers of a volume at one moment.
 type cut struct {
@@ -73,7 +73,7 @@ const (
 )
 
 // takeCut calls busy with the number of new requests of clients, until the cut is closed.
-func takeCut(ctx context.Context, v *volume, since marks, busy func(requests uint64)) (c *cut, err error) {
+func takeCut(ctx context.Context, v *volume, since cutPositions, busy func(requests uint64)) (c *cut, err error) {
 	limit := firstPause
 	err = v.withRetries(ctx, func() error {
 		c = &cut{id: cluster.CutID(cluster.RandomID())}
@@ -100,7 +100,7 @@ func takeCut(ctx context.Context, v *volume, since marks, busy func(requests uin
 	return c, nil
 }
 
-func (c *cut) take(ctx context.Context, v *volume, since marks, limit time.Duration) (err error) {
+func (c *cut) take(ctx context.Context, v *volume, since cutPositions, limit time.Duration) (err error) {
 	c.desc, err = v.NewestVolume()
 	if err != nil {
 		return err
@@ -216,8 +216,8 @@ func (c *cut) continues() bool {
 	return !slices.ContainsFunc(c.servers, func(s *cutServer) bool { return !s.taken.Continues })
 }
 
-func (c *cut) marks() marks {
-	all := marks{}
+func (c *cut) positions() cutPositions {
+	all := cutPositions{}
 	for _, s := range c.servers {
 		all[s.id] = s.taken.Mark
 	}

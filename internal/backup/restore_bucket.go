@@ -270,8 +270,8 @@ func (p *partRestore) setUp(ctx context.Context, one *restorer, e *daemon.Env) (
 	if err != nil {
 		return err
 	}
-	for _, m := range all {
-		one.marked.Add(markOf(cluster.Link{Server: m.Service, Object: m.Object}))
+	for _, r := range all {
+		one.marked.Add(linkPair(cluster.Link{Server: r.Service, Object: r.Object}))
 	}
 	return one.learnOwners(p.from.ID, p.to)
 }

@@ -154,7 +154,7 @@ func makeVolume(e *daemon.Env, to *NewStore, saved *repository.Volume) error {
 		lower = append(lower, id)
 	}
 	c := e.Config
-	c.Names = cmp.Or(to.Names, len(saved.Marks))
+	c.Names = cmp.Or(to.Names, len(saved.Positions))
 	c.Objects = cmp.Or(to.Objects, saved.ObjectServers[cluster.StandardClass])
 	v, err := daemon.InitVolume(e.FS, c, lower...)
 	for _, class := range slices.Sorted(maps.Keys(saved.ObjectServers)) {

@@ -112,7 +112,7 @@ type restorer struct {
 
 	buffers chan *[2][]byte // one for each large object that is being written
 	copies  sharedCopies
-	marked  *spill.Table // markOf the objects that are known to be damaged in the store
+	marked  *spill.Table // linkPair the objects that are known to be damaged in the store
 
 	largeBucket sync.Mutex // is held while the large settings of a bucket are in memory
 

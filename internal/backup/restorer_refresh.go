@@ -104,7 +104,7 @@ func withSameTime(old cluster.ObjectID) cluster.ObjectID {
 
 // isLost reads an object of the store, but not again in the pass that writes.
 func (r *restorer) isLost(ctx context.Context, o *object) (bool, error) {
-	if r.marked.Has(markOf(*o.link)) {
+	if r.marked.Has(linkPair(*o.link)) {
 		return true, nil
 	}
 	if err := r.Repository.Local.Err(); err != nil {
@@ -114,12 +114,12 @@ func (r *restorer) isLost(ctx context.Context, o *object) (bool, error) {
 	if !errors.Is(err, errLost) {
 		return false, err
 	}
-	r.marked.Add(markOf(*o.link))
+	r.marked.Add(linkPair(*o.link))
 	return true, nil
 }
 
-// markOf mixes the server into the random half of the object's id.
-func markOf(l cluster.Link) spill.Pair {
+// linkPair mixes the server into the random half of the object's id.
+func linkPair(l cluster.Link) spill.Pair {
 	id := l.Object[:]
 	return spill.Pair{Key: binary.BigEndian.Uint64(id), Value: binary.BigEndian.Uint64(id[8:]) ^ uint64(l.Server)}
 }

@@ -57,11 +57,11 @@ type CutRequest struct {
 	ID    CutID
 	Step  CutStep
 	Pause time.Duration // CutPause: for how long at most
-	Since CutMark       // CutTake: of an earlier cut, or zero
+	Since CutPosition   // CutTake: of an earlier cut, or zero
 }
 
-// CutMark is the position of a cut in the journal of one name server.
-type CutMark struct {
+// CutPosition is the position of a cut in the journal of one name server.
+type CutPosition struct {
 	Journal uint64 `json:"journal"`
 	LSN     uint64 `json:"lsn"`
 }
@@ -74,7 +74,7 @@ type CutReply struct {
 
 // TakenCut describes a name server at the moment of a cut.
 type TakenCut struct {
-	Mark      CutMark
+	Mark      CutPosition
 	Continues bool // it knows what has changed after CutRequest.Since
 	Slots     SlotReport
 	// It answered for its own bucket and service records, or for those of its partner.

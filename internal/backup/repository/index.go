@@ -24,7 +24,7 @@ type index struct {
 	name string // of the table
 
 	// load sets these. The table has a pair for each fingerprint (see printKey) with the first blob
-	// of its pack, and the packMark of each pack.
+	// of its pack, and the packPair of each pack.
 	table  *spill.Table
 	listed *packList // all of whose packs are in the table
 	pages  *cache.Cache[labelPage, []label]
@@ -56,8 +56,8 @@ func printKey(fingerprint []byte, labels, page int) uint64 {
 	return uint64(fingerprint[4])<<56 | uint64(binary.LittleEndian.Uint32(fingerprint))<<24 | uint64(labels<<8|page)
 }
 
-// packMark has a value that is no number of a content.
-func packMark(p pack) spill.Pair {
+// packPair has a value that is no number of a content.
+func packPair(p pack) spill.Pair {
 	return spill.Pair{Key: p.first.serial(), Value: p.id() | uint64(names.firstRef())}
 }
 
@@ -173,11 +173,11 @@ func (x *index) insert(r indexRecord) bool {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.table.Has(packMark(r.pack)) {
+	if x.table.Has(packPair(r.pack)) {
 		return false
 	}
 	x.table.Add(pairs...)
-	x.table.Add(packMark(r.pack))
+	x.table.Add(packPair(r.pack))
 	x.packs++
 	x.changed = true
 	return true

@@ -36,9 +36,9 @@ const noticeStem = "removing"
 
 // removals is what a Writer knows about removals of packs that are in doubt.
 type removals struct {
-	earlier []file                 // the notices of earlier Writers
-	before  uint64                 // they are about blobs with lower serials; 0 = there are none
-	marks   func() (*marks, error) // reads the snapshots when it is first called
+	earlier []file                   // the notices of earlier Writers
+	before  uint64                   // they are about blobs with lower serials; 0 = there are none
+	live    func() (*liveSet, error) // reads the snapshots when it is first called
 
 	mu     sync.Mutex // held while the notice is written
 	notice file       // of this Writer; no name = there is none
@@ -58,7 +58,7 @@ func (w *Writer) readNotices(ctx context.Context) error {
 			r.before = max(r.before, f.serial)
 		}
 	}
-	r.marks = sync.OnceValues(func() (*marks, error) {
+	r.live = sync.OnceValues(func() (*liveSet, error) {
 		return w.repo.mark(ctx, w.repo.Snapshots(), func(*Entry) error { return nil })
 	})
 	return nil
@@ -69,11 +69,11 @@ func (r *removals) mayReuse(ref Ref) (bool, error) {
 	if ref.serial() >= r.before {
 		return true, nil
 	}
-	m, err := r.marks()
+	set, err := r.live()
 	if err != nil {
 		return false, err
 	}
-	return m.live.Has(ref), nil
+	return set.live.Has(ref), nil
 }
 
 // removePacks is the only way in which packs are removed. The step that calls it ends with
@@ -140,7 +140,7 @@ func (r *removals) suspects(group []pack, live *RefSet) bool {
 }
 
 // settle removes the notices of earlier Writers if their packs are gone. m has all snapshots.
-func (w *Writer) settle(ctx context.Context, m *marks) error {
+func (w *Writer) settle(ctx context.Context, set *liveSet) error {
 	r := &w.removals
 	if len(r.earlier) == 0 {
 		return nil
@@ -149,7 +149,7 @@ func (w *Writer) settle(ctx context.Context, m *marks) error {
 		return err
 	}
 	for group := range w.repo.packs.Load().groups(contents) {
-		if r.suspects(group, m.live) {
+		if r.suspects(group, set.live) {
 			return nil
 		}
 	}

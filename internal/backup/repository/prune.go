@@ -104,25 +104,25 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 		}
 		removed++
 	}
-	m, err := repo.mark(ctx, snapshots[len(old):], func(*Entry) error { return nil })
+	set, err := repo.mark(ctx, snapshots[len(old):], func(*Entry) error { return nil })
 	if err != nil {
 		return removed, err
 	}
-	if err := m.complete(); err != nil {
+	if err := set.complete(); err != nil {
 		return removed, err
 	}
 	pins, err := repo.readPins(ctx)
 	if err != nil || pins.reachBefore(snapshots[len(old)]) { // the next Prune removes the packs
 		return removed, err
 	}
-	rewrites, err := w.sweep(ctx, m, snapshots[len(snapshots)-1].files[0].serial)
+	rewrites, err := w.sweep(ctx, set, snapshots[len(snapshots)-1].files[0].serial)
 	if err != nil || len(pins) > 0 {
 		return removed, err
 	}
-	if err := w.compact(ctx, rewrites, m); err != nil {
+	if err := w.compact(ctx, rewrites, set); err != nil {
 		return removed, err
 	}
-	return removed, w.settle(ctx, m)
+	return removed, w.settle(ctx, set)
 }
 
 // Pinned returns how many expired snapshots the last Prune has left to running readers.
@@ -195,18 +195,18 @@ func (g *group) wasteful() bool { return g.suspect || g.needed < g.bytes-g.bytes
 
 // sweep removes the packs that nobody needs, and returns the wasteful ones. newest is the serial of
 // the newest snapshot (rule 6).
-func (w *Writer) sweep(ctx context.Context, m *marks, newest uint64) (*rewritePlan, error) {
+func (w *Writer) sweep(ctx context.Context, set *liveSet, newest uint64) (*rewritePlan, error) {
 	plan := &rewritePlan{packs: w.repo.Local.NewRecords()}
 	isOld := func(packs []pack) bool { return packs[0].first.serial() < newest }
 	for k := range kinds {
 		for some := range chunks(only(w.repo.packs.Load().groups(k), isOld), 1024) {
 			groups := make([]*group, len(some))
 			for i, packs := range some {
-				groups[i] = &group{packs: packs, suspect: w.removals.suspects(packs, m.live)}
+				groups[i] = &group{packs: packs, suspect: w.removals.suspects(packs, set.live)}
 			}
 			// What nobody needs goes first, because that takes no space.
 			err := each(ctx, groups, func(ctx context.Context, g *group) error {
-				if err := w.repo.measure(ctx, g, m.live); err != nil || g.needed > 0 || g.unreadable {
+				if err := w.repo.measure(ctx, g, set.live); err != nil || g.needed > 0 || g.unreadable {
 					return err
 				}
 				return w.removePacks(ctx, g.packs)
@@ -223,13 +223,13 @@ func (w *Writer) sweep(ctx context.Context, m *marks, newest uint64) (*rewritePl
 
 // compact rewrites packs until a reader comes. A rewrite needs room for its new pack first, so this
 // step is the last one.
-func (w *Writer) compact(ctx context.Context, plan *rewritePlan, m *marks) error {
+func (w *Writer) compact(ctx context.Context, plan *rewritePlan, set *liveSet) error {
 	for i := range plan.rewrites {
 		var packs []pack
 		for b := range plan.packs.Between(i, i) {
 			packs = append(packs, decodePack(b))
 		}
-		copied, err := w.copyPacks(ctx, packs, m.live.Has, m)
+		copied, err := w.copyPacks(ctx, packs, set.live.Has, set)
 		if err != nil {
 			return err
 		}

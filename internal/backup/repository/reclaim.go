@@ -39,21 +39,21 @@ func (w *Writer) Reclaim(ctx context.Context) (earlier bool, _ error) {
 		return false, err
 	}
 	snapshots := repo.Snapshots()
-	m, err := repo.mark(ctx, snapshots, func(*Entry) error { return nil })
+	set, err := repo.mark(ctx, snapshots, func(*Entry) error { return nil })
 	if err != nil {
 		return false, err
 	}
 	for _, snap := range repo.tenure.unsure {
-		if err := repo.markSnapshot(ctx, snap, "", m.live, func(*Entry) error { return nil }); err != nil {
+		if err := repo.markSnapshot(ctx, snap, "", set.live, func(*Entry) error { return nil }); err != nil {
 			return false, err
 		}
 	}
-	keepBefore, err := repo.doubtfulBefore(ctx, snapshots, m)
+	keepBefore, err := repo.doubtfulBefore(ctx, snapshots, set)
 	if err != nil {
 		return false, err
 	}
 	needless := func(p pack) bool {
-		return p.first.serial() >= keepBefore && isEmpty(m.live.between(p.first, p.last, nil))
+		return p.first.serial() >= keepBefore && isEmpty(set.live.between(p.first, p.last, nil))
 	}
 
 	for packs := range chunks(only(repo.packs.Load().all(contents, names), needless), 1024) {
@@ -67,12 +67,12 @@ func (w *Writer) Reclaim(ctx context.Context) (earlier bool, _ error) {
 	if err := repo.refreshPacks(ctx); err != nil {
 		return earlier, err
 	}
-	return earlier, w.settle(ctx, m)
+	return earlier, w.settle(ctx, set)
 }
 
 // doubtfulBefore returns the serial below which blobs may be needed although they have no mark
 // (rule 2), or zero.
-func (r *Repository) doubtfulBefore(ctx context.Context, snapshots []SnapshotName, m *marks) (uint64, error) {
+func (r *Repository) doubtfulBefore(ctx context.Context, snapshots []SnapshotName, set *liveSet) (uint64, error) {
 	if len(snapshots) == 0 {
 		return 0, nil
 	}
@@ -80,7 +80,7 @@ func (r *Repository) doubtfulBefore(ctx context.Context, snapshots []SnapshotNam
 	if err != nil {
 		return 0, err
 	}
-	if len(m.broken) == 0 && !pins.reachBefore(snapshots[0]) {
+	if len(set.broken) == 0 && !pins.reachBefore(snapshots[0]) {
 		return 0, nil
 	}
 	return snapshots[len(snapshots)-1].files[0].serial, nil

@@ -140,7 +140,7 @@ func (w *Writer) repairPacks(ctx context.Context, f *Findings) error {
 			if !slices.ContainsFunc(packs, needsRewrite) {
 				continue
 			}
-			if err := w.rewrite(ctx, packs, func(Ref) bool { return true }, f.marks); err != nil {
+			if err := w.rewrite(ctx, packs, func(Ref) bool { return true }, f.live); err != nil {
 				return err
 			}
 		}

@@ -12,23 +12,23 @@ import (
 // The blobs keep their numbers, so no snapshot changes. A blob that differs from the hash in its
 // label counts as unreadable, because the new pack would give it a label that fits. The old packs
 // go when the new ones are durable.
-func (w *Writer) rewrite(ctx context.Context, packs []pack, wanted func(Ref) bool, m *marks) error {
-	if copied, err := w.copyPacks(ctx, packs, wanted, m); !copied {
+func (w *Writer) rewrite(ctx context.Context, packs []pack, wanted func(Ref) bool, set *liveSet) error {
+	if copied, err := w.copyPacks(ctx, packs, wanted, set); !copied {
 		return err
 	}
 	return w.removePacks(ctx, packs)
 }
 
 // copyPacks writes the new packs of a rewrite, and reports whether the old ones may go.
-func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) bool, m *marks) (bool, error) {
+func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) bool, set *liveSet) (bool, error) {
 	var refs []Ref
 	labels := map[Ref]label{}
 	size := 0
 	slices.SortFunc(packs, func(x, y pack) int { return cmp.Compare(x.serial, y.serial) }) // the newest copy counts
 	for _, p := range packs {
 		slots, err := w.repo.table(ctx, p)
-		if isDamage(err) && len(m.broken) == 0 {
-			refs = slices.AppendSeq(refs, m.live.between(p.first, p.last, nil))
+		if isDamage(err) && len(set.broken) == 0 {
+			refs = slices.AppendSeq(refs, set.live.between(p.first, p.last, nil))
 			continue
 		} else if err != nil {
 			return false, unlessDamage(err)
@@ -65,7 +65,7 @@ func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) b
 		b := labelOf(ref, old.origin, data[i])
 		if data[i] != nil && (!known || [blakeBytes]byte(old.hash[:]) == [blakeBytes]byte(b.hash[:])) {
 			blobs = append(blobs, b)
-		} else if m.mayNeed(ref) {
+		} else if set.mayNeed(ref) {
 			return false, nil
 		}
 	}

@@ -32,8 +32,8 @@ type Volume struct {
 	ObjectServers map[uint8]int     `json:"object_servers"` // by storage class
 	Bytes         int64             `json:"bytes"`          // on them, about
 	Tree          Tree              `json:"tree"`
-	// Marks has all name servers.
-	Marks map[cluster.ServiceID]cluster.CutMark `json:"marks"`
+	// Positions has all name servers.
+	Positions map[cluster.ServiceID]cluster.CutPosition `json:"marks"`
 }
 
 // Volume returns a volume of a snapshot, or nil.

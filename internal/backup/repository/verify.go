@@ -22,7 +22,7 @@ type Findings struct {
 	Lacking   bool           // a snapshot has entries whose contents the store had lost
 	Single    bool           // a file or blob that should have two copies has one
 
-	marks  *marks
+	live   *liveSet
 	intact [copies]*RefSet // blobs with at least one copy, and names with two
 	wrong  map[string]bool // entries with a blob that has other bytes than they say
 }
@@ -43,7 +43,7 @@ func (f *Findings) Clean() bool { return len(f.Damaged) == 0 && f.Restorable() }
 
 // singleNames yields the needed names in a range that have one intact copy.
 func (f *Findings) singleNames(first, last Ref) iter.Seq[Ref] {
-	return only(f.marks.live.between(max(first, names.firstRef()), last, f.intact[1]), f.intact[0].Has)
+	return only(f.live.live.between(max(first, names.firstRef()), last, f.intact[1]), f.intact[0].Has)
 }
 
 // Verify reads all names and the tables of all packs, so it knows whether each snapshot has all its
@@ -220,21 +220,21 @@ func (v *verifier) checkSmallFiles(ctx context.Context, snapshots []SnapshotName
 // when a backup has removed snapshots meanwhile.
 func (v *verifier) checkSnapshots(ctx context.Context, snapshots []SnapshotName) error {
 	f := v.found
-	m, err := v.repo.mark(ctx, snapshots, func(e *Entry) error { return v.sums.check(ctx, e) })
+	set, err := v.repo.mark(ctx, snapshots, func(e *Entry) error { return v.sums.check(ctx, e) })
 	if err != nil {
 		return err
 	}
 	f.Snapshots = len(snapshots)
-	f.Broken = m.broken
-	f.marks = m
+	f.Broken = set.broken
+	f.live = set
 	f.Lost = v.repo.newRefSet()
-	f.Lacking = m.lacking.Load()
+	f.Lacking = set.lacking.Load()
 	hasOneCopy := func(h header) bool { return len(h.files(v.repo.heads)) < copies }
 	f.Single = slices.ContainsFunc(v.repo.headers, hasOneCopy) ||
 		slices.ContainsFunc(snapshots, func(name SnapshotName) bool { return len(name.files) < copies }) ||
 		!isEmpty(f.singleNames(0, lastRef))
-	unseen := m.live.between(0, lastRef, f.intact[0])
-	if isEmpty(unseen) && len(m.broken) == 0 {
+	unseen := set.live.between(0, lastRef, f.intact[0])
+	if isEmpty(unseen) && len(set.broken) == 0 {
 		return nil
 	}
 	if err := v.findLost(ctx, unseen); err != nil {

@@ -57,15 +57,15 @@ func (s *survey) readStartFiles() {
 }
 
 // readLosses adds what the marks of a volume show. Marks end only when somebody asks the servers,
-// so the callers of a survey do that first (loss.Marks.Recheck).
+// so the callers of a survey do that first (loss.Dir.Recheck).
 func (s *survey) readLosses(volume cluster.ServiceID) {
-	marks, err := loss.In(s.fs, discovery.VolumeDir(volume)).List()
+	losses, err := loss.In(s.fs, discovery.VolumeDir(volume)).List()
 	if err != nil {
 		s.note(fmt.Errorf("volume %s: %w", volume, err))
 	}
 	services := map[loss.Kind][]cluster.ServiceID{}
-	for _, m := range marks {
-		services[m.Kind] = append(services[m.Kind], m.Service)
+	for _, r := range losses {
+		services[r.Kind] = append(services[r.Kind], r.Service)
 	}
 	s.facts.Losses = append(s.facts.Losses, health.Losses{Volume: volume, Missing: len(services[loss.Missing]),
 		Damaged: len(services[loss.Damaged]), Incomplete: services[loss.Incomplete], Restored: services[loss.Restored],

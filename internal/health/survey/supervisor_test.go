@@ -31,7 +31,7 @@ func TestAdviceFitsThePlace(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = loss.In(fsys, discovery.VolumeDir(v.ID)).Add(loss.Mark{Kind: loss.Incomplete, Service: v.Objects()[0]})
+		err = loss.In(fsys, discovery.VolumeDir(v.ID)).Add(loss.Record{Kind: loss.Incomplete, Service: v.Objects()[0]})
 		if err != nil {
 			t.Fatal(err)
 		}

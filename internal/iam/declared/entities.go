@@ -10,15 +10,15 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// mark is the description of the entities and keys that this package has made. It is stored: with
-// another text, apply would take all that it has made for the work of others.
-const mark = "Managed by ostor-s3-admin apply."
+// managedDescription is the description of the entities and keys that this package has made. It is
+// stored: with another text, apply would take all that it has made for the work of others.
+const managedDescription = "Managed by ostor-s3-admin apply."
 
-// checkMark decides whether an entry may touch what exists under its name (rules 1 and 2). Adopt
-// does not set the mark, so an adopted entity is never deleted.
-func (e *Entry) checkMark(description string) error {
+// checkManaged decides whether an entry may touch what exists under its name (rules 1 and 2). Adopt
+// does not set the description, so an adopted entity is never deleted.
+func (e *Entry) checkManaged(description string) error {
 	switch {
-	case description == mark:
+	case description == managedDescription:
 		return nil
 	case e.Delete:
 		return conflict("apply has not made it, and so does not delete it: remove the entry")
@@ -170,7 +170,7 @@ func (p *pass) applyEntry(s *step) error {
 	case p.OnlyNew:
 		err = errNotNew
 	default:
-		err = s.checkMark(e.Description)
+		err = s.checkManaged(e.Description)
 	}
 	if err != nil {
 		return err
@@ -194,7 +194,7 @@ func (p *pass) create(s *step) (err error) {
 	if !p.placeholder {
 		n := iam.New{Kind: s.kind, Name: s.Name, Document: entity.Document{Text: string(s.policy)}}
 		if !p.OnlyNew { // otherwise no file describes it
-			n.Description = mark
+			n.Description = managedDescription
 		}
 		_, err := p.tx.Create(n)
 		return err
@@ -372,7 +372,7 @@ func (p *pass) noteUnlisted() error {
 			return err
 		}
 		for _, e := range all {
-			if _, listed := p.listed[k.Named(entity.Fold(e.Name))]; !listed && e.Description == mark {
+			if _, listed := p.listed[k.Named(entity.Fold(e.Name))]; !listed && e.Description == managedDescription {
 				p.Kept = append(p.Kept, p.item(string(k), e.Name, ""))
 			}
 		}

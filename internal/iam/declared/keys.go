@@ -12,7 +12,7 @@ import (
 )
 
 // applyKeys applies the keys of a user, or of the root user for "". New keys are application keys
-// by default: only these can carry the mark, and the setting root-user leaves them alone.
+// by default: only these can carry the description, and the setting root-user leaves them alone.
 func (p *pass) applyKeys(user string, keys []Key) error {
 	identity, err := p.find(entity.User.Named(user))
 	if err != nil {
@@ -29,7 +29,7 @@ func (p *pass) applyKeys(user string, keys []Key) error {
 	}
 	for _, k := range identity.Keys {
 		listed := slices.ContainsFunc(keys, func(want Key) bool { return want.Name == k.AccessKey })
-		if !listed && (user != "" || k.Description == mark) {
+		if !listed && (user != "" || k.Description == managedDescription) {
 			p.Kept = append(p.Kept, p.item("key", k.AccessKey, of))
 		}
 	}
@@ -75,7 +75,7 @@ func (want *Key) checkExisting(k *entity.Key) error {
 	case want.IAM:
 		return nil
 	}
-	return want.checkMark(k.Description)
+	return want.checkManaged(k.Description)
 }
 
 // checkFree refuses an access key that anybody in the store has, except a user whom this
@@ -92,7 +92,7 @@ func (p *pass) checkFree(accessKey string) error {
 }
 
 func (p *pass) createKey(user string, want *Key) (diff, error) {
-	k := entity.Key{AccessKey: want.Name, Application: true, Label: want.Name, Description: mark}
+	k := entity.Key{AccessKey: want.Name, Application: true, Label: want.Name, Description: managedDescription}
 	if want.IAM {
 		k = entity.Key{AccessKey: want.Name}
 	}

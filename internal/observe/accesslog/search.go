@@ -169,7 +169,7 @@ func (s *search) survey(lines []byte) (isOld, isUsual bool) {
 	first := lines[:bytes.IndexByte(lines, '\n')]
 	last := lines[bytes.LastIndexByte(lines[:len(lines)-1], '\n')+1 : len(lines)-1]
 	isOld = true
-	isUsual = !bytes.Contains(lines, lostMark)
+	isUsual = !bytes.Contains(lines, lostPattern)
 	for _, text := range [][]byte{first, last} {
 		s.left.parsed -= len(text)
 		if s.line.read(string(text)) != requestLine {
@@ -183,10 +183,10 @@ func (s *search) survey(lines []byte) (isOld, isUsual bool) {
 	return isOld, isUsual
 }
 
-var lostMark, keyMark = []byte(lostMessage), []byte(accessKeyField)
+var lostPattern, keyPattern = []byte(lostMessage), []byte(accessKeyField)
 
 func isUnusual(text []byte) bool {
-	return bytes.Contains(text, lostMark) || !bytes.Contains(text, keyMark)
+	return bytes.Contains(text, lostPattern) || !bytes.Contains(text, keyPattern)
 }
 
 // hasWords is a quick test that lets the search pass over most lines, and over most blocks.

@@ -14,9 +14,9 @@ import (
 )
 
 // Losses exports how many objects of a gateway's volume are known to be lost.
-func Losses(marks loss.Marks, servers loss.Servers) *metrics.Slow {
+func Losses(lossDir loss.Dir, servers loss.Servers) *metrics.Slow {
 	return &metrics.Slow{Read: func() ([]metrics.Sample, error) {
-		lost, err := marks.Recheck(context.Background(), servers)
+		lost, err := lossDir.Recheck(context.Background(), servers)
 		return []metrics.Sample{{Name: "ostor_lost_objects", Kind: metrics.Gauge, Value: float64(loss.Count(lost)),
 			Help: "objects of the volume whose contents are known to be lost or damaged; there may be more: see " +
 				"ostor status"}}, err

@@ -16,8 +16,8 @@ import (
 	"strings"
 )
 
-// Mark stands for what was removed.
-const Mark = "..."
+// Placeholder stands for what was removed.
+const Placeholder = "..."
 
 // secretNames are the ends of the names of parameters that have a secret, or an access key that may
 // be one.
@@ -41,7 +41,7 @@ func Text(s string) string {
 	}
 	for i := range len(s) {
 		if n := equalsSign(s[i:]); n > 0 && isSecretName(s[:i]) {
-			return s[:i+n] + Mark
+			return s[:i+n] + Placeholder
 		}
 	}
 	return s
@@ -67,7 +67,9 @@ func equalsSign(s string) int {
 }
 
 // UnknownKey returns the beginning and the length of an access key that may be a secret key.
-func UnknownKey(key string) string { return fmt.Sprintf("%.4s%s (%d characters)", key, Mark, len(key)) }
+func UnknownKey(key string) string {
+	return fmt.Sprintf("%.4s%s (%d characters)", key, Placeholder, len(key))
+}
 
 // URI returns the path and the query of a request without the values of secret parameters. The
 // other parameters stay.
@@ -81,7 +83,7 @@ func URI(uri string) string {
 	for i, p := range params {
 		name, _, hasValue := strings.Cut(p, "=")
 		if plain, err := url.QueryUnescape(name); err == nil && hasValue && isSecretName(plain) {
-			p = name + "=" + Mark
+			p = name + "=" + Placeholder
 		}
 		params[i] = Text(p)
 	}
@@ -92,7 +94,7 @@ func URI(uri string) string {
 // fragment. ostor cannot know which parameters of that site are secret.
 func ForeignURL(address string) string {
 	if i := strings.IndexAny(address, "?#"); i >= 0 {
-		address = address[:i+1] + Mark
+		address = address[:i+1] + Placeholder
 	}
 	return Text(withoutUser(address))
 }

@@ -40,12 +40,12 @@ type Options struct {
 // audit log, and the files that ostor status reads. It implements objserver.RepairLog. No repair
 // waits for it to succeed.
 type Log struct {
-	o     Options
-	marks loss.Marks
-	log   *slog.Logger
+	o       Options
+	lossDir loss.Dir
+	log     *slog.Logger
 
 	ioLock chan struct{} // lock, capacity 1: held during I/O. Guards the next two
-	found  []loss.Mark   // by the running scrub
+	found  []loss.Record // by the running scrub
 	begun  map[*objserver.Repair]string
 
 	mu         sync.Mutex
@@ -55,7 +55,7 @@ type Log struct {
 
 // NewLog returns the log of an object server that this process owns. The caller closes it.
 func NewLog(o Options) *Log {
-	return &Log{o: o, marks: loss.In(o.FS, discovery.VolumeDir(o.Volume)), ioLock: make(chan struct{}, 1),
+	return &Log{o: o, lossDir: loss.In(o.FS, discovery.VolumeDir(o.Volume)), ioLock: make(chan struct{}, 1),
 		log: o.Logger.With(logkey.Service, o.Server.String()), begun: map[*objserver.Repair]string{}}
 }
 
@@ -74,11 +74,11 @@ func (d *Log) lock() (unlock func()) {
 	return func() { <-d.ioLock }
 }
 
-func (d *Log) mark(id cluster.ObjectID) loss.Mark {
-	return loss.Mark{Kind: loss.Damaged, Service: d.o.Server, Object: id}
+func (d *Log) lossOf(id cluster.ObjectID) loss.Record {
+	return loss.Record{Kind: loss.Damaged, Service: d.o.Server, Object: id}
 }
 
-func (d *Log) isOwn(m loss.Mark) bool { return m.Kind == loss.Damaged && m.Service == d.o.Server }
+func (d *Log) isOwn(r loss.Record) bool { return r.Kind == loss.Damaged && r.Service == d.o.Server }
 
 func (d *Log) warn(err error) {
 	if err != nil {
@@ -93,28 +93,28 @@ func (d *Log) ScrubFound(damage objserver.Damage) {
 		return
 	}
 	before := len(d.found)
-	d.found = append(d.found, d.mark(damage.Object))
+	d.found = append(d.found, d.lossOf(damage.Object))
 	for _, h := range damage.Holders { // also of its clones
-		d.found = append(d.found, d.mark(h.Object))
+		d.found = append(d.found, d.lossOf(h.Object))
 	}
-	d.warn(d.marks.Add(d.found[before:]...))
+	d.warn(d.lossDir.Add(d.found[before:]...))
 }
 
-// ScrubEnded removes the marks of objects that a whole scrub has found intact.
+// ScrubEnded removes the records of objects that a whole scrub has found intact.
 func (d *Log) ScrubEnded(whole bool) {
 	defer d.lock()()
 	if whole {
-		d.warn(d.marks.Replace(d.isOwn, d.found))
+		d.warn(d.lossDir.Replace(d.isOwn, d.found))
 	}
 	d.found = nil
 }
 
 // Damaged implements objserver.RepairLog.
 func (d *Log) Damaged() (ids []cluster.ObjectID) {
-	marks, _ := d.marks.List() // reads and the scrub find them too
-	for _, m := range marks {
-		if d.isOwn(m) {
-			ids = append(ids, m.Object)
+	losses, _ := d.lossDir.List() // reads and the scrub find them too
+	for _, r := range losses {
+		if d.isOwn(r) {
+			ids = append(ids, r.Object)
 		}
 	}
 	return ids
@@ -156,7 +156,7 @@ func (d *Log) End(ctx context.Context, repairs []*objserver.Repair) {
 		}
 	}
 	d.addLines(ctx, lines)
-	d.warn(errors.Join(d.updateRecord(repairs), d.updateMarks(repairs)))
+	d.warn(errors.Join(d.updateRecord(repairs), d.updateLosses(repairs)))
 }
 
 // isLasting reports whether a repair has failed for a reason that people should know.
@@ -254,20 +254,20 @@ func (d *Log) updateRecord(repairs []*objserver.Repair) error {
 	return record.Publish(d.o.FS, d.o.Host)
 }
 
-// updateMarks adds no mark for an error of the mount, which says little about the object.
-func (d *Log) updateMarks(repairs []*objserver.Repair) error {
-	var damaged []loss.Mark
-	intact := map[loss.Mark]bool{}
+// updateLosses adds no record for an error of the mount, which says little about the object.
+func (d *Log) updateLosses(repairs []*objserver.Repair) error {
+	var damaged []loss.Record
+	intact := map[loss.Record]bool{}
 	for _, r := range repairs {
 		if isLasting(r) && fault.KindOf(r.Err) == fault.Corrupt {
 			for _, name := range r.Names {
-				damaged = append(damaged, d.mark(name.Object))
+				damaged = append(damaged, d.lossOf(name.Object))
 			}
 		}
 		for i := 0; r.Failure == nil && i < len(r.Readable); i++ {
-			intact[d.mark(r.Readable[i])] = true
+			intact[d.lossOf(r.Readable[i])] = true
 		}
 	}
-	d.found = slices.DeleteFunc(d.found, func(m loss.Mark) bool { return intact[m] })
-	return d.marks.Replace(func(m loss.Mark) bool { return intact[m] }, damaged)
+	d.found = slices.DeleteFunc(d.found, func(r loss.Record) bool { return intact[r] })
+	return d.lossDir.Replace(func(r loss.Record) bool { return intact[r] }, damaged)
 }

@@ -14,7 +14,7 @@ func TestBound(t *testing.T) {
 	fsys := memfs.New()
 	server := cluster.NewServiceID(cluster.TypeObject, 1)
 	d := In(fsys, "volume")
-	list := func() []Mark {
+	list := func() []Record {
 		t.Helper()
 		all, err := d.List()
 		if err != nil {
@@ -22,15 +22,15 @@ func TestBound(t *testing.T) {
 		}
 		return all
 	}
-	var marks []Mark
+	var records []Record
 	for range MaxObjects + 5 {
-		marks = append(marks, Mark{Missing, server, cluster.NewObjectID()})
+		records = append(records, Record{Missing, server, cluster.NewObjectID()})
 	}
-	restored := Mark{Kind: Restored, Service: cluster.NewServiceID(cluster.TypeName, 0)}
-	if err := d.Add(append(marks, restored)...); err != nil {
+	restored := Record{Kind: Restored, Service: cluster.NewServiceID(cluster.TypeName, 0)}
+	if err := d.Add(append(records, restored)...); err != nil {
 		t.Fatal(err)
 	}
-	if all := list(); len(all) != MaxObjects+2 || !slices.Contains(all, Mark{Kind: Incomplete, Service: server}) {
+	if all := list(); len(all) != MaxObjects+2 || !slices.Contains(all, Record{Kind: Incomplete, Service: server}) {
 		t.Errorf("there are %d marks, or none for the server", len(all))
 	}
 	if n := Count(list()); n != MaxObjects {
@@ -39,11 +39,11 @@ func TestBound(t *testing.T) {
 	if f, err := fsys.Create("volume/lost/.DS_Store"); err != nil || f.Close() != nil {
 		t.Fatal(err)
 	}
-	last := marks[len(marks)-1]
-	if err := d.Replace(func(m Mark) bool { return m.Service == server }, []Mark{last}); err != nil {
+	last := records[len(records)-1]
+	if err := d.Replace(func(r Record) bool { return r.Service == server }, []Record{last}); err != nil {
 		t.Fatal(err)
 	}
-	if all := list(); !slices.Equal(all, []Mark{last, restored}) {
+	if all := list(); !slices.Equal(all, []Record{last, restored}) {
 		t.Errorf("after a check the marks are %v", all)
 	}
 }

@@ -21,49 +21,49 @@ type Servers interface {
 	NameWork(ctx context.Context, id cluster.ServiceID) (cluster.NameWork, error)
 }
 
-// Recheck removes the marks that the servers prove to be over, and returns the others. A mark stays
-// if a server that knows about it does not answer within some seconds. Without marks, no server is
-// asked.
-func (d Marks) Recheck(ctx context.Context, servers Servers) ([]Mark, error) {
+// Recheck removes the records that the servers prove to be over, and returns the others. A record
+// stays if a server that knows about it does not answer within some seconds. Without marks, no
+// server is asked.
+func (d Dir) Recheck(ctx context.Context, servers Servers) ([]Record, error) {
 	all, err := d.List()
 	if err != nil || len(all) == 0 {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, RecheckFor)
 	defer cancel()
-	var over []Mark
-	objects := map[cluster.ServiceID][]Mark{}
-	for _, m := range all {
-		switch m.Kind {
+	var over []Record
+	objects := map[cluster.ServiceID][]Record{}
+	for _, r := range all {
+		switch r.Kind {
 		case Missing, Damaged:
-			objects[m.Service] = append(objects[m.Service], m)
+			objects[r.Service] = append(objects[r.Service], r)
 		case Unconfirmed:
-			if w, err := servers.NameWork(ctx, m.Service); err == nil && !w.Unconfirmed {
-				over = append(over, m)
+			if w, err := servers.NameWork(ctx, r.Service); err == nil && !w.Unconfirmed {
+				over = append(over, r)
 			}
 		}
 	}
-	for server, marks := range objects {
-		for some := range slices.Chunk(marks, cluster.MaxFindLinks) {
+	for server, records := range objects {
+		for some := range slices.Chunk(records, cluster.MaxFindLinks) {
 			over = append(over, repaired(ctx, servers, server, some)...)
 		}
 	}
-	for _, m := range all { // last, because it can use up the time
-		if m.Kind == Incomplete && isComplete(ctx, servers, m.Service) {
-			over = append(over, m)
+	for _, r := range all { // last, because it can use up the time
+		if r.Kind == Incomplete && isComplete(ctx, servers, r.Service) {
+			over = append(over, r)
 		}
 	}
 	_ = d.Remove(over...) // a user who may only read gets the right answer too
 	ended := setOf(over)
-	return slices.DeleteFunc(all, func(m Mark) bool { return ended[m] }), nil
+	return slices.DeleteFunc(all, func(r Record) bool { return ended[r] }), nil
 }
 
 // repaired returns those marks of one object server whose objects have no name any more, or are
 // back.
-func repaired(ctx context.Context, servers Servers, server cluster.ServiceID, marks []Mark) (over []Mark) {
-	ids := make([]cluster.ObjectID, len(marks))
-	for i, m := range marks {
-		ids[i] = m.Object
+func repaired(ctx context.Context, servers Servers, server cluster.ServiceID, records []Record) (over []Record) {
+	ids := make([]cluster.ObjectID, len(records))
+	for i, r := range records {
+		ids[i] = r.Object
 	}
 	named := map[cluster.ObjectID]bool{}
 	err := servers.EachNameServer(func(ns cluster.NameServer) error {
@@ -76,9 +76,9 @@ func repaired(ctx context.Context, servers Servers, server cluster.ServiceID, ma
 	if err != nil {
 		return nil
 	}
-	for _, m := range marks {
-		if !named[m.Object] || m.Kind == Missing && stat(ctx, servers, server, m.Object) == nil {
-			over = append(over, m)
+	for _, r := range records {
+		if !named[r.Object] || r.Kind == Missing && stat(ctx, servers, server, r.Object) == nil {
+			over = append(over, r)
 		}
 	}
 	return over

@@ -153,8 +153,8 @@ func writeFile(fsys fsbackend.FS, name string, content []byte) error {
 	return fsys.SyncDir(parentOf(name))
 }
 
-// createMark makes an empty file durable. The file may exist.
-func createMark(fsys fsbackend.FS, name string) error {
+// createEmptyFile makes an empty file durable. The file may exist.
+func createEmptyFile(fsys fsbackend.FS, name string) error {
 	f, err := fsys.Create(name)
 	if err == nil {
 		err = errors.Join(f.Sync(), f.Close())

@@ -156,7 +156,7 @@ func (m *Move) Stop() error {
 		return errDone
 	}
 	m.stage = Stopped // also after an error, because the mark may exist
-	if err := createMark(m.Source, stoppedMark); err != nil {
+	if err := createEmptyFile(m.Source, stoppedFile); err != nil {
 		return err
 	}
 	return reinstate(m.Source)
@@ -177,7 +177,7 @@ func resume(store fsbackend.FS) error {
 	if err := reinstate(store); err != nil {
 		return err
 	}
-	if err := fsbackend.RemoveIfExists(store, stoppedMark); err != nil {
+	if err := fsbackend.RemoveIfExists(store, stoppedFile); err != nil {
 		return err
 	}
 	return store.SyncDir("")
@@ -185,7 +185,7 @@ func resume(store fsbackend.FS) error {
 
 // reinstate gives the old store its retired names back, unless the move is done.
 func reinstate(store fsbackend.FS) error {
-	done, err := fsbackend.Exists(store, doneMark)
+	done, err := fsbackend.Exists(store, doneFile)
 	if err != nil {
 		return err
 	}
@@ -251,7 +251,7 @@ func (m *Move) Finish(ctx context.Context, progress func(bytes int64)) (Copied, 
 		return copied, fault.New(fault.Busy, "a server has run while its files were copied")
 	}
 	m.stage = Done // also after an error, because a call that has failed can still happen
-	return copied, createMark(m.Source, doneMark)
+	return copied, createEmptyFile(m.Source, doneFile)
 }
 
 // Complete makes the copy a store. Call it when the stage is Done. It can be repeated.
@@ -262,9 +262,9 @@ func (m *Move) Complete() error {
 	// A creation of the mark that had failed can happen after the old store has resumed.
 	if serves, err := fsbackend.Exists(m.Source, volumesDir); serves || err != nil {
 		return errors.Join(err, fault.New(fault.Precondition, "%s may be newer than its copy: remove its file %s, "+
-			"and repeat the command", m.From, doneMark))
+			"and repeat the command", m.From, doneFile))
 	}
-	if err := createMark(m.Source, doneMark); err != nil { // its creator may have been killed before the sync
+	if err := createEmptyFile(m.Source, doneFile); err != nil { // its creator may have been killed before the sync
 		return err
 	}
 	if err := m.renameOpenFiles(copyDir); err != nil {

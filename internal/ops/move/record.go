@@ -16,8 +16,8 @@ import (
 const (
 	recordFile  = "move"
 	lockFile    = "move.lock"
-	stoppedMark = "move.stopped"
-	doneMark    = "move.done"
+	stoppedFile = "move.stopped"
+	doneFile    = "move.done"
 )
 
 // arrivalFile is the name of the record in the new store.
@@ -25,7 +25,7 @@ const arrivalFile = "moved-from"
 
 // IsOwnFile reports whether a move makes a file with this name at the top of a store.
 func IsOwnFile(name string) bool {
-	return slices.Contains([]string{recordFile, lockFile, stoppedMark, doneMark, arrivalFile}, name)
+	return slices.Contains([]string{recordFile, lockFile, stoppedFile, doneFile, arrivalFile}, name)
 }
 
 var recordKind = control.Kind{Name: "move", Version: 1}
@@ -72,10 +72,10 @@ func Read(store fsbackend.FS) (Record, Stage, error) {
 	if err != nil {
 		return r, NotMoving, err
 	}
-	if done, err := fsbackend.Exists(store, doneMark); done || err != nil {
+	if done, err := fsbackend.Exists(store, doneFile); done || err != nil {
 		return r, Done, err
 	}
-	if stopped, err := fsbackend.Exists(store, stoppedMark); stopped || err != nil {
+	if stopped, err := fsbackend.Exists(store, stoppedFile); stopped || err != nil {
 		return r, Stopped, err
 	}
 	return r, Copying, nil

@@ -9,13 +9,13 @@ import (
 
 var errNoCuts = fault.New(fault.NotSupported, "this server takes no part in backups with contents")
 
-func cutMark(c *codec, v *cluster.CutMark) {
+func cutPosition(c *codec, v *cluster.CutPosition) {
 	u64(c, &v.Journal)
 	u64(c, &v.LSN)
 }
 
 func takenCut(c *codec, v *cluster.TakenCut) {
-	cutMark(c, &v.Mark)
+	cutPosition(c, &v.Mark)
 	r := &v.Slots
 	c.bits(&v.Continues, &v.OwnRecords, &v.PartnerRecords, &r.Restored)
 	for _, set := range [...]*cluster.SlotSet{&r.Has, &r.Unpublished, &r.Outgoing, &r.Lacks, &r.Rest} {
@@ -34,7 +34,7 @@ var cut = newCall(79, "CUT", atMostOnce,
 		u64(c, &v.ID)
 		u8(c, &v.Step)
 		u64(c, &v.Pause)
-		cutMark(c, &v.Since)
+		cutPosition(c, &v.Since)
 	},
 	func(c *codec, v *cluster.CutReply) {
 		u64(c, &v.Requests)

@@ -129,11 +129,11 @@ func (l *Lines) next() (string, error) {
 		}
 	}
 	if len(l.newline) == 2 { // only the first line has the mark that Text needs for more than Latin-1
-		mark := []byte{0xfe, 0xff}
+		bom := []byte{0xfe, 0xff}
 		if l.newline[0] == '\n' {
-			mark = []byte{0xff, 0xfe}
+			bom = []byte{0xff, 0xfe}
 		}
-		line = append(mark, line...)
+		line = append(bom, line...)
 	}
 	return strings.TrimRight(string(Text(line)), "\r\n"), nil
 }

@@ -46,8 +46,8 @@ const (
 // lastFrame is a bit in the length of the last frame.
 const lastFrame = 1 << 31
 
-// endMark is the last bytes of a backup.
-const endMark = "end."
+// endMagic is the last bytes of a backup.
+const endMagic = "end."
 
 var magic = [8]byte{'o', 's', 't', 'o', 'r', 'B', 'A', 'K'}
 

@@ -134,7 +134,7 @@ func (d *Reader) readFrame() error {
 func (d *Reader) checkEnd(b []byte) error {
 	entries := binary.LittleEndian.Uint64(b)
 	bytes := binary.LittleEndian.Uint64(b[8:])
-	if entries != d.Entries || bytes != d.Bytes || string(b[16:]) != endMark {
+	if entries != d.Entries || bytes != d.Bytes || string(b[16:]) != endMagic {
 		return d.damaged("the last frame does not match the entries before it")
 	}
 	if n, err := io.ReadFull(d.r, d.buf[:1]); n > 0 || !errors.Is(err, io.EOF) {
@@ -167,7 +167,7 @@ func CutBytes(b []byte) (p, rest []byte, ok bool) {
 
 // HasEnd reports whether the last bytes of a file of some size end a backup.
 func HasEnd(r io.ReaderAt, size int64) bool {
-	b := make([]byte, len(endMark))
+	b := make([]byte, len(endMagic))
 	_, err := r.ReadAt(b, size-int64(len(b)))
-	return err == nil && string(b) == endMark
+	return err == nil && string(b) == endMagic
 }

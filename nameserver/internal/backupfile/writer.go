@@ -83,6 +83,6 @@ func (w *Writer) Close() error {
 	}
 	w.frame = binary.LittleEndian.AppendUint64(w.frame, w.Entries)
 	w.frame = binary.LittleEndian.AppendUint64(w.frame, w.Bytes)
-	w.frame = append(w.frame, endMark...)
+	w.frame = append(w.frame, endMagic...)
 	return w.flush(lastFrame)
 }

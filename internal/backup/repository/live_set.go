@@ -65,22 +65,22 @@ func (r *Repository) walkSnapshot(ctx context.Context, snap *Snapshot, known str
 	return nil
 }
 
-// marks has the blobs that some snapshots need. It is not complete if a snapshot is broken.
-type marks struct {
+// liveSet has the blobs that some snapshots need. It is not complete if a snapshot is broken.
+type liveSet struct {
 	live    *RefSet
 	broken  []SnapshotName
 	lacking atomic.Bool // see Findings.Lacking
 }
 
 // mark also passes the entries to see, several at a time.
-func (r *Repository) mark(ctx context.Context, names []SnapshotName, see func(*Entry) error) (*marks, error) {
-	m := &marks{live: r.newRefSet()}
+func (r *Repository) mark(ctx context.Context, names []SnapshotName, see func(*Entry) error) (*liveSet, error) {
+	set := &liveSet{live: r.newRefSet()}
 	broken := make([]bool, len(names))
 	markOne := func(i int, known string) error {
 		snap, err := r.Snapshot(ctx, names[i])
 		if err == nil {
-			m.lacking.CompareAndSwap(false, snap.Lost > 0)
-			err = r.markSnapshot(ctx, snap, known, m.live, see)
+			set.lacking.CompareAndSwap(false, snap.Lost > 0)
+			err = r.markSnapshot(ctx, snap, known, set.live, see)
 		}
 		broken[i] = err != nil
 		return unlessDamage(err)
@@ -101,10 +101,10 @@ func (r *Repository) mark(ctx context.Context, names []SnapshotName, see func(*E
 			}
 		}
 		if broken[i] {
-			m.broken = append(m.broken, name)
+			set.broken = append(set.broken, name)
 		}
 	}
-	return m, nil
+	return set, nil
 }
 
 func (r *Repository) markSnapshot(ctx context.Context, snap *Snapshot, known string, live *RefSet,
@@ -143,13 +143,13 @@ func (r *Repository) eachRefOf(ctx context.Context, run Run, fn func(Ref)) error
 }
 
 // mayNeed reports whether a snapshot is known to need a blob, or nobody can tell.
-func (m *marks) mayNeed(ref Ref) bool { return len(m.broken) > 0 || m.live.Has(ref) }
+func (set *liveSet) mayNeed(ref Ref) bool { return len(set.broken) > 0 || set.live.Has(ref) }
 
 // complete returns fault.Corrupt unless the marks have all that the snapshots need (rule 3).
-func (m *marks) complete() error {
-	if len(m.broken) == 0 {
+func (set *liveSet) complete() error {
+	if len(set.broken) == 0 {
 		return nil
 	}
 	return fault.New(fault.Corrupt, "the names in the backup of %s are damaged, so no space is freed while it is kept",
-		m.broken[0])
+		set.broken[0])
 }
