@@ -31,7 +31,7 @@ func (req *request) showDraft(p *editorPage) error {
 // customerPolicy checks and explains a policy for users, groups and roles.
 func customerPolicy(doc string) policyPart {
 	p := policyPart{URL: "./account/check-policy", Text: doc, Without: "Type or paste a policy in JSON."}
-	return p.checked(policyPlace{customer: true}, func() error {
+	return p.checked(policyScope{customer: true}, func() error {
 		_, err := iam.CheckDocument(entity.Document{Text: doc})
 		return err
 	})

@@ -43,17 +43,17 @@ func (req *request) policyPart(doc string) policyPart {
 			return err
 		}
 	}
-	return p.checked(policyPlace{bucket: bucket}, parse)
+	return p.checked(policyScope{bucket: bucket}, parse)
 }
 
-// policyPlace is where a policy applies.
-type policyPlace struct {
+// policyScope is where a policy applies.
+type policyScope struct {
 	bucket   string // "" for the policy of a user or group
 	customer bool   // a customer gives it to users, so the action "*" includes IAM
 }
 
 // checked returns the part with the error of parse, or with the meaning of its text.
-func (p policyPart) checked(at policyPlace, parse func() error) policyPart {
+func (p policyPart) checked(at policyScope, parse func() error) policyPart {
 	if strings.TrimSpace(p.Text) == "" {
 		return p
 	}
@@ -101,7 +101,7 @@ type statement struct {
 }
 
 // explain returns what each statement of a valid policy does.
-func explain(doc []byte, at policyPlace) (all []meaning) {
+func explain(doc []byte, at policyScope) (all []meaning) {
 	var p struct{ Statement json.RawMessage }
 	var list []statement
 	if json.Unmarshal(doc, &p) != nil {
@@ -200,7 +200,7 @@ func beyondS3(s *statement) bool {
 	})
 }
 
-func where(s *statement, at policyPlace) string {
+func where(s *statement, at policyScope) string {
 	resources := s.Resource
 	prefix := " in "
 	if resources == nil {

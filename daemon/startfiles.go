@@ -281,5 +281,5 @@ func refuseIfRescued(fsys fsbackend.FS, prefix string) error {
 }
 
 func restoreFilesCommand(dir string) string {
-	return health.Place{Dir: dir}.OnStore("ostor ctl restore-files")
+	return health.Environment{Dir: dir}.OnStore("ostor ctl restore-files")
 }

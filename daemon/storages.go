@@ -65,22 +65,22 @@ func OpenStorage(path string) (s MountedStorage, err error) {
 	return s, nil
 }
 
-// mountPlaces has a channel for each mount point. Who is in it uses the mount. So a hanging mount
+// mountLocks has a channel for each mount point. Who is in it uses the mount. So a hanging mount
 // costs one goroutine, however often it is tried.
-var mountPlaces sync.Map
+var mountLocks sync.Map
 
 // onMount returns what f returns. It runs f in a goroutine, because the mount may hang. It returns
 // false when ctx ends first.
 func onMount[T any](ctx context.Context, point string, f func() T) (result T, ok bool) {
-	place, _ := mountPlaces.LoadOrStore(point, make(chan struct{}, 1))
+	lock, _ := mountLocks.LoadOrStore(point, make(chan struct{}, 1))
 	select {
-	case place.(chan struct{}) <- struct{}{}:
+	case lock.(chan struct{}) <- struct{}{}:
 	case <-ctx.Done():
 		return result, false
 	}
 	done := make(chan T, 1)
 	go func() {
-		defer func() { <-place.(chan struct{}) }()
+		defer func() { <-lock.(chan struct{}) }()
 		done <- f()
 	}()
 	select {

@@ -45,7 +45,7 @@ func ReadBackupState(fsys fsbackend.FS, now time.Time) (s BackupState, err error
 	_, err = fsys.Stat(health.CopiedElsewhereFile)
 	s.Facts.CopiedElsewhere = err == nil
 
-	v := s.Facts.Judge(now, health.Place{})
+	v := s.Facts.Judge(now, health.Environment{})
 	s.Failing = v.Failing
 	s.OnlyNames = v.OnlyNames
 	for _, p := range v.Problems {

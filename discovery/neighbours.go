@@ -53,9 +53,9 @@ func (t *Topology) pollNeighbours() {
 }
 
 // neighboursAmongLocked returns the neighbours among the servers that take new objects, by class.
-func (t *Topology) neighboursAmongLocked(place map[uint8][]candidate) map[uint8][]*remoteObject {
+func (t *Topology) neighboursAmongLocked(candidates map[uint8][]candidate) map[uint8][]*remoteObject {
 	neighbours := map[uint8][]*remoteObject{}
-	for class, candidates := range place {
+	for class, candidates := range candidates {
 		for _, c := range candidates {
 			if c.remote != nil && slices.Contains(t.neighbours, c.id) {
 				neighbours[class] = append(neighbours[class], c.remote)

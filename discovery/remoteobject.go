@@ -86,7 +86,7 @@ func (t *Topology) hasAlternative(id cluster.ServiceID) bool {
 	v := t.view.Load()
 	for _, class := range v.volume.Classes {
 		if slices.Contains(class.Servers, id) {
-			return slices.ContainsFunc(v.place[class.Class], func(c candidate) bool {
+			return slices.ContainsFunc(v.candidates[class.Class], func(c candidate) bool {
 				return c.id != id && (c.remote == nil || c.remote.healthy() && !c.remote.gate.isShut.Load())
 			})
 		}

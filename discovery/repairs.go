@@ -34,8 +34,8 @@ type RepairRecord struct {
 	Unrepaired []UnrepairedObject `json:"unrepaired"` // the newest first
 }
 
-// DamagePlace says where damage was found, and when last.
-type DamagePlace struct {
+// DamageLocation says where damage was found, and when last.
+type DamageLocation struct {
 	File     string         `json:"file"` // in the ostor directory
 	Host     cluster.HostID `json:"host"` // that has run the object server
 	Hostname string         `json:"hostname"`
@@ -43,11 +43,11 @@ type DamagePlace struct {
 }
 
 // HostName returns the name of the host for people.
-func (p DamagePlace) HostName() string { return cmp.Or(p.Hostname, p.Host.String()) }
+func (p DamageLocation) HostName() string { return cmp.Or(p.Hostname, p.Host.String()) }
 
 // RepairedFile is a file out of which objects were repaired.
 type RepairedFile struct {
-	DamagePlace
+	DamageLocation
 	Objects int64  `json:"objects"`
 	Last    string `json:"last"` // the name of the last one; "" = it had none
 }
@@ -55,7 +55,7 @@ type RepairedFile struct {
 // UnrepairedObject is an object whose repair has failed. It counts while it has a mark of package
 // loss.
 type UnrepairedObject struct {
-	DamagePlace
+	DamageLocation
 	Object string `json:"object"` // its id
 	Name   string `json:"name"`
 	Reason string `json:"reason"`
@@ -64,9 +64,9 @@ type UnrepairedObject struct {
 var repairsKind = control.Kind{Name: "repairs", Version: 1}
 
 // AddRepaired counts an object that had damage in some places.
-func (r *RepairRecord) AddRepaired(name string, places ...DamagePlace) {
+func (r *RepairRecord) AddRepaired(name string, locations ...DamageLocation) {
 	r.Repaired++
-	for _, p := range places {
+	for _, p := range locations {
 		f := RepairedFile{p, 1, name}
 		i := slices.IndexFunc(r.Files, func(f RepairedFile) bool { return f.File == p.File && f.Host == p.Host })
 		if i >= 0 {

@@ -13,7 +13,7 @@ import (
 var damagedObject = cluster.ObjectID{1, 2, 3}
 
 func sampleRepairs() RepairRecord {
-	place := DamagePlace{"services/1000000000000000/gen/00000000000000000001/pool-08.000001", 7, "node1",
+	place := DamageLocation{"services/1000000000000000/gen/00000000000000000001/pool-08.000001", 7, "node1",
 		epochTime().UTC()}
 	return RepairRecord{Service: 0x1000000000000000, Volume: 0x0100000000000001, Repaired: 2,
 		Files: []RepairedFile{{place, 2, "photos/cat.jpg"}},
@@ -25,7 +25,7 @@ func TestRepairs(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
 	record := sampleRepairs()
-	place := record.Files[0].DamagePlace
+	place := record.Files[0].DamageLocation
 	lossDir := loss.In(fsys, VolumeDir(record.Volume))
 	mark := loss.Record{Kind: loss.Damaged, Service: record.Service, Object: damagedObject}
 	plant(t, fsys, RepairsDir, "1000000000000001", []byte("damaged"))

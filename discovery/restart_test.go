@@ -19,17 +19,17 @@ import (
 	"ostor/nameserver/namerpc"
 )
 
-// place answers GetBucket and CreateBucket with its name as the location.
-type place struct {
+// locationServer answers GetBucket and CreateBucket with its name as the location.
+type locationServer struct {
 	cluster.NameServer
 	name string
 }
 
-func (p place) GetBucket(context.Context, string) (cluster.Bucket, error) {
+func (p locationServer) GetBucket(context.Context, string) (cluster.Bucket, error) {
 	return cluster.Bucket{Location: p.name}, nil
 }
 
-func (p place) CreateBucket(context.Context, cluster.Bucket) (cluster.Bucket, error) {
+func (p locationServer) CreateBucket(context.Context, cluster.Bucket) (cluster.Bucket, error) {
 	return cluster.Bucket{Location: p.name}, nil
 }
 
@@ -49,7 +49,7 @@ func run(t *testing.T, fsys fsbackend.FS, id cluster.ServiceID, g uint64, addr, 
 	_ = f.Close()
 	s := rpc.NewServer(rpc.ServerOptions{TLS: secure})
 	if err := s.Register(
-		rpc.Service{ID: uint64(id), Generation: g, Handler: namerpc.Handler(place{name: name})}); err != nil {
+		rpc.Service{ID: uint64(id), Generation: g, Handler: namerpc.Handler(locationServer{name: name})}); err != nil {
 		t.Fatal(err)
 	}
 	l, err := rpc.Listen(t.Context(), addr)

@@ -100,6 +100,6 @@ func CheckRestored(fsys fsbackend.FS, volume cluster.ServiceID) error {
 type RestoreError struct{ Restore health.UnfinishedRestore }
 
 func (e *RestoreError) Error() string {
-	p := e.Restore.Problem(health.Place{})
+	p := e.Restore.Problem(health.Environment{})
 	return p.What + ". " + p.Advice
 }

@@ -128,7 +128,7 @@ type view struct {
 	records     []cluster.NameServer // the same, but calls about records go to the primary: see replicatedName
 	withRecords []cluster.NameServer // the elements of records whose servers have records
 	objects     map[cluster.ServiceID]cluster.ObjectServer
-	place       map[uint8][]candidate     // object servers by storage class
+	candidates  map[uint8][]candidate     // object servers by storage class
 	neighbours  map[uint8][]*remoteObject // those of them that seem to run on this host
 }
 
@@ -264,7 +264,7 @@ func (t *Topology) SetLocalObject(id cluster.ServiceID, s cluster.ObjectServer) 
 // replaceLocked builds and stores the view of a descriptor. It reports whether that has new object
 // servers in other processes.
 func (t *Topology) replaceLocked(v Volume) (added bool) {
-	n := &view{volume: v, objects: map[cluster.ServiceID]cluster.ObjectServer{}, place: map[uint8][]candidate{}}
+	n := &view{volume: v, objects: map[cluster.ServiceID]cluster.ObjectServer{}, candidates: map[uint8][]candidate{}}
 	for _, id := range v.Names {
 		if s, ok := t.localNames[id]; ok {
 			n.names = append(n.names, s)
@@ -304,10 +304,10 @@ func (t *Topology) replaceLocked(v Volume) (added bool) {
 			if _, ok := t.localObjects[id]; !ok {
 				c.remote = t.objects[id]
 			}
-			n.place[class.Class] = append(n.place[class.Class], c)
+			n.candidates[class.Class] = append(n.candidates[class.Class], c)
 		}
 	}
-	n.neighbours = t.neighboursAmongLocked(n.place)
+	n.neighbours = t.neighboursAmongLocked(n.candidates)
 	t.view.Store(n)
 	close(t.changed)
 	t.changed = make(chan struct{})
@@ -477,27 +477,27 @@ func (t *Topology) HasObjects(id cluster.ServiceID) bool {
 // class, or among all of them when none is healthy. It returns fault.Unavailable for a class that
 // the volume does not have. The class can be new, so that only a later poll finds it.
 func (t *Topology) PlaceObject(class uint8, seed uint64) (cluster.ServiceID, error) {
-	place := t.view.Load().place[class]
-	if len(place) == 0 {
+	candidates := t.view.Load().candidates[class]
+	if len(candidates) == 0 {
 		return 0, fault.New(fault.Unavailable, "discovery: volume %s has no storage class %d", t.opts.Volume, class)
 	}
 	random := rand.NewPCG(seed, 0)
-	n := uint64(len(place))
+	n := uint64(len(candidates))
 	for range 16 {
-		if c := &place[random.Uint64()%n]; c.healthy() {
+		if c := &candidates[random.Uint64()%n]; c.healthy() {
 			return c.id, nil
 		}
 	}
-	for i := range place { // few servers are healthy
-		if c := &place[i]; c.healthy() {
+	for i := range candidates { // few servers are healthy
+		if c := &candidates[i]; c.healthy() {
 			return c.id, nil
 		}
 	}
-	return place[random.Uint64()%n].id, nil
+	return candidates[random.Uint64()%n].id, nil
 }
 
 // HasClass implements cluster.StorageClasses.
-func (t *Topology) HasClass(class uint8) bool { return len(t.view.Load().place[class]) > 0 }
+func (t *Topology) HasClass(class uint8) bool { return len(t.view.Load().candidates[class]) > 0 }
 
 // String describes the topology for logs.
 func (t *Topology) String() string {

@@ -117,7 +117,7 @@ func (s *search) encrypted(ctx context.Context, k keyOf, c *relocate.Content) []
 	if err != nil {
 		return nil
 	}
-	key, ok := envelope.Open(outer, sse.Place{Bucket: k.bucket, Key: k.key})
+	key, ok := envelope.Open(outer, sse.ObjectRef{Bucket: k.bucket, Key: k.key})
 	if !ok {
 		return nil
 	}

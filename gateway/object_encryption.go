@@ -22,7 +22,7 @@ func (c *call) keyRequest() *objectkey.Request {
 // newEncryption returns the key for the new object of the request, nil when it is not encrypted.
 func (c *call) newEncryption() (*objectkey.Key, error) {
 	b, unreadable := c.bucketEncryption()
-	key, err := c.g.keys.New(c.r.Context(), c.keyRequest(), sse.Place{Bucket: c.bkt.ID, Key: c.key},
+	key, err := c.g.keys.New(c.r.Context(), c.keyRequest(), sse.ObjectRef{Bucket: c.bkt.ID, Key: c.key},
 		objectkey.Default{Method: b.Method, KMSKey: b.KeyID, BucketKey: b.BucketKey, NoCustomer: b.Blocked,
 			Unreadable: unreadable})
 	switch context := c.header("X-Amz-Server-Side-Encryption-Context"); {

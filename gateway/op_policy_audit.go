@@ -20,9 +20,9 @@ import (
 // A gateway has one for policies, users and keys, and another one for the other settings of
 // buckets. So a flood of new tags cannot keep a customer from revoking a key.
 type policyLog struct {
-	places chan struct{}
-	cost   float64       // of one change, in the unit of policyBurst
-	wait   time.Duration // for a place
+	semaphore chan struct{}
+	cost      float64       // of one change, in the unit of policyBurst
+	wait      time.Duration // for a place
 
 	mu   sync.Mutex
 	left map[cluster.UserID]allowance
@@ -35,15 +35,15 @@ type allowance struct {
 }
 
 const (
-	policyPlaces  = 4
-	policyBurst   = 5000 // changes that a user can make at once
-	policyRate    = 1    // changes a second after that
-	settingCost   = 0.1  // in changes: the entry about another setting than the policy has no document
-	policyWait    = time.Second
-	settingWait   = 20 * time.Second // tools set up many buckets at once, and a mount can be slow
-	noticeWait    = 3 * time.Second  // instead, if a change that hangs will be held and lose its place
-	maxPolicy     = 2 << 10          // bytes of a policy; of longer ones the log has the hash
-	maxAllowances = 100_000
+	policyConcurrency = 4
+	policyBurst       = 5000 // changes that a user can make at once
+	policyRate        = 1    // changes a second after that
+	settingCost       = 0.1  // in changes: the entry about another setting than the policy has no document
+	policyWait        = time.Second
+	settingWait       = 20 * time.Second // tools set up many buckets at once, and a mount can be slow
+	noticeWait        = 3 * time.Second  // instead, if a change that hangs will be held and lose its place
+	maxPolicy         = 2 << 10          // bytes of a policy; of longer ones the log has the hash
+	maxAllowances     = 100_000
 )
 
 var (
@@ -53,7 +53,7 @@ var (
 )
 
 func newPolicyLog(cost float64, wait time.Duration) policyLog {
-	return policyLog{places: make(chan struct{}, policyPlaces), cost: cost, wait: wait,
+	return policyLog{semaphore: make(chan struct{}, policyConcurrency), cost: cost, wait: wait,
 		left: map[cluster.UserID]allowance{}}
 }
 
@@ -92,8 +92,8 @@ func (l *policyLog) admit(c *call) (done func(), err error) {
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	select {
-	case l.places <- struct{}{}:
-		return c.held.Lend(func() { <-l.places }), nil
+	case l.semaphore <- struct{}{}:
+		return c.held.Lend(func() { <-l.semaphore }), nil
 	case <-timer.C:
 		return nil, errAuditBusy // not retryAfter: no limit of the user refuses it
 	case <-c.r.Context().Done():

@@ -10,8 +10,8 @@ import (
 func TestFullAuditQueueBlamesNoUser(t *testing.T) {
 	t.Parallel()
 	l := newPolicyLog(1, policyWait)
-	for range policyPlaces {
-		l.places <- struct{}{}
+	for range policyConcurrency {
+		l.semaphore <- struct{}{}
 	}
 	c := &call{g: &Gateway{clock: time.Now}, r: httptest.NewRequest("PUT", "/box?policy", nil)}
 	_, err := l.admit(c)

@@ -36,7 +36,7 @@ func (g *Gateway) traceForMinIO(c *call) error {
 	}
 	defer leave()
 	c.watches = true
-	c.place.Leave()
+	c.ticket.Leave()
 	defer requests.EndWatch(ctx, t.query.Watch, t.ask)
 	for err == nil {
 		err = t.round(ctx)

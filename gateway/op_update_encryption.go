@@ -55,7 +55,7 @@ func (g *Gateway) updateObjectEncryption(c *call) error {
 	if err != nil {
 		return err
 	}
-	changed, err := g.keys.Reseal(c.r.Context(), c.keyRequest(), sse.Place{Bucket: c.bkt.ID, Key: c.key}, how, *k)
+	changed, err := g.keys.Reseal(c.r.Context(), c.keyRequest(), sse.ObjectRef{Bucket: c.bkt.ID, Key: c.key}, how, *k)
 	if err != nil {
 		return err
 	}

@@ -320,7 +320,7 @@ func newRoutingTable(rows []operation) *routingTable {
 			t.options = op
 			continue
 		}
-		place := t.place(op.request)
+		place := t.choiceOf(op.request)
 		switch {
 		case op.given == "" && *place == nil:
 			*place = &choice{op: op}
@@ -334,8 +334,8 @@ func newRoutingTable(rows []operation) *routingTable {
 	return t
 }
 
-// place returns where the table keeps the operation of a request such as "GET /bucket?acl".
-func (t *routingTable) place(request string) **choice {
+// choiceOf returns where the table keeps the operation of a request such as "GET /bucket?acl".
+func (t *routingTable) choiceOf(request string) **choice {
 	method, target, _ := strings.Cut(request, " ")
 	path, subresource, _ := strings.Cut(target, "?")
 	i := -1

@@ -38,11 +38,11 @@ func block(t *testing.T, document, start string) string {
 // longest name that fits a package gives its place.
 func TestPackagePicture(t *testing.T) {
 	t.Parallel()
-	type place struct {
+	type position struct {
 		pattern      string
 		line, column int
 	}
-	var picture []place
+	var picture []position
 	drawn := strings.TrimSpace(block(t, readDocument(t, "ARCHITECTURE.md"), "programs "))
 	if lines := strings.Count(drawn, "\n") + 1; lines > 18 {
 		t.Errorf("the picture in ARCHITECTURE.md has %d lines, want at most 18", lines)
@@ -53,11 +53,11 @@ func TestPackagePicture(t *testing.T) {
 			names = names[1:] // without the label
 		}
 		for j, name := range names {
-			picture = append(picture, place{name, i, j})
+			picture = append(picture, position{name, i, j})
 		}
 	}
 	used := map[string]bool{}
-	find := func(name string) (found place, ok bool) {
+	find := func(name string) (found position, ok bool) {
 		for _, p := range picture {
 			if covers(p.pattern+"/...", name) && len(p.pattern) > len(found.pattern) {
 				found = p

@@ -245,7 +245,7 @@ func (c *checker) isAway(k, v []byte) bool {
 	if c.slots == nil || c.slots.closed.Empty() {
 		return false
 	}
-	n, ok, err := placeOfEntry(c.slots.placement, k, v)
+	n, ok, err := slotOfEntry(c.slots.placement, k, v)
 	return err == nil && ok && c.slots.closed.Has(n.slot)
 }
 

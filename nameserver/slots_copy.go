@@ -288,7 +288,7 @@ func (p *slotPage) addChanged(k []byte) error {
 
 // addEntry adds an entry if it belongs to the slots of the move.
 func (p *slotPage) addEntry(k, v []byte) error {
-	n, ok, err := placeOfEntry(p.c.s.slots.state.Load().placement, k, v)
+	n, ok, err := slotOfEntry(p.c.s.slots.state.Load().placement, k, v)
 	if err != nil || !ok || !p.c.m.slots.Has(n.slot) {
 		return err
 	}
@@ -380,15 +380,15 @@ func (c *slotCopier) keyThere(k []byte) []byte {
 	return k
 }
 
-// place is the slot that an entry belongs to, and the object key.
-type place struct {
+// entrySlot is the slot that an entry belongs to, and the object key.
+type entrySlot struct {
 	linkName // without a key for table.TagUsage
 	slot     int
 }
 
-// placeOfEntry returns the place of an entry. ok is false for entries that stay when the slot
+// slotOfEntry returns the place of an entry. ok is false for entries that stay when the slot
 // moves.
-func placeOfEntry(placement discovery.KeyPlacement, k, v []byte) (p place, ok bool, err error) {
+func slotOfEntry(placement discovery.KeyPlacement, k, v []byte) (p entrySlot, ok bool, err error) {
 	if k[0] == table.TagUsage {
 		p.bucket, _, _ = table.SplitBucketKey(k)
 		p.slot, ok = table.SlotOfUsageKey(k)
@@ -476,7 +476,7 @@ func (c *changedKeys) note(k []byte) {
 		return
 	}
 	if hasBucketKeys(tag) || tag == table.TagUsage {
-		if p, ok, _ := placeOfEntry(c.placement, k, nil); !ok || !c.slots.Has(p.slot) {
+		if p, ok, _ := slotOfEntry(c.placement, k, nil); !ok || !c.slots.Has(p.slot) {
 			return
 		}
 	}

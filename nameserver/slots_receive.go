@@ -191,8 +191,8 @@ func (s *Server) cancelMove(ctx context.Context, m *cluster.SlotMessage, last *i
 // that move. The source also reports removals of entries that it cannot assign to a slot any more.
 func (s *Server) applyEntries(tx *store.Tx, m *cluster.SlotMessage, move *incomingMove) error {
 	placement := s.slots.state.Load().placement
-	moves := func(k, v []byte) (n place, ok bool, err error) {
-		n, ok, err = placeOfEntry(placement, k, v)
+	moves := func(k, v []byte) (n entrySlot, ok bool, err error) {
+		n, ok, err = slotOfEntry(placement, k, v)
 		return n, ok && move.slots.Has(n.slot), err
 	}
 	var replaced []replacedVersion

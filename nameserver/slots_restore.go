@@ -61,11 +61,11 @@ func restoredSlots(old []byte, moved *MovedSlots) *slotState {
 }
 
 // isInSlots reports whether an entry moves with one of the slots.
-func isInSlots(p discovery.KeyPlacement, slots *cluster.SlotSet, k, v []byte) (place, bool) {
+func isInSlots(p discovery.KeyPlacement, slots *cluster.SlotSet, k, v []byte) (entrySlot, bool) {
 	if slots.Empty() || !slices.Contains(sentTables[:], k[0]) {
-		return place{}, false
+		return entrySlot{}, false
 	}
-	n, ok, err := placeOfEntry(p, k, v)
+	n, ok, err := slotOfEntry(p, k, v)
 	return n, ok && err == nil && slots.Has(n.slot)
 }
 

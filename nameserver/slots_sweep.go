@@ -172,7 +172,7 @@ func (s *Server) sweepStep(tx *store.Tx, tag byte, at []byte, old *cluster.SlotS
 			ok = seekNext(it, end)
 			continue
 		}
-		n, placed, err := placeOfEntry(st.placement, k, v)
+		n, placed, err := slotOfEntry(st.placement, k, v)
 		if err != nil {
 			return nil, err
 		}

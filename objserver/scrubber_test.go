@@ -67,12 +67,12 @@ func TestScrubLocates(t *testing.T) {
 	if err := st.s.Checkpoint(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	type place struct {
+	type position struct {
 		file   string
 		offset int64
 		key    string
 	}
-	want := map[cluster.ObjectID]place{}
+	want := map[cluster.ObjectID]position{}
 	for i, id := range ids {
 		if i%2 == 1 && i < 6 {
 			continue
@@ -86,12 +86,12 @@ func TestScrubLocates(t *testing.T) {
 		if len(h) == 1 {
 			key = h[0].Key
 		}
-		want[id] = place{file, off, key}
+		want[id] = position{file, off, key}
 	}
 	for _, from := range []cluster.ObjectID{{}, ids[3], {0xff}} {
-		got := map[cluster.ObjectID]place{}
+		got := map[cluster.ObjectID]position{}
 		r, err := st.s.ScrubObjects(t.Context(), from, ScrubPace{}, func(d Damage) {
-			p := place{file: d.File, offset: d.Offset}
+			p := position{file: d.File, offset: d.Offset}
 			if len(d.Holders) == 1 {
 				p.key = d.Holders[0].Key
 			}

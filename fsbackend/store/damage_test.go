@@ -36,12 +36,12 @@ func TestDamagedPage(t *testing.T) {
 	}
 	mustClose(t, s)
 	dir := fsbackend.GenerationDir(testDir, 1)
-	type place struct {
+	type location struct {
 		file string
 		page btree.PageInfo
 		has  []string // of a leaf
 	}
-	var pages []place
+	var pages []location
 	names, err := fsys.List(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -53,7 +53,7 @@ func TestDamagedPage(t *testing.T) {
 		}
 		err := btree.ScanFile(t.Context(), fsys, testDir, 1, number, func(p btree.PageInfo, entries []btree.PageEntry,
 			err error) error {
-			x := place{file: dir + "/" + name, page: p}
+			x := location{file: dir + "/" + name, page: p}
 			for _, e := range entries {
 				if p.Kind == "leaf" {
 					x.has = append(x.has, string(e.Key))

@@ -62,7 +62,7 @@ func readBackups(mount fsbackend.FS) (BackupList, error) {
 	list := BackupList{Repositories: []Repository{}, DamageFiles: []string{},
 		Backup: Backup{Time: state.Last.UTC(), Overdue: state.Overdue(now), Damaged: len(state.Damaged) > 0,
 			Failing: state.Failing > 0, Verified: state.Verified.UTC()}}
-	list.Problems = ProblemsOf(state.Facts.Judge(now, health.Place{}).Problems)
+	list.Problems = ProblemsOf(state.Facts.Judge(now, health.Environment{}).Problems)
 	for _, id := range state.Damaged {
 		list.DamageFiles = append(list.DamageFiles, discovery.DamagedBackupFile(id))
 	}

@@ -87,7 +87,7 @@ type Manager struct {
 	mountReads chan struct{} // see readMount
 	askers     chan struct{} // see AskRequests
 
-	largeAnswers answerPlaces // see awaitLargeAnswer
+	largeAnswers answerLimiter // see awaitLargeAnswer
 }
 
 // New returns a Manager.

@@ -208,9 +208,9 @@ func (m *Manager) DescribeCluster(ctx context.Context) (Cluster, error) {
 	var silence health.Problem
 	switch {
 	case err != nil:
-		silence = health.StoreUnreadable(health.Place{}, err)
+		silence = health.StoreUnreadable(health.Environment{}, err)
 	case c.Time.IsZero() || age >= clusterUnknown:
-		silence = health.MountHangs(health.Place{},
+		silence = health.MountHangs(health.Environment{},
 			fmt.Errorf("the storage has not answered for %v: does the mount hang?", age.Round(time.Second)))
 	case c.State == health.Well && age >= clusterDoubt:
 		silence = health.StatusLate()

@@ -193,9 +193,9 @@ func TestHeldForTheMount(t *testing.T) {
 		for range 2 {
 			all.Go(func() {
 				var r held.Request
-				var place fair.Place
-				ctx := room.Admit(t.Context(), &r, &place, false)
-				if err := place.Enter(ctx, queue, fair.Sender{}, fair.Reads); err != nil {
+				var ticket fair.Ticket
+				ctx := room.Admit(t.Context(), &r, &ticket, false)
+				if err := ticket.Enter(ctx, queue, fair.Sender{}, fair.Reads); err != nil {
 					t.Error(err)
 				}
 				if _, err := l.Begin(ctx, Entry{Action: "x"}); err != nil {

@@ -57,7 +57,7 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 			return "", unreadable{err}
 		}
 	}
-	at := d.conf.place(rule.To.BucketName())
+	at := d.conf.destination(rule.To.BucketName())
 	id = d.copyOf(c, rule)
 	switch {
 	case c.Update != "":

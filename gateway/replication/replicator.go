@@ -243,7 +243,7 @@ func (d *delivery) advance(ctx context.Context, i int) {
 // postpone lets the remaining changes wait for the next delivery, so that they overtake nothing.
 func (d *delivery) postpone() {
 	for i := range d.conf.Rules {
-		d.waits[d.conf.place(d.conf.Rules[i].To.BucketName())] = true
+		d.waits[d.conf.destination(d.conf.Rules[i].To.BucketName())] = true
 	}
 }
 
@@ -306,7 +306,7 @@ func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
 	}
 	all := true
 	for _, rule := range d.rulesFor(c) {
-		at := d.conf.place(rule.To.BucketName())
+		at := d.conf.destination(rule.To.BucketName())
 		if _, done := c.Done[at]; done {
 			continue
 		}
@@ -332,7 +332,7 @@ func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
 // or will never get it.
 func (d *delivery) attempt(ctx context.Context, rule *Rule, c *change) bool {
 	to := rule.To.BucketName()
-	at := d.conf.place(to)
+	at := d.conf.destination(to)
 	c.arrival = arrivedUnordered
 	id, err := d.copy(ctx, rule, c)
 	if isUnreadable(err) {
@@ -472,7 +472,7 @@ func (d *delivery) tell(ctx context.Context, c *change) bool {
 // there. The copy of a replica can be its original.
 func (d *delivery) copyOf(c *change, rule *Rule) string {
 	if c.status() != Replica {
-		return c.copies[d.conf.place(rule.To.BucketName())]
+		return c.copies[d.conf.destination(rule.To.BucketName())]
 	}
 	bucket, id := c.original()
 	if bucket != rule.To.BucketName() || rule.Source == nil || !rule.Source.Modification.on() {
@@ -510,8 +510,10 @@ func (c *Configuration) isOutside(r *Rule) bool { return c.Targets[r.To.BucketNa
 // keepsACL reports whether copies have the ACL of their original. Other servers have other users.
 func (c *Configuration) keepsACL(r *Rule) bool { return !c.isOutside(r) && r.To.Translation == nil }
 
-// place names a destination: a bucket, with its server if that is another one.
-func (c *Configuration) place(bucket string) string { return c.Targets[bucket].Endpoint + "/" + bucket }
+// destination names a destination: a bucket, with its server if that is another one.
+func (c *Configuration) destination(bucket string) string {
+	return c.Targets[bucket].Endpoint + "/" + bucket
+}
 
 func (d *delivery) warn(c *change, to string, err error) {
 	r := d.r

@@ -18,7 +18,7 @@ func Again(value []byte) []byte { return encodeReplica(Pending, copiesOf(value))
 
 // Lacking returns the destinations that have refused a version, sorted. value is the value of
 // cluster.AttrReplica. A bucket on another server has its URL.
-func Lacking(value []byte) (places []string) {
+func Lacking(value []byte) (destinations []string) {
 	for at, id := range copiesOf(value) {
 		if id != "" || at == origin {
 			continue
@@ -26,10 +26,10 @@ func Lacking(value []byte) (places []string) {
 		if at[0] == '/' {
 			at = at[1:]
 		}
-		places = append(places, at)
+		destinations = append(destinations, at)
 	}
-	slices.Sort(places)
-	return places
+	slices.Sort(destinations)
+	return destinations
 }
 
 // refresh sends the tags, locks and ACL of a version to a copy that exists. One of them may be the
@@ -60,7 +60,7 @@ func (v *version) refresh(ctx context.Context, c *change, copied string) error {
 // uncover makes the right version the current one at each destination where a late copy hides it.
 func (d *delivery) uncover(ctx context.Context) {
 	for i := range d.conf.Rules {
-		at := d.conf.place(d.conf.Rules[i].To.BucketName())
+		at := d.conf.destination(d.conf.Rules[i].To.BucketName())
 		first := slices.IndexFunc(d.list, func(c change) bool { return slices.Contains(c.Hides, at) })
 		if first < 0 || d.mustWait(at, d.list[first].Key) {
 			continue
@@ -94,7 +94,7 @@ func (d *delivery) resendNewest(ctx context.Context, rule *Rule, late *change) e
 	if d.r.o.Versions == nil {
 		return nil
 	}
-	at := d.conf.place(rule.To.BucketName())
+	at := d.conf.destination(rule.To.BucketName())
 	for e, err := range d.r.o.Versions(ctx, late.Bucket, late.Key) {
 		if err != nil {
 			return err
@@ -126,7 +126,7 @@ func (d *delivery) isThere(c *change, rule *Rule) bool {
 		bucket, _ := c.original()
 		return bucket == rule.To.BucketName()
 	}
-	return c.copies[d.conf.place(rule.To.BucketName())] != ""
+	return c.copies[d.conf.destination(rule.To.BucketName())] != ""
 }
 
 // resend copies a version a second time. Later changes of its tags and locks go to the new copy.
@@ -143,7 +143,7 @@ func (d *delivery) resend(ctx context.Context, rule *Rule, c *change) error {
 	if err != nil || c.entry.DeleteMarker || c.status() == Replica {
 		return err
 	}
-	at := d.conf.place(rule.To.BucketName())
+	at := d.conf.destination(rule.To.BucketName())
 	for i := range d.list {
 		if other := &d.list[i]; other.Version == c.Version && other.Done[at] != "" {
 			other.Done[at] = id

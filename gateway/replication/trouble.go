@@ -162,7 +162,7 @@ const restTime = 30 * time.Second
 // rest lets a key wait after a copy has failed. The other keys wait only if the destination does
 // not answer a simple question either, or if another server asks for a pause.
 func (d *delivery) rest(ctx context.Context, rule *Rule, key string, err error) {
-	at := d.conf.place(rule.To.BucketName())
+	at := d.conf.destination(rule.To.BucketName())
 	d.waits[at] = true
 	if e, ok := errors.AsType[refusal](err); ok && e.RetryAfter > 0 && !isUnreadable(err) && d.conf.isOutside(rule) {
 		d.r.resting.add(at, d.r.o.Clock(), min(e.RetryAfter, s3client.MaxWait))

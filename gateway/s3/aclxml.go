@@ -117,8 +117,8 @@ func ParseACL(doc []byte) (GivenACL, error) {
 	var in aclXML
 	if err := DecodeXML(bytes.NewReader(doc), int64(len(doc)), &in); err != nil {
 		if e, ok := errors.AsType[*Error](err); ok && e.Is(ErrMalformedXML) {
-			place := strings.TrimPrefix(e.Message, ErrMalformedXML.Message) // what MalformedXML has added
-			return GivenACL{}, ErrMalformedACL.With(ErrMalformedACL.Message + place)
+			position := strings.TrimPrefix(e.Message, ErrMalformedXML.Message) // what MalformedXML has added
+			return GivenACL{}, ErrMalformedACL.With(ErrMalformedACL.Message + position)
 		}
 		return GivenACL{}, ErrMalformedACL
 	}

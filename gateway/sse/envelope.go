@@ -30,7 +30,7 @@ type Envelope struct {
 	Outer  KeyID  // with Managed: the key of the cluster
 	KMS    KMSKey // with KMS
 
-	origin Place                // for which the key was sealed, if a restore has moved the object
+	origin ObjectRef            // for which the key was sealed, if a restore has moved the object
 	sealed [SealedKeyBytes]byte // the key of the object
 }
 
@@ -45,8 +45,8 @@ type KMSKey struct {
 	Sealed    []byte // the outer key, encrypted by the service
 }
 
-// Place is the object that an envelope belongs to.
-type Place struct {
+// ObjectRef is the object that an envelope belongs to.
+type ObjectRef struct {
 	Bucket cluster.BucketID
 	Key    string
 }
@@ -102,30 +102,30 @@ func NewKey() (key Key) {
 const objectKeyUse = "ostor object key "
 
 // Seal makes a new key for the object at a place, and encrypts it with the outer key.
-func (e *Envelope) Seal(outer []byte, at Place) Key {
+func (e *Envelope) Seal(outer []byte, at ObjectRef) Key {
 	key := NewKey()
 	e.SealAgain(key, outer, at)
 	return key
 }
 
 // SealAgain encrypts the key that the object at a place already has.
-func (e *Envelope) SealAgain(key Key, outer []byte, at Place) {
-	e.origin = Place{}
+func (e *Envelope) SealAgain(key Key, outer []byte, at ObjectRef) {
+	e.origin = ObjectRef{}
 	e.sealed = SealKey(outer, objectKeyUse, key, e.bound(at))
 }
 
 // Open returns the key of the object. It returns false for another outer key or place.
-func (e *Envelope) Open(outer []byte, at Place) (Key, bool) {
+func (e *Envelope) Open(outer []byte, at ObjectRef) (Key, bool) {
 	return OpenKey(outer, objectKeyUse, e.sealed, e.bound(cmp.Or(e.origin, at)))
 }
 
 // MoveFrom lets the envelope of the object at a place open at other places. It is for restores,
 // which have neither the keys of customers nor those of a key management service.
-func (e *Envelope) MoveFrom(at Place) { e.origin = cmp.Or(e.origin, at) }
+func (e *Envelope) MoveFrom(at ObjectRef) { e.origin = cmp.Or(e.origin, at) }
 
 // bound returns what an envelope is valid for. A changed field, or an envelope that was copied to
 // another object, does not open.
-func (e *Envelope) bound(at Place) []byte {
+func (e *Envelope) bound(at ObjectRef) []byte {
 	b := e.appendFields(make([]byte, 0, 128+len(at.Key)))
 	b = binary.LittleEndian.AppendUint64(b, uint64(at.Bucket))
 	return append(b, at.Key...)
@@ -157,7 +157,7 @@ const MaxKMSText = 8 << 10
 // Encode returns the value of cluster.AttrSSE.
 func (e *Envelope) Encode() []byte {
 	b := make([]byte, 0, 128)
-	if e.origin != (Place{}) {
+	if e.origin != (ObjectRef{}) {
 		b = binary.LittleEndian.AppendUint64(append(b, movedVersion), uint64(e.origin.Bucket))
 		b = append(binary.LittleEndian.AppendUint16(b, uint16(len(e.origin.Key))), e.origin.Key...)
 	}
@@ -218,7 +218,7 @@ func DecodeEnvelope(b []byte) (*Envelope, error) {
 }
 
 // cutOrigin removes what version 2 puts before an envelope. It leaves malformed bytes as they are.
-func cutOrigin(b []byte) (origin Place, rest []byte) {
+func cutOrigin(b []byte) (origin ObjectRef, rest []byte) {
 	const keyOffset = 1 + 8 + 2
 	if len(b) < keyOffset || b[0] != movedVersion {
 		return origin, b
@@ -227,5 +227,5 @@ func cutOrigin(b []byte) (origin Place, rest []byte) {
 	if end == keyOffset || end > len(b) {
 		return origin, b
 	}
-	return Place{cluster.BucketID(binary.LittleEndian.Uint64(b[1:])), string(b[keyOffset:end])}, b[end:]
+	return ObjectRef{cluster.BucketID(binary.LittleEndian.Uint64(b[1:])), string(b[keyOffset:end])}, b[end:]
 }

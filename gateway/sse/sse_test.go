@@ -171,7 +171,7 @@ func envelopes() []Envelope {
 func TestEnvelope(t *testing.T) {
 	t.Parallel()
 	outer := text(32)
-	at := Place{Bucket: 7, Key: "a/b"}
+	at := ObjectRef{Bucket: 7, Key: "a/b"}
 	for _, e := range envelopes() {
 		key := e.Seal(outer, at)
 		if e.Seal(outer, at) == key {
@@ -188,8 +188,8 @@ func TestEnvelope(t *testing.T) {
 		}
 		for name, ok := range map[string]func() (Key, bool){
 			"another outer key": func() (Key, bool) { return read.Open(text(33)[:32], at) },
-			"another bucket":    func() (Key, bool) { return read.Open(outer, Place{8, at.Key}) },
-			"another object":    func() (Key, bool) { return read.Open(outer, Place{at.Bucket, "a/c"}) },
+			"another bucket":    func() (Key, bool) { return read.Open(outer, ObjectRef{8, at.Key}) },
+			"another object":    func() (Key, bool) { return read.Open(outer, ObjectRef{at.Bucket, "a/c"}) },
 		} {
 			if _, opened := ok(); opened {
 				t.Errorf("method %d opens with %s", e.Method, name)
@@ -215,7 +215,7 @@ func TestGolden(t *testing.T) {
 	t.Parallel()
 	const size = contentBytes + 10
 	outer := text(32)
-	at := Place{Bucket: 7, Key: "a/b"}
+	at := ObjectRef{Bucket: 7, Key: "a/b"}
 	for i, e := range envelopes() {
 		name := filepath.Join("testdata", "golden", "v1", fmt.Sprintf("%d", i))
 		if *rewrite {
@@ -251,7 +251,7 @@ func TestGolden(t *testing.T) {
 
 func FuzzDecodeEnvelope(f *testing.F) {
 	for _, e := range envelopes() {
-		e.Seal(text(32), Place{})
+		e.Seal(text(32), ObjectRef{})
 		f.Add(e.Encode())
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -310,7 +310,7 @@ func BenchmarkEnvelope(b *testing.B) {
 	var e Envelope
 	e.Method = Managed
 	outer := text(32)
-	at := Place{Bucket: 7, Key: "a/b"}
+	at := ObjectRef{Bucket: 7, Key: "a/b"}
 	c := Content{Key: e.Seal(outer, at), Size: 1000}
 	stored := e.Encode()
 	sealed := c.Seal(text(1000))
@@ -325,9 +325,9 @@ func TestMovedEnvelope(t *testing.T) {
 	t.Parallel()
 	outer := text(32)
 	key := Key(text(33))
-	first := Place{7, "a/b"}
-	second := Place{8, "c"}
-	third := Place{9, "d"}
+	first := ObjectRef{7, "a/b"}
+	second := ObjectRef{8, "c"}
+	third := ObjectRef{9, "d"}
 	stored := goldentest.Read(t, "moved.envelope", func() []byte {
 		e := Envelope{Method: Customer}
 		e.SealAgain(key, outer, first)

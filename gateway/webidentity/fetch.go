@@ -39,7 +39,7 @@ func (v *Verifier) fetch(ctx context.Context, issuerURL string) ([]crypto.Public
 		return nil, fmt.Errorf("its jwks_uri is %q, want an %s URL", configuration.Keys, scheme)
 	}
 	var failed error
-	for _, address := range p.placesOfKeys(configuration.Keys) {
+	for _, address := range p.keyURLs(configuration.Keys) {
 		var set struct {
 			Keys []json.RawMessage `json:"keys"`
 		}

@@ -42,9 +42,9 @@ func (p *Private) base() string { return canonical(cmp.Or(p.URL, p.Issuer)) }
 // address that it has in the network of the nodes.
 const kubernetesKeys = "/openid/v1/jwks"
 
-// placesOfKeys returns where to ask for the keys that the configuration has at the address named.
+// keyURLs returns where to ask for the keys that the configuration has at the address named.
 // The own address of the issuer comes first, because only that one gets the token.
-func (p *Private) placesOfKeys(named string) []string {
+func (p *Private) keyURLs(named string) []string {
 	own := named
 	if path, ok := strings.CutPrefix(named, canonical(p.Issuer)+"/"); ok {
 		own = p.base() + "/" + path

@@ -307,7 +307,7 @@ func (s *backupStore) clients(n, size int) error {
 // duringBackups makes one first backup after the other while f runs. It returns the bytes that they
 // have stored.
 func (s *backupStore) duringBackups(f func() error) (written int64, err error) {
-	if err := s.emptyPlace(); err != nil {
+	if err := s.emptyBackend(); err != nil {
 		return 0, err
 	}
 	done := make(chan error, 1)
@@ -327,7 +327,7 @@ func (s *backupStore) duringBackups(f func() error) (written int64, err error) {
 			_ = p.Stop(syscall.SIGINT, stopTimeout) // it reports the interruption
 		}
 		used, usedErr := diskUse(s.path("place"))
-		err = errors.Join(err, usedErr, s.emptyPlace())
+		err = errors.Join(err, usedErr, s.emptyBackend())
 		if err != nil {
 			if working {
 				err = errors.Join(err, <-done)

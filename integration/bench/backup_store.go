@@ -74,8 +74,8 @@ func distinctBytes(i, size int) []byte {
 	return b
 }
 
-// emptyPlace also lets the store forget its backups, so that older programs need no other flags.
-func (s *backupStore) emptyPlace() error {
+// emptyBackend also lets the store forget its backups, so that older programs need no other flags.
+func (s *backupStore) emptyBackend() error {
 	for _, dir := range []string{"store/control/backups", "place"} {
 		if err := os.RemoveAll(s.path(dir)); err != nil {
 			return err
@@ -85,7 +85,7 @@ func (s *backupStore) emptyPlace() error {
 }
 
 func (s *backupStore) firstBackup(p passphrase) (cost, error) {
-	if err := s.emptyPlace(); err != nil {
+	if err := s.emptyBackend(); err != nil {
 		return cost{}, err
 	}
 	return s.measure(s.backup(p), s.c.pids)

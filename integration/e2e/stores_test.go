@@ -47,10 +47,10 @@ func newOtherStore(t *testing.T) *otherStore {
 }
 
 func (s *otherStore) command(program string, args ...string) *exec.Cmd {
-	return s.place().Command(s.t.Context(), nil, program, args...)
+	return s.site().Command(s.t.Context(), nil, program, args...)
 }
 
-func (s *otherStore) place() stores.Site {
+func (s *otherStore) site() stores.Site {
 	return stores.Site{Dir: s.dir, Address: s.host(s.t), Keys: s.keys()}
 }
 
@@ -141,7 +141,7 @@ func (s *remote) request(t *testing.T, region, method, path, query, body string,
 }
 
 func (s *otherStore) startMinIO(bin string, flags ...string) {
-	cmd := s.place().MinIO(s.t.Context(), filepath.Join(bin, "minio"), flags...)
+	cmd := s.site().MinIO(s.t.Context(), filepath.Join(bin, "minio"), flags...)
 	cmd.Env = append(cmd.Env, "MINIO_CI_CD=on")
 	s.serve(cmd)
 	s.await(func() error {
@@ -155,16 +155,16 @@ func (s *otherStore) startGarage(bin string) {
 	s.region = "garage"
 	s.access = stores.GarageKeys.AccessKey
 	s.secret = stores.GarageKeys.SecretKey
-	cmd, err := s.place().Garage(s.t.Context(), filepath.Join(bin, "garage"), s.region, "sqlite")
+	cmd, err := s.site().Garage(s.t.Context(), filepath.Join(bin, "garage"), s.region, "sqlite")
 	must.Succeed(s.t, err)
-	must.Succeed(s.t, s.place().SetUpGarage(s.t.Context(), s.serve(cmd)))
+	must.Succeed(s.t, s.site().SetUpGarage(s.t.Context(), s.serve(cmd)))
 	s.awaitS3()
 }
 
 func (s *otherStore) startSeaweedFS(bin string) {
 	reader := stores.SeaweedFSReader
 	s.reader = &remote{endpoint: s.endpoint, access: reader.AccessKey, secret: reader.SecretKey}
-	cmd, clean, err := s.place().SeaweedFS(s.t.Context(), filepath.Join(bin, "weed"), "-master.volumeSizeLimitMB=64")
+	cmd, clean, err := s.site().SeaweedFS(s.t.Context(), filepath.Join(bin, "weed"), "-master.volumeSizeLimitMB=64")
 	must.Succeed(s.t, err)
 	s.t.Cleanup(clean)
 	cmd.Env = append(cmd.Env, "WEED_MASTER_VOLUME_GROWTH_COPY_1=1")

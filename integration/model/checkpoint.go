@@ -31,8 +31,8 @@ func (p *Process) checkpoint() {
 		}
 		place := p.freePages[len(p.freePages)-1]
 		p.freePages = p.freePages[:len(p.freePages)-1]
-		if old := root.pages[k]; old.content != nil && old.place.file == tree.id {
-			unused = append(unused, old.place)
+		if old := root.pages[k]; old.content != nil && old.address.file == tree.id {
+			unused = append(unused, old.address)
 		}
 		page := &Record{key: k, version: e.version, block: e.block, writer: p}
 		root.pages[k] = reference{place, page}

@@ -40,7 +40,7 @@ type Root struct {
 // reference says where a page is. It also has the content, in place of a checksum. The zero value
 // refers to nothing.
 type reference struct {
-	place   Address
+	address Address
 	content *Record
 }
 

@@ -269,8 +269,8 @@ func (p *Process) readPages(root *Root) (damage string) {
 		if page.content == nil {
 			continue
 		}
-		f := p.service.files[page.place.file]
-		if f.unlinked || !p.readVerified(f, page.place.cell, func(r *Record) bool { return r == page.content }) {
+		f := p.service.files[page.address.file]
+		if f.unlinked || !p.readVerified(f, page.address.cell, func(r *Record) bool { return r == page.content }) {
 			return fmt.Sprintf("page of key %d in %s of gen %d damaged", k, f.kind, f.generation)
 		}
 		p.state[k] = entry{page.content.version, page.content.block, true}
@@ -338,7 +338,7 @@ func (p *Process) prepare(r recovered) {
 	}
 	if r.root != nil {
 		for _, page := range r.root.pages {
-			used[page.place] = true
+			used[page.address] = true
 		}
 	}
 	for i := range poolBlocks {

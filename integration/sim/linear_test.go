@@ -98,11 +98,11 @@ func (l *linearizable) check(initial any, ops []*s3op) (verdict, *s3op) {
 // many.
 func (l *linearizable) settle(i int) (ok bool) {
 	var kept []config
-	reached := make(map[place][]uint64)
+	reached := make(map[searchKey][]uint64)
 	work := []config(nil)
 	tried := 0
 	push := func(c config) {
-		p := place{c.state, c.done}
+		p := searchKey{c.state, c.done}
 		if !slices.ContainsFunc(reached[p], func(u uint64) bool { return u&^c.used == 0 }) {
 			reached[p] = append(reached[p], c.used)
 			work = append(work, c)
@@ -151,8 +151,8 @@ func (l *linearizable) settle(i int) (ok bool) {
 	return true
 }
 
-// place is the part that two configurations can have in common.
-type place struct {
+// searchKey is the part that two configurations can have in common.
+type searchKey struct {
 	state any
 	done  uint64
 }
@@ -172,9 +172,9 @@ func (l *linearizable) read(c config) config {
 // fewest removes configurations if another one has the same state and has done the same, with fewer
 // unanswered writes.
 func fewest(all []config) (kept []config) {
-	best := make(map[place][]uint64)
+	best := make(map[searchKey][]uint64)
 	for _, c := range all {
-		p := place{c.state, c.done}
+		p := searchKey{c.state, c.done}
 		if !slices.ContainsFunc(best[p], func(u uint64) bool { return u&^c.used == 0 }) {
 			best[p] = append(slices.DeleteFunc(best[p], func(u uint64) bool { return c.used&^u == 0 }), c.used)
 		}

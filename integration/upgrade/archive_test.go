@@ -67,7 +67,7 @@ func backupsOfRelease(s *store) {
 		s.restoreWhole(a)
 		c.wantContent("key", version(string(inLog)))
 		s.host.stop(s, syscall.SIGTERM)
-		must.Succeed(s.T, os.RemoveAll(s.path(s.place)))
+		must.Succeed(s.T, os.RemoveAll(s.path(s.folder)))
 	}
 
 	// They take over the original store, and continue its backups.

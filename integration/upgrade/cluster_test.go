@@ -62,7 +62,7 @@ func (h *cluster) create(s *store) {
 		return
 	}
 	// Each program gets a mount point that only it sees, so no other cluster finds the storage.
-	disk := s.path(s.place, "disk")
+	disk := s.path(s.folder, "disk")
 	s.rig.Prepare = func(cmd *exec.Cmd) {
 		const script = `mount --bind "$0" "$0" && exec "$@"`
 		cmd.Args = with([]string{"unshare", "--mount", "sh", "-c", script, disk}, cmd.Args...)

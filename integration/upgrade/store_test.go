@@ -28,7 +28,7 @@ type store struct {
 	release releases.Release
 	today   rig.Programs
 	rig     *rig.Store // has the programs that are in use
-	place   string     // the folder with the mount and the host's own files
+	folder  string     // the folder with the mount and the host's own files
 	host    host
 	admin   user
 
@@ -67,7 +67,7 @@ func newStore(t *testing.T, release releases.Release) *store {
 		"OSTOR_LOG_SIZE=16", "OSTOR_MEMTABLE=4", "GOGC=400"} // these three save processor time
 	key := base64.StdEncoding.EncodeToString([]byte(content("kms", 32)))
 	must.Succeed(t, os.WriteFile(s.path("kms.keys"), []byte("s3 "+key+"\nother "+key+"\n"), 0o600))
-	must.Succeed(t, os.MkdirAll(s.path(s.place, "disk"), 0o700))
+	must.Succeed(t, os.MkdirAll(s.path(s.folder, "disk"), 0o700))
 	must.Succeed(t, os.Mkdir(s.path("backups"), 0o700))
 	s.receivers = newReceivers(s)
 	s.provider = newProvider(s)
@@ -80,7 +80,7 @@ func (s *store) useToday()   { s.rig.Programs = s.today }
 
 // moveTo lets all later commands work in another folder.
 func (s *store) moveTo(place string) {
-	s.place = place
+	s.folder = place
 	s.rig.Dir = s.path(place, "disk", "ostor")
 	s.rig.LocalDir = s.path(place, "local")
 }
@@ -107,7 +107,7 @@ func (s *store) setURL(endpoint string) {
 // of today that opens the files of the release.
 func (s *store) onCopy(name string, test func()) {
 	parent := s.T
-	original := s.place
+	original := s.folder
 	originalRig := s.rig
 	defer func() {
 		s.T = parent

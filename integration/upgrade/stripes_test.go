@@ -19,7 +19,7 @@ func TestSlowMount(t *testing.T) {
 		simulator := rig.MountSimulator(s.T, rig.SimulatorOptions{
 			Program: rig.TodayWithFUSE(s).Path("ostor-fuse"),
 			Source:  s.path("source"),
-			Mounts:  []string{s.path(s.place, "disk")},
+			Mounts:  []string{s.path(s.folder, "disk")},
 			Control: s.path("control"),
 			Flags:   []string{"--fast-sync"},
 		})

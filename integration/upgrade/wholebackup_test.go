@@ -102,7 +102,7 @@ func (s *store) backUpWhole() { archive{store: s, name: "backups"}.backUp() }
 // loseAndRestore leaves nothing but the backups and the keys of the KMS.
 func (s *store) loseAndRestore(flags ...string) {
 	s.host.stop(s, syscall.SIGKILL)
-	for _, dir := range []string{s.place, "run", "configuration"} {
+	for _, dir := range []string{s.folder, "run", "configuration"} {
 		must.Succeed(s.T, os.RemoveAll(s.path(dir)))
 	}
 	s.restoreWhole(archive{store: s, name: "backups"}, flags...)
@@ -110,7 +110,7 @@ func (s *store) loseAndRestore(flags ...string) {
 
 // restoreWhole restores the store into a new directory, starts it there, and asks all questions.
 func (s *store) restoreWhole(a archive, flags ...string) {
-	s.moveTo(s.place + "-new")
+	s.moveTo(s.folder + "-new")
 	s.host = &restored{}
 	s.rig.Prepare = nil
 	must.Succeed(s.T, os.MkdirAll(s.mount(), 0o700))

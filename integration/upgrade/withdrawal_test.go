@@ -36,7 +36,7 @@ func TestWaitingWithdrawal(t *testing.T) {
 		c.signOn(403, carol("none"))
 		s.end(gateway, syscall.SIGKILL)
 		waiting := func() []string {
-			files, err := filepath.Glob(s.path(s.place, "local", "sign-on-*", "*.withdrawal"))
+			files, err := filepath.Glob(s.path(s.folder, "local", "sign-on-*", "*.withdrawal"))
 			must.Succeed(s.T, err)
 			return files
 		}

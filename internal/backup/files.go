@@ -106,7 +106,7 @@ func controlFiles(e *daemon.Env) (map[string][]byte, error) {
 			return nil, fmt.Errorf("read the keys of --kms: %w", err)
 		}
 	}
-	for _, prefix := range [...]string{identityPrefix, placePrefix, begunPrefix} {
+	for _, prefix := range [...]string{identityPrefix, backendPrefix, begunPrefix} {
 		ids, err := records(e.FS, prefix)
 		if err != nil {
 			return nil, err

@@ -45,10 +45,10 @@ const identityPrefix = "store."
 
 // More empty files of the store, with an id after the prefix.
 const (
-	placePrefix  = "place."  // the store has, or had, a repository in this backend
-	unreadPrefix = "unread." // see AskToRead
-	begunPrefix  = "begun."  // a Scheduled backup has begun this repository
-	afreshPrefix = "afresh." // the store has forgotten the repository at this location: Recorder.Forget
+	backendPrefix = "place."  // the store has, or had, a repository in this backend
+	unreadPrefix  = "unread." // see AskToRead
+	begunPrefix   = "begun."  // a Scheduled backup has begun this repository
+	afreshPrefix  = "afresh." // the store has forgotten the repository at this location: Recorder.Forget
 	// encryptedPrefix says that the last repository in this backend was encrypted. It outlasts
 	// Forget.
 	encryptedPrefix = "encrypted."
@@ -66,9 +66,9 @@ func (b *Backup) hasBegun() (bool, error) {
 	return !slices.ContainsFunc(b.repo.IDs(), func(id string) bool { return !slices.Contains(begun, id) }), nil
 }
 
-// forgetBegunPlaces removes the records of 0.4.0. They cannot tell which repository was begun, and
-// a host that still runs 0.4.0 would prune whichever is there.
-func forgetBegunPlaces(fsys fsbackend.FS) error {
+// forgetBegunBackends removes the records of 0.4.0. They cannot tell which repository was begun,
+// and a host that still runs 0.4.0 would prune whichever is there.
+func forgetBegunBackends(fsys fsbackend.FS) error {
 	ids, err := records(fsys, begunAtPrefix)
 	if err != nil {
 		return err
@@ -134,8 +134,8 @@ func identify(fsys fsbackend.FS) (string, error) {
 	return id, createFile(fsys, recordFile(identityPrefix, id), nil)
 }
 
-// placeID names a backend, whatever it has. It is the same for all paths to a directory.
-func placeID(be fmt.Stringer) string {
+// backendID names a backend, whatever it has. It is the same for all paths to a directory.
+func backendID(be fmt.Stringer) string {
 	name := be.String()
 	if resolved, err := filepath.EvalSymlinks(name); err == nil {
 		name = resolved

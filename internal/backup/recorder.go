@@ -166,16 +166,16 @@ func (rec *Recorder) note(err error) {
 // store has forgotten it since.
 func (rec *Recorder) isKnown() bool {
 	id := rec.backendID()
-	places, _ := records(rec.FS, placePrefix) // a store that cannot be read cannot record either
+	backends, _ := records(rec.FS, backendPrefix) // a store that cannot be read cannot record either
 	failures, _ := discovery.ReadBackupFailures(rec.FS)
 	catalogs, _ := discovery.ReadCatalogs(rec.FS)
-	return slices.Contains(places, id) || slices.ContainsFunc(catalogs, rec.describes) || rec.IsForgotten() ||
+	return slices.Contains(backends, id) || slices.ContainsFunc(catalogs, rec.describes) || rec.IsForgotten() ||
 		slices.ContainsFunc(failures, func(f discovery.BackupFailure) bool { return f.Backend == id })
 }
 
 func (rec *Recorder) describes(c discovery.Catalog) bool { return c.Location == rec.Location }
 
-// backendID names the records of the repository. Unlike placeID it follows no links, because they
+// backendID names the records of the repository. Unlike backendID it follows no links, because they
 // may hang or be gone.
 func (rec *Recorder) backendID() string { return hashID(rec.Location) }
 
@@ -284,7 +284,7 @@ func (rec *Recorder) Forget() error {
 	if err := discovery.ForgetRepositories(rec.FS, rec.describes); err != nil {
 		return err
 	}
-	if err := forget(rec.FS, placePrefix, id); err != nil {
+	if err := forget(rec.FS, backendPrefix, id); err != nil {
 		return err
 	}
 	return rec.end(func(f discovery.BackupFailure) bool { return f.Backend == id })

@@ -287,7 +287,7 @@ func (p *partRestore) adapt(ctx context.Context, it *nameserver.Item) (bool, err
 		return false, nil
 	}
 	e := &it.Entry
-	was := sse.Place{Bucket: it.In, Key: it.Entry.Key}
+	was := sse.ObjectRef{Bucket: it.In, Key: it.Entry.Key}
 	it.In = p.to.ID
 	if p.As.Prefix != "" {
 		e.Key = p.As.Prefix + strings.TrimPrefix(e.Key, p.From.Prefix)
@@ -323,7 +323,7 @@ func (p *partRestore) adapt(ctx context.Context, it *nameserver.Item) (bool, err
 			return false, fault.Wrap(fault.Precondition, err, "the store could not decrypt %q", was.Key)
 		}
 	}
-	if was != (sse.Place{Bucket: it.In, Key: e.Key}) {
+	if was != (sse.ObjectRef{Bucket: it.In, Key: e.Key}) {
 		envelope.MoveFrom(was)
 		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrSSE, envelope.Encode())
 	}

@@ -97,10 +97,10 @@ type BackupVerdict struct {
 }
 
 // Judge runs only the checks of the backups.
-func (b *Backups) Judge(now time.Time, p Place) BackupVerdict {
+func (b *Backups) Judge(now time.Time, env Environment) BackupVerdict {
 	return BackupVerdict{Overdue: isOverdue(b.Last, b.MaxAge, now), OnlyNames: len(b.onlyNames()) > 0,
 		Failing:  len(b.failing()) + len(b.overdueRepositories(now)),
-		Problems: judge(&Facts{Now: now, Place: p, Backups: *b}, backupChecks).Problems}
+		Problems: judge(&Facts{Now: now, Env: env, Backups: *b}, backupChecks).Problems}
 }
 
 func isOverdue(last time.Time, maxAge time.Duration, now time.Time) bool {

@@ -66,7 +66,7 @@ var eventTargetFails = Row[shared[Alarm]]{
 			What: fmt.Sprintf("the event target %q does not take events from %s, so the events wait", name,
 				f.SomeHosts(a.hosts)),
 			Advice: "repair the target. ostor delivers the events when the target works again. To see the cause, " +
-				"run " + f.Place.OnStore("ostor admin test-target", "--name", name)}
+				"run " + f.Env.OnStore("ostor admin test-target", "--name", name)}
 	},
 }
 

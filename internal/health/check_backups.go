@@ -19,7 +19,7 @@ var backupFails = Row[BackupFailure]{
 	Find: func(f *Facts) []BackupFailure { return f.Backups.failing() },
 	Report: func(f *Facts, failure BackupFailure) Finding {
 		return Finding{What: fmt.Sprintf("%s (on %s): %s", failure.summary(), failure.Hostname, failure.Error),
-			Advice: failure.advice(f.Place), Cause: string(failure.Cause)}
+			Advice: failure.advice(f.Env), Cause: string(failure.Cause)}
 	},
 }
 
@@ -28,7 +28,7 @@ var backupOnlyNames = Row[BackupFailure]{
 		Meaning: "The only backups are name backups, which cannot restore the store."},
 	Find: func(f *Facts) []BackupFailure { return f.Backups.onlyNames() },
 	Report: func(f *Facts, names BackupFailure) Finding {
-		advice := "run " + f.Place.recorded(names.Runner.Again)
+		advice := "run " + f.Env.recorded(names.Runner.Again)
 		if strings.HasSuffix(names.Runner.Schedule, ".service") {
 			advice = "set backup-contents: true in /etc/ostor/ostor.yaml. Then " + advice
 		}
@@ -59,7 +59,7 @@ var backupOverdue = Row[Repository]{
 			which = "in " + r.Location
 		}
 		return Finding{What: "the last good backup " + which + " is older than " + parse.FormatDuration(r.MaxAge),
-			Advice: r.Runner.resume(f.Place)}
+			Advice: r.Runner.resume(f.Env)}
 	},
 }
 
@@ -68,21 +68,21 @@ var backupDamaged = Row[BackupDamage]{
 	Find: func(f *Facts) []BackupDamage { return f.Backups.Damage },
 	Report: func(f *Facts, d BackupDamage) Finding {
 		const what = "a backup of the whole store is damaged"
-		p := f.Place
+		env := f.Env
 		all := f.Backups.Repositories
 		at := slices.IndexFunc(all, func(r Repository) bool { return r.ID == d.Repository && r.Runner != nil })
 		if at < 0 {
-			return Finding{What: what, Advice: "run " + p.OnStore("ostor backup --verify", "REPOSITORY") + " to see " +
+			return Finding{What: what, Advice: "run " + env.OnStore("ostor backup --verify", "REPOSITORY") + " to see " +
 				"the objects. The next backup repairs the damaged objects that the store still has. If you have " +
 				"given up that backup, remove " + d.File + " in the ostor directory"}
 		}
 		r := all[at]
 		advice := "the next backup repairs the damaged objects that the store still has"
 		if r.Runner.Again != "" {
-			advice += ". To make it now, run " + p.recorded(r.Runner.Again)
+			advice += ". To make it now, run " + env.recorded(r.Runner.Again)
 		}
-		advice += ". If the damage stays, list the objects with " + p.Command("ostor backup --verify") + ". If you " +
-			"have given this repository up, run " + p.recorded(r.Runner.Forget)
+		advice += ". If the damage stays, list the objects with " + env.Command("ostor backup --verify") + ". If you " +
+			"have given this repository up, run " + env.recorded(r.Runner.Forget)
 		return Finding{What: what + ", in " + r.Location, Advice: advice}
 	},
 }
@@ -114,22 +114,22 @@ var backupRemedies = map[BackupCause]string{
 	CauseFull:        "make room there, or keep fewer snapshots with backup-keep",
 }
 
-func (f *BackupFailure) advice(p Place) string {
+func (f *BackupFailure) advice(env Environment) string {
 	remedy := cmp.Or(backupRemedies[f.Cause], "remove the cause of this error")
-	forget := p.recorded(f.Runner.Forget)
+	forget := env.recorded(f.Runner.Forget)
 	if f.Cause == CauseGone {
 		return remedy + ". If the backups are lost for good, run " + forget + ". To start a new repository in the " +
 			"same place, move away any files that are left there. If the old repository was encrypted, make sure " +
-			"that the passphrase is still set. " + f.next(p)
+			"that the passphrase is still set. " + f.next(env)
 	}
-	return remedy + ". " + f.next(p) + ". If you have given this repository up, run " + forget
+	return remedy + ". " + f.next(env) + ". If you have given this repository up, run " + forget
 }
 
 // next says what follows when the cause is removed.
-func (f *BackupFailure) next(p Place) string {
+func (f *BackupFailure) next(env Environment) string {
 	switch {
 	case f.Runner.Again != "":
-		return "Then run " + p.recorded(f.Runner.Again)
+		return "Then run " + env.recorded(f.Runner.Again)
 	case f.Cause == CausePassphrase || f.Cause == CauseDenied:
 		return "The backup tries again within a minute. If you change a setting or a variable, restart ostor"
 	}
@@ -137,21 +137,21 @@ func (f *BackupFailure) next(p Place) string {
 }
 
 // resume is the advice for backups that have stopped without a failure. m may be nil.
-func (m *BackupRunner) resume(p Place) string {
+func (m *BackupRunner) resume(env Environment) string {
 	if m == nil {
 		return "look for the cause in journalctl -u 'ostor-backup*', or in the output of " +
-			p.Command("ostor jobs") + ". If you have given up these backups, remove " + goodBackupFiles +
+			env.Command("ostor jobs") + ". If you have given up these backups, remove " + goodBackupFiles +
 			" in the ostor directory"
 	}
-	advice := "run " + p.recorded(m.Again)
+	advice := "run " + env.recorded(m.Again)
 	switch {
 	case m.Schedule == ServerSchedule:
 		advice = "start ostor with backup-every again. If that setting is still in place, see what the backup is " +
-			"doing with " + p.Command("ostor jobs") + " " + m.Store
+			"doing with " + env.Command("ostor jobs") + " " + m.Store
 	case m.Again == "":
 		advice = "look for the cause in the log of the backup's container, and start that container again"
 	case m.Schedule == "ostor-backup.service":
 		advice = "run systemctl enable --now ostor-backup.timer && " + m.Again
 	}
-	return advice + ". If you have given up these backups, run " + p.recorded(m.Forget)
+	return advice + ". If you have given up these backups, run " + env.recorded(m.Forget)
 }

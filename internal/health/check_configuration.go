@@ -28,9 +28,9 @@ var replicaNoAnswer = Row[Replica]{
 		return where(f.Replicas, func(r Replica) bool { return f.isMissedReplica(r) && !f.isOut(r.Host) })
 	},
 	Report: func(f *Facts, r Replica) Finding {
-		gone := "If the replica is gone for good, run " + f.Place.Command("ostor ctl leave", r.Address)
+		gone := "If the replica is gone for good, run " + f.Env.Command("ostor ctl leave", r.Address)
 		if name := f.Names[r.Host]; name != "" {
-			gone = "If the host is gone for good, run " + f.Place.Command("ostor cluster remove", name)
+			gone = "If the host is gone for good, run " + f.Env.Command("ostor cluster remove", name)
 		}
 		return Finding{What: "the replica of the configuration on " + f.replicaName(r) + " does not answer",
 			Advice: "on that host, run systemctl restart ostor-cfgd. " + gone, Hosts: []cluster.HostID{r.Host}}
@@ -46,7 +46,7 @@ var quorumLost = Row[[]Replica]{
 	Report: func(f *Facts, mute []Replica) Finding {
 		finding := Finding{Advice: "start ostor-cfgd again on the hosts of the replicas. Clients are not affected " +
 			"meanwhile, and hosts still take over from each other. If the replicas are gone for good, see " +
-			f.Place.Command("ostor ctl rebuild-config --help")}
+			f.Env.Command("ostor ctl rebuild-config --help")}
 		var names []string
 		for _, r := range mute {
 			names = append(names, f.replicaName(r))

@@ -32,7 +32,7 @@ var hostSilent = Row[*Host]{
 				"check that the host runs. If it has not rebooted, "+afterFence+". "+f.forgetting(h))
 		}
 		return h.finding(what,
-			"check that the host runs and mounts the storage. If it does, "+f.Place.Restart(name)+". "+f.forgetting(h))
+			"check that the host runs and mounts the storage. If it does, "+f.Env.Restart(name)+". "+f.forgetting(h))
 	},
 }
 
@@ -60,7 +60,7 @@ var hostNoAnswer = Row[*Host]{
 		return h.finding(fmt.Sprintf("host %s does not answer: %v", name, h.NoAnswer),
 			"run this command again in 30 s. If the host is down, other hosts have taken over by then. If it runs, "+
 				"check the network, and give this command the same tls-cert, tls-key and tls-ca as the agents. If "+
-				"ostor hangs there, "+f.Place.Restart(name))
+				"ostor hangs there, "+f.Env.Restart(name))
 	},
 }
 
@@ -91,10 +91,10 @@ func (h *Host) finding(what, advice string) Finding {
 func (f *Facts) forgetting(h *Host) string {
 	const gone = "If the host is gone for good, run "
 	if h.ConfiguredAddress != "" {
-		return gone + f.Place.Command("ostor cluster remove", f.Name(h.ID))
+		return gone + f.Env.Command("ostor cluster remove", f.Name(h.ID))
 	}
-	command := f.Place.OnStore("ostor cluster remove", h.ID.String()) // several hosts can have its name
-	if f.Place.Supervisor == Kubernetes {
+	command := f.Env.OnStore("ostor cluster remove", h.ID.String()) // several hosts can have its name
+	if f.Env.Supervisor == Kubernetes {
 		return "If you have scaled down, run in another pod: " + command
 	}
 	return gone + command

@@ -16,42 +16,42 @@ const (
 )
 
 var replicationFails = jobRow("replication-fails", "Copies to a bucket on another server fail.",
-	"replication fails", func(p Place) string {
+	"replication fails", func(env Environment) string {
 		return "repair the destination. Replication then continues by itself, and this report ends 3 minutes after " +
 			"the last failure. To find the objects that the destination has refused, see " +
-			p.Command("ostor admin list-failed-copies --help")
+			env.Command("ostor admin list-failed-copies --help")
 	})
 
 var eventsFail = jobRow("events-fail", "Events can't be delivered, and no alarm names the target yet.",
-	"events cannot be delivered", func(Place) string {
+	"events cannot be delivered", func(Environment) string {
 		return "repair the target. ostor keeps the events, and delivers them when the target works again"
 	})
 
 var accessLogFails = jobRow("access-log-fails", "The access log loses lines.",
-	"the access log loses lines", func(Place) string {
+	"the access log loses lines", func(Environment) string {
 		return "repair the file that the setting access-log names, or its file system. By default it is in " +
 			"/var/log/ostor. No restart is needed"
 	})
 
 var auditWebhookFails = jobRow("audit-webhook-fails", "The audit webhook does not take entries.",
-	"the audit webhook fails", func(Place) string {
+	"the audit webhook fails", func(Environment) string {
 		return "repair the server that the setting audit-webhook names. No restart is needed"
 	})
 
 var downloadsUnprotected = jobRow("downloads-unprotected", "A gateway can't report its downloads to a name server.",
-	"long downloads are not protected from deletion", func(Place) string {
+	"long downloads are not protected from deletion", func(Environment) string {
 		return "check the network between the gateway and that name server: all TCP ports must be open"
 	})
 
 var startFileUnusable = jobRow("start-file-unusable",
 	"A file that the next start needs is damaged, and ostor can't put it back.",
-	"a file that the next start needs is damaged", func(Place) string {
+	"a file that the next start needs is damaged", func(Environment) string {
 		return "keep ostor running until you have followed the steps above. docs/reference/repair.md has the details"
 	})
 
-var jobFails = jobRow("job-fails", "Another background job fails. The cause is its name.", "", func(p Place) string {
+var jobFails = jobRow("job-fails", "Another background job fails. The cause is its name.", "", func(env Environment) string {
 	return "remove the cause of this error. The job then tries again by itself. To see when, run " +
-		p.OnStore("ostor jobs", "--failing")
+		env.OnStore("ostor jobs", "--failing")
 })
 
 // checkOfJob returns the id of the check that reports a failing job of a host, or "" if its failure
@@ -119,12 +119,12 @@ type failingJob struct {
 }
 
 // jobRow returns the check of the jobs that checkOfJob gives an id. what may be "".
-func jobRow(id ID, meaning, what string, advice func(Place) string) Row[failingJob] {
+func jobRow(id ID, meaning, what string, advice func(Environment) string) Row[failingJob] {
 	return Row[failingJob]{
 		Info: Info{ID: id, State: Degraded, Meaning: meaning, Fleeting: true, Symptom: true},
 		Find: func(f *Facts) []failingJob { return f.failingJobs(id) },
 		Report: func(f *Facts, j failingJob) Finding {
-			finding := Finding{What: what, Advice: advice(f.Place), Hosts: j.hosts}
+			finding := Finding{What: what, Advice: advice(f.Env), Hosts: j.hosts}
 			if what == "" {
 				finding.What = "the job " + j.name + " fails"
 				finding.Cause = j.name

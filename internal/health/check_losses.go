@@ -24,15 +24,15 @@ var contentsLost = Row[Losses]{
 	Info: Info{ID: "contents-lost", State: Down, Meaning: "Object servers lack the contents of some objects."},
 	Find: lossesThat(func(l Losses) bool { return l.Missing+len(l.Incomplete) > 0 }),
 	Report: func(f *Facts, l Losses) Finding {
-		p := f.Place
+		env := f.Env
 		what := contentOf(l.Missing, l.Volume) + " is lost"
 		if len(l.Incomplete) > 0 {
 			what = "contents are lost on " + plural(l.Incomplete, "object server")
 		}
 		return Finding{What: what + ": reads get 410 (Gone)",
-			Advice: p.whileStopped(p.rebuild()) + ". fsck recovers what it can, and lists the objects that stay " +
+			Advice: env.whileStopped(env.rebuild()) + ". fsck recovers what it can, and lists the objects that stay " +
 				"lost. " + replaceObjects + ". If you have a backup, first try to take their contents from it with " +
-				p.OnStore("ostor fsck --repair")}
+				env.OnStore("ostor fsck --repair")}
 	},
 }
 
@@ -43,7 +43,7 @@ var contentsDamaged = Row[Losses]{
 	Report: func(f *Facts, l Losses) Finding {
 		return Finding{What: contentOf(l.Damaged, l.Volume) + " is damaged: reads fail",
 			Advice: "find the names of the damaged objects in the log, or run " +
-				f.Place.OnStore("ostor fsck --payloads") + ". " + replaceObjects}
+				f.Env.OnStore("ostor fsck --payloads") + ". " + replaceObjects}
 	},
 }
 
@@ -54,7 +54,7 @@ var volumeCopied = Row[Losses]{
 	Report: func(f *Facts, l Losses) Finding {
 		return Finding{What: fmt.Sprintf("the files of volume %s are a copy, perhaps made while ostor ran, so some "+
 			"objects may have no contents", l.Volume),
-			Advice: f.Place.whileStopped(f.Place.rebuild()) + ". This warning ends when fsck finds no problem"}
+			Advice: f.Env.whileStopped(f.Env.rebuild()) + ". This warning ends when fsck finds no problem"}
 	},
 }
 
@@ -65,7 +65,7 @@ var namesRestored = Row[Losses]{
 	Report: func(f *Facts, l Losses) Finding {
 		return Finding{What: "the object names on " + plural(l.Restored, "name server") + " were restored from an " +
 			"earlier time, so some of them may have no contents",
-			Advice: f.Place.whileStopped(f.Place.rebuild()) + ". Until then, ostor does not free the space of " +
+			Advice: f.Env.whileStopped(f.Env.rebuild()) + ". Until then, ostor does not free the space of " +
 				"contents that have no name"}
 	},
 }
@@ -78,7 +78,7 @@ var namesUnconfirmed = Row[Losses]{
 		return Finding{What: "the object names on " + plural(l.Unconfirmed, "name server") + " are not confirmed to " +
 			"be complete, so the space of deleted objects is not freed",
 			Advice: "check that no object is missing from your buckets. Then run " +
-				f.Place.OnStore("ostor ctl confirm-names")}
+				f.Env.OnStore("ostor ctl confirm-names")}
 	},
 }
 

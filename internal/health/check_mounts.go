@@ -19,11 +19,11 @@ var mountUnsafe = Row[shared[string]]{
 		host := f.onlyName(id.hosts)
 		hazard, known := mounts.HazardByID(id.cause)
 		if !known { // the host runs a newer version
-			finding.Advice = "for the cause, see " + f.Place.Supervisor.Log(host)
+			finding.Advice = "for the cause, see " + f.Env.Supervisor.Log(host)
 			return finding
 		}
 		finding.What = fmt.Sprintf("%s: %s", finding.What, hazard)
-		finding.Advice = hazard.Remedy + ". To accept the risk instead, " + f.Place.acceptMount(host)
+		finding.Advice = hazard.Remedy + ". To accept the risk instead, " + f.Env.acceptMount(host)
 		return finding
 	},
 }
@@ -49,7 +49,7 @@ var mountHidesOverwrites = Row[[]cluster.HostID]{
 			What: "the mount of " + f.SomeHosts(hosts) + " does not show what other hosts overwrite, so takeovers " +
 				"may fail",
 			Advice: "mount the file system with the options in docs/file-systems.md, and restart the agent. To " +
-				"accept the risk instead, " + f.Place.acceptMount(f.onlyName(hosts))}
+				"accept the risk instead, " + f.Env.acceptMount(f.onlyName(hosts))}
 	},
 }
 

@@ -16,13 +16,13 @@ var moveUnfinished = Row[Move]{
 	Report: func(f *Facts, m Move) Finding {
 		finding := Finding{What: "the cluster is stopped for its move to " + m.To,
 			Advice: "wait for the move. If it does not run any more, run " +
-				f.Place.Command("ostor cluster move", m.To, "--finish")}
+				f.Env.Command("ostor cluster move", m.To, "--finish")}
 		if m.Done {
 			finding.What = "this directory is an outdated copy, because the store has moved to " + m.To
-			finding.Advice = "look at " + f.Place.Command("ostor status", m.To) +
-				". If the move was interrupted, run " + f.Place.Command("ostor cluster move", m.To, "--finish")
+			finding.Advice = "look at " + f.Env.Command("ostor status", m.To) +
+				". If the move was interrupted, run " + f.Env.Command("ostor cluster move", m.To, "--finish")
 		} else {
-			finding.Advice += ", or " + f.Place.Command("ostor cluster move --cancel")
+			finding.Advice += ", or " + f.Env.Command("ostor cluster move --cancel")
 		}
 		for _, h := range f.Hosts {
 			finding.Hosts = append(finding.Hosts, h.ID)
@@ -42,7 +42,7 @@ var hostAddressGone = Row[*Host]{
 	Report: func(f *Facts, h *Host) Finding {
 		address, _, _ := net.SplitHostPort(h.ConfiguredAddress)
 		return h.finding("host "+f.Name(h.ID)+" has lost its address "+address,
-			"if the host has a new address, run "+f.Place.OnStore("ostor cluster join")+" there. Otherwise repair "+
+			"if the host has a new address, run "+f.Env.OnStore("ostor cluster join")+" there. Otherwise repair "+
 				"its network, and it returns by itself")
 	},
 }

@@ -41,7 +41,7 @@ var hostLocalOnly = Row[*Host]{
 	Find: hostsThat(func(h *Host) bool { return len(h.NeverReached) > 0 && h.hasOnlySockets() }),
 	Report: func(f *Facts, h *Host) Finding {
 		return h.finding("host "+f.Name(h.ID)+" can't be reached by other hosts: its agent has no network address",
-			"add the host to the cluster: see "+f.Place.Command("ostor cluster join --help")+". If you start its "+
+			"add the host to the cluster: see "+f.Env.Command("ostor cluster join --help")+". If you start its "+
 				"agent by hand, give it certificates and --rpc ADDRESS:2530")
 	},
 }
@@ -56,7 +56,7 @@ var hostNeverReached = Row[*Host]{
 		others := f.SomeHosts(where(h.NeverReached, f.shouldAnswer))
 		return h.finding("host "+f.Name(h.ID)+" has never reached "+others,
 			"open all TCP ports between the hosts. Check their addresses and certificates too, as "+
-				f.Place.Command("ostor ctl add-host --help")+" describes. If some hosts still run ostor 0.1.0, stop "+
+				f.Env.Command("ostor ctl add-host --help")+" describes. If some hosts still run ostor 0.1.0, stop "+
 				"ostor on all hosts, then start the new version")
 	},
 }

@@ -25,7 +25,7 @@ var storeFailed = Row[shared[Store]]{
 	Find: storesThat(func(s Store) bool { return s.Failed }),
 	Report: func(f *Facts, s shared[Store]) Finding {
 		return Finding{What: f.serviceOf(s) + " has stopped answering, because it could not write to its files",
-			Advice: "repair the file system. For the error, see " + f.Place.Supervisor.Log(f.onlyName(s.hosts)),
+			Advice: "repair the file system. For the error, see " + f.Env.Supervisor.Log(f.onlyName(s.hosts)),
 			Hosts:  s.hosts}
 	},
 }
@@ -52,7 +52,7 @@ var clusterKeyMissing = Row[[]cluster.HostID]{
 	Report: func(f *Facts, hosts []cluster.HostID) Finding {
 		return Finding{Hosts: hosts,
 			What: "the cluster key is missing or damaged for " + f.SomeHosts(hosts) + ": no gateway can start there",
-			Advice: "put a copy back before ostor restarts. The file is control/cluster.key in " + f.Place.store() +
+			Advice: "put a copy back before ostor restarts. The file is control/cluster.key in " + f.Env.store() +
 				", and docs/reference/repair.md says where to find a copy"}
 	},
 }

@@ -12,16 +12,16 @@ var filesLost = Row[*Service]{
 	Info: Info{ID: "files-lost", State: Down, Meaning: "The directory of a server is missing, or is an older copy."},
 	Find: func(f *Facts) []*Service { return where(f.Services, is(FilesLost)) },
 	Report: func(f *Facts, s *Service) Finding {
-		p := f.Place
+		env := f.Env
 		id := s.ID.String()
 		advice := "mount the directory of the service, or put a complete copy back. If you can do neither, "
 		if s.ID.Type() == cluster.TypeName {
-			restore := p.OnStore("ostor ctl restore", "--service", id, "--backup-dir", "NAMES")
-			advice += p.whileStopped(restore+", then "+p.rebuild()) + ". Replace NAMES with the directory of your " +
+			restore := env.OnStore("ostor ctl restore", "--service", id, "--backup-dir", "NAMES")
+			advice += env.whileStopped(restore+", then "+env.rebuild()) + ". Replace NAMES with the directory of your " +
 				"name backups. docs/reference/repair.md has other ways"
 		} else {
-			advice += p.whileStopped(p.rebuild()) + ". If the whole directory is gone, give up the objects that it " +
-				"held with " + p.OnStore("ostor ctl accept-loss", "--service", id)
+			advice += env.whileStopped(env.rebuild()) + ". If the whole directory is gone, give up the objects that it " +
+				"held with " + env.OnStore("ostor ctl accept-loss", "--service", id)
 		}
 		return Finding{What: fmt.Sprintf("the files of service %s are lost: %s", id, s.Evidence), Advice: advice}
 	},
@@ -47,11 +47,11 @@ var serversUnavailable = Row[[]*Service]{
 	},
 	Report: func(f *Facts, servers []*Service) Finding {
 		if !f.hasAgents() {
-			return Finding{What: unavailable(servers), Advice: f.Place.start()}
+			return Finding{What: unavailable(servers), Advice: f.Env.start()}
 		}
 		return Finding{What: unavailable(servers) + f.onHosts(". Last seen on ", servers),
 			Advice: "wait for 40 s, because the agents may still be restarting or moving services. If the problem " +
-				"stays, " + f.Place.inspectAgents()}
+				"stays, " + f.Env.inspectAgents()}
 	},
 }
 
@@ -60,7 +60,7 @@ var gatewayMissing = Row[struct{}]{
 	Find: func(f *Facts) []struct{} { return onlyIf(f.hasAgents() && len(f.gateways()) == 0, struct{}{}) },
 	Report: func(f *Facts, _ struct{}) Finding {
 		return Finding{What: "there is no gateway, so S3 clients can't connect",
-			Advice: "add a gateway: see " + f.Place.Command("ostor ctl add-s3gw --help")}
+			Advice: "add a gateway: see " + f.Env.Command("ostor ctl add-s3gw --help")}
 	},
 }
 
@@ -70,12 +70,12 @@ var gatewayUnavailable = Row[[]*Service]{
 	Find: func(f *Facts) [][]*Service { return allOf(where(f.gateways(), f.isMissedGateway)) },
 	Report: func(f *Facts, gateways []*Service) Finding {
 		finding := Finding{What: someServices(gateways, "gateway") + " can't serve" + f.onHosts(" on ", gateways),
-			Advice: f.Place.inspectAgents(), Hosts: hostsOf(gateways), Down: f.hasNoGateway()}
+			Advice: f.Env.inspectAgents(), Hosts: hostsOf(gateways), Down: f.hasNoGateway()}
 		if at := slices.IndexFunc(gateways, func(g *Service) bool { return g.Refused }); at >= 0 {
 			name := f.Name(gateways[at].Host)
 			finding.Cause = "setting"
 			finding.Advice = "the gateway on host " + name + " has a wrong setting, or can't use a file that a " +
-				"setting names. Look for the cause in " + f.Place.Supervisor.Log(name) + ". After you repair a " +
+				"setting names. Look for the cause in " + f.Env.Supervisor.Log(name) + ". After you repair a " +
 				"file, the gateway starts by itself. After you change a setting, restart the agent"
 		}
 		return finding
@@ -90,11 +90,11 @@ var serviceNoAnswer = Row[[]*Service]{
 		what := "no answer from " + someServices(services, "service")
 		if !f.hasAgents() {
 			return Finding{What: what, Advice: "run this command on the host where ostor runs, as the same user " +
-				"and with the same TLS settings. If there is still no answer, " + f.Place.Restart("")}
+				"and with the same TLS settings. If there is still no answer, " + f.Env.Restart("")}
 		}
 		return Finding{What: what + f.onHosts(" on ", services), Hosts: hostsOf(services),
 			Advice: "wait a minute, because the agent restarts a service that hangs. If the problem stays, look " +
-				"for the cause in " + f.Place.Supervisor.Log(f.Names[services[0].Host])}
+				"for the cause in " + f.Env.Supervisor.Log(f.Names[services[0].Host])}
 	},
 }
 
@@ -160,8 +160,8 @@ func unavailable(servers []*Service) string {
 	return strings.Join(parts, "; ")
 }
 
-func (p Place) inspectAgents() string {
-	return "run " + p.OnStore("ostor ctl agent-status") + ", and look for the cause in " + p.Supervisor.Log("")
+func (env Environment) inspectAgents() string {
+	return "run " + env.OnStore("ostor ctl agent-status") + ", and look for the cause in " + env.Supervisor.Log("")
 }
 
-func (p Place) rebuild() string { return p.OnStore("ostor fsck --rebuild") }
+func (env Environment) rebuild() string { return env.OnStore("ostor fsck --rebuild") }

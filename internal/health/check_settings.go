@@ -65,7 +65,7 @@ func (f *Facts) describeDifference(d Difference) string {
 }
 
 func (f *Facts) adviseOnDifferences(all []Difference) string {
-	if f.Place.Supervisor == Kubernetes {
+	if f.Env.Supervisor == Kubernetes {
 		return "wait until the rollout has replaced all pods. If none runs, give all pods the same settings"
 	}
 	var shareable, ofHosts []string
@@ -86,7 +86,7 @@ func (f *Facts) adviseOnDifferences(all []Difference) string {
 	}
 	if len(own) > 0 {
 		steps = append(steps, fmt.Sprintf("remove the own values of %s, whose places %s shows there",
-			f.SomeHosts(distinct(own)), f.Place.Command("ostor config")))
+			f.SomeHosts(distinct(own)), f.Env.Command("ostor config")))
 	}
 	if len(ofHosts) > 0 {
 		steps = append(steps, "give each host the same "+strings.Join(ofHosts, " and ")+" in its files")
@@ -99,7 +99,7 @@ var settingsWait = Row[Settings]{
 	Find: func(f *Facts) []Settings { return onlyIf(len(f.Settings.Waiting) > 0, f.Settings) },
 	Report: func(f *Facts, s Settings) Finding {
 		advice := "run " + f.clusterCommand("ostor cluster restart")
-		if f.Place.Supervisor == Kubernetes {
+		if f.Env.Supervisor == Kubernetes {
 			advice = "restart the pods with kubectl rollout restart"
 		}
 		return Finding{What: "the change of " + listOf(s.Changed) + " waits for a restart of " + f.SomeHosts(s.Waiting),
@@ -111,9 +111,9 @@ var settingsWait = Row[Settings]{
 // know their store, so the others get its directory as an argument.
 func (f *Facts) clusterCommand(name string, args ...string) string {
 	if f.Configured.IsZero() {
-		return f.Place.OnStore(name, args...)
+		return f.Env.OnStore(name, args...)
 	}
-	return f.Place.Command(name, args...)
+	return f.Env.Command(name, args...)
 }
 
 func distinct(hosts []cluster.HostID) []cluster.HostID {

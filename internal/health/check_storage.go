@@ -29,7 +29,7 @@ type UnfinishedRestore struct {
 }
 
 // Problem describes the restore, and says how to finish it.
-func (r UnfinishedRestore) Problem(p Place) Problem { return restoreUnfinished.report(p, r) }
+func (r UnfinishedRestore) Problem(env Environment) Problem { return restoreUnfinished.report(env, r) }
 
 // DamagedFile is a file that the next start needs.
 type DamagedFile struct {
@@ -85,10 +85,10 @@ var restoreUnfinished = Row[UnfinishedRestore]{
 	Info: Info{ID: "restore-unfinished", State: Down, Meaning: "A restore is running, or was interrupted."},
 	Find: func(f *Facts) []UnfinishedRestore { return f.Restores },
 	Report: func(f *Facts, r UnfinishedRestore) Finding {
-		p := f.Place
+		env := f.Env
 		if r.Volume == 0 {
 			return Finding{What: "the restore of this store from a backup is not finished", Cause: "store",
-				Advice: "If the restore was interrupted, repeat " + p.Command("ostor ctl restore --all") +
+				Advice: "If the restore was interrupted, repeat " + env.Command("ostor ctl restore --all") +
 					", which continues it"}
 		}
 		flags := []string{"--all"}
@@ -99,8 +99,8 @@ var restoreUnfinished = Row[UnfinishedRestore]{
 			What: fmt.Sprintf("a restore of volume %s is not finished: only some of its name servers are restored",
 				r.Volume),
 			Advice: "If the restore was interrupted, run it again with the same --backup-dir: " +
-				p.OnStore("ostor ctl restore", flags...) + ". If the backups are lost, run " +
-				p.OnStore("ostor ctl accept-loss", "--unfinished-restore")}
+				env.OnStore("ostor ctl restore", flags...) + ". If the backups are lost, run " +
+				env.OnStore("ostor ctl accept-loss", "--unfinished-restore")}
 	},
 }
 
@@ -111,7 +111,7 @@ var startFileDamaged = Row[DamagedFile]{
 	Report: func(f *Facts, file DamagedFile) Finding {
 		return Finding{What: "the file " + file.Name + " is " + file.Damage + ", and the next start needs it",
 			Advice: "ostor has saved the right content. To put it back, run " +
-				f.Place.OnStore("ostor ctl restore-files") + ". No restart is needed. Then check the disk"}
+				f.Env.OnStore("ostor ctl restore-files") + ". No restart is needed. Then check the disk"}
 	},
 }
 
@@ -120,12 +120,12 @@ var recordUnreadable = Row[error]{
 		Meaning: "A record of backups, losses, repairs, alarms or maintenance can't be read."},
 	Find: func(f *Facts) []error { return f.Unreadable },
 	Report: func(f *Facts, err error) Finding {
-		return Finding{What: err.Error(), Advice: f.Place.checkFiles()}
+		return Finding{What: err.Error(), Advice: f.Env.checkFiles()}
 	},
 }
 
-func (p Place) checkFiles() string {
-	return "check that the file system is mounted, and that the files in " + p.store() + " belong to the user of ostor"
+func (env Environment) checkFiles() string {
+	return "check that the file system is mounted, and that the files in " + env.store() + " belong to the user of ostor"
 }
 
 // WithSpace returns the problems of a verdict that lacked Facts.Space, together with the problem of

@@ -16,7 +16,7 @@
 //
 //  3. Maintenance turns the problems of a host into notes, unless clients may be affected.
 //
-//  4. Advice gets its commands from [Place.Command], which quotes each argument. Nothing is
+//  4. Advice gets its commands from [Environment.Command], which quotes each argument. Nothing is
 //     replaced in finished advice.
 //
 //     Why: names of hosts and directories are other people's text, and advice is pasted into a

@@ -10,8 +10,8 @@ import (
 
 // Facts are all that the checks know about a store. They describe, and do not judge.
 type Facts struct {
-	Now   time.Time
-	Place Place
+	Now time.Time
+	Env Environment
 
 	Hosts    []*Host
 	Names    map[cluster.HostID]string // also of hosts that are not among Hosts

@@ -14,7 +14,7 @@ func TestFencedHostIsToldToMountAgain(t *testing.T) {
 	if !strings.Contains(elsewhere.What, "fenced") || !strings.Contains(elsewhere.Advice, "umount -l") {
 		t.Errorf("on another host: %+v", elsewhere)
 	}
-	there := StoreUnreadable(Place{}, fmt.Errorf("open volumes: %w", syscall.ESHUTDOWN))
+	there := StoreUnreadable(Environment{}, fmt.Errorf("open volumes: %w", syscall.ESHUTDOWN))
 	if !strings.Contains(there.Advice, "umount -l") {
 		t.Errorf("on the fenced host: %+v", there)
 	}

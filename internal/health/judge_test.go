@@ -300,7 +300,7 @@ func TestJudge(t *testing.T) {
 func TestAdviceQuotes(t *testing.T) {
 	t.Parallel()
 	s := newSample()
-	s.Place = Place{Supervisor: Kubernetes, Dir: "/my store", Spell: func(c string) string { return "/opt/" + c }}
+	s.Env = Environment{Supervisor: Kubernetes, Dir: "/my store", Spell: func(c string) string { return "/opt/" + c }}
 	s.Names[2] = "ostor ctl DIR"
 	s.Names[3] = "rack1;node(2)"
 	s.lose(2, Stopped, time.Second)

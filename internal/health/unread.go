@@ -14,10 +14,10 @@ var mountMissing = Row[error]{
 	Info: Info{ID: "mount-missing", State: Unknown,
 		Meaning: "The directory of the store is missing or empty on this host."},
 	Report: func(f *Facts, err error) Finding {
-		p := f.Place
+		env := f.Env
 		return Finding{What: "the store is not there: " + err.Error(),
-			Advice: "mount the file system of " + p.store() + ", or name the right directory. To see what is " +
-				"mounted there, run " + p.OnStore("findmnt --target") + ". " + p.askElsewhere()}
+			Advice: "mount the file system of " + env.store() + ", or name the right directory. To see what is " +
+				"mounted there, run " + env.OnStore("findmnt --target") + ". " + env.askElsewhere()}
 	},
 }
 
@@ -25,7 +25,7 @@ var mountHangs = Row[error]{
 	Info: Info{ID: "mount-hangs", State: Unknown, Meaning: "The mount does not answer."},
 	Report: func(f *Facts, err error) Finding {
 		return Finding{What: err.Error(), Advice: "check the file system, and the network to it. Run " +
-			f.Place.Command("ostor status") + " on each host, to see whose mount does not work"}
+			f.Env.Command("ostor status") + " on each host, to see whose mount does not work"}
 	},
 }
 
@@ -40,7 +40,7 @@ var storeUnreadable = Row[error]{
 				Advice: "this host was fenced, or was silent for too long. As root, " + afterFence}
 		}
 		return Finding{What: "the storage can't be read: " + err.Error(),
-			Advice: f.Place.checkFiles() + ". " + f.Place.askElsewhere()}
+			Advice: f.Env.checkFiles() + ". " + f.Env.askElsewhere()}
 	},
 }
 
@@ -58,28 +58,30 @@ var endpointFails = Row[error]{
 		Meaning: "The gateway of `--endpoint-url` does not answer, or refuses the key."},
 	Report: func(f *Facts, err error) Finding {
 		return Finding{What: err.Error(), Advice: "check the address and the keys, or ask another gateway. On a " +
-			"host of the store, " + f.Place.Command("ostor status") + " needs neither"}
+			"host of the store, " + f.Env.Command("ostor status") + " needs neither"}
 	},
 }
 
 // MountMissing is the problem of a directory that has no store.
-func MountMissing(p Place, err error) Problem { return mountMissing.report(p, err) }
+func MountMissing(env Environment, err error) Problem { return mountMissing.report(env, err) }
 
 // MountHangs is the problem of a mount that has not answered in time.
-func MountHangs(p Place, err error) Problem { return mountHangs.report(p, err) }
+func MountHangs(env Environment, err error) Problem { return mountHangs.report(env, err) }
 
 // StoreUnreadable is the problem of a mount that answers with an error.
-func StoreUnreadable(p Place, err error) Problem { return storeUnreadable.report(p, err) }
+func StoreUnreadable(env Environment, err error) Problem { return storeUnreadable.report(env, err) }
 
 // StatusLate is the problem of a verdict that is too old to promise that all is well.
-func StatusLate() Problem { return statusLate.report(Place{}, struct{}{}) }
+func StatusLate() Problem { return statusLate.report(Environment{}, struct{}{}) }
 
 // EndpointFails is the problem of a gateway that was asked for its verdict in vain.
-func EndpointFails(p Place, err error) Problem { return endpointFails.report(p, err) }
+func EndpointFails(env Environment, err error) Problem { return endpointFails.report(env, err) }
 
-func (r Row[C]) report(p Place, cause C) Problem { return r.problem(r.Report(&Facts{Place: p}, cause)) }
+func (r Row[C]) report(env Environment, cause C) Problem {
+	return r.problem(r.Report(&Facts{Env: env}, cause))
+}
 
-func (p Place) askElsewhere() string {
-	return "Other hosts may still serve: run " + p.Command("ostor status") + " there, or ask a gateway with " +
-		p.Command("ostor status --endpoint-url URL")
+func (env Environment) askElsewhere() string {
+	return "Other hosts may still serve: run " + env.Command("ostor status") + " there, or ask a gateway with " +
+		env.Command("ostor status --endpoint-url URL")
 }

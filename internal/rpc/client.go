@@ -103,22 +103,22 @@ const (
 // clientConn is a connection of a client.
 type clientConn struct {
 	*conn
-	place fair.Place        // of the running call, unless it was set aside
-	spans bool              // the server traces its calls
-	first [prefixBytes]byte // buffer for the prefix of a call
-	used  time.Time         // when its last call ended
-	abort func()            // closes the connection; may run concurrently with a call
-	user  uint64            // for whom the call is, 0 if it is not known
-	kind  int               // of the call: downloads or uploads
-	late  *time.Timer       // calls setAside when the call waits for long; nil before the first data
-	ended bool              // the call that was set aside has ended; under Client.mu
-	cut   atomic.Bool       // the connection was closed because too many were set aside
+	ticket fair.Ticket       // of the running call, unless it was set aside
+	spans  bool              // the server traces its calls
+	first  [prefixBytes]byte // buffer for the prefix of a call
+	used   time.Time         // when its last call ended
+	abort  func()            // closes the connection; may run concurrently with a call
+	user   uint64            // for whom the call is, 0 if it is not known
+	kind   int               // of the call: downloads or uploads
+	late   *time.Timer       // calls setAside when the call waits for long; nil before the first data
+	ended  bool              // the call that was set aside has ended; under Client.mu
+	cut    atomic.Bool       // the connection was closed because too many were set aside
 }
 
 // NewClient returns a client. It connects at the first call. See also Dial.
 func NewClient(opts ClientOptions) *Client {
 	opts.EnsureDefaults()
-	c := &Client{opts: opts, slots: fair.NewPlaces(opts.MaxConns), small: fair.NewPlaces(opts.MaxConns),
+	c := &Client{opts: opts, slots: fair.NewFixed(opts.MaxConns), small: fair.NewFixed(opts.MaxConns),
 		sharing: make(chan struct{}, 1), most: [2]int{downloads: maxSlowDownloads, uploads: maxSlowUploads}}
 	c.highest.Store(opts.Generation)
 	return c
@@ -162,7 +162,7 @@ func (c *Client) Highest() uint64 { return c.highest.Load() }
 
 // occupy waits for one of MaxConns places in slots, which is c.slots or c.small. The next one goes
 // to the user with the fewest. Its errors are marked NotExecuted.
-func (c *Client) occupy(ctx context.Context, slots *fair.Queue) (p fair.Place, err error) {
+func (c *Client) occupy(ctx context.Context, slots *fair.Queue) (p fair.Ticket, err error) {
 	if err := p.Enter(ctx, slots, fair.Sender{User: fair.UserOf(ctx)}, fair.Reads); err != nil {
 		return p, refusal{
 			fault.Wrap(fault.Unavailable, cmp.Or(context.Cause(ctx), err), "rpc: wait for a connection to %s",
@@ -174,23 +174,23 @@ func (c *Client) occupy(ctx context.Context, slots *fair.Queue) (p fair.Place, e
 }
 
 // vacate gives a place back.
-func (c *Client) vacate(p *fair.Place) {
+func (c *Client) vacate(p *fair.Ticket) {
 	c.active.Add(-1)
 	p.Leave()
 }
 
 // acquire returns a connection for one call. All its errors are marked NotExecuted.
 func (c *Client) acquire(ctx context.Context) (*clientConn, error) {
-	place, err := c.occupy(ctx, c.slots)
+	ticket, err := c.occupy(ctx, c.slots)
 	if err != nil {
 		return nil, err
 	}
 	cc, err := c.take(ctx)
 	if err != nil {
-		c.vacate(&place)
+		c.vacate(&ticket)
 		return nil, refusal{err}
 	}
-	cc.place = place
+	cc.ticket = ticket
 	cc.user = fair.UserOf(ctx)
 	return cc, nil
 }
@@ -227,7 +227,7 @@ func (c *Client) take(ctx context.Context) (*clientConn, error) {
 
 // release returns a connection to the pool, or closes it when it cannot be used again.
 func (c *Client) release(cc *clientConn, inOrder bool) {
-	place := cc.place
+	ticket := cc.ticket
 	if inOrder {
 		cc.used = time.Now()
 		var old *clientConn
@@ -248,7 +248,7 @@ func (c *Client) release(cc *clientConn, inOrder bool) {
 	if cc != nil {
 		cc.close()
 	}
-	c.vacate(&place)
+	c.vacate(&ticket)
 }
 
 // setAside frees the place of a connection whose call waits for a slow reader or body. If there are
@@ -264,7 +264,7 @@ func (c *Client) setAside(cc *clientConn) {
 		}
 	}
 	c.mu.Unlock()
-	c.vacate(&cc.place)
+	c.vacate(&cc.ticket)
 	if last != nil {
 		last.cut.Store(true)
 		last.abort()

@@ -10,8 +10,8 @@ import (
 
 // Longer texts are cut.
 const (
-	maxTextBytes  = 4096
-	maxPlaceBytes = 1024
+	maxTextBytes     = 4096
+	maxLocationBytes = 1024
 )
 
 // The first byte of an encoded error.
@@ -65,7 +65,7 @@ func appendError(b []byte, err error) []byte {
 	// The receiver wraps the corruption again, so we send only the text before it.
 	before := strings.TrimSuffix(strings.TrimSuffix(text, c.Error()), ": ")
 	for _, s := range [...]string{c.File, c.What, c.Want, c.Got} {
-		b = appendText(b, cut(s, maxPlaceBytes))
+		b = appendText(b, cut(s, maxLocationBytes))
 	}
 	return appendText(b, cut(before, maxTextBytes))
 }

@@ -87,7 +87,7 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 			p.note("group "+name, "it has no policy that matters here, so it was left out")
 		}
 	}
-	places := map[string]int{}
+	indexes := map[string]int{}
 	for _, name := range sortedKeys(e.users) {
 		u := e.users[name]
 		m := wantedUser{what: "user " + name, names: []string{name}, groups: groups[name],
@@ -109,14 +109,14 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 		}
 		slices.Sort(m.groups)
 		m.groups = slices.Compact(m.groups)
-		places[name] = len(p.users)
+		indexes[name] = len(p.users)
 		p.users = append(p.users, m)
 	}
 	if o.Root != "" && o.RootSecret != "" {
 		p.users = append(p.users, wantedUser{what: "root user " + o.Root, names: []string{o.Root},
 			key: account.NewKey{AccessKey: o.Root, Secret: o.RootSecret}, policy: miniopolicy.FullAccess})
 	}
-	p.serviceAccounts(e, places)
+	p.serviceAccounts(e, indexes)
 	for _, name := range sortedKeys(e.policies) {
 		switch {
 		case attached[name]:
@@ -194,7 +194,7 @@ func allowedName(name string) string {
 }
 
 // serviceAccounts adds the service accounts to their users. Root's service accounts become users.
-func (p *plan) serviceAccounts(e *Export, places map[string]int) {
+func (p *plan) serviceAccounts(e *Export, indexes map[string]int) {
 	orphans := map[string][]string{}
 	lacksExpiry := false
 	for _, key := range sortedKeys(e.keys) {
@@ -205,7 +205,7 @@ func (p *plan) serviceAccounts(e *Export, places map[string]int) {
 				func(s string) bool { return s == "" })}
 		claimed, _ := k.claimedTime("exp")
 		a.key.Expires = expiry(*cmp.Or(k.Expiration, &time.Time{}), claimed)
-		at, hasUser := places[k.Parent]
+		at, hasUser := indexes[k.Parent]
 		if hasUser {
 			a.key.Expires = expiry(a.key.Expires, p.users[at].key.Expires)
 		}

@@ -45,7 +45,7 @@ func TestTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const atOnce = 4
-		queue := fair.NewPlaces(atOnce)
+		queue := fair.NewFixed(atOnce)
 		workers := map[uint64]*worker{}
 		var calls sync.WaitGroup
 		begin := func(user uint64, n int) {

@@ -186,8 +186,8 @@ const (
 	fromDefault  = "default"
 )
 
-// place names the source for people.
-func (s source) place() string {
+// location names the source for people.
+func (s source) location() string {
 	switch {
 	case s.Kind == fromVariable:
 		return s.Variable
@@ -205,11 +205,11 @@ func (s source) where(name string) string {
 	case fromFlag:
 		return "--" + name
 	case fromFile:
-		return name + " in " + s.place()
+		return name + " in " + s.location()
 	case fromCluster:
 		return name + " in the settings of the cluster"
 	}
-	return s.place()
+	return s.location()
 }
 
 // loader parses the values of one reading, and has its result.
@@ -231,17 +231,17 @@ func (l *loader) locate(err error) error {
 	if err == nil {
 		return nil
 	}
-	var places []string
+	var locations []string
 	for _, flag := range flagName.FindAllString(withoutValues(err), -1) {
 		name := strings.TrimPrefix(flag, "--")
 		if s := l.sources[name]; s.Kind == fromFile || s.Kind == fromVariable || s.Kind == fromCluster {
-			places = append(places, s.where(name))
+			locations = append(locations, s.where(name))
 		}
 	}
-	if len(places) == 0 {
+	if len(locations) == 0 {
 		return err
 	}
-	return fmt.Errorf("%w (%s)", err, strings.Join(places, "; "))
+	return fmt.Errorf("%w (%s)", err, strings.Join(locations, "; "))
 }
 
 // warn logs the warnings about values and variables. It logs no values, which may be secrets.

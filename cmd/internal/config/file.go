@@ -42,12 +42,12 @@ func decodeFile(file string, content []byte) (map[string]value, error) {
 	for _, e := range entries {
 		e.source = source{Kind: fromFile, File: file, Line: e.line}
 		name := settings.Spelled(parse.Trim(e.key))
-		place := e.place()
+		location := e.location()
 		known := slices.Contains(hostNames, name)
 		former, twice := values[name]
 		switch {
 		case !known:
-			err := fault.New(fault.Invalid, "%s: unknown key %.60q; %s", place, e.key, adviceForKey(name))
+			err := fault.New(fault.Invalid, "%s: unknown key %.60q; %s", location, e.key, adviceForKey(name))
 			return nil, fault.Tag(err, errUnknownKey)
 		case e.isSection:
 			return nil, fault.New(fault.Invalid, "%s: settings are not nested; write the value right after the key",
@@ -60,7 +60,7 @@ func decodeFile(file string, content []byte) (map[string]value, error) {
 			continue
 		case name == "root-password":
 			return nil, fault.New(fault.Invalid, "%s: everybody may be able to read this file: write root-password "+
-				"into a file of its own, and name that in root-password-file", place)
+				"into a file of its own, and name that in root-password-file", location)
 		case twice && !former.isDefault && (former.text != e.text || !slices.Equal(former.items, e.items)):
 			return nil, fault.New(fault.Invalid, "%s is set again, after %s; remove one of them", e.where(name),
 				former.where(name))

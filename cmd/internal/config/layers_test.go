@@ -87,7 +87,7 @@ func TestLayers(t *testing.T) {
 		"default-cors":   "false from flag",
 		"trusted-proxy":  " from flag",
 	} {
-		if got := spell(&l.config, name) + " from " + l.sources[name].place(); got != want {
+		if got := spell(&l.config, name) + " from " + l.sources[name].location(); got != want {
 			t.Errorf("%s is %s, want %s", name, got, want)
 		}
 	}

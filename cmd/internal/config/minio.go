@@ -116,12 +116,12 @@ func (m *MinIOVariables) readFile(file string) error {
 // works in /, and our usual one does not.
 func findFile(name string) string {
 	file := cmp.Or(parse.Line(os.Getenv(minioPrefix+name+"_FILE")), usualFiles[name])
-	places := []string{filepath.Join(secretsDir, file), file, filepath.Join("/", file)}
+	paths := []string{filepath.Join(secretsDir, file), file, filepath.Join("/", file)}
 	if name == "CONFIG_ENV" {
-		places = places[1:]
+		paths = paths[1:]
 	}
-	if at := slices.IndexFunc(places, exists); at >= 0 {
-		return places[at]
+	if at := slices.IndexFunc(paths, exists); at >= 0 {
+		return paths[at]
 	}
 	return ""
 }

@@ -239,7 +239,7 @@ func (r *reloader) apply(l *loader, err error) {
 	waiting := 0
 	for _, s := range settings.UsedBy(r.Program) {
 		if name := s.Name; !s.Reloads && spell(&l.config, name) != spell(&r.running, name) {
-			r.log.Warn("a changed setting needs a restart", "setting", name, "source", l.sources[name].place())
+			r.log.Warn("a changed setting needs a restart", "setting", name, "source", l.sources[name].location())
 			waiting++
 		}
 	}

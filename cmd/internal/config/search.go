@@ -32,8 +32,8 @@ func isChosenForUser(file string) bool {
 	return file == ClusterFile() || file == filepath.Join(systemDir, packageFile)
 }
 
-// Places returns the settings that win over ClusterFile, each with its file or variable.
-func Places() (map[string]string, error) {
+// Overrides returns the settings that win over ClusterFile, each with its file or variable.
+func Overrides() (map[string]string, error) {
 	l, err := newLayers(new(pflag.FlagSet))
 	if err != nil {
 		return nil, err
@@ -41,13 +41,13 @@ func Places() (map[string]string, error) {
 	if err := l.mergeDir(systemDir); err != nil {
 		return nil, err
 	}
-	places := map[string]string{}
+	overrides := map[string]string{}
 	for _, name := range hostNames {
 		if v := l.get(name); v.isOwn() {
-			places[name] = v.place()
+			overrides[name] = v.location()
 		}
 	}
-	return places, nil
+	return overrides, nil
 }
 
 // systemDir has the settings of the host. Only tests change it.

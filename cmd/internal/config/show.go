@@ -131,7 +131,7 @@ func (l *loader) print(w io.Writer, asJSON bool) error {
 	}
 	text := "SETTING\tVALUE\tSOURCE\n"
 	for _, row := range rows {
-		text += escape.Sprintf("%s\t%s\t%s\n", row.Name, row.Value, row.place())
+		text += escape.Sprintf("%s\t%s\t%s\n", row.Name, row.Value, row.location())
 	}
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	if _, err := fmt.Fprint(table, text); err != nil {

@@ -119,9 +119,9 @@ func TestValues(t *testing.T) {
 		{"website-domain", "bücher.example", "!xn--"},
 	} {
 		t.Run(tc.name+"="+tc.text, func(t *testing.T) {
-			at := func(place string) string { // an error also names the place
+			at := func(location string) string { // an error also names the place
 				if strings.HasPrefix(tc.want, "!") {
-					return tc.want + "!" + place
+					return tc.want + "!" + location
 				}
 				return tc.want
 			}

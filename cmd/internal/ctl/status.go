@@ -180,7 +180,7 @@ func askStatus(ctx context.Context, remote remoteStore) (*status.Report, error) 
 	}
 	s, err := status.Ask(ctx, send)
 	if err != nil {
-		problem := health.EndpointFails(health.Place{Spell: cli.Hint}, err)
+		problem := health.EndpointFails(health.Environment{Spell: cli.Hint}, err)
 		return nil, exitError{&status.UnreadError{Problem: problem, Cause: err}, exitUnknown}
 	}
 	return s, nil
@@ -191,17 +191,17 @@ var errNoStore = errors.New("there is no store")
 
 // explainUnread adds the advice to an error that has kept status from reading the store in dir.
 func explainUnread(err error, dir string) error {
-	place := health.Place{Dir: dir, Spell: cli.Hint}
+	env := health.Environment{Dir: dir, Spell: cli.Hint}
 	unread := &status.UnreadError{Dir: dir, Cause: err}
 	switch {
 	case errors.Is(err, context.Canceled):
 		return err
 	case errors.Is(err, errNoStore):
-		unread.Problem = health.MountMissing(place, err)
+		unread.Problem = health.MountMissing(env, err)
 	case errors.Is(err, errMountHangs):
-		unread.Problem = health.MountHangs(place, err)
+		unread.Problem = health.MountHangs(env, err)
 	default:
-		unread.Problem = health.StoreUnreadable(place, err)
+		unread.Problem = health.StoreUnreadable(env, err)
 	}
 	return unread
 }

@@ -94,31 +94,31 @@ func TestEndpoints(t *testing.T) {
 	everywhere := defaults{Gateway: "0.0.0.0:9000", Console: "0.0.0.0:9001"}
 	typed := map[string]string{"gateway": "s3.yaml", "console": "web.yaml"}
 	for _, c := range []struct {
-		flags    Wishes
-		set, old defaults // the effective settings, and those of an earlier run
-		places   map[string]string
-		want     string
+		flags     Wishes
+		set, old  defaults // the effective settings, and those of an earlier run
+		overrides map[string]string
+		want      string
 	}{
 		{want: "[fd00::1]:9000 [fd00::1]:9001"},
 		{flags: Wishes{Listen: ":443"}, want: ":443 :9001"},
 		{flags: Wishes{Listen: "7000", Console: "none"}, want: "[fd00::1]:7000 none"},
 		{flags: Wishes{Listen: "10.0.0.1"}, want: "want ADDRESS:PORT"},
 		{flags: Wishes{Listen: "http://host:9000"}, want: "want ADDRESS:PORT"},
-		{set: everywhere, places: typed, want: "0.0.0.0:9000 0.0.0.0:9001"},
+		{set: everywhere, overrides: typed, want: "0.0.0.0:9000 0.0.0.0:9001"},
 		{flags: Wishes{Listen: "7000"}, set: everywhere, old: everywhere, want: "[fd00::1]:7000 [fd00::1]:7001"},
-		{flags: Wishes{Listen: "7000"}, set: everywhere, places: typed, want: "the setting gateway wins"},
-		{flags: Wishes{Console: "7001"}, set: everywhere, places: typed, want: "the setting console wins"},
-		{flags: Wishes{Listen: "7000"}, set: everywhere, old: everywhere, places: typed, want: "it in s3.yaml"},
-		{flags: Wishes{Console: "7001"}, set: everywhere, old: everywhere, places: typed, want: "it in web.yaml"},
-		{flags: Wishes{Listen: ":7000"}, places: typed, want: "the setting gateway wins"}, // an empty list
-		{places: typed, want: "[fd00::1]:9000 none"},
+		{flags: Wishes{Listen: "7000"}, set: everywhere, overrides: typed, want: "the setting gateway wins"},
+		{flags: Wishes{Console: "7001"}, set: everywhere, overrides: typed, want: "the setting console wins"},
+		{flags: Wishes{Listen: "7000"}, set: everywhere, old: everywhere, overrides: typed, want: "it in s3.yaml"},
+		{flags: Wishes{Console: "7001"}, set: everywhere, old: everywhere, overrides: typed, want: "it in web.yaml"},
+		{flags: Wishes{Listen: ":7000"}, overrides: typed, want: "the setting gateway wins"}, // an empty list
+		{overrides: typed, want: "[fd00::1]:9000 none"},
 	} {
 		s := &Setup{site: &site{Settings: daemon.Defaults()}, Wishes: c.flags}
 		s.Address = "fd00::1"
 		s.Settings.Gateways = strings.Fields(c.set.Gateway)
 		s.Settings.Console = c.set.Console
 		s.old = c.old
-		s.places = c.places
+		s.overrides = c.overrides
 		err := s.chooseListen()
 		if err == nil {
 			err = s.chooseConsole()

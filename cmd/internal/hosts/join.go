@@ -32,7 +32,7 @@ type Setup struct {
 	Operator *Operator // after the plan of create has run
 
 	old, chosen defaults
-	places      map[string]string // see config.Places
+	overrides   map[string]string // see config.Overrides
 
 	hasSystemName bool // see daemon.Membership
 }

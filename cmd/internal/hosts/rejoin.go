@@ -200,7 +200,7 @@ func (s *Setup) renumbered(address string) string {
 // renumberSettings lets ports alone, and the console that ostor has chosen, follow the host's
 // address. It refuses settings of the operator that have an address which this host lacks.
 func (s *Setup) renumberSettings() error {
-	places, err := config.Places()
+	overrides, err := config.Overrides()
 	if err != nil {
 		return err
 	}
@@ -210,10 +210,10 @@ func (s *Setup) renumberSettings() error {
 		switch {
 		case slices.Contains(c.Origins.Ports, name):
 			*address = s.renumbered(*address)
-		case places[name] != "" && daemon.IsForeignAddress(*address):
+		case overrides[name] != "" && daemon.IsForeignAddress(*address):
 			problems = append(problems, refuse("the setting %s is %s, but this host does not have that address: "+
 				"change it in %s. The port alone, %s, stands for the address of each host",
-				name, *address, places[name], portOf(*address)))
+				name, *address, overrides[name], portOf(*address)))
 		}
 	}
 	check("metrics", &c.Metrics)
@@ -221,7 +221,7 @@ func (s *Setup) renumberSettings() error {
 	for i := range c.Gateways {
 		check("gateway", &c.Gateways[i])
 	}
-	if moved := s.renumbered(c.Console); places["console"] == "" && s.Console == "" && moved != c.Console {
+	if moved := s.renumbered(c.Console); overrides["console"] == "" && s.Console == "" && moved != c.Console {
 		s.Console = moved
 	}
 	return errors.Join(problems...)

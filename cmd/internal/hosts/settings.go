@@ -93,12 +93,12 @@ func (s *Setup) chooseSettings() error {
 	if err := yaml.Unmarshal(text, old); err != nil {
 		return refuse("%s was changed: move its settings to ostor.yaml, and delete it", config.ClusterFile())
 	}
-	s.places, err = config.Places()
+	s.overrides, err = config.Overrides()
 	if err != nil {
 		return err
 	}
 	for name := range s.Settings.Origins.Cluster {
-		s.places[name] = cmp.Or(s.places[name], "the settings of the cluster, with ostor config set")
+		s.overrides[name] = cmp.Or(s.overrides[name], "the settings of the cluster, with ostor config set")
 	}
 	if err := s.chooseListen(); err != nil {
 		return err
@@ -122,7 +122,7 @@ func (s *Setup) chooseForMount(v mounts.Verdict) {
 		return
 	}
 	s.chosen.HoldFor = "3m"
-	if own := parse.FormatDuration(s.Settings.HoldFor); own != s.chosen.HoldFor && s.places["hold-for"] != "" {
+	if own := parse.FormatDuration(s.Settings.HoldFor); own != s.chosen.HoldFor && s.overrides["hold-for"] != "" {
 		s.choose("hold-for", own, "from your settings; "+v.Name+" needs "+s.chosen.HoldFor)
 	} else {
 		s.choose("hold-for", s.chosen.HoldFor, "a takeover on "+v.Name+" can take that long")
@@ -151,11 +151,11 @@ func (s *Setup) chooseListen() (err error) {
 		return err
 	}
 	s.choose("S3", s.Listen, "--listen")
-	switch isOperators := s.places["gateway"] != "" && (len(c.Gateways) > 0 || isWildcard(s.Listen)); {
+	switch isOperators := s.overrides["gateway"] != "" && (len(c.Gateways) > 0 || isWildcard(s.Listen)); {
 	case slices.Contains(c.Gateways, s.Listen), !isOperators && isWildcard(s.Listen):
 		s.chosen.Gateway = s.Listen
 	case isOperators && !s.hasGatewayOn(s.Listen):
-		return refuse("the setting gateway wins over --listen: change it in %s", s.places["gateway"])
+		return refuse("the setting gateway wins over --listen: change it in %s", s.overrides["gateway"])
 	}
 	return nil
 }
@@ -164,7 +164,7 @@ func (s *Setup) chooseListen() (err error) {
 func (s *Setup) chooseConsole() (err error) {
 	set := s.Settings.Console
 	old := s.old.Console
-	isOperators := s.places["console"] != ""
+	isOperators := s.overrides["console"] != ""
 	if isOperators && set == "" { // an agent then runs no console
 		set = daemon.NoConsole
 	}
@@ -181,7 +181,7 @@ func (s *Setup) chooseConsole() (err error) {
 		}
 	}
 	if isOperators && s.Console != set {
-		return refuse("the setting console wins over --console: change it in %s", s.places["console"])
+		return refuse("the setting console wins over --console: change it in %s", s.overrides["console"])
 	}
 	s.choose("console", s.Console, "--console")
 	return nil

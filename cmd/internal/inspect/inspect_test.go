@@ -172,8 +172,8 @@ func wantDamage(t *testing.T, name string, off int64, paths ...string) {
 	}
 }
 
-// place returns the offset of the first line of a dump that holds all words.
-func place(t *testing.T, name string, words ...string) int64 {
+// offsetOf returns the offset of the first line of a dump that holds all words.
+func offsetOf(t *testing.T, name string, words ...string) int64 {
 	t.Helper()
 	out, err := run(t, Options{JSON: true}, name)
 	if err != nil {
@@ -206,7 +206,7 @@ func TestFlippedRecordIsFound(t *testing.T) {
 				name = l
 			}
 		}
-		off := place(t, name, `"kind":"record"`)
+		off := offsetOf(t, name, `"kind":"record"`)
 		storetest.Flip(t, name, off+40) // the first record is short: store.Begin
 		wantDamage(t, name, off, name)
 	}
@@ -217,7 +217,7 @@ func TestFlippedPageIsFound(t *testing.T) {
 	for _, id := range []string{nsID, osID} {
 		dir := storetest.Copy(t)
 		name := storetest.First(t, dir, "services/"+id+"/gen/*/tree-*")
-		off := place(t, name, `"type":"leaf"`)
+		off := offsetOf(t, name, `"type":"leaf"`)
 		storetest.Flip(t, name, off+btree.PageBytes-10)
 		wantDamage(t, name, off, dir, filepath.Join(dir, "services", id), filepath.Dir(name), name)
 	}
@@ -227,7 +227,7 @@ func TestFlippedPayloadIsFound(t *testing.T) {
 	t.Parallel()
 	dir := storetest.Copy(t)
 	for _, name := range storetest.Glob(t, filepath.Join(dir, "services", osID, "gen", "*", "pool-*")) {
-		off := place(t, name, `"kind":"block"`)
+		off := offsetOf(t, name, `"kind":"block"`)
 		storetest.Flip(t, name, off+100)
 		wantDamage(t, name, off, dir, name)
 	}

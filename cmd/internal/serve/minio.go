@@ -182,17 +182,17 @@ func (f *minioFlags) apply(c *daemon.Config) error {
 
 // inHomes returns the places of a name in ~/.minio. In the image that is also the home of root, for
 // which compose files are written. A user who cannot enter a home has nothing in it.
-func inHomes(name string) (places []string) {
+func inHomes(name string) (paths []string) {
 	own := filepath.Join(os.Getenv("HOME"), ".minio")
 	if !inImage() {
 		return []string{filepath.Join(own, name)}
 	}
 	for _, dir := range []string{"/root/.minio", own} {
 		if _, err := os.Lstat(dir); err == nil {
-			places = append(places, filepath.Join(dir, name))
+			paths = append(paths, filepath.Join(dir, name))
 		}
 	}
-	return places
+	return paths
 }
 
 // runAsMinIO is run with what MinIO does at its start.

@@ -118,9 +118,9 @@ func Get[T any](ctx context.Context, c *Cache, b *cluster.Bucket, id uint16,
 	})
 }
 
-func enter(ctx context.Context, places chan<- struct{}) error {
+func enter(ctx context.Context, semaphore chan<- struct{}) error {
 	select {
-	case places <- struct{}{}:
+	case semaphore <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return fault.Wrap(fault.Unavailable, context.Cause(ctx), "wait for other reads of large settings")

@@ -38,9 +38,9 @@ func run(t *testing.T, most int, test func(*site)) {
 func (s *site) request(user uint64) *Request {
 	s.t.Helper()
 	r := new(Request)
-	place := new(fair.Place)
-	ctx := s.Admit(context.Background(), r, place, false)
-	if err := place.Enter(ctx, s.opts.Queue, fair.Sender{User: user}, fair.Reads); err != nil || hold.Of(ctx) != r {
+	ticket := new(fair.Ticket)
+	ctx := s.Admit(context.Background(), r, ticket, false)
+	if err := ticket.Enter(ctx, s.opts.Queue, fair.Sender{User: user}, fair.Reads); err != nil || hold.Of(ctx) != r {
 		s.t.Fatalf("the context has %v: %v", hold.Of(ctx), err)
 	}
 	r.For(user)

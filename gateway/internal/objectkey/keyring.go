@@ -90,7 +90,7 @@ func (e *Key) Cipher() *sse.Key {
 }
 
 // New returns the key for a new object, nil when it is not encrypted.
-func (k *Keyring) New(ctx context.Context, r *Request, at sse.Place, bucket Default) (*Key, error) {
+func (k *Keyring) New(ctx context.Context, r *Request, at sse.ObjectRef, bucket Default) (*Key, error) {
 	method, err := r.askedMethod()
 	if err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func (k *Keyring) New(ctx context.Context, r *Request, at sse.Place, bucket Defa
 }
 
 // seal makes the key of an object.
-func (e *Key) seal(outer []byte, at sse.Place) {
+func (e *Key) seal(outer []byte, at sse.ObjectRef) {
 	key := e.Seal(outer, at)
 	e.cipher = &key
 }
@@ -188,7 +188,7 @@ func (k *Keyring) Open(
 			return nil, err
 		}
 	}
-	key, ok := envelope.Open(outer, sse.Place{Bucket: bucket, Key: e.Key})
+	key, ok := envelope.Open(outer, sse.ObjectRef{Bucket: bucket, Key: e.Key})
 	switch {
 	case ok:
 		found.cipher = &key

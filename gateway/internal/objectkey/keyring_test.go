@@ -52,7 +52,7 @@ func TestOpen(t *testing.T) {
 		{"SSE-C with a wrong key", withCustomerKey(1), withCustomerKey(2), "a", errWrongKey},
 		{"SSE-C without a key", withCustomerKey(1), plain, "a", errNeedsKey},
 	} {
-		made, err := ring.New(t.Context(), tc.write, sse.Place{Bucket: 1, Key: "a"}, Default{Method: sse.Managed})
+		made, err := ring.New(t.Context(), tc.write, sse.ObjectRef{Bucket: 1, Key: "a"}, Default{Method: sse.Managed})
 		if err != nil {
 			t.Fatalf("%s: %v", tc.name, err)
 		}
@@ -83,7 +83,7 @@ func TestNewRefuses(t *testing.T) {
 		{"the setting is damaged", withCustomerKey(1), Default{Unreadable: fault.Corrupt}, fault.Corrupt},
 		{"wrong headers come first", insecure, Default{Unreadable: fault.Corrupt}, s3.ErrInvalidArgument},
 	} {
-		if key, err := ring.New(t.Context(), tc.r, sse.Place{}, tc.bucket); key != nil || !errors.Is(err, tc.want) {
+		if key, err := ring.New(t.Context(), tc.r, sse.ObjectRef{}, tc.bucket); key != nil || !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v and no key", tc.name, err, tc.want)
 		}
 	}

@@ -22,7 +22,7 @@ var errNoKMS = s3.ErrNotImplemented.With("Server side encryption specified but K
 
 // sealByKMS returns the key for a new object. The request can leave out the
 // key and the bucket key. Then the defaults of the bucket apply.
-func (k *Keyring) sealByKMS(ctx context.Context, r *Request, at sse.Place, bucket Default) (*Key, error) {
+func (k *Keyring) sealByKMS(ctx context.Context, r *Request, at sse.ObjectRef, bucket Default) (*Key, error) {
 	if err := k.RequireKMS(r); err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func (k *Keyring) sealByKMS(ctx context.Context, r *Request, at sse.Place, bucke
 
 // Reseal returns an envelope with the opened key e, sealed by a new outer key of the service. The
 // content and the encryption context stay as they are.
-func (k *Keyring) Reseal(ctx context.Context, r *Request, at sse.Place, e *Key, by sse.KMSKey) (*sse.Envelope, error) {
+func (k *Keyring) Reseal(ctx context.Context, r *Request, at sse.ObjectRef, e *Key, by sse.KMSKey) (*sse.Envelope, error) {
 	by.Context = e.KMS.Context
 	outer, err := k.newOuterKey(ctx, r, &by, at.Bucket)
 	if err != nil {

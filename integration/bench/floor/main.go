@@ -79,17 +79,17 @@ type store struct {
 	readers map[string]*os.File // of the shared files
 
 	mu    sync.Mutex
-	names map[string]place
+	names map[string]location
 }
 
-type place struct {
+type location struct {
 	File         string
 	Offset, Size int64
 }
 
 func open(dir string) (*store, error) {
 	s := &store{dir: dir, writers: make(chan *os.File, sharedFiles), readers: map[string]*os.File{},
-		names: map[string]place{}}
+		names: map[string]location{}}
 	for i := range sharedFiles {
 		f, err := os.OpenFile(fmt.Sprint(dir, "/shared", i), os.O_WRONLY|os.O_CREATE, 0o600)
 		if err != nil {
@@ -159,7 +159,7 @@ func (s *store) put(name string, body io.Reader, size int64) (err error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.names[name] = place{f.Name(), offset, size}
+	s.names[name] = location{f.Name(), offset, size}
 	return nil
 }
 

@@ -90,10 +90,10 @@ func (r *Repository) FindOrigins(ctx context.Context, origins []Origin) ([]Blob,
 		return nil, err
 	}
 	prints := map[[fingerprintBytes]byte]bool{}
-	places := map[Origin]int{}
+	indexes := map[Origin]int{}
 	for i, o := range origins {
 		prints[[fingerprintBytes]byte(originKey(o).appendFingerprint(nil))] = true
-		places[o] = i
+		indexes[o] = i
 	}
 	var mu sync.Mutex
 	blobs := make([]Blob, len(origins))
@@ -109,7 +109,7 @@ func (r *Repository) FindOrigins(ctx context.Context, origins []Origin) ([]Blob,
 			}
 			mu.Lock()
 			for i := range labels {
-				if at, ok := places[labels[i].origin]; ok && labels[i].ref > blobs[at].Ref {
+				if at, ok := indexes[labels[i].origin]; ok && labels[i].ref > blobs[at].Ref {
 					blobs[at] = labels[i].blob()
 				}
 			}

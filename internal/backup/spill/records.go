@@ -7,7 +7,7 @@ import (
 
 // Records is a [Table] whose values are bytes. It is safe for concurrent use.
 type Records struct {
-	places *Table // the offset and the length of each value
+	extents *Table // the offset and the length of each value
 
 	mu     sync.RWMutex
 	values file
@@ -18,7 +18,7 @@ const lengthBits = 20
 // NewRecords returns empty records that last no longer than the process.
 func (d *Dir) NewRecords() *Records {
 	t := d.NewTable()
-	return &Records{places: t, values: file{dir: d, gcm: newGCM(t.secret, "values")}}
+	return &Records{extents: t, values: file{dir: d, gcm: newGCM(t.secret, "values")}}
 }
 
 // Add adds a value of less than 1 MiB to those of a key.
@@ -29,7 +29,7 @@ func (r *Records) Add(key uint64, value []byte) {
 	if f.dir.Err() != nil {
 		return
 	}
-	r.places.Add(Pair{key, uint64(f.size())<<lengthBits | uint64(len(value))})
+	r.extents.Add(Pair{key, uint64(f.size())<<lengthBits | uint64(len(value))})
 	f.unwritten = append(f.unwritten, value...)
 	if len(f.unwritten) >= f.dir.Limit()*pairBytes {
 		f.flush()
@@ -39,7 +39,7 @@ func (r *Records) Add(key uint64, value []byte) {
 // Between is like [Table.Between]. The values of a key have the order in which they were added.
 func (r *Records) Between(first, last uint64) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		for p := range r.places.Between(first, last) {
+		for p := range r.extents.Between(first, last) {
 			value := make([]byte, p.Value%(1<<lengthBits))
 			r.mu.RLock()
 			ok := r.values.readAt(value, int64(p.Value>>lengthBits))

@@ -185,7 +185,7 @@ func newFilter(pairs int64) filter {
 	return make(filter, min(pairs/8+1, maxWords))
 }
 
-func (f filter) place(key uint64) (word, mask uint64) {
+func (f filter) position(key uint64) (word, mask uint64) {
 	key >>= 64 - HashBits
 	word, _ = bits.Mul64(key<<(64-HashBits), uint64(len(f))) // ascends with the keys, so filling is fast
 	return word, 1<<(key%64) | 1<<(key>>6%64) | 1<<(key>>12%64)
@@ -193,7 +193,7 @@ func (f filter) place(key uint64) (word, mask uint64) {
 
 func (f filter) add(key uint64) {
 	if len(f) > 0 {
-		word, mask := f.place(key)
+		word, mask := f.position(key)
 		f[word] |= mask
 	}
 }
@@ -202,6 +202,6 @@ func (f filter) mayHave(first, last uint64) bool {
 	if len(f) == 0 || (first^last)>>(64-HashBits) != 0 {
 		return true
 	}
-	word, mask := f.place(first)
+	word, mask := f.position(first)
 	return f[word]&mask == mask
 }

@@ -19,9 +19,9 @@ const (
 	surgeTimeout = 10 * queueTimeout
 )
 
-// asides counts the places of a queue that are set aside.
+// asides counts the tickets of a queue that are set aside.
 type asides struct {
-	places  int
+	tickets int
 	bytes   int64
 	tenants map[Sender]*asideTenant
 	surge   time.Time // when one has last woken or ended
@@ -29,13 +29,13 @@ type asides struct {
 
 // asideTenant counts those of one tenant.
 type asideTenant struct {
-	of     Sender
-	places int
-	bytes  int64
-	first  chan struct{} // lock, capacity 1: held by the request that gets the next free memory
+	of      Sender
+	tickets int
+	bytes   int64
+	first   chan struct{} // lock, capacity 1: held by the request that gets the next free memory
 }
 
-// aside is the state of a place that is set aside.
+// aside is the state of a ticket that is set aside.
 type aside struct {
 	tenant *asideTenant
 	bytes  int64
@@ -44,58 +44,59 @@ type aside struct {
 
 // SetAside frees the turn and the memory of a request that begins to wait for a server. bytes is
 // what it keeps meanwhile, besides its reservations. SetAside returns false if the tenant of s has
-// too much aside, or the request has no place. Any goroutine may call it, while another one uses p.
-func (q *Queue) SetAside(p *Place, s Sender, bytes int64) bool {
+// too much aside, or the request has no ticket. Any goroutine may call it, while another one uses
+// p.
+func (q *Queue) SetAside(t *Ticket, s Sender, bytes int64) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if p.part == nil {
+	if t.part == nil {
 		return false
 	}
-	if p.aside == nil {
-		bytes += p.bytes - requestBytes
+	if t.aside == nil {
+		bytes += t.bytes - requestBytes
 		if !q.fitsAside(s.tenant(), bytes) {
 			return false
 		}
-		q.stop(p)
-		q.count(p.part, -p.bytes)
-		p.aside = &aside{bytes: bytes}
-		q.aside.add(p.aside, s.tenant())
+		q.stop(t)
+		q.count(t.part, -t.bytes)
+		t.aside = &aside{bytes: bytes}
+		q.aside.add(t.aside, s.tenant())
 		q.admit()
 	}
-	p.aside.asleep = true
+	t.aside.asleep = true
 	return true
 }
 
 // Wake notes that the wait of a request has ended. Any goroutine may call it.
-func (q *Queue) Wake(p *Place) {
+func (q *Queue) Wake(t *Ticket) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if p.aside != nil {
-		p.aside.asleep = false
+	if t.aside != nil {
+		t.aside.asleep = false
 		q.aside.surge = time.Now()
 	}
 }
 
-// IsAside reports whether a place is set aside. Any goroutine may call it.
-func (q *Queue) IsAside(p *Place) bool {
+// IsAside reports whether a ticket is set aside. Any goroutine may call it.
+func (q *Queue) IsAside(t *Ticket) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return p.aside != nil
+	return t.aside != nil
 }
 
 // Aside returns how many requests are set aside, and their memory.
-func (q *Queue) Aside() (places int, bytes int64) {
+func (q *Queue) Aside() (tickets int, bytes int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.aside.places, q.aside.bytes
+	return q.aside.tickets, q.aside.bytes
 }
 
-// Await is [Place.Reserve] for a place that is set aside. It waits for the memory, because all
+// Await is [Ticket.Reserve] for a ticket that is set aside. It waits for the memory, because all
 // that have woken ask for it at the same moment. It returns ErrBusy when ctx ends or stop closes.
-func (p *Place) Await(ctx context.Context, bytes int64, stop <-chan struct{}) error {
-	q := p.queue
+func (t *Ticket) Await(ctx context.Context, bytes int64, stop <-chan struct{}) error {
+	q := t.queue
 	q.mu.Lock()
-	first := p.aside.tenant.first
+	first := t.aside.tenant.first
 	q.mu.Unlock()
 	select {
 	case first <- struct{}{}:
@@ -105,7 +106,7 @@ func (p *Place) Await(ctx context.Context, bytes int64, stop <-chan struct{}) er
 	case <-stop:
 		return ErrBusy
 	}
-	for !q.grow(p, bytes) {
+	for !q.grow(t, bytes) {
 		select {
 		case <-time.After(tickEvery):
 		case <-ctx.Done():
@@ -117,30 +118,30 @@ func (p *Place) Await(ctx context.Context, bytes int64, stop <-chan struct{}) er
 	return nil
 }
 
-// grow finds more memory for a place that is set aside, in either allowance.
-func (q *Queue) grow(p *Place, bytes int64) bool {
+// grow finds more memory for a ticket that is set aside, in either allowance.
+func (q *Queue) grow(t *Ticket, bytes int64) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	switch {
-	case q.fitsAside(p.aside.tenant.of, bytes):
-		q.aside.grow(p.aside, bytes)
-	case !q.bringBack(p, bytes):
+	case q.fitsAside(t.aside.tenant.of, bytes):
+		q.aside.grow(t.aside, bytes)
+	case !q.bringBack(t, bytes):
 		return false
 	}
-	p.bytes += bytes
+	t.bytes += bytes
 	return true
 }
 
 // bringBack counts a request that has woken with the others again, with so many more bytes. It does
 // that only if half of its tenant's memory stays free for new requests.
-func (q *Queue) bringBack(p *Place, more int64) bool {
-	bytes := p.bytes + more
-	if p.aside.asleep || 3*(p.part.above.bytes+bytes) > q.bytes-q.all.bytes-bytes || !q.fitsBoth(more) {
+func (q *Queue) bringBack(t *Ticket, more int64) bool {
+	bytes := t.bytes + more
+	if t.aside.asleep || 3*(t.part.above.bytes+bytes) > q.bytes-q.all.bytes-bytes || !q.fitsBoth(more) {
 		return false
 	}
-	q.aside.remove(p.aside)
-	p.aside = nil
-	q.count(p.part, bytes)
+	q.aside.remove(t.aside)
+	t.aside = nil
+	q.count(t.part, bytes)
 	return true
 }
 
@@ -176,9 +177,9 @@ func (all *asides) add(a *aside, tenant Sender) {
 		all.tenants[tenant] = t
 	}
 	a.tenant = t
-	t.places++
+	t.tickets++
 	t.bytes += a.bytes
-	all.places++
+	all.tickets++
 	all.bytes += a.bytes
 }
 
@@ -190,12 +191,12 @@ func (all *asides) grow(a *aside, bytes int64) {
 
 func (all *asides) remove(a *aside) {
 	t := a.tenant
-	t.places--
-	if t.places == 0 {
+	t.tickets--
+	if t.tickets == 0 {
 		delete(all.tenants, t.of)
 	}
 	t.bytes -= a.bytes
-	all.places--
+	all.tickets--
 	all.bytes -= a.bytes
 	all.surge = time.Now()
 }

@@ -14,8 +14,8 @@
 //	192.0.2.1  ───               1 runs. Nobody knows yet who sent it
 //
 // A request counts as running only while the gateway works on it, and not while it waits for its
-// client or for a server that is away: see [Place.Pause] and [Queue.SetAside]. A request that works
-// for seconds goes back into the queue between its steps: see [Place.Yield].
+// client or for a server that is away: see [Ticket.Pause] and [Queue.SetAside]. A request that
+// works for seconds goes back into the queue between its steps: see [Ticket.Yield].
 package fair
 
 import (
@@ -140,9 +140,9 @@ func New(most int, bytes int64) *Queue {
 // Call it before the first request.
 func (q *Queue) WaitsForServers() { q.least[Reads] *= 4 }
 
-// NewPlaces returns a queue for something of which there are n, such as connections. Requests wait
+// NewFixed returns a queue for something of which there are n, such as connections. Requests wait
 // for as long as their contexts allow.
-func NewPlaces(n int) *Queue {
+func NewFixed(n int) *Queue {
 	return &Queue{most: n, bytes: math.MaxInt64, sweepAt: maxIdle, tenants: map[Sender]*share{},
 		parts: map[Sender]*share{}}
 }
@@ -151,11 +151,11 @@ func NewPlaces(n int) *Queue {
 // request comes from a network.
 func (q *Queue) WatchNetwork() { q.look = (&network{seen: q.looked}).look }
 
-// Place is the place of one request in a queue. The zero value has none. Only one goroutine at a
+// Ticket is the ticket of one request in a queue. The zero value has none. Only one goroutine at a
 // time may use it.
-type Place struct {
+type Ticket struct {
 	queue  *Queue
-	part   *share // nil = no place
+	part   *share // nil = no ticket
 	kind   Kind
 	bytes  int64
 	paused bool
@@ -167,165 +167,165 @@ type Place struct {
 }
 
 // Enter waits until it is the turn of the request. It returns ErrBusy, or the error of ctx. When
-// the request has a place already, it gives that back first: now more is known about its sender.
+// the request has a ticket already, it gives that back first: now more is known about its sender.
 // A request that is set aside stays so, and does not wait.
-func (p *Place) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
+func (t *Ticket) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	q.mu.Lock()
-	if p.aside != nil {
-		p.part.places--
-		p.part = q.find(&s)
-		p.kind = k
-		q.aside.remove(p.aside)
-		q.aside.add(p.aside, s.tenant())
+	if t.aside != nil {
+		t.part.tickets--
+		t.part = q.find(&s)
+		t.kind = k
+		q.aside.remove(t.aside)
+		q.aside.add(t.aside, s.tenant())
 		q.mu.Unlock()
 		return nil
 	}
-	if p.part != nil {
-		q.forget(p)
+	if t.part != nil {
+		q.forget(t)
 	}
 	part := q.find(&s)
 	if !q.reserve(part, requestBytes) {
-		part.places--
+		part.tickets--
 		q.mu.Unlock()
 		return ErrBusy
 	}
-	p.queue = q
-	p.part = part
-	p.kind = k
-	p.bytes = requestBytes
+	t.queue = q
+	t.part = part
+	t.kind = k
+	t.bytes = requestBytes
 	if tenant := part.above; (q.all.waiting == 0 || tenant.running < q.all.line[0].running) && q.free(tenant, k) {
 		q.begin(part, k)
-		p.runs = true
+		t.runs = true
 		q.mu.Unlock()
 		return nil
 	}
 	if q.most == 0 || q.busy != nil && part.first != nil && q.overdue(part.first, time.Now()) {
-		q.forget(p)
+		q.forget(t)
 		q.mu.Unlock()
 		return ErrBusy
 	}
 	w := q.join(part, k)
 	q.mu.Unlock()
-	itsTurn := p.awaitTurn(ctx, w)
+	itsTurn := t.awaitTurn(ctx, w)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if itsTurn {
-		q.take(p)
+		q.take(t)
 		return nil
 	}
-	q.forget(p)
+	q.forget(t)
 	return cmp.Or(ctx.Err(), ErrBusy)
 }
 
 // Reserve counts memory that the request will need until it leaves. A tenant may have as much as is
 // left for all others. So one can take at most half, and there is always something left for the
 // next.
-func (p *Place) Reserve(bytes int64) error {
-	if p.part == nil || bytes <= 0 {
+func (t *Ticket) Reserve(bytes int64) error {
+	if t.part == nil || bytes <= 0 {
 		return nil
 	}
-	q := p.queue
+	q := t.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if p.aside != nil { // since the caller has looked; see Await
-		q.aside.grow(p.aside, bytes)
-	} else if !q.reserve(p.part, bytes) {
+	if t.aside != nil { // since the caller has looked; see Await
+		q.aside.grow(t.aside, bytes)
+	} else if !q.reserve(t.part, bytes) {
 		return ErrBusy
 	}
-	p.bytes += bytes
+	t.bytes += bytes
 	return nil
 }
 
 // Pause lets others run while the request waits for its client.
-func (p *Place) Pause() {
-	if p.part == nil || p.paused {
+func (t *Ticket) Pause() {
+	if t.part == nil || t.paused {
 		return
 	}
-	p.paused = true
-	q := p.queue
+	t.paused = true
+	q := t.queue
 	q.mu.Lock()
-	q.stop(p)
+	q.stop(t)
 	q.admit()
 	q.mu.Unlock()
 }
 
 // Resume ends a pause. It waits for its turn, but not long. A request that is set aside does not
 // wait, and joins the others again if there is ample room.
-func (p *Place) Resume() {
-	if !p.paused {
+func (t *Ticket) Resume() {
+	if !t.paused {
 		return
 	}
-	p.paused = false
-	q := p.queue
+	t.paused = false
+	q := t.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if p.aside != nil && (q.all.waiting > 0 || q.all.running >= q.most/2 || !q.bringBack(p, 0)) {
+	if t.aside != nil && (q.all.waiting > 0 || q.all.running >= q.most/2 || !q.bringBack(t, 0)) {
 		return
 	}
-	if q.all.waiting > 0 && q.running[p.kind] >= q.least[p.kind] {
-		w := q.join(p.part, p.kind)
+	if q.all.waiting > 0 && q.running[t.kind] >= q.least[t.kind] {
+		w := q.join(t.part, t.kind)
 		q.mu.Unlock()
 		itsTurn := await(q, w, time.After(polite))
-		p.waited += time.Since(w.since)
+		t.waited += time.Since(w.since)
 		q.mu.Lock()
 		if itsTurn {
-			q.take(p)
+			q.take(t)
 			return
 		}
 	}
-	q.begin(p.part, p.kind)
-	q.take(p)
+	q.begin(t.part, t.kind)
+	q.take(t)
 }
 
 // Yield lets waiting requests run between two steps of a long request, and waits for its next turn
 // like a new request. The request keeps its memory. Yield returns ErrBusy, or the error of ctx. The
 // request should then end. A request that is set aside has no turn to give.
-func (p *Place) Yield(ctx context.Context) error {
-	if p.part == nil {
+func (t *Ticket) Yield(ctx context.Context) error {
+	if t.part == nil {
 		return nil
 	}
-	q := p.queue
+	q := t.queue
 	q.mu.Lock()
-	if p.aside != nil || q.all.waiting == 0 {
+	if t.aside != nil || q.all.waiting == 0 {
 		q.mu.Unlock()
 		return nil
 	}
-	q.stop(p)
-	w := q.join(p.part, p.kind)
+	q.stop(t)
+	w := q.join(t.part, t.kind)
 	q.mu.Unlock()
-	if !p.awaitTurn(ctx, w) {
+	if !t.awaitTurn(ctx, w) {
 		return cmp.Or(ctx.Err(), ErrBusy)
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.take(p)
+	q.take(t)
 	return nil
 }
 
-// awaitTurn is await for a wait that the request's trace and [Place.Waited] show.
-func (p *Place) awaitTurn(ctx context.Context, w *waiter) bool {
+// awaitTurn is await for a wait that the request's trace and [Ticket.Waited] show.
+func (t *Ticket) awaitTurn(ctx context.Context, w *waiter) bool {
 	span := trace.Of(ctx)
 	begin := span.Now()
-	itsTurn := await(p.queue, w, ctx.Done())
+	itsTurn := await(t.queue, w, ctx.Done())
 	span.Past("wait for a turn", begin).End(nil)
-	p.waited += time.Since(w.since)
+	t.waited += time.Since(w.since)
 	return itsTurn
 }
 
-// Leave gives the place back. It does nothing when there is none.
-func (p *Place) Leave() {
-	if p.part == nil {
+// Leave gives the ticket back. It does nothing when there is none.
+func (t *Ticket) Leave() {
+	if t.part == nil {
 		return
 	}
-	q := p.queue
+	q := t.queue
 	q.mu.Lock()
-	q.forget(p)
+	q.forget(t)
 	q.admit()
 	q.mu.Unlock()
 }
 
 // Waited returns how long the request has waited for its turns.
-func (p *Place) Waited() time.Duration { return p.waited }
+func (t *Ticket) Waited() time.Duration { return t.waited }
 
 // Waiting returns how many requests wait.
 func (q *Queue) Waiting() int {
@@ -351,32 +351,32 @@ func (q *Queue) count(part *share, bytes int64) {
 
 // take gives a request the turn that was begun for it. It passes the turn on if the request was set
 // aside meanwhile.
-func (q *Queue) take(p *Place) {
-	p.runs = true
-	if p.aside != nil {
-		q.stop(p)
+func (q *Queue) take(t *Ticket) {
+	t.runs = true
+	if t.aside != nil {
+		q.stop(t)
 		q.admit()
 	}
 }
 
 // stop ends the turn of a request, if it has one.
-func (q *Queue) stop(p *Place) {
-	if p.runs {
-		p.runs = false
-		q.end(p.part, p.kind)
+func (q *Queue) stop(t *Ticket) {
+	if t.runs {
+		t.runs = false
+		q.end(t.part, t.kind)
 	}
 }
 
-// forget ends the place of a request that does not wait for a turn.
-func (q *Queue) forget(p *Place) {
-	q.stop(p)
-	p.part.places--
-	if p.aside != nil {
-		q.aside.remove(p.aside)
+// forget ends the ticket of a request that does not wait for a turn.
+func (q *Queue) forget(t *Ticket) {
+	q.stop(t)
+	t.part.tickets--
+	if t.aside != nil {
+		q.aside.remove(t.aside)
 	} else {
-		q.count(p.part, -p.bytes)
+		q.count(t.part, -t.bytes)
 	}
-	*p = Place{waited: p.waited}
+	*t = Ticket{waited: t.waited}
 }
 
 // free reports whether one more request of a tenant may run.
@@ -526,7 +526,7 @@ func (q *Queue) end(part *share, k Kind) {
 	}
 }
 
-// find returns the part of a sender, with one more place.
+// find returns the part of a sender, with one more ticket.
 func (q *Queue) find(s *Sender) *share {
 	part := q.parts[*s]
 	if part == nil {
@@ -542,7 +542,7 @@ func (q *Queue) find(s *Sender) *share {
 		part = &share{above: tenant, at: -1}
 		q.parts[*s] = part
 	}
-	part.places++
+	part.tickets++
 	return part
 }
 
@@ -550,7 +550,7 @@ func (q *Queue) find(s *Sender) *share {
 func (q *Queue) sweep() {
 	used := map[*share]bool{}
 	for key, part := range q.parts {
-		if part.places == 0 {
+		if part.tickets == 0 {
 			delete(q.parts, key)
 		} else {
 			used[part.above] = true

@@ -17,7 +17,7 @@ type share struct {
 	bytes int64 // of memory; a part does not count them
 
 	// Only of a part:
-	places      int // requests, also paused ones
+	tickets     int // requests, also paused ones
 	first, last *waiter
 }
 

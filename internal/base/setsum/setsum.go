@@ -19,14 +19,14 @@ import (
 
 // Sums are the sums of all cells. They are safe for concurrent use.
 type Sums struct {
-	place, value maphash.Seed
-	cells        []atomic.Uint64
-	added        atomic.Int64 // elements of the first set
+	position, value maphash.Seed
+	cells           []atomic.Uint64
+	added           atomic.Int64 // elements of the first set
 }
 
 // New returns sums in n cells. Each one uses 8 bytes.
 func New(n int) *Sums {
-	return &Sums{place: maphash.MakeSeed(), value: maphash.MakeSeed(), cells: make([]atomic.Uint64, n)}
+	return &Sums{position: maphash.MakeSeed(), value: maphash.MakeSeed(), cells: make([]atomic.Uint64, n)}
 }
 
 // Add counts an element of the first set. Elements are equal if their keys and details are. The
@@ -56,7 +56,9 @@ func (s *Sums) Same() bool {
 }
 
 // Cell returns the number of the cell that a key belongs to.
-func (s *Sums) Cell(key []byte) int { return int(maphash.Bytes(s.place, key) % uint64(len(s.cells))) }
+func (s *Sums) Cell(key []byte) int {
+	return int(maphash.Bytes(s.position, key) % uint64(len(s.cells)))
+}
 
 // Differs reports whether the sets differ in a cell.
 func (s *Sums) Differs(cell int) bool { return s.cells[cell].Load() != 0 }

@@ -45,7 +45,7 @@ func (w Watcher) read() survey.Health {
 		h.AddSpace(free, size)
 	}
 	if err != nil {
-		h.Problems = append(h.Problems, health.StoreUnreadable(health.Place{}, err))
+		h.Problems = append(h.Problems, health.StoreUnreadable(health.Environment{}, err))
 	}
 	return h
 }

@@ -29,7 +29,7 @@ type Inquiry struct {
 	// AskReplicas returns an error or nil for each replica of the configuration. It may be nil.
 	AskReplicas func(ctx context.Context, s *configuration.State) []error
 
-	// Dir and Spell are for the commands in the advice, as in [health.Place].
+	// Dir and Spell are for the commands in the advice, as in [health.Environment].
 	Dir   string
 	Spell func(command string) string
 }
@@ -82,7 +82,7 @@ type survey struct {
 // run gathers the facts, and judges them. earlier is the pass before this one, or nil.
 func (s *survey) run(ctx context.Context, now time.Time, earlier *survey) (Health, error) {
 	begun := time.Now()
-	s.facts = health.Facts{Now: now, Place: health.Place{Supervisor: s.Supervisor, Dir: s.Dir, Spell: s.Spell}}
+	s.facts = health.Facts{Now: now, Env: health.Environment{Supervisor: s.Supervisor, Dir: s.Dir, Spell: s.Spell}}
 	if err := s.readFiles(); err != nil {
 		return Health{}, err
 	}

@@ -11,15 +11,15 @@ import (
 // in the lane of its account. So a busy account delays those of other lanes by one derivation.
 type deriveLimiter struct {
 	running chan struct{}
-	lanes   [64]struct{ places, first chan struct{} }
+	lanes   [64]struct{ waiting, first chan struct{} }
 }
 
-const lanePlaces = 32
+const laneCapacity = 32
 
 func newDeriveLimiter() *deriveLimiter {
 	l := &deriveLimiter{running: make(chan struct{}, 1)}
 	for i := range l.lanes {
-		l.lanes[i].places = make(chan struct{}, lanePlaces)
+		l.lanes[i].waiting = make(chan struct{}, laneCapacity)
 		l.lanes[i].first = make(chan struct{}, 1)
 	}
 	return l
@@ -29,8 +29,8 @@ func newDeriveLimiter() *deriveLimiter {
 func (l *deriveLimiter) run(ctx context.Context, account entity.ID, f func() error) error {
 	lane := &l.lanes[uint64(account)%uint64(len(l.lanes))]
 	select {
-	case lane.places <- struct{}{}:
-		defer func() { <-lane.places }()
+	case lane.waiting <- struct{}{}:
+		defer func() { <-lane.waiting }()
 	default:
 		return s3.ErrSlowDown.With("Too many encrypted admin requests are waiting at this gateway. Try again later.")
 	}

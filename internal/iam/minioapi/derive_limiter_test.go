@@ -28,9 +28,9 @@ func TestDeriveLimiter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limiter := newDeriveLimiter()
 		next := make(chan struct{})
-		begun := make(chan entity.ID, 2*lanePlaces)
+		begun := make(chan entity.ID, 2*laneCapacity)
 		ctx, cancel := context.WithCancel(t.Context())
-		for _, account := range append(slices.Repeat([]entity.ID{1}, lanePlaces), 2) {
+		for _, account := range append(slices.Repeat([]entity.ID{1}, laneCapacity), 2) {
 			go func() {
 				_ = limiter.run(ctx, account, func() error {
 					begun <- account

@@ -34,8 +34,8 @@ func Repairs(fsys fsbackend.FS, volume cluster.ServiceID) *metrics.Slow {
 
 // RepairSamples returns the metrics that [Repairs] exports.
 func RepairSamples(r discovery.Repairs) (all []metrics.Sample) {
-	type place struct{ host, file string }
-	add := func(values map[place]int64, s metrics.Sample) {
+	type location struct{ host, file string }
+	add := func(values map[location]int64, s metrics.Sample) {
 		for p, n := range values {
 			s.Kind = gauge
 			s.Value = number(n)
@@ -43,15 +43,15 @@ func RepairSamples(r discovery.Repairs) (all []metrics.Sample) {
 			all = append(all, s)
 		}
 	}
-	repaired := map[place]int64{}
-	last := map[place]int64{}
-	unrepaired := map[place]int64{}
+	repaired := map[location]int64{}
+	last := map[location]int64{}
+	unrepaired := map[location]int64{}
 	for _, f := range r.Files {
-		p := place{f.HostName(), f.File}
+		p := location{f.HostName(), f.File}
 		repaired[p], last[p] = repaired[p]+f.Objects, max(last[p], f.Time.Unix())
 	}
 	for _, o := range r.Unrepaired {
-		unrepaired[place{o.HostName(), o.File}]++
+		unrepaired[location{o.HostName(), o.File}]++
 	}
 	add(repaired, metrics.Sample{Name: "ostor_repaired_objects",
 		Help: "objects whose damage in a file was repaired; shown for 30 days"})

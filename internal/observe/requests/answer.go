@@ -102,17 +102,17 @@ func (a *Answer) Finish(q *Question) {
 // withoutRepeats keeps each request once. A gateway can be reached twice, and a request can be in
 // memory and in a log. The copy from memory wins, because it has the reason and the times.
 func withoutRepeats(list []Request) []Request {
-	places := make(map[string]int, len(list))
+	indexes := make(map[string]int, len(list))
 	kept := list[:0]
 	for i := range list {
 		r := &list[i]
-		place, isRepeat := places[r.ID]
+		index, isRepeat := indexes[r.ID]
 		switch {
 		case !isRepeat:
-			places[r.ID] = len(kept)
+			indexes[r.ID] = len(kept)
 			kept = append(kept, *r)
 		case r.Spent != (Spent{}):
-			kept[place] = *r
+			kept[index] = *r
 		}
 	}
 	return kept

@@ -119,7 +119,7 @@ func (l *Log) findWatch(q *Question, now time.Time) *watch {
 	if i := slices.IndexFunc(l.watches, q.isFor); i >= 0 {
 		return l.watches[i]
 	}
-	if !l.hasPlaceFor(q.Scope.party()) {
+	if !l.hasRoomFor(q.Scope.party()) {
 		return nil
 	}
 	w := &watch{name: q.Query.Watch, begun: now, asked: now}
@@ -130,7 +130,7 @@ func (l *Log) findWatch(q *Question, now time.Time) *watch {
 
 func (q *Question) isFor(w *watch) bool { return w.name == q.Query.Watch && w.scope == q.Scope }
 
-func (l *Log) hasPlaceFor(p party) bool {
+func (l *Log) hasRoomFor(p party) bool {
 	own := 0
 	all := 0
 	for _, w := range l.watches {

@@ -191,7 +191,7 @@ type repairLine struct {
 }
 
 func (d *Log) line(r *objserver.Repair, id string, state audit.State) audit.Entry {
-	e := audit.Entry{ID: id, State: state, Via: audit.ViaRepair, Address: "ostor@" + d.place(r.File).HostName(),
+	e := audit.Entry{ID: id, State: state, Via: audit.ViaRepair, Address: "ostor@" + d.location(r.File).HostName(),
 		Action: "repair-object", Subject: r.Object.String()}
 	about := repairLine{Object: r.Object.String(), Service: d.o.Server, Files: r.Files, Damage: r.Err.Error(),
 		Bytes: r.Bytes}
@@ -221,8 +221,8 @@ func (d *Log) addLines(ctx context.Context, lines []audit.Entry) {
 	}
 }
 
-func (d *Log) place(file string) discovery.DamagePlace {
-	return discovery.DamagePlace{File: file, Host: d.o.Host, Hostname: d.o.HostName,
+func (d *Log) location(file string) discovery.DamageLocation {
+	return discovery.DamageLocation{File: file, Host: d.o.Host, Hostname: d.o.HostName,
 		Time: time.Now().UTC().Truncate(time.Second)}
 }
 
@@ -235,14 +235,14 @@ func (d *Log) updateRecord(repairs []*objserver.Repair) error {
 	for _, r := range repairs {
 		switch {
 		case isLasting(r):
-			record.AddUnrepaired(discovery.UnrepairedObject{DamagePlace: d.place(r.File), Name: nameOf(r),
+			record.AddUnrepaired(discovery.UnrepairedObject{DamageLocation: d.location(r.File), Name: nameOf(r),
 				Object: r.Names[0].Object.String(), Reason: r.Failure.Error()})
 		case r.Failure == nil && r.Err != nil:
-			var places []discovery.DamagePlace
+			var locations []discovery.DamageLocation
 			for _, file := range r.Files {
-				places = append(places, d.place(file))
+				locations = append(locations, d.location(file))
 			}
-			record.AddRepaired(nameOf(r), places...)
+			record.AddRepaired(nameOf(r), locations...)
 			for _, name := range r.Names {
 				record.RemoveUnrepaired(name.Object.String())
 			}

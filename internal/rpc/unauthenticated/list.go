@@ -26,7 +26,7 @@ type entry struct {
 }
 
 // New returns a list for up to places connections. It closes each of them after limit.
-func New(places int, limit time.Duration) *List { return &List{max: places, time: limit} }
+func New(capacity int, limit time.Duration) *List { return &List{max: capacity, time: limit} }
 
 // Enter gives a connection a place. When there is none, it makes one with CloseOne. The caller
 // calls leave when the client has authenticated, or the connection has ended.

@@ -10,7 +10,7 @@ import (
 // TestPlacesOfLargeAnswers checks that an account blocks nobody else, until all places are taken.
 func TestPlacesOfLargeAnswers(t *testing.T) {
 	t.Parallel()
-	var p answerPlaces
+	var p answerLimiter
 	brief, cancel := context.WithCancel(t.Context())
 	cancel()
 	want := func(s requests.Scope, free bool) func() {

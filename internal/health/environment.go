@@ -7,8 +7,8 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// Place is where advice will be followed.
-type Place struct {
+// Environment is where advice will be followed.
+type Environment struct {
 	Supervisor Supervisor
 	Dir        string // of the store; without it, commands have the word DIR
 	// Spell returns how a shell of this host calls one of our own commands, such as "ostor ctl
@@ -18,9 +18,9 @@ type Place struct {
 
 // Command returns a command line that is safe to paste. name is the constant beginning, such as
 // "ostor cluster remove". Each argument is quoted if a shell needs that.
-func (p Place) Command(name string, args ...string) string {
-	if p.Spell != nil {
-		name = p.Spell(name)
+func (env Environment) Command(name string, args ...string) string {
+	if env.Spell != nil {
+		name = env.Spell(name)
 	}
 	words := []string{name}
 	for _, arg := range args {
@@ -30,21 +30,21 @@ func (p Place) Command(name string, args ...string) string {
 }
 
 // OnStore is Command for a command whose first argument is the directory of the store.
-func (p Place) OnStore(name string, args ...string) string {
-	return p.Command(name, append([]string{cmp.Or(p.Dir, "DIR")}, args...)...)
+func (env Environment) OnStore(name string, args ...string) string {
+	return env.Command(name, append([]string{cmp.Or(env.Dir, "DIR")}, args...)...)
 }
 
 // recorded returns a command line that another process has quoted and left on the mount.
-func (p Place) recorded(line string) string {
+func (env Environment) recorded(line string) string {
 	words := strings.SplitN(line, " ", 3)
 	if len(words) < 3 || words[0] != "ostor" {
 		return line
 	}
-	return p.Command(words[0]+" "+words[1]) + " " + words[2]
+	return env.Command(words[0]+" "+words[1]) + " " + words[2]
 }
 
 // store names the directory of the store in a sentence.
-func (p Place) store() string { return escape.Word(cmp.Or(p.Dir, "DIR")) }
+func (env Environment) store() string { return escape.Word(cmp.Or(env.Dir, "DIR")) }
 
 // Supervisor says what starts the processes of ostor, so that advice fits the place.
 type Supervisor int
@@ -76,42 +76,42 @@ func (s Supervisor) Log(host string) string {
 	case SystemdAgent:
 		return "journalctl -u ostor-agentd, on " + cmp.Or(host, "its host")
 	case Kubernetes:
-		return Place{}.Command("kubectl logs", cmp.Or(host, "POD"))
+		return Environment{}.Command("kubectl logs", cmp.Or(host, "POD"))
 	}
 	return "the output of ostor on " + cmp.Or(host, "its host")
 }
 
 // Restart says how to start ostor on a host again, whether it has ended or hangs.
-func (p Place) Restart(host string) string {
-	switch p.Supervisor {
+func (env Environment) Restart(host string) string {
+	switch env.Supervisor {
 	case SystemdServe:
 		return "run systemctl restart ostor"
 	case SystemdAgent:
 		return "run systemctl restart ostor-agentd (on that host)"
 	case Kubernetes:
-		return "run " + p.Command("kubectl delete pod", cmp.Or(host, "POD")) + ", and Kubernetes replaces it"
+		return "run " + env.Command("kubectl delete pod", cmp.Or(host, "POD")) + ", and Kubernetes replaces it"
 	}
 	return "stop ostor on that host, and start it again"
 }
 
 // start is the advice for a store on which nothing runs.
-func (p Place) start() string {
-	switch p.Supervisor {
+func (env Environment) start() string {
+	switch env.Supervisor {
 	case SystemdServe:
 		return "ostor does not run. Start it with systemctl start ostor. If it stops again, look for the cause " +
-			"in " + p.Supervisor.Log("")
+			"in " + env.Supervisor.Log("")
 	case SystemdAgent:
 		return "no agent runs. On every host, run systemctl start ostor-agentd"
 	case Kubernetes:
-		return "no pod serves yet. Run kubectl get pods, and look for the cause in " + p.Supervisor.Log("")
+		return "no pod serves yet. Run kubectl get pods, and look for the cause in " + env.Supervisor.Log("")
 	}
-	return "nothing serves this store. Run " + p.OnStore("ostor serve") + ", or start the agents if it is a " +
+	return "nothing serves this store. Run " + env.OnStore("ostor serve") + ", or start the agents if it is a " +
 		"cluster. If the server already runs on another host, ask for the status there"
 }
 
 // whileStopped returns the advice to run a command that needs a stopped store.
-func (p Place) whileStopped(command string) string {
-	switch p.Supervisor {
+func (env Environment) whileStopped(command string) string {
+	switch env.Supervisor {
 	case SystemdServe:
 		return "run systemctl stop ostor, then " + command + ", then systemctl start ostor"
 	case SystemdAgent:
@@ -124,9 +124,9 @@ func (p Place) whileStopped(command string) string {
 }
 
 // acceptMount says how to accept the risk of an unsafe mount.
-func (p Place) acceptMount(host string) string {
+func (env Environment) acceptMount(host string) string {
 	const line = "add the line accept-unsafe-mount: true to /etc/ostor/ostor.yaml"
-	switch p.Supervisor {
+	switch env.Supervisor {
 	case SystemdServe:
 		return line + ", and run systemctl restart ostor"
 	case SystemdAgent:

@@ -7,8 +7,8 @@ import (
 	"ostor/internal/observe/requests"
 )
 
-// answerPlaces has the places for large answers. The zero value has all of them free.
-type answerPlaces struct {
+// answerLimiter has the places for large answers. The zero value has all of them free.
+type answerLimiter struct {
 	mu        sync.Mutex
 	taken     map[requests.ID]bool // by account; 0 stands for all operators
 	customers int
@@ -16,7 +16,7 @@ type answerPlaces struct {
 }
 
 // take waits for a place, and reports false if ctx ends first.
-func (p *answerPlaces) take(ctx context.Context, s requests.Scope) (leave func(), ok bool) {
+func (p *answerLimiter) take(ctx context.Context, s requests.Scope) (leave func(), ok bool) {
 	owner := s.Account
 	if s.Operator {
 		owner = 0
@@ -35,7 +35,7 @@ func (p *answerPlaces) take(ctx context.Context, s requests.Scope) (leave func()
 }
 
 // try takes a place and returns nil, or returns a channel that says when to try again.
-func (p *answerPlaces) try(owner requests.ID) <-chan struct{} {
+func (p *answerLimiter) try(owner requests.ID) <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.taken[owner] || owner != 0 && p.customers == largeAnswers {
@@ -54,7 +54,7 @@ func (p *answerPlaces) try(owner requests.ID) <-chan struct{} {
 	return nil
 }
 
-func (p *answerPlaces) leave(owner requests.ID) {
+func (p *answerLimiter) leave(owner requests.ID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.taken, owner)
