@@ -147,8 +147,8 @@ type Config struct {
 	PublicURL string `mapstructure:"public-url"`
 	SignOn    string `mapstructure:"sign-on"` // file that describes single sign-on to the console; "" = none
 
-	// Origins is no setting. It says which settings come from the host, and which from the cluster.
-	Origins settings.Origins `mapstructure:"-"`
+	// Sources is no setting. It says which settings come from the host, and which from the cluster.
+	Sources settings.Sources `mapstructure:"-"`
 }
 
 // Unclear is a value in a configuration file that programs read in different ways.

@@ -15,17 +15,17 @@ import (
 
 // A copy of a running service has files of different moments. The copy can start, because each file
 // is valid, but some names may have lost their bytes. So each service has a note that identifies
-// its files (discovery.Origin), and each start compares the files with the note.
+// its files (discovery.FileIdentity), and each start compares the files with the note.
 
-// findOrigin returns the note for the files of a service. Call it before the claim. changed is
-// false when the present note is right.
-func (e *Env) findOrigin(id cluster.ServiceID) (now discovery.Origin, changed bool, err error) {
+// findFileIdentity returns the note for the files of a service. Call it before the claim. changed
+// is false when the present note is right.
+func (e *Env) findFileIdentity(id cluster.ServiceID) (now discovery.FileIdentity, changed bool, err error) {
 	var st unix.Stat_t
 	if err := unix.Lstat(filepath.Join(e.Path, discovery.VolumeFile(id)), &st); err != nil {
 		return now, false, err
 	}
-	now = discovery.Origin{Inode: st.Ino, Changed: st.Ctim.Nano()}
-	noted, err := discovery.ReadOrigin(e.FS, id)
+	now = discovery.FileIdentity{Inode: st.Ino, Changed: st.Ctim.Nano()}
+	noted, err := discovery.ReadFileIdentity(e.FS, id)
 	switch {
 	case fault.KindOf(err) == fault.NotFound:
 		return now, true, nil
@@ -41,24 +41,24 @@ func (e *Env) findOrigin(id cluster.ServiceID) (now discovery.Origin, changed bo
 
 // IsCopy reports whether the files of a service were copied, and have had no owner since.
 func (e *Env) IsCopy(id cluster.ServiceID) bool {
-	now, _, err := e.findOrigin(id)
-	noted, unnoted := discovery.ReadOrigin(e.FS, id)
+	now, _, err := e.findFileIdentity(id)
+	noted, unnoted := discovery.ReadFileIdentity(e.FS, id)
 	return err == nil && unnoted == nil && now.IsCopyOf(noted)
 }
 
 // IsUnservedCopy reports whether the files of a service were copied while it ran, and have had no
 // owner since.
 func (e *Env) IsUnservedCopy(id cluster.ServiceID) bool {
-	o, changed, err := e.findOrigin(id)
+	o, changed, err := e.findFileIdentity(id)
 	return err == nil && changed && o.Suspect
 }
 
-// noteOrigin writes the note of a service that this process owns. If the files are a copy that
-// needs a check, it warns, and marks the volume for its status. Errors are only logged: the service
-// does not depend on the note.
-func (e *Env) noteOrigin(volume, id cluster.ServiceID, o discovery.Origin, changed bool, err error) {
+// noteFileIdentity writes the note of a service that this process owns. If the files are a copy
+// that needs a check, it warns, and marks the volume for its status. Errors are only logged: the
+// service does not depend on the note.
+func (e *Env) noteFileIdentity(volume, id cluster.ServiceID, o discovery.FileIdentity, changed bool, err error) {
 	if err == nil && changed {
-		err = discovery.PublishOrigin(e.FS, id, e.Host.ID, o)
+		err = discovery.PublishFileIdentity(e.FS, id, e.Host.ID, o)
 	}
 	if err != nil {
 		e.Log.Warn("cannot check whether the files are a copy", logkey.Service, id.String(), logkey.Error, err)
@@ -78,13 +78,13 @@ func (e *Env) noteOrigin(volume, id cluster.ServiceID, o discovery.Origin, chang
 // problem.
 func (e *Env) TrustCopies(v discovery.Volume) error {
 	for _, id := range append(v.Objects(), v.Names...) {
-		o, err := discovery.ReadOrigin(e.FS, id)
+		o, err := discovery.ReadFileIdentity(e.FS, id)
 		if err != nil && fault.KindOf(err) != fault.NotFound {
 			return err
 		}
 		if o.Suspect {
 			o.Suspect = false
-			if err := discovery.PublishOrigin(e.FS, id, e.Host.ID, o); err != nil {
+			if err := discovery.PublishFileIdentity(e.FS, id, e.Host.ID, o); err != nil {
 				return err
 			}
 		}

@@ -270,7 +270,7 @@ func (e *Env) acquireBy(ctx context.Context, id cluster.ServiceID, past discover
 		return nil, err
 	}
 	log := e.Log.With(logkey.Service, id.String())
-	origin, changed, originErr := e.findOrigin(id)
+	identity, changed, identityErr := e.findFileIdentity(id)
 	hostname, _ := os.Hostname()
 	l, err := lease.Acquire(ctx, lease.Options{
 		FS: e.FS, Dir: discovery.ServiceDir(id), After: uint64(past.Generation),
@@ -291,7 +291,7 @@ func (e *Env) acquireBy(ctx context.Context, id cluster.ServiceID, past discover
 			return nil, errors.Join(err, l.Abandon(ctx, err))
 		}
 	}
-	e.noteOrigin(past.Volume, id, origin, changed, originErr)
+	e.noteFileIdentity(past.Volume, id, identity, changed, identityErr)
 	return l, nil
 }
 

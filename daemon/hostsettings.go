@@ -22,7 +22,7 @@ import (
 func (c *Config) completePorts() {
 	complete := func(name, host string, address *string) {
 		if settings.IsPort(*address) {
-			c.Origins.Ports = append(c.Origins.Ports, name)
+			c.Sources.Ports = append(c.Sources.Ports, name)
 			*address = net.JoinHostPort(host, *address)
 		}
 	}
@@ -70,7 +70,7 @@ func (c *Config) clusterAddress() string {
 // checkClusterSettings keeps a server from running without the settings of its cluster. It reads
 // them before it opens the store, and the file system may have been mounted in between.
 func (e *Env) checkClusterSettings() error {
-	if !e.Config.Origins.Unread {
+	if !e.Config.Sources.Unread {
 		return nil
 	}
 	s, err := discovery.LoadSettings(e.FS)
@@ -90,7 +90,7 @@ const s3KeyVariable = "AWS_ACCESS_KEY_ID"
 // worked, because the storage may be full. The returned function withdraws the report.
 func (p *Process) reportSettings(ctx context.Context, hostname string) (withdraw func()) {
 	report := stored.Report{Host: p.Host.ID, Name: hostname,
-		Settings: stored.Describe(settings.FieldsOf(&p.Config), p.Config.Origins)}
+		Settings: stored.Describe(settings.FieldsOf(&p.Config), p.Config.Sources)}
 	if strings.Contains(p.Config.BackupDir, "://") && os.Getenv(s3KeyVariable) != "" {
 		report.Variables = []string{s3KeyVariable}
 	}

@@ -36,7 +36,7 @@ func newMovingStore(t *testing.T) *movingStore {
 	s := newStoppedService(t, cluster.TypeObject)
 	m := &movingStore{stoppedService: s, source: s.fsys, target: memfs.New()}
 	// Real files have this note. Those in memory have no inodes, so the server cannot write it.
-	must.Succeed(t, discovery.PublishOrigin(m.source, m.id, 1, discovery.Origin{Inode: 1, Changed: 1}))
+	must.Succeed(t, discovery.PublishFileIdentity(m.source, m.id, 1, discovery.FileIdentity{Inode: 1, Changed: 1}))
 	return m
 }
 

@@ -15,7 +15,7 @@
 //	volumes/<id>/orphans/*        how many orphans each object server found: TallyOrphans
 //	services/<id>/volume          the volume of the service
 //	services/<id>/host            the host that runs the service, for people and tools
-//	services/<id>/origin          which files these are, so that a copy is noticed: Origin
+//	services/<id>/origin          which files these are, so that a copy is noticed: FileIdentity
 //	services/<id>/room.<host>     exists while a start checks for free space: TryRoom
 //	services/<id>/gen/<g>.claim   proof of ownership (package lease); only the names matter here
 //	services/<id>/gen/<g>/owner   where generation g answers: Owner

@@ -65,8 +65,8 @@ var controlFiles = []struct {
 	{"backup-maker", runnerKind, sampleRunner(), func(b []byte) (any, error) { return decodeBackupRunner(b) }},
 	{"backup-failure", failureKind, sampleFailure(), func(b []byte) (any, error) { return decodeBackupFailure(b) }},
 	{"repairs", repairsKind, sampleRepairs(), func(b []byte) (any, error) { return decodeRepairRecord(b) }},
-	{"origin", originKind, Origin{Inode: 1099511627790, Changed: 1790000000123456789, Suspect: true},
-		func(b []byte) (any, error) { return DecodeOrigin(b) }},
+	{"origin", fileIdentityKind, FileIdentity{Inode: 1099511627790, Changed: 1790000000123456789, Suspect: true},
+		func(b []byte) (any, error) { return DecodeFileIdentity(b) }},
 }
 
 func decodeHeartbeat(b []byte) (any, error) {
@@ -162,7 +162,7 @@ func TestReadersNameTheFile(t *testing.T) {
 			return err
 		}},
 		{ServiceDir(ns0) + "/origin", func() error {
-			_, err := ReadOrigin(fsys, ns0)
+			_, err := ReadFileIdentity(fsys, ns0)
 			return err
 		}},
 		{heartbeatDir(host) + "/0000000042", func() error {

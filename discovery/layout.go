@@ -22,10 +22,10 @@ const (
 )
 
 const (
-	claimSuffix = ".claim" // package lease makes these files
-	hostName    = "host"
-	volumeName  = "volume"
-	originName  = "origin"
+	claimSuffix      = ".claim" // package lease makes these files
+	hostName         = "host"
+	volumeName       = "volume"
+	fileIdentityName = "origin"
 )
 
 // ServiceDir returns the directory of a service: services/<16hex>.

@@ -37,7 +37,7 @@ type call struct {
 	body        conn.Body              // the body as the client sends it
 	sig         *s3.Signature          // set by authenticate; nil for an anonymous request
 	bkt         *cluster.Bucket        // not modified; nil for operations on the account
-	origin      origin                 // of the versions that the request writes
+	source      versionSource          // of the versions that the request writes
 	inside      bool                   // the gateway itself sends the request, see serveOwn
 	ticket      fair.Ticket            // in the queue of the gateway: enter
 	held        held.Request           // lets the calls of a client's request wait for a service

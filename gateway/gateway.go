@@ -180,7 +180,7 @@ func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, 
 	start := time.Now()
 	number, id := g.ids.next()
 	ctx, span := g.recorder.tracer.Request(logkey.WithRequestID(r.Context(), number), r.Header)
-	c := &call{g: g, id: id, size: -1, span: span, origin: fromClient{}}
+	c := &call{g: g, id: id, size: -1, span: span, source: fromClient{}}
 	c.req = *r.WithContext(g.admission.held.Admit(ctx, &c.held, &c.ticket, r.TLS != nil))
 	c.r = &c.req
 	c.w = &response{ResponseWriter: w, now: time.Now, ticket: &c.ticket, held: &c.held}

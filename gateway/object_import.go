@@ -22,7 +22,7 @@ import (
 // headers, so only the size of an entry limits these. Policies, quotas and object lock hold. Nobody
 // hears of these versions, because they are not new.
 
-// fromImport is the [origin] of an import: what its headers say about the version.
+// fromImport is the [source] of an import: what its headers say about the version.
 type fromImport struct {
 	time      time.Time
 	from      cluster.Imported
@@ -72,7 +72,7 @@ func (c *call) authorizeImport() error {
 	case c.bkt.Versioning == cluster.Unversioned:
 		return s3.ErrInvalidBucketState.With("Only a bucket with versioning can have versions with ids.")
 	}
-	c.origin = i
+	c.source = i
 	return nil
 }
 
@@ -139,7 +139,7 @@ func generationOf(v string) uint64 {
 
 // isGivenETag reports whether the request imports content with its ETag, which saves the MD5.
 func (c *call) isGivenETag() bool {
-	i, ok := c.origin.(*fromImport)
+	i, ok := c.source.(*fromImport)
 	return ok && i.givenETag != ""
 }
 

@@ -31,15 +31,15 @@ func (c *call) createPlanned(
 		Reserved: plan.reserved,
 	}
 	var copies []cluster.Note
-	r.Entry.ETag = c.origin.etag(e.ETag)
-	r.Entry.Attrs, copies = c.origin.annotate(c, e)
+	r.Entry.ETag = c.source.etag(e.ETag)
+	r.Entry.Attrs, copies = c.source.annotate(c, e)
 	r.Notes = append(r.Notes, copies...)
 	if err := c.followOwner(&r.Entry); err != nil {
 		return cluster.Entry{}, err
 	}
 	created, err := c.g.content.Create(ctx, to, r, kept)
 	if err != nil {
-		return c.origin.repeated(ctx, c, to.Names, e.Size, r.Entry.ETag, nameLock(err))
+		return c.source.repeated(ctx, c, to.Names, e.Size, r.Entry.ETag, nameLock(err))
 	}
 	c.g.report(r.Notes, r.Bucket, c.key)
 	return created, nil
@@ -72,14 +72,15 @@ func (c *call) writeCondition() (cluster.Condition, error) {
 	return c.parseWriteCondition()
 }
 
-// origin is where the versions that a request writes come from: from its client, from another
-// bucket (object_replica.go) or from another store (object_import.go). authorize chooses it.
-type origin interface {
+// versionSource is where the versions that a request writes come from: from its client, from
+// another bucket (object_replica.go) or from another store (object_import.go). authorize chooses
+// it.
+type versionSource interface {
 	// written returns when the original was written, or the zero time if there is no original.
 	written() time.Time
 	// etag returns the ETag of a version. computed is the ETag of its content.
 	etag(computed string) string
-	// annotate returns the attributes of a new version with the attributes that its origin adds,
+	// annotate returns the attributes of a new version with the attributes that its source adds,
 	// and the notes that cause its replication.
 	annotate(c *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note)
 	// repeated is called when a version with this size (negative = any) and ETag could not be
@@ -87,7 +88,7 @@ type origin interface {
 	repeated(ctx context.Context, c *call, ns cluster.Keys, size int64, etag string, err error) (cluster.Entry, error)
 }
 
-// fromClient is the origin of new data.
+// fromClient is the source of new data.
 type fromClient struct{}
 
 func (fromClient) written() time.Time          { return time.Time{} }
@@ -107,7 +108,7 @@ func (fromClient) repeated(_ context.Context, _ *call, _ cluster.Keys, _ int64, 
 }
 
 func (c *call) isImport() bool {
-	_, ok := c.origin.(*fromImport)
+	_, ok := c.source.(*fromImport)
 	return ok
 }
 
@@ -117,11 +118,11 @@ func (c *call) isReplica() bool {
 }
 
 // hasOriginal reports whether the request is a replica or an import.
-func (c *call) hasOriginal() bool { return c.origin != nil && c.origin != fromClient{} }
+func (c *call) hasOriginal() bool { return c.source != nil && c.source != fromClient{} }
 
 // modified returns the time of the version that the request writes.
 func (c *call) modified() time.Time {
-	if t := c.origin.written(); !t.IsZero() {
+	if t := c.source.written(); !t.IsZero() {
 		return t
 	}
 	return c.g.modified()

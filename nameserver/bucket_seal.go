@@ -71,7 +71,7 @@ func (s *Server) enqueueBucket(tx *store.Tx, id cluster.BucketID) error {
 	if err != nil {
 		return err
 	}
-	g := table.Garbage{Kind: table.GarbageBucket, Origin: table.OriginVersion, Due: s.now(), Bucket: id}
+	g := table.Garbage{Kind: table.GarbageBucket, Source: table.FromVersion, Due: s.now(), Bucket: id}
 	if !empty {
 		g.Due += s.delayMs()
 	}

@@ -20,7 +20,7 @@ func (c *checker) queue() error {
 		}
 		switch g.Kind {
 		case table.GarbageLink:
-			c.queuedLink(cluster.Link{Server: server, Object: g.ID}, g.Origin)
+			c.queuedLink(cluster.Link{Server: server, Object: g.ID}, g.Source)
 		case table.GarbageTable:
 			return c.queuedGroup(g.Bucket, table.TablePrefix(g.Bucket, g.Key, g.ID))
 		case table.GarbageUpload:
@@ -30,12 +30,12 @@ func (c *checker) queue() error {
 	})
 }
 
-func (c *checker) queuedLink(l cluster.Link, origin table.GarbageOrigin) {
+func (c *checker) queuedLink(l cluster.Link, source table.GarbageSource) {
 	switch {
 	case c.exact == nil:
 		c.links.Add(table.LinkKey(l), 0)
 	case !c.examinesLink(l):
-	case origin == table.OriginGuard:
+	case source == table.FromGuard:
 		c.remove(l)
 	default:
 		c.mu.Lock()

@@ -56,7 +56,7 @@ func TestCheckFindsDamage(t *testing.T) {
 				table.HeadOf(table.AppendEntry(nil, &old), cluster.VersionID{}))
 		}},
 		{"link used and queued", 6, func(tx *store.Tx, old, _ cluster.Entry) {
-			g := table.Garbage{Kind: table.GarbageLink, Origin: table.OriginVersion, Bucket: 1, ID: old.Content.Object,
+			g := table.Garbage{Kind: table.GarbageLink, Source: table.FromVersion, Bucket: 1, ID: old.Content.Object,
 				Key: "k",
 				Due: 1 << 50}
 			seq := cluster.VersionID{Generation: 1, Sequence: 1 << 40}

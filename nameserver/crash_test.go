@@ -22,12 +22,12 @@ import (
 
 // crashPoint is the state after a power cut at some moment.
 type crashPoint struct {
-	fs     fsbackend.FS
-	links  *clustertest.Links
-	clock  time.Time
-	acked  int    // number of steps that were acknowledged before
-	next   uint64 // generation of the server
-	origin string // says when the power was cut
+	fs    fsbackend.FS
+	links *clustertest.Links
+	clock time.Time
+	acked int    // number of steps that were acknowledged before
+	next  uint64 // generation of the server
+	when  string // says when the power was cut
 }
 
 // recoverAndCompare starts a server after a crash or an error. Its data must match the model before
@@ -41,10 +41,10 @@ func recoverAndCompare(t *testing.T, p crashPoint, d *driver, models []*clustert
 	st.clock.Set(p.clock)
 	s, err := st.open(ctxb, false)
 	if err != nil {
-		t.Fatalf("%s: open: %v", p.origin, err)
+		t.Fatalf("%s: open: %v", p.when, err)
 	}
 	if err := s.Check(ctxb); err != nil {
-		t.Fatalf("%s: %v", p.origin, err)
+		t.Fatalf("%s: %v", p.when, err)
 	}
 	entries := read(t, s, d.bucket)
 	got := dump(t, entries)
@@ -54,33 +54,33 @@ func recoverAndCompare(t *testing.T, p crashPoint, d *driver, models []*clustert
 	}
 	if !matched {
 		t.Fatalf("%s: after %d acknowledged steps got\n%swant\n%s",
-			p.origin, p.acked, got, dump(t, modelEntries(models[p.acked])))
+			p.when, p.acked, got, dump(t, modelEntries(models[p.acked])))
 	}
 	checkChanges(t, s, entries)
 	// Every object with a name has its bytes, also after garbage collection.
 	st.clock.Advance(3 * time.Hour)
 	if err := s.CollectNow(ctxb); err != nil {
-		t.Fatalf("%s: collect: %v", p.origin, err)
+		t.Fatalf("%s: collect: %v", p.when, err)
 	}
 	for _, l := range linksOf(t, s, d.bucket, entries) {
 		if !st.links.Has(l) {
-			t.Fatalf("%s: object %s has a name and was deleted", p.origin, l.Object)
+			t.Fatalf("%s: object %s has a name and was deleted", p.when, l.Object)
 		}
 	}
 	// The server still works, and can be closed and opened again.
 	put(t, st, s, d.bucket, "after", 1)
 	if err := s.Check(ctxb); err != nil {
-		t.Fatalf("%s: after work: %v", p.origin, err)
+		t.Fatalf("%s: after work: %v", p.when, err)
 	}
 	if err := s.Close(ctxb); err != nil {
-		t.Fatalf("%s: close: %v", p.origin, err)
+		t.Fatalf("%s: close: %v", p.when, err)
 	}
 	s = st.mustOpen(t, true)
 	if again := read(t, s, d.bucket); len(again) != len(entries)+1 {
-		t.Fatalf("%s: %d versions after a clean restart, want %d", p.origin, len(again), len(entries)+1)
+		t.Fatalf("%s: %d versions after a clean restart, want %d", p.when, len(again), len(entries)+1)
 	}
 	if err := s.Close(ctxb); err != nil {
-		t.Fatalf("%s: second close: %v", p.origin, err)
+		t.Fatalf("%s: second close: %v", p.when, err)
 	}
 }
 
@@ -120,7 +120,7 @@ func TestCrashAtEverySync(t *testing.T) {
 				cached := states[int((seed>>8+uint64(7*len(points)))%uint64(len(states)))]
 				points = append(points, crashPoint{fs: stalefs.Old(mem.CrashClone(keep[i]), cached),
 					links: st.links.Clone(), clock: st.clock.Now(), acked: acked, next: st.generation,
-					origin: fmt.Sprintf("%s %s of %s keeping %d", when, op, name, i)})
+					when: fmt.Sprintf("%s %s of %s keeping %d", when, op, name, i)})
 			}
 		}
 	}
@@ -190,7 +190,7 @@ func TestEveryIOError(t *testing.T) {
 		}
 		f.Clear()
 		recoverAndCompare(t, crashPoint{fs: f, links: st.links, clock: st.clock.Now(), acked: acked,
-			next: st.generation, origin: fmt.Sprintf("operation %d", n)}, d, models)
+			next: st.generation, when: fmt.Sprintf("operation %d", n)}, d, models)
 	})
 	t.Logf("%d operations failed, one in each run", n)
 }

@@ -79,7 +79,7 @@ func formats() map[string]struct {
 	template.Size = 0
 	upload := cluster.Upload{ID: cluster.UploadID{4}, Key: "dir/key", Initiated: when, Owner: 6, Template: template}
 	g := table.Guard{Deadline: table.Millis(when), Bucket: 3, Key: "a\x00b"}
-	q := table.Garbage{Kind: table.GarbageTable, Origin: table.OriginVersion, Due: table.Millis(when), Bucket: 1,
+	q := table.Garbage{Kind: table.GarbageTable, Source: table.FromVersion, Due: table.Millis(when), Bucket: 1,
 		ID: [16]byte{5}, Key: "k",
 		Version: cluster.VersionID{Generation: 1, Sequence: 2}}
 	pieced := ps[1]

@@ -18,7 +18,7 @@ import (
 // go to server 0. The object stays in the link index until it is deleted. After a guard it is not
 // there yet.
 func (s *Server) enqueue(tx *store.Tx, server cluster.ServiceID, g table.Garbage) {
-	if g.Kind == table.GarbageLink && (g.Origin == table.OriginGuard || s.indexer.active.Load()) {
+	if g.Kind == table.GarbageLink && (g.Source == table.FromGuard || s.indexer.active.Load()) {
 		putLink(tx, cluster.Link{Server: server, Object: g.ID}, linkName{g.Bucket, g.Key})
 	}
 	tx.Put(table.GarbageKey(server, s.nextVersion()), g.Encode())

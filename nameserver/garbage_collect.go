@@ -232,7 +232,7 @@ func (s *Server) collectServer(ctx context.Context, server cluster.ServiceID, by
 			return n, err
 		}
 		for i := range due {
-			if due[i].Origin == table.OriginGuard {
+			if due[i].Source == table.FromGuard {
 				s.gc.removeAbandoned(due[i].link(server))
 			}
 		}
@@ -272,7 +272,7 @@ func (s *Server) deleteObjects(ctx context.Context, server cluster.ServiceID, du
 }
 
 // markInUse sets inUse of the entries whose object something refers to in the state that r shows.
-// It looks at the guards, and at the place that the origin of the entry names.
+// It looks at the guards, and at the place that the source of the entry names.
 func markInUse(r reader, server cluster.ServiceID, due []queueEntry) error {
 	type objectKey struct {
 		bucket cluster.BucketID
@@ -295,7 +295,7 @@ func markInUse(r reader, server cluster.ServiceID, due []queueEntry) error {
 			q.inUse = true
 			continue
 		}
-		if q.Origin == table.OriginVersion {
+		if q.Source == table.FromVersion {
 			q.inUse, err = versionHas(r, &q.Garbage, func(e table.RawEntry) bool { return e.Content() == l })
 			if err != nil {
 				return err

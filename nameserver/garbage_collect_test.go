@@ -147,12 +147,12 @@ func TestCollectorRevalidates(t *testing.T) {
 	free := st.links.Make(1)
 	err := s.store.Update(ctxb, func(tx *store.Tx) error {
 		for _, g := range []table.Garbage{
-			{Origin: table.OriginVersion, ID: old.Content.Object, Version: old.Version},
-			{Origin: table.OriginVersion, ID: cur.Content.Object, Version: cur.Version},
-			{Origin: table.OriginVersion, ID: guarded.Object},
-			{Origin: table.OriginGuard, ID: old.Content.Object},
-			{Origin: table.OriginGuard, ID: free.Object},
-			{Origin: table.OriginPart, ID: part.Object},
+			{Source: table.FromVersion, ID: old.Content.Object, Version: old.Version},
+			{Source: table.FromVersion, ID: cur.Content.Object, Version: cur.Version},
+			{Source: table.FromVersion, ID: guarded.Object},
+			{Source: table.FromGuard, ID: old.Content.Object},
+			{Source: table.FromGuard, ID: free.Object},
+			{Source: table.FromPart, ID: part.Object},
 		} {
 			g.Kind = table.GarbageLink
 			g.Bucket = 1

@@ -125,7 +125,7 @@ func (t *downloadTable) running() downloadSet {
 
 // needs reports whether a download needs the objects of a garbage entry (rules 1 and 3).
 func (running downloadSet) needs(g *table.Garbage, now int64) bool {
-	if g.Origin != table.OriginVersion || g.Version.IsZero() && g.Kind != table.GarbageBucket {
+	if g.Source != table.FromVersion || g.Version.IsZero() && g.Kind != table.GarbageBucket {
 		return false
 	}
 	return running[cluster.Download{Bucket: g.Bucket, Version: g.Version}] && now-g.Due < maxKeep.Milliseconds()

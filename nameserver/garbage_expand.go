@@ -218,9 +218,9 @@ func (s *Server) removeRange(tx *store.Tx, tag byte, lo, hi []byte, limit int, k
 			passed++
 			continue
 		}
-		g := table.Garbage{Kind: table.GarbageLink, Origin: table.OriginPart, Due: now, Bucket: bucket, Key: key}
+		g := table.Garbage{Kind: table.GarbageLink, Source: table.FromPart, Due: now, Bucket: bucket, Key: key}
 		if tag == table.TagHead || tag == table.TagVersion {
-			g.Origin = table.OriginVersion
+			g.Source = table.FromVersion
 		}
 		c, err := decodeContent(tag, it.Value())
 		if err != nil {

@@ -164,7 +164,7 @@ func (s *Server) endGuards(ctx context.Context, links []cluster.Link, latest int
 			}
 			tx.Delete(k)
 			s.gc.addAbandoned(l)
-			s.enqueue(tx, l.Server, table.Garbage{Kind: table.GarbageLink, Origin: table.OriginGuard,
+			s.enqueue(tx, l.Server, table.Garbage{Kind: table.GarbageLink, Source: table.FromGuard,
 				Due:    s.now() + s.delayMs(),
 				Bucket: g.Bucket, ID: l.Object, Key: g.Key})
 			ended = append(ended, s.guards.get(l))

@@ -63,11 +63,11 @@ func (s *Server) replaceLink(ctx context.Context, r *cluster.ReplaceLinkRequest,
 		for _, c := range l.changed {
 			tx.Put(c.key, c.value)
 		}
-		g := table.Garbage{Kind: table.GarbageLink, Origin: table.OriginPart, Due: s.now() + s.delayMs(),
+		g := table.Garbage{Kind: table.GarbageLink, Source: table.FromPart, Due: s.now() + s.delayMs(),
 			Bucket: r.Bucket,
 			ID:     r.Old.Object, Version: r.Version, Key: r.Key}
 		if !r.Version.IsZero() {
-			g.Origin = table.OriginVersion
+			g.Source = table.FromVersion
 		}
 		s.enqueue(tx, r.Old.Server, g)
 		return nil

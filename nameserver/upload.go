@@ -259,7 +259,7 @@ func checkContents(p *cluster.Part) error {
 // discardPart adds the bytes of a part to the garbage queue.
 func (s *Server) discardPart(tx *store.Tx, bucket cluster.BucketID, key string, p *cluster.Part) {
 	for l := range p.Objects {
-		s.enqueue(tx, l.Server, table.Garbage{Kind: table.GarbageLink, Origin: table.OriginPart,
+		s.enqueue(tx, l.Server, table.Garbage{Kind: table.GarbageLink, Source: table.FromPart,
 			Due:    s.now() + s.delayMs(),
 			Bucket: bucket, ID: l.Object, Key: key})
 	}
@@ -350,7 +350,7 @@ func (s *Server) endUpload(tx *store.Tx, usage *usageEditor, id cluster.UploadID
 	}
 	usage.upload(id, class, -1, -size)
 	tx.Delete(table.UploadKey(usage.bucket, usage.key, id))
-	s.enqueue(tx, 0, table.Garbage{Kind: table.GarbageUpload, Origin: table.OriginPart, Due: s.now() + s.delayMs(),
+	s.enqueue(tx, 0, table.Garbage{Kind: table.GarbageUpload, Source: table.FromPart, Due: s.now() + s.delayMs(),
 		Bucket: usage.bucket, ID: id, Key: usage.key})
 	return nil
 }

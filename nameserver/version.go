@@ -257,7 +257,7 @@ func (k *keyEditor) checkRemoval(e table.RawEntry, bypass bool) error {
 
 // discard adds the bytes of a version to the garbage queue. It deletes embedded ones.
 func (k *keyEditor) discard(e table.RawEntry) {
-	g := table.Garbage{Origin: table.OriginVersion, Due: k.s.now() + k.s.delayMs(), Bucket: k.bucket, Key: k.key,
+	g := table.Garbage{Source: table.FromVersion, Due: k.s.now() + k.s.delayMs(), Bucket: k.bucket, Key: k.key,
 		Version: e.Version()}
 	if e.HasParts() {
 		g.Kind = table.GarbageTable

@@ -394,19 +394,19 @@ func encodeReplica(s Status, copies Copies) []byte {
 	return append(s.Encode(), b...)
 }
 
-// origin is the place of the original in the Copies of a replica.
-const origin = ""
+// ofOriginal is the place of the original in the Copies of a replica.
+const ofOriginal = ""
 
 // ReplicaOf returns the value of cluster.AttrReplica for a replica. of is the value of
 // s3.ReplicaOfHeader, "" if the request has none.
 func ReplicaOf(of string) []byte {
-	if of == "" || len(of) > maxOrigin {
+	if of == "" || len(of) > maxOriginalBytes {
 		return Replica.Encode()
 	}
-	return encodeReplica(Replica, Copies{origin: of})
+	return encodeReplica(Replica, Copies{ofOriginal: of})
 }
 
-const maxOrigin = 200
+const maxOriginalBytes = 200
 
 // copiesOf returns the copies in cluster.AttrReplica.
 func copiesOf(b []byte) (c Copies) {

@@ -483,7 +483,7 @@ func (d *delivery) copyOf(c *change, rule *Rule) string {
 
 // original returns the bucket and the version id of the original of a replica.
 func (c *change) original() (bucket, id string) {
-	bucket, id, _ = strings.Cut(c.copies[origin], "/")
+	bucket, id, _ = strings.Cut(c.copies[ofOriginal], "/")
 	return bucket, id
 }
 

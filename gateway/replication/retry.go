@@ -20,7 +20,7 @@ func Again(value []byte) []byte { return encodeReplica(Pending, copiesOf(value))
 // cluster.AttrReplica. A bucket on another server has its URL.
 func Lacking(value []byte) (destinations []string) {
 	for at, id := range copiesOf(value) {
-		if id != "" || at == origin {
+		if id != "" || at == ofOriginal {
 			continue
 		}
 		if at[0] == '/' {

@@ -30,8 +30,8 @@ type Envelope struct {
 	Outer  KeyID  // with Managed: the key of the cluster
 	KMS    KMSKey // with KMS
 
-	origin ObjectRef            // for which the key was sealed, if a restore has moved the object
-	sealed [SealedKeyBytes]byte // the key of the object
+	sealedFor ObjectRef            // for which the key was sealed, if a restore has moved the object
+	sealed    [SealedKeyBytes]byte // the key of the object
 }
 
 // KeyID identifies a key of the cluster.
@@ -110,18 +110,18 @@ func (e *Envelope) Seal(outer []byte, at ObjectRef) Key {
 
 // SealAgain encrypts the key that the object at a place already has.
 func (e *Envelope) SealAgain(key Key, outer []byte, at ObjectRef) {
-	e.origin = ObjectRef{}
+	e.sealedFor = ObjectRef{}
 	e.sealed = SealKey(outer, objectKeyUse, key, e.bound(at))
 }
 
 // Open returns the key of the object. It returns false for another outer key or place.
 func (e *Envelope) Open(outer []byte, at ObjectRef) (Key, bool) {
-	return OpenKey(outer, objectKeyUse, e.sealed, e.bound(cmp.Or(e.origin, at)))
+	return OpenKey(outer, objectKeyUse, e.sealed, e.bound(cmp.Or(e.sealedFor, at)))
 }
 
 // MoveFrom lets the envelope of the object at a place open at other places. It is for restores,
 // which have neither the keys of customers nor those of a key management service.
-func (e *Envelope) MoveFrom(at ObjectRef) { e.origin = cmp.Or(e.origin, at) }
+func (e *Envelope) MoveFrom(at ObjectRef) { e.sealedFor = cmp.Or(e.sealedFor, at) }
 
 // bound returns what an envelope is valid for. A changed field, or an envelope that was copied to
 // another object, does not open.
@@ -157,9 +157,9 @@ const MaxKMSText = 8 << 10
 // Encode returns the value of cluster.AttrSSE.
 func (e *Envelope) Encode() []byte {
 	b := make([]byte, 0, 128)
-	if e.origin != (ObjectRef{}) {
-		b = binary.LittleEndian.AppendUint64(append(b, movedVersion), uint64(e.origin.Bucket))
-		b = append(binary.LittleEndian.AppendUint16(b, uint16(len(e.origin.Key))), e.origin.Key...)
+	if e.sealedFor != (ObjectRef{}) {
+		b = binary.LittleEndian.AppendUint64(append(b, movedVersion), uint64(e.sealedFor.Bucket))
+		b = append(binary.LittleEndian.AppendUint16(b, uint16(len(e.sealedFor.Key))), e.sealedFor.Key...)
 	}
 	return append(e.appendFields(b), e.sealed[:]...)
 }
@@ -171,11 +171,11 @@ func DecodeEnvelope(b []byte) (*Envelope, error) {
 	if err := fault.CheckValue("sse: the envelope of the object", b, movedVersion); err != nil {
 		return nil, err
 	}
-	origin, b := cutOrigin(b)
+	sealedFor, b := cutSealedFor(b)
 	if len(b) < 2+SealedKeyBytes || b[0] != envelopeVersion {
 		return nil, errEnvelope
 	}
-	e := &Envelope{Method: Method(b[1]), origin: origin}
+	e := &Envelope{Method: Method(b[1]), sealedFor: sealedFor}
 	fields := b[2 : len(b)-SealedKeyBytes]
 	copy(e.sealed[:], b[len(b)-SealedKeyBytes:])
 	switch e.Method {
@@ -217,15 +217,16 @@ func DecodeEnvelope(b []byte) (*Envelope, error) {
 	return e, nil
 }
 
-// cutOrigin removes what version 2 puts before an envelope. It leaves malformed bytes as they are.
-func cutOrigin(b []byte) (origin ObjectRef, rest []byte) {
+// cutSealedFor removes what version 2 puts before an envelope. It leaves malformed bytes as they
+// are.
+func cutSealedFor(b []byte) (sealedFor ObjectRef, rest []byte) {
 	const keyOffset = 1 + 8 + 2
 	if len(b) < keyOffset || b[0] != movedVersion {
-		return origin, b
+		return sealedFor, b
 	}
 	end := keyOffset + int(binary.LittleEndian.Uint16(b[9:]))
 	if end == keyOffset || end > len(b) {
-		return origin, b
+		return sealedFor, b
 	}
 	return ObjectRef{cluster.BucketID(binary.LittleEndian.Uint64(b[1:])), string(b[keyOffset:end])}, b[end:]
 }

@@ -208,12 +208,12 @@ func (c *copier) copy(batch []task, buffer *[]byte) error {
 }
 
 // missing fills in the blobs that exist, and returns the remaining tasks with their size. It finds
-// them by their origin, without reading the object. That is how an interrupted backup continues.
+// them by their source id, without reading the object. That is how an interrupted backup continues.
 // check compares them with the server's sum afterwards.
 func (c *copier) missing(batch []task) (rest []task, size int, err error) {
 	for _, t := range batch {
 		for ; t.first < t.end && !t.link.Embedded(); t.first++ {
-			t.blobs[t.first], err = c.writer.Find(t.origin(t.first))
+			t.blobs[t.first], err = c.writer.Find(t.sourceID(t.first))
 			if err != nil {
 				return nil, 0, err
 			} else if t.blobs[t.first].Ref == 0 {
@@ -268,7 +268,7 @@ func (c *copier) store(t task, data []byte, filled bool) (err error) {
 		}
 	}
 	for chunk := range slices.Chunk(data, chunkBytes) {
-		t.blobs[t.first], err = c.writer.Put(t.origin(t.first), chunk)
+		t.blobs[t.first], err = c.writer.Put(t.sourceID(t.first), chunk)
 		if err != nil {
 			return err
 		}
@@ -290,7 +290,7 @@ func (c *copier) check(o *object, buffer *[]byte) error {
 	size := o.bytesOf(0, rangeChunks)
 	*buffer = slices.Grow(*buffer, size)
 	return c.volume.readAll(c.ctx, o, (*buffer)[:size], func(i int, data []byte) (err error) {
-		o.blobs[i], err = c.writer.Put(o.origin(i), data)
+		o.blobs[i], err = c.writer.Put(o.sourceID(i), data)
 		if err != nil {
 			return err
 		}

@@ -196,16 +196,16 @@ func (p *pass) rescue(ctx context.Context, e *repository.Entry, it *nameserver.I
 	if err != nil {
 		return err
 	}
-	wanted := map[repository.Origin][]repository.Blob{}
+	wanted := map[repository.SourceID][]repository.Blob{}
 	for _, o := range objects {
 		if o.lacks() {
-			wanted[o.origin(0)] = o.blobs
+			wanted[o.sourceID(0)] = o.blobs
 		}
 	}
 	return eachOfKey(ctx, p.repo, repository.Tree{Runs: p.base}, it, func(_ *nameserver.Item, objects []object) {
 		for _, o := range objects {
 			if p.writer.CanKeep(&repository.Entry{Blobs: o.blobs}) {
-				copy(wanted[o.origin(0)], o.blobs)
+				copy(wanted[o.sourceID(0)], o.blobs)
 			}
 		}
 	})

@@ -48,9 +48,9 @@ func objectsOf(it *nameserver.Item, blobs []repository.Blob) (all []object, err 
 	return all, nil
 }
 
-// origin identifies a chunk, also after ostor has moved its object. The bytes of an object never
-// change, so a chunk with a known origin need not be read again.
-func (o *object) origin(chunk int) (id repository.Origin) {
+// sourceID identifies a chunk, also after ostor has moved its object. The bytes of an object never
+// change, so a chunk with a known source id need not be read again.
+func (o *object) sourceID(chunk int) (id repository.SourceID) {
 	lineage := relocate.LineageOf(o.link.Object)
 	binary.LittleEndian.PutUint16(id[copy(id[:], lineage[:]):], uint16(chunk))
 	binary.LittleEndian.PutUint32(id[len(lineage)+2:], uint32(o.size))

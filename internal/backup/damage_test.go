@@ -88,12 +88,12 @@ func healWithZeros(t *testing.T, dir string) {
 	defer lock.Release(ctx)
 	w := must.Get(must.Get(repository.Open(ctx, backend.Dir(dir), "")).NewWriter(ctx, lock))
 	must.Get(w.Repair(ctx, func(ctx context.Context, _ cluster.ServiceID, e *repository.Entry, i int) (
-		repository.Origin, []byte, error) {
+		repository.SourceID, []byte, error) {
 		data := must.Get(intact.Read(ctx, e.Blobs[i:i+1], nil))[0]
 		if i == len(e.Blobs)-1 {
 			clear(data[len(data)/2*(i%2):])
 		}
-		return repository.Origin{}, data, nil
+		return repository.SourceID{}, data, nil
 	}))
 	must.Do(os.RemoveAll(filepath.Join(dir, "inventory")))
 }

@@ -97,7 +97,7 @@ func saveObjects(b testing.TB, e *daemon.Env, n int) {
 			o := object{link: &it.Entry.Content, size: it.Entry.Size}
 			item := it.Version()
 			must.Do(run.Add(&repository.Entry{Key: item.Key, Value: item.Value,
-				Blobs: []repository.Blob{must.Get(w.Put(o.origin(0), data))}}))
+				Blobs: []repository.Blob{must.Get(w.Put(o.sourceID(0), data))}}))
 		}
 		tree.Runs = append(tree.Runs, must.Get(run.Close()))
 	}

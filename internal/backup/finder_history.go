@@ -66,7 +66,7 @@ func (v *view) anywhere(ctx context.Context, s *cluster.Sought) (*object, error)
 	}
 	q := &historySearch{view: v, sought: s, searched: v.history.searched(key)}
 	if q.searched == 0 && v.mayHave(s) {
-		if o, err := v.byOrigin(ctx, s); o != nil || err != nil {
+		if o, err := v.bySourceID(ctx, s); o != nil || err != nil {
 			return o, err
 		}
 	}

@@ -75,15 +75,15 @@ func (v *view) mayHave(s *cluster.Sought) bool {
 		slices.ContainsFunc(s.Names, func(n cluster.ObjectName) bool { return isOld(n.Modified) })
 }
 
-// byOrigin asks the index, which has the objects of all snapshots and needs no names. It lacks an
+// bySourceID asks the index, which has the objects of all snapshots and needs no names. It lacks an
 // object whose bytes another one had first.
-func (v *view) byOrigin(ctx context.Context, s *cluster.Sought) (_ *object, err error) {
+func (v *view) bySourceID(ctx context.Context, s *cluster.Sought) (_ *object, err error) {
 	o := &object{link: &cluster.Link{Object: s.ID}, size: s.Size}
-	origins := make([]repository.Origin, chunksOf(s.Size))
-	for i := range origins {
-		origins[i] = o.origin(i)
+	sourceIDs := make([]repository.SourceID, chunksOf(s.Size))
+	for i := range sourceIDs {
+		sourceIDs[i] = o.sourceID(i)
 	}
-	o.blobs, err = v.repo.FindOrigins(ctx, origins)
+	o.blobs, err = v.repo.FindSourceIDs(ctx, sourceIDs)
 	if err != nil || o.lacks() || o.sum() != s.CRC32C {
 		return nil, err
 	}

@@ -34,49 +34,49 @@ type healer struct {
 
 // supply implements repository.Supply.
 func (h *healer) supply(ctx context.Context, id cluster.ServiceID, e *repository.Entry, i int) (
-	origin repository.Origin, data []byte, err error) {
+	sourceID repository.SourceID, data []byte, err error) {
 	h.bar.Title("healing earlier backups")
 	v := h.volumes[id]
 	if v == nil {
-		return origin, nil, nil
+		return sourceID, nil, nil
 	}
 	it, objects, err := decode(e)
 	if err != nil {
-		return origin, nil, err
+		return sourceID, nil, err
 	}
 	at := 0
 	for ; at < len(objects) && i >= len(objects[at].blobs); at++ {
 		i -= len(objects[at].blobs)
 	}
 	if at == len(objects) {
-		return origin, nil, nil
+		return sourceID, nil, nil
 	}
 	saved := objects[at]
-	origin = saved.origin(i)
+	sourceID = saved.sourceID(i)
 	if v.hasServer(saved.link.Server) {
 		if data, err := h.readChunk(ctx, v, &saved, i); !errors.Is(err, errLost) {
-			return origin, data, err
+			return sourceID, data, err
 		}
 	}
 	now, err := v.lookup(ctx, cluster.LookupRequest{Bucket: it.In, Key: it.Entry.Key, Version: it.Entry.Version})
 	if err != nil || now == nil {
-		return origin, nil, err
+		return sourceID, nil, err
 	}
 	sameVersion := it.Upload == nil && fingerprintOf(&it.Entry) == fingerprintOf(&now.Entry)
 	for link, size := range now.Objects {
 		o := object{link, size, saved.blobs}
-		same := o.origin(i) == origin || sameVersion && at == 0 && size == saved.size
+		same := o.sourceID(i) == sourceID || sameVersion && at == 0 && size == saved.size
 		at--
 		switch {
 		case same && link.Embedded() && checksumOf(now).allows(now.Data):
-			return origin, now.Data, nil
+			return sourceID, now.Data, nil
 		case same && !link.Embedded():
 			if data, err := h.readChunk(ctx, v, &o, i); !errors.Is(err, errLost) {
-				return origin, data, err
+				return sourceID, data, err
 			}
 		}
 	}
-	return origin, nil, nil
+	return sourceID, nil, nil
 }
 
 // readChunk returns no bytes but those that a sum of the entry or of the server confirms.

@@ -13,18 +13,18 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Origin says who has chosen the value with which a host runs.
-type Origin string
+// Source says who has chosen the value with which a host runs.
+type Source string
 
-// The origins.
+// The sources.
 const (
-	FromDefault Origin = "default" // also what the package or ostor cluster has chosen for the host
-	FromCluster Origin = "cluster"
-	FromHost    Origin = "host" // a flag, a variable or a file
+	FromDefault Source = "default" // also what the package or ostor cluster has chosen for the host
+	FromCluster Source = "cluster"
+	FromHost    Source = "host" // a flag, a variable or a file
 )
 
-// Origins says where the settings of a process come from.
-type Origins struct {
+// Sources says where the settings of a process come from.
+type Sources struct {
 	Own     []string          // the names of the settings that the host has made
 	Cluster map[string]string // the values that the cluster has for hosts, by name
 	Unread  bool              // the store was missing or could not be read, so Cluster is not known

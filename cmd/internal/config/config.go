@@ -128,13 +128,13 @@ func (r *reader) layersFrom(dirs []string, files ...string) (*layers, error) {
 // load parses the values that win. It returns a loader also with an error.
 func (r *reader) load(layers *layers) (*loader, error) {
 	l := &loader{own: r.own, sources: map[string]source{}}
-	l.config.Origins.Cluster = r.cluster
+	l.config.Sources.Cluster = r.cluster
 	fields := settings.FieldsOf(&l.config)
 	for _, s := range hostSettings {
 		v := r.withCluster(s, layers.get(s.Name))
 		l.sources[s.Name] = v.source
 		if v.isOwn() {
-			l.config.Origins.Own = append(l.config.Origins.Own, s.Name)
+			l.config.Sources.Own = append(l.config.Sources.Own, s.Name)
 		}
 		if err := l.set(fields, s, v); err != nil {
 			return l, fault.Wrap(fault.Invalid, err, "%s", v.where(s.Name))

@@ -93,7 +93,7 @@ func (s Service) newReloader(cmd *cobra.Command) *reloader {
 }
 
 // readStore reads the settings of the cluster. It ignores errors, because the start of the server
-// explains them better. The server does not run without these settings: see settings.Origins.
+// explains them better. The server does not run without these settings: see settings.Sources.
 func (r *reloader) readStore(args []string) {
 	if r.Store == nil {
 		return
@@ -127,7 +127,7 @@ func (r *reloader) start() (*slog.Logger, error) {
 		}
 	}
 	r.running = l.config
-	r.running.Origins.Unread = r.store != "" && r.cluster == nil
+	r.running.Sources.Unread = r.store != "" && r.cluster == nil
 	if err := r.level.Set(r.running.Log); err != nil {
 		return nil, err
 	}

@@ -208,7 +208,7 @@ func (s *Setup) renumberSettings() error {
 	var problems []error
 	check := func(name string, address *string) {
 		switch {
-		case slices.Contains(c.Origins.Ports, name):
+		case slices.Contains(c.Sources.Ports, name):
 			*address = s.renumbered(*address)
 		case overrides[name] != "" && daemon.IsForeignAddress(*address):
 			problems = append(problems, refuse("the setting %s is %s, but this host does not have that address: "+

@@ -71,7 +71,7 @@ func (s *Setup) compareWithOthers() error {
 	var problems []error
 	lacksSecret := func(feature, name, remedy string) {
 		text := escape.Sprintf("the other hosts have the secret %s, and this host lacks it: %s", name, remedy)
-		if _, isNeeded := s.Settings.Origins.Cluster[feature]; isNeeded && !s.isMember() {
+		if _, isNeeded := s.Settings.Sources.Cluster[feature]; isNeeded && !s.isMember() {
 			problems = append(problems, refuse("%s", text))
 		} else {
 			s.note("Note that %s.", text)
@@ -102,8 +102,8 @@ func (s *Setup) compareWithOthers() error {
 
 // hasValue reports whether somebody has made a setting for this host, or its default is as wanted.
 func (s *Setup) hasValue(row *settings.Setting, wanted string) bool {
-	_, isShared := s.Settings.Origins.Cluster[row.Name]
-	isOwn := slices.Contains(s.Settings.Origins.Own, row.Name) || unitHas(row.Variable())
+	_, isShared := s.Settings.Sources.Cluster[row.Name]
+	isOwn := slices.Contains(s.Settings.Sources.Own, row.Name) || unitHas(row.Variable())
 	return isShared || isOwn || settings.FieldsOf(&s.Settings).Get(row).Text == wanted
 }
 
@@ -111,7 +111,7 @@ func (s *Setup) hasValue(row *settings.Setting, wanted string) bool {
 // itself.
 func ownOfAll(hosts stored.Hosts, row *settings.Setting) (value string, allHave bool) {
 	for _, r := range hosts {
-		if running := r.Settings[row.Name]; running.Origin != settings.FromHost || running.Value == "" {
+		if running := r.Settings[row.Name]; running.Source != settings.FromHost || running.Value == "" {
 			return "", false
 		}
 	}

@@ -97,7 +97,7 @@ func (s *Setup) chooseSettings() error {
 	if err != nil {
 		return err
 	}
-	for name := range s.Settings.Origins.Cluster {
+	for name := range s.Settings.Sources.Cluster {
 		s.overrides[name] = cmp.Or(s.overrides[name], "the settings of the cluster, with ostor config set")
 	}
 	if err := s.chooseListen(); err != nil {

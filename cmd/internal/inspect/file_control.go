@@ -65,7 +65,7 @@ func (in *inspector) hostSettings(f *file) error {
 	for _, row := range settings.All() {
 		if running := r.Settings[row.Name]; running.Value != "" {
 			in.line(f.abs, 0, "host-setting", field{"host", r.Host.String()}, field{"key", row.Name},
-				field{"value", row.Shown(running.Value)}, field{"origin", string(running.Origin)})
+				field{"value", row.Shown(running.Value)}, field{"origin", string(running.Source)})
 		}
 	}
 	return nil

@@ -277,9 +277,9 @@ func (in *inspector) attributes(f *file) error {
 	return nil
 }
 
-// origin inspects the file that identifies the files of a service, so that a copy is noticed.
-func (in *inspector) origin(f *file) error {
-	o, isValid, err := decodeSmall(in, f, discovery.DecodeOrigin, "origin file", "a valid one")
+// fileIdentity inspects the file that identifies the files of a service, so that a copy is noticed.
+func (in *inspector) fileIdentity(f *file) error {
+	o, isValid, err := decodeSmall(in, f, discovery.DecodeFileIdentity, "origin file", "a valid one")
 	if !isValid {
 		return err
 	}

@@ -239,7 +239,7 @@ func (in *inspector) dispatch(f *file) error {
 	case idErr == nil && f.name == "attributes":
 		return in.attributes(f)
 	case idErr == nil && f.name == "origin":
-		return in.origin(f)
+		return in.fileIdentity(f)
 	case idErr == nil && (strings.HasPrefix(f.name, "host.") || strings.HasPrefix(f.name, "origin.")):
 		in.note(f.abs, 0, "left from an unfinished replacement of the file of that name")
 		return nil
@@ -351,7 +351,7 @@ func (in *inspector) byMagic(f *file) error {
 	case kind == "orphans":
 		return in.tally(f)
 	case kind == "origin":
-		return in.origin(f)
+		return in.fileIdentity(f)
 	}
 	in.note(f.abs, 0, "unknown file: ostor knows neither its name nor its first bytes")
 	return nil

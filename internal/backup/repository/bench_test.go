@@ -60,8 +60,8 @@ func (s *blobSite) open() *Repository {
 
 func (s *blobSite) backup(repo *Repository, n int, prune bool) {
 	ctx := s.Context()
-	supply := func(_ context.Context, _ cluster.ServiceID, e *Entry, _ int) (Origin, []byte, error) {
-		return Origin(e.Value), e.Key, nil
+	supply := func(_ context.Context, _ cluster.ServiceID, e *Entry, _ int) (SourceID, []byte, error) {
+		return SourceID(e.Value), e.Key, nil
 	}
 	w := must.Get(repo.NewWriter(ctx, s.lock))
 	w.AllowRollingCheck()
@@ -69,10 +69,10 @@ func (s *blobSite) backup(repo *Repository, n int, prune bool) {
 	run := w.NewRun()
 	for range n {
 		s.blobs++
-		var origin Origin
-		key := binary.BigEndian.AppendUint64(origin[:0], s.blobs)
-		must.Get(w.Find(origin))
-		must.Do(run.Add(&Entry{key, origin[:], []Blob{must.Get(w.Put(origin, key))}}))
+		var sourceID SourceID
+		key := binary.BigEndian.AppendUint64(sourceID[:0], s.blobs)
+		must.Get(w.Find(sourceID))
+		must.Do(run.Add(&Entry{key, sourceID[:], []Blob{must.Get(w.Put(sourceID, key))}}))
 	}
 	s.last = Snapshot{Parent: s.last.Name.ID, Files: must.Get(w.Extend(ctx, s.last.Files, must.Get(run.Close())))}
 	must.Do(w.Commit(ctx, &s.last, time.Now()))

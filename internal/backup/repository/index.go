@@ -13,7 +13,7 @@ import (
 	"ostor/internal/base/cache"
 )
 
-// index finds a content by its origin or its hash. It keeps only a fingerprint of each, with the
+// index finds a content by its source id or its hash. It keeps only a fingerprint of each, with the
 // page of labels that decides, in a table on the local disk. Its files in the repository only save
 // reading the labels of all packs, and the table only saves reading these files. So losing either
 // loses nothing.
@@ -38,10 +38,10 @@ type index struct {
 	stale   []file           // to remove when that is written
 }
 
-// indexKey is a hash, or an origin and zeros.
+// indexKey is a hash, or a source id and zeros.
 type indexKey [hashBytes]byte
 
-func originKey(o Origin) (key indexKey) {
+func sourceKey(o SourceID) (key indexKey) {
 	copy(key[:], o[:])
 	return key
 }
@@ -98,7 +98,7 @@ func (x *index) find(ctx context.Context, key indexKey, damaged map[string]bool,
 		}
 		for i := range labels {
 			l := &labels[i]
-			if l.hash != key && originKey(l.origin) != key {
+			if l.hash != key && sourceKey(l.sourceID) != key {
 				continue
 			}
 			ok, err := usable(l.ref)
@@ -146,7 +146,7 @@ func (x *index) announce(l label) Ref {
 func (x *index) add(ctx context.Context, p pack, labels []label) error {
 	var prints []byte
 	for i := range labels {
-		prints = indexKey(labels[i].hash).appendFingerprint(originKey(labels[i].origin).appendFingerprint(prints))
+		prints = indexKey(labels[i].hash).appendFingerprint(sourceKey(labels[i].sourceID).appendFingerprint(prints))
 	}
 	x.insert(indexRecord{p, prints})
 	x.mu.Lock()

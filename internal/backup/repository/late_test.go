@@ -45,7 +45,7 @@ func (s *site) reclaim(be backend.Backend) error {
 		return err
 	}
 	for _, content := range s.now {
-		if _, err := w.Put(originOf(content), []byte(content)); err != nil {
+		if _, err := w.Put(sourceIDOf(content), []byte(content)); err != nil {
 			return errors.Join(err, w.Flush())
 		}
 	}

@@ -82,21 +82,22 @@ func (r *Repository) learn(packs []pack) {
 	}
 }
 
-// FindOrigins returns a blob for each origin, with the number 0 if there is none. It reads the
-// files of the index, and keeps nothing of them. Equal contents have only the origin of the first.
-func (r *Repository) FindOrigins(ctx context.Context, origins []Origin) ([]Blob, error) {
+// FindSourceIDs returns a blob for each source id, with the number 0 if there is none. It reads the
+// files of the index, and keeps nothing of them. Equal contents have only the source id of the
+// first.
+func (r *Repository) FindSourceIDs(ctx context.Context, sourceIDs []SourceID) ([]Blob, error) {
 	files, err := r.list(ctx, indexDir)
 	if err != nil {
 		return nil, err
 	}
 	prints := map[[fingerprintBytes]byte]bool{}
-	indexes := map[Origin]int{}
-	for i, o := range origins {
-		prints[[fingerprintBytes]byte(originKey(o).appendFingerprint(nil))] = true
+	indexes := map[SourceID]int{}
+	for i, o := range sourceIDs {
+		prints[[fingerprintBytes]byte(sourceKey(o).appendFingerprint(nil))] = true
 		indexes[o] = i
 	}
 	var mu sync.Mutex
-	blobs := make([]Blob, len(origins))
+	blobs := make([]Blob, len(sourceIDs))
 	err = each(ctx, files, func(ctx context.Context, f file) error {
 		b, err := r.readSealed(ctx, f)
 		if err != nil {
@@ -109,7 +110,7 @@ func (r *Repository) FindOrigins(ctx context.Context, origins []Origin) ([]Blob,
 			}
 			mu.Lock()
 			for i := range labels {
-				if at, ok := indexes[labels[i].origin]; ok && labels[i].ref > blobs[at].Ref {
+				if at, ok := indexes[labels[i].sourceID]; ok && labels[i].ref > blobs[at].Ref {
 					blobs[at] = labels[i].blob()
 				}
 			}
@@ -120,7 +121,7 @@ func (r *Repository) FindOrigins(ctx context.Context, origins []Origin) ([]Blob,
 	return blobs, err
 }
 
-// labelsWith returns the intact pages of labels in which an origin has one of these fingerprints.
+// labelsWith returns the intact pages of labels in which a source id has one of these fingerprints.
 func (r *Repository) labelsWith(ctx context.Context, record indexRecord, prints map[[fingerprintBytes]byte]bool) (
 	found []label, _ error) {
 	total := len(record.prints) / (2 * fingerprintBytes)

@@ -53,14 +53,14 @@ type slot struct {
 	offset, length uint32 // with the tag
 }
 
-// Origin identifies a content without reading it. Zero is unknown.
-type Origin [16]byte
+// SourceID identifies a content without reading it. Zero is unknown.
+type SourceID [16]byte
 
 // label lets a later backup find a content again.
 type label struct {
-	ref    Ref
-	origin Origin
-	hash   [hashBytes]byte
+	ref      Ref
+	sourceID SourceID
+	hash     [hashBytes]byte
 }
 
 // blob returns nonsense as the sum of a label of version 1, whose hash is all BLAKE3.
@@ -152,7 +152,7 @@ func (d *draft) seal(b []byte, s sealer) []byte {
 	for labels := range slices.Chunk(d.labels, labelsPerPage) {
 		start = len(b)
 		for i := range labels {
-			b = append(append(le.AppendUint64(b, uint64(labels[i].ref)), labels[i].origin[:]...), labels[i].hash[:]...)
+			b = append(append(le.AppendUint64(b, uint64(labels[i].ref)), labels[i].sourceID[:]...), labels[i].hash[:]...)
 		}
 		b = appendUnsealed(b, nil)
 		s.seal(b[start:], pieceLabels, page)
@@ -223,7 +223,7 @@ func (r *Repository) readLabels(ctx context.Context, f file, total, page, n int)
 			return nil, err
 		}
 		for l := range slices.Chunk(data, labelBytes) {
-			labels = append(labels, label{Ref(binary.LittleEndian.Uint64(l)), Origin(l[8:]), [hashBytes]byte(l[24:])})
+			labels = append(labels, label{Ref(binary.LittleEndian.Uint64(l)), SourceID(l[8:]), [hashBytes]byte(l[24:])})
 		}
 		page++
 	}

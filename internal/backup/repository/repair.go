@@ -31,7 +31,7 @@ import (
 
 // Supply reads the bytes of e.Blobs[i] from the store. It returns none if the store has them no
 // more. If the blob has no sum, it must have checked them in another way.
-type Supply func(ctx context.Context, volume cluster.ServiceID, e *Entry, i int) (Origin, []byte, error)
+type Supply func(ctx context.Context, volume cluster.ServiceID, e *Entry, i int) (SourceID, []byte, error)
 
 // Repaired is the result of Repair.
 type Repaired struct {
@@ -105,7 +105,7 @@ func (w *Writer) refill(ctx context.Context, supply Supply) (entries int, err er
 			if b.Ref.kind() != contents || !lost.Has(b.Ref) || supplied.Has(b.Ref) {
 				continue
 			}
-			origin, data, err := supply(ctx, volume, e, i)
+			sourceID, data, err := supply(ctx, volume, e, i)
 			if err != nil {
 				return err
 			}
@@ -113,7 +113,7 @@ func (w *Writer) refill(ctx context.Context, supply Supply) (entries int, err er
 				continue
 			}
 			supplied.add(b.Ref)
-			waiting[b.Ref.serial()] = append(waiting[b.Ref.serial()], labelOf(b.Ref, origin, data))
+			waiting[b.Ref.serial()] = append(waiting[b.Ref.serial()], labelOf(b.Ref, sourceID, data))
 			size += len(data)
 			healed = 1
 			if size < 2*packBytes {

@@ -62,7 +62,7 @@ func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) b
 	var blobs []labelled
 	for i, ref := range refs {
 		old, known := labels[ref]
-		b := labelOf(ref, old.origin, data[i])
+		b := labelOf(ref, old.sourceID, data[i])
 		if data[i] != nil && (!known || [blakeBytes]byte(old.hash[:]) == [blakeBytes]byte(b.hash[:])) {
 			blobs = append(blobs, b)
 		} else if set.mayNeed(ref) {
@@ -81,9 +81,9 @@ type labelled struct {
 	data []byte
 }
 
-func labelOf(ref Ref, origin Origin, data []byte) labelled {
+func labelOf(ref Ref, sourceID SourceID, data []byte) labelled {
 	hash, _ := hashOf(data)
-	return labelled{label{ref, origin, hash}, data}
+	return labelled{label{ref, sourceID, hash}, data}
 }
 
 // writeBlobs writes blobs of one kind, which ascend.

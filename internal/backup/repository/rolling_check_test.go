@@ -128,7 +128,7 @@ func TestIndexOutlivesItsProcess(t *testing.T) {
 		}
 		maps.DeleteFunc(s.backend.files, func(name string, _ []byte) bool { return strings.HasPrefix(name, indexDir) })
 		readsIndex()
-		found, err := s.open().FindOrigins(s.Context(), []Origin{originOf("same")})
+		found, err := s.open().FindSourceIDs(s.Context(), []SourceID{sourceIDOf("same")})
 		if packs := slices.Collect(s.open().packs.Load().all(contents)); err != nil || found[0].Ref == 0 ||
 			found[0].Ref > packs[0].last {
 			s.Errorf("the content is stored again, or the lost files of the index are not: %v, %v", found, err)

@@ -177,9 +177,9 @@ func (s *site) churn(n, keys int) {
 	}
 }
 
-func originOf(content string) Origin {
+func sourceIDOf(content string) SourceID {
 	sum := sha256.Sum256([]byte(content))
-	return Origin(sum[:])
+	return SourceID(sum[:])
 }
 
 // backup keeps so many earlier snapshots, or all if that is negative.
@@ -222,11 +222,11 @@ func (s *site) backup(keep int) error {
 	return w.Finish(ctx)
 }
 
-func (s *site) supply(_ context.Context, _ cluster.ServiceID, e *Entry, _ int) (Origin, []byte, error) {
-	if content := s.now[string(e.Key)]; originOf(content) == Origin(e.Value) {
-		return originOf(content), []byte(content), nil
+func (s *site) supply(_ context.Context, _ cluster.ServiceID, e *Entry, _ int) (SourceID, []byte, error) {
+	if content := s.now[string(e.Key)]; sourceIDOf(content) == SourceID(e.Value) {
+		return sourceIDOf(content), []byte(content), nil
 	}
-	return Origin{}, nil, nil
+	return SourceID{}, nil, nil
 }
 
 func (s *site) addSnapshot(w *Writer) error {
@@ -266,10 +266,10 @@ func (s *site) writeChanges(w *Writer, before state) (_ Run, err error) {
 		if content == before[key] {
 			continue
 		}
-		if origin := originOf(content); content != "" {
-			e.Value = origin[:]
+		if sourceID := sourceIDOf(content); content != "" {
+			e.Value = sourceID[:]
 			e.Blobs = []Blob{{}}
-			e.Blobs[0], err = w.Put(origin, []byte(content))
+			e.Blobs[0], err = w.Put(sourceID, []byte(content))
 			if err != nil {
 				return Run{}, err
 			}

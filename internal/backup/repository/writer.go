@@ -96,9 +96,9 @@ func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 	return w, nil
 }
 
-// Find returns the blob that a backup has stored with an origin, or zero. The caller must check its
-// Sum: that backup may have read wrong bytes, or was of version 1.
-func (w *Writer) Find(origin Origin) (Blob, error) { return w.find(originKey(origin)) }
+// Find returns the blob that a backup has stored with a source id, or zero. The caller must check
+// its Sum: that backup may have read wrong bytes, or was of version 1.
+func (w *Writer) Find(sourceID SourceID) (Blob, error) { return w.find(sourceKey(sourceID)) }
 
 func (w *Writer) find(key indexKey) (Blob, error) {
 	if err := w.loadIndex(); err != nil {
@@ -109,9 +109,9 @@ func (w *Writer) find(key indexKey) (Blob, error) {
 
 // Put stores a content, unless a blob has the same bytes. It looks for the hashes of both versions,
 // so that an upgrade does not store everything again. It does not keep data.
-func (w *Writer) Put(origin Origin, data []byte) (Blob, error) {
+func (w *Writer) Put(sourceID SourceID, data []byte) (Blob, error) {
 	hash, v1 := hashOf(data)
-	l := label{origin: origin, hash: hash}
+	l := label{sourceID: sourceID, hash: hash}
 	for _, key := range [...]indexKey{hash, v1} {
 		found, err := w.find(key)
 		if err != nil {

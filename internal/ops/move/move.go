@@ -19,9 +19,9 @@ import (
 
 // The directories of an unfinished move, in the new store.
 const (
-	workDir    = "unfinished-move"
-	copyDir    = workDir + "/store"
-	originsDir = workDir + "/origins"
+	workDir       = "unfinished-move"
+	copyDir       = workDir + "/store"
+	identitiesDir = workDir + "/origins"
 )
 
 const (

@@ -29,7 +29,7 @@ const filesAtOnce = 8
 // starts, and the probe exists only for a moment.
 const (
 	probeFile      = "control/alive/probe"
-	originFiles    = servicesDir + "/*/origin"
+	identityFiles  = servicesDir + "/*/origin"
 	reserveFiles   = servicesDir + "/*/" + fsbackend.GenDir + "/*/reserve"
 	attributeFiles = servicesDir + "/*/attributes"
 )
@@ -80,7 +80,7 @@ type file struct {
 }
 
 func (p *pass) run(ctx context.Context) (Copied, error) {
-	if err := p.Target.MkdirAll(originsDir); err != nil {
+	if err := p.Target.MkdirAll(identitiesDir); err != nil {
 		return Copied{}, err
 	}
 	p.dirs = []string{"", workDir, copyDir}
@@ -208,7 +208,7 @@ func (p *pass) leavesOut(name string) bool {
 	if matches(name, attributeFiles) {
 		return p.SetAttributes == nil
 	}
-	return matches(name, originFiles, reserveFiles, probeFile) || fsbackend.IsClutter(path.Base(name))
+	return matches(name, identityFiles, reserveFiles, probeFile) || fsbackend.IsClutter(path.Base(name))
 }
 
 // visitSealed plans to copy a sealed file, unless the copy has it. It reports whether the copy has.
@@ -267,17 +267,17 @@ func nameOfUnsealed(name string) string {
 // that copy anew if somebody has replaced the directory, because names can then have other bytes.
 // It also does so if the server needs other attributes, because files keep those that they got.
 func (p *pass) enterServer(ctx context.Context, id cluster.ServiceID) (home uint64, err error) {
-	origin, err := discovery.ReadOrigin(p.Source, id)
+	fileID, err := discovery.ReadFileIdentity(p.Source, id)
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return 0, err
 	}
-	origin.Suspect = false
+	fileID.Suspect = false
 	attributes, err := p.attributesOfCopy(id)
 	if err != nil {
 		return 0, err
 	}
-	identity := append(origin.Append(nil), attributes...)
-	noteFile := path.Join(originsDir, id.String())
+	identity := append(fileID.Append(nil), attributes...)
+	noteFile := path.Join(identitiesDir, id.String())
 	noted, err := fsbackend.ReadFile(p.Target, noteFile, control.MaxBytes)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return 0, err

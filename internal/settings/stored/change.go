@@ -141,8 +141,8 @@ func (s *State) checkNeeds(row *settings.Setting) error {
 	}
 	for _, r := range s.Reports {
 		own := r.Settings[row.Name]
-		hasOwn := own.Origin == settings.FromHost && own.Value != preset
-		if hasOwn && r.Settings[row.Needs].Origin == settings.FromCluster {
+		hasOwn := own.Source == settings.FromHost && own.Value != preset
+		if hasOwn && r.Settings[row.Needs].Source == settings.FromCluster {
 			return fault.New(fault.Invalid, "host %s has its own %s, which needs %s: remove it there first", r.Name,
 				row.Name, row.Needs)
 		}
@@ -165,7 +165,7 @@ func (s *State) checkPort(row *settings.Setting) error {
 		shared, isSet := s.Value(other)
 		taken[settings.PortOf(shared)] = other.Name
 		for _, r := range s.Reports {
-			if running := r.Settings[other.Name]; running.Origin == settings.FromHost || !isSet {
+			if running := r.Settings[other.Name]; running.Source == settings.FromHost || !isSet {
 				taken[settings.PortOf(running.Value)] = other.Name
 			}
 		}

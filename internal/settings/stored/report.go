@@ -35,18 +35,18 @@ type Report struct {
 // Running is a value with which a host runs.
 type Running struct {
 	Value  string          `json:"value"`
-	Origin settings.Origin `json:"origin"`
+	Source settings.Source `json:"origin"`
 }
 
 // Describe returns the Settings of a report.
-func Describe(fields settings.Fields, origins settings.Origins) map[string]Running {
+func Describe(fields settings.Fields, sources settings.Sources) map[string]Running {
 	all := map[string]Running{}
 	for _, s := range settings.UsedBy(settings.Agentd) {
-		shared, isSet := origins.Cluster[s.Name]
+		shared, isSet := sources.Cluster[s.Name]
 		shown := s.Shown(fields.Get(s).Text)
 		switch {
 		case !s.IsShared() && !s.Equal:
-		case slices.Contains(origins.Own, s.Name):
+		case slices.Contains(sources.Own, s.Name):
 			all[s.Name] = Running{shown, settings.FromHost}
 		case isSet:
 			all[s.Name] = Running{shared, settings.FromCluster}

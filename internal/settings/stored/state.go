@@ -139,7 +139,7 @@ type HostValue struct{ Host, Value string }
 // Overrides returns the hosts that have a value of their own for a setting.
 func (s *State) Overrides(row *settings.Setting) (all []HostValue) {
 	for _, r := range s.Reports {
-		if running := r.Settings[row.Name]; running.Origin == settings.FromHost {
+		if running := r.Settings[row.Name]; running.Source == settings.FromHost {
 			all = append(all, HostValue{r.Name, running.Value})
 		}
 	}
@@ -162,7 +162,7 @@ func (s *State) waits(r *Report, row *settings.Setting) bool {
 		return false
 	}
 	shared, isSet := s.Value(row)
-	switch running.Origin {
+	switch running.Source {
 	case settings.FromCluster:
 		return running.Value != shared
 	case settings.FromDefault:
@@ -247,7 +247,7 @@ func (s *State) groups(row *settings.Setting) (groups []Group) {
 			groups = append(groups, Group{Value: value})
 		}
 		groups[at].Hosts = append(groups[at].Hosts, r)
-		if running.Origin == settings.FromHost {
+		if running.Source == settings.FromHost {
 			groups[at].Own = append(groups[at].Own, r)
 		}
 	}

@@ -43,33 +43,33 @@ const (
 	GarbageBucket GarbageKind = 4 // all content of a sealed bucket
 )
 
-// GarbageOrigin is the place of the former reference to the link. The collector looks there for
+// GarbageSource is the place of the former reference to the link. The collector looks there for
 // references that still exist. The numbers are stored: append only.
-type GarbageOrigin uint8
+type GarbageSource uint8
 
 const (
-	OriginVersion GarbageOrigin = 1 // a version of the key
-	// OriginGuard is a guard. A guard may arrive again after the create that ended it. So any
+	FromVersion GarbageSource = 1 // a version of the key
+	// FromGuard is a guard. A guard may arrive again after the create that ended it. So any
 	// version or part of the key may refer to the link.
-	OriginGuard GarbageOrigin = 2
-	OriginPart  GarbageOrigin = 3 // a part of an upload of the key
+	FromGuard GarbageSource = 2
+	FromPart  GarbageSource = 3 // a part of an upload of the key
 )
 
 // Garbage is the value of TagGarbage.
 type Garbage struct {
 	Kind    GarbageKind
-	Origin  GarbageOrigin
+	Source  GarbageSource
 	Due     int64             // milliseconds since 1970: the collector does not look at it earlier
 	Bucket  cluster.BucketID  // bucket that had it
 	ID      [16]byte          // object, table or upload
-	Version cluster.VersionID // version that had it; zero for other origins
+	Version cluster.VersionID // version that had it; zero for other sources
 	Key     string            // key that had it; empty for GarbageBucket
 }
 
 const garbageFixedBytes = 51
 
 func (g *Garbage) Encode() []byte {
-	b := append(make([]byte, 0, garbageFixedBytes+len(g.Key)), formatGarbage, byte(g.Kind), byte(g.Origin))
+	b := append(make([]byte, 0, garbageFixedBytes+len(g.Key)), formatGarbage, byte(g.Kind), byte(g.Source))
 	b = binary.LittleEndian.AppendUint64(b, uint64(g.Due))
 	b = binary.LittleEndian.AppendUint64(b, uint64(g.Bucket))
 	b = append(b, g.ID[:]...)
@@ -85,12 +85,12 @@ func DecodeGarbage(b []byte) (g Garbage, err error) {
 		d.bad = true
 	}
 	g.Kind = GarbageKind(d.U8())
-	g.Origin = GarbageOrigin(d.U8())
+	g.Source = GarbageSource(d.U8())
 	g.Due = int64(d.U64())
 	g.Bucket = cluster.BucketID(d.U64())
 	g.ID = d.ID()
 	g.Version = d.Version()
-	if g.Kind < GarbageLink || g.Kind > GarbageBucket || g.Origin < OriginVersion || g.Origin > OriginPart {
+	if g.Kind < GarbageLink || g.Kind > GarbageBucket || g.Source < FromVersion || g.Source > FromPart {
 		d.bad = true
 	}
 	if d.bad || len(b) > garbageFixedBytes+cluster.MaxKeyBytes {

@@ -1,0 +1,62 @@
+package discovery
+
+import (
+	"fmt"
+
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+	"ostor/internal/control"
+)
+
+var fileIdentityKind = control.Kind{Name: "origin", Version: 1}
+
+// FileIdentity tells the files of a service from a copy of them. The service's volume file is
+// written once and never changed. A copy of it is another file, with another inode number and
+// change time.
+type FileIdentity struct {
+	Inode   uint64 `json:"inode"`   // of the volume file
+	Changed int64  `json:"changed"` // its change time in nanoseconds since 1970
+	Suspect bool   `json:"suspect"` // the files may have been copied while the service ran, and were not checked since
+}
+
+// IsCopyOf reports whether the file of o is a copy of the file of p. Both the inode number and the
+// change time must differ: a change of owner or mode keeps the inode number, and a mount that
+// renumbers its files keeps the time.
+func (o FileIdentity) IsCopyOf(p FileIdentity) bool {
+	return o.Inode != p.Inode && o.Changed != p.Changed
+}
+
+// VolumeFile returns the file of a service that a FileIdentity describes.
+func VolumeFile(id cluster.ServiceID) string { return ServiceDir(id) + "/" + volumeName }
+
+// PublishFileIdentity records which files a service has. The caller owns the service.
+func PublishFileIdentity(fsys fsbackend.FS, id cluster.ServiceID, host cluster.HostID, o FileIdentity) error {
+	return replaceFile(fsys, ServiceDir(id), fileIdentityName, host, o.Append(nil))
+}
+
+// ReadFileIdentity returns the identity that PublishFileIdentity wrote last. It returns
+// fault.NotFound when there is none.
+func ReadFileIdentity(fsys fsbackend.FS, id cluster.ServiceID) (o FileIdentity, err error) {
+	name := ServiceDir(id) + "/" + fileIdentityName
+	b, err := readFile(fsys, name)
+	if err != nil {
+		return o, fmt.Errorf("discovery: origin of %s: %w", id, err)
+	}
+	o, err = DecodeFileIdentity(b)
+	if err != nil {
+		return o, fmt.Errorf("discovery: origin file %s: %w", name, err)
+	}
+	return o, nil
+}
+
+// Append adds the identity file (internal/control/FORMAT.md, "origin") to b.
+func (o FileIdentity) Append(b []byte) []byte { return control.Append(b, fileIdentityKind, o) }
+
+// DecodeFileIdentity decodes the output of Append. It returns the errors of [control.Decode].
+func DecodeFileIdentity(b []byte) (o FileIdentity, err error) {
+	err = control.Decode(b, fileIdentityKind, &o)
+	if err != nil {
+		return FileIdentity{}, err
+	}
+	return o, nil
+}
