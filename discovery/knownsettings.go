@@ -30,7 +30,7 @@ const (
 	SettingUsageDays = "ostor.usage.days"    // how long these counts are kept
 
 	SettingSelfService  = "ostor.self_service.enabled"
-	SettingMaxMembers   = "ostor.self_service.max_users"
+	SettingMaxUsers     = "ostor.self_service.max_users"
 	SettingMaxPolicies  = "ostor.self_service.max_policies"
 	SettingLocalIssuers = "ostor.local_issuers.enabled"
 

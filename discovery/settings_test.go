@@ -37,7 +37,7 @@ func TestSettings(t *testing.T) {
 		{SettingDefaultCORS, "1"},
 		{SettingEncryption, "0"}, {SettingMaxEvents, "1000000"}, {SettingLifecycleDay, "86400"},
 		{SettingLocalIssuers, "0"}, {SettingLocalTargets, "0"}, {SettingSelfService, "1"},
-		{SettingMaxPolicies, "1000"}, {SettingMaxMembers, "1000"}, {SettingSigV2, "0"},
+		{SettingMaxPolicies, "1000"}, {SettingMaxUsers, "1000"}, {SettingSigV2, "0"},
 		{SettingUnsigned, "0"}, {SettingUsageDays, "92"}, {SettingUsage, "1"}}
 	if err != nil || !slices.Equal(s.All(), want) {
 		t.Errorf("%v, %v; want %v", s.All(), err, want)

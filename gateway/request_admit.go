@@ -73,7 +73,7 @@ func (c *call) enterQueue(s fair.Sender, k fair.Kind) error {
 // sender says whose request it is. Anonymous requests count for the owner of the bucket, but not
 // together with the owner's requests.
 func (c *call) sender() fair.Sender {
-	s := fair.Sender{User: uint64(c.who.user), Member: uint64(c.who.iamUser), Client: c.client()}
+	s := fair.Sender{User: uint64(c.who.user), IAMUser: uint64(c.who.iamUser), Client: c.client()}
 	if c.bkt != nil {
 		s.Bucket = uint64(c.bkt.ID)
 		if s.User == 0 {

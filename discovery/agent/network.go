@@ -131,8 +131,8 @@ func (n *network) unreachable() (lost, never []cluster.HostID) {
 	return lost[:min(len(lost), discovery.MaxUnreachable)], never[:min(len(never), discovery.MaxUnreachable)]
 }
 
-// member is a living host with its report.
-type member struct {
+// liveHost is a living host with its report.
+type liveHost struct {
 	unreachable []cluster.HostID // they answered before
 	never       []cluster.HostID // they have never answered
 	cutOff      bool             // already
@@ -141,11 +141,11 @@ type member struct {
 	services    int
 }
 
-// memberOf returns a host with its last report.
-func memberOf(b *discovery.Heartbeat, u *discovery.Unreachable) member {
-	var m member
+// liveHostOf returns a host with its last report.
+func liveHostOf(b *discovery.Heartbeat, u *discovery.Unreachable) liveHost {
+	var m liveHost
 	if u.Current(b.Seq) {
-		m = member{unreachable: u.Hosts, never: u.Never, cutOff: u.CutOff, noLink: u.NoLink}
+		m = liveHost{unreachable: u.Hosts, never: u.Never, cutOff: u.CutOff, noLink: u.NoLink}
 	}
 	for _, r := range b.Running {
 		switch {
@@ -161,7 +161,7 @@ func memberOf(b *discovery.Heartbeat, u *discovery.Unreachable) member {
 type hostSet = map[cluster.HostID]bool
 
 // separations returns for each living host the others that it can't reach, or that can't reach it.
-func separations(members map[cluster.HostID]member) map[cluster.HostID]hostSet {
+func separations(members map[cluster.HostID]liveHost) map[cluster.HostID]hostSet {
 	separated := map[cluster.HostID]hostSet{}
 	for a, m := range members {
 		for _, b := range m.unreachable {
@@ -207,7 +207,7 @@ func (s side) isBetter(o side) bool {
 //     with more services, then with the lowest id.
 //  3. No host becomes cut off when more than half of all living hosts would be. Then the whole
 //     network is broken, and a few hosts could not carry the load.
-func cutOffHosts(members map[cluster.HostID]member) hostSet {
+func cutOffHosts(members map[cluster.HostID]liveHost) hostSet {
 	separated := separations(members)
 	var serving []cluster.HostID
 	var all side
@@ -268,7 +268,7 @@ func cutOffHosts(members map[cluster.HostID]member) hostSet {
 }
 
 // plus adds a host to a side, or removes it when n is -1.
-func (s side) plus(m member, n int) side {
+func (s side) plus(m liveHost, n int) side {
 	if !m.noLink {
 		s.linked += n
 	}
@@ -280,7 +280,7 @@ func (s side) plus(m member, n int) side {
 // strangers returns the hosts that get no further services, because they and the main host have
 // never reached each other. They keep what they have. The main host is the one with most gateways,
 // then with most services, then with the lowest id. It is not cut off.
-func strangers(members map[cluster.HostID]member) hostSet {
+func strangers(members map[cluster.HostID]liveHost) hostSet {
 	var first cluster.HostID
 	for h, m := range members {
 		if m.cutOff {
@@ -346,11 +346,11 @@ func (o *ownNetwork) answers() bool { return o.since != 0 || !o.cutOff }
 // updateCutOff decides whether this host is cut off, and reads from the reports of all hosts which
 // ones are. It returns those for which this has changed.
 func (p *placement) updateCutOff(now time.Duration) (changed []cluster.HostID) {
-	members := map[cluster.HostID]member{}
+	members := map[cluster.HostID]liveHost{}
 	reports := false
 	for id, s := range p.hosts {
 		if s.live {
-			m := memberOf(&s.beat, &s.reach)
+			m := liveHostOf(&s.beat, &s.reach)
 			reports = reports || len(m.unreachable) > 0 || len(m.never) > 0 || m.cutOff
 			members[id] = m
 		}

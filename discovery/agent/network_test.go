@@ -21,7 +21,7 @@ func hostsUpTo(n int) (hosts []cluster.HostID) {
 	return hosts
 }
 
-type reports map[cluster.HostID]member
+type reports map[cluster.HostID]liveHost
 
 // parts returns the reports of hosts that reach each other only within each part.
 func parts(groups ...[]cluster.HostID) reports {
@@ -30,14 +30,14 @@ func parts(groups ...[]cluster.HostID) reports {
 		others := slices.Concat(slices.Delete(slices.Clone(groups), i, i+1)...)
 		slices.Sort(others)
 		for _, h := range g {
-			members[h] = member{unreachable: others, services: 2}
+			members[h] = liveHost{unreachable: others, services: 2}
 		}
 	}
 	return members
 }
 
 // with changes one host.
-func (r reports) with(h cluster.HostID, change func(m *member)) reports {
+func (r reports) with(h cluster.HostID, change func(m *liveHost)) reports {
 	m := r[h]
 	change(&m)
 	r[h] = m
@@ -50,13 +50,13 @@ type steps []reports
 func TestCutOffHosts(t *testing.T) {
 	t.Parallel()
 	type ids = []cluster.HostID
-	gateway := func(m *member) { m.gateways = 1 }
-	noLink := func(m *member) { m.noLink = true }
-	busy := func(m *member) { m.services = 4 }
+	gateway := func(m *liveHost) { m.gateways = 1 }
+	noLink := func(m *liveHost) { m.noLink = true }
+	busy := func(m *liveHost) { m.services = 4 }
 	one := func(r reports) steps { return steps{r} }
 	pairs := parts(hostsUpTo(100))
 	for h := cluster.HostID(1); h <= 80; h += 2 {
-		pairs[h] = member{unreachable: ids{h + 1}}
+		pairs[h] = liveHost{unreachable: ids{h + 1}}
 	}
 	nobody := func() reports { return parts(ids{1}, ids{2}, ids{3}) }
 	for _, tc := range []struct {
@@ -135,7 +135,7 @@ func TestCutOffAtRandom(t *testing.T) {
 		members := reports{}
 		bad := r.Float64()
 		for _, h := range all {
-			m := member{gateways: r.IntN(2), services: r.IntN(4), cutOff: r.IntN(5) == 0, noLink: r.IntN(9) == 0}
+			m := liveHost{gateways: r.IntN(2), services: r.IntN(4), cutOff: r.IntN(5) == 0, noLink: r.IntN(9) == 0}
 			for _, o := range all {
 				if o != h && r.Float64() < bad {
 					m.unreachable = append(m.unreachable, o)

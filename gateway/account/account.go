@@ -21,7 +21,7 @@ type User struct {
 	Disabled bool
 	Created  time.Time // UTC
 	Keys     []KeyPair // at most 2, in the order of creation
-	Accounts []Account // the key sets, ascending by name
+	Accounts []KeySet  // the key sets, ascending by name
 	Limits   limits.Limits
 	Owner    cluster.UserID  // the account of an IAM user or role; 0 for a root user
 	Policy   json.RawMessage // nil = none
@@ -32,9 +32,9 @@ type User struct {
 	Roles []entity.AdminRole // make the user an administrator, and limit a system account; ascending
 }
 
-// Account is a key set, not an account: a named set of application keys of a user. Without a
+// KeySet is a key set, not an account: a named set of application keys of a user. Without a
 // policy, its keys can do the same as the user's keys.
-type Account struct {
+type KeySet struct {
 	Name     string
 	Disabled bool
 	Policy   json.RawMessage // must allow each request, besides the policies of the user; nil = none
@@ -223,7 +223,7 @@ func (u *userRecord) user() User {
 		Keys: pairs(u.Keys), Limits: u.Limits, Owner: u.Account, Policy: u.Policy, Groups: u.Groups, Trusts: u.Trusts,
 		Roles: u.Roles, Epoch: u.epoch}
 	for _, h := range u.KeySets {
-		set := Account{Name: h.Name, Disabled: h.Disabled, Policy: h.Policy, Keys: pairs(h.Keys)}
+		set := KeySet{Name: h.Name, Disabled: h.Disabled, Policy: h.Policy, Keys: pairs(h.Keys)}
 		if h.Notes != nil {
 			set.Label = new(h.Notes.Label)
 		}

@@ -23,7 +23,7 @@ func CheckPolicy(doc json.RawMessage) error {
 
 // CheckFit returns fault.TooLarge unless a user with one key has room for a valid policy, groups
 // and key sets. It asks no server, so it may refuse a user who is just below a limit.
-func CheckFit(doc json.RawMessage, groups []Group, sets []NewAccount) error {
+func CheckFit(doc json.RawMessage, groups []Group, sets []NewKeySet) error {
 	longestTime := time.UnixMilli(1).UTC()
 	record := func(n NewKey) keyRecord {
 		return keyRecord{AccessKey: n.AccessKey, Created: longestTime, Expires: n.Expires,

@@ -7,8 +7,8 @@
 // this package:
 //
 //	root user            a User whose Owner is 0. Its id is the id of the account
-//	IAM user, role       a User whose Owner is the account. [Accounts.Members] lists them
-//	key set              an [Account]: a named set of application keys of a User
+//	IAM user, role       a User whose Owner is the account. [Accounts.Principals] lists them
+//	key set              an [KeySet]: a named set of application keys of a User
 //	operator group       a [Group]
 //
 // The operator changes one record at a time, with the methods of [Accounts]. Customers change

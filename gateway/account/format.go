@@ -64,7 +64,7 @@ type userRecord struct {
 	storedLocks []string // the names of the records that lock its keys (key_lock.go)
 }
 
-// keySetRecord is a key set: see [Account].
+// keySetRecord is a key set: see [KeySet].
 type keySetRecord struct {
 	Name     string          `json:"name"`
 	Disabled bool            `json:"disabled,omitempty"` // from version 3

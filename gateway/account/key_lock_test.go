@@ -19,7 +19,7 @@ func TestLockStaysWithItsKey(t *testing.T) {
 	ctx := t.Context()
 	a := open(t, f)
 	u := create(t, a, "u@example.com")
-	_, err := a.AddAccount(ctx, u.ID, NewAccount{Name: "app", Keys: []NewKey{{AccessKey: "one"}, {AccessKey: "two"}}})
+	_, err := a.AddKeySet(ctx, u.ID, NewKeySet{Name: "app", Keys: []NewKey{{AccessKey: "one"}, {AccessKey: "two"}}})
 	must.Succeed(t, err)
 	must.Succeed(t, a.SetKeyDisabled(ctx, u.ID, "one", true))
 	if stored, err := a.read(ctx, u.ID); err != nil || stored.version() != 4 {
@@ -59,7 +59,7 @@ func TestReissueKey(t *testing.T) {
 	u := create(t, a, "u@example.com")
 	end := time.Now().Add(time.Hour).UTC().Truncate(time.Millisecond)
 	policy := json.RawMessage(`{"Statement":[{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}]}`)
-	set, err := a.AddAccount(ctx, u.ID, NewAccount{Name: "app", Policy: policy, Keys: []NewKey{{Expires: end}, {}}})
+	set, err := a.AddKeySet(ctx, u.ID, NewKeySet{Name: "app", Policy: policy, Keys: []NewKey{{Expires: end}, {}}})
 	must.Succeed(t, err)
 	old := set.Keys[0].AccessKey
 	must.Succeed(t, a.SetKeyDisabled(ctx, u.ID, old, true))
@@ -80,7 +80,7 @@ func TestReissueKey(t *testing.T) {
 	}
 
 	// A chosen key stays, so that nothing makes it again.
-	_, err = a.AddAccount(ctx, u.ID, NewAccount{Name: "old", Keys: []NewKey{{AccessKey: "chosen"}}})
+	_, err = a.AddKeySet(ctx, u.ID, NewKeySet{Name: "old", Keys: []NewKey{{AccessKey: "chosen"}}})
 	must.Succeed(t, err)
 	_, err = a.ReissueKey(ctx, u.ID, Reissue{AccessKey: "chosen"})
 	must.Succeed(t, err)

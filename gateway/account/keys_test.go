@@ -59,11 +59,11 @@ func TestKeySets(t *testing.T) {
 		f := newFake()
 		a := open(t, f)
 		u := create(t, a, "u@example.com")
-		made, err := a.AddAccount(t.Context(), u.ID, NewAccount{Name: "backup"})
+		made, err := a.AddKeySet(t.Context(), u.ID, NewKeySet{Name: "backup"})
 		if err != nil || len(made.Keys) != 1 {
 			t.Fatalf("%+v, %v", made, err)
 		}
-		if _, err := a.AddAccount(t.Context(), u.ID, NewAccount{Name: "backup"}); !errors.Is(err, fault.Exists) {
+		if _, err := a.AddKeySet(t.Context(), u.ID, NewKeySet{Name: "backup"}); !errors.Is(err, fault.Exists) {
 			t.Errorf("twice: %v", err)
 		}
 		own, err := a.AddKey(t.Context(), u.ID, NewKey{Account: "backup", AccessKey: "restic",
@@ -96,13 +96,13 @@ func TestKeySets(t *testing.T) {
 		if _, err := a.Lookup(t.Context(), own.AccessKey); !errors.Is(err, s3.ErrInvalidAccessKeyID) {
 			t.Errorf("expired: %v", err)
 		}
-		if err := a.DeleteAccount(t.Context(), u.ID, "backup"); err != nil {
+		if err := a.DeleteKeySet(t.Context(), u.ID, "backup"); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := a.Lookup(t.Context(), made.Keys[0].AccessKey); !errors.Is(err, s3.ErrInvalidAccessKeyID) {
 			t.Errorf("key of a deleted account: %v", err)
 		}
-		if err := a.DeleteAccount(t.Context(), u.ID, "backup"); !errors.Is(err, fault.NotFound) {
+		if err := a.DeleteKeySet(t.Context(), u.ID, "backup"); !errors.Is(err, fault.NotFound) {
 			t.Errorf("deleted twice: %v", err)
 		}
 		if _, err := a.AddKey(t.Context(), u.ID, NewKey{AccessKey: "mine"}); err != nil {

@@ -9,28 +9,28 @@ import (
 	"ostor/internal/fault"
 )
 
-// NewAccount describes a new key set.
-type NewAccount struct {
+// NewKeySet describes a new key set.
+type NewKeySet struct {
 	Name     string
 	Disabled bool
 	Policy   json.RawMessage // must allow each request too; null = none
 	Keys     []NewKey        // nil = a random one
 }
 
-// AddAccount adds a key set to a user. It returns fault.Exists when there is one with this name, or
+// AddKeySet adds a key set to a user. It returns fault.Exists when there is one with this name, or
 // when somebody has one of the access keys.
-func (a *Accounts) AddAccount(ctx context.Context, id cluster.UserID, n NewAccount) (Account, error) {
+func (a *Accounts) AddKeySet(ctx context.Context, id cluster.UserID, n NewKeySet) (KeySet, error) {
 	if err := checkName(n.Name); err != nil {
-		return Account{}, err
+		return KeySet{}, err
 	}
 	if err := checkKeys(n.Keys, a.now()); err != nil {
-		return Account{}, err
+		return KeySet{}, err
 	}
 	doc, err := checkPolicy(n.Policy)
 	if err != nil {
-		return Account{}, err
+		return KeySet{}, err
 	}
-	made := Account{Name: n.Name, Disabled: n.Disabled, Policy: doc}
+	made := KeySet{Name: n.Name, Disabled: n.Disabled, Policy: doc}
 	_, err = a.change(ctx, id, cluster.AnyEpoch, func(u *userRecord) error {
 		at, found := u.keySet(n.Name)
 		if found {
@@ -44,19 +44,19 @@ func (a *Accounts) AddAccount(ctx context.Context, id cluster.UserID, n NewAccou
 		return err
 	})
 	if err != nil {
-		return Account{}, err
+		return KeySet{}, err
 	}
 	return made, nil
 }
 
-// AccountChange describes a change of a key set. Fields that are nil stay as they are.
-type AccountChange struct {
+// KeySetChange describes a change of a key set. Fields that are nil stay as they are.
+type KeySetChange struct {
 	Disabled *bool
 	Policy   json.RawMessage // null removes it
 }
 
-// ChangeAccount changes a key set, or returns fault.NotFound.
-func (a *Accounts) ChangeAccount(ctx context.Context, id cluster.UserID, name string, c AccountChange) error {
+// ChangeKeySet changes a key set, or returns fault.NotFound.
+func (a *Accounts) ChangeKeySet(ctx context.Context, id cluster.UserID, name string, c KeySetChange) error {
 	doc, err := checkPolicy(c.Policy)
 	if err != nil {
 		return err
@@ -80,8 +80,8 @@ func (a *Accounts) ChangeAccount(ctx context.Context, id cluster.UserID, name st
 	return err
 }
 
-// DeleteAccount removes a key set with its keys, or returns fault.NotFound.
-func (a *Accounts) DeleteAccount(ctx context.Context, id cluster.UserID, name string) error {
+// DeleteKeySet removes a key set with its keys, or returns fault.NotFound.
+func (a *Accounts) DeleteKeySet(ctx context.Context, id cluster.UserID, name string) error {
 	_, err := a.change(ctx, id, cluster.AnyEpoch, func(u *userRecord) error {
 		at, found := u.keySet(name)
 		if !found {

@@ -25,8 +25,8 @@ func TestNobodyTakesKeysOfOthers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	app := NewAccount{Name: "app", Keys: []NewKey{{AccessKey: "app", Secret: secret}}}
-	if _, err := a.AddAccount(ctx, root.ID, app); err != nil {
+	app := NewKeySet{Name: "app", Keys: []NewKey{{AccessKey: "app", Secret: secret}}}
+	if _, err := a.AddKeySet(ctx, root.ID, app); err != nil {
 		t.Fatal(err)
 	}
 	thief := create(t, a, "thief@example.com")
@@ -42,7 +42,7 @@ func TestNobodyTakesKeysOfOthers(t *testing.T) {
 				return err
 			},
 			"AddAccount": func() error {
-				_, err := a.AddAccount(ctx, thief.ID, NewAccount{Name: "x", Keys: []NewKey{key}})
+				_, err := a.AddKeySet(ctx, thief.ID, NewKeySet{Name: "x", Keys: []NewKey{key}})
 				return err
 			},
 			"ReplaceKey": func() error { return a.ReplaceKey(ctx, thief.ID, key) },
@@ -95,7 +95,7 @@ func TestRestrictedKeySets(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := create(t, a, "other@example.com")
-	app, err := a.AddAccount(ctx, u.ID, NewAccount{Name: "app"})
+	app, err := a.AddKeySet(ctx, u.ID, NewKeySet{Name: "app"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +105,7 @@ func TestRestrictedKeySets(t *testing.T) {
 		t.Fatal(err)
 	}
 	readOnly := json.RawMessage(`{"Statement":[{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}]}`)
-	if err := a.ChangeAccount(ctx, u.ID, "app", AccountChange{Policy: readOnly}); err != nil {
+	if err := a.ChangeKeySet(ctx, u.ID, "app", KeySetChange{Policy: readOnly}); err != nil {
 		t.Fatal(err)
 	}
 	decide := func(c s3.Credential, action string) policy.Decision {
@@ -138,7 +138,7 @@ func TestRestrictedKeySets(t *testing.T) {
 		t.Errorf("the user's own key is limited: %+v, %v", c, err)
 	}
 	disabled := true
-	if err := a.ChangeAccount(ctx, u.ID, "app", AccountChange{Disabled: &disabled}); err != nil {
+	if err := a.ChangeKeySet(ctx, u.ID, "app", KeySetChange{Disabled: &disabled}); err != nil {
 		t.Fatal(err)
 	}
 	for what, err := range map[string]error{
@@ -158,10 +158,10 @@ func TestRestrictedKeySets(t *testing.T) {
 	if got, err := a.Describe(ctx, u.ID); err != nil || string(got.Accounts[0].Policy) != string(readOnly) {
 		t.Errorf("the policy is %s, %v", got.Accounts[0].Policy, err)
 	}
-	if err := a.ChangeAccount(ctx, u.ID, "none", AccountChange{}); !errors.Is(err, fault.NotFound) {
+	if err := a.ChangeKeySet(ctx, u.ID, "none", KeySetChange{}); !errors.Is(err, fault.NotFound) {
 		t.Error(err)
 	}
-	if err := a.ChangeAccount(ctx, cluster.UserID(5), "app", AccountChange{}); !errors.Is(err, fault.NotFound) {
+	if err := a.ChangeKeySet(ctx, cluster.UserID(5), "app", KeySetChange{}); !errors.Is(err, fault.NotFound) {
 		t.Error(err)
 	}
 }

@@ -286,8 +286,8 @@ func (a *Accounts) UsersIn(ctx context.Context, group string, after cluster.User
 	return a.indexedPage(ctx, inGroup(group), after, limit, secrets)
 }
 
-// Members is [Accounts.Page] for the IAM users and roles of an account.
-func (a *Accounts) Members(ctx context.Context, account, after cluster.UserID, limit int, secrets bool) (
+// Principals is [Accounts.Page] for the IAM users and roles of an account.
+func (a *Accounts) Principals(ctx context.Context, account, after cluster.UserID, limit int, secrets bool) (
 	[]User, bool, error) {
 	return a.indexedPage(ctx, inAccount(account), after, limit, secrets)
 }

@@ -28,7 +28,7 @@ func newTeam(t *testing.T) *team {
 	w.admin.now = func() time.Time { return time.Now().Add(-time.Minute) }
 	w.root, w.host = create(t, w.admin, "owner@example.com").ID, create(t, w.admin, "host@example.com").ID
 	w.iamUser, w.role = w.add(w.root, entity.User, "member"), w.add(w.host, entity.Role, "role")
-	_, err := w.admin.AddAccount(t.Context(), w.iamUser, NewAccount{Name: "app", Keys: []NewKey{chosen}})
+	_, err := w.admin.AddKeySet(t.Context(), w.iamUser, NewKeySet{Name: "app", Keys: []NewKey{chosen}})
 	must.Succeed(t, err)
 	return w
 }
@@ -102,7 +102,7 @@ func TestEndedKeysStayEnded(t *testing.T) {
 			return w.editKey(func(k *entity.Key) { k.Secret = pick(off, "other secret", chosen.Secret) })
 		}},
 		"account": {own | role, func(w *team, off bool) error {
-			return w.admin.ChangeAccount(w.Context(), w.iamUser, "app", AccountChange{Disabled: &off})
+			return w.admin.ChangeKeySet(w.Context(), w.iamUser, "app", KeySetChange{Disabled: &off})
 		}},
 		"revoked": {own | role, func(w *team, off bool) error {
 			if off {

@@ -11,7 +11,7 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// An application key is a key of one of the user's key sets (see [Account]).
+// An application key is a key of one of the user's key sets (see [KeySet]).
 
 // keyNotes is what a customer says about the keys of a key set. A key set whose policy a customer
 // has written always has them.

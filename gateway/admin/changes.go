@@ -214,7 +214,7 @@ func (m *Manager) DeleteKey(ctx context.Context, id cluster.UserID, accessKey st
 // AddAccount adds an account with a key, and returns it with the secret.
 func (m *Manager) AddAccount(ctx context.Context, id cluster.UserID, n *NewAccount) (a Account, err error) {
 	err = m.changeUser(ctx, "create-account", id, func() error {
-		made, err := m.Accounts.AddAccount(ctx, id, account.NewAccount{Name: n.Name, Disabled: n.Disabled,
+		made, err := m.Accounts.AddKeySet(ctx, id, account.NewKeySet{Name: n.Name, Disabled: n.Disabled,
 			Policy: n.Policy, Keys: newKeys(n.Keys)})
 		a = accountOf(&made, true)
 		return err
@@ -243,7 +243,7 @@ func (m *Manager) ChangeAccount(ctx context.Context, id cluster.UserID, name str
 		return Account{}, err
 	}
 	err := m.changeUser(ctx, "change-account", id, func() error {
-		return m.Accounts.ChangeAccount(ctx, id, name, account.AccountChange{Disabled: c.Disabled, Policy: c.Policy})
+		return m.Accounts.ChangeKeySet(ctx, id, name, account.KeySetChange{Disabled: c.Disabled, Policy: c.Policy})
 	})
 	if err != nil {
 		return Account{}, err
@@ -253,7 +253,7 @@ func (m *Manager) ChangeAccount(ctx context.Context, id cluster.UserID, name str
 
 // DeleteAccount deletes an account with its keys.
 func (m *Manager) DeleteAccount(ctx context.Context, id cluster.UserID, name string) error {
-	return m.changeUser(ctx, "delete-account", id, func() error { return m.Accounts.DeleteAccount(ctx, id, name) })
+	return m.changeUser(ctx, "delete-account", id, func() error { return m.Accounts.DeleteKeySet(ctx, id, name) })
 }
 
 // ChangeDefaults changes the limits of users and buckets that have none of their own.

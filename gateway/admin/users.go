@@ -80,7 +80,7 @@ func userOf(u *account.User, secrets bool) User {
 	return out
 }
 
-func accountOf(a *account.Account, secrets bool) Account {
+func accountOf(a *account.KeySet, secrets bool) Account {
 	return Account{Name: a.Name, Label: a.Label, Disabled: a.Disabled, Policy: a.Policy, Keys: keysOf(a.Keys, secrets)}
 }
 
@@ -184,7 +184,7 @@ func (m *Manager) ListUsers(ctx context.Context, in *ListUsersInput) (page UserP
 		if oerr != nil {
 			return page, oerr
 		}
-		users, more, err = m.Accounts.Members(ctx, owner, after, in.Limit, m.Secrets())
+		users, more, err = m.Accounts.Principals(ctx, owner, after, in.Limit, m.Secrets())
 	default:
 		users, more, err = m.Accounts.Page(ctx, after, in.Limit, m.Secrets())
 	}

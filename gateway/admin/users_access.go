@@ -92,7 +92,7 @@ func (m *Manager) userAccess(ctx context.Context, id cluster.UserID) (UserAccess
 	if e.IsRoot() {
 		err = r.readAccount(ctx)
 	} else {
-		err = r.readMember(ctx, e)
+		err = r.readPrincipal(ctx, e)
 	}
 	r.addKeys(e)
 	return r.UserAccess, err
@@ -142,8 +142,8 @@ func (r *accessReader) readOperator(ctx context.Context, e *entity.Entity) error
 	return nil
 }
 
-// readMember adds the policies and groups of a user or role.
-func (r *accessReader) readMember(ctx context.Context, e *entity.Entity) error {
+// readPrincipal adds the policies and groups of a user or role.
+func (r *accessReader) readPrincipal(ctx context.Context, e *entity.Entity) error {
 	if err := r.readOperator(ctx, e); err != nil {
 		return err
 	}

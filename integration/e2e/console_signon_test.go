@@ -101,7 +101,7 @@ func signOnJourney(c *tab, home, dir string) {
 	file := filepath.Join(dir, "a.svg")
 	writeClientFile(t, file, drawing)
 	c.do("upload", chromedp.SetUploadFiles(css("[data-files]"), []string{file}))
-	workAsMember(c)
+	workAsIAMUser(c)
 	c.open(folder)
 	c.click("#rows .name a")
 	c.await("document.querySelector('.preview img')?.naturalWidth == 64")
@@ -144,8 +144,8 @@ func signOnJourney(c *tab, home, dir string) {
 // markup is a name that must stay text.
 const markup = `<img src=x>"'&amp;`
 
-// workAsMember renames a.svg in the open folder, finds it under both names, and makes a key.
-func workAsMember(c *tab) {
+// workAsIAMUser renames a.svg in the open folder, finds it under both names, and makes a key.
+func workAsIAMUser(c *tab) {
 	c.awaitNames("a.svg")
 	before := time.Now().UTC().Format(time.RFC3339Nano)
 	c.do("rename", chromedp.Click(css("#rows [data-move]")), chromedp.KeyEvent(markup+kb.Enter))

@@ -168,9 +168,9 @@ func (s *site) administer(a, b *rig.Host) {
 	}
 }
 
-// manageMembers uses the IAM API of both gateways in turn. Each must see what the other one has
+// manageIAMUsers uses the IAM API of both gateways in turn. Each must see what the other one has
 // stored, and change it.
-func (s *site) manageMembers(l *rig.RetryingLoad) {
+func (s *site) manageIAMUsers(l *rig.RetryingLoad) {
 	s.t.Helper()
 	policy := url.QueryEscape(`{"Statement":[{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}]}`)
 	for i, creator := range l.Gateways {

@@ -61,7 +61,7 @@ func upgradeHosts(t *testing.T, r releases.Release) {
 		case 1: // one gateway and one name server are new
 			s.deleteBuckets(l, "one")
 			if r.AtLeast(t, "0.3.0") {
-				s.manageMembers(l)
+				s.manageIAMUsers(l)
 				s.backUpTogether(r, h, s.Hosts[2])
 			}
 			s.moveUnpublished(l, names[1], names[0])

@@ -35,9 +35,9 @@ func withBody(_ way, sm *sample) bool     { return sm.body != "" }
 // notDeleteObjects leaves out an operation that has a result for each key.
 func notDeleteObjects(_ way, sm *sample) bool { return sm.op != "DeleteObjects" }
 
-func isBob(s *site) *account.User    { return &s.bob }
-func isMember(s *site) *account.User { return &s.member } // of alice, without policies
-func isCarol(s *site) *account.User  { return &s.carol }  // her account is disabled
+func isBob(s *site) *account.User     { return &s.bob }
+func isIAMUser(s *site) *account.User { return &s.iamUser } // of alice, without policies
+func isCarol(s *site) *account.User   { return &s.carol }   // her account is disabled
 
 // signatureAttacks change the sender or the content of a request. The reply must be the documented
 // error. The servers must not write anything.
@@ -45,7 +45,7 @@ var signatureAttacks = []attack{
 	{name: "anonymous", change: stripCredentials, codes: "AccessDenied"},
 	{name: "not the owner", fits: func(_ way, sm *sample) bool { return !sm.everybody }, who: isBob,
 		codes: "AccessDenied"},
-	{name: "member without rights", fits: notDeleteObjects, who: isMember, codes: "AccessDenied"},
+	{name: "member without rights", fits: notDeleteObjects, who: isIAMUser, codes: "AccessDenied"},
 	{name: "disabled user", who: isCarol, codes: "InvalidAccessKeyId"},
 	{name: "bad signature", change: breakSignature, codes: "SignatureDoesNotMatch"},
 	{name: "unknown key", change: func(s *site, w way, r *http.Request) { replaceKey(s, r, "00000000000000ffZZZZ") },

@@ -27,8 +27,8 @@ func TestAddressNeedsOwnKey(t *testing.T) {
 	session, err := s.stsOf(&s.alice).GetSessionToken(ctx, &sts.GetSessionTokenInput{})
 	must.Succeed(t, err)
 	temporary := session.Credentials
-	member := s.newUser("member@example.com", `,"owner":"`+id+`"`)
-	s.allow("/users/"+member.ID.String(), `"s3:*"`, "*")
+	iamUser := s.newUser("member@example.com", `,"owner":"`+id+`"`)
+	s.allow("/users/"+iamUser.ID.String(), `"s3:*"`, "*")
 	with := func(key, secret string) *s3.Client { return s.s3With(&key, &secret, new("")) }
 	account := func(fields string) *s3.Client {
 		a, _ := manage[admin.Account](s, 201, "POST", "/users/"+id+"/accounts", "{"+fields+"}")
@@ -43,7 +43,7 @@ func TestAddressNeedsOwnKey(t *testing.T) {
 		{"of the user", s.aws(), s.alice.Email},
 		{"of an account", account(`"name":"full"`), s.alice.Email},
 		{"with a policy", account(`"name":"limited","policy":` + policy), id},
-		{"of a member", with(member.Keys[0].AccessKey, member.Keys[0].Secret), id},
+		{"of a member", with(iamUser.Keys[0].AccessKey, iamUser.Keys[0].Secret), id},
 		{"of a session", s.s3With(temporary.AccessKeyId, temporary.SecretAccessKey, temporary.SessionToken), id},
 	} {
 		out, err := tc.client.ListBuckets(ctx, &s3.ListBucketsInput{})
@@ -113,10 +113,10 @@ func TestGranteeAddressForMembers(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box", header: grant})
 	s.want(200, "", ask{method: "PUT", target: "/box/a", header: grant})
 	for name, actions := range map[string]string{"reader": `"s3:Get*"`, "manager": `"s3:*"`} {
-		member := s.newUser(name+"@example.com", `,"owner":"`+s.alice.ID.String()+`"`)
-		s.allow("/users/"+member.ID.String(), actions, "*")
+		iamUser := s.newUser(name+"@example.com", `,"owner":"`+s.alice.ID.String()+`"`)
+		s.allow("/users/"+iamUser.ID.String(), actions, "*")
 		for _, target := range []string{"/box?acl", "/box/a?acl"} {
-			got := s.want(200, "", ask{method: "GET", target: target, who: member})
+			got := s.want(200, "", ask{method: "GET", target: target, who: iamUser})
 			if strings.Contains(got.body, s.bob.Email) != (name == "manager") {
 				t.Errorf("the %s gets for %s: %s", name, target, got.body)
 			}

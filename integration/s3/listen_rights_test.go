@@ -14,8 +14,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// memberWith makes a member of alice whose policy has some statements.
-func (s *site) memberWith(name, statements string) *account.User {
+// iamUserWith makes a member of alice whose policy has some statements.
+func (s *site) iamUserWith(name, statements string) *account.User {
 	s.t.Helper()
 	return s.newUser(name+"@example.com", `,"owner":"`+s.alice.ID.String()+`","policy":{"Statement":[`+statements+`]}`)
 }
@@ -30,7 +30,7 @@ func TestListenShowsNoMoreThanListing(t *testing.T) {
 	s := newSite(t, 1, 1)
 	s.bucket("box")
 	with := func(key, value string) *account.User {
-		return s.memberWith(key, `{"Effect":"Allow","Action":"s3:*","Resource":"*",
+		return s.iamUserWith(key, `{"Effect":"Allow","Action":"s3:*","Resource":"*",
 			"Condition":{"StringEquals":{"s3:`+key+`":"`+value+`"}}}`)
 	}
 	for key, value := range map[string]string{"delimiter": "x", "max-keys": "1"} { // a watch ignores them
@@ -40,7 +40,7 @@ func TestListenShowsNoMoreThanListing(t *testing.T) {
 	m := with("prefix", "a")
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/box" + allEvents, who: m})
 	lister := s.listenTo("/box"+allEvents+"&prefix=a&delimiter=x", m)
-	reader := s.listenTo("/"+allEvents, s.memberWith("reader", allOfS3+`,{"Effect":"Deny","Action":"s3:GetObject",
+	reader := s.listenTo("/"+allEvents, s.iamUserWith("reader", allOfS3+`,{"Effect":"Deny","Action":"s3:GetObject",
 		"Resource":"*","Condition":{"StringEquals":{"s3:ExistingObjectTag/name":"b"}}}`))
 	for _, key := range []string{"b", "a"} {
 		s.want(200, "", ask{method: "PUT", target: "/box/" + key,
@@ -90,7 +90,7 @@ func TestListenToAccountHidesBuckets(t *testing.T) {
 	s.want(204, "", ask{method: "PUT", target: "/box-unheard?policy", body: `{"Statement":{"Effect":"Deny",
 		"Principal":"*","Action":"s3:ListenBucketNotification","Resource":"arn:aws:s3:::box-unheard",
 		"Condition":{"Bool":{"aws:SecureTransport":"false"}}}}`})
-	events := s.listenTo("/"+allEvents, s.memberWith("member", `
+	events := s.listenTo("/"+allEvents, s.iamUserWith("member", `
 		{"Effect":"Allow","Action":"s3:ListenNotification","Resource":"*"},
 		{"Effect":"Allow","Action":"s3:ListBucket","Resource":"arn:aws:s3:::box*"}`))
 	s.bucket("unlisted")
@@ -116,7 +116,7 @@ func TestListenOfSlowClient(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	s.bucket("box")
-	m := s.memberWith("member", allOfS3)
+	m := s.iamUserWith("member", allOfS3)
 	reply := httptest.NewRecorder()
 	defer func() {
 		_ = recover() // the gateway cuts the connection
@@ -145,7 +145,7 @@ func TestListenAfterRemoval(t *testing.T) {
 		s.want(204, "", ask{method: "PUT", target: "/" + b + "?policy", body: `{"Statement":{"Effect":"Deny",
 			"Principal":"*","Action":"s3:ListBucket","Resource":"arn:aws:s3:::` + b + `"}}`})
 	}
-	events := s.listenTo("/"+putEvents, s.memberWith("member", allOfS3))
+	events := s.listenTo("/"+putEvents, s.iamUserWith("member", allOfS3))
 	for _, b := range hidden {
 		s.want(200, "", ask{method: "PUT", target: "/" + b + "/secret"})
 		s.want(204, "", ask{method: "DELETE", target: "/" + b + "/secret"})

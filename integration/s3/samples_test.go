@@ -240,10 +240,10 @@ type fixture struct{ upload, aborted, etag, policy string }
 // objects.
 func (s *site) setUp() fixture {
 	var err error
-	s.member, err = s.accounts.Create(s.t.Context(),
+	s.iamUser, err = s.accounts.Create(s.t.Context(),
 		account.CreateOptions{Email: "member@example.com", Owner: s.alice.ID})
 	must.Succeed(s.t, err)
-	s.want(403, "AccessDenied", ask{method: "GET", target: "/", who: &s.member})
+	s.want(403, "AccessDenied", ask{method: "GET", target: "/", who: &s.iamUser})
 	for _, name := range []string{"box", "empty", "ruled"} {
 		s.bucket(name)
 	}

@@ -52,7 +52,7 @@ type site struct {
 	metrics           *prometheus.Registry
 	alice, bob, carol account.User
 	root              account.User // may use the management API
-	member            account.User // of alice, after setUp
+	iamUser           account.User // of alice, after setUp
 	traffic           *traffic.Log
 	kms               kms.File
 }

@@ -30,7 +30,7 @@
 //	root user           that User
 //	user                a User whose Owner is the account
 //	role                the same, with details that say that it is a role
-//	application key     a key in one of the User's key sets (account.Account)
+//	application key     a key in one of the User's key sets (account.KeySet)
 //	group, policy,      a record of the kind "entity", which only IAM shows
 //	identity provider
 //

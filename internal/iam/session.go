@@ -47,7 +47,7 @@ func (s Settings) Limit(k entity.Kind) int {
 
 // SettingsOf returns the part of the cluster's settings that is about accounts.
 func SettingsOf(s discovery.Settings) Settings {
-	return Settings{Off: !s.On(discovery.SettingSelfService), Users: s.Number(discovery.SettingMaxMembers),
+	return Settings{Off: !s.On(discovery.SettingSelfService), Users: s.Number(discovery.SettingMaxUsers),
 		Policies: s.Number(discovery.SettingMaxPolicies)}
 }
 

@@ -357,10 +357,10 @@ func (i *importer) putUser(ctx context.Context, m *wantedUser) error {
 	if m.doubt != "" {
 		i.noteDoubt(m.what, m.doubt, quoted(u.Email))
 	}
-	var sets []account.NewAccount // that the user has got
+	var sets []account.NewKeySet // that the user has got
 	for at := range m.accounts {
 		a := &m.accounts[at]
-		with := append(slices.Clip(sets), account.NewAccount{Name: freeName(u, a.names), Disabled: a.disabled,
+		with := append(slices.Clip(sets), account.NewKeySet{Name: freeName(u, a.names), Disabled: a.disabled,
 			Policy: a.policy, Keys: []account.NewKey{a.key}})
 		err := account.CheckPolicy(a.policy)
 		if err == nil && i.DryRun { // otherwise the cluster says what fits
@@ -385,7 +385,7 @@ func (i *importer) putUser(ctx context.Context, m *wantedUser) error {
 }
 
 // checkRights returns an error if the rights and key sets of a user are beyond the limits of ostor.
-func (i *importer) checkRights(m *wantedUser, sets []account.NewAccount) error {
+func (i *importer) checkRights(m *wantedUser, sets []account.NewKeySet) error {
 	if err := account.CheckPolicy(m.policy); err != nil {
 		return err
 	}

@@ -193,7 +193,7 @@ func TestApplyConflicts(t *testing.T) {
 	d.command("gen-access-key -e acme@example.com --key by-hand")
 	d.apply("customers: [{email: off, buckets: [{name: versions, versioning: true}]}]")
 	d.command("disable-user -e off")
-	d.request(t, `PATCH /-/admin/v1/settings {"`+discovery.SettingMaxMembers+`":2}`)
+	d.request(t, `PATCH /-/admin/v1/settings {"`+discovery.SettingMaxUsers+`":2}`)
 	d.via = d.onMount()
 	const acme, secret = "acme@example.com, ", ", secretFile: secrets/web}]"
 	before := d.audit()

@@ -192,8 +192,8 @@ func findAccountOrDeleted(ctx context.Context, c *client, text string) (admin.Wh
 	return w, err
 }
 
-// findMember returns the user or role that a text names.
-func findMember(ctx context.Context, c *client, text string) (admin.Who, error) {
+// findPrincipal returns the user or role that a text names.
+func findPrincipal(ctx context.Context, c *client, text string) (admin.Who, error) {
 	w, err := admin.FindWho(ctx, c.do, text)
 	if err == nil && w.User == "" {
 		err = fault.New(fault.Invalid, "%q names an account, not a user in one: see ostor account --help", text)
@@ -201,7 +201,7 @@ func findMember(ctx context.Context, c *client, text string) (admin.Who, error) 
 	return w, err
 }
 
-// finder is findAccount or findMember.
+// finder is findAccount or findPrincipal.
 type finder func(ctx context.Context, c *client, text string) (admin.Who, error)
 
 // accountFilter returns the account of a flag, and the zero Who without the flag.

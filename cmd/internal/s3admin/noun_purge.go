@@ -235,7 +235,7 @@ func (p *purge) deleteAll(ctx context.Context, has *holdings) error {
 	if err := p.deleteBuckets(ctx, has); err != nil {
 		return err
 	}
-	if err := p.deleteMembers(ctx, has.memberIDs); err != nil {
+	if err := p.deletePrincipals(ctx, has.principalIDs); err != nil {
 		return err
 	}
 	if err := p.checkDisabled(ctx); err != nil {
@@ -311,11 +311,11 @@ func (p *purge) tryDeleteBucket(ctx context.Context, b *bucketToPurge, bar *prog
 	return err
 }
 
-// membersAtOnce is how many users are deleted at once. One that the operator has made takes
+// principalsAtOnce is how many users are deleted at once. One that the operator has made takes
 // seconds.
-const membersAtOnce = 16
+const principalsAtOnce = 16
 
-func (p *purge) deleteMembers(ctx context.Context, ids []string) error {
+func (p *purge) deletePrincipals(ctx context.Context, ids []string) error {
 	if err := p.checkDisabled(ctx); err != nil {
 		return err
 	}
@@ -323,7 +323,7 @@ func (p *purge) deleteMembers(ctx context.Context, ids []string) error {
 	defer bar.Finish()
 	bar.SetTotal(int64(len(ids)), true)
 	work, ctx := errgroup.WithContext(ctx)
-	work.SetLimit(membersAtOnce)
+	work.SetLimit(principalsAtOnce)
 	for _, id := range ids {
 		work.Go(func() error {
 			if _, err := call[struct{}](ctx, p.c, "DELETE", "/users/"+id, nil); err != nil && !isMissing(err) {

@@ -25,7 +25,7 @@ type holdings struct {
 	Keys              int64           `json:"keys"`
 	Buckets           []bucketToPurge `json:"buckets"`
 
-	memberIDs      []string
+	principalIDs   []string
 	administrators bool // the account or one of its users may use the management API
 }
 
@@ -84,7 +84,7 @@ func (h *holdings) addPerson(p *person) {
 	default:
 		h.Users = append(h.Users, p.User)
 	}
-	h.memberIDs = append(h.memberIDs, p.ID)
+	h.principalIDs = append(h.principalIDs, p.ID)
 }
 
 // searchLocks reads all versions in the buckets with object lock.

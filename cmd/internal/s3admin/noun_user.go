@@ -26,7 +26,7 @@ They work in the account's buckets, and may do only what policies allow.
 USER is the name of a user or role, one of their access keys, their ARN, or their id. If several
 accounts have a user with that name, write ACCOUNT/NAME.`,
 		userList(open), userShow(open), userCreate(open), userDelete(open),
-		switchVerb(open, "user", "web", findMember, true), switchVerb(open, "user", "web", findMember, false),
+		switchVerb(open, "user", "web", findPrincipal, true), switchVerb(open, "user", "web", findPrincipal, false),
 		userExplain(open))
 }
 
@@ -176,7 +176,7 @@ it. To ask whether they may do something, use ostor user explain.`,
 		"ostor user show web", "ostor user show ./data "+exampleAccount+"/web --secrets")
 	secrets := v.secretsFlag()
 	return v.do(func(ctx context.Context, c *client) error {
-		p, err := readPerson(ctx, c, findMember, v.names[0], secrets)
+		p, err := readPerson(ctx, c, findPrincipal, v.names[0], secrets)
 		if err != nil {
 			return err
 		}
@@ -260,7 +260,7 @@ func userDelete(open opener) *cobra.Command {
 objects belong to the account.`,
 		"ostor user delete "+exampleAccount+"/web")
 	return v.do(func(ctx context.Context, c *client) error {
-		w, err := findMember(ctx, c, v.names[0])
+		w, err := findPrincipal(ctx, c, v.names[0])
 		if err != nil {
 			return err
 		}

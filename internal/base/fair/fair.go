@@ -56,11 +56,11 @@ const (
 // Sender says whose request it is. The tenant is the first of User, Public and Client that is set.
 // The other fields divide its requests into parts.
 type Sender struct {
-	User   uint64 // the account that signed the request
-	Public uint64 // the owner of the bucket, when the request is anonymous
-	Client netip.Addr
-	Member uint64 // of the account
-	Bucket uint64
+	User    uint64 // the account that signed the request
+	Public  uint64 // the owner of the bucket, when the request is anonymous
+	Client  netip.Addr
+	IAMUser uint64 // of the account
+	Bucket  uint64
 }
 
 // ClientOf returns the Client of a [Sender] with the address a. An IPv6 client has at least a /64,

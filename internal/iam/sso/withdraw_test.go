@@ -106,7 +106,7 @@ func (g *gateway) enter(who claims) (use func() (session, key error)) {
 	must.Succeed(g.t, err)
 	session, err := g.accounts.CreateSession(ctx, account.NewSession{User: id, Duration: time.Hour, SignedIn: true})
 	must.Succeed(g.t, err)
-	key, err := g.accounts.AddAccount(ctx, id, account.NewAccount{Name: session.AccessKey})
+	key, err := g.accounts.AddKeySet(ctx, id, account.NewKeySet{Name: session.AccessKey})
 	must.Succeed(g.t, err)
 	use = func() (sessionErr, keyErr error) {
 		_, sessionErr = g.accounts.Session(ctx, session.AccessKey, session.Token)
