@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// A type can move to another package and leave an alias behind. No program notices that, but
+// A type can get another name or package, and leave an alias behind. No program notices that, but
 // apidiff takes it for another type, and does not look into it. So apicheck drops those reports,
 // and compares the fields and methods of such a type itself.
 
@@ -17,10 +17,11 @@ import (
 // definition, such as ostor/internal/health.Count, to the type of the release.
 type aliases map[string]*types.TypeName
 
-func findAliases(old, today module) aliases {
+// findAliases looks at the types that other modules can reach.
+func findAliases(old, today module, exposed map[string]typeNames) aliases {
 	found := aliases{}
 	for path, p := range old {
-		if !importable(path) || today[path] == nil {
+		if today[path] == nil {
 			continue
 		}
 		for _, name := range p.Scope().Names() {
@@ -29,7 +30,10 @@ func findAliases(old, today module) aliases {
 			if was == nil || is == nil || !was.Exported() || was.IsAlias() || !is.IsAlias() {
 				continue
 			}
-			if target, ok := types.Unalias(is.Type()).(*types.Named); ok && target.Obj().Pkg() != is.Pkg() {
+			if !importable(path) && !exposed[path][name] {
+				continue
+			}
+			if target, ok := types.Unalias(is.Type()).(*types.Named); ok {
 				found[target.String()] = was
 			}
 		}

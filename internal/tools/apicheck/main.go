@@ -126,7 +126,7 @@ func check(today module, releases map[string]module, meant exceptions) (problems
 // incompatible returns the changes that can keep a program for the old module from compiling.
 func incompatible(old, today module, moved map[string]string) (changes []string) {
 	exposed := exposedTypes(old)
-	aliased := findAliases(old, today)
+	aliased := findAliases(old, today, exposed)
 	for _, path := range slices.Sorted(maps.Keys(old)) {
 		now := today[path]
 		if now == nil && !importable(path) {

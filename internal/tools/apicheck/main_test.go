@@ -128,3 +128,20 @@ func TestAliasedType(t *testing.T) {
 		}
 	}
 }
+
+// A type may get another name if an alias stays, also an internal type that other packages expose.
+func TestRenamedType(t *testing.T) {
+	releases := map[string]module{"0.2.0": compile(t, source)}
+	renamed := strings.NewReplacer("type Server interface", "type Server = Service\ntype Service interface",
+		"core.Server", "core.Service").Replace(source)
+	for _, c := range []struct{ old, new, want string }{
+		{"", "", ""},
+		{"type Server = Service\n", "", "Open: changed"},
+		{"Get() Record", "Get(int) Record", "Get: changed"},
+	} {
+		problems := check(compile(t, strings.Replace(renamed, c.old, c.new, 1)), releases, exceptions{})
+		if got := strings.Join(problems, "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%q for %q: got %q, want %q", c.new, c.old, got, c.want)
+		}
+	}
+}
