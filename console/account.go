@@ -360,7 +360,7 @@ func (req *request) listEntities(k entityKind) error {
 			p.Policies = r.picker(entity.Policy)
 		}
 		if k.Kind == entity.Role {
-			p.Trust = indented(strings.ReplaceAll(newTrustPolicy, "ACCOUNT", r.Owner().String()))
+			p.Trust = indented(strings.ReplaceAll(newTrustPolicy, "ACCOUNT", r.Account().String()))
 		}
 	})
 	switch {

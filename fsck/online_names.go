@@ -168,7 +168,7 @@ func (r *online) compareSizes(ctx context.Context, from, server cluster.ServiceI
 	var t taskStep
 	if !slices.Contains(r.volume.Objects(), server) {
 		for _, l := range links {
-			t.found(from, "%s: its bytes are on %s, which is not in the volume", r.where(ctx, l.Referrer), server)
+			t.found(from, "%s: its bytes are on %s, which is not in the volume", r.where(ctx, l.LinkHolder), server)
 		}
 		return t.findings, nil
 	}
@@ -184,11 +184,11 @@ func (r *online) compareSizes(ctx context.Context, from, server cluster.ServiceI
 	for i, l := range links {
 		switch got := sizes[i]; {
 		case got.Problem != "":
-			t.found(from, "%s: object %s on %s: %s", r.where(ctx, l.Referrer), l.Object, server, got.Problem)
+			t.found(from, "%s: object %s on %s: %s", r.where(ctx, l.LinkHolder), l.Object, server, got.Problem)
 		case got.Size == 0:
-			t.found(from, "%s: its bytes are lost: no object %s on %s", r.where(ctx, l.Referrer), l.Object, server)
+			t.found(from, "%s: its bytes are lost: no object %s on %s", r.where(ctx, l.LinkHolder), l.Object, server)
 		case got.Size != l.Size:
-			t.found(from, "%s: object %s on %s has %d bytes, not %d", r.where(ctx, l.Referrer), l.Object, server,
+			t.found(from, "%s: object %s on %s has %d bytes, not %d", r.where(ctx, l.LinkHolder), l.Object, server,
 				got.Size, l.Size)
 		}
 	}

@@ -100,7 +100,7 @@ func (s *Server) addCutLinks(ctx context.Context, snap *store.Snapshot, tag byte
 	}
 	err := s.linksOf(ctx, snap, it, next, func(server cluster.ServiceID, h cluster.Referrer, size int64) error {
 		if r.Slots.Has(placement.SlotOf(h.Bucket, h.Key)) {
-			p.Links = append(p.Links, cluster.NamedLink{Referrer: h, Server: server, Size: size})
+			p.Links = append(p.Links, cluster.NamedLink{LinkHolder: h, Server: server, Size: size})
 		}
 		return nil
 	})

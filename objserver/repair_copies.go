@@ -284,7 +284,7 @@ func (c *copies) describe(ctx context.Context, r *Repair) (err error) {
 	r.Bytes = c.bytes
 	r.unnamed = len(r.Names) == 0 && len(r.Readable) > 0 && c.complete && c.namesErr == nil && c.s.opts.Names != nil
 	for _, n := range r.Names {
-		r.Holders = append(r.Holders, n.Referrer)
+		r.Holders = append(r.Holders, n.LinkHolder)
 	}
 	return nil
 }

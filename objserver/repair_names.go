@@ -52,7 +52,7 @@ func (c *copies) findNames(ctx context.Context) (failure error) {
 // NameOf asks the name server of a holder for the rest of its name. It leaves out what it cannot
 // find.
 func NameOf(ctx context.Context, ns cluster.Keys, h cluster.Referrer) cluster.ObjectName {
-	name := cluster.ObjectName{Referrer: h}
+	name := cluster.ObjectName{LinkHolder: h}
 	isIn := func(e *cluster.Entry, parts []cluster.Part) bool {
 		for l, content := range cluster.Contents(e, parts) {
 			if l.Object == h.Object {

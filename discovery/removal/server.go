@@ -55,7 +55,8 @@ type Progress struct {
 
 // Damaged is an object with a name that cannot be moved.
 type Damaged struct {
-	cluster.Referrer
+	cluster.LinkHolder //nolint:staticcheck // a cluster.Referrer; the name of the field is released
+
 	Error string
 }
 

@@ -50,7 +50,7 @@ func BenchmarkFind(b *testing.B) {
 				saved := must.Get(f.Find(b.Context(), cluster.Sought{ID: it.Entry.Content.Object, Since: begun,
 					ObjectInfo: cluster.ObjectInfo{Size: it.Entry.Size, CRC32C: checksum.CRC32C(want)},
 					Anywhere:   true, Written: it.Entry.Modified,
-					Names: []cluster.ObjectName{{Referrer: referrer}}}))
+					Names: []cluster.ObjectName{{LinkHolder: referrer}}}))
 				must.Do(saved.ReadAt(b.Context(), got, 0))
 				if string(got) != string(want) {
 					b.Fatal("other bytes")

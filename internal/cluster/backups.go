@@ -88,7 +88,7 @@ func Contents(e *Entry, parts []Part) iter.Seq2[Link, Content] {
 
 // ObjectName is a name of an object, with what tells it from others. What is not known is zero.
 type ObjectName struct {
-	Referrer
+	LinkHolder
 	BucketName string
 	ETag       string // of the version
 	Null       bool   // clients know the version as "null"

@@ -97,7 +97,7 @@ type CutLinkPage struct {
 
 // NamedLink is what a name says about an object.
 type NamedLink struct {
-	Referrer
+	LinkHolder
 	Server ServiceID
 	Size   int64
 }

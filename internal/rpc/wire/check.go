@@ -85,7 +85,7 @@ func (s ObjectChecker) CheckPart(ctx context.Context, r cluster.CheckPartRequest
 var cutLinks = newCheckCall(102, "CUT_LINKS", readCut.request,
 	func(c *codec, v *cluster.CutLinkPage) {
 		list(c, &v.Links, func(c *codec, v *cluster.NamedLink) {
-			referrer(c, &v.Referrer)
+			referrer(c, &v.LinkHolder)
 			u64(c, &v.Server)
 			u64(c, &v.Size)
 		})

@@ -12,7 +12,9 @@ import (
 
 // These names are in the API of a release, so other programs may use them. ostor does not.
 
-// AsProvider is [Service.AsOperator].
+// AsProvider is the former name of [Service.AsOperator].
+//
+// Deprecated: Use [Service.AsOperator].
 func (s *Service) AsProvider(account entity.ID, who audit.Entry) *Session {
 	return s.AsOperator(account, who)
 }
@@ -29,20 +31,28 @@ func (s *Session) InAccount(account entity.ID) (*Session, error) {
 	return s.service.AsOperator(account, s.caller.Entry), nil
 }
 
-// Owner is [Session.Account].
+// Owner is the former name of [Session.Account].
+//
+// Deprecated: Use [Session.Account].
 func (s *Session) Owner() entity.ID { return s.Account() }
 
-// ProviderPolicy is [Tx.OperatorGroupPolicy].
+// ProviderPolicy is the former name of [Tx.OperatorGroupPolicy].
+//
+// Deprecated: Use [Tx.OperatorGroupPolicy].
 func (t *Tx) ProviderPolicy(group string) (json.RawMessage, error) {
 	return t.OperatorGroupPolicy(group)
 }
 
-// LeaveProviderGroup is [Tx.LeaveOperatorGroup].
+// LeaveProviderGroup is the former name of [Tx.LeaveOperatorGroup].
+//
+// Deprecated: Use [Tx.LeaveOperatorGroup].
 func (t *Tx) LeaveProviderGroup(user, group string) (bool, error) {
 	return t.LeaveOperatorGroup(user, group)
 }
 
-// Provider is [Role.IdentityProvider].
+// Provider is the former name of [Role.IdentityProvider].
+//
+// Deprecated: Use [Role.IdentityProvider].
 func (r *Role) Provider(ctx context.Context, issuer string) (*entity.Entity, error) {
 	return r.IdentityProvider(ctx, issuer)
 }
@@ -55,4 +65,18 @@ func (r *Role) Admits(c *s3.Credential, condition func(string) []string) bool {
 // AdmitsToken is [Role.Admits] for [Role.RefusesToken], and a token that has all its claims.
 func (r *Role) AdmitsToken(idp *entity.Entity, condition func(string) []string) bool {
 	return r.RefusesToken(idp, &Attributes{}, condition, nil) == ""
+}
+
+// KeyHolder is the former name of [Tx.KeyOwner].
+//
+// Deprecated: Use [Tx.KeyOwner].
+func (t *Tx) KeyHolder(action, accessKey string) (*entity.Entity, error) {
+	return t.KeyOwner(action, accessKey)
+}
+
+// Holders is the former name of [Tx.IdentitiesOf].
+//
+// Deprecated: Use [Tx.IdentitiesOf].
+func (t *Tx) Holders(e *entity.Entity) (rights, boundary []entity.ID, err error) {
+	return t.IdentitiesOf(e)
 }

@@ -1,0 +1,24 @@
+package wire
+
+import (
+	"context"
+
+	"ostor/internal/cluster"
+)
+
+// These names are in the API of a release, so other programs may use them. ostor does not.
+
+// Hold is the former name of [ObjectServer.Pin].
+//
+// Deprecated: Use [ObjectServer.Pin].
+func (s ObjectServer) Hold(ctx context.Context, pin cluster.PinID, id cluster.ObjectID, offset, length int64) (
+	[]byte, error) {
+	return s.Pin(ctx, pin, id, offset, length)
+}
+
+// RenewHold is the former name of [ObjectServer.RenewPin].
+//
+// Deprecated: Use [ObjectServer.RenewPin].
+func (s ObjectServer) RenewHold(ctx context.Context, pin cluster.PinID) error {
+	return s.RenewPin(ctx, pin)
+}
