@@ -21,7 +21,7 @@ func TestAskedInAFault(t *testing.T) {
 	defer func() { _ = s.Close() }()
 	got := daemon.LocalMetrics(t.Context(), c, []string{daemon.ConnectivityMetric})
 	if len(got) != 1 || len(got[0].Families[daemon.ConnectivityMetric].GetMetric()) != 3 {
-		t.Errorf("got %v, want the three outlooks of one process", got)
+		t.Errorf("got %v, want the three states of one process", got)
 	}
 	fsys, err := fsbackend.NewOS(dir)
 	if err != nil {

@@ -216,7 +216,8 @@ func (req *request) accountBuckets() picker {
 		return req.bucketPicker()
 	}
 	var page admin.BucketPage
-	err := req.manage("GET", withParams("/buckets", "owner", req.account.ID, "limit", strconv.Itoa(maxOptions)), nil, &page)
+	err := req.manage("GET", withParams("/buckets", "owner", req.account.ID, "limit", strconv.Itoa(maxOptions)),
+		nil, &page)
 	p := picker{Partial: err != nil || len(page.Buckets) > bucketButtons}
 	for i := range page.Buckets {
 		p.Options = append(p.Options, pickerOption{page.Buckets[i].Name, page.Buckets[i].Name})

@@ -42,7 +42,9 @@ func (req *request) addAnonymous(bucket string) (string, error) {
 	case len(prefix) > maxPrefix || !utf8.ValidString(prefix) || strings.ContainsFunc(prefix, unicode.IsControl):
 		return "", invalid("The prefix is not valid", "Use up to "+plural(maxPrefix, "byte")+" of printable text.")
 	}
-	return "Rule added.", req.changeAnonymous(bucket, func(p *bucketPolicy) error { return p.allow(prefix, read, write) })
+	return "Rule added.", req.changeAnonymous(bucket, func(p *bucketPolicy) error {
+		return p.allow(prefix, read, write)
+	})
 }
 
 const maxPrefix = 1024 // bytes of an object's key

@@ -21,7 +21,8 @@ func (req *request) deleteObjects() error {
 	if err := req.readFormWithin(selectionInput); err != nil {
 		return err
 	}
-	d := &deletion{Bucket: req.bucket(), Prefix: req.r.PostForm.Get("prefix"), Keys: newSelection(req.r.PostForm["key"])}
+	d := &deletion{Bucket: req.bucket(), Prefix: req.r.PostForm.Get("prefix"),
+		Keys: newSelection(req.r.PostForm["key"])}
 	d.Deleted, _ = strconv.ParseInt(req.r.PostForm.Get("deleted"), 10, 64) // "" = 0
 	if len(d.Keys) == 0 {
 		return errNoSelection

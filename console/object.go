@@ -285,7 +285,8 @@ var objectChanges = map[string]func(req *request, o s3api.Object) (string, error
 		if err != nil {
 			return "", invalid("The date is not valid", "Choose the day until which the object is protected.")
 		}
-		err = req.s3().PutObjectRetention(req.r.Context(), o, s3api.Retention{Mode: req.r.PostForm.Get("mode"), Until: until})
+		err = req.s3().PutObjectRetention(req.r.Context(), o,
+			s3api.Retention{Mode: req.r.PostForm.Get("mode"), Until: until})
 		return "Protected until " + until.Format("2 January 2006") + ".", err
 	},
 	"hold": func(req *request, o s3api.Object) (string, error) {

@@ -93,7 +93,7 @@ func (req *request) createAccount() error {
 	return req.showKeys(&u, u.Keys)
 }
 
-// newKey is [visit.chosenKey] for the management API.
+// newKey is [request.chosenKey] for the management API.
 func (req *request) newKey() admin.NewKey {
 	k := req.chosenKey()
 	return admin.NewKey{AccessKey: k.AccessKey, SecretKey: k.Secret}

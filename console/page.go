@@ -86,7 +86,7 @@ var functions = template.FuncMap{
 	"json":    func(doc json.RawMessage) string { return string(doc) },
 	"int64":   func(n int) int64 { return int64(n) },
 	"has":     func(list []string, s string) bool { return slices.Contains(list, s) },
-	"may":     func(string) bool { return true }, // see visit.template
+	"may":     func(string) bool { return true }, // see request.template
 	"methods": func() []string { return []string{"GET", "PUT", "POST", "DELETE", "HEAD"} },
 	"events":  func() any { return events },
 	"ranges":  func() any { return ranges },

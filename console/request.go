@@ -13,7 +13,7 @@ import (
 	"ostor/internal/s3client/s3api"
 )
 
-// request is a request of a user with a session.
+// request is an HTTP request of a user who has a session.
 type request struct {
 	*Console
 	w   http.ResponseWriter
@@ -57,8 +57,9 @@ func (req *request) manage(method, path string, in, out any) error {
 
 // send is an admin.Sender.
 func (req *request) send(r *http.Request) (*http.Response, error) {
-	client := s3client.Client{Endpoint: url.URL{Scheme: "http", Host: internalHost}, Region: req.Region, Clock: req.Clock,
-		Send: transport{req.Gateway, req.r}.RoundTrip, Keys: s3client.Static(req.keys())}
+	client := s3client.Client{Endpoint: url.URL{Scheme: "http", Host: internalHost}, Region: req.Region,
+		Clock: req.Clock,
+		Send:  transport{req.Gateway, req.r}.RoundTrip, Keys: s3client.Static(req.keys())}
 	return client.Forward(r)
 }
 

@@ -88,7 +88,7 @@ type BackupFailure struct {
 	Task     BackupTask   `json:"task"`
 	Location string       `json:"location"` // an absolute path, or s3://BUCKET/PREFIX
 	Hostname string       `json:"hostname"`
-	Maker    BackupRunner `json:"maker"`
+	Maker    BackupRunner `json:"maker"` // the process that has failed
 	Cause    BackupCause  `json:"cause"`
 	Error    string       `json:"error,omitempty"`
 }

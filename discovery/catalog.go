@@ -28,7 +28,9 @@ type Catalog struct {
 
 	Snapshots []CatalogSnapshot `json:"snapshots"` // up to MaxCatalogSnapshots, the newest first
 
-	Maker *BackupRunner `json:"-"` // nil = not known; it has a file of its own
+	// Maker is the process that has made the last backup, nil if that is not known. It has a file
+	// of its own.
+	Maker *BackupRunner `json:"-"`
 }
 
 // CatalogSnapshot is a snapshot in a [Catalog].

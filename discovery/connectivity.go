@@ -16,7 +16,8 @@ import (
 	"ostor/internal/rpc/wire"
 )
 
-// Connectivity says whether it is worth waiting for a service that does not answer.
+// Connectivity says whether this process reaches the mount and the other hosts. It decides whether
+// it is worth waiting for a service that does not answer.
 type Connectivity uint8
 
 // The states of connectivity.
@@ -56,7 +57,7 @@ type ConnectivityOptions struct {
 	NoRoute func(address string) bool
 }
 
-// PeerConn is a connection to a server on another host.
+// PeerConn is a connection to a peer, which is a server on another host.
 type PeerConn interface {
 	wire.Caller
 	Close() error

@@ -107,7 +107,8 @@ func newMonitoredWorldOn(t *testing.T, hosts int, agents bool, mountOf func(*loo
 		})
 	}
 	c.gateway = open(t, Options{FS: mountOf(c.hosts[1]), Volume: c.volume.ID})
-	c.gateway.MonitorConnectivity(ConnectivityOptions{Host: 1, Dial: c.dial, NoRoute: func(string) bool { return c.noRoute.Load() }})
+	c.gateway.MonitorConnectivity(ConnectivityOptions{Host: 1, Dial: c.dial,
+		NoRoute: func(string) bool { return c.noRoute.Load() }})
 	t.Cleanup(func() {
 		c.all(func(h *lookedAt) {
 			h.hangs.Store(false)
@@ -454,7 +455,7 @@ func TestMonitorIsFreeWhileAllIsWell(t *testing.T) {
 			t.Errorf("%d listings and %d calls, want %d and none", with, c.dials.Load(), without)
 		}
 		if got := c.gateway.connectivity.monitor.Load().peers.choose(1); len(got) > peerHosts*peersPerHost {
-			t.Errorf("%d witnesses", len(got))
+			t.Errorf("%d peers", len(got))
 		}
 	})
 }

@@ -9,9 +9,10 @@
 //   - no object that is older than a guard is without a name.
 //
 // Opening a service recovers it, as a start does, and gives it a new generation. Without
-// [Options.Repair] and [Options.Rebuild] nothing else is written, except the marks of lost objects
-// for the status of the volume. With either option, names from a backup get the objects that have
-// moved since (moved.go). Repair also fetches damaged and lost objects from backups (repair.go).
+// [Options.Repair] and [Options.Rebuild] nothing else is written, except the records of lost
+// objects for the status of the volume. With either option, names from a backup get the objects
+// that have moved since (moved.go). Repair also fetches damaged and lost objects from backups
+// (repair.go).
 package fsck
 
 import (

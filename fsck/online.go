@@ -18,14 +18,14 @@ import (
 )
 
 // The check of a running volume has four steps. Each step has a task for each server, and goes in
-// rounds: every task gets a short turn, and then the check rests if clients are busy.
+// rounds: every task gets a short time slice, and then the check rests if clients are busy.
 //
-//  1. Only a turn that has succeeded changes the State. So a turn can be repeated after a restart
+//  1. Only a slice that has succeeded changes the State. So a slice can be repeated after a restart
 //     of its server, and a saved State neither skips nor repeats a finding.
 //  2. A server compares its tables on one snapshot. Names are compared with objects on a cut
 //     (online_names.go), and objects with names by the rules of the search for orphans
 //     (online_objects.go). So the work of clients never looks like damage.
-//  3. Whatever a server holds for the check ends by itself when the turns stop.
+//  3. Whatever a server holds for the check ends by itself when the slices stop.
 
 // OnlineOptions are the options of [RunOnline]. FS, Volume and Servers are required.
 type OnlineOptions struct {
@@ -102,15 +102,15 @@ type online struct {
 	buckets   bucketCache
 }
 
-// taskStep is a task, and what its present turn has found.
-type taskStep struct {
+// taskSlice is a task, and what its present time slice has found.
+type taskSlice struct {
 	task
 	done           bool
 	findings       []finding
 	links, orphans int64
 }
 
-func (t *taskStep) found(id cluster.ServiceID, format string, args ...any) {
+func (t *taskSlice) found(id cluster.ServiceID, format string, args ...any) {
 	t.findings = append(t.findings, finding{id, fmt.Sprintf(format, args...)})
 }
 
@@ -207,24 +207,24 @@ func (r *online) progress(waiting error) {
 	}
 }
 
-// round gives a turn to the first tasks.
+// round gives a time slice to the first tasks.
 func (r *online) round(ctx context.Context) error {
 	if err := r.prepare(ctx); err != nil {
 		return err
 	}
 	st := r.state
-	steps := make([]*taskStep, min(len(st.Tasks), tasksAtOnce))
-	err := together.Each(len(steps), len(steps), func(i int) (err error) {
-		steps[i], err = r.runStep(ctx, st.Tasks[i])
+	results := make([]*taskSlice, min(len(st.Tasks), tasksAtOnce))
+	err := together.Each(len(results), len(results), func(i int) (err error) {
+		results[i], err = r.runSlice(ctx, st.Tasks[i])
 		return err
 	})
 	var left []task
 	for i, old := range st.Tasks {
-		if i >= len(steps) || steps[i] == nil {
+		if i >= len(results) || results[i] == nil {
 			left = append(left, old)
 			continue
 		}
-		t := steps[i]
+		t := results[i]
 		st.Done = st.Done + t.Read - old.Read
 		st.Links += t.links
 		st.Orphans += t.orphans
@@ -322,8 +322,8 @@ func (r *online) begin(ctx context.Context, next step) error {
 	return nil
 }
 
-func (r *online) runStep(ctx context.Context, of task) (t *taskStep, err error) {
-	t = &taskStep{task: of}
+func (r *online) runSlice(ctx context.Context, of task) (t *taskSlice, err error) {
+	t = &taskSlice{task: of}
 	switch _, present := r.status[t.Service]; {
 	case !present: // it was removed from the volume
 		t.done = true
@@ -345,7 +345,7 @@ func (r *online) runStep(ctx context.Context, of task) (t *taskStep, err error) 
 	return t, nil
 }
 
-func (r *online) checkFiles(ctx context.Context, t *taskStep) error {
+func (r *online) checkFiles(ctx context.Context, t *taskSlice) error {
 	if err := r.checkPart(ctx, t, cluster.CheckFiles); err != nil || !t.done {
 		return err
 	}
@@ -357,7 +357,7 @@ func (r *online) checkFiles(ctx context.Context, t *taskStep) error {
 	return r.checkUnchanged() // it may just have been removed
 }
 
-func (r *online) checkPart(ctx context.Context, t *taskStep, part cluster.CheckedPart) error {
+func (r *online) checkPart(ctx context.Context, t *taskSlice, part cluster.CheckedPart) error {
 	reply, err := r.checker(t.Service).CheckPart(ctx, cluster.CheckPartRequest{Check: r.state.ID, Part: part})
 	if err != nil {
 		return err

@@ -112,7 +112,7 @@ func (r *online) checkSlotTable(ctx context.Context) error {
 	if err := r.takeCut(ctx); err != nil {
 		return err
 	}
-	var t taskStep
+	var t taskSlice
 	reader := &run{o: Options{Volume: r.volume}, report: func(p Problem) { t.found(p.Service, "%v", p.Err) }}
 	err := reader.compareSlots(ctx, r.volume.Owners(r.cut.reports), r.cut.reports)
 	if err != nil || len(t.findings) == 0 {
@@ -129,7 +129,7 @@ func (r *online) checkSlotTable(ctx context.Context) error {
 }
 
 // checkLinks verifies that the next names of the cut have their objects, of the right size.
-func (r *online) checkLinks(ctx context.Context, t *taskStep) error {
+func (r *online) checkLinks(ctx context.Context, t *taskSlice) error {
 	page, err := r.Servers.Name(t.Service).CutLinks(ctx, cluster.ReadCutRequest{ID: r.cut.id, Slots: t.Slots,
 		After: t.Key})
 	if err != nil {
@@ -165,7 +165,7 @@ func (r *online) checkLinks(ctx context.Context, t *taskStep) error {
 // compareSizes looks up links of one name server on one object server.
 func (r *online) compareSizes(ctx context.Context, from, server cluster.ServiceID, links []cluster.NamedLink) (
 	[]finding, error) {
-	var t taskStep
+	var t taskSlice
 	if !slices.Contains(r.volume.Objects(), server) {
 		for _, l := range links {
 			t.found(from, "%s: its bytes are on %s, which is not in the volume", r.where(ctx, l.LinkHolder), server)

@@ -12,7 +12,7 @@ import (
 )
 
 // checkBlocks lets an object server verify its next objects, and verifies that each has one name.
-func (r *online) checkBlocks(ctx context.Context, t *taskStep) error {
+func (r *online) checkBlocks(ctx context.Context, t *taskSlice) error {
 	reply, err := r.Servers.Object(t.Service).CheckBlocks(ctx, cluster.CheckBlocksRequest{From: t.Blocks,
 		Payloads: r.Payloads, Skip: r.skipped(), OrphanAge: cmp.Or(r.OrphanAge, 48*time.Hour)})
 	if err != nil {
@@ -37,7 +37,7 @@ func (r *online) checkBlocks(ctx context.Context, t *taskStep) error {
 }
 
 // nameDamaged reports damaged objects, and the names that they have.
-func (r *online) nameDamaged(ctx context.Context, t *taskStep, damaged []cluster.DamagedObject) error {
+func (r *online) nameDamaged(ctx context.Context, t *taskSlice, damaged []cluster.DamagedObject) error {
 	var ids []cluster.ObjectID
 	for _, d := range damaged {
 		ids = append(ids, d.IDs...)
@@ -59,7 +59,7 @@ func (r *online) nameDamaged(ctx context.Context, t *taskStep, damaged []cluster
 
 // checkNamed compares objects with the link indexes of all name servers. Only an object that none
 // or several of them list needs a closer look.
-func (r *online) checkNamed(ctx context.Context, t *taskStep, objects []cluster.CheckedObject) error {
+func (r *online) checkNamed(ctx context.Context, t *taskSlice, objects []cluster.CheckedObject) error {
 	if len(objects) == 0 {
 		return nil
 	}
@@ -91,7 +91,7 @@ func (r *online) checkNamed(ctx context.Context, t *taskStep, objects []cluster.
 }
 
 // countListed returns for each object how many name servers list it.
-func (r *online) countListed(ctx context.Context, t *taskStep, objects []cluster.CheckedObject) (
+func (r *online) countListed(ctx context.Context, t *taskSlice, objects []cluster.CheckedObject) (
 	map[cluster.ObjectID]int, error) {
 	var mu sync.Mutex
 	listed := make(map[cluster.ObjectID]int, len(objects))
@@ -121,7 +121,7 @@ func (r *online) countListed(ctx context.Context, t *taskStep, objects []cluster
 // countOrphans counts the objects that no name server knows, and that still exist afterwards. A
 // name server knows an object from its guard until it is deleted, and keeps the names of a slot
 // until the slot table has changed.
-func (r *online) countOrphans(ctx context.Context, t *taskStep, ids []cluster.ObjectID) (err error) {
+func (r *online) countOrphans(ctx context.Context, t *taskSlice, ids []cluster.ObjectID) (err error) {
 	for _, id := range r.volume.Names {
 		if len(ids) == 0 {
 			return nil

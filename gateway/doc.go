@@ -45,8 +45,7 @@
 //   - Identity: account (users and keys), webidentity, policy, acl, access (the decision), limits.
 //   - Encryption: sse (the format), kms.
 //   - Management: admin, audit, traffic, history.
-//   - Jobs: changes, notify, webhook, replication, inventory, bucketlog, intent, and turn, which
-//     elects the gateway that does a job.
+//   - Jobs: changes, notify, webhook, replication, inventory, bucketlog, and intent.
 //
 // The internal packages know neither a call nor the Gateway:
 //
@@ -61,7 +60,8 @@
 //   - keepalive sends signs of life during a long request.
 //   - readiness is the health check.
 //   - pages has the HTML for browsers.
-//   - claim is the record with which a gateway claims a job, for turn and intent.
+//   - claim is the record with which a gateway claims a job, for leader and intent.
+//   - leader elects the gateway that does a job.
 //
 // # Guarantees
 //
@@ -98,8 +98,8 @@
 // Mutexes guard the bucket cache, the counters by bucket and by user, and the allowances for
 // changes of policies. No other lock is taken and no server is called while one of them is held.
 //
-// Three things are held while a request calls servers. It takes them in this order: its place in
-// the fair queue, one of the places for audited changes of buckets (policyLog), and the lock of a
+// Three things are held while a request calls servers. It takes them in this order: its ticket in
+// the fair queue, the semaphore for audited changes of buckets (policyLog), and the lock of a
 // bucket record (bucketLocks). The wait for each is bounded. A request that waits for a service
 // gives all three back. The packages below describe their own locks.
 package gateway

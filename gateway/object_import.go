@@ -22,7 +22,7 @@ import (
 // headers, so only the size of an entry limits these. Policies, quotas and object lock hold. Nobody
 // hears of these versions, because they are not new.
 
-// fromImport is the [source] of an import: what its headers say about the version.
+// fromImport is the [versionSource] of an import: what its headers say about the version.
 type fromImport struct {
 	time      time.Time
 	from      cluster.Imported

@@ -17,7 +17,7 @@ import (
 
 // This file has the receiving side of replication: requests with s3.ReplicaHeader.
 
-// fromReplica is the [source] of a replica.
+// fromReplica is the [versionSource] of a replica.
 type fromReplica struct {
 	fromClient
 	time     time.Time // when the original was written

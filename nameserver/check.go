@@ -120,7 +120,7 @@ type exact struct {
 	// links of queued part tables, uploads and buckets.
 	removing map[cluster.Link]bool
 
-	textBytes int // in holders
+	textBytes int // in referrers
 }
 
 func newChecker(ctx context.Context, s *Server, snap *store.Snapshot) *checker {

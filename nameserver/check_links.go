@@ -102,7 +102,7 @@ func (c *checker) addReferrer(bucket cluster.BucketID, l cluster.Link, referrer 
 	return nil
 }
 
-// remove notes a link that may have no holder and no queue entry.
+// remove notes a link that may have no referrer and no queue entry.
 func (c *checker) remove(l cluster.Link) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -150,7 +150,7 @@ func (c *checker) linkIndex() error {
 	return nil
 }
 
-// found reports whether an earlier step has found a link. It removes the link from holders and
+// found reports whether an earlier step has found a link. It removes the link from referrers and
 // queued, so that the links without an entry in the link index remain.
 func (c *checker) found(l cluster.Link) bool {
 	c.mu.Lock()

@@ -178,7 +178,8 @@ func (j *journal) file(upTo store.Position) {
 
 // between returns the mark of a log record, and the keys of the items that have changed between an
 // earlier mark and that record, if it knows them.
-func (j *journal) between(since cluster.CutPosition, lsn uint64) (position cluster.CutPosition, keys []string, known bool) {
+func (j *journal) between(since cluster.CutPosition, lsn uint64) (
+	position cluster.CutPosition, keys []string, known bool) {
 	position = cluster.CutPosition{Journal: j.id, LSN: lsn}
 	parts := j.changesSince(since)
 	if parts == nil || since.LSN > lsn {

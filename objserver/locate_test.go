@@ -167,7 +167,8 @@ func TestNeighbourOnHungMount(t *testing.T) {
 		free := n.reader.bufs.left.Load()
 		begin := time.Now()
 		err := n.ReadObject(t.Context(), id, 0, 3<<20, io.Discard)
-		if took := time.Since(begin); !errors.Is(err, os.ErrDeadlineExceeded) || took != mountTimeout || r.sent.Load() > 0 {
+		if took := time.Since(begin); !errors.Is(err, os.ErrDeadlineExceeded) || took != mountTimeout ||
+			r.sent.Load() > 0 {
 			t.Errorf("after %v: %v", took, err)
 		}
 		if err := n.ReadObject(t.Context(), id, 0, 3<<20, io.Discard); err != nil || r.sent.Load() != 3<<20 {

@@ -49,7 +49,7 @@ func (c *copies) findNames(ctx context.Context) (failure error) {
 	return failure
 }
 
-// NameOf asks the name server of a holder for the rest of its name. It leaves out what it cannot
+// NameOf asks the name server of a referrer for the rest of its name. It leaves out what it cannot
 // find.
 func NameOf(ctx context.Context, ns cluster.Keys, h cluster.Referrer) cluster.ObjectName {
 	name := cluster.ObjectName{LinkHolder: h}
@@ -67,7 +67,7 @@ func NameOf(ctx context.Context, ns cluster.Keys, h cluster.Referrer) cluster.Ob
 		}
 		return false
 	}
-	// The holder of a part does not say which version or upload has it.
+	// The referrer of a part does not say which version or upload has it.
 	lister, canList := ns.(cluster.NameServer)
 	first, parts := versionWith(ctx, ns, h, h.Version)
 	if !isIn(first, parts) && h.Part > 0 && canList && !inUploads(ctx, lister, h, isIn) {
@@ -76,7 +76,7 @@ func NameOf(ctx context.Context, ns cluster.Keys, h cluster.Referrer) cluster.Ob
 	return name
 }
 
-// versionWith returns a version of a holder's key, and some parts around the holder's number.
+// versionWith returns a version of a referrer's key, and some parts around the referrer's number.
 func versionWith(ctx context.Context, ns cluster.Keys, h cluster.Referrer, v cluster.VersionID) (
 	_ *cluster.Entry, parts []cluster.Part) {
 	e, err := ns.Lookup(ctx, cluster.LookupRequest{Bucket: h.Bucket, Key: h.Key, Version: v})

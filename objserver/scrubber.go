@@ -33,8 +33,8 @@ type Damage struct {
 	File   string // where the first damage was found, in the file system of the service. "" = in the object tree
 	Offset int64  // in File
 	Err    error
-	// Holders has the names of the object and of its clones, up to 1000. It is nil if there are
-	// none, or if the name servers did not answer.
+	// Holders has the referrers: the names of the object and of its clones, up to 1000. It is nil
+	// if there are none, or if the name servers did not answer.
 	Holders []cluster.Referrer
 }
 

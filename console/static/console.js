@@ -234,7 +234,7 @@
   // for each part of a large one.
 
   // When the server is away, each request is tried again for about two minutes. After that, the
-  // visitor can try again.
+  // user can try again.
   //
   // A file is "waiting", "running" or "asking" whether it may replace an object. It ends as "done",
   // "skipped", "cancelled" or "failed".
@@ -250,7 +250,7 @@
     enqueue(files.map(({ file, path }) => ({ file, bucket: to.bucket, key: to.prefix + path })));
   }
 
-  // enqueue adds files. The answer of a file is "replace" or "skip", once the visitor has given one.
+  // enqueue adds files. The answer of a file is "replace" or "skip", once the user has given one.
   function enqueue(files) {
     if (files.length === 0) return;
     if (!unfinished()) Object.assign(uploads, { files: [], begun: Date.now(), sent: 0 });
@@ -308,7 +308,7 @@
     if (f.requests === 0 && f.uploadId) uploads.waiting.unshift(() => discard(f));
   }
 
-  // decide applies a choice of the visitor to some files: "replace", "skip" or "cancel".
+  // decide applies a choice of the user to some files: "replace", "skip" or "cancel".
   function decide(files, choice) {
     for (const f of files.filter(isOpen)) {
       if (choice === "cancel") stop(f, "cancelled");
@@ -499,15 +499,15 @@
     if (p.file) write(p.asked, `${p.file.bucket}/${p.file.key} already exists. Replace it?`);
     fill(p.question, p.asked, p.skip, p.replace, several && p.skipAll, several && p.replaceAll);
     fill(p.list, ...[...bad.slice(0, 20), ...inState("running").slice(0, 5)].map(item));
-    write(p.summary, going ? outlook() : outcome());
+    write(p.summary, going ? showProgress() : outcome());
     write(p.cancel, several ? "Cancel all" : "Cancel");
     fill(p.footer, p.summary, going && p.cancel, !going && bad.length && p.again, kept && p.abort, !going && p.close);
     fill(p.box, p.list.firstChild && p.list, p.file && p.question, kept && p.quota, busy() && p.bar, p.footer);
     p.box.hidden = false;
   }
 
-  // outlook sets the bar, and says how far the uploads are.
-  function outlook() {
+  // showProgress sets the bar, and says how far the uploads are.
+  function showProgress() {
     const all = inState("waiting", "running", "asking", "done");
     const total = all.reduce((sum, f) => sum + f.file.size, 0), sent = all.reduce((sum, f) => sum + f.sent, 0);
     const rate = uploads.sent / (Date.now() - uploads.begun) * 1000;
@@ -555,7 +555,7 @@
     return el;
   }
 
-  // finish shows the new files, if the visitor still looks at their folder.
+  // finish shows the new files, if the user still looks at their folder.
   function finish() {
     show();
     const well = () => uploads.files.every((f) => f.state === "done");

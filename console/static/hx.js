@@ -1,5 +1,5 @@
 // Loads pages and parts of pages without leaving the document, so that uploads go on while the
-// visitor looks around. Attributes and headers have the names that the library htmx made common.
+// user looks around. Attributes and headers have the names that the library htmx made common.
 //
 //   hx-boost         on the body: links and forms replace the body. "false" on one of them opts out
 //   hx-get, hx-post  the URL that an element asks. A POST has the fields of the element's form

@@ -457,7 +457,8 @@ func (p *placement) hostOf(s serviceState, conditionOf func(cluster.ServiceID) d
 }
 
 // countServices counts the services of each living host.
-func (p *placement) countServices(services []serviceState, conditionOf func(cluster.ServiceID) discovery.Condition) loads {
+func (p *placement) countServices(services []serviceState,
+	conditionOf func(cluster.ServiceID) discovery.Condition) loads {
 	l := loads{}
 	for _, s := range services {
 		if h := p.hostOf(s, conditionOf); h != 0 {

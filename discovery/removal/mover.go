@@ -229,7 +229,7 @@ func (m *mover) move(ctx context.Context, h cluster.Referrer) (size int64, err e
 	switch kind := fault.KindOf(err); {
 	case isLoss(err):
 	case h.Version.IsZero() && h.Part == 0 && (kind == fault.NotFound || kind == fault.Corrupt):
-		// FindLinks returns such a holder when it cannot read the version or the parts.
+		// FindLinks returns such a referrer when it cannot read the version or the parts.
 		err = &relocate.LossError{Err: fault.Wrap(fault.Corrupt, err, "the name server cannot read its entry")}
 	case kind == fault.NotFound || kind == fault.NoBucket:
 		err = &goneError{err}

@@ -32,7 +32,7 @@ type User struct {
 	Roles []entity.AdminRole // make the user an administrator, and limit a system account; ascending
 }
 
-// KeySet is a key set, not an account: a named set of application keys of a user. Without a
+// KeySet is a named set of application keys of a user. Without a
 // policy, its keys can do the same as the user's keys.
 type KeySet struct {
 	Name     string

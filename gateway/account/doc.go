@@ -3,13 +3,16 @@
 //
 // # Names
 //
-// A [User] is whoever has a record of the kind "user". IAM's terms have these names in the API of
-// this package:
+// Some released names of this package differ from the terms of IAM and of the manual. A [User] is
+// whoever has a record of the kind "user", so it can be a whole account:
 //
-//	root user            a User whose Owner is 0. Its id is the id of the account
+//	account, root user   a User whose Owner is 0. Its id is the id of the account
 //	IAM user, role       a User whose Owner is the account. [Accounts.Principals] lists them
-//	key set              an [KeySet]: a named set of application keys of a User
+//	key set              a [KeySet]: a named set of application keys of a User
 //	operator group       a [Group]
+//
+// [Accounts] is the store of all these. The field User.Accounts has key sets, and no accounts. In
+// credentials and requests, the field Member is the IAM user or role within the account.
 //
 // The operator changes one record at a time, with the methods of [Accounts]. Customers change
 // several entities at once, through package iam and a [Tx]. Both change the same records.

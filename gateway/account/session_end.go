@@ -72,7 +72,7 @@ func (k *keyRecord) works(now time.Time) bool {
 
 // keyChanges returns the changes that go with a change of a user's keys. A key gets a cutoff when
 // it works again, or has another secret: that may be one which it had before. A deleted key loses
-// its mark and its last use.
+// its cutoff and its last use.
 func (a *Accounts) keyChanges(ctx context.Context, u *userRecord, before, after keyStates) (
 	changes []cluster.RecordChange, _ error) {
 	removed := false
@@ -161,7 +161,7 @@ func (a *Accounts) checkCutoff(ctx context.Context, s *session, who *s3.Credenti
 }
 
 // endedBy reports whether a cutoff is later than the session. A token of 0.3.0 has only the second
-// in which it was made, and ends with each mark in that second.
+// in which it was made, and ends with each cutoff in that second.
 func (s *session) endedBy(cutoff int64) bool {
 	return cutoff >= cmp.Or(s.After, s.issued().UnixNano())
 }

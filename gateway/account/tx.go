@@ -305,6 +305,6 @@ func (t *Tx) Add(d entity.Details) *entity.Entity {
 	return e
 }
 
-// Delete removes an entity that has no holders, with its keys. An IAM user or role owns no buckets,
-// so there is nothing to wait for.
+// Delete removes an entity that no identity uses, with its keys. An IAM user or role owns no
+// buckets, so there is nothing to wait for.
 func (t *Tx) Delete(e *entity.Entity) { t.staged[e.ID].deleted = true }

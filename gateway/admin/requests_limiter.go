@@ -7,7 +7,7 @@ import (
 	"ostor/internal/observe/requests"
 )
 
-// answerLimiter has the places for large answers. The zero value has all of them free.
+// answerLimiter limits how many large answers are made at a time. The zero value is ready for use.
 type answerLimiter struct {
 	mu        sync.Mutex
 	taken     map[requests.ID]bool // by account; 0 stands for all operators

@@ -7,8 +7,8 @@ import (
 	"ostor/internal/observe/requests"
 )
 
-// TestPlacesOfLargeAnswers checks that an account blocks nobody else, until all places are taken.
-func TestPlacesOfLargeAnswers(t *testing.T) {
+// TestLimitOfLargeAnswers checks that an account blocks nobody else, until the limit is reached.
+func TestLimitOfLargeAnswers(t *testing.T) {
 	t.Parallel()
 	var p answerLimiter
 	brief, cancel := context.WithCancel(t.Context())

@@ -188,7 +188,8 @@ func TestHeldForTheMount(t *testing.T) {
 		l := New(fsys, 1, nil, slog.New(slog.DiscardHandler))
 		queue := fair.New(1, 1<<30)
 		room := held.NewRoom(held.Options{Limit: 50 * time.Second, Queue: queue, Memory: 1 << 30, Most: 100,
-			HungUp: func(context.Context) bool { return false }, Connectivity: func() (_, _ bool) { return true, false }})
+			HungUp:       func(context.Context) bool { return false },
+			Connectivity: func() (_, _ bool) { return true, false }})
 		var all sync.WaitGroup
 		for range 2 {
 			all.Go(func() {

@@ -35,7 +35,8 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 		known = cmp.Or(c.entry.ClientID(), s3.NullVersion)
 	}
 	h := d.replicaHeaders(c, known)
-	v := version{r: d.r, to: to, key: c.Key, query: "versionId=" + escape(known), replicaHeader: h, attrs: c.entry.Attrs,
+	v := version{r: d.r, to: to, key: c.Key, query: "versionId=" + escape(known), replicaHeader: h,
+		attrs: c.entry.Attrs,
 		locks: cluster.GetAttribute(d.bucket.Attrs, cluster.AttrLock) != nil, keepsACL: d.conf.keepsACL(rule)}
 	if err := v.checkKey(ctx); err != nil {
 		return "", err

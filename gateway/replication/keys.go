@@ -37,7 +37,8 @@ func (v *version) checkKey(ctx context.Context) error {
 		if err == nil {
 			return errKeyChanged
 		}
-		if status := statusOf(err); status/100 != 4 && retryPeriod(err) != final || status == http.StatusTooManyRequests {
+		if status := statusOf(err); status/100 != 4 && retryPeriod(err) != final ||
+			status == http.StatusTooManyRequests {
 			return err
 		}
 	}

@@ -9,7 +9,7 @@ const WebsiteDomain = "web.localhost"
 // browse is the request of a browser for a page of the bucket's website. path can have a query.
 func browse(path string) step { return get(path).by(nobody).with("Host: {b}." + WebsiteDomain) }
 
-// peek is visit with the method HEAD.
+// peek is browse with the method HEAD.
 func peek(path string) step {
 	st := browse(path)
 	st.method = "HEAD"

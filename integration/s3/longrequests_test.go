@@ -218,7 +218,8 @@ func TestLongRequests(t *testing.T) {
 				between("UploadId")
 			part := s.beginLong(ask{method: "PUT", target: "/box/parts?partNumber=1&uploadId=" + id,
 				header: []string{shortTimeoutAgent, "X-Amz-Copy-Source: /box/source"}}).finish(nil)
-			got := s.beginLong(ask{method: "POST", target: "/box/parts?uploadId=" + id, header: []string{shortTimeoutAgent},
+			got := s.beginLong(ask{method: "POST", target: "/box/parts?uploadId=" + id,
+				header: []string{shortTimeoutAgent},
 				body: "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>" + part.between("ETag") +
 					"</ETag></Part></CompleteMultipartUpload>"}).finish(nil)
 			s.wantWritten(got, "parts")

@@ -272,7 +272,7 @@ func (p *process) admit() bool {
 	return true
 }
 
-// enter takes the turn, which every holder of the writer lock of the store needs.
+// enter takes writerLock, which every holder of the writer lock of the store needs.
 func (p *process) enter() bool {
 	select {
 	case p.writerLock <- struct{}{}:

@@ -136,7 +136,7 @@ func (b *Backup) try(ctx context.Context, keepSince time.Time) (_ Report, err er
 	if err := forgetBegunBackends(b.Env.FS); err != nil {
 		r.note("a host with ostor 0.4.0 may remove old snapshots without backup-keep: %v", err)
 	}
-	if err := record(b.Env.FS, backendPrefix, backendID(b.Backend)); err != nil {
+	if err := record(b.Env.FS, backendPrefix, resolvedBackendID(b.Backend)); err != nil {
 		r.note("later backups will not notice if %s is emptied: %v", b.Backend, err)
 	}
 	if err := b.recordEncryption(); err != nil {

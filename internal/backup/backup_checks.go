@@ -65,7 +65,7 @@ func (b *Backup) checkStaysEncrypted() error {
 		return nil
 	}
 	ids, err := records(b.Env.FS, encryptedPrefix)
-	if err != nil || !slices.Contains(ids, backendID(b.Backend)) {
+	if err != nil || !slices.Contains(ids, resolvedBackendID(b.Backend)) {
 		return err
 	}
 	err = fault.New(fault.Denied, "the backups in %s were encrypted, and this one has no passphrase: set "+
@@ -75,9 +75,9 @@ func (b *Backup) checkStaysEncrypted() error {
 
 func (b *Backup) recordEncryption() error {
 	if b.Passphrase == "" {
-		return forget(b.Env.FS, encryptedPrefix, backendID(b.Backend))
+		return forget(b.Env.FS, encryptedPrefix, resolvedBackendID(b.Backend))
 	}
-	return record(b.Env.FS, encryptedPrefix, backendID(b.Backend))
+	return record(b.Env.FS, encryptedPrefix, resolvedBackendID(b.Backend))
 }
 
 // mayBeginAfresh reports whether the operator has given up what the backend had.
@@ -88,7 +88,7 @@ func (b *Backup) mayBeginAfresh() bool {
 // hasUsedRepository also asks the host, because 0.3.0 has recorded its directories only there.
 func (b *Backup) hasUsedRepository() (bool, error) {
 	ids, err := records(b.Env.FS, backendPrefix)
-	used := slices.Contains(ids, backendID(b.Backend))
+	used := slices.Contains(ids, resolvedBackendID(b.Backend))
 	if _, isDir := b.Backend.(backend.Dir); err != nil || used || !isDir {
 		return used, err
 	}

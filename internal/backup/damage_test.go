@@ -181,7 +181,7 @@ func TestEmptiedRepository(t *testing.T) {
 	s.refuses("--new-repository")
 
 	// Only the remains tell a store that has no record of the backend.
-	must.Do(s.Env.FS.Remove(recordFile(backendPrefix, backendID(w))))
+	must.Do(s.Env.FS.Remove(recordFile(backendPrefix, resolvedBackendID(w))))
 	w.files = files
 	w.remove("header/")
 	w.remove("points/")

@@ -261,7 +261,8 @@ func TestFindAfterARestore(t *testing.T) {
 	}
 }
 
-// TestFindPartsOfAnOldVersion: the holder of a part does not say that the current version lacks it.
+// TestFindPartsOfAnOldVersion: the referrer of a part does not say that the current version lacks
+// it.
 func TestFindPartsOfAnOldVersion(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts a store on the disk for one rare case")

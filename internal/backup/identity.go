@@ -134,8 +134,8 @@ func identify(fsys fsbackend.FS) (string, error) {
 	return id, createFile(fsys, recordFile(identityPrefix, id), nil)
 }
 
-// backendID names a backend, whatever it has. It is the same for all paths to a directory.
-func backendID(be fmt.Stringer) string {
+// resolvedBackendID names a backend, whatever it has. It is the same for all paths to a directory.
+func resolvedBackendID(be fmt.Stringer) string {
 	name := be.String()
 	if resolved, err := filepath.EvalSymlinks(name); err == nil {
 		name = resolved

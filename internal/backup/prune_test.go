@@ -85,7 +85,7 @@ func TestRecordOfAPathPrunesNothing(t *testing.T) {
 	longtest.OrRace(t, "starts a store on the disk for one rare case")
 	s, at, old := withOldDisk(t)
 	at.mount(old)
-	must.Do(record(s.Env.FS, begunAtPrefix, backendID(s.Backend))) // as 0.4.0 does
+	must.Do(record(s.Env.FS, begunAtPrefix, resolvedBackendID(s.Backend))) // as 0.4.0 does
 	s.backUpTwice()
 	if countSnapshots(t, old) != 5 {
 		t.Errorf("%d of 5 snapshots are left", countSnapshots(t, old))

@@ -175,16 +175,16 @@ func (rec *Recorder) isKnown() bool {
 
 func (rec *Recorder) describes(c discovery.Catalog) bool { return c.Location == rec.Location }
 
-// backendID names the records of the repository. Unlike backendID it follows no links, because they
-// may hang or be gone.
+// backendID names the records of the repository. Unlike resolvedBackendID it follows no links,
+// because they may hang or be gone.
 func (rec *Recorder) backendID() string { return hashID(rec.Location) }
 
 func (rec *Recorder) failUnless(skip bool, id string, task discovery.BackupTask, err error) error {
 	if skip {
 		return nil
 	}
-	f := discovery.BackupFailure{Backend: id, Task: task, Location: rec.Location, Hostname: hostname(), Maker: rec.Runner,
-		Cause: rec.causeOf(err), Error: err.Error()}
+	f := discovery.BackupFailure{Backend: id, Task: task, Location: rec.Location, Hostname: hostname(),
+		Maker: rec.Runner, Cause: rec.causeOf(err), Error: err.Error()}
 	// The flags of a command that has failed may be the mistake, and a verification mends nothing.
 	catalogs, _ := discovery.ReadCatalogs(rec.FS) // they only improve the advice
 	i := slices.IndexFunc(catalogs, rec.describes)
@@ -222,8 +222,8 @@ func (rec *Recorder) succeed(id string, task discovery.BackupTask) error {
 	if err != nil || task != discovery.TaskNameBackup {
 		return err
 	}
-	return discovery.RecordBackupFailure(rec.FS, discovery.BackupFailure{Backend: id, Task: task, Location: rec.Location,
-		Hostname: hostname(), Maker: rec.Runner, Cause: discovery.CauseOnlyNames})
+	return discovery.RecordBackupFailure(rec.FS, discovery.BackupFailure{Backend: id, Task: task,
+		Location: rec.Location, Hostname: hostname(), Maker: rec.Runner, Cause: discovery.CauseOnlyNames})
 }
 
 func (rec *Recorder) end(ended func(discovery.BackupFailure) bool) error {
@@ -275,7 +275,8 @@ func (e goneError) Unwrap() error { return e.error }
 // begin afresh there.
 func (rec *Recorder) Forget() error {
 	if !rec.isKnown() {
-		return fault.New(fault.NotFound, "this store knows no repository %s: write it as ostor status does", rec.Location)
+		return fault.New(fault.NotFound, "this store knows no repository %s: write it as ostor status does",
+			rec.Location)
 	}
 	id := rec.backendID()
 	if err := record(rec.FS, afreshPrefix, id); err != nil {

@@ -120,7 +120,7 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, snap *rep
 		}
 		result.Buckets += len(all.namer.buckets)
 	}
-	if err := record(e.FS, backendPrefix, backendID(r.Repository)); err != nil {
+	if err := record(e.FS, backendPrefix, resolvedBackendID(r.Repository)); err != nil {
 		return err
 	}
 	return discovery.RecordBackup(e.FS, snap.Name.Time, 0)

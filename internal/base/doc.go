@@ -2,7 +2,7 @@
 // here if several parts of ostor use it, and it would be as useful in another program.
 //
 //   - Work: worker runs background jobs, pause waits and repeats, together runs steps at the same
-//     time, fair orders requests, hold lets them wait for a service, cache keeps results, turns
+//     time, fair orders requests, hold lets them wait for a service, cache keeps results, timeslice
 //     lets a remote caller pace long work, and stall gives up on a file system that hangs.
 //   - Transfers: readahead sizes reads, frames has large buffers, socket sends small messages,
 //     sendbuffer bounds what the kernel keeps for a slow reader, inprocess needs no connection,

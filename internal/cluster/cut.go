@@ -74,8 +74,8 @@ type CutReply struct {
 
 // TakenCut describes a name server at the moment of a cut.
 type TakenCut struct {
-	Mark      CutPosition
-	Continues bool // it knows what has changed after CutRequest.Since
+	Mark      CutPosition // the position of the cut
+	Continues bool        // it knows what has changed after CutRequest.Since
 	Slots     SlotReport
 	// It answered for its own bucket and service records, or for those of its partner.
 	OwnRecords, PartnerRecords bool

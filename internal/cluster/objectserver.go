@@ -77,7 +77,7 @@ type Locator interface {
 
 // Pinner is a [Locator] for ranges of any length, in objects of any size.
 type Pinner interface {
-	// Pin is like Locate, in another format of package objserver. pin is a random number.
+	// Pin is like Locate, in another format of package objserver. The PinID is a random number.
 	Pin(ctx context.Context, pin PinID, id ObjectID, offset, length int64) (location []byte, err error)
 	// RenewPin keeps the bytes some seconds longer. It returns fault.NotFound if it is too late.
 	RenewPin(ctx context.Context, pin PinID) error

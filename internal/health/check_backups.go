@@ -72,7 +72,8 @@ var backupDamaged = Row[BackupDamage]{
 		all := f.Backups.Repositories
 		at := slices.IndexFunc(all, func(r Repository) bool { return r.ID == d.Repository && r.Runner != nil })
 		if at < 0 {
-			return Finding{What: what, Advice: "run " + env.OnStore("ostor backup --verify", "REPOSITORY") + " to see " +
+			return Finding{What: what, Advice: "run " + env.OnStore("ostor backup --verify", "REPOSITORY") +
+				" to see " +
 				"the objects. The next backup repairs the damaged objects that the store still has. If you have " +
 				"given up that backup, remove " + d.File + " in the ostor directory"}
 		}

@@ -49,10 +49,11 @@ var startFileUnusable = jobRow("start-file-unusable",
 		return "keep ostor running until you have followed the steps above. docs/reference/repair.md has the details"
 	})
 
-var jobFails = jobRow("job-fails", "Another background job fails. The cause is its name.", "", func(env Environment) string {
-	return "remove the cause of this error. The job then tries again by itself. To see when, run " +
-		env.OnStore("ostor jobs", "--failing")
-})
+var jobFails = jobRow("job-fails", "Another background job fails. The cause is its name.", "",
+	func(env Environment) string {
+		return "remove the cause of this error. The job then tries again by itself. To see when, run " +
+			env.OnStore("ostor jobs", "--failing")
+	})
 
 // checkOfJob returns the id of the check that reports a failing job of a host, or "" if its failure
 // is no problem of its own.

@@ -17,10 +17,12 @@ var filesLost = Row[*Service]{
 		advice := "mount the directory of the service, or put a complete copy back. If you can do neither, "
 		if s.ID.Type() == cluster.TypeName {
 			restore := env.OnStore("ostor ctl restore", "--service", id, "--backup-dir", "NAMES")
-			advice += env.whileStopped(restore+", then "+env.rebuild()) + ". Replace NAMES with the directory of your " +
+			advice += env.whileStopped(restore+", then "+env.rebuild()) +
+				". Replace NAMES with the directory of your " +
 				"name backups. docs/reference/repair.md has other ways"
 		} else {
-			advice += env.whileStopped(env.rebuild()) + ". If the whole directory is gone, give up the objects that it " +
+			advice += env.whileStopped(env.rebuild()) +
+				". If the whole directory is gone, give up the objects that it " +
 				"held with " + env.OnStore("ostor ctl accept-loss", "--service", id)
 		}
 		return Finding{What: fmt.Sprintf("the files of service %s are lost: %s", id, s.Evidence), Advice: advice}

@@ -125,7 +125,8 @@ var recordUnreadable = Row[error]{
 }
 
 func (env Environment) checkFiles() string {
-	return "check that the file system is mounted, and that the files in " + env.store() + " belong to the user of ostor"
+	return "check that the file system is mounted, and that the files in " + env.store() +
+		" belong to the user of ostor"
 }
 
 // WithSpace returns the problems of a verdict that lacked Facts.Space, together with the problem of

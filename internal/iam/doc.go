@@ -88,5 +88,5 @@
 // # Concurrency
 //
 // The package has no goroutines. The transactions of an account take turns in each process.
-// Service.mu guards only the table of these turns.
+// Service.mu guards only the table of their queues.
 package iam

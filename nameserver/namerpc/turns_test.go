@@ -39,7 +39,7 @@ func (c caller) Call(ctx context.Context, op uint16, request, _ []byte) ([]byte,
 	return call.Reply, err
 }
 
-// TestLimiter: a busy name server works next for the user with the fewest running calls. Calls of
+// TestTurns: a busy name server works next for the user with the fewest running calls. Calls of
 // the cluster itself never wait for the calls of users.
 func TestTurns(t *testing.T) {
 	t.Parallel()

@@ -59,7 +59,8 @@ func TestReturnDelaysNobody(t *testing.T) {
 		p.sides[0].leave()
 		want := p.add()
 		home := p.sides[0].start()
-		for end := time.Now().Add(3 * steadyFor * failoverTimeout); time.Now().Before(end); time.Sleep(failoverTimeout / 50) {
+		end := time.Now().Add(3 * steadyFor * failoverTimeout)
+		for ; time.Now().Before(end); time.Sleep(failoverTimeout / 50) {
 			began := time.Now()
 			want++
 			if p.add() != want || time.Since(began) > failoverTimeout/5 {

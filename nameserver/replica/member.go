@@ -72,11 +72,13 @@ type Options struct {
 	Prefix []byte // of the keys in the store; nil for the home's own records
 	State  []byte // store key of the member's state
 
-	Home     cluster.ServiceID // name server to which the records belong
-	Self     cluster.ServiceID
-	FS       fsbackend.FS
-	Partner  Partner       // nil: there is no partner, and the home always answers alone
-	Patience time.Duration // other timeouts are multiples or fractions of it; 0 = DefaultFailoverTimeout
+	Home    cluster.ServiceID // name server to which the records belong
+	Self    cluster.ServiceID
+	FS      fsbackend.FS
+	Partner Partner // nil: there is no partner, and the home always answers alone
+	// Patience is the failover timeout. The other timeouts are multiples or fractions of it.
+	// 0 = DefaultFailoverTimeout.
+	Patience time.Duration
 	Logger   *slog.Logger
 
 	// FreshNames says that the mount is known to show the new names of other hosts at once. Then

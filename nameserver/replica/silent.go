@@ -139,9 +139,10 @@ func (m *Member) unlessClosed(do func() error) error {
 	}
 }
 
-// capabilityJob keeps the hold of this host on the directory in which awaitDirectory waits. The end
-// of a term takes the hold away, so the job runs at once when the next term begins. Without the
-// hold, the partner would not wait there after the loss of this host, and its reads would stop.
+// capabilityJob keeps the CephFS capability of this host for the directory in which awaitDirectory
+// waits. The end of a term takes the capability away, so the job runs at once when the next term
+// begins. Without the capability, the partner would not wait there after the loss of this host, and
+// its reads would stop.
 func (m *Member) capabilityJob() worker.Job {
 	renew := func(context.Context) (time.Duration, error) {
 		if s := m.currentState(); s.role != primary && s.role != backup {
@@ -163,7 +164,7 @@ func (m *Member) listWaitingRoom() error {
 	return err
 }
 
-// createWaitingRoom creates the directory, and takes a hold on it.
+// createWaitingRoom creates the directory, and gets the capability for it.
 func (m *Member) createWaitingRoom() error {
 	if err := m.opts.FS.MkdirAll(m.terms.waitingRoom()); err != nil {
 		return err

@@ -71,7 +71,7 @@ func (s *subcommand) change(ctx context.Context, c *client, f func(u *admin.User
 	}
 }
 
-// identityFlags is what has a policy: a user or a group.
+// identityFlags names what has a policy: a user or a group.
 type identityFlags struct {
 	*subcommand
 	group, account *string
@@ -87,7 +87,7 @@ func (s *subcommand) withIdentity() identityFlags {
 	return id
 }
 
-// path returns where the API has the holder.
+// path returns where the API has the identity.
 func (h identityFlags) path(ctx context.Context, c *client) (string, error) {
 	if *h.group != "" {
 		return "/groups/" + url.PathEscape(*h.group), nil

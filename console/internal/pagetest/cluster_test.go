@@ -25,7 +25,8 @@ func TestClusterPageShowsRepairs(t *testing.T) {
 	dir := t.TempDir()
 	_, operator := startStore(t, dir)
 	record := discovery.RepairRecord{Service: 0x1000000000000000}
-	record.AddRepaired("photos/<b>", discovery.DamageLocation{File: "pool-08.000001", Hostname: "node7", Time: time.Now()})
+	record.AddRepaired("photos/<b>",
+		discovery.DamageLocation{File: "pool-08.000001", Hostname: "node7", Time: time.Now()})
 	fsys, err := fsbackend.NewOS(filepath.Join(dir, "store"))
 	if err != nil {
 		t.Fatal(err)

@@ -20,8 +20,8 @@ const (
 	waitTimeout = 10 * time.Second
 )
 
-// Limiter says whose document may be read. The zero value is ready for use. The requests that wait
-// are bounded by the fair queue, in which each of them has a place.
+// Limiter lets each tenant read one document at a time. The zero value is ready for use. The
+// requests that wait are bounded by the fair queue, in which each of them has a ticket.
 type Limiter struct {
 	mu    sync.Mutex
 	lanes map[uint64]*lane

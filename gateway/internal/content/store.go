@@ -301,7 +301,8 @@ func (s *Store) place(ctx context.Context, to Target, size int64, store createFu
 }
 
 // storeOn calls store under a guard. It fails like storeStream.
-func (s *Store) storeOn(ctx context.Context, to Target, server cluster.ServiceID, store createFunc) (cluster.Link, error) {
+func (s *Store) storeOn(ctx context.Context, to Target, server cluster.ServiceID,
+	store createFunc) (cluster.Link, error) {
 	os, err := s.topology.ObjectServer(server)
 	if err != nil {
 		return cluster.Link{}, fmt.Errorf("gateway: object server %s: %w", server, err)

@@ -10,7 +10,7 @@
 //
 // A request should use a value and drop it, so that a slow client keeps none alive.
 //
-// The package runs no goroutines. A read takes the turn of its account first, and then one of
+// The package runs no goroutines. A read takes the lock of its account first, and then one of
 // Cache.reads. Cache.mu comes last, and is not held during a read.
 package deferred
 
@@ -37,7 +37,7 @@ type Cache struct {
 	topology cluster.Topology
 	limit    int
 
-	locks [64]chan struct{} // accounts with ids that are equal modulo 64 share a turn
+	locks [64]chan struct{} // accounts with ids that are equal modulo 64 share a lock
 	reads chan struct{}
 	uses  atomic.Int64 // orders the uses of entries
 

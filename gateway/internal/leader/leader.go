@@ -1,6 +1,7 @@
-// Package leader lets one gateway at a time do background work of a volume. A record of the service
-// bucket has the state of the work, as JSON. The gateway that works changes it from time to time.
-// When it has not changed for long, another gateway continues. Package claim decides who works.
+// Package leader elects the one gateway that does some background work of a volume. A record of the
+// service bucket has the state of the work, as JSON. The gateway that works changes it from time to
+// time. When it has not changed for long, another gateway continues. Package claim decides who
+// works.
 //
 // Two gateways may work at the same time for a moment, for example when one was frozen. The next
 // change of the slower one fails: see [IgnoreLost].
@@ -17,7 +18,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// Election is the right to work, as one gateway sees it. Only one goroutine may use it.
+// Election is the choice of the gateway that does one job, as one gateway sees it. Only one
+// goroutine may use it.
 type Election[S any] struct {
 	Topology cluster.Topology
 	Record   string // its name
@@ -52,7 +54,7 @@ func Read[S any](ctx context.Context, t cluster.Topology, record string) (s S, e
 	return s, r.Epoch, err
 }
 
-// Write changes the state. With that a gateway takes the turn, and keeps it. Write returns
+// Write changes the state. With that a gateway becomes the leader, and stays it. Write returns
 // fault.Precondition when another gateway has changed the state since Read.
 func (e *Election[S]) Write(ctx context.Context, s *S) error {
 	value, err := json.Marshal(s)
@@ -71,7 +73,7 @@ func (e *Election[S]) Keep(ctx context.Context, s *S, after time.Duration) error
 	return e.Write(ctx, s)
 }
 
-// IgnoreLost hides the error of work that ended because another gateway has taken the turn.
+// IgnoreLost hides the error of work that ended because another gateway has become the leader.
 func IgnoreLost(err error) error {
 	if errors.Is(err, fault.Precondition) {
 		return nil

@@ -58,7 +58,8 @@ func (k *Keyring) sealByKMS(ctx context.Context, r *Request, at sse.ObjectRef, b
 
 // Reseal returns an envelope with the opened key e, sealed by a new outer key of the service. The
 // content and the encryption context stay as they are.
-func (k *Keyring) Reseal(ctx context.Context, r *Request, at sse.ObjectRef, e *Key, by sse.KMSKey) (*sse.Envelope, error) {
+func (k *Keyring) Reseal(ctx context.Context, r *Request, at sse.ObjectRef, e *Key,
+	by sse.KMSKey) (*sse.Envelope, error) {
 	by.Context = e.KMS.Context
 	outer, err := k.newOuterKey(ctx, r, &by, at.Bucket)
 	if err != nil {

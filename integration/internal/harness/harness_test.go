@@ -89,7 +89,7 @@ func TestRetry(t *testing.T) {
 	}{
 		"success":       {timeout, []error{io.EOF, io.EOF, nil}},
 		"a final error": {timeout, []error{io.EOF, Final(io.ErrClosedPipe)}},
-		"no patience":   {-1, []error{io.EOF}},
+		"no time":       {-1, []error{io.EOF}},
 		"a slow try":    {time.Nanosecond, []error{io.EOF, nil}},
 		"in vain":       {time.Nanosecond, []error{io.EOF, io.ErrClosedPipe}},
 	} {

@@ -39,7 +39,8 @@
 //     old names. And one lost block of names breaks every snapshot that has its run.
 //
 //  6. A [Writer] reads each file that has changed since it was written, before it relies on it
-//     (health.go). One that takes turns may notice the change up to a day later (rolling_check.go).
+//     (health.go). One with a rolling check may notice the change up to a day later
+//     (rolling_check.go).
 //
 //     Why: a backup writes only what is new. It would report success for months on top of a pack
 //     that somebody has removed.

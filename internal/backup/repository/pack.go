@@ -152,7 +152,9 @@ func (d *draft) seal(b []byte, s sealer) []byte {
 	for labels := range slices.Chunk(d.labels, labelsPerPage) {
 		start = len(b)
 		for i := range labels {
-			b = append(append(le.AppendUint64(b, uint64(labels[i].ref)), labels[i].sourceID[:]...), labels[i].hash[:]...)
+			b = le.AppendUint64(b, uint64(labels[i].ref))
+			b = append(b, labels[i].sourceID[:]...)
+			b = append(b, labels[i].hash[:]...)
 		}
 		b = appendUnsealed(b, nil)
 		s.seal(b[start:], pieceLabels, page)

@@ -12,8 +12,8 @@ import (
 // backup after the other remembers its last listing, and compares a few directories with it in each
 // backup. At any difference it lists everything, as a single backup does (health.go).
 //
-//  1. Turns go on only from a backup of this process that has come to its end, and only while its
-//     inventory is the newest.
+//  1. A rolling check goes on only from a backup of this process that has come to its end, and only
+//     while its inventory is the newest.
 //
 //     Why: a write that has failed may have happened, and another backup may have removed packs.
 //
@@ -21,21 +21,21 @@ import (
 //
 //     Why the oldest: another prune that was killed has written no inventory, but has begun there.
 //
-//  3. A prune takes no turns.
+//  3. A prune makes no rolling check.
 //
 //     Why: it must not remove a snapshot for the sake of one that has lost a pack.
 //
 //  4. The time of a check moves on only after a whole round, to the time at which that began.
 //
-//     Why: a file may have been touched just after its turn, and must then be read.
+//     Why: a file may have been touched just after it was listed, and must then be read.
 
 // rollingCheck is what a backup leaves to the next one of its process.
 type rollingCheck struct {
 	packs     *packList
 	inventory file
 
-	at     string    // the directory that had the last turn
-	last   time.Time // of that turn
+	at     string    // the directory that was listed last
+	last   time.Time // when it was listed
 	credit float64   // files that may be listed; negative after a large directory
 	newest file      // of the listed files
 	begun  int64     // its time, when this round began
@@ -46,14 +46,14 @@ const (
 	roundTime      = 20 * time.Hour
 	minListedFiles = 256 // a backup lists at least so many, on average
 	dirFiles       = 16  // the request for a directory counts as so many files
-	maxFresh       = 256 // of its new files a backup looks for; the others wait for their turn
+	maxFresh       = 256 // of its new files a backup looks for; the others wait for the listing
 )
 
 // AllowRollingCheck allows this Writer to look at only a part of the files. It may then build on a
 // file that was lost in the last roundTime. Call it before Repair.
 func (w *Writer) AllowRollingCheck() { w.mayRoll = w.rolling != nil }
 
-// seemsUnchanged takes a turn, unless the Writer has committed its snapshot.
+// seemsUnchanged continues the rolling check, unless the Writer has committed its snapshot.
 func (w *Writer) seemsUnchanged(ctx context.Context) (bool, error) {
 	repo := w.repo
 	h := w.health
@@ -103,7 +103,9 @@ func (w *Writer) checkNextDirs(ctx context.Context) (same bool, _ error) {
 		if err != nil || found.sum != expected[dir].sum || found.archived {
 			return false, err
 		}
-		check.at, check.credit, check.newest = dir, check.credit-float64(found.files+dirFiles), newer(check.newest, found.newest)
+		check.at = dir
+		check.credit -= float64(found.files + dirFiles)
+		check.newest = newer(check.newest, found.newest)
 		if dir == dirs[len(dirs)-1] { // rule 4
 			w.health.since = check.begun
 			check.begun = check.newest.touched

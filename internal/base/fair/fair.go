@@ -151,8 +151,8 @@ func NewFixed(n int) *Queue {
 // request comes from a network.
 func (q *Queue) WatchNetwork() { q.look = (&network{seen: q.looked}).look }
 
-// Ticket is the ticket of one request in a queue. The zero value has none. Only one goroutine at a
-// time may use it.
+// Ticket is the position of one request in a queue. The zero value is in no queue. Only one
+// goroutine at a time may use it.
 type Ticket struct {
 	queue  *Queue
 	part   *share // nil = no ticket
@@ -425,7 +425,8 @@ func (q *Queue) join(part *share, k Kind) *waiter {
 	q.sequence++
 	for s := part; s != nil; s = s.above {
 		if s.waiting == 0 {
-			s.sequence = q.sequence // Behind the others. Otherwise somebody with ever new addresses would always be first.
+			// Behind the others. Otherwise somebody with ever new addresses would always be first.
+			s.sequence = q.sequence
 		}
 		s.waiting++
 		s.sort()

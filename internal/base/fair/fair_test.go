@@ -216,9 +216,9 @@ func TestQueueTimeout(t *testing.T) {
 	})
 }
 
-// TestPlaces: the next free ticket goes to the user with the fewest, also when others have waited
-// for longer than a busy gateway lets them.
-func TestPlaces(t *testing.T) {
+// TestFixedQueue: the next free ticket goes to the user with the fewest, also when others have
+// waited for longer than a busy gateway lets them.
+func TestFixedQueue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const tickets = 8

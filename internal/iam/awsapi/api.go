@@ -75,8 +75,9 @@ var actions = func() map[string]action {
 		"GetAccountSummary": getSummary}, user)
 	add(rows{"GetGroup": getGroup, "AddUserToGroup": join, "RemoveUserFromGroup": leave}, group)
 	add(rows{"UpdateRole": updateRole, "UpdateRoleDescription": updateRole, "UpdateAssumeRolePolicy": setTrust}, role)
-	add(rows{"ListPolicies": listPolicies, "ListEntitiesForPolicy": listIdentities, "CreatePolicyVersion": createVersion,
-		"GetPolicyVersion": getVersion, "DeletePolicyVersion": deleteVersion, "ListPolicyVersions": listVersions,
+	add(rows{"ListPolicies": listPolicies, "ListEntitiesForPolicy": listIdentities,
+		"CreatePolicyVersion": createVersion, "GetPolicyVersion": getVersion, "DeletePolicyVersion": deleteVersion,
+		"ListPolicyVersions":      listVersions,
 		"SetDefaultPolicyVersion": setDefaultVersion}, policy)
 	add(rows{"Get%s": getIdentityProvider, "List%ss": listIdentityProviders, "AddClientIDTo%s": addAudience,
 		"RemoveClientIDFrom%s": removeAudience, "Update%sThumbprint": setThumbprints}, idp)

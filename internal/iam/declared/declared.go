@@ -19,8 +19,8 @@
 //
 //     Why: no later run could bring the objects back, and the holder may be another customer.
 //
-//  4. Runs keep no state. Each compares the description with the store, and a mark in the entity
-//     says who made it.
+//  4. Runs keep no state. Each compares the description with the store, and a fixed text in the
+//     entity says who made it.
 //
 //     Why: so runs can be interrupted, repeated and concurrent, as when several hosts start with
 //     the same file.

@@ -25,7 +25,7 @@ func newDeriveLimiter() *deriveLimiter {
 	return l
 }
 
-// run calls f in its turn. It returns s3.ErrSlowDown if the lane is full.
+// run calls f when no other derivation runs. It returns s3.ErrSlowDown if the lane is full.
 func (l *deriveLimiter) run(ctx context.Context, account entity.ID, f func() error) error {
 	lane := &l.lanes[uint64(account)%uint64(len(l.lanes))]
 	select {

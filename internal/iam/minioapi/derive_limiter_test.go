@@ -51,7 +51,8 @@ func TestDeriveLimiter(t *testing.T) {
 		cancel()
 		synctest.Wait()
 		close(next)
-		if err := limiter.run(t.Context(), 1, func() error { return io.EOF }); !errors.Is(err, io.EOF) || len(begun) > 0 {
+		err = limiter.run(t.Context(), 1, func() error { return io.EOF })
+		if !errors.Is(err, io.EOF) || len(begun) > 0 {
 			t.Errorf("%d have run after their clients left, and the next gets %v", len(begun), err)
 		}
 	})

@@ -31,7 +31,7 @@
 //
 //     Why: mc would show a user without policies, or report a success, while the user keeps access.
 //
-//  5. One key derivation runs at a time, and accounts take turns (rolling_check.go). A caller who
+//  5. One key derivation runs at a time, and accounts take turns (derive_limiter.go). A caller who
 //     may manage nothing is refused before it.
 //
 //     Why: an encrypted body takes 64 MiB to open. A few dozen at once could exhaust a gateway's

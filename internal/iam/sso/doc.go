@@ -58,6 +58,6 @@
 //
 // A [Service] is safe for concurrent use, and keeps nothing about a sign-in in progress. So one
 // gateway can begin it and another finish it. One goroutine repeats withdrawals until
-// [Service.Close]. backlog.turn is taken before backlog.mu, which is never held while the store is
-// asked.
+// [Service.Close]. backlog.retryLock is taken before backlog.mu, which is never held while the
+// store is asked.
 package sso

@@ -42,7 +42,8 @@ const (
 )
 
 func (s *Service) startRetries(dir string) {
-	b := &backlog{pending: map[account.Person]*withdrawal{}, wake: make(chan struct{}, 1), retryLock: make(chan struct{}, 1)}
+	b := &backlog{pending: map[account.Person]*withdrawal{}, wake: make(chan struct{}, 1),
+		retryLock: make(chan struct{}, 1)}
 	b.dir, s.backlog = dir, b
 	s.resume()
 	b.jobs.Start(context.Background(), worker.Job{Name: "sign-on", Wake: b.wake,

@@ -1,6 +1,6 @@
 // Package damage records the damaged objects that an object server finds, and their repairs.
 //
-// It has no goroutines. The lock order is Log.turn, then Log.mu.
+// It has no goroutines. The lock order is Log.ioLock, then Log.mu.
 package damage
 
 import (

@@ -1,10 +1,10 @@
 // Package loss keeps what is known about lost contents of a volume, so that its status can say so.
 // Whoever notices a loss adds a record: gateways, the scrub, fsck, and the commands that restore or
 // give up a service. Whoever reports the status first asks the servers which records still hold, so
-// a mark ends as soon as its object was uploaded again or deleted.
+// a record ends as soon as its object was uploaded again or deleted.
 //
 // A record is an empty file (discovery/FORMAT.md, "Lost"). Any number of hosts may add and remove
-// marks at the same time. The package runs no goroutines.
+// records at the same time. The package runs no goroutines.
 package loss
 
 import (
@@ -94,7 +94,7 @@ func Count(records []Record) (n int) {
 	return n
 }
 
-// Dir are the records of one volume.
+// Dir is the directory with the records of one volume.
 type Dir struct {
 	fs          fsbackend.FS
 	volume, dir string

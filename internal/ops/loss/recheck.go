@@ -22,7 +22,7 @@ type Servers interface {
 }
 
 // Recheck removes the records that the servers prove to be over, and returns the others. A record
-// stays if a server that knows about it does not answer within some seconds. Without marks, no
+// stays if a server that knows about it does not answer within some seconds. Without records, no
 // server is asked.
 func (d Dir) Recheck(ctx context.Context, servers Servers) ([]Record, error) {
 	all, err := d.List()

@@ -25,8 +25,9 @@
 //     Why in this order: a process that claims a server later finds no volume, and cannot serve.
 //     That also holds for releases that know nothing of moves.
 //
-//  5. The move is done when the mark for that exists. Before, it can be cancelled, and only the old
-//     store can serve. Afterwards it can only be completed, and only the new store can serve.
+//  5. The move is done when the empty file for that exists. Before, it can be cancelled, and only
+//     the old store can serve. Afterwards it can only be completed, and only the new store can
+//     serve.
 //
 // FORMAT.md describes the files. A [Move] is for one goroutine, and waits for those that it starts.
 // A lock on a file of the old store keeps two moves apart.

@@ -1,5 +1,5 @@
 // Package unauthenticated limits the connections of clients that have not shown who they are. There
-// are places for a few, and each client has little time. So strangers cannot keep members of the
+// is room for a few, and each client has little time. So strangers cannot keep members of the
 // cluster out.
 package unauthenticated
 
