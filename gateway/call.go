@@ -39,7 +39,7 @@ type call struct {
 	bkt         *cluster.Bucket        // not modified; nil for operations on the account
 	source      versionSource          // of the versions that the request writes
 	inside      bool                   // the gateway itself sends the request, see serveOwn
-	ticket      fair.Ticket            // in the queue of the gateway: enter
+	permit      fair.Permit            // in the queue of the gateway: enter
 	held        held.Request           // lets the calls of a client's request wait for a service
 	counted     bool                   // in admission.inFlight
 	endBulky    func()                 // ends the turn in admission.bulky; nil without one

@@ -98,7 +98,7 @@
 // Mutexes guard the bucket cache, the counters by bucket and by user, and the allowances for
 // changes of policies. No other lock is taken and no server is called while one of them is held.
 //
-// Three things are held while a request calls servers. It takes them in this order: its ticket in
+// Three things are held while a request calls servers. It takes them in this order: its permit of
 // the fair queue, the semaphore for audited changes of buckets (policyLog), and the lock of a
 // bucket record (bucketLocks). The wait for each is bounded. A request that waits for a service
 // gives all three back. The packages below describe their own locks.

@@ -181,10 +181,10 @@ func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, 
 	number, id := g.ids.next()
 	ctx, span := g.recorder.tracer.Request(logkey.WithRequestID(r.Context(), number), r.Header)
 	c := &call{g: g, id: id, size: -1, span: span, source: fromClient{}}
-	c.req = *r.WithContext(g.admission.held.Admit(ctx, &c.held, &c.ticket, r.TLS != nil))
+	c.req = *r.WithContext(g.admission.held.Admit(ctx, &c.held, &c.permit, r.TLS != nil))
 	c.r = &c.req
-	c.w = &response{ResponseWriter: w, now: time.Now, ticket: &c.ticket, held: &c.held}
-	c.body = conn.NewBody(r, &c.ticket, &c.held)
+	c.w = &response{ResponseWriter: w, now: time.Now, permit: &c.permit, held: &c.held}
+	c.body = conn.NewBody(r, &c.permit, &c.held)
 	c.req.Body = &c.body
 	c.hosted = hosted
 	if r.ContentLength == 0 && r.Header.Get("Expect") == "100-continue" {

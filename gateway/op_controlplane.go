@@ -30,7 +30,7 @@ var (
 			if minioapi.IsTrace(c.r) {
 				return g.traceForMinIO(c)
 			}
-			return g.plane.AnswerMinIO(c.planeRequest(), minioapi.Request{Ticket: &c.ticket, Usage: c.usageByBucket})
+			return g.plane.AnswerMinIO(c.planeRequest(), minioapi.Request{Permit: &c.permit, Usage: c.usageByBucket})
 		}}
 	management = &operation{name: "Management", request: "/-/admin/", record: noRecord,
 		handle: func(g *Gateway, c *call) error {

@@ -63,8 +63,8 @@ func (c *call) detailsOfPage(entries []*cluster.Entry) (listedDetails, error) {
 			return nil, err
 		}
 		// Others get a turn, and so the policies may take their time again.
-		c.ticket.Pause()
-		c.ticket.Resume()
+		c.permit.Pause()
+		c.permit.Resume()
 		c.policyWork.Store(0)
 	}
 	return all, nil

@@ -126,7 +126,7 @@ func (c *call) listingBudget() listing.Budget {
 			held, _ := c.held.Total()
 			return c.g.clock().Sub(begin) - (held - heldBefore)
 		},
-		Yield: func() error { return c.slowWhenBusy(c.ticket.Yield(c.r.Context())) },
+		Yield: func() error { return c.slowWhenBusy(c.permit.Yield(c.r.Context())) },
 	}
 }
 

@@ -131,7 +131,7 @@ func (w *watcher) begin(ctx context.Context) (err error) {
 
 // rest waits for the next round.
 func (w *watcher) rest(ctx context.Context) error {
-	w.ticket.Leave()
+	w.permit.Leave()
 	if err := w.flush(); err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func (w *watcher) rest(ctx context.Context) error {
 		if err := pause.For(ctx, d); err != nil {
 			return err
 		}
-		if err := w.ticket.Enter(ctx, w.g.admission.queue, w.sender(), fair.Reads); !errors.Is(err, fair.ErrBusy) {
+		if err := w.permit.Enter(ctx, w.g.admission.queue, w.sender(), fair.Reads); !errors.Is(err, fair.ErrBusy) {
 			return err
 		}
 	}

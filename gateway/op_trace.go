@@ -36,7 +36,7 @@ func (g *Gateway) traceForMinIO(c *call) error {
 	}
 	defer leave()
 	c.watches = true
-	c.ticket.Leave()
+	c.permit.Leave()
 	defer requests.EndWatch(ctx, t.query.Watch, t.ask)
 	for err == nil {
 		err = t.round(ctx)

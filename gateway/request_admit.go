@@ -67,7 +67,7 @@ func (c *call) enterAsUser() error {
 }
 
 func (c *call) enterQueue(s fair.Sender, k fair.Kind) error {
-	return c.slowWhenBusy(c.ticket.Enter(c.r.Context(), c.g.admission.queue, s, k))
+	return c.slowWhenBusy(c.permit.Enter(c.r.Context(), c.g.admission.queue, s, k))
 }
 
 // sender says whose request it is. Anonymous requests count for the owner of the bucket, but not
@@ -97,7 +97,7 @@ func (c *call) reserveMemory(bytes int64) error {
 	if bytes > 0 && c.held.IsAside() {
 		return c.slowWhenBusy(c.held.Await(bytes))
 	}
-	return c.slowWhenBusy(c.ticket.Reserve(bytes))
+	return c.slowWhenBusy(c.permit.Reserve(bytes))
 }
 
 // admitDocument makes room for a document of this size. A bulky one first waits until no other
@@ -112,8 +112,8 @@ func (c *call) admitDocument(size int64) error {
 }
 
 func (c *call) acquireBulky() (err error) {
-	c.ticket.Pause()
-	defer c.ticket.Resume()
+	c.permit.Pause()
+	defer c.permit.Resume()
 	sender := c.sender()
 	c.endBulky, err = c.g.admission.bulky.Acquire(c.r.Context(), sender.Number())
 	c.body.Excuse()
@@ -132,7 +132,7 @@ func (c *call) slowWhenBusy(err error) error {
 func (c *call) leave() {
 	const unavailable = http.StatusServiceUnavailable
 	c.held.Finish(c.w.status == unavailable || c.outcome == unavailable, c.clientLeft())
-	c.ticket.Leave()
+	c.permit.Leave()
 	if c.endBulky != nil {
 		c.endBulky()
 		c.endBulky = nil

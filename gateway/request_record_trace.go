@@ -158,7 +158,7 @@ func (c *call) describeFailure(r *requests.Request) {
 // spent returns where the time of a request went. The gateway measures the waits, and the rest is
 // the work of the servers.
 func (c *call) spent(took time.Duration) requests.Spent {
-	s := requests.Spent{Queue: c.ticket.Waited(), Keys: time.Duration(c.kmsTime.Load())}
+	s := requests.Spent{Queue: c.permit.Waited(), Keys: time.Duration(c.kmsTime.Load())}
 	var service uint64
 	s.Held, service = c.held.Total()
 	if s.Held > 0 {

@@ -31,7 +31,7 @@ type response struct {
 	first   time.Time      // when the reply began
 	paces   throttle.Paces // limits of bandwidth
 	waited  time.Duration  // for the client and for paces
-	ticket  *fair.Ticket
+	permit  *fair.Permit
 	held    *held.Request
 	guard   conn.Guard // of a long reply; nil = none
 
@@ -54,8 +54,8 @@ func (w *response) Write(p []byte) (int, error) {
 		w.WriteHeader(http.StatusOK)
 	}
 	if w.long || len(w.paces) > 0 { // a short reply fits into the buffer of the connection
-		w.ticket.Pause()
-		defer w.ticket.Resume()
+		w.permit.Pause()
+		defer w.permit.Resume()
 		defer w.held.Moved()
 	}
 	if w.long && w.guard != nil {

@@ -194,9 +194,9 @@ func TestHeldForTheMount(t *testing.T) {
 		for range 2 {
 			all.Go(func() {
 				var r held.Request
-				var ticket fair.Ticket
-				ctx := room.Admit(t.Context(), &r, &ticket, false)
-				if err := ticket.Enter(ctx, queue, fair.Sender{}, fair.Reads); err != nil {
+				var permit fair.Permit
+				ctx := room.Admit(t.Context(), &r, &permit, false)
+				if err := permit.Enter(ctx, queue, fair.Sender{}, fair.Reads); err != nil {
 					t.Error(err)
 				}
 				if _, err := l.Begin(ctx, Entry{Action: "x"}); err != nil {

@@ -103,7 +103,7 @@ const (
 // clientConn is a connection of a client.
 type clientConn struct {
 	*conn
-	ticket fair.Ticket       // of the running call, unless it was set aside
+	permit fair.Permit       // of the running call, unless it was set aside
 	spans  bool              // the server traces its calls
 	first  [prefixBytes]byte // buffer for the prefix of a call
 	used   time.Time         // when its last call ended
@@ -162,7 +162,7 @@ func (c *Client) Highest() uint64 { return c.highest.Load() }
 
 // occupy waits for one of MaxConns places in slots, which is c.slots or c.small. The next one goes
 // to the user with the fewest. Its errors are marked NotExecuted.
-func (c *Client) occupy(ctx context.Context, slots *fair.Queue) (p fair.Ticket, err error) {
+func (c *Client) occupy(ctx context.Context, slots *fair.Queue) (p fair.Permit, err error) {
 	if err := p.Enter(ctx, slots, fair.Sender{User: fair.UserOf(ctx)}, fair.Reads); err != nil {
 		return p, refusal{
 			fault.Wrap(fault.Unavailable, cmp.Or(context.Cause(ctx), err), "rpc: wait for a connection to %s",
@@ -174,23 +174,23 @@ func (c *Client) occupy(ctx context.Context, slots *fair.Queue) (p fair.Ticket, 
 }
 
 // vacate gives a place back.
-func (c *Client) vacate(p *fair.Ticket) {
+func (c *Client) vacate(p *fair.Permit) {
 	c.active.Add(-1)
 	p.Leave()
 }
 
 // acquire returns a connection for one call. All its errors are marked NotExecuted.
 func (c *Client) acquire(ctx context.Context) (*clientConn, error) {
-	ticket, err := c.occupy(ctx, c.slots)
+	permit, err := c.occupy(ctx, c.slots)
 	if err != nil {
 		return nil, err
 	}
 	cc, err := c.take(ctx)
 	if err != nil {
-		c.vacate(&ticket)
+		c.vacate(&permit)
 		return nil, refusal{err}
 	}
-	cc.ticket = ticket
+	cc.permit = permit
 	cc.user = fair.UserOf(ctx)
 	return cc, nil
 }
@@ -227,7 +227,7 @@ func (c *Client) take(ctx context.Context) (*clientConn, error) {
 
 // release returns a connection to the pool, or closes it when it cannot be used again.
 func (c *Client) release(cc *clientConn, inOrder bool) {
-	ticket := cc.ticket
+	permit := cc.permit
 	if inOrder {
 		cc.used = time.Now()
 		var old *clientConn
@@ -248,7 +248,7 @@ func (c *Client) release(cc *clientConn, inOrder bool) {
 	if cc != nil {
 		cc.close()
 	}
-	c.vacate(&ticket)
+	c.vacate(&permit)
 }
 
 // setAside frees the place of a connection whose call waits for a slow reader or body. If there are
@@ -264,7 +264,7 @@ func (c *Client) setAside(cc *clientConn) {
 		}
 	}
 	c.mu.Unlock()
-	c.vacate(&cc.ticket)
+	c.vacate(&cc.permit)
 	if last != nil {
 		last.cut.Store(true)
 		last.abort()

@@ -101,14 +101,14 @@ func (c *Client) callShared(ctx context.Context, op uint16, request []byte, body
 	if ctx.Err() != nil {
 		return reply, refusal{fault.Wrap(fault.Unavailable, context.Cause(ctx), "rpc")}
 	}
-	ticket, err := c.occupy(ctx, c.small)
+	permit, err := c.occupy(ctx, c.small)
 	if err != nil {
 		return reply, err
 	}
 	s := c.newCall()
 	defer c.freeCall(s)
 	err = c.exchangeShared(ctx, s, op, request, body)
-	c.vacate(&ticket) // before w, which may be slow
+	c.vacate(&permit) // before w, which may be slow
 	if err != nil {
 		return reply, err
 	}

@@ -29,13 +29,13 @@ func handler(srv cluster.NameServer, queue *fair.Queue) rpc.Handler {
 			if wire.Idempotent(c.Op, c.Request) {
 				kind = fair.Reads
 			}
-			var ticket fair.Ticket
-			if err := ticket.Enter(ctx, queue, fair.Sender{User: c.User}, kind); errors.Is(err, fair.ErrBusy) {
+			var permit fair.Permit
+			if err := permit.Enter(ctx, queue, fair.Sender{User: c.User}, kind); errors.Is(err, fair.ErrBusy) {
 				return fault.Wrap(fault.Busy, err, "%s", wire.OpName(c.Op))
 			} else if err != nil {
 				return err
 			}
-			defer ticket.Leave()
+			defer permit.Leave()
 		}
 		c.Reply, err = wire.ServeName(ctx, srv, c.Op, c.Request, c.Reply)
 		return err

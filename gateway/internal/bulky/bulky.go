@@ -21,7 +21,7 @@ const (
 )
 
 // Limiter lets each tenant read one document at a time. The zero value is ready for use. The
-// requests that wait are bounded by the fair queue, in which each of them has a ticket.
+// requests that wait are bounded by the fair queue, in which each of them has a permit.
 type Limiter struct {
 	mu    sync.Mutex
 	lanes map[uint64]*lane

@@ -93,7 +93,7 @@ type Body struct {
 	Waited   time.Duration  // for the client
 	Guard    Guard          // nil = none
 
-	ticket  *fair.Ticket
+	permit  *fair.Permit
 	held    *held.Request
 	chunked bool // net/http returns from a read only when the buffer is full or a chunk ends
 }
@@ -102,13 +102,13 @@ type Body struct {
 type Guard interface{ Check() error }
 
 // NewBody returns the body of a request that has a place in the queue.
-func NewBody(r *http.Request, ticket *fair.Ticket, h *held.Request) Body {
-	return Body{ReadCloser: r.Body, ticket: ticket, held: h, chunked: len(r.TransferEncoding) > 0}
+func NewBody(r *http.Request, permit *fair.Permit, h *held.Request) Body {
+	return Body{ReadCloser: r.Body, permit: permit, held: h, chunked: len(r.TransferEncoding) > 0}
 }
 
 func (b *Body) Read(p []byte) (int, error) {
-	b.ticket.Pause()
-	defer b.ticket.Resume()
+	b.permit.Pause()
+	defer b.permit.Resume()
 	if b.held.KeptWaiting() {
 		b.Excuse()
 	}

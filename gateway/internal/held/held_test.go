@@ -38,9 +38,9 @@ func run(t *testing.T, most int, test func(*site)) {
 func (s *site) request(user uint64) *Request {
 	s.t.Helper()
 	r := new(Request)
-	ticket := new(fair.Ticket)
-	ctx := s.Admit(context.Background(), r, ticket, false)
-	if err := ticket.Enter(ctx, s.opts.Queue, fair.Sender{User: user}, fair.Reads); err != nil || hold.Of(ctx) != r {
+	permit := new(fair.Permit)
+	ctx := s.Admit(context.Background(), r, permit, false)
+	if err := permit.Enter(ctx, s.opts.Queue, fair.Sender{User: user}, fair.Reads); err != nil || hold.Of(ctx) != r {
 		s.t.Fatalf("the context has %v: %v", hold.Of(ctx), err)
 	}
 	r.For(user)

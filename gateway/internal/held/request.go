@@ -16,12 +16,12 @@ import (
 // that is never held.
 //
 // The methods of hold.Request may be called from any goroutine. The others follow the rule of its
-// fair.Ticket: one goroutine at a time.
+// fair.Permit: one goroutine at a time.
 type Request struct {
 	context.Context // of the client
 
 	room   *Room
-	ticket *fair.Ticket
+	permit *fair.Permit
 	client netip.Addr
 	user   atomic.Uint64 // fair.Sender.Number; 0 = only the address is known
 	kept   atomic.Int64  // bytes that the place does not count
@@ -62,13 +62,13 @@ func (w *wait) end() {
 }
 
 // Admit prepares r for a request with a place in the queue, and returns the context for its calls.
-func (m *Room) Admit(ctx context.Context, r *Request, ticket *fair.Ticket, tls bool) context.Context {
+func (m *Room) Admit(ctx context.Context, r *Request, permit *fair.Permit, tls bool) context.Context {
 	if m.opts.Limit == 0 {
 		return ctx
 	}
 	r.Context = ctx
 	r.room = m
-	r.ticket = ticket
+	r.permit = permit
 	if tls {
 		r.kept.Store(tlsBytes)
 	}
@@ -117,7 +117,7 @@ func (r *Request) Begin(service uint64) bool {
 	if len(w.calls) == 0 {
 		// With a least size, the bound on bytes also bounds the number.
 		bytes := max(requestBytes+r.kept.Load(), m.opts.Memory/int64(m.opts.Most))
-		if !m.opts.Queue.SetAside(r.ticket, fair.Sender{User: r.user.Load(), Client: r.client}, bytes) {
+		if !m.opts.Queue.SetAside(r.permit, fair.Sender{User: r.user.Load(), Client: r.client}, bytes) {
 			w.refused = true
 			return false
 		}
@@ -162,7 +162,7 @@ func (r *Request) endLocked(service uint64) {
 	if len(w.calls) == 0 {
 		w.total += m.now() - w.since
 		m.asleep.Add(-1)
-		m.opts.Queue.Wake(r.ticket)
+		m.opts.Queue.Wake(r.permit)
 	}
 }
 
@@ -225,14 +225,14 @@ func (r *Request) Keep(bytes int64) error {
 
 // IsAside reports whether the request is held, or has woken and is not among the others again.
 func (r *Request) IsAside() bool {
-	return r.state.Load() == troubled && r.room.opts.Queue.IsAside(r.ticket)
+	return r.state.Load() == troubled && r.room.opts.Queue.IsAside(r.permit)
 }
 
-// Await reserves memory for a request that is aside, as fair.Ticket.Await does.
+// Await reserves memory for a request that is aside, as fair.Permit.Await does.
 func (r *Request) Await(bytes int64) error {
 	ctx, cancel := context.WithTimeout(r.Context, r.Limit())
 	defer cancel()
-	return r.ticket.Await(ctx, bytes, r.Gone())
+	return r.permit.Await(ctx, bytes, r.Gone())
 }
 
 // Lend notes something for which other requests wait, such as a lock. The request loses it when it

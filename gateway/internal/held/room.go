@@ -128,7 +128,7 @@ func (m *Room) look() {
 			r.wait.left = true
 			r.wait.end()
 		}
-		if left || !m.opts.Queue.IsAside(r.ticket) {
+		if left || !m.opts.Queue.IsAside(r.permit) {
 			delete(m.requests, r)
 		}
 		m.mu.Unlock()

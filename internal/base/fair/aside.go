@@ -19,9 +19,9 @@ const (
 	surgeTimeout = 10 * queueTimeout
 )
 
-// asides counts the tickets of a queue that are set aside.
+// asides counts the permits of a queue that are set aside.
 type asides struct {
-	tickets int
+	permits int
 	bytes   int64
 	tenants map[Sender]*asideTenant
 	surge   time.Time // when one has last woken or ended
@@ -30,12 +30,12 @@ type asides struct {
 // asideTenant counts those of one tenant.
 type asideTenant struct {
 	of      Sender
-	tickets int
+	permits int
 	bytes   int64
 	first   chan struct{} // lock, capacity 1: held by the request that gets the next free memory
 }
 
-// aside is the state of a ticket that is set aside.
+// aside is the state of a permit that is set aside.
 type aside struct {
 	tenant *asideTenant
 	bytes  int64
@@ -44,59 +44,59 @@ type aside struct {
 
 // SetAside frees the turn and the memory of a request that begins to wait for a server. bytes is
 // what it keeps meanwhile, besides its reservations. SetAside returns false if the tenant of s has
-// too much aside, or the request has no ticket. Any goroutine may call it, while another one uses
+// too much aside, or the request has no permit. Any goroutine may call it, while another one uses
 // p.
-func (q *Queue) SetAside(t *Ticket, s Sender, bytes int64) bool {
+func (q *Queue) SetAside(p *Permit, s Sender, bytes int64) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if t.part == nil {
+	if p.part == nil {
 		return false
 	}
-	if t.aside == nil {
-		bytes += t.bytes - requestBytes
+	if p.aside == nil {
+		bytes += p.bytes - requestBytes
 		if !q.fitsAside(s.tenant(), bytes) {
 			return false
 		}
-		q.stop(t)
-		q.count(t.part, -t.bytes)
-		t.aside = &aside{bytes: bytes}
-		q.aside.add(t.aside, s.tenant())
+		q.stop(p)
+		q.count(p.part, -p.bytes)
+		p.aside = &aside{bytes: bytes}
+		q.aside.add(p.aside, s.tenant())
 		q.admit()
 	}
-	t.aside.asleep = true
+	p.aside.asleep = true
 	return true
 }
 
 // Wake notes that the wait of a request has ended. Any goroutine may call it.
-func (q *Queue) Wake(t *Ticket) {
+func (q *Queue) Wake(p *Permit) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if t.aside != nil {
-		t.aside.asleep = false
+	if p.aside != nil {
+		p.aside.asleep = false
 		q.aside.surge = time.Now()
 	}
 }
 
-// IsAside reports whether a ticket is set aside. Any goroutine may call it.
-func (q *Queue) IsAside(t *Ticket) bool {
+// IsAside reports whether a permit is set aside. Any goroutine may call it.
+func (q *Queue) IsAside(p *Permit) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return t.aside != nil
+	return p.aside != nil
 }
 
 // Aside returns how many requests are set aside, and their memory.
-func (q *Queue) Aside() (tickets int, bytes int64) {
+func (q *Queue) Aside() (permits int, bytes int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.aside.tickets, q.aside.bytes
+	return q.aside.permits, q.aside.bytes
 }
 
-// Await is [Ticket.Reserve] for a ticket that is set aside. It waits for the memory, because all
+// Await is [Permit.Reserve] for a permit that is set aside. It waits for the memory, because all
 // that have woken ask for it at the same moment. It returns ErrBusy when ctx ends or stop closes.
-func (t *Ticket) Await(ctx context.Context, bytes int64, stop <-chan struct{}) error {
-	q := t.queue
+func (p *Permit) Await(ctx context.Context, bytes int64, stop <-chan struct{}) error {
+	q := p.queue
 	q.mu.Lock()
-	first := t.aside.tenant.first
+	first := p.aside.tenant.first
 	q.mu.Unlock()
 	select {
 	case first <- struct{}{}:
@@ -106,7 +106,7 @@ func (t *Ticket) Await(ctx context.Context, bytes int64, stop <-chan struct{}) e
 	case <-stop:
 		return ErrBusy
 	}
-	for !q.grow(t, bytes) {
+	for !q.grow(p, bytes) {
 		select {
 		case <-time.After(tickEvery):
 		case <-ctx.Done():
@@ -118,30 +118,30 @@ func (t *Ticket) Await(ctx context.Context, bytes int64, stop <-chan struct{}) e
 	return nil
 }
 
-// grow finds more memory for a ticket that is set aside, in either allowance.
-func (q *Queue) grow(t *Ticket, bytes int64) bool {
+// grow finds more memory for a permit that is set aside, in either allowance.
+func (q *Queue) grow(p *Permit, bytes int64) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	switch {
-	case q.fitsAside(t.aside.tenant.of, bytes):
-		q.aside.grow(t.aside, bytes)
-	case !q.bringBack(t, bytes):
+	case q.fitsAside(p.aside.tenant.of, bytes):
+		q.aside.grow(p.aside, bytes)
+	case !q.bringBack(p, bytes):
 		return false
 	}
-	t.bytes += bytes
+	p.bytes += bytes
 	return true
 }
 
 // bringBack counts a request that has woken with the others again, with so many more bytes. It does
 // that only if half of its tenant's memory stays free for new requests.
-func (q *Queue) bringBack(t *Ticket, more int64) bool {
-	bytes := t.bytes + more
-	if t.aside.asleep || 3*(t.part.above.bytes+bytes) > q.bytes-q.all.bytes-bytes || !q.fitsBoth(more) {
+func (q *Queue) bringBack(p *Permit, more int64) bool {
+	bytes := p.bytes + more
+	if p.aside.asleep || 3*(p.part.above.bytes+bytes) > q.bytes-q.all.bytes-bytes || !q.fitsBoth(more) {
 		return false
 	}
-	q.aside.remove(t.aside)
-	t.aside = nil
-	q.count(t.part, bytes)
+	q.aside.remove(p.aside)
+	p.aside = nil
+	q.count(p.part, bytes)
 	return true
 }
 
@@ -177,9 +177,9 @@ func (all *asides) add(a *aside, tenant Sender) {
 		all.tenants[tenant] = t
 	}
 	a.tenant = t
-	t.tickets++
+	t.permits++
 	t.bytes += a.bytes
-	all.tickets++
+	all.permits++
 	all.bytes += a.bytes
 }
 
@@ -191,12 +191,12 @@ func (all *asides) grow(a *aside, bytes int64) {
 
 func (all *asides) remove(a *aside) {
 	t := a.tenant
-	t.tickets--
-	if t.tickets == 0 {
+	t.permits--
+	if t.permits == 0 {
 		delete(all.tenants, t.of)
 	}
 	t.bytes -= a.bytes
-	all.tickets--
+	all.permits--
 	all.bytes -= a.bytes
 	all.surge = time.Now()
 }

@@ -15,10 +15,10 @@ import (
 const asleepBytes = 40 << 10
 
 // fill sets requests of a user aside until one is refused.
-func fill(t *testing.T, q *Queue, user uint64) (all []*Ticket) {
+func fill(t *testing.T, q *Queue, user uint64) (all []*Permit) {
 	t.Helper()
 	for {
-		p := new(Ticket)
+		p := new(Permit)
 		s := Sender{User: user}
 		if err := p.Enter(t.Context(), q, s, Reads); err != nil {
 			t.Fatalf("beside %d that are aside: %v", len(all), err)
@@ -44,7 +44,7 @@ func TestAsideTakesNothing(t *testing.T) {
 	if n, bytes := q.Aside(); n != len(first)+len(second) || bytes != int64(n)*asleepBytes || bytes > memory {
 		t.Errorf("%d are aside, with %d bytes", n, bytes)
 	}
-	var own, other Ticket
+	var own, other Permit
 	if err := errors.Join(own.Enter(t.Context(), q, Sender{User: 1}, Reads), own.Reserve(memory/2-requestBytes),
 		other.Enter(t.Context(), q, Sender{User: 3}, Reads)); err != nil {
 		t.Error(err)
@@ -52,8 +52,8 @@ func TestAsideTakesNothing(t *testing.T) {
 	if other.Reserve(memory/8) == nil {
 		t.Error("both allowances together are above one and a half")
 	}
-	for _, t := range append(append(first, second...), &own, &other) {
-		t.Leave()
+	for _, p := range append(append(first, second...), &own, &other) {
+		p.Leave()
 	}
 	checkEmpty(t, q)
 }
@@ -84,7 +84,7 @@ func TestWakeTogether(t *testing.T) {
 			})
 		}
 		for range 100 {
-			var p Ticket
+			var p Permit
 			if err := errors.Join(p.Enter(t.Context(), q, s, Reads), p.Reserve(memory/8)); err != nil {
 				t.Errorf("a new one: %v", err)
 			}
@@ -96,7 +96,7 @@ func TestWakeTogether(t *testing.T) {
 	})
 }
 
-// TestTimeoutDuringSurge: a request keeps its ticket in the queue while those that have woken use
+// TestTimeoutDuringSurge: a request keeps its permit in the queue while those that have woken use
 // the processors.
 func TestTimeoutDuringSurge(t *testing.T) {
 	t.Parallel()
@@ -104,14 +104,14 @@ func TestTimeoutDuringSurge(t *testing.T) {
 		q := New(1, 1<<20)
 		s := Sender{User: 1}
 		woken := fill(t, q, 1)
-		var runs, waits Ticket
+		var runs, waits Permit
 		if err := runs.Enter(t.Context(), q, s, Reads); err != nil {
 			t.Fatal(err)
 		}
 		go func() {
-			for _, t := range woken {
+			for _, p := range woken {
 				time.Sleep(queueTimeout / 3)
-				t.Leave()
+				p.Leave()
 			}
 			runs.Leave()
 		}()
@@ -136,7 +136,7 @@ func TestAsideFromAnotherGoroutine(t *testing.T) {
 			moment := func() time.Duration { return time.Duration(rng.IntN(8)) * time.Millisecond }
 			all.Go(func() {
 				for range 50 {
-					var p Ticket
+					var p Permit
 					s, before, asleep := Sender{User: rng.Uint64N(3)}, 3*moment(), moment()
 					all.Go(func() {
 						time.Sleep(before)

@@ -14,8 +14,8 @@
 //	192.0.2.1  ───               1 runs. Nobody knows yet who sent it
 //
 // A request counts as running only while the gateway works on it, and not while it waits for its
-// client or for a server that is away: see [Ticket.Pause] and [Queue.SetAside]. A request that
-// works for seconds goes back into the queue between its steps: see [Ticket.Yield].
+// client or for a server that is away: see [Permit.Pause] and [Queue.SetAside]. A request that
+// works for seconds goes back into the queue between its steps: see [Permit.Yield].
 package fair
 
 import (
@@ -151,11 +151,11 @@ func NewFixed(n int) *Queue {
 // request comes from a network.
 func (q *Queue) WatchNetwork() { q.look = (&network{seen: q.looked}).look }
 
-// Ticket is the position of one request in a queue. The zero value is in no queue. Only one
+// Permit is the admission of one request to a queue. The zero value has none. Only one
 // goroutine at a time may use it.
-type Ticket struct {
+type Permit struct {
 	queue  *Queue
-	part   *share // nil = no ticket
+	part   *share // nil = no permit
 	kind   Kind
 	bytes  int64
 	paused bool
@@ -167,165 +167,165 @@ type Ticket struct {
 }
 
 // Enter waits until it is the turn of the request. It returns ErrBusy, or the error of ctx. When
-// the request has a ticket already, it gives that back first: now more is known about its sender.
+// the request has a permit already, it gives that back first: now more is known about its sender.
 // A request that is set aside stays so, and does not wait.
-func (t *Ticket) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
+func (p *Permit) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	q.mu.Lock()
-	if t.aside != nil {
-		t.part.tickets--
-		t.part = q.find(&s)
-		t.kind = k
-		q.aside.remove(t.aside)
-		q.aside.add(t.aside, s.tenant())
+	if p.aside != nil {
+		p.part.permits--
+		p.part = q.find(&s)
+		p.kind = k
+		q.aside.remove(p.aside)
+		q.aside.add(p.aside, s.tenant())
 		q.mu.Unlock()
 		return nil
 	}
-	if t.part != nil {
-		q.forget(t)
+	if p.part != nil {
+		q.forget(p)
 	}
 	part := q.find(&s)
 	if !q.reserve(part, requestBytes) {
-		part.tickets--
+		part.permits--
 		q.mu.Unlock()
 		return ErrBusy
 	}
-	t.queue = q
-	t.part = part
-	t.kind = k
-	t.bytes = requestBytes
+	p.queue = q
+	p.part = part
+	p.kind = k
+	p.bytes = requestBytes
 	if tenant := part.above; (q.all.waiting == 0 || tenant.running < q.all.line[0].running) && q.free(tenant, k) {
 		q.begin(part, k)
-		t.runs = true
+		p.runs = true
 		q.mu.Unlock()
 		return nil
 	}
 	if q.most == 0 || q.busy != nil && part.first != nil && q.overdue(part.first, time.Now()) {
-		q.forget(t)
+		q.forget(p)
 		q.mu.Unlock()
 		return ErrBusy
 	}
 	w := q.join(part, k)
 	q.mu.Unlock()
-	itsTurn := t.awaitTurn(ctx, w)
+	itsTurn := p.awaitTurn(ctx, w)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if itsTurn {
-		q.take(t)
+		q.take(p)
 		return nil
 	}
-	q.forget(t)
+	q.forget(p)
 	return cmp.Or(ctx.Err(), ErrBusy)
 }
 
 // Reserve counts memory that the request will need until it leaves. A tenant may have as much as is
 // left for all others. So one can take at most half, and there is always something left for the
 // next.
-func (t *Ticket) Reserve(bytes int64) error {
-	if t.part == nil || bytes <= 0 {
+func (p *Permit) Reserve(bytes int64) error {
+	if p.part == nil || bytes <= 0 {
 		return nil
 	}
-	q := t.queue
+	q := p.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if t.aside != nil { // since the caller has looked; see Await
-		q.aside.grow(t.aside, bytes)
-	} else if !q.reserve(t.part, bytes) {
+	if p.aside != nil { // since the caller has looked; see Await
+		q.aside.grow(p.aside, bytes)
+	} else if !q.reserve(p.part, bytes) {
 		return ErrBusy
 	}
-	t.bytes += bytes
+	p.bytes += bytes
 	return nil
 }
 
 // Pause lets others run while the request waits for its client.
-func (t *Ticket) Pause() {
-	if t.part == nil || t.paused {
+func (p *Permit) Pause() {
+	if p.part == nil || p.paused {
 		return
 	}
-	t.paused = true
-	q := t.queue
+	p.paused = true
+	q := p.queue
 	q.mu.Lock()
-	q.stop(t)
+	q.stop(p)
 	q.admit()
 	q.mu.Unlock()
 }
 
 // Resume ends a pause. It waits for its turn, but not long. A request that is set aside does not
 // wait, and joins the others again if there is ample room.
-func (t *Ticket) Resume() {
-	if !t.paused {
+func (p *Permit) Resume() {
+	if !p.paused {
 		return
 	}
-	t.paused = false
-	q := t.queue
+	p.paused = false
+	q := p.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if t.aside != nil && (q.all.waiting > 0 || q.all.running >= q.most/2 || !q.bringBack(t, 0)) {
+	if p.aside != nil && (q.all.waiting > 0 || q.all.running >= q.most/2 || !q.bringBack(p, 0)) {
 		return
 	}
-	if q.all.waiting > 0 && q.running[t.kind] >= q.least[t.kind] {
-		w := q.join(t.part, t.kind)
+	if q.all.waiting > 0 && q.running[p.kind] >= q.least[p.kind] {
+		w := q.join(p.part, p.kind)
 		q.mu.Unlock()
 		itsTurn := await(q, w, time.After(polite))
-		t.waited += time.Since(w.since)
+		p.waited += time.Since(w.since)
 		q.mu.Lock()
 		if itsTurn {
-			q.take(t)
+			q.take(p)
 			return
 		}
 	}
-	q.begin(t.part, t.kind)
-	q.take(t)
+	q.begin(p.part, p.kind)
+	q.take(p)
 }
 
 // Yield lets waiting requests run between two steps of a long request, and waits for its next turn
 // like a new request. The request keeps its memory. Yield returns ErrBusy, or the error of ctx. The
 // request should then end. A request that is set aside has no turn to give.
-func (t *Ticket) Yield(ctx context.Context) error {
-	if t.part == nil {
+func (p *Permit) Yield(ctx context.Context) error {
+	if p.part == nil {
 		return nil
 	}
-	q := t.queue
+	q := p.queue
 	q.mu.Lock()
-	if t.aside != nil || q.all.waiting == 0 {
+	if p.aside != nil || q.all.waiting == 0 {
 		q.mu.Unlock()
 		return nil
 	}
-	q.stop(t)
-	w := q.join(t.part, t.kind)
+	q.stop(p)
+	w := q.join(p.part, p.kind)
 	q.mu.Unlock()
-	if !t.awaitTurn(ctx, w) {
+	if !p.awaitTurn(ctx, w) {
 		return cmp.Or(ctx.Err(), ErrBusy)
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.take(t)
+	q.take(p)
 	return nil
 }
 
-// awaitTurn is await for a wait that the request's trace and [Ticket.Waited] show.
-func (t *Ticket) awaitTurn(ctx context.Context, w *waiter) bool {
+// awaitTurn is await for a wait that the request's trace and [Permit.Waited] show.
+func (p *Permit) awaitTurn(ctx context.Context, w *waiter) bool {
 	span := trace.Of(ctx)
 	begin := span.Now()
-	itsTurn := await(t.queue, w, ctx.Done())
+	itsTurn := await(p.queue, w, ctx.Done())
 	span.Past("wait for a turn", begin).End(nil)
-	t.waited += time.Since(w.since)
+	p.waited += time.Since(w.since)
 	return itsTurn
 }
 
-// Leave gives the ticket back. It does nothing when there is none.
-func (t *Ticket) Leave() {
-	if t.part == nil {
+// Leave gives the permit back. It does nothing when there is none.
+func (p *Permit) Leave() {
+	if p.part == nil {
 		return
 	}
-	q := t.queue
+	q := p.queue
 	q.mu.Lock()
-	q.forget(t)
+	q.forget(p)
 	q.admit()
 	q.mu.Unlock()
 }
 
 // Waited returns how long the request has waited for its turns.
-func (t *Ticket) Waited() time.Duration { return t.waited }
+func (p *Permit) Waited() time.Duration { return p.waited }
 
 // Waiting returns how many requests wait.
 func (q *Queue) Waiting() int {
@@ -351,32 +351,32 @@ func (q *Queue) count(part *share, bytes int64) {
 
 // take gives a request the turn that was begun for it. It passes the turn on if the request was set
 // aside meanwhile.
-func (q *Queue) take(t *Ticket) {
-	t.runs = true
-	if t.aside != nil {
-		q.stop(t)
+func (q *Queue) take(p *Permit) {
+	p.runs = true
+	if p.aside != nil {
+		q.stop(p)
 		q.admit()
 	}
 }
 
 // stop ends the turn of a request, if it has one.
-func (q *Queue) stop(t *Ticket) {
-	if t.runs {
-		t.runs = false
-		q.end(t.part, t.kind)
+func (q *Queue) stop(p *Permit) {
+	if p.runs {
+		p.runs = false
+		q.end(p.part, p.kind)
 	}
 }
 
-// forget ends the ticket of a request that does not wait for a turn.
-func (q *Queue) forget(t *Ticket) {
-	q.stop(t)
-	t.part.tickets--
-	if t.aside != nil {
-		q.aside.remove(t.aside)
+// forget ends the permit of a request that does not wait for a turn.
+func (q *Queue) forget(p *Permit) {
+	q.stop(p)
+	p.part.permits--
+	if p.aside != nil {
+		q.aside.remove(p.aside)
 	} else {
-		q.count(t.part, -t.bytes)
+		q.count(p.part, -p.bytes)
 	}
-	*t = Ticket{waited: t.waited}
+	*p = Permit{waited: p.waited}
 }
 
 // free reports whether one more request of a tenant may run.
@@ -527,7 +527,7 @@ func (q *Queue) end(part *share, k Kind) {
 	}
 }
 
-// find returns the part of a sender, with one more ticket.
+// find returns the part of a sender, with one more permit.
 func (q *Queue) find(s *Sender) *share {
 	part := q.parts[*s]
 	if part == nil {
@@ -543,7 +543,7 @@ func (q *Queue) find(s *Sender) *share {
 		part = &share{above: tenant, at: -1}
 		q.parts[*s] = part
 	}
-	part.tickets++
+	part.permits++
 	return part
 }
 
@@ -551,7 +551,7 @@ func (q *Queue) find(s *Sender) *share {
 func (q *Queue) sweep() {
 	used := map[*share]bool{}
 	for key, part := range q.parts {
-		if part.tickets == 0 {
+		if part.permits == 0 {
 			delete(q.parts, key)
 		} else {
 			used[part.above] = true

@@ -34,15 +34,15 @@ func crowd(q *Queue, duration time.Duration, senders ...Sender) map[Sender]int {
 	for _, s := range senders {
 		all.Go(func() {
 			for time.Now().Before(end) {
-				var t Ticket
-				if t.Enter(context.Background(), q, s, Reads) != nil {
+				var p Permit
+				if p.Enter(context.Background(), q, s, Reads) != nil {
 					continue
 				}
 				time.Sleep(time.Millisecond)
 				mu.Lock()
 				served[s]++
 				mu.Unlock()
-				t.Leave()
+				p.Leave()
 			}
 		})
 	}
@@ -108,7 +108,7 @@ func TestLightClient(t *testing.T) {
 		time.Sleep(100 * time.Millisecond)
 		for range 50 {
 			begun := time.Now()
-			var p Ticket
+			var p Permit
 			if err := p.Enter(t.Context(), q, Sender{User: 2}, Reads); err != nil {
 				t.Fatal(err)
 			}
@@ -141,7 +141,7 @@ func TestNewAddresses(t *testing.T) {
 		begun := time.Now()
 		n := 0
 		for ; n < 10; n++ {
-			var p Ticket
+			var p Permit
 			if err := p.Enter(t.Context(), q, Sender{User: 2}, Reads); err != nil {
 				t.Fatal(err)
 			}
@@ -161,11 +161,11 @@ func TestTimeoutAfterPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := New(1, 1<<20)
 		s := Sender{User: 1}
-		if err := new(Ticket).Enter(t.Context(), q, s, Reads); err != nil {
+		if err := new(Permit).Enter(t.Context(), q, s, Reads); err != nil {
 			t.Fatal(err)
 		}
 		refused := make(chan error, 1)
-		go func() { refused <- new(Ticket).Enter(t.Context(), q, s, Reads) }()
+		go func() { refused <- new(Permit).Enter(t.Context(), q, s, Reads) }()
 		synctest.Wait()
 		q.timer.Reset(time.Minute) // no tick comes during a pause
 		time.Sleep(time.Minute + queueTimeout)
@@ -185,17 +185,17 @@ func TestQueueTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue(1)
-		var stuck Ticket
+		var stuck Permit
 		if err := stuck.Enter(t.Context(), q, Sender{User: 1}, Reads); err != nil {
 			t.Fatal(err)
 		}
 		for range 5 { // some start at once, because few requests run
-			_ = new(Ticket).Enter(t.Context(), q, Sender{User: 9}, Reads)
-			_ = new(Ticket).Enter(t.Context(), q, Sender{User: 8}, Reads)
+			_ = new(Permit).Enter(t.Context(), q, Sender{User: 9}, Reads)
+			_ = new(Permit).Enter(t.Context(), q, Sender{User: 8}, Reads)
 		}
 		wait := func(s Sender) (time.Duration, error) {
 			begun := time.Now()
-			err := new(Ticket).Enter(t.Context(), q, s, Reads)
+			err := new(Permit).Enter(t.Context(), q, s, Reads)
 			return time.Since(begun), err
 		}
 		first := make(chan time.Duration, 1)
@@ -216,14 +216,14 @@ func TestQueueTimeout(t *testing.T) {
 	})
 }
 
-// TestFixedQueue: the next free ticket goes to the user with the fewest, also when others have
+// TestFixedQueue: the next free permit goes to the user with the fewest, also when others have
 // waited for longer than a busy gateway lets them.
 func TestFixedQueue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const tickets = 8
-		q := NewFixed(tickets)
-		taken := make([]Ticket, tickets)
+		const permits = 8
+		q := NewFixed(permits)
+		taken := make([]Permit, permits)
 		for i := range taken {
 			if err := taken[i].Enter(t.Context(), q, Sender{User: 1}, Reads); err != nil {
 				t.Fatal(err)
@@ -233,7 +233,7 @@ func TestFixedQueue(t *testing.T) {
 		next := make(chan uint64, 100)
 		enter := func(user uint64) {
 			work.Go(func() {
-				var p Ticket
+				var p Permit
 				if err := p.Enter(t.Context(), q, Sender{User: user}, Reads); err != nil {
 					t.Error(err)
 				}
@@ -265,7 +265,7 @@ func TestPause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue(1)
-		slow := make([]Ticket, 200)
+		slow := make([]Permit, 200)
 		for i := range slow {
 			if err := slow[i].Enter(t.Context(), q, Sender{User: 1}, Reads); err != nil {
 				t.Fatal(err)
@@ -273,7 +273,7 @@ func TestPause(t *testing.T) {
 			slow[i].Pause()
 		}
 		begun := time.Now()
-		others := make([]Ticket, 4)
+		others := make([]Permit, 4)
 		for i := range others {
 			if err := others[i].Enter(t.Context(), q, Sender{User: uint64(2 + i)}, Reads); err != nil {
 				t.Fatal(err)
@@ -282,7 +282,7 @@ func TestPause(t *testing.T) {
 		if time.Since(begun) != 0 {
 			t.Errorf("others waited %v for paused requests", time.Since(begun))
 		}
-		go func() { _ = new(Ticket).Enter(t.Context(), q, Sender{User: 2}, Reads) }()
+		go func() { _ = new(Permit).Enter(t.Context(), q, Sender{User: 2}, Reads) }()
 		synctest.Wait()
 		slow[0].Resume()
 		if waited := time.Since(begun); waited != polite {
@@ -311,7 +311,7 @@ func TestYield(t *testing.T) {
 			ctx, stop := context.WithCancel(t.Context())
 			var all sync.WaitGroup
 			for range long {
-				var p Ticket
+				var p Permit
 				must.Succeed(t, p.Enter(ctx, q, Sender{User: 1}, Reads))
 				all.Go(func() {
 					defer p.Leave()
@@ -327,7 +327,7 @@ func TestYield(t *testing.T) {
 			}
 			busy.Store(true)
 			for end := time.Now().Add(2 * queueTimeout); time.Now().Before(end); time.Sleep(step / 3) {
-				var p Ticket
+				var p Permit
 				must.Succeed(t, p.Enter(ctx, q, Sender{User: 2}, Reads))
 				if p.Waited() > step {
 					t.Fatalf("beside %d long requests, a short one waited for %s", long, p.Waited())
@@ -350,14 +350,14 @@ func TestMemory(t *testing.T) {
 	t.Parallel()
 	const request = requestBytes
 	q := New(1000, 100*request)
-	var tickets []*Ticket
+	var permits []*Permit
 	for user, want := range []int{50, 25, 12, 6, 3, 2, 1} { // half of what is left
 		got := 0
 		for range 100 {
-			p := &Ticket{}
+			p := &Permit{}
 			if err := p.Enter(t.Context(), q, Sender{User: uint64(user + 1)}, Reads); err == nil {
 				got++
-				tickets = append(tickets, p)
+				permits = append(permits, p)
 			} else if !errors.Is(err, ErrBusy) {
 				t.Fatal(err)
 			}
@@ -366,18 +366,18 @@ func TestMemory(t *testing.T) {
 			t.Errorf("user %d got memory for %d requests, want %d", user+1, got, want)
 		}
 	}
-	last := tickets[len(tickets)-1]
+	last := permits[len(permits)-1]
 	if err := last.Reserve(request); !errors.Is(err, ErrBusy) {
 		t.Errorf("reserved more than there is: %v", err)
 	}
-	for _, t := range tickets[:50] {
-		t.Leave()
+	for _, p := range permits[:50] {
+		p.Leave()
 	}
 	if err := last.Reserve(request); err != nil {
 		t.Error(err)
 	}
-	for _, t := range tickets[50:] {
-		t.Leave()
+	for _, p := range permits[50:] {
+		p.Leave()
 	}
 	checkEmpty(t, q)
 }
@@ -396,25 +396,25 @@ func TestRandom(t *testing.T) {
 				for range 100 {
 					waiting := time.Duration(rng.IntN(40)) * time.Millisecond
 					ctx, cancel := context.WithTimeout(context.Background(), waiting)
-					var t Ticket
+					var p Permit
 					for range 1 + rng.IntN(3) {
 						sender := Sender{User: rng.Uint64N(4), Bucket: rng.Uint64N(3)}
-						if t.Enter(ctx, q, sender, Kind(rng.IntN(2))) != nil {
+						if p.Enter(ctx, q, sender, Kind(rng.IntN(2))) != nil {
 							break
 						}
-						_ = t.Reserve(rng.Int64N(1 << 29))
+						_ = p.Reserve(rng.Int64N(1 << 29))
 						for range rng.IntN(3) {
-							t.Pause()
+							p.Pause()
 							time.Sleep(time.Duration(rng.IntN(3)) * time.Millisecond)
-							t.Resume()
+							p.Resume()
 						}
 						time.Sleep(time.Duration(rng.IntN(3)) * time.Millisecond)
 					}
 					if rng.IntN(4) == 0 {
-						t.Pause()
+						p.Pause()
 					}
-					t.Leave()
-					t.Leave()
+					p.Leave()
+					p.Leave()
 					cancel()
 				}
 			})
@@ -434,8 +434,8 @@ func checkEmpty(t *testing.T, q *Queue) {
 		t.Errorf("left: %d running, %d bytes, %d waiting, %d in line, %d parts of %d tenants",
 			all.running, all.bytes, all.waiting, len(all.line), len(q.parts), len(q.tenants))
 	}
-	if a := &q.aside; a.tickets != 0 || a.bytes != 0 || len(a.tenants) != 0 {
-		t.Errorf("left aside: %d requests of %d tenants, %d bytes", a.tickets, len(a.tenants), a.bytes)
+	if a := &q.aside; a.permits != 0 || a.bytes != 0 || len(a.tenants) != 0 {
+		t.Errorf("left aside: %d requests of %d tenants, %d bytes", a.permits, len(a.tenants), a.bytes)
 	}
 }
 
@@ -457,18 +457,18 @@ func TestNetwork(t *testing.T) {
 func BenchmarkEnter(b *testing.B) {
 	q := New(1000, 1<<30)
 	for b.Loop() {
-		var t Ticket
-		_ = t.Enter(b.Context(), q, Sender{Client: netip.AddrFrom4([4]byte{127, 0, 0, 1})}, Reads)
-		_ = t.Enter(b.Context(), q, Sender{User: 1, Bucket: 2, Client: netip.AddrFrom4([4]byte{127, 0, 0, 1})}, Reads)
-		t.Leave()
+		var p Permit
+		_ = p.Enter(b.Context(), q, Sender{Client: netip.AddrFrom4([4]byte{127, 0, 0, 1})}, Reads)
+		_ = p.Enter(b.Context(), q, Sender{User: 1, Bucket: 2, Client: netip.AddrFrom4([4]byte{127, 0, 0, 1})}, Reads)
+		p.Leave()
 	}
 }
 
-// TestWaited checks that a ticket remembers its wait, also after it has entered again.
+// TestWaited checks that a permit remembers its wait, also after it has entered again.
 func TestWaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := NewFixed(1)
-		var first, second Ticket
+		var first, second Permit
 		if err := first.Enter(t.Context(), q, Sender{User: 1}, Reads); err != nil {
 			t.Fatal(err)
 		}

@@ -17,7 +17,7 @@ type share struct {
 	bytes int64 // of memory; a part does not count them
 
 	// Only of a part:
-	tickets     int // requests, also paused ones
+	permits     int // requests, also paused ones
 	first, last *waiter
 }
 

@@ -45,7 +45,7 @@ type Request struct {
 	Entry   audit.Entry // says who the caller is
 	// Condition returns the values of a condition key, for the policies of an administrator.
 	Condition func(key string) []string
-	Ticket    *fair.Ticket // in the gateway's queue
+	Permit    *fair.Permit // in the gateway's queue
 	// Usage returns what is stored in the account's buckets that the caller may list, by name.
 	Usage func() (map[string]cluster.ClassUsage, error)
 }
@@ -92,8 +92,8 @@ func (r *request) unseal() error {
 	if err := r.do(r.call.actions, func(*iam.Tx) error { return nil }); err != nil {
 		return err
 	}
-	r.Ticket.Pause()
-	defer r.Ticket.Resume()
+	r.Permit.Pause()
+	defer r.Permit.Resume()
 	return r.limiter.run(r.HTTP.Context(), r.Session.Account(), func() (err error) {
 		r.Body, err = envelope.Open(r.Caller.Secret, r.Body)
 		return err
