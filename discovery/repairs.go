@@ -47,7 +47,7 @@ func (p DamageLocation) HostName() string { return cmp.Or(p.Hostname, p.Host.Str
 
 // RepairedFile is a file out of which objects were repaired.
 type RepairedFile struct {
-	DamageLocation
+	DamagePlace
 	Objects int64  `json:"objects"`
 	Last    string `json:"last"` // the name of the last one; "" = it had none
 }
@@ -55,7 +55,7 @@ type RepairedFile struct {
 // UnrepairedObject is an object whose repair has failed. It counts while it has a mark of package
 // loss.
 type UnrepairedObject struct {
-	DamageLocation
+	DamagePlace
 	Object string `json:"object"` // its id
 	Name   string `json:"name"`
 	Reason string `json:"reason"`

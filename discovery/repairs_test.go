@@ -25,7 +25,7 @@ func TestRepairs(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
 	record := sampleRepairs()
-	place := record.Files[0].DamageLocation
+	place := record.Files[0].DamagePlace
 	lossDir := loss.In(fsys, VolumeDir(record.Volume))
 	mark := loss.Record{Kind: loss.Damaged, Service: record.Service, Object: damagedObject}
 	plant(t, fsys, RepairsDir, "1000000000000001", []byte("damaged"))

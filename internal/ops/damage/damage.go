@@ -235,7 +235,7 @@ func (d *Log) updateRecord(repairs []*objserver.Repair) error {
 	for _, r := range repairs {
 		switch {
 		case isLasting(r):
-			record.AddUnrepaired(discovery.UnrepairedObject{DamageLocation: d.location(r.File), Name: nameOf(r),
+			record.AddUnrepaired(discovery.UnrepairedObject{DamagePlace: d.location(r.File), Name: nameOf(r),
 				Object: r.Names[0].Object.String(), Reason: r.Failure.Error()})
 		case r.Failure == nil && r.Err != nil:
 			var locations []discovery.DamageLocation
