@@ -86,7 +86,7 @@ func (v Seal) Sealed() bool { return v.State <= SealedForced }
 func (v Seal) Encode() []byte {
 	format := byte(formatSeal)
 	if v.State == Closed {
-		format = formatClosed
+		format = formatHold
 	}
 	return binary.LittleEndian.AppendUint64([]byte{format, byte(v.State)}, uint64(v.Epoch))
 }
@@ -96,8 +96,8 @@ func DecodeSeal(b []byte) (Seal, error) {
 	switch {
 	case len(b) == 2 && b[0] == 1 && b[1] <= byte(SealedForced): // format 1 has no epoch, which counts as 0
 		return Seal{State: SealState(b[1])}, nil
-	case len(b) == 10 && (b[0] == formatSeal && b[1] <= byte(Unsealed) || b[0] == formatClosed && b[1] == byte(Closed)):
+	case len(b) == 10 && (b[0] == formatSeal && b[1] <= byte(Unsealed) || b[0] == formatHold && b[1] == byte(Closed)):
 		return Seal{SealState(b[1]), cluster.Epoch(binary.LittleEndian.Uint64(b[2:]))}, nil
 	}
-	return Seal{}, fault.Undecodable("the seal", b, formatClosed)
+	return Seal{}, fault.Undecodable("the seal", b, formatHold)
 }

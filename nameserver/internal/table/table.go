@@ -29,7 +29,7 @@ const (
 	FormatOwned        = 2 // 1 had no fields
 	formatGuard        = 1
 	formatSeal         = 2 // 1 had no epoch
-	formatClosed       = 3 // a seal in state held
+	formatHold         = 3 // a seal in state held
 	formatGarbage      = 1
 	formatRecord       = 1
 	formatReceipt      = 1
