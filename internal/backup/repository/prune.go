@@ -28,7 +28,7 @@ import (
 //
 //     Why: a kill in between leaves only spare packs, and no snapshot without its blobs.
 //
-//  5. No pack goes while a snapshot that stays is broken (mark.go).
+//  5. No pack goes while a snapshot that stays is broken (live_set.go).
 //
 //  6. Packs that are newer than the newest snapshot stay.
 //
