@@ -61,7 +61,13 @@ var cliParts = map[string]string{
 
 // cliRenamed has the types with JSON fields that releases called by another name. After adding a
 // row, run make record RELEASE=all.
-var cliRenamed = map[string]string{"internal/backup/repository.Point": "internal/backup/repository.Snapshot"}
+var cliRenamed = map[string]string{
+	"internal/backup/repository.Point": "internal/backup/repository.Snapshot",
+	"discovery.BackupMaker":            "discovery.BackupRunner",
+	"discovery.DamagePlace":            "discovery.DamageLocation",
+	"discovery.Origin":                 "discovery.FileIdentity",
+	"internal/cluster.CutMark":         "internal/cluster.CutPosition",
+}
 
 // cliWorthParsing matches the files outside of programs that have something for a cliSource.
 var cliWorthParsing = []string{`json:"`, `mapstructure:"`, "os.Getenv(", "os.LookupEnv("}

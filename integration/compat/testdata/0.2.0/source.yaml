@@ -236,6 +236,7 @@ programs:
 types:
   daemon.HostProxy: {domain: text, url: text, websites: list}
   daemon.Membership: {address: text, mount: text, name: text}
+  discovery.FileIdentity: {changed: whole number, inode: whole number, suspect: switch}
   discovery.Heartbeat:
     addresses: list
     boot: whole number
@@ -246,7 +247,6 @@ types:
     time: time
     trouble: text
   discovery.ObjectClass: {class: whole number, object_servers: list}
-  discovery.Origin: {changed: whole number, inode: whole number, suspect: switch}
   discovery.Owner: {addresses: list, generation: "", host: "", service: ""}
   discovery.Running: {address: text, condition: "", restarts: whole number, service: ""}
   discovery.Unreachable:

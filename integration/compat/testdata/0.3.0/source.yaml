@@ -165,7 +165,7 @@ types:
     progress: ""
     rounds: whole number
     state: ""
-  internal/cluster.CutMark: {journal: whole number, lsn: whole number}
+  internal/cluster.CutPosition: {journal: whole number, lsn: whole number}
   internal/iam/declared.Account:
     buckets: list
     email: text

@@ -20,7 +20,7 @@ types:
     snapshots: list
     time: time
   discovery.CatalogSnapshot: {bytes: whole number, lost: whole number, time: time, written: whole number}
-  discovery.DamagePlace: {file: text, host: "", hostname: text, time: time}
+  discovery.DamageLocation: {file: text, host: "", hostname: text, time: time}
   discovery.RepairRecord: {files: list, repaired: whole number, service: "", unrepaired: list, volume: ""}
   discovery.RepairedFile: {last: text, objects: whole number}
   discovery.Repairs: {files: list, repaired: whole number, unrepaired: list}

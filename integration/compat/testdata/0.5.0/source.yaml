@@ -109,7 +109,7 @@ types:
   cmd/internal/top.Load: {account: text, user: text}
   cmd/internal/top.Report: {senders: list}
   discovery.BackupFailure: {backend: text, cause: "", error: text, hostname: text, location: text, maker: "", task: ""}
-  discovery.BackupMaker:
+  discovery.BackupRunner:
     again: text
     every: whole number
     forget: text
