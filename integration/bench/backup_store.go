@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime/debug"
-	"strings"
 	"syscall"
 	"time"
 
@@ -238,18 +237,9 @@ const (
 	ioKinds
 )
 
-func ioOf(pid int) (n ioBytes, err error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
-	if err != nil {
-		return n, err
-	}
-	for kind, name := range [ioKinds]string{"rchar:", "wchar:", "read_bytes:", "write_bytes:"} {
-		_, rest, _ := strings.Cut(string(text), name)
-		if _, err := fmt.Sscan(rest, &n[kind]); err != nil {
-			return n, fmt.Errorf("/proc/%d/io: %s %w", pid, name, err)
-		}
-	}
-	return n, nil
+func ioOf(pid int) (ioBytes, error) {
+	counters, err := harness.IOOf(pid)
+	return ioBytes{counters.Read, counters.Written, counters.DiskRead, counters.DiskWritten}, err
 }
 
 func (a ioBytes) plus(b ioBytes) ioBytes {

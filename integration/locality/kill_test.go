@@ -7,14 +7,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"ostor/integration/internal/harness"
-	"ostor/internal/base/pause"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/must"
 )
@@ -41,11 +39,11 @@ func TestServerDiesDuringUpload(t *testing.T) {
 		path := fmt.Sprint("/bucket/", size)
 		body := content(size)
 		server := h.Pids("ostor-os")[0]
-		readBefore, err := bytesReadBy(server)
+		before, err := harness.IOOf(server)
 		must.Succeed(t, err)
 		killed := make(chan error, 1)
 		freezeAndKill := func() {
-			err := awaitReads(t.Context(), server, readBefore+size/4)
+			err := awaitReads(t.Context(), server, before.Read+int64(size/4))
 			if err != nil {
 				killed <- fmt.Errorf("the upload has not reached the server beside the gateway: %w", err)
 				return
@@ -73,25 +71,16 @@ func TestServerDiesDuringUpload(t *testing.T) {
 	}
 }
 
-// bytesReadBy returns how many bytes a process has read from its files and sockets.
-func bytesReadBy(pid int) (n int, _ error) {
-	counters, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
-	if err != nil {
-		return 0, err
-	}
-	_, err = fmt.Sscanf(string(counters), "rchar: %d", &n)
-	return n, err
-}
-
-// awaitReads waits until bytesReadBy has reached a number.
-func awaitReads(ctx context.Context, pid, want int) error {
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
-	defer cancel()
-	for pause.For(ctx, 10*time.Millisecond) == nil {
-		n, err := bytesReadBy(pid)
-		if err != nil || n >= want {
-			return err
+// awaitReads waits until a process has read at least want bytes from its files and sockets.
+func awaitReads(ctx context.Context, pid int, want int64) error {
+	return harness.Within(20*time.Second).Every(10*time.Millisecond).Retry(ctx, func() error {
+		counters, err := harness.IOOf(pid)
+		if err != nil {
+			return harness.Final(err)
 		}
-	}
-	return ctx.Err()
+		if counters.Read < want {
+			return fmt.Errorf("the process has read %d bytes, want %d", counters.Read, want)
+		}
+		return nil
+	})
 }
