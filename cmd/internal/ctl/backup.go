@@ -68,7 +68,7 @@ func newBackupCommand(newDir bool) (*cobra.Command, func() (daemon.Config, error
   ostor ctl backup --all --contents --every 1m --backup-dir s3://vault/ostor --backup-profile vault
   ostor ctl backup --verify --sample 2% --backup-dir /backup/ostor --backup-key-file /etc/ostor/backup.key
   ostor ctl backup --list --backup-dir /backup/ostor
-  ostor ctl backup /mnt/cluster/ostor --all --backup-dir /backup/ostor --backup-keep 30d
+  ostor ctl backup /mnt/cluster/ostor --all --backup-dir /backup/names --backup-keep 30d
   ostor ctl backup /mnt/cluster/ostor --service 0800000000000000 --output /backup/ns-2026-11-23.bak`,
 		Args: cli.OnlyDir("ostor backup DIR REPOSITORY"),
 	}

@@ -93,7 +93,7 @@ func newRestoreCommand(noNames bool) (*cobra.Command, func() (daemon.Config, err
   ostor ctl restore /mnt/new/ostor --all --backup-dir s3://vault/ostor --repository-at 2026-12-22T10:00:00Z
   ostor ctl restore --bucket photos/2026/ --backup-dir /backup/ostor --at 2h --dry-run
   ostor ctl restore --bucket photos --as photos-monday --backup-dir /backup/ostor --at 2026-12-22
-  ostor ctl restore /mnt/cluster/ostor --service 0800000000000000 --backup-dir /backup/ostor
+  ostor ctl restore /mnt/cluster/ostor --service 0800000000000000 --backup-dir /backup/names
   ostor ctl restore /mnt/cluster/ostor --service 0800000000000000 --input /backup/ns-2026-11-23.bak`,
 		Args: cli.OnlyDir("ostor restore REPOSITORY DIR"),
 	}

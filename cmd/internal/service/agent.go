@@ -40,9 +40,9 @@ ostor cluster create and ostor cluster join set that up for you. The agent start
 object servers for the store in DIR (or OSTOR_MOUNT) as child processes, and restarts them if they
 exit. With --gateway, it also runs S3 gateways.
 
-The agents spread the services of all volumes over the hosts that are alive. If a host is silent for
-10 seconds (with the default --lease-profile), the other agents take over its services. For that,
-they need only the shared directory. docs/reference/guarantees.md says how long clients wait.
+The agents spread the services of all volumes over the hosts that are alive. If a host falls silent,
+the other agents take over its services. For that, they need only the shared directory. The setting
+profile chooses how soon they do so, and docs/reference/guarantees.md says how long clients wait.
 ostor ctl agent-status shows which host runs which service.
 
 With --backup-dir, the object servers of this host repair damage from the snapshots in that
