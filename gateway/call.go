@@ -84,7 +84,6 @@ type call struct {
 	always       []struct{ name, value string } // headers of every reply of this request, also of errors
 	values       []string                       // storage for the values of reply headers
 	errorHeaders []struct{ name, value string }
-	cut          bool   // the reply cannot be finished: close the connection
 	failure      string // code of the error that the request ended with, "" for none
 	outcome      int    // status for logs and metrics, if not the one that was sent; otherwise 0
 }

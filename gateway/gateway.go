@@ -206,25 +206,30 @@ func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, 
 		c.body.Progress.Begin(w)
 	}
 
+	end := replyComplete
 	defer func() {
-		c.freeQuotas()
+		c.freeQuotas(end)
 		c.endTransfers()
 		if c.release != nil {
 			c.release()
 		}
 		g.finish(c, start)
 		c.leave() // the last step, because Shutdown waits for it
-		if c.cut {
+		if end == replyBroken {
 			panic(http.ErrAbortHandler) // net/http closes the connection and logs nothing
 		}
 	}()
-	defer c.recoverPanic()
+	defer func() {
+		if p := recover(); p != nil {
+			end = c.failAfterPanic(p)
+		}
+	}()
 	err := serve(g, c)
 	if c.held.KeptWaiting() {
 		c.body.Excuse() // net/http reads the rest of a small body before it replies
 	}
 	if err != nil {
-		c.fail(err)
+		end = c.fail(err)
 	}
 }
 
@@ -299,15 +304,10 @@ func (g *Gateway) serveSigned(c *call) error {
 	return c.op.handle(g, c)
 }
 
-// recoverPanic turns a panic of a handler, which is a bug, into an InternalError of one request.
-func (c *call) recoverPanic() {
-	p := recover()
-	if p == nil {
-		return
-	}
+// failAfterPanic turns a panic of a handler, which is a bug, into an InternalError of one request.
+func (c *call) failAfterPanic(p any) replyEnd {
 	if p == http.ErrAbortHandler { //nolint:errorlint // the sentinel itself
-		c.cut = true
-		return
+		return replyBroken
 	}
 	c.g.metrics.panics.Inc()
 	c.g.log.Error("request panicked", slog.String(logkey.RequestID, c.id),
@@ -315,7 +315,7 @@ func (c *call) recoverPanic() {
 	if !c.w.begun() {
 		c.set("Connection", "close")
 	}
-	c.fail(fault.New(fault.Internal, "panic"))
+	return c.fail(fault.New(fault.Internal, "panic"))
 }
 
 // settings are the [Options] that may change while the gateway runs. None is nil.

@@ -335,8 +335,8 @@ func (c *call) cancelReservations() {
 }
 
 // freeQuotas ends the reservations of a request.
-func (c *call) freeQuotas() {
+func (c *call) freeQuotas(end replyEnd) {
 	if len(c.reserved) > 0 {
-		c.g.throttle.Release(c.reserved, c.failure == "" && c.outcome == 0 && !c.cut)
+		c.g.throttle.Release(c.reserved, c.failure == "" && c.outcome == 0 && end == replyComplete)
 	}
 }

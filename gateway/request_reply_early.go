@@ -112,16 +112,16 @@ func (c *call) finishEarlyReply(write func(x *s3.XML)) error {
 	return err
 }
 
-// failEarlyReply sends an error inside a reply that has begun. It cuts the connection of a client
+// failEarlyReply sends an error inside a reply that has begun. It returns replyBroken for a client
 // that would take this error for a success.
-func (c *call) failEarlyReply(doc *s3.ErrorReply) {
+func (c *call) failEarlyReply(doc *s3.ErrorReply) replyEnd {
 	c.w.awaitsDocument = false
 	var x s3.XML
 	doc.Write(&x)
 	text := bytes.TrimPrefix(x.Bytes(), []byte(keepalive.Declaration))
 	if !c.w.early.SeesError(doc.Code, len(text)) {
-		c.cut = true
-		return
+		return replyBroken
 	}
 	_, _ = c.w.Write(text) // the client may have left
+	return replyComplete
 }

@@ -94,9 +94,17 @@ func notImplemented(what string) *s3.Error {
 	return s3.ErrNotImplemented.With(what + " is not implemented.")
 }
 
-// fail sends the error document for err. When the reply has begun with more than white space, it
-// cuts the connection.
-func (c *call) fail(err error) {
+// replyEnd says how the reply to a request ends.
+type replyEnd uint8
+
+const (
+	replyComplete replyEnd = iota // the client gets a whole reply, which may be an error
+	replyBroken                   // the reply cannot be finished, so the connection must be cut
+)
+
+// fail ends a request with err, and sends the error document. It returns replyBroken when the reply
+// has begun with more than white space.
+func (c *call) fail(err error) replyEnd {
 	e := errorFor(err)
 	c.failure = e.Code
 	c.refused.err = err
@@ -116,13 +124,17 @@ func (c *call) fail(err error) {
 		c.g.plane.AuditRefused(c.planeRequest(), legacy, c.tracedSender())
 	}
 	if c.w.awaitsDocument {
-		c.failEarlyReply(c.errorDocument(e, err))
-		return
+		return c.failEarlyReply(c.errorDocument(e, err))
 	}
 	if c.w.begun() {
-		c.cut = true
-		return
+		return replyBroken
 	}
+	c.replyError(e, err)
+	return replyComplete
+}
+
+// replyError sends the error e, whose cause is err, in the format of the request's API.
+func (c *call) replyError(e *s3.Error, err error) {
 	c.crossOriginOfRefusal(e)
 	c.clearHeaders()
 	if e.Status == http.StatusServiceUnavailable { // errorHeaders may have a better time
