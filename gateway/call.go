@@ -48,7 +48,6 @@ type call struct {
 	fresh       bool                   // bkt was read from the name server for this request
 	form        *postForm              // of POST Object
 	sts         *controlplane.Form     // of the Security Token Service
-	page        *page                  // of a website
 	assumed     map[string][]string    // condition keys of a request that watches, or is only explained
 	settings    *access.Settings       // of bkt
 	decision    decision               // of authorize

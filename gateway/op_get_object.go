@@ -23,11 +23,15 @@ import (
 // lookup.
 const readTries = 4
 
-// getObject answers GetObject and HeadObject. Websites use it too.
+// getObject answers GetObject and HeadObject.
+func (g *Gateway) getObject(c *call) error { return g.lookupAndSend(c, nil) }
+
+// lookupAndSend replies with the object of the request. p says what a website does with the object,
+// and is nil for a request of S3.
 //
 // It sends nothing before it read and verified the first bytes. So it can look up an object again
 // that was replaced in between, and a damaged one gives an error instead of a broken reply.
-func (g *Gateway) getObject(c *call) error {
+func (g *Gateway) lookupAndSend(c *call, p *page) error {
 	r, err := c.versionRequest()
 	if err != nil {
 		return err
@@ -54,10 +58,10 @@ func (g *Gateway) getObject(c *call) error {
 		if err := c.checkEntry(&e); err != nil {
 			return err
 		}
-		if c.page == nil {
+		if p == nil {
 			err = g.sendObject(ctx, c, &e, data)
 		} else {
-			err = g.sendPage(ctx, c, &e, data)
+			err = g.sendPage(ctx, c, p, &e, data)
 		}
 		if err == nil || fault.KindOf(err) != fault.NotFound {
 			return err

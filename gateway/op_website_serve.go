@@ -138,7 +138,6 @@ type page struct {
 // sendPublic replies with the object with a key, if everybody may read it.
 func (g *Gateway) sendPublic(c *call, key string, p page) error {
 	c.key = key
-	c.page = &p
 	if err := s3.CheckKey(key); err != nil {
 		return err
 	}
@@ -154,16 +153,16 @@ func (g *Gateway) sendPublic(c *call, key string, p page) error {
 	if err := c.limitRates(); err != nil {
 		return err
 	}
-	return g.getObject(c)
+	return g.lookupAndSend(c, &p)
 }
 
 // sendPage is sendObject for websites.
-func (g *Gateway) sendPage(ctx context.Context, c *call, e *cluster.Entry, data []byte) error {
+func (g *Gateway) sendPage(ctx context.Context, c *call, p *page, e *cluster.Entry, data []byte) error {
 	to := redirectOf(e.Headers)
-	failed := c.page.failed
+	failed := p.failed
 	switch {
-	case c.page.folder != "":
-		return c.redirect(http.StatusFound, c.page.folder)
+	case p.folder != "":
+		return c.redirect(http.StatusFound, p.folder)
 	case to != "":
 		return c.redirect(http.StatusMovedPermanently, to)
 	case failed == nil:
