@@ -43,7 +43,6 @@ type call struct {
 	held        held.Request           // lets the calls of a client's request wait for a service
 	counted     bool                   // in admission.inFlight
 	endBulky    func()                 // ends the turn in admission.bulky; nil without one
-	asksForSSE  bool                   // a header about encryption was sent: checkRequest
 	limited     bool                   // refused because of a limit of the user or the bucket
 	fresh       bool                   // bkt was read from the name server for this request
 	form        *postForm              // of POST Object

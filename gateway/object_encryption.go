@@ -3,6 +3,7 @@ package gateway
 import (
 	"errors"
 	"net/http"
+	"strings"
 
 	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/sse"
@@ -13,6 +14,17 @@ import (
 
 // sseHeader begins the names of the headers about encryption.
 const sseHeader = "x-amz-server-side-encryption"
+
+// asksForSSE reports whether the request has a header about encryption, also about the encryption
+// of the source of a copy.
+func (c *call) asksForSSE() bool {
+	for name := range c.r.Header {
+		if len(name) >= len(sseHeader) && strings.Contains(name, "Server-Side-Encryption") {
+			return true
+		}
+	}
+	return false
+}
 
 func (c *call) keyRequest() *objectkey.Request {
 	return &objectkey.Request{ID: c.id, Header: c.r.Header, TLS: c.r.TLS != nil, KMSTime: &c.kmsTime,
@@ -39,7 +51,7 @@ func (c *call) newEncryption() (*objectkey.Key, error) {
 // headers with the key of the customer.
 func (c *call) encryptionOf(bucket cluster.BucketID, e *cluster.Entry, names *objectkey.CustomerHeaders) (
 	*objectkey.Key, error) {
-	if !e.Encrypted && !c.asksForSSE {
+	if !e.Encrypted && !c.asksForSSE() {
 		return nil, nil
 	}
 	key, err := c.g.keys.Open(c.r.Context(), c.keyRequest(), bucket, e, names)
@@ -55,7 +67,7 @@ func (c *call) encryptionOf(bucket cluster.BucketID, e *cluster.Entry, names *ob
 
 // encryptionOfUpload returns the key for the parts of an upload, nil when it is not encrypted.
 func (c *call) encryptionOfUpload(u *cluster.Upload) (*objectkey.Key, error) {
-	if !u.Template.Encrypted && !c.asksForSSE {
+	if !u.Template.Encrypted && !c.asksForSSE() {
 		return nil, nil
 	}
 	return c.g.keys.OpenUpload(c.r.Context(), c.keyRequest(), c.bkt.ID, u)

@@ -104,7 +104,7 @@ func (c *call) writeMetadata() (metadata, error) {
 			return m, err
 		}
 	}
-	if c.asksForSSE || attr(c.bkt.Attrs, cluster.AttrEncryption) != nil || c.g.settings.encryptAll() {
+	if attr(c.bkt.Attrs, cluster.AttrEncryption) != nil || c.g.settings.encryptAll() || c.asksForSSE() {
 		m.encryption, err = c.newEncryption()
 		if err != nil {
 			return m, err

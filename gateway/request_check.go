@@ -169,13 +169,10 @@ var protectingHeaders = []string{"X-Amz-Bucket-Object-Lock", "X-Amz-Copy-Source"
 	"X-Amz-Object-Lock", "X-Amz-Rename-", "X-Amz-Server-Side-Encryption"}
 
 // checkRequest refuses a request whose headers, parameters or body ask for something that its
-// operation does not do. It also sets c.asksForSSE. Websites ignore all of them.
+// operation does not do. Websites ignore all of them.
 func (c *call) checkRequest() error {
 	writes := c.writes()
 	for name, values := range c.r.Header {
-		if len(name) >= len(sseHeader) && strings.Contains(name, "Server-Side-Encryption") {
-			c.asksForSSE = true
-		}
 		if c.op.isWebsite() || !writes && !strings.HasPrefix(name, "X-") {
 			continue
 		}
