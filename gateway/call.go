@@ -57,12 +57,11 @@ type call struct {
 	fewBuckets  bool                   // ListBuckets shows only the buckets that the caller may use
 	opened      *s3.Body               // of openBody
 	document    []byte                 // the body, once keepDocument has read it
-	givenTags   []s3.Tag               // in the document of PutObjectTagging or TagResource, once tagsParsed
-	tagsParsed  bool                   // tags are decoded as they arrive, so their document is not kept
 	addressed   []bucketconf.Addressee // the grantees that the request names by e-mail address
 	small       []byte                 // a small body, verified and kept for a second attempt; a pooled buffer
 	release     func()                 // gives small back at the end of the request
 	reserved    []throttle.Reservation // by reserve
+	tagging     *s3.Tagging
 	bucketLimit struct {
 		once sync.Once
 		err  error

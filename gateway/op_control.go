@@ -24,9 +24,10 @@ const (
 	controlTags   = controlPrefix + "tags/" // an ARN follows
 )
 
-// controlRequest has what the URL of such a request says besides the bucket.
+// controlRequest has what such a request says besides the bucket.
 type controlRequest struct {
-	tagKeys []string // of UntagResource
+	tagKeys []string // from the URL of UntagResource
+	tags    []s3.Tag // from the document of TagResource, which has at least one: resourceTags
 }
 
 // otherControl stands for all calls of S3 Control that have no row in operations.

@@ -159,8 +159,8 @@ func (c *call) authorizeFirstTags() error {
 
 // resourceTags reads and checks the document of TagResource. It can be called again.
 func (c *call) resourceTags() ([]s3.Tag, error) {
-	if c.tagsParsed {
-		return c.givenTags, nil
+	if len(c.control.tags) > 0 {
+		return c.control.tags, nil
 	}
 	var doc s3.TagResourceRequest
 	if err := c.readDocument(maxSmallXML, &doc); err != nil {
@@ -175,8 +175,7 @@ func (c *call) resourceTags() ([]s3.Tag, error) {
 	if err := bucketconf.CheckTags(doc.Tags); err != nil {
 		return nil, err
 	}
-	c.givenTags = doc.Tags
-	c.tagsParsed = true
+	c.control.tags = doc.Tags
 	return doc.Tags, nil
 }
 

@@ -49,32 +49,30 @@ func (c *call) taggingHeader(e *cluster.Entry) error {
 }
 
 // readTags reads and checks a document with tags.
-func (c *call) readTags(limit int) ([]s3.Tag, error) {
-	var doc s3.Tagging
-	if err := c.readDocument(maxSmallXML, &doc); err != nil {
+func (c *call) readTags(limit int) (*s3.Tagging, error) {
+	doc := new(s3.Tagging)
+	if err := c.readDocument(maxSmallXML, doc); err != nil {
 		return nil, err
 	}
 	if doc.TagSet == nil {
 		return nil, s3.ErrMalformedXML
 	}
 	if c.isImport() {
-		return doc.TagSet.Tags, nil
+		return doc, nil
 	}
-	return doc.TagSet.Tags, s3.CheckTags(doc.TagSet.Tags, limit)
+	return doc, s3.CheckTags(doc.TagSet.Tags, limit)
 }
 
 // documentTags returns the tags in the document of PutObjectTagging. It can be called again.
 func (c *call) documentTags() ([]s3.Tag, error) {
-	if c.tagsParsed {
-		return c.givenTags, nil
+	if c.tagging == nil {
+		doc, err := c.readTags(s3.MaxObjectTags)
+		if err != nil {
+			return nil, err
+		}
+		c.tagging = doc
 	}
-	tags, err := c.readTags(s3.MaxObjectTags)
-	if err != nil {
-		return nil, err
-	}
-	c.givenTags = tags
-	c.tagsParsed = true
-	return tags, nil
+	return c.tagging.TagSet.Tags, nil
 }
 
 // updateEntry sets an attribute of the version that the request names. event is the name of the S3
@@ -166,11 +164,12 @@ func sortTags(tags []s3.Tag) {
 
 // putBucketTagging answers PutBucketTagging.
 func (g *Gateway) putBucketTagging(c *call) error {
-	tags, err := c.readTags(s3.MaxBucketTags)
-	if err == nil {
-		err = bucketconf.CheckOwnTags(tags)
-	}
+	doc, err := c.readTags(s3.MaxBucketTags)
 	if err != nil {
+		return err
+	}
+	tags := doc.TagSet.Tags
+	if err := bucketconf.CheckOwnTags(tags); err != nil {
 		return err
 	}
 	return g.setBucketAttr(c, cluster.AttrTags, bucketconf.EncodeTags(tags), c.dialect().putTagging)

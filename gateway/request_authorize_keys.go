@@ -320,14 +320,16 @@ func (f *conditions) lookup() *cluster.Entry {
 // requestTag returns the values of a key about the tags in the request: in x-amz-tagging, in
 // the document of PutObjectTagging, or on the source of a copy.
 func (f *conditions) requestTag(key string) []string {
-	tags := f.c.givenTags
-	err := error(nil)
+	var tags []s3.Tag
+	var err error
 	switch {
 	case f.copied != nil:
 		tags, err = bucketconf.DecodeTags(attr(f.copied.Attrs, cluster.AttrTags))
 		f.err = cmp.Or(f.err, err)
 	case !f.c.op.hasTagsInBody():
 		tags, err = f.c.parseTagging(f.writeHeader("X-Amz-Tagging"))
+	case f.c.tagging != nil: // readTagsFor has read the document, unless the policy allows the caller nothing
+		tags = f.c.tagging.TagSet.Tags
 	}
 	if err != nil { // the handler refuses bad tags
 		return nil
