@@ -54,7 +54,6 @@ type call struct {
 	policyWork  atomic.Int64           // that decide has done
 	kmsTime     atomic.Int64           // nanoseconds that the KMS has taken
 	watches     bool                   // it asks for events or requests, so it is neither slow nor shown live
-	fewBuckets  bool                   // ListBuckets shows only the buckets that the caller may use
 	opened      *s3.Body               // of openBody
 	document    []byte                 // the body, once keepDocument has read it
 	addressed   []bucketconf.Addressee // the grantees that the request names by e-mail address

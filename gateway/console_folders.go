@@ -60,7 +60,7 @@ func (c *call) bucketsToSearch() (map[string]bool, error) {
 	}
 	if d != policy.Deny || why.Policy == nil {
 		c.query = query{{"max-buckets", strconv.Itoa(maxSearchedBuckets)}}
-		own, _, err := c.ownBuckets()
+		own, _, err := c.ownBuckets(allBuckets)
 		c.query = nil
 		if err != nil {
 			return nil, err

@@ -18,7 +18,7 @@ const maxListBuckets = 10000
 
 // listBuckets answers ListBuckets with the caller's buckets from all name servers, sorted by name.
 func (g *Gateway) listBuckets(c *call) error {
-	all, next, err := c.ownBuckets()
+	all, next, err := c.ownBuckets(c.decision.bucketScope())
 	if err != nil {
 		return err
 	}
@@ -33,7 +33,7 @@ func (g *Gateway) listBuckets(c *call) error {
 
 // ownBuckets returns the page of the caller's buckets that the parameters of the request select,
 // and the token of the next page.
-func (c *call) ownBuckets() (all []cluster.OwnedBucket, next string, err error) {
+func (c *call) ownBuckets(scope bucketScope) (all []cluster.OwnedBucket, next string, err error) {
 	limit, err := c.query.count("max-buckets", maxListBuckets, maxListBuckets+1)
 	if err != nil {
 		return nil, "", err
@@ -49,7 +49,7 @@ func (c *call) ownBuckets() (all []cluster.OwnedBucket, next string, err error) 
 			return nil, "", err
 		}
 	}
-	all, after, err := c.selectBuckets(r)
+	all, after, err := c.selectBuckets(r, scope)
 	if err != nil || after == "" {
 		return all, "", err
 	}
@@ -59,10 +59,11 @@ func (c *call) ownBuckets() (all []cluster.OwnedBucket, next string, err error) 
 // selectBuckets returns up to r.Limit buckets that are in the region of the request, and that the
 // caller may know of. Buckets that are left out do not make the page shorter. after is the name
 // after which the next page begins, or "" if none follows.
-func (c *call) selectBuckets(r cluster.ListBucketsRequest) (all []cluster.OwnedBucket, after string, err error) {
+func (c *call) selectBuckets(r cluster.ListBucketsRequest, scope bucketScope) (
+	all []cluster.OwnedBucket, after string, err error) {
 	limit := r.Limit
 	region := c.query.get("bucket-region")
-	seesNone := c.fewBuckets && r.After == "" // a caller who may know of no bucket is refused
+	seesNone := scope == usableBuckets && r.After == "" // a caller who may know of no bucket is refused
 	budget := c.listingBudget()
 	for {
 		page, err := c.g.bucketsOfAccount(c.r.Context(), r)
@@ -71,7 +72,7 @@ func (c *call) selectBuckets(r cluster.ListBucketsRequest) (all []cluster.OwnedB
 		}
 		for _, b := range page.Buckets {
 			r.After = b.Name
-			if c.fewBuckets {
+			if scope == usableBuckets {
 				sees, err := c.seesBucket(b.Name)
 				if err != nil {
 					return nil, "", err
@@ -131,7 +132,8 @@ func (g *Gateway) bucketsOfAccount(ctx context.Context, r cluster.ListBucketsReq
 // getUsage answers GetUsage, an operation of Ceph, with what the caller's buckets store. Its
 // parameters are the same as in ListBuckets. Buckets that the caller may not list have no sizes.
 func (g *Gateway) getUsage(c *call) error {
-	all, next, err := c.ownBuckets()
+	scope := c.decision.bucketScope()
+	all, next, err := c.ownBuckets(scope)
 	if err != nil {
 		return err
 	}
@@ -146,7 +148,7 @@ func (g *Gateway) getUsage(c *call) error {
 			Hidden: !listed, Bytes: u.TotalBytes(), Objects: u.Objects + u.OldVersions, OldVersions: u.OldVersions,
 			Uploads: u.Uploads, UploadBytes: u.UploadBytes})
 	}
-	if !c.fewBuckets && len(used) == len(all) { // otherwise it says more than the caller may know
+	if scope == allBuckets && len(used) == len(all) { // otherwise it says more than the caller may know
 		l, err := c.limitsOf(c.r.Context(), c.who.user)
 		if err != nil {
 			return err
@@ -187,7 +189,7 @@ func (c *call) usageByBucket() (map[string]cluster.ClassUsage, error) {
 	all := map[string]cluster.ClassUsage{}
 	c.query = nil // a prefix would count in policies
 	for {
-		page, next, err := c.ownBuckets()
+		page, next, err := c.ownBuckets(allBuckets)
 		if err != nil {
 			return nil, err
 		}

@@ -254,8 +254,8 @@ func (f *conditions) askAccount(a access.Action) (policy.Decision, policy.Reason
 	return d, why, f.err
 }
 
-// authorizeBucketList authorizes ListBuckets. When no policy of the caller mentions it, they see
-// only the buckets that they may use: seesBucket.
+// authorizeBucketList authorizes ListBuckets. When no policy of the caller mentions it, the request
+// goes on with the decision ImplicitDeny, which narrows the list: see bucketScope.
 func (c *call) authorizeBucketList() error {
 	if c.who.identity == nil {
 		return nil
@@ -264,9 +264,27 @@ func (c *call) authorizeBucketList() error {
 	if err == nil && d == policy.Deny && why.Policy != nil {
 		return c.refuseAccount(c.op.needs, why)
 	}
-	c.fewBuckets = d != policy.Allow
+	if d != policy.Allow {
+		c.decision.Decision = access.Decision{Effect: access.Denied, Rule: access.ImplicitDeny}
+	}
 	c.decision.why.Identity = why
 	return err
+}
+
+// bucketScope says which buckets of their account a caller may know of.
+type bucketScope uint8
+
+const (
+	usableBuckets bucketScope = iota // only the buckets that the caller may use: seesBucket
+	allBuckets
+)
+
+// bucketScope returns what follows from the decision of authorizeBucketList.
+func (d *decision) bucketScope() bucketScope {
+	if d.Rule == access.ImplicitDeny {
+		return usableBuckets
+	}
+	return allBuckets
 }
 
 // seesBucket reports whether the caller's own policies let them list the top of a bucket, or ask
