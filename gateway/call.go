@@ -38,7 +38,6 @@ type call struct {
 	sig         *s3.Signature          // set by authenticate; nil for an anonymous request
 	bkt         *cluster.Bucket        // not modified; nil for operations on the account
 	source      versionSource          // of the versions that the request writes
-	inside      bool                   // the gateway itself sends the request, see serveOwn
 	permit      fair.Permit            // in the queue of the gateway: enter
 	held        held.Request           // lets the calls of a client's request wait for a service
 	counted     bool                   // in admission.inFlight
@@ -61,6 +60,7 @@ type call struct {
 	release     func()                 // gives small back at the end of the request
 	reserved    []throttle.Reservation // by reserve
 	tagging     *s3.Tagging
+	cors        corsResult
 	bucketLimit struct {
 		once sync.Once
 		err  error
@@ -73,9 +73,6 @@ type call struct {
 	size    int64              // of the object; -1 = unknown
 	copied  *copySource        // of a copy
 	deleted []s3.DeletedObject // of DeleteObjects
-
-	corsDecided    bool // crossOriginOf has seen the rules
-	variesByOrigin bool // a reply without CORS headers would have them for some origins
 
 	always       []struct{ name, value string } // headers of every reply of this request, also of errors
 	values       []string                       // storage for the values of reply headers

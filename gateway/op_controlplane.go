@@ -23,20 +23,20 @@ import (
 
 // Each of these operations stands for all requests of an API. STS has a row in operations.
 var (
-	iamRequest = &operation{name: "IAM", request: "POST /", record: noRecord, auth: signedSTS,
+	iamRequest = &operation{name: "IAM", request: "POST /", record: noRecord, auth: signedSTS, noCORS: true,
 		handle: func(g *Gateway, c *call) error { return g.plane.AnswerIAM(c.planeRequest(), c.sts) }}
-	minioAdmin = &operation{name: "MinIOAdmin", request: "/minio/admin/", record: noRecord,
+	minioAdmin = &operation{name: "MinIOAdmin", request: "/minio/admin/", record: noRecord, noCORS: true,
 		handle: func(g *Gateway, c *call) error {
 			if minioapi.IsTrace(c.r) {
 				return g.traceForMinIO(c)
 			}
 			return g.plane.AnswerMinIO(c.planeRequest(), minioapi.Request{Permit: &c.permit, Usage: c.usageByBucket})
 		}}
-	management = &operation{name: "Management", request: "/-/admin/", record: noRecord,
+	management = &operation{name: "Management", request: "/-/admin/", record: noRecord, noCORS: true,
 		handle: func(g *Gateway, c *call) error {
 			return g.plane.Manage(c.planeRequest(), c.noteManagementFailure)
 		}}
-	legacyManagement = &operation{name: "Management", request: "/?ostor-", record: noRecord,
+	legacyManagement = &operation{name: "Management", request: "/?ostor-", record: noRecord, noCORS: true,
 		handle: func(g *Gateway, c *call) error {
 			return g.plane.ManageLegacy(c.planeRequest(), controlplane.Legacy{Query: c.query,
 				Unsigned: g.settings.unsigned(),
@@ -170,7 +170,6 @@ func (g *Gateway) asConsoleUser(incoming *http.Request, who s3.Credential, handl
 	err := fault.New(fault.Internal, "the request panicked")
 	g.answer(noReply{}, r, "", func(g *Gateway, c *call) error {
 		c.op = &op
-		c.inside = true
 		c.who = principalOf(&who)
 		c.sig = &s3.Signature{Version: 4, Credential: who, Time: g.clock()}
 		err = g.serveSigned(c)

@@ -134,6 +134,22 @@ func (c *call) lookupForPage(ctx context.Context) (*cluster.Bucket, error) {
 	return b, err
 }
 
+// corsResult is what the CORS step has decided about the headers of a reply.
+type corsResult uint8
+
+const (
+	corsPending corsResult = iota // the step has not seen the rules of a bucket yet
+	corsSettled                   // the reply has the headers of a rule, or needs none
+	corsVaries                    // the reply has no CORS headers, but would have them for some origins
+)
+
+// addVary tells caches when a reply without CORS headers depends on the origin.
+func (r corsResult) addVary(h http.Header) {
+	if r == corsVaries {
+		h["Vary"] = varyOrigin
+	}
+}
+
 // crossOrigin sets headers that let pages of another origin read the reply, when the CORS
 // configuration of the bucket allows it. Errors get them too.
 func (c *call) crossOrigin() error {
@@ -150,8 +166,10 @@ func (c *call) crossOrigin() error {
 // awaitsCORS reports whether a page has sent a request of S3 or STS, and the CORS headers of the
 // reply are not decided yet.
 func (c *call) awaitsCORS() bool {
-	return !c.corsDecided && c.header("Origin") != "" && c.r.Method != http.MethodOptions && !c.op.manages() &&
-		c.op != minioAdmin && c.op != iamRequest && !c.inside
+	if c.op != nil && c.op.noCORS {
+		return false
+	}
+	return c.cors == corsPending && c.header("Origin") != "" && c.r.Method != http.MethodOptions
 }
 
 // crossOriginOfRefusal is crossOrigin for a request that failed before it had its bucket. Uploaders
@@ -170,7 +188,7 @@ func (c *call) crossOriginOfRefusal(e *s3.Error) {
 		s3.CheckExistingBucketName(c.bucket) != nil:
 		b = noBucket
 	case e.Status >= http.StatusInternalServerError && e.Status != http.StatusNotImplemented:
-	case c.counted || c.enter() == nil:
+	case c.enter() == nil:
 		b, _ = c.lookupForPage(c.optional()) // the client needs the first error
 	}
 	if b == nil {
@@ -185,7 +203,7 @@ func (c *call) crossOriginOf(b *cluster.Bucket) error {
 	if b == nil {
 		return nil
 	}
-	c.corsDecided = true
+	c.cors = corsSettled
 	if origin := c.header("Origin"); origin != "" {
 		conf, err := c.g.corsOf(b)
 		if err != nil || conf == nil {
@@ -200,8 +218,8 @@ func (c *call) crossOriginOf(b *cluster.Bucket) error {
 		}
 	}
 	if c.mayBeCachedForPages(b) {
-		c.variesByOrigin = true
-		c.w.Header()["Vary"] = varyOrigin
+		c.cors = corsVaries
+		c.cors.addVary(c.w.Header())
 	}
 	return nil
 }

@@ -23,6 +23,7 @@ type operation struct {
 
 	tagsInBody bool // the body has tags that conditions of a policy may ask about
 	keysInBody bool // the body has keys, and access is decided for each of them
+	noCORS     bool // replies get no CORS headers, so pages of other origins cannot read them
 
 	// handle carries out the operation. It is nil for an operation of S3 that this server does not
 	// have: callers that may do it get NotImplemented, all others AccessDenied.

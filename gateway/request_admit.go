@@ -38,8 +38,11 @@ type admission struct {
 
 // enter waits for the turn of the request. All that is known is which address it comes from. So a
 // stranger only delays others at the same address. It returns s3.ErrSlowDown when too many requests
-// wait.
+// wait. A request that has entered already does not wait again.
 func (c *call) enter() error {
+	if c.counted {
+		return nil
+	}
 	client := c.client()
 	c.held.From(client, int64(headerBytes*len(c.r.Header)+len(c.r.RequestURI)))
 	if err := c.enterQueue(fair.Sender{Client: client}, fair.Reads); err != nil {

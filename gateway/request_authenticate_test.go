@@ -34,12 +34,13 @@ func TestAuthenticate(t *testing.T) {
 	}
 	anonymous := principal{anonymous: true}
 	signed := principal{user: 0xa11ce}
+	logs := &service{}
 	get := operationNamed(t, "GetObject")
 	for _, tc := range []struct {
 		name, query   string
 		authorization []string
 		op            *operation // nil = GetObject
-		inside        bool
+		sender        *service
 		want          error
 		who           principal
 		acl           string // in the header afterwards
@@ -57,12 +58,12 @@ func TestAuthenticate(t *testing.T) {
 		{name: "another scheme", authorization: []string{"Bearer x"}, want: s3.ErrInvalidArgument},
 		{name: "empty header", authorization: []string{""}, want: s3.ErrAccessDenied},
 		{name: "website", authorization: []string{header}, op: websiteRequest, who: anonymous},
-		{name: "the gateway itself", inside: true},
+		{name: "the gateway itself", sender: logs, who: principal{service: logs}},
 		{name: "form without an action", op: operationNamed(t, "SecurityToken"),
 			want: controlplane.ErrNoSignature, who: anonymous},
 	} {
-		c := &call{g: g, r: httptest.NewRequest("GET", "/box/key?"+tc.query, nil), op: tc.op, inside: tc.inside,
-			sts: &controlplane.Form{}}
+		c := &call{g: g, r: httptest.NewRequest("GET", "/box/key?"+tc.query, nil), op: tc.op,
+			who: principal{service: tc.sender}, sts: &controlplane.Form{}}
 		c.bucket = "box"
 		c.key = "key"
 		c.r.Header.Set("Date", date)

@@ -77,12 +77,12 @@ func (g *Gateway) putAs(ctx context.Context, s *service, bucket, key string, h h
 	return err
 }
 
-// serveOwn answers a request that the gateway sends itself. The caller has set c.who.
+// serveOwn answers a request that the gateway sends itself. The caller has set c.who, and
+// also c.sig unless the sender is a service.
 //
 // job is the context of the sender. Unless that says how its calls wait, the job tries again later.
 // Then the request waits only to learn whether its change was made.
 func (g *Gateway) serveOwn(job context.Context, c *call) error {
-	c.inside = true
 	if r := hold.Of(job); r != nil {
 		c.req = *c.r.WithContext(hold.With(c.r.Context(), r))
 	} else {

@@ -125,9 +125,7 @@ func (c *call) standardHeaders() {
 	c.set("x-amz-request-id", c.id)
 	h["x-amz-id-2"] = c.g.ids.hostHeader
 	h["X-Content-Type-Options"] = noSniff
-	if c.variesByOrigin {
-		h["Vary"] = varyOrigin
-	}
+	c.cors.addVary(h)
 	for i := range c.always {
 		c.set(c.always[i].name, c.always[i].value)
 	}
