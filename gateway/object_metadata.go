@@ -360,10 +360,9 @@ func (c *call) readVersion(v string, r *cluster.LookupRequest) error {
 	if err := parseVersion(v, r); err != nil || canHaveVersion(c.bkt, r) {
 		return err
 	}
-	if !c.fresh { // another gateway may have enabled versioning a moment ago
-		if b, err := c.g.freshBucket(c.r.Context(), c.bucket); err != nil || canHaveVersion(b, r) {
-			return err
-		}
+	// Another gateway may have enabled versioning a moment ago.
+	if b, err := c.currentBucket(c.r.Context()); err != nil || canHaveVersion(b, r) {
+		return err
 	}
 	t := c.target()
 	return c.refuseVersion(&t, c.decision)

@@ -9,7 +9,6 @@ import (
 
 	"ostor/gateway/access"
 	"ostor/gateway/acl"
-	"ostor/gateway/internal/content"
 	"ostor/gateway/policy"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
@@ -214,15 +213,8 @@ func (c *call) enterBucket(ctx context.Context) error {
 			return err
 		}
 	}
-	var err error
-	if c.mayUseCache() {
-		c.bkt, err = c.g.bucket(ctx, c.bucket)
-	} else {
-		c.bkt, err = c.g.freshBucket(ctx, c.bucket)
-		c.fresh = true
-	}
-	if err != nil {
-		return lookupError(c.bucket, err)
+	if err := c.findBucket(ctx); err != nil {
+		return err
 	}
 	return c.authorize()
 }
@@ -312,17 +304,6 @@ func (c *call) listsBucket(name string) (bool, error) {
 		err = errPolicyWork
 	}
 	return d == policy.Allow, err
-}
-
-// mayUseCache reports whether the operation may start with a cached bucket record.
-func (c *call) mayUseCache() bool {
-	switch c.op.record {
-	case cachedRecord:
-		return true
-	case cachedSmallBody:
-		return c.r.ContentLength >= 0 && c.r.ContentLength <= content.SmallBytes
-	}
-	return false
 }
 
 // authorize decides whether the caller may do the operation in the bucket of the request. When the

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ostor/gateway/access"
+	"ostor/gateway/internal/content"
 	"ostor/gateway/notify"
 	"ostor/gateway/policy"
 	"ostor/gateway/replication"
@@ -235,6 +236,40 @@ func lookupError(name string, err error) error {
 		return s3.ErrInvalidBucketName
 	}
 	return err
+}
+
+// findBucket finds the record of the request's bucket.
+func (c *call) findBucket(ctx context.Context) (err error) {
+	if c.mayUseCache() {
+		c.bkt, err = c.g.bucket(ctx, c.bucket)
+	} else {
+		c.bkt, err = c.g.freshBucket(ctx, c.bucket)
+		c.fresh = true
+	}
+	if err != nil {
+		return lookupError(c.bucket, err)
+	}
+	return nil
+}
+
+// mayUseCache reports whether the operation may start with a cached bucket record.
+func (c *call) mayUseCache() bool {
+	switch c.op.record {
+	case cachedRecord:
+		return true
+	case cachedSmallBody:
+		return c.r.ContentLength >= 0 && c.r.ContentLength <= content.SmallBytes
+	}
+	return false
+}
+
+// currentBucket returns a record of the request's bucket that is not older than the request. It
+// does not replace c.bkt, by which the request was authorised.
+func (c *call) currentBucket(ctx context.Context) (*cluster.Bucket, error) {
+	if c.fresh {
+		return c.bkt, nil
+	}
+	return c.g.freshBucket(ctx, c.bucket)
 }
 
 // renewBucket replaces the bucket record of a request after a name server refused the bucket's id.
