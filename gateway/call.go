@@ -31,37 +31,37 @@ type call struct {
 	query query
 	op    *operation // nil until findOperation found it
 
-	span        *trace.Span // nil: the request is not traced
-	who         principal
-	keyWatch    keyWatch
-	body        conn.Body              // the body as the client sends it
-	sig         *s3.Signature          // set by authenticate; nil for an anonymous request
-	bkt         *cluster.Bucket        // not modified; nil for operations on the account
-	source      versionSource          // of the versions that the request writes
-	permit      fair.Permit            // in the queue of the gateway: enter
-	held        held.Request           // lets the calls of a client's request wait for a service
-	counted     bool                   // in admission.inFlight
-	endBulky    func()                 // ends the turn in admission.bulky; nil without one
-	limited     bool                   // refused because of a limit of the user or the bucket
-	fresh       bool                   // bkt was read from the name server for this request
-	form        *postForm              // of POST Object
-	sts         *controlplane.Form     // of the Security Token Service
-	assumed     map[string][]string    // condition keys of a request that watches, or is only explained
-	settings    *access.Settings       // of bkt
-	decision    decision               // of authorize
-	refused     refused                // for explanation
-	policyWork  atomic.Int64           // that decide has done
-	kmsTime     atomic.Int64           // nanoseconds that the KMS has taken
-	watches     bool                   // it asks for events or requests, so it is neither slow nor shown live
-	opened      *s3.Body               // of openBody
-	document    []byte                 // the body, once keepDocument has read it
-	addressed   []bucketconf.Addressee // the grantees that the request names by e-mail address
-	small       []byte                 // a small body, verified and kept for a second attempt; a pooled buffer
-	release     func()                 // gives small back at the end of the request
-	reserved    []throttle.Reservation // by reserve
-	tagging     *s3.Tagging
-	cors        corsResult
-	bucketLimit struct {
+	span         *trace.Span // nil: the request is not traced
+	who          principal
+	keyWatch     keyWatch
+	body         conn.Body              // the body as the client sends it
+	sig          *s3.Signature          // set by authenticate; nil for an anonymous request
+	bkt          *cluster.Bucket        // not modified; nil for operations on the account
+	source       versionSource          // of the versions that the request writes
+	permit       fair.Permit            // in the queue of the gateway: enter
+	held         held.Request           // lets the calls of a client's request wait for a service
+	counted      bool                   // in admission.inFlight
+	endBulky     func()                 // ends the turn in admission.bulky; nil without one
+	fresh        bool                   // bkt was read from the name server for this request
+	form         *postForm              // of POST Object
+	sts          *controlplane.Form     // of the Security Token Service
+	assumed      map[string][]string    // condition keys of a request that watches, or is only explained
+	settings     *access.Settings       // of bkt
+	decision     decision               // of authorize
+	refused      refused                // for explanation
+	policyWork   atomic.Int64           // that decide has done
+	kmsTime      atomic.Int64           // nanoseconds that the KMS has taken
+	opened       *s3.Body               // of openBody
+	document     []byte                 // the body, once keepDocument has read it
+	addressed    []bucketconf.Addressee // the grantees that the request names by e-mail address
+	small        []byte                 // a small body, verified and kept for a second attempt; a pooled buffer
+	release      func()                 // gives small back at the end of the request
+	reserved     []throttle.Reservation // by reserve
+	tagging      *s3.Tagging
+	cors         corsResult
+	leaveSeat    func()
+	limitRefusal error
+	bucketLimit  struct {
 		once sync.Once
 		err  error
 	}

@@ -74,7 +74,7 @@ func (g *Gateway) serveManagement(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	g.answer(w, r, "", func(g *Gateway, c *call) error {
-		c.op, c.watches = management, controlplane.AsksForRequests(c.r)
+		c.op = management
 		var err error
 		c.query, err = parseQuery(c.r.URL.RawQuery)
 		if err != nil {

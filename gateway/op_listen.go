@@ -67,13 +67,10 @@ func (g *Gateway) listen(c *call) error {
 	if err != nil {
 		return err
 	}
-	ctx, leave, err := g.watchers.Take(c.r.Context(), c.who.user, c.sig != nil && c.sig.Credential.System)
+	ctx, err := c.takeSeat()
 	if err != nil {
-		c.limited = true
 		return err
 	}
-	defer leave()
-	c.watches = true
 	if err := w.begin(ctx); err != nil {
 		return err
 	}

@@ -29,13 +29,10 @@ func (g *Gateway) traceForMinIO(c *call) error {
 		return err
 	}
 	t := &minioTrace{call: c, query: requests.Query{Filter: filter, Watch: rand.Text(), Limit: requests.MaxLimit}}
-	ctx, leave, err := g.watchers.Take(c.r.Context(), c.who.user, c.sig != nil && c.sig.Credential.System)
+	ctx, err := c.takeSeat()
 	if err != nil {
-		c.limited = true
 		return t.end(err)
 	}
-	defer leave()
-	c.watches = true
 	c.permit.Leave()
 	defer requests.EndWatch(ctx, t.query.Watch, t.ask)
 	for err == nil {

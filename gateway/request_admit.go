@@ -15,6 +15,7 @@ import (
 	"ostor/gateway/account"
 	"ostor/gateway/internal/bulky"
 	"ostor/gateway/internal/conn"
+	"ostor/gateway/internal/controlplane"
 	"ostor/gateway/internal/held"
 	"ostor/gateway/internal/throttle"
 	"ostor/gateway/limits"
@@ -123,6 +124,23 @@ func (c *call) acquireBulky() (err error) {
 	return err
 }
 
+// takeSeat admits a request that watches events or other requests. It keeps its seat until leave.
+// The returned context ends when the server shuts down.
+func (c *call) takeSeat() (context.Context, error) {
+	ctx, leave, err := c.g.watchers.Take(c.r.Context(), c.who.user, c.sig != nil && c.sig.Credential.System)
+	if err != nil {
+		return nil, c.refuseByLimit(err)
+	}
+	c.leaveSeat = leave
+	return ctx, nil
+}
+
+// isWatcher reports whether the request watches events or other requests. Such a request does not
+// count as slow, and ostor trace does not show it.
+func (c *call) isWatcher() bool {
+	return c.leaveSeat != nil || c.op == management && controlplane.AsksForRequests(c.r)
+}
+
 func (c *call) slowWhenBusy(err error) error {
 	if errors.Is(err, fair.ErrBusy) {
 		c.g.metrics.shed.Inc()
@@ -139,6 +157,9 @@ func (c *call) leave() {
 	if c.endBulky != nil {
 		c.endBulky()
 		c.endBulky = nil
+	}
+	if c.leaveSeat != nil {
+		c.leaveSeat()
 	}
 	if c.counted {
 		c.counted = false
@@ -251,10 +272,19 @@ func (c *call) slowDown(of throttle.Subject, wait time.Duration, limit string) e
 
 // retryAfter returns the refusal by a limit, and tells the client how long to wait.
 func (c *call) retryAfter(wait time.Duration, refusal *s3.Error) error {
-	c.limited = true
 	c.errorHeader("Retry-After", strconv.FormatFloat(math.Ceil(wait.Seconds()), 'f', 0, 64))
-	return refusal
+	return c.refuseByLimit(refusal)
 }
+
+// refuseByLimit keeps the error with which a limit refuses the request, and returns it.
+func (c *call) refuseByLimit(err error) error {
+	c.limitRefusal = err
+	return err
+}
+
+// wasReached reports whether a limit has refused the request. Then the server has no problem,
+// although the status is 503.
+func (c *call) limitWasReached() bool { return c.limitRefusal != nil }
 
 // endTransfers ends the transfers with a limited bandwidth that limitTo has begun.
 func (c *call) endTransfers() {

@@ -52,7 +52,7 @@ func (g *Gateway) finish(c *call, start time.Time) {
 		status = min(status, statusClientGone) // not counted as an error of the server
 	}
 	observed := status
-	if c.limited {
+	if c.limitWasReached() {
 		observed = http.StatusTooManyRequests // the server has no problem
 	}
 	turnAround := max(replied.Sub(received), 0)

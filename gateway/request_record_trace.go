@@ -24,7 +24,7 @@ import (
 func (g *Gateway) recordRequest(c *call, start, replied time.Time, status int) {
 	took := time.Since(start)
 	failed := status >= http.StatusBadRequest || c.failure != "" && status != http.StatusNotModified || c.wasRefused()
-	watched := c.watches && (status < http.StatusBadRequest || status == statusClientGone)
+	watched := c.isWatcher() && (status < http.StatusBadRequest || status == statusClientGone)
 	traced := g.recorder.requests != nil && !watched &&
 		(failed || took >= requests.Slow || g.recorder.requests.IsWatched())
 	logged := g.recorder.accessLog != nil || g.recorder.accessLines != nil

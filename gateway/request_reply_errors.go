@@ -199,7 +199,7 @@ func (c *call) errorDocument(e *s3.Error, err error) *s3.ErrorReply {
 
 // logOurs logs an error that the server caused.
 func (c *call) logOurs(e *s3.Error, err error) {
-	ours := e.Status >= http.StatusInternalServerError && !errors.Is(e, s3.ErrNotImplemented) && !c.limited
+	ours := e.Status >= http.StatusInternalServerError && !errors.Is(e, s3.ErrNotImplemented) && !c.limitWasReached()
 	if ours || errors.Is(e, s3.ErrContentLost) {
 		c.g.logFailure(c, e, err)
 	}
