@@ -1,82 +1,63 @@
 package gateway
 
-import (
-	"net/http"
-	"sync"
-	"sync/atomic"
+import "net/http"
 
-	"ostor/gateway/access"
-	"ostor/gateway/account"
-	"ostor/gateway/internal/bucketconf"
-	"ostor/gateway/internal/conn"
-	"ostor/gateway/internal/controlplane"
-	"ostor/gateway/internal/held"
-	"ostor/gateway/internal/throttle"
-	"ostor/gateway/s3"
-	"ostor/internal/base/fair"
-	"ostor/internal/cluster"
-	"ostor/internal/observe/trace"
-)
-
-// call is one S3 request on its way through the gateway. [Gateway.serve] fills it step by step. It
-// belongs to the goroutine of the request.
+// call is one request on its way through the gateway. It belongs to the goroutine of the request.
+//
+// Each step of a request (see the package comment) keeps its state in one field, whose type is
+// declared in the file of that step. The fields stand in the order of the steps. Three of them are
+// embedded, because nearly every later step reads them.
 type call struct {
-	g  *Gateway
-	w  *response
-	r  *http.Request // &req
-	id string        // request id
+	// Gateway.answer sets these fields before the first step, and all steps read them. r points to
+	// req, which is a copy of the request whose Body is body. net/http keeps the original.
+	g   *Gateway
+	id  string
+	w   *response
+	r   *http.Request
+	req http.Request
 
-	address
-	req   http.Request // the request with body as its Body; net/http keeps the original
-	query query
-	op    *operation // nil until findOperation found it
+	// Routing finds what the request asks for. All later steps read it.
+	routeState
 
-	span         *trace.Span // nil: the request is not traced
-	who          principal
-	keyWatch     keyWatch
-	body         conn.Body              // the body as the client sends it
-	sig          *s3.Signature          // set by authenticate; nil for an anonymous request
-	bkt          *cluster.Bucket        // not modified; nil for operations on the account
-	source       versionSource          // of the versions that the request writes
-	permit       fair.Permit            // in the queue of the gateway: enter
-	held         held.Request           // lets the calls of a client's request wait for a service
-	counted      bool                   // in admission.inFlight
-	endBulky     func()                 // ends the turn in admission.bulky; nil without one
-	fresh        bool                   // bkt was read from the name server for this request
-	form         *postForm              // of POST Object
-	sts          *controlplane.Form     // of the Security Token Service
-	assumed      map[string][]string    // condition keys of a request that watches, or is only explained
-	settings     *access.Settings       // of bkt
-	decision     decision               // of authorize
-	refused      refused                // for explanation
-	policyWork   atomic.Int64           // that decide has done
-	kmsTime      atomic.Int64           // nanoseconds that the KMS has taken
-	opened       *s3.Body               // of openBody
-	document     []byte                 // the body, once keepDocument has read it
-	addressed    []bucketconf.Addressee // the grantees that the request names by e-mail address
-	small        []byte                 // a small body, verified and kept for a second attempt; a pooled buffer
-	release      func()                 // gives small back at the end of the request
-	reserved     []throttle.Reservation // by reserve
-	tagging      *s3.Tagging
-	cors         corsResult
-	leaveSeat    func()
-	limitRefusal error
-	bucketLimit  struct {
-		once sync.Once
-		err  error
-	}
-	// userLimits are the limits of limitsUser, for limitsOf.
-	limitsUser cluster.UserID
-	userLimits account.Effective
+	// Admission keeps the request's permit in the fair queue, and gives it back at the end. The
+	// body, the reply and long handlers pause the permit while they wait.
+	admission admissionState
 
-	// For the access log of the bucket.
-	size    int64              // of the object; -1 = unknown
-	copied  *copySource        // of a copy
-	deleted []s3.DeletedObject // of DeleteObjects
+	// Authentication finds who has sent the request. All later steps read it.
+	senderState
 
-	always       []struct{ name, value string } // headers of every reply of this request, also of errors
-	values       []string                       // storage for the values of reply headers
-	errorHeaders []struct{ name, value string }
-	failure      string // code of the error that the request ended with, "" for none
-	outcome      int    // status for logs and metrics, if not the one that was sent; otherwise 0
+	// The bucket step finds the record of the bucket, and authorisation decodes its settings. The
+	// limits, the handler and the logs read both.
+	bucketState
+
+	// Authorisation decides about the request. If the object or the upload has the last word, the
+	// handler lets authorisation finish the decision. The limits and the logs read the decision.
+	rights rightsState
+
+	// The CORS step decides whether pages of other origins may read the reply. Only that step reads
+	// its result, when the reply asks it for headers.
+	cors corsResult
+
+	// The limits count the request against rates and quotas. The metrics and the log ask whether a
+	// limit has refused it.
+	limits limitState
+
+	// The body step verifies the body, and keeps what is needed twice. Policies and the handler
+	// read through it, and the logs read how much has arrived.
+	body bodyState
+
+	// Authorisation and the parser of ACLs describe what a request writes. The handlers that store
+	// versions and ACLs read it.
+	write writeState
+
+	// Any step may add headers for the reply. The reply sets them, also after a failed attempt.
+	headers headerState
+
+	// The step that sends an error notes how the request has ended. Admission, the quotas and the
+	// logs read it at the end.
+	result resultState
+
+	// Gateway.answer begins the trace, and the handler leaves facts about its work. The last step
+	// writes them to the logs and traces.
+	record recordState
 }

@@ -133,9 +133,9 @@ func (c *call) rightsIn(t target, prefix string) (access.Folder, error) {
 	var failed error
 	allows := func(a access.Action, key string, listed ...string) bool {
 		t.key = key
-		c.assumed = map[string][]string{"s3:prefix": listed, "s3:delimiter": {"/"}}
+		c.rights.assumed = map[string][]string{"s3:prefix": listed, "s3:delimiter": {"/"}}
 		d, err := c.decide(&t, a)
-		c.assumed = nil
+		c.rights.assumed = nil
 		if err != nil {
 			failed = err
 		}

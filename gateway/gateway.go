@@ -180,12 +180,12 @@ func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, 
 	start := time.Now()
 	number, id := g.ids.next()
 	ctx, span := g.recorder.tracer.Request(logkey.WithRequestID(r.Context(), number), r.Header)
-	c := &call{g: g, id: id, size: -1, span: span, source: fromClient{}}
-	c.req = *r.WithContext(g.admission.held.Admit(ctx, &c.held, &c.permit, r.TLS != nil))
+	c := &call{g: g, id: id, write: writeState{source: fromClient{}}, record: recordState{span: span, size: -1}}
+	c.req = *r.WithContext(g.admission.held.Admit(ctx, &c.admission.held, &c.admission.permit, r.TLS != nil))
 	c.r = &c.req
-	c.w = &response{ResponseWriter: w, now: time.Now, permit: &c.permit, held: &c.held}
-	c.body = conn.NewBody(r, &c.permit, &c.held)
-	c.req.Body = &c.body
+	c.w = &response{ResponseWriter: w, now: time.Now, permit: &c.admission.permit, held: &c.admission.held}
+	c.body.Body = conn.NewBody(r, &c.admission.permit, &c.admission.held)
+	c.req.Body = &c.body.Body
 	c.hosted = hosted
 	if r.ContentLength == 0 && r.Header.Get("Expect") == "100-continue" {
 		// net/http sends 100 Continue when the body is read, but here is no body to read. Without
@@ -198,7 +198,7 @@ func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, 
 		// A chunked request may have had a Content-Length too, which net/http removes. A proxy in
 		// front that used it would see another end of this body than we do. RFC 9112, 6.1: "the
 		// server MUST close the connection".
-		c.always = append(c.always, struct{ name, value string }{"Connection", "close"})
+		c.headers.always = append(c.headers.always, replyHeader{"Connection", "close"})
 	}
 	c.standardHeaders()
 	if r.ContentLength != 0 {
@@ -210,9 +210,7 @@ func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, 
 	defer func() {
 		c.freeQuotas(end)
 		c.endTransfers()
-		if c.release != nil {
-			c.release()
-		}
+		c.body.freeBuffer()
 		g.finish(c, start)
 		c.leave() // the last step, because Shutdown waits for it
 		if end == replyBroken {
@@ -225,7 +223,7 @@ func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, 
 		}
 	}()
 	err := serve(g, c)
-	if c.held.KeptWaiting() {
+	if c.admission.held.KeptWaiting() {
 		c.body.Excuse() // net/http reads the rest of a small body before it replies
 	}
 	if err != nil {
@@ -264,7 +262,7 @@ func (g *Gateway) serveSigned(c *call) error {
 	if err := c.authenticate(); err != nil {
 		return err
 	}
-	c.held.For(uint64(c.who.user))
+	c.admission.held.For(uint64(c.who.user))
 	c.watchKey()
 	if err := c.checkHost(); err != nil {
 		return err

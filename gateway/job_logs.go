@@ -57,8 +57,8 @@ func (g *Gateway) logRequest(c *call, b *cluster.Bucket, start time.Time, status
 		g.jobs.logs.expiry.Store(true)
 	}
 	r := c.logRecord(b, start, status)
-	for i := range c.deleted {
-		d := &c.deleted[i]
+	for i := range c.record.deleted {
+		d := &c.record.deleted[i]
 		one := r
 		one.Operation = "BATCH.DELETE.OBJECT"
 		one.Key = d.Key
@@ -70,9 +70,9 @@ func (g *Gateway) logRequest(c *call, b *cluster.Bucket, start time.Time, status
 		}
 		g.jobs.logs.Add(b, start, one.Append(nil))
 	}
-	r.Operation, r.Key, r.Version, r.Size = c.logOperation(), c.key, c.query.get("versionId"), c.size
+	r.Operation, r.Key, r.Version, r.Size = c.logOperation(), c.key, c.query.get("versionId"), c.record.size
 	r.ByACL = status < http.StatusBadRequest && c.who.user != b.Owner &&
-		(c.decision.Rule == access.BucketACL || c.decision.Effect == access.AskObject)
+		(c.rights.decision.Rule == access.BucketACL || c.rights.decision.Effect == access.AskObject)
 	r.Exchange = &bucketlog.Exchange{
 		RequestURI: c.r.Method + " " + c.r.RequestURI + " " + c.r.Proto, Sent: c.w.bytes, Total: time.Since(start),
 		TurnAround: turnAround, Referer: c.header("Referer"), UserAgent: c.header("User-Agent"),
@@ -87,7 +87,7 @@ func (c *call) logRecord(b *cluster.Bucket, start time.Time, status int) bucketl
 		Status: status, Size: -1,
 	}
 	if status != http.StatusNotModified {
-		r.Error = c.failure
+		r.Error = c.result.code
 	}
 	if ip := c.sourceIP(); ip != nil {
 		r.RemoteIP = ip[0]

@@ -27,7 +27,7 @@ func (c *call) asksForSSE() bool {
 }
 
 func (c *call) keyRequest() *objectkey.Request {
-	return &objectkey.Request{ID: c.id, Header: c.r.Header, TLS: c.r.TLS != nil, KMSTime: &c.kmsTime,
+	return &objectkey.Request{ID: c.id, Header: c.r.Header, TLS: c.r.TLS != nil, KMSTime: &c.record.kmsTime,
 		NoContent: c.r.Method == http.MethodHead, SigV4: c.who.service != nil || c.sig != nil && c.sig.Version != 2}
 }
 
@@ -58,7 +58,7 @@ func (c *call) encryptionOf(bucket cluster.BucketID, e *cluster.Entry, names *ob
 	if errors.Is(err, objectkey.ErrKeyDenied) {
 		t := c.target()
 		if names == &objectkey.SourceHeaders {
-			t = c.copied.target
+			t = c.record.copied.target
 		}
 		return nil, c.hideExistence(&t, &refusal{error: err, reason: reasonKeyDenied})
 	}

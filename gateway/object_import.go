@@ -72,7 +72,7 @@ func (c *call) authorizeImport() error {
 	case c.bkt.Versioning == cluster.Unversioned:
 		return s3.ErrInvalidBucketState.With("Only a bucket with versioning can have versions with ids.")
 	}
-	c.source = i
+	c.write.source = i
 	return nil
 }
 
@@ -139,7 +139,7 @@ func generationOf(v string) uint64 {
 
 // isGivenETag reports whether the request imports content with its ETag, which saves the MD5.
 func (c *call) isGivenETag() bool {
-	i, ok := c.source.(*fromImport)
+	i, ok := c.write.source.(*fromImport)
 	return ok && i.givenETag != ""
 }
 

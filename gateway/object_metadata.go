@@ -116,7 +116,7 @@ func (c *call) writeMetadata() (metadata, error) {
 	m.owner = owner
 	if grants != nil {
 		m.attrs = cluster.SetAttribute(m.attrs, cluster.AttrACL, grants)
-		m.attrs = cluster.SetAttribute(m.attrs, cluster.AttrAddressees, bucketconf.EncodeAddressees(c.addressed))
+		m.attrs = cluster.SetAttribute(m.attrs, cluster.AttrAddressees, bucketconf.EncodeAddressees(c.write.addressed))
 	}
 	for i := range systemHeaders {
 		v := c.header(systemHeaders[i].canonical)
@@ -365,7 +365,7 @@ func (c *call) readVersion(v string, r *cluster.LookupRequest) error {
 		return err
 	}
 	t := c.target()
-	return c.refuseVersion(&t, c.decision)
+	return c.refuseVersion(&t, c.rights.decision)
 }
 
 // refuseVersion returns the error for a version that its bucket cannot have. Callers about whom

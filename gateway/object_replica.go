@@ -50,7 +50,7 @@ func (c *call) getsRandomETag(e *cluster.Entry) bool {
 
 // replicaHeader tells the sender of a replica whether e has become the current version.
 func (c *call) replicaHeader(e *cluster.Entry) {
-	if _, ok := c.source.(fromReplica); ok {
+	if _, ok := c.write.source.(fromReplica); ok {
 		c.set(s3.ReplicaCurrentHeader, strconv.FormatBool(e.Latest))
 	}
 }
@@ -58,7 +58,7 @@ func (c *call) replicaHeader(e *cluster.Entry) {
 // withStamp returns the attributes that a request sets. A change from another store also gets the
 // stamp of the first attribute.
 func (c *call) withStamp(set ...cluster.Attribute) []cluster.Attribute {
-	r, ok := c.source.(fromReplica)
+	r, ok := c.write.source.(fromReplica)
 	if !ok || r.stamp.Time.IsZero() {
 		return set
 	}
@@ -68,7 +68,7 @@ func (c *call) withStamp(set ...cluster.Attribute) []cluster.Attribute {
 // deleteOrReplicate is deleteEntry for the request of DeleteObject. If that request is the replica
 // of a delete marker, the marker is ordered like any other replica.
 func (c *call) deleteOrReplicate(ctx context.Context, r cluster.DeleteEntryRequest) (cluster.Deleted, error) {
-	from, ok := c.source.(fromReplica)
+	from, ok := c.write.source.(fromReplica)
 	if !ok || !addsPlainMarker(&r) {
 		return c.g.deleteEntry(ctx, r)
 	}
@@ -131,7 +131,7 @@ func (c *call) authorizeReplica(t *target) error {
 	if err != nil {
 		return err
 	}
-	c.source = from
+	c.write.source = from
 	return nil
 }
 

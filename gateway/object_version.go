@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ostor/gateway/changes"
+	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/internal/content"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
@@ -31,15 +32,15 @@ func (c *call) createPlanned(
 		Reserved: plan.reserved,
 	}
 	var copies []cluster.Note
-	r.Entry.ETag = c.source.etag(e.ETag)
-	r.Entry.Attrs, copies = c.source.annotate(c, e)
+	r.Entry.ETag = c.write.source.etag(e.ETag)
+	r.Entry.Attrs, copies = c.write.source.annotate(c, e)
 	r.Notes = append(r.Notes, copies...)
 	if err := c.followOwner(&r.Entry); err != nil {
 		return cluster.Entry{}, err
 	}
 	created, err := c.g.content.Create(ctx, to, r, kept)
 	if err != nil {
-		return c.source.repeated(ctx, c, to.Names, e.Size, r.Entry.ETag, nameLock(err))
+		return c.write.source.repeated(ctx, c, to.Names, e.Size, r.Entry.ETag, nameLock(err))
 	}
 	c.g.report(r.Notes, r.Bucket, c.key)
 	return created, nil
@@ -70,6 +71,12 @@ func (c *call) writeCondition() (cluster.Condition, error) {
 		return cluster.Condition{}, nil
 	}
 	return c.parseWriteCondition()
+}
+
+// writeState describes what a request writes, beyond its headers and its body.
+type writeState struct {
+	source    versionSource
+	addressed []bucketconf.Addressee // the grantees that the request names by e-mail address
 }
 
 // versionSource is where the versions that a request writes come from: from its client, from
@@ -108,7 +115,7 @@ func (fromClient) repeated(_ context.Context, _ *call, _ cluster.Keys, _ int64, 
 }
 
 func (c *call) isImport() bool {
-	_, ok := c.source.(*fromImport)
+	_, ok := c.write.source.(*fromImport)
 	return ok
 }
 
@@ -118,11 +125,11 @@ func (c *call) isReplica() bool {
 }
 
 // hasOriginal reports whether the request is a replica or an import.
-func (c *call) hasOriginal() bool { return c.source != nil && c.source != fromClient{} }
+func (c *call) hasOriginal() bool { return c.write.source != nil && c.write.source != fromClient{} }
 
 // modified returns the time of the version that the request writes.
 func (c *call) modified() time.Time {
-	if t := c.source.written(); !t.IsZero() {
+	if t := c.write.source.written(); !t.IsZero() {
 		return t
 	}
 	return c.g.modified()

@@ -22,7 +22,7 @@ const maxAddressees = 2 * acl.MaxGrants
 func (c *call) addressees(grants acl.ACL, former []cluster.Attribute) []byte {
 	old, _ := bucketconf.DecodeAddressees(attr(former, cluster.AttrAddressees)) // a new ACL replaces damage
 	var kept []bucketconf.Addressee
-	for _, a := range slices.Concat(c.addressed, old) {
+	for _, a := range slices.Concat(c.write.addressed, old) {
 		grantee := acl.Grantee{Kind: acl.User, User: uint64(a.Grantee)}
 		granted := slices.ContainsFunc(grants, func(g acl.Grant) bool { return g.Grantee == grantee })
 		if granted && len(kept) < maxAddressees && !slices.Contains(kept, a) {

@@ -158,8 +158,8 @@ func (c *call) grantee(n acl.Named) (acl.Grantee, error) {
 		return acl.Grantee{}, err
 	case u.Owner == 0:
 		a := bucketconf.Addressee{Grantee: id, NamedBy: c.who.user}
-		if n.ID == "" && !c.who.anonymous && !slices.Contains(c.addressed, a) {
-			c.addressed = append(c.addressed, a)
+		if n.ID == "" && !c.who.anonymous && !slices.Contains(c.write.addressed, a) {
+			c.write.addressed = append(c.write.addressed, a)
 		}
 		return acl.Grantee{Kind: acl.User, User: uint64(id)}, nil
 	case n.ID == "": // strangers must not learn that an IAM user has this address

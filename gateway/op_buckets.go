@@ -79,7 +79,7 @@ func (g *Gateway) storeNewBucket(c *call, b cluster.Bucket) error {
 	if fault.KindOf(err) == fault.Exists {
 		return g.createAgain(&b, &existing)
 	}
-	if err == nil && c.held.KeptWaiting() {
+	if err == nil && c.admission.held.KeptWaiting() {
 		return g.checkOwner(ctx, existing)
 	}
 	return err

@@ -78,7 +78,7 @@ func (g *Gateway) storeBucket(c *call, change func(b *cluster.Bucket) error) err
 		unlock()
 		giveBack, err := g.bucketLocks.lock(c.r.Context(), c.bkt.ID)
 		if err == nil {
-			unlock = c.held.Lend(giveBack)
+			unlock = c.admission.held.Lend(giveBack)
 		}
 		return err
 	}
@@ -108,7 +108,7 @@ func (g *Gateway) storeBucket(c *call, change func(b *cluster.Bucket) error) err
 		if try == updateTries {
 			return fault.Wrap(fault.Exists, err, "bucket %s is being changed by others", c.bucket) // OperationAborted
 		}
-		if c.held.IsAside() {
+		if c.admission.held.IsAside() {
 			if err := lock(); err != nil {
 				return err
 			}

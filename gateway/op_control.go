@@ -103,7 +103,7 @@ func (c *call) failControl(e *s3.Error, err error) {
 	case e == s3.ErrAccessDenied && c.sig != nil && c.bkt != nil:
 		e = c.notAuthorized(c.op.needs.Name)
 	}
-	c.failure = e.Code
+	c.result.code = e.Code
 	doc := s3.ErrorReply{Code: e.Code, Message: e.Message, Details: s3.DetailsOf(err), RequestID: c.id,
 		HostID: c.g.ids.host}
 	_ = c.replyXMLStatus(e.Status, doc.WriteControl)

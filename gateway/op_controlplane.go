@@ -30,7 +30,8 @@ var (
 			if minioapi.IsTrace(c.r) {
 				return g.traceForMinIO(c)
 			}
-			return g.plane.AnswerMinIO(c.planeRequest(), minioapi.Request{Permit: &c.permit, Usage: c.usageByBucket})
+			request := minioapi.Request{Permit: &c.admission.permit, Usage: c.usageByBucket}
+			return g.plane.AnswerMinIO(c.planeRequest(), request)
 		}}
 	management = &operation{name: "Management", request: "/-/admin/", record: noRecord, noCORS: true,
 		handle: func(g *Gateway, c *call) error {
@@ -88,8 +89,8 @@ func (g *Gateway) serveManagement(w http.ResponseWriter, r *http.Request) {
 func (c *call) noteManagementFailure(err error) {
 	e := errorFor(err)
 	if e.Status == http.StatusForbidden {
-		c.failure = e.Code
-		c.refused.err = err
+		c.result.code = e.Code
+		c.result.refused.err = err
 		return
 	}
 	c.g.logFailure(c, e, err)

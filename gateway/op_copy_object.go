@@ -91,7 +91,7 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 		if err := c.admitCopy(src, from, retag); err != nil {
 			return err
 		}
-		c.size = from.Size
+		c.record.size = from.Size
 		e = c.entryOfCopy(&m, from, replace, retag)
 		c.copyHeaders(src, from, m.encryption)
 		var err error
@@ -228,7 +228,7 @@ func (c *call) copySource() (*copySource, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.copied = src
+	c.record.copied = src
 	if err := c.authorizeSource(src, version); err != nil {
 		return nil, err
 	}
@@ -340,7 +340,7 @@ func (p copyProgress) Begin() {
 func (p copyProgress) Add(n int, again bool) {
 	p.c.body.Progress.Add(n)
 	if !again {
-		p.c.held.Moved()
+		p.c.admission.held.Moved()
 	}
 }
 
@@ -384,7 +384,7 @@ func (g *Gateway) copyToPart(c *call) error {
 		if err := c.keepMemory(min(rng.Length, streamBytes)); err != nil {
 			return err
 		}
-		c.size = rng.Length
+		c.record.size = rng.Length
 		c.copyHeaders(src, e, how)
 		err := c.keepAlive(func() (err error) {
 			done, err = g.content.Copy(ctx, c.copyOf(src, e, to), rng, s3.ChecksumAlgorithm(checksum.Algorithm))

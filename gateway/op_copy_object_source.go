@@ -57,7 +57,7 @@ func (g *Gateway) copyAnyReading(c *call, copyFrom handler) error {
 		return first
 	}
 	header := c.header("X-Amz-Copy-Source")
-	source := c.copied
+	source := c.record.copied
 	for _, other := range otherReadings(header) {
 		c.r.Header.Set("X-Amz-Copy-Source", other)
 		if _, _, err := parseCopySource(other); err != nil || c.authorize() != nil {
@@ -68,13 +68,13 @@ func (g *Gateway) copyAnyReading(c *call, copyFrom handler) error {
 		}
 	}
 	c.r.Header.Set("X-Amz-Copy-Source", header)
-	c.copied = source
+	c.record.copied = source
 	return first
 }
 
 // lacksSource reports whether a copy has failed because its source is missing. Callers who may not
 // list the bucket or read that key are only told that access is denied.
 func (c *call) lacksSource(err error) bool {
-	return c.copied != nil && !c.copied.found &&
+	return c.record.copied != nil && !c.record.copied.found &&
 		(errors.Is(err, s3.ErrNoSuchKey) || errors.Is(err, s3.ErrNoSuchVersion) || errors.Is(err, s3.ErrAccessDenied))
 }

@@ -242,7 +242,7 @@ var varyOrigin = []string{"Origin"}
 
 // hideFromPages takes back what crossOrigin has allowed.
 func (c *call) hideFromPages() {
-	c.always = slices.DeleteFunc(c.always, func(h struct{ name, value string }) bool { return h.name == allowedOrigin })
+	c.headers.always = slices.DeleteFunc(c.headers.always, func(h replyHeader) bool { return h.name == allowedOrigin })
 	delete(c.w.Header(), allowedOrigin)
 }
 
@@ -252,7 +252,7 @@ const allowedOrigin = "Access-Control-Allow-Origin"
 // configuration names may use the credentials of the browser.
 func (c *call) allowOrigin(rule *s3.CORSRule, pattern, origin string) {
 	add := func(name, value string) {
-		c.always = append(c.always, struct{ name, value string }{name, value})
+		c.headers.always = append(c.headers.always, replyHeader{name, value})
 	}
 	if pattern == "*" {
 		add(allowedOrigin, "*")

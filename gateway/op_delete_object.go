@@ -15,7 +15,7 @@ import (
 // deleteObject answers DeleteObject. As in S3, deleting a missing object succeeds, unless the
 // request has a condition.
 func (g *Gateway) deleteObject(c *call) error {
-	if from, ok := c.source.(*fromImport); ok {
+	if from, ok := c.write.source.(*fromImport); ok {
 		return from.delete(c)
 	}
 	r := g.deleteRequest(c, c.key)

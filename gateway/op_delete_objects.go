@@ -43,8 +43,8 @@ func (g *Gateway) deleteObjects(c *call) error {
 		return err
 	}
 	err = c.keepAlive(func() error {
-		c.deleted = g.deleteAll(c, doc.Objects)
-		return c.bucketLimit.err
+		c.record.deleted = g.deleteAll(c, doc.Objects)
+		return c.limits.bucketErr
 	})
 	// The limit of the bucket lets no key be deleted. Clients repeat a request that has failed, but
 	// not its keys. Once they have the status 200, most of them look only at the errors of the
@@ -52,7 +52,7 @@ func (g *Gateway) deleteObjects(c *call) error {
 	if err != nil && !c.w.begun() {
 		return err
 	}
-	return c.replyXML(func(x *s3.XML) { s3.WriteDeleteResult(x, c.deleted, doc.Quiet) })
+	return c.replyXML(func(x *s3.XML) { s3.WriteDeleteResult(x, c.record.deleted, doc.Quiet) })
 }
 
 // deleteAll returns the result for each object.
@@ -103,7 +103,7 @@ func (g *Gateway) deleteOne(c *call, i int, o *s3.DeleteObject) s3.DeletedObject
 		}
 		out.Message = out.Err.Message
 		if out.Err.Status == http.StatusForbidden {
-			c.refused.addKey(i, err)
+			c.result.refused.addKey(i, err)
 		}
 		if out.Err.Status >= http.StatusInternalServerError && out.Err.Status != http.StatusNotImplemented &&
 			!errors.Is(err, s3.ErrSlowDown) {

@@ -91,7 +91,7 @@ func (c *call) deleteMarker(e *cluster.Entry, byVersion bool) error {
 
 // sendObject replies with one version of an object. data are the bytes of an embedded object.
 func (g *Gateway) sendObject(ctx context.Context, c *call, e *cluster.Entry, data []byte) error {
-	c.size = e.Size
+	c.record.size = e.Size
 	how, err := c.encryptionOf(c.bkt.ID, e, &objectkey.ObjectHeaders)
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ const maxListBuckets = 10000
 
 // listBuckets answers ListBuckets with the caller's buckets from all name servers, sorted by name.
 func (g *Gateway) listBuckets(c *call) error {
-	all, next, err := c.ownBuckets(c.decision.bucketScope())
+	all, next, err := c.ownBuckets(c.rights.decision.bucketScope())
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (c *call) selectBuckets(r cluster.ListBucketsRequest, scope bucketScope) (
 		}
 		switch ended := !page.More || len(page.Buckets) == 0; {
 		case ended && seesNone:
-			return nil, "", c.refuseAccount(c.op.needs, c.decision.why.Identity)
+			return nil, "", c.refuseAccount(c.op.needs, c.rights.decision.why.Identity)
 		case ended:
 			return all, "", nil
 		case len(all) == limit:
@@ -132,7 +132,7 @@ func (g *Gateway) bucketsOfAccount(ctx context.Context, r cluster.ListBucketsReq
 // getUsage answers GetUsage, an operation of Ceph, with what the caller's buckets store. Its
 // parameters are the same as in ListBuckets. Buckets that the caller may not list have no sizes.
 func (g *Gateway) getUsage(c *call) error {
-	scope := c.decision.bucketScope()
+	scope := c.rights.decision.bucketScope()
 	all, next, err := c.ownBuckets(scope)
 	if err != nil {
 		return err

@@ -63,9 +63,9 @@ func (c *call) detailsOfPage(entries []*cluster.Entry) (listedDetails, error) {
 			return nil, err
 		}
 		// Others get a turn, and so the policies may take their time again.
-		c.permit.Pause()
-		c.permit.Resume()
-		c.policyWork.Store(0)
+		c.admission.permit.Pause()
+		c.admission.permit.Resume()
+		c.rights.policyWork.Store(0)
 	}
 	return all, nil
 }

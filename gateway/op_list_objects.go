@@ -119,14 +119,14 @@ func (g *Gateway) listObjects(c *call) error {
 // shares the gateway with those of other tenants.
 func (c *call) listingBudget() listing.Budget {
 	begin := c.g.clock()
-	heldBefore, _ := c.held.Total()
+	heldBefore, _ := c.admission.held.Total()
 	return listing.Budget{
 		Spent: func() time.Duration {
 			// The wait for a name server that moves must not use up the time of the search.
-			held, _ := c.held.Total()
+			held, _ := c.admission.held.Total()
 			return c.g.clock().Sub(begin) - (held - heldBefore)
 		},
-		Yield: func() error { return c.slowWhenBusy(c.permit.Yield(c.r.Context())) },
+		Yield: func() error { return c.slowWhenBusy(c.admission.permit.Yield(c.r.Context())) },
 	}
 }
 

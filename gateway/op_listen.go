@@ -99,7 +99,7 @@ func newWatcher(c *call) (*watcher, error) {
 		return nil, invalidRequest("A presigned URL cannot watch, because the reply would outlast it.")
 	}
 	// Events show what a listing of the whole prefix shows.
-	c.assumed = map[string][]string{"s3:prefix": {c.query.get("prefix")}}
+	c.rights.assumed = map[string][]string{"s3:prefix": {c.query.get("prefix")}}
 	seconds, err := c.query.count("ping", 10, 60)
 	return &watcher{call: c, events: events, ping: time.Duration(max(seconds, 1)) * time.Second}, err
 }
@@ -128,7 +128,7 @@ func (w *watcher) begin(ctx context.Context) (err error) {
 
 // rest waits for the next round.
 func (w *watcher) rest(ctx context.Context) error {
-	w.permit.Leave()
+	w.admission.permit.Leave()
 	if err := w.flush(); err != nil {
 		return err
 	}
@@ -137,7 +137,8 @@ func (w *watcher) rest(ctx context.Context) error {
 		if err := pause.For(ctx, d); err != nil {
 			return err
 		}
-		if err := w.permit.Enter(ctx, w.g.admission.queue, w.sender(), fair.Reads); !errors.Is(err, fair.ErrBusy) {
+		err := w.admission.permit.Enter(ctx, w.g.admission.queue, w.sender(), fair.Reads)
+		if !errors.Is(err, fair.ErrBusy) {
 			return err
 		}
 	}
@@ -210,7 +211,7 @@ func (w *watcher) currentBuckets(ctx context.Context) (bucketNames, error) {
 
 // recheck returns an error when the caller's key has ended, or may not watch any more.
 func (w *watcher) recheck(ctx context.Context) error {
-	w.policyWork.Store(0)
+	w.rights.policyWork.Store(0)
 	if time.Since(w.checked) < recheckEvery {
 		return ctx.Err()
 	}

@@ -50,7 +50,7 @@ func (g *Gateway) createMultipartUpload(c *call) error {
 		Template: m.entry(c.key),
 	}
 	u.Template.Checksum = sum
-	u.Template.Attrs, _ = c.source.annotate(c, u.Template) // completeMultipartUpload makes the note
+	u.Template.Attrs, _ = c.write.source.annotate(c, u.Template) // completeMultipartUpload makes the note
 	if err := ns.CreateUpload(c.r.Context(), c.bkt.ID, u); err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 	if err != nil {
 		return c.namePart(ctx, ns, id, parts, err)
 	}
-	etag = c.source.etag(etag)
+	etag = c.write.source.etag(etag)
 	r := cluster.CompleteUploadRequest{
 		Bucket: c.bkt.ID, Versioning: c.bkt.Versioning, Key: c.key, ID: id, Parts: parts, Modified: c.modified(),
 		ETag: etag, Condition: cond, Notes: c.note(changes.ObjectCompleted, c.key),
@@ -161,7 +161,7 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 	case unmet != nil:
 		return unmet
 	default:
-		_, copies := c.source.annotate(c, u.Template)
+		_, copies := c.write.source.annotate(c, u.Template)
 		r.Notes = append(r.Notes, copies...)
 		if objectkey.ObjectHeaders.In(c.r.Header) { // it is not needed here, but must not be a wrong one
 			if _, err := c.encryptionOfUpload(&u); err != nil {
@@ -188,7 +188,7 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 		return err
 	})
 	if err != nil {
-		e, err = c.source.repeated(ctx, c, ns, -1, etag, nameLock(err))
+		e, err = c.write.source.repeated(ctx, c, ns, -1, etag, nameLock(err))
 		if err == nil {
 			_ = ns.AbortUpload(ctx, c.bkt.ID, c.key, id) // nobody needs it; it may have ended already
 		}
@@ -197,7 +197,7 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 		return c.namePart(ctx, ns, id, parts, missingKey(err, false))
 	}
 	g.report(r.Notes, r.Bucket, r.Key)
-	c.size = e.Size
+	c.record.size = e.Size
 	c.writtenVersion(&e)
 	c.completedHeaders(&e)
 	result := s3.CompleteResult{

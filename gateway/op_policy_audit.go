@@ -84,7 +84,7 @@ func (l *policyLog) admit(c *call) (done func(), err error) {
 		return nil, c.retryAfter(wait, errManyChanges)
 	}
 	wait := l.wait
-	if r := hold.Of(c.r.Context()); c.held.IsAside() && r != nil { // all that have woken come at once
+	if r := hold.Of(c.r.Context()); c.admission.held.IsAside() && r != nil { // all that have woken come at once
 		wait = max(wait, r.Limit(), noticeWait)
 	} else if r != nil {
 		wait = max(wait, noticeWait)
@@ -93,7 +93,7 @@ func (l *policyLog) admit(c *call) (done func(), err error) {
 	defer timer.Stop()
 	select {
 	case l.semaphore <- struct{}{}:
-		return c.held.Lend(func() { <-l.semaphore }), nil
+		return c.admission.held.Lend(func() { <-l.semaphore }), nil
 	case <-timer.C:
 		return nil, errAuditBusy // not retryAfter: no limit of the user refuses it
 	case <-c.r.Context().Done():

@@ -15,7 +15,7 @@ func TestFullAuditQueueBlamesNoUser(t *testing.T) {
 	}
 	c := &call{g: &Gateway{clock: time.Now}, r: httptest.NewRequest("PUT", "/box?policy", nil)}
 	_, err := l.admit(c)
-	if c.limitWasReached() {
+	if c.limits.wereReached() {
 		t.Error("the metrics count the refusal as the client's error, and the log leaves it out")
 	}
 	if e := errorFor(err); e.Code != "SlowDown" || !strings.Contains(e.Message, "audit log") {

@@ -213,7 +213,7 @@ func formTags(doc string) (string, error) {
 // postObject answers PostObject. The fields success_action_redirect and success_action_status
 // select the reply.
 func (g *Gateway) postObject(c *call) error {
-	if c.opened == nil {
+	if c.body.opened == nil {
 		if err := c.openFile(); err != nil {
 			return err
 		}

@@ -77,6 +77,6 @@ func (c *call) storeFile(to content.Target, body *s3.Body) (content.Stored, erro
 	}
 	file := content.Unsized{File: c.form.large, Body: body, Likely: c.form.Size, Admit: c.admitFile}
 	kept, err := c.g.content.StreamUnsized(c.r.Context(), to, file)
-	c.size = body.Size()
+	c.record.size = body.Size()
 	return kept, err
 }

@@ -135,23 +135,15 @@ func (c *call) storeBody(to content.Target, body *s3.Body) (content.Stored, erro
 	to.ETag.Prepare(body)
 	ctx := c.r.Context()
 	store := c.g.content
-	c.size = body.Size()
+	c.record.size = body.Size()
 	if body.Size() > content.SmallBytes {
 		defer store.HashApart(body, body.Size())()
 		before := c.body.Bytes
 		return store.Stream(ctx, to, body.Size(), body, func() bool { return c.body.Bytes == before })
 	}
-	if c.release == nil {
-		if err := c.keepMemory(content.BufferBytes(body.Size())); err != nil {
-			return content.Stored{}, err
-		}
-		buf, release := content.Buffer(body.Size())
-		c.release = release
-		var err error
-		c.small, err = body.ReadAll(buf)
-		if err != nil {
-			return content.Stored{}, err
-		}
+	small, err := c.readSmall(body)
+	if err != nil {
+		return content.Stored{}, err
 	}
-	return store.Put(ctx, to, c.small)
+	return store.Put(ctx, to, small)
 }

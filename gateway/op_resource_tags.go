@@ -112,7 +112,7 @@ func (c *call) admitControl(same access.Action) error {
 	cond := c.conditionsOf(&t, c.op.needs)
 	r := c.accessRequest(&t, same)
 	r.Condition = cond.values
-	r.Work = &c.policyWork
+	r.Work = &c.rights.policyWork
 	if r.Caller.Identity != nil {
 		if d, why := r.AskIdentity(); byStatement(d, why) && cond.err == nil {
 			return c.refuseAs(c.notAuthorized(same.Name), &t, same, refusedByIdentity(why))
@@ -186,7 +186,7 @@ func (c *call) bucketDocument() (*s3.CreateBucketConfiguration, error) {
 		return nil, err
 	}
 	conf := new(s3.CreateBucketConfiguration)
-	if len(c.document) == 0 {
+	if len(c.body.document) == 0 {
 		return conf, nil
 	}
 	return conf, c.readDocument(maxSmallXML, conf)

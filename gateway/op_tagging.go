@@ -65,14 +65,14 @@ func (c *call) readTags(limit int) (*s3.Tagging, error) {
 
 // documentTags returns the tags in the document of PutObjectTagging. It can be called again.
 func (c *call) documentTags() ([]s3.Tag, error) {
-	if c.tagging == nil {
+	if c.body.tagging == nil {
 		doc, err := c.readTags(s3.MaxObjectTags)
 		if err != nil {
 			return nil, err
 		}
-		c.tagging = doc
+		c.body.tagging = doc
 	}
-	return c.tagging.TagSet.Tags, nil
+	return c.body.tagging.TagSet.Tags, nil
 }
 
 // updateEntry sets an attribute of the version that the request names. event is the name of the S3

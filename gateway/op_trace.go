@@ -33,7 +33,7 @@ func (g *Gateway) traceForMinIO(c *call) error {
 	if err != nil {
 		return t.end(err)
 	}
-	c.permit.Leave()
+	c.admission.permit.Leave()
 	defer requests.EndWatch(ctx, t.query.Watch, t.ask)
 	for err == nil {
 		err = t.round(ctx)

@@ -119,7 +119,7 @@ func (g *Gateway) getPage(c *call, index string) error {
 // getErrorDocument sends the error document of a website for err, whose S3 error is e.
 func (g *Gateway) getErrorDocument(c *call, key string, e *s3.Error, err error) error {
 	asked := c.key
-	c.refused.err = err
+	c.result.refused.err = err
 	second := g.sendPublic(c, key, page{failed: e})
 	if second == nil || c.w.begun() {
 		return second
@@ -143,12 +143,12 @@ func (g *Gateway) sendPublic(c *call, key string, p page) error {
 	}
 	t := c.target()
 	var err error
-	c.decision, err = c.decide(&t, readObject)
+	c.rights.decision, err = c.decide(&t, readObject)
 	if err != nil {
 		return err
 	}
-	if c.decision.Effect == access.Denied {
-		return c.refuse(&t, readObject, c.decision)
+	if c.rights.decision.Effect == access.Denied {
+		return c.refuse(&t, readObject, c.rights.decision)
 	}
 	if err := c.limitRates(); err != nil {
 		return err
@@ -172,7 +172,7 @@ func (g *Gateway) sendPage(ctx context.Context, c *call, p *page, e *cluster.Ent
 	if err != nil {
 		return err
 	}
-	c.failure = failed.Code
+	c.result.code = failed.Code
 	c.errorCode(failed)
 	c.objectHeaders(e)
 	c.encryptionHeaders(how)

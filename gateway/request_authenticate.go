@@ -17,6 +17,18 @@ import (
 	"ostor/internal/cluster"
 )
 
+// senderState is what authentication has found out about a request.
+type senderState struct {
+	who      principal
+	sig      *s3.Signature // nil for an anonymous request, and for a request of a service
+	keyWatch keyWatch
+
+	// A form has its signature in its fields, so it is read before authentication. Each is nil for
+	// other requests.
+	form *postForm          // of PostObject
+	sts  *controlplane.Form // of STS or IAM
+}
+
 // principal is who sent a request.
 type principal struct {
 	user      cluster.UserID // the account; 0 when anonymous
@@ -116,7 +128,7 @@ func (c *call) verifySignature() error {
 }
 
 // knowsSender reports whether the request is known to come from a user or from a service.
-func (c *call) knowsSender() bool { return c.sig != nil || c.who.service != nil }
+func (s *senderState) knowsSender() bool { return s.sig != nil || s.who.service != nil }
 
 // authenticateSTS finds out who signed a form, and for which service.
 func (c *call) authenticateSTS() (err error) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"sync/atomic"
 
 	"ostor/gateway/access"
 	"ostor/gateway/acl"
@@ -17,6 +18,15 @@ import (
 
 // Package access decides who may do what. The functions here collect the facts for its decisions,
 // and turn a refusal into an S3 error.
+
+// rightsState is what authorisation knows about one request.
+type rightsState struct {
+	decision decision // about the operation itself
+	// assumed has values of condition keys that replace the values of the request, for example
+	// because the request watches, or is only explained.
+	assumed    map[string][]string
+	policyWork atomic.Int64 // what the policies have cost so far: see maxPolicyWork
+}
 
 // target is the bucket or object that a decision is about.
 type target struct {
@@ -83,12 +93,12 @@ func (c *call) decide(t *target, a access.Action) (decision, error) {
 	if err := c.readTagsFor(&r); err != nil {
 		return decision{}, err
 	}
-	if c.policyWork.Load() > maxPolicyWork {
+	if c.rights.policyWork.Load() > maxPolicyWork {
 		return decision{}, errPolicyWork
 	}
 	cond := c.conditionsOf(t, a)
 	r.Condition = cond.values
-	r.Work = &c.policyWork
+	r.Work = &c.rights.policyWork
 	d := cond.decide(&r)
 	if cond.usedAddress && c.sentByPage(t) {
 		cond.stranger = true
@@ -135,7 +145,7 @@ func (c *call) decideAsNullVersion(t target, allowed decision) (decision, error)
 	cond := c.conditionsOf(&t, deleteKey)
 	r := c.accessRequest(&t, deleteKey)
 	r.Condition = cond.values
-	r.Work = &c.policyWork
+	r.Work = &c.rights.policyWork
 	r.Caller.Identity = nil
 	if d := cond.decide(&r); d.Rule == access.PolicyDenies {
 		return d, cond.err
@@ -242,7 +252,7 @@ func (c *call) ownBucket(name string, a access.Action) *conditions {
 func (f *conditions) askAccount(a access.Action) (policy.Decision, policy.Reason, error) {
 	user, owner := f.c.who.caller().PolicyIDs()
 	d, why := f.c.who.identity.Decide(&policy.Request{User: user, Owner: owner, Action: a.Name,
-		Resource: f.bucket.Name, Condition: f.values, Work: &f.c.policyWork})
+		Resource: f.bucket.Name, Condition: f.values, Work: &f.c.rights.policyWork})
 	return d, why, f.err
 }
 
@@ -257,9 +267,9 @@ func (c *call) authorizeBucketList() error {
 		return c.refuseAccount(c.op.needs, why)
 	}
 	if d != policy.Allow {
-		c.decision.Decision = access.Decision{Effect: access.Denied, Rule: access.ImplicitDeny}
+		c.rights.decision.Decision = access.Decision{Effect: access.Denied, Rule: access.ImplicitDeny}
 	}
-	c.decision.why.Identity = why
+	c.rights.decision.why.Identity = why
 	return err
 }
 
@@ -288,7 +298,7 @@ func (c *call) seesBucket(name string) (bool, error) {
 		if d, _, err := top.askAccount(a); d == policy.Allow || err != nil {
 			return err == nil, err
 		}
-		if c.policyWork.Load() > maxPolicyWork {
+		if c.rights.policyWork.Load() > maxPolicyWork {
 			return false, errPolicyWork
 		}
 	}
@@ -300,7 +310,7 @@ func (c *call) listsBucket(name string) (bool, error) {
 	whole := c.ownBucket(name, listKeys)
 	whole.assumed = map[string][]string{"s3:prefix": {""}}
 	d, _, err := whole.askAccount(listKeys)
-	if err == nil && c.policyWork.Load() > maxPolicyWork {
+	if err == nil && c.rights.policyWork.Load() > maxPolicyWork {
 		err = errPolicyWork
 	}
 	return d == policy.Allow, err
@@ -327,12 +337,12 @@ func (c *call) authorize() error {
 		return nil // sendPublic decides about each object
 	}
 	t := c.target()
-	c.decision, err = c.decide(&t, c.op.needs)
+	c.rights.decision, err = c.decide(&t, c.op.needs)
 	if err != nil {
 		return err
 	}
-	if c.decision.Effect == access.Denied {
-		return c.refuse(&t, c.op.needs, c.decision)
+	if c.rights.decision.Effect == access.Denied {
+		return c.refuse(&t, c.op.needs, c.rights.decision)
 	}
 	if c.r.Method != http.MethodGet && c.r.Header[s3.ReplicaHeader] != nil {
 		if err := c.authorizeReplica(&t); err != nil {
@@ -497,7 +507,7 @@ func (c *call) authorizeTagCopy(src *copySource, e *cluster.Entry) error {
 // checkEntry finishes the decision about the request when the object decides.
 func (c *call) checkEntry(e *cluster.Entry) error {
 	t := c.target()
-	if err := c.checkObject(&t, c.op.needs, c.decision, e); err != nil {
+	if err := c.checkObject(&t, c.op.needs, c.rights.decision, e); err != nil {
 		return err
 	}
 	return c.limitBucket()
@@ -535,7 +545,7 @@ func (c *call) decideObject(t *target, a access.Action, d decision, e *cluster.E
 // checkUpload finishes the decision about the request when the upload decides. An upload that does
 // not exist is AccessDenied too, so that ids cannot be guessed.
 func (c *call) checkUpload(ctx context.Context, ns cluster.Keys, id cluster.UploadID) error {
-	if c.decision.Effect != access.AskUpload {
+	if c.rights.decision.Effect != access.AskUpload {
 		return nil
 	}
 	u, err := ns.GetUpload(ctx, c.bkt.ID, c.key, id)
@@ -578,7 +588,7 @@ func (c *call) hideMissing(t *target, err error) error {
 		return derr
 	}
 	if d.Effect != access.Allowed {
-		c.errorHeaders = nil // they describe the delete marker
+		c.headers.onError = nil // they describe the delete marker
 		return c.refuseMissing(t, d)
 	}
 	return err

@@ -23,7 +23,7 @@ func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explana
 		return admin.Explanation{}, err
 	}
 	bucket, key, assumed := askedAbout(q, action)
-	c := &call{g: g, bucket: bucket, key: key, assumed: assumed}
+	c := &call{g: g, bucket: bucket, key: key, rights: rightsState{assumed: assumed}}
 	c.r = (&http.Request{Method: http.MethodGet, URL: &url.URL{}, Header: http.Header{}}).WithContext(ctx)
 	if q.User == 0 {
 		c.who.anonymous = true

@@ -46,7 +46,7 @@ type conditions struct {
 
 // conditionsOf returns the condition keys of an action on a target.
 func (c *call) conditionsOf(t *target, a access.Action) *conditions {
-	return &conditions{target: *t, c: c, action: a.NameFor(t.versioned), assumed: c.assumed}
+	return &conditions{target: *t, c: c, action: a.NameFor(t.versioned), assumed: c.rights.assumed}
 }
 
 // strangersAddress is in no network that a policy trusts, except in networks that contain
@@ -328,8 +328,8 @@ func (f *conditions) requestTag(key string) []string {
 		f.err = cmp.Or(f.err, err)
 	case !f.c.op.hasTagsInBody():
 		tags, err = f.c.parseTagging(f.writeHeader("X-Amz-Tagging"))
-	case f.c.tagging != nil: // readTagsFor has read the document, unless the policy allows the caller nothing
-		tags = f.c.tagging.TagSet.Tags
+	case f.c.body.tagging != nil: // readTagsFor has read the document, unless the policy allows the caller nothing
+		tags = f.c.body.tagging.TagSet.Tags
 	}
 	if err != nil { // the handler refuses bad tags
 		return nil

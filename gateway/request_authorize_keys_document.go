@@ -103,8 +103,8 @@ func (f *conditions) peek(doc s3.Document) {
 		return
 	}
 	f.err = c.keepDocument()
-	if f.err == nil && len(c.document) > 0 { // the handler refuses an empty one
-		f.err = s3.DecodeXML(bytes.NewReader(c.document), maxSmallXML, doc)
+	if f.err == nil && len(c.body.document) > 0 { // the handler refuses an empty one
+		f.err = s3.DecodeXML(bytes.NewReader(c.body.document), maxSmallXML, doc)
 	}
 }
 

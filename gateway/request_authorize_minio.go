@@ -21,7 +21,7 @@ func (c *call) isOfMinIO() bool {
 }
 
 // assumeGrants tells the decisions that follow that the request's ACL grants something to others.
-func (c *call) assumeGrants() { c.assumed = map[string][]string{policy.GrantsKey: {"true"}} }
+func (c *call) assumeGrants() { c.rights.assumed = map[string][]string{policy.GrantsKey: {"true"}} }
 
 // authorizeUploadACL authorizes an upload's ACL that grants something to others, or drops the ACL.
 func (c *call) authorizeUploadACL(t *target) error {

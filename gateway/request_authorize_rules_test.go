@@ -224,15 +224,15 @@ func TestAuthorize(t *testing.T) {
 			attrs: []cluster.Attribute{fromHome, noACLs}, headers: "Origin: http://evil.example"},
 	} {
 		c := callFor(t, g, tc.operation, tc.who, tc.headers, tc.attrs...)
-		c.policyWork.Store(tc.work)
+		c.rights.policyWork.Store(tc.work)
 		g.settings.defaultCORS = func() bool { return !tc.noCORS }
 		if err := c.authorize(); !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
 		}
-		if asks := c.decision.Effect == access.AskObject; asks != tc.asks {
+		if asks := c.rights.decision.Effect == access.AskObject; asks != tc.asks {
 			t.Errorf("%s: the object must decide: %v", tc.name, asks)
 		}
-		if charged := slices.Contains(c.values, "requester"); charged != tc.charged {
+		if charged := slices.Contains(c.headers.values, "requester"); charged != tc.charged {
 			t.Errorf("%s: the requester pays: %v", tc.name, charged)
 		}
 	}
@@ -280,7 +280,7 @@ func TestAuthorizeKey(t *testing.T) {
 			t.Fatalf("%s: %v", tc.name, err)
 		}
 		c.r.Header.Set("User-Agent", "looked at again")
-		c.policyWork.Store(tc.work)
+		c.rights.policyWork.Store(tc.work)
 		if err := c.authorizeKey(&s3.DeleteObject{Key: "key", VersionID: tc.version}); !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
 		}
@@ -327,7 +327,7 @@ func TestAuthorizeSource(t *testing.T) {
 	} {
 		attrs := append([]cluster.Attribute{public, noACLs}, tc.attrs...)
 		c := callFor(t, g, "CopyObject", tc.who, tc.headers, attrs...)
-		c.policyWork.Store(tc.work)
+		c.rights.policyWork.Store(tc.work)
 		if err := c.authorizeSource(&copySource{bucket: "box", key: tc.key}, ""); !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
 		}
@@ -501,8 +501,8 @@ func TestLateDecisions(t *testing.T) {
 	} {
 		c := callFor(t, g, "GetObject", principal{user: tc.user}, "")
 		c.settings = &defaultSettings
-		c.decision.Effect = tc.effect
-		c.bucketLimit.once.Do(func() { c.bucketLimit.err = s3.ErrSlowDown })
+		c.rights.decision.Effect = tc.effect
+		c.limits.bucketOnce.Do(func() { c.limits.bucketErr = s3.ErrSlowDown })
 		if err := tc.check(c); !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
 		}
@@ -524,15 +524,15 @@ func TestHideMissing(t *testing.T) {
 			c.errorHeader("x-amz-delete-marker", "true")
 			target := c.target()
 			err := c.hideMissing(&target, missing)
-			if !errors.Is(err, want) || (c.errorHeaders == nil) != errors.Is(want, errHidden) {
-				t.Errorf("user %d: %v becomes %v with the headers %v", user, missing, err, c.errorHeaders)
+			if !errors.Is(err, want) || (c.headers.onError == nil) != errors.Is(want, errHidden) {
+				t.Errorf("user %d: %v becomes %v with the headers %v", user, missing, err, c.headers.onError)
 			}
 		}
 	}
 	c := callFor(t, g, "GetObject", principal{user: 1, identity: identityOf(t,
 		`{"Effect":"Allow","Action":"*","Resource":"*"}`)}, "")
 	c.settings = &defaultSettings
-	c.policyWork.Store(maxPolicyWork + 1)
+	c.rights.policyWork.Store(maxPolicyWork + 1)
 	if err := c.hideOwnMissing(s3.ErrNoSuchKey); !errors.Is(err, s3.ErrSlowDown) {
 		t.Errorf("without a decision: %v", err)
 	}

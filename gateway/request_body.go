@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 
+	"ostor/gateway/internal/conn"
 	"ostor/gateway/internal/content"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
@@ -14,11 +15,30 @@ import (
 // thousand parts have their own bounds.
 const maxSmallXML = 64 << 10
 
+// bodyState is the body of one request. It can be read only once, so the state keeps what policies
+// and the handler both need, or what a second attempt needs again.
+type bodyState struct {
+	conn.Body // as the client sends it
+
+	opened   *s3.Body    // nil until openBody is called
+	document []byte      // nil until keepDocument has read it
+	tagging  *s3.Tagging // of PutObjectTagging; nil until documentTags has decoded it
+	small    []byte      // the verified content of a small object, in a pooled buffer: readSmall
+	release  func()      // gives that buffer back; nil without one
+}
+
+// freeBuffer gives the buffer of a small body back, at the end of the request.
+func (b *bodyState) freeBuffer() {
+	if b.release != nil {
+		b.release()
+	}
+}
+
 // openBody returns the body of the request. It verifies length, digests and signatures while it is
 // read, and allows at most maxBytes of content. A second call returns the same body.
 func (c *call) openBody(maxBytes int64) (*s3.Body, error) {
-	if c.opened != nil {
-		return c.opened, nil
+	if c.body.opened != nil {
+		return c.body.opened, nil
 	}
 	if err := c.gatherUnsized(); err != nil {
 		return nil, err
@@ -35,7 +55,7 @@ func (c *call) openBody(maxBytes int64) (*s3.Body, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.opened = body
+	c.body.opened = body
 	return body, nil
 }
 
@@ -85,10 +105,24 @@ func (c *call) wholeBody(maxBytes int64) ([]byte, error) {
 	return body.ReadAll(make([]byte, body.Size()))
 }
 
+// readSmall reads and verifies the content of a small object. A second call returns the same bytes.
+func (c *call) readSmall(body *s3.Body) (_ []byte, err error) {
+	if c.body.release != nil {
+		return c.body.small, nil
+	}
+	if err := c.keepMemory(content.BufferBytes(body.Size())); err != nil {
+		return nil, err
+	}
+	buf, release := content.Buffer(body.Size())
+	c.body.release = release
+	c.body.small, err = body.ReadAll(buf)
+	return c.body.small, err
+}
+
 // readDocument verifies and decodes the XML body of a request.
 func (c *call) readDocument(maxBytes int64, v s3.Document) error {
-	if c.document != nil {
-		return s3.DecodeXML(bytes.NewReader(c.document), maxBytes, v)
+	if c.body.document != nil {
+		return s3.DecodeXML(bytes.NewReader(c.body.document), maxBytes, v)
 	}
 	body, err := c.openBody(maxBytes)
 	if err != nil {
@@ -100,8 +134,8 @@ func (c *call) readDocument(maxBytes int64, v s3.Document) error {
 // keepDocument reads a small document and keeps it for readDocument. So policies and the handler,
 // also in a second attempt, can decode it in any order.
 func (c *call) keepDocument() (err error) {
-	if c.document == nil {
-		c.document, err = c.wholeBody(maxSmallXML)
+	if c.body.document == nil {
+		c.body.document, err = c.wholeBody(maxSmallXML)
 	}
 	return err
 }

@@ -21,6 +21,13 @@ import (
 
 // This step finds the record of the request's bucket, and the name server of its key.
 
+// bucketState is the bucket of one request.
+type bucketState struct {
+	bkt      *cluster.Bucket  // not modified; nil for operations on the account
+	settings *access.Settings // of bkt
+	fresh    bool             // bkt was read from the name server for this request; other steps call currentBucket
+}
+
 // bucketCache keeps bucket records with their decoded access settings, so that a request for an
 // object does not ask two name servers.
 //

@@ -24,13 +24,13 @@ const (
 
 // keepMemory counts memory that needs no reservation, because the number of running requests bounds
 // it. It matters when the request is held, or has woken.
-func (c *call) keepMemory(bytes int64) error { return c.slowWhenBusy(c.held.Keep(bytes)) }
+func (c *call) keepMemory(bytes int64) error { return c.slowWhenBusy(c.admission.held.Keep(bytes)) }
 
 // keepPage is keepMemory for a listing of so many items.
 func (c *call) keepPage(items int) error { return c.keepMemory(int64(items) * rowBytes) }
 
 // optional returns the context for a call that the request can do without.
-func (c *call) optional() context.Context { return c.held.Without(c.r.Context()) }
+func (c *call) optional() context.Context { return c.admission.held.Without(c.r.Context()) }
 
 // chooseWaits decides before the authentication what is worth a wait.
 func (c *call) chooseWaits() {

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ostor/gateway/s3"
 	"ostor/gateway/traffic"
 	"ostor/internal/cluster"
 	"ostor/internal/observe/accesslog"
@@ -28,6 +29,15 @@ type recorder struct {
 	warnedFull  atomic.Int64      // time of the last warning about a full storage, in ns since 1970
 }
 
+// recordState has the facts about one request that are kept for the logs and traces.
+type recordState struct {
+	span    *trace.Span        // nil if the request is not traced
+	kmsTime atomic.Int64       // nanoseconds that the KMS has taken
+	size    int64              // of the object; -1 if it is unknown
+	copied  *copySource        // the source of a copy, which also its refusals name
+	deleted []s3.DeletedObject // the results of DeleteObjects
+}
+
 // statusClientGone is the status in logs and metrics when the client left before the reply was
 // complete.
 const statusClientGone = 499
@@ -43,7 +53,7 @@ func (g *Gateway) finish(c *call, start time.Time) {
 	if !c.body.End.IsZero() {
 		received = c.body.End
 	}
-	status := cmp.Or(c.outcome, w.status)
+	status := cmp.Or(c.result.status, w.status)
 	if status == 0 {
 		status = http.StatusInternalServerError
 	}
@@ -52,7 +62,7 @@ func (g *Gateway) finish(c *call, start time.Time) {
 		status = min(status, statusClientGone) // not counted as an error of the server
 	}
 	observed := status
-	if c.limitWasReached() {
+	if c.limits.wereReached() {
 		observed = http.StatusTooManyRequests // the server has no problem
 	}
 	turnAround := max(replied.Sub(received), 0)
@@ -71,11 +81,11 @@ func (g *Gateway) finish(c *call, start time.Time) {
 			g.accounts.Used(key)
 		}
 	}
-	if c.span != nil {
+	if c.record.span != nil {
 		c.endSpan(status)
 	}
 	g.recordRequest(c, start, replied, status)
-	if src := c.copied; src != nil && isLogged(src.target.bucket) {
+	if src := c.record.copied; src != nil && isLogged(src.target.bucket) {
 		g.logCopySource(c, src, start, status)
 	}
 	if b := c.knownBucket(); isLogged(b) {

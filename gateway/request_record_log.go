@@ -21,7 +21,7 @@ func (g *Gateway) logAccess(c *call, e *accesslog.Entry) {
 	case c.who.anonymous:
 		e.Signer = usageAnonymous
 	}
-	e.Code, e.Refused, e.TraceID = c.failure, c.refused.keys, c.span.ID()
+	e.Code, e.Refused, e.TraceID = c.result.code, c.result.refused.keys, c.record.span.ID()
 	if g.recorder.accessLines != nil {
 		g.recorder.accessLines.Add(e)
 	}
@@ -42,7 +42,7 @@ func truncated(s string, max int) string {
 // OpenTelemetry. There is no URL, because it can have a signature, and no key, because customers
 // put personal data there. The access log has the key under the same request id.
 func (c *call) endSpan(status int) {
-	s := c.span
+	s := c.record.span
 	s.Rename(c.op.String())
 	s.Text("http.request.method", truncated(c.r.Method, 16))
 	route := "/"
@@ -61,8 +61,8 @@ func (c *call) endSpan(status int) {
 	if n := s.Dropped(); n > 0 {
 		s.Number("ostor.dropped_steps", n)
 	}
-	if c.failure != "" {
-		s.Text("error.type", c.failure)
+	if c.result.code != "" {
+		s.Text("error.type", c.result.code)
 	}
 	if status >= http.StatusInternalServerError {
 		s.Fail()
@@ -72,8 +72,8 @@ func (c *call) endSpan(status int) {
 
 // withTrace returns log. If the request is traced, its records have the id of the trace.
 func (c *call) withTrace(log *slog.Logger) *slog.Logger {
-	if c.span == nil {
+	if c.record.span == nil {
 		return log
 	}
-	return log.With(logkey.Trace, c.span.ID())
+	return log.With(logkey.Trace, c.record.span.ID())
 }

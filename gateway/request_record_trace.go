@@ -23,7 +23,8 @@ import (
 // trace if it has failed, was slow, or somebody watches. Otherwise it costs one look at the clock.
 func (g *Gateway) recordRequest(c *call, start, replied time.Time, status int) {
 	took := time.Since(start)
-	failed := status >= http.StatusBadRequest || c.failure != "" && status != http.StatusNotModified || c.wasRefused()
+	hasError := c.result.code != "" && status != http.StatusNotModified
+	failed := status >= http.StatusBadRequest || hasError || c.wasRefused()
 	watched := c.isWatcher() && (status < http.StatusBadRequest || status == statusClientGone)
 	traced := g.recorder.requests != nil && !watched &&
 		(failed || took >= requests.Slow || g.recorder.requests.IsWatched())
@@ -40,8 +41,8 @@ func (g *Gateway) recordRequest(c *call, start, replied time.Time, status int) {
 		e.Lists = true
 	}
 	e.Lasting = !failed && c.outlastsKey()
-	if c.copied != nil {
-		e.Source = c.copied.bucket + "/" + c.copied.key
+	if c.record.copied != nil {
+		e.Source = c.record.copied.bucket + "/" + c.record.copied.key
 	}
 	if traced {
 		r := e.Request
@@ -102,7 +103,7 @@ func (c *call) tracedSender() requests.Sender {
 	case c.who.anonymous:
 		return requests.Sender{}
 	}
-	if k, ok := errors.AsType[*keyRefusal](c.refused.err); ok {
+	if k, ok := errors.AsType[*keyRefusal](c.result.refused.err); ok {
 		return k.sender
 	}
 	if key := c.namedKey(); key != "" { // the request has ended before anybody looked for its key
@@ -125,15 +126,15 @@ func senderOf(who *s3.Credential) requests.Sender {
 // describeFailure adds the error of a request, and what the gateway knows about its cause.
 func (c *call) describeFailure(r *requests.Request) {
 	switch {
-	case c.failure == "" && r.Status == statusClientGone:
+	case c.result.code == "" && r.Status == statusClientGone:
 		r.Message = "The client closed the connection before the reply was complete."
 		return
-	case c.failure == "" && r.Status >= http.StatusBadRequest: // the management API has sent its own error
+	case c.result.code == "" && r.Status >= http.StatusBadRequest: // the management API has sent its own error
 		return
-	case c.failure == "":
-		r.SetRefusedKeys(c.refused.keys)
+	case c.result.code == "":
+		r.SetRefusedKeys(c.result.refused.keys)
 	default:
-		cause := c.refused.err
+		cause := c.result.refused.err
 		e := errorFor(cause)
 		r.Code = e.Code
 		r.Message = e.Message
@@ -158,9 +159,9 @@ func (c *call) describeFailure(r *requests.Request) {
 // spent returns where the time of a request went. The gateway measures the waits, and the rest is
 // the work of the servers.
 func (c *call) spent(took time.Duration) requests.Spent {
-	s := requests.Spent{Queue: c.permit.Waited(), Keys: time.Duration(c.kmsTime.Load())}
+	s := requests.Spent{Queue: c.admission.permit.Waited(), Keys: time.Duration(c.record.kmsTime.Load())}
 	var service uint64
-	s.Held, service = c.held.Total()
+	s.Held, service = c.admission.held.Total()
 	if s.Held > 0 {
 		s.HeldFor = serviceName(cluster.ServiceID(service))
 	}

@@ -52,14 +52,14 @@ func (r *refused) addKey(i int, err error) {
 }
 
 // wasRefused reports whether a DeleteObjects has refused some of its keys.
-func (c *call) wasRefused() bool { return c.refused.keys > 0 }
+func (c *call) wasRefused() bool { return c.result.refused.keys > 0 }
 
 // explanation tells why a request failed. It calls no server and evaluates no policy.
 func (c *call) explanation() (x explained) {
-	err, t := c.refused.err, c.target()
+	err, t := c.result.refused.err, c.target()
 	if err == nil && c.wasRefused() {
-		first := &c.deleted[c.refused.first]
-		err, t, x.keys = c.refused.keyErr, c.targetKey(first.Key, first.VersionID), c.refused.keys
+		first := &c.record.deleted[c.result.refused.first]
+		err, t, x.keys = c.result.refused.keyErr, c.targetKey(first.Key, first.VersionID), c.result.refused.keys
 	}
 	if c.op != nil && c.op.needs.Name != "" {
 		x.action = c.op.needs.NameFor(t.versioned)

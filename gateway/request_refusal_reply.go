@@ -32,7 +32,7 @@ import (
 // nil.
 func (c *call) isInsider(b *cluster.Bucket) bool {
 	owns := func(b *cluster.Bucket) bool { return b == nil || c.who.user != 0 && b.Owner == c.who.user }
-	return owns(b) && owns(c.bkt) && (c.copied == nil || owns(c.copied.target.bucket))
+	return owns(b) && owns(c.bkt) && (c.record.copied == nil || owns(c.record.copied.target.bucket))
 }
 
 // isToldWhy is isInsider for a caller who has signed the request with their own key.

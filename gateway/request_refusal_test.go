@@ -296,9 +296,9 @@ func TestRefusalNamesLock(t *testing.T) {
 		c := &call{g: s.gateway, r: httptest.NewRequest("DELETE", "/box/k", nil), who: principalOf(&cred),
 			bkt: &cluster.Bucket{Name: "box", Owner: 0xa11ce}, settings: &access.Settings{}}
 		locked := nameLock(cluster.CheckRemoval([]cluster.Attribute{lock}, time.Now(), false))
-		c.refused.err = c.explainBypass(locked, "k", "")
-		if x := c.explanation(); errorFor(c.refused.err) != s3.ErrLocked || x.reason != want {
-			t.Errorf("got %v, explained as %+v, want %s", c.refused.err, x, want)
+		c.result.refused.err = c.explainBypass(locked, "k", "")
+		if x := c.explanation(); errorFor(c.result.refused.err) != s3.ErrLocked || x.reason != want {
+			t.Errorf("got %v, explained as %+v, want %s", c.result.refused.err, x, want)
 		}
 		c.r.Header.Set("X-Amz-Bypass-Governance-Retention", "true")
 		if got := errorFor(c.explainBypass(locked, "k", "")).Message; !strings.HasPrefix(got, s3.ErrLocked.Message+
@@ -400,7 +400,7 @@ func TestLimitsAndChunksAreExplained(t *testing.T) {
 		"limit of 5 bytes":    c.slowDown(throttle.Subject{Bucket: 1}, time.Second, "5 bytes a second"),
 		"a signed chunk":      s3.ErrSignatureDoesNotMatch.With("The signature of a chunk does not match."),
 	} {
-		c.refused.err = err
+		c.result.refused.err = err
 		x := c.explanation()
 		if !strings.Contains(x.reason, want) || strings.Contains(err.Error(), want) ||
 			x.private == (want == "a signed chunk") {

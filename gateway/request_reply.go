@@ -94,19 +94,28 @@ func (w *response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 // begun reports whether the client may have seen a status.
 func (w *response) begun() bool { return w.status != 0 }
 
+// headerState has the headers of one request that outlast clearHeaders.
+type headerState struct {
+	always  []replyHeader // of every reply, also of errors
+	onError []replyHeader // only of an error
+	values  []string      // storage for the values of all headers
+}
+
+type replyHeader struct{ name, value string }
+
+// store returns a slice with one value. Most replies need one allocation for all their values.
+func (s *headerState) store(value string) []string {
+	if len(s.values) == cap(s.values) {
+		s.values = make([]string, 0, 16)
+	}
+	n := len(s.values)
+	s.values = append(s.values, value)
+	return s.values[n : n+1 : n+1]
+}
+
 // set sets a header to one value. The name is sent as given, in the spelling of S3 ("ETag",
 // "x-amz-request-id").
-func (c *call) set(name, value string) {
-	if c.values == nil {
-		c.values = make([]string, 0, 16) // one allocation for the values of most replies
-	}
-	if len(c.values) == cap(c.values) {
-		c.values = make([]string, 0, 16)
-	}
-	n := len(c.values)
-	c.values = append(c.values, value)
-	c.w.Header()[name] = c.values[n : n+1 : n+1]
-}
+func (c *call) set(name, value string) { c.w.Header()[name] = c.headers.store(value) }
 
 // clearHeaders removes the headers of a failed attempt, except the standard headers.
 func (c *call) clearHeaders() {
@@ -126,18 +135,20 @@ func (c *call) standardHeaders() {
 	h["x-amz-id-2"] = c.g.ids.hostHeader
 	h["X-Content-Type-Options"] = noSniff
 	c.cors.addVary(h)
-	for i := range c.always {
-		c.set(c.always[i].name, c.always[i].value)
+	for i := range c.headers.always {
+		c.set(c.headers.always[i].name, c.headers.always[i].value)
 	}
 }
 
 // errorHeader adds a header to the reply if it becomes an error.
 func (c *call) errorHeader(name, value string) {
-	c.errorHeaders = append(c.errorHeaders, struct{ name, value string }{name, value})
+	c.headers.onError = append(c.headers.onError, replyHeader{name, value})
 }
 
 // clientLeft reports whether the client has closed its connection, or was dropped.
-func (c *call) clientLeft() bool { return c.w.refused || c.r.Context().Err() != nil || c.held.Left() }
+func (c *call) clientLeft() bool {
+	return c.w.refused || c.r.Context().Err() != nil || c.admission.held.Left()
+}
 
 // requestIDs makes the ids that replies, logs and events have.
 type requestIDs struct {

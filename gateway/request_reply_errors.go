@@ -94,6 +94,16 @@ func notImplemented(what string) *s3.Error {
 	return s3.ErrNotImplemented.With(what + " is not implemented.")
 }
 
+// resultState says how a request has failed. It is zero after a success.
+type resultState struct {
+	code    string  // of the error that the request has ended with; "" for none
+	status  int     // for logs and metrics, if it is not the status that was sent; otherwise 0
+	refused refused // the causes, for explanation
+}
+
+// succeeded reports whether the request has ended without an error.
+func (s *resultState) succeeded() bool { return s.code == "" && s.status == 0 }
+
 // replyEnd says how the reply to a request ends.
 type replyEnd uint8
 
@@ -106,14 +116,14 @@ const (
 // has begun with more than white space.
 func (c *call) fail(err error) replyEnd {
 	e := errorFor(err)
-	c.failure = e.Code
-	c.refused.err = err
+	c.result.code = e.Code
+	c.result.refused.err = err
 	switch {
 	case c.clientLeft() && (c.w.begun() || e.Status >= http.StatusInternalServerError):
-		c.failure = ""
-		c.outcome = statusClientGone
+		c.result.code = ""
+		c.result.status = statusClientGone
 	case c.w.begun():
-		c.outcome = e.Status
+		c.result.status = e.Status
 	}
 	c.logOurs(e, err)
 	if e.Status == http.StatusForbidden && c.op != nil && c.op.manages() {
@@ -137,7 +147,7 @@ func (c *call) fail(err error) replyEnd {
 func (c *call) replyError(e *s3.Error, err error) {
 	c.crossOriginOfRefusal(e)
 	c.clearHeaders()
-	if e.Status == http.StatusServiceUnavailable { // errorHeaders may have a better time
+	if e.Status == http.StatusServiceUnavailable { // the headers of the error may have a better time
 		c.set("Retry-After", "1")
 	}
 	if e.Status == http.StatusMethodNotAllowed {
@@ -146,8 +156,8 @@ func (c *call) replyError(e *s3.Error, err error) {
 	if c.op == legacyManagement {
 		c.set(errorMessageHeader, escape.ASCII(e.Message))
 	}
-	for i := range c.errorHeaders {
-		c.set(c.errorHeaders[i].name, c.errorHeaders[i].value)
+	for i := range c.headers.onError {
+		c.set(c.headers.onError[i].name, c.headers.onError[i].value)
 	}
 	if c.refusalShowsRegion(e) {
 		c.showRegion()
@@ -199,7 +209,7 @@ func (c *call) errorDocument(e *s3.Error, err error) *s3.ErrorReply {
 
 // logOurs logs an error that the server caused.
 func (c *call) logOurs(e *s3.Error, err error) {
-	ours := e.Status >= http.StatusInternalServerError && !errors.Is(e, s3.ErrNotImplemented) && !c.limitWasReached()
+	ours := e.Status >= http.StatusInternalServerError && !errors.Is(e, s3.ErrNotImplemented) && !c.limits.wereReached()
 	if ours || errors.Is(e, s3.ErrContentLost) {
 		c.g.logFailure(c, e, err)
 	}

@@ -142,6 +142,14 @@ func hasNoOrigin(r *http.Request, _ *mux.RouteMatch) bool { return r.Header["Ori
 // an anonymous ListBuckets.
 func isBrowser(r *http.Request, _ *mux.RouteMatch) bool { return pages.Wanted(r.Header["Accept"]) }
 
+// routeState is what a request asks for. Authentication may still change it: a form has the key in
+// a field, and a presigned URL or a form of IAM may select another operation.
+type routeState struct {
+	address
+	query query
+	op    *operation // nil until findOperation has found it
+}
+
 // findOperation reads the request line and the headers that select the operation.
 func (c *call) findOperation() (err error) {
 	if isControl(c.r) {
