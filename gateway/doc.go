@@ -3,22 +3,28 @@
 //
 // # The steps of a request
 //
-// Gateway.answer and Gateway.serve (gateway.go) call the steps in this order. Each step adds what
-// it finds out to a call (call.go), the state of one request.
+// Gateway.answer and Gateway.serve (gateway.go) call the steps in this order. A call (call.go) is
+// the state of one request. It has one field for each step, whose type stands in the step's file.
 //
 //  1. request_route.go finds the service, the bucket, the key and the operation.
 //  2. request_admit.go lets the request wait in the fair queue for its address.
 //  3. request_authenticate.go verifies the signature. Then request_route_host.go refuses a request
 //     that has its bucket in an unknown host name.
 //  4. request_bucket.go finds the bucket record, usually in its cache.
-//  5. request_authorize.go collects the facts from which package access decides.
-//  6. request_admit.go lets the request wait for its user, and applies rate limits.
+//  5. request_authorize.go collects the facts from which package access decides. Then op_cors.go
+//     decides whether pages of other origins may read the reply.
+//  6. request_admit.go lets the request wait for its user. request_limits.go applies rate limits,
+//     and later the quotas.
 //  7. request_check.go refuses headers and parameters that the operation would ignore.
 //  8. The handler in op_*.go carries out the operation. It reads the body with request_body.go and
 //     answers with request_reply.go. An error of any step becomes an error document. The reply to
 //     a long request begins before its result is known: request_reply_early.go.
 //     request_refusal*.go keep why a request was refused, for the client and for ostor trace.
 //  9. request_record*.go count, log and trace the request.
+//
+// A step sets no flag for another step. What depends only on the operation is in its row, and what
+// the request itself says is read where it is needed. Everything else is a parameter, a return
+// value, or a result that one step owns and offers through a method.
 //
 // Requests of IAM, STS, MinIO's admin API and the management API pass the same steps. Then
 // op_controlplane.go hands them to package controlplane. console_folders.go tells the console where
