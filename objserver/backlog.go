@@ -6,23 +6,27 @@ import (
 	"time"
 )
 
-// backlog bounds the reads or the writes that transfers start beside their first one. More of them
-// help against latency, but when the mount lacks bandwidth they only delay the log and other
-// requests, until calls time out. So a server has at most as many bytes under way as the mount has
-// lately finished in backlogTime, and minBacklog more.
+// backlog limits the bytes of the reads, or of the writes, that uploads and downloads run
+// concurrently. A transfer may always start one read or write, and starts further ones only while
+// the backlog has room.
+//
+// Concurrent I/O hides latency. But when the mount lacks bandwidth, it only delays the log and
+// other requests, until calls time out. So the limit is minBacklog, plus the bytes that the mount
+// transfers in backlogTime at its recent rate.
 type backlog struct {
 	mu       sync.Mutex
-	underWay int
-	rate     float64 // bytes per second, at the time at
-	at       time.Time
+	underWay int       // bytes whose read or write has begun, and has not ended
+	rate     float64   // moving average of the throughput, in bytes per second
+	at       time.Time // when rate was last updated
 }
 
 const (
 	minBacklog  = 16 << 20
 	backlogTime = time.Second
-	rateMemory  = 100 * time.Millisecond // bytes that ended so long ago count 1/e for the rate
+	rateMemory  = 100 * time.Millisecond // the time constant of the moving average backlog.rate
 )
 
+// hasRoom reports whether a transfer may start a further concurrent read or write.
 func (b *backlog) hasRoom() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -44,6 +48,7 @@ func (b *backlog) end(bytes int) {
 	b.rate += float64(bytes) / rateMemory.Seconds()
 }
 
+// ageLocked lets the rate decay exponentially for the time since its last update.
 func (b *backlog) ageLocked() {
 	now := time.Now()
 	b.rate *= math.Exp(-float64(now.Sub(b.at)) / float64(rateMemory))

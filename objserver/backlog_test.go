@@ -10,13 +10,13 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// TestNarrowMount moves an object over a mount with 10 MiB/s. No read or write may wait in its
-// queue for nearly as long as a gateway waits for a server.
+// TestNarrowMount uploads and downloads an object over a mount with 10 MiB/s. The backlog must keep
+// the mount's queue so short that every read and write ends well within a gateway's timeout.
 func TestNarrowMount(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "uploads 72 MiB")
 	synctest.Test(t, func(t *testing.T) {
-		link := make(chan struct{}, 1)
+		link := make(chan struct{}, 1) // the mount serves one read or write at a time
 		longest := time.Duration(0)
 		opts := testOptions(faultfs.New(newFS(t), 1, faultfs.Rule{
 			Ops: faultfs.OpRead | faultfs.OpWrite, Name: "pool-*", Delay: 1, Then: func() {

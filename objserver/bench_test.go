@@ -148,7 +148,7 @@ func TestMemory(t *testing.T) {
 			select {
 			case <-stop:
 				return
-			case <-time.After(5 * time.Millisecond): // this only takes samples
+			case <-time.After(5 * time.Millisecond): // the sampling interval
 				var m runtime.MemStats
 				runtime.ReadMemStats(&m)
 				peak.Store(max(peak.Load(), m.HeapInuse))

@@ -9,15 +9,16 @@ import (
 )
 
 const (
-	bigBuffer   = frames.Size // writes of 512 or 256 KiB cost a large PUT more CPU time
+	// bigBuffer is 1 MiB. With writes of 512 or 256 KiB, a large PUT costs more CPU time.
+	bigBuffer   = frames.Size
 	smallBuffer = pools.ChunkBytes
 )
 
 // buffers provides buffers for payloads. They have 1 MiB until the budget is used up, and 64 KiB
 // after that. So no call waits for the buffer of another call, whose client may be slow.
 type buffers struct {
-	left     atomic.Int64 // rest of the budget, in big buffers
-	reserved int64        // of these, for calls that have no buffer yet
+	left     atomic.Int64 // how many more big buffers the budget allows
+	reserved int64        // how many big buffers are reserved for calls that have no buffer yet
 	small    sync.Pool
 }
 
@@ -31,8 +32,8 @@ func newBuffers(budget int64) *buffers {
 	return b
 }
 
-// get returns a buffer for up to n bytes. It may be shorter than n, but has at least min(n, 64
-// KiB).
+// get returns a buffer for up to n bytes. The buffer may be shorter than n, but has at least 64
+// KiB.
 func (b *buffers) get(n int64) *[]byte {
 	if n > smallBuffer {
 		if p := b.tryBig(0); p != nil {
@@ -45,7 +46,8 @@ func (b *buffers) get(n int64) *[]byte {
 // trySpare returns a further buffer of 1 MiB for a call that has some already, or nil.
 func (b *buffers) trySpare() *[]byte { return b.tryBig(b.reserved) }
 
-// tryBig returns a buffer of 1 MiB, or nil when fewer than keep would be left.
+// tryBig returns a buffer of 1 MiB. It returns nil if fewer than keep buffers would be left in the
+// budget, or if there is no memory.
 func (b *buffers) tryBig(keep int64) *[]byte {
 	if b.left.Add(-1) >= keep {
 		if f := frames.Alloc(); f != nil {
@@ -56,7 +58,8 @@ func (b *buffers) tryBig(keep int64) *[]byte {
 	return nil
 }
 
-// detach takes a buffer of 1 MiB out of the budget. The caller frees it.
+// detach hands a buffer of 1 MiB over to the caller, who must free it. The buffer then does not
+// count against the budget.
 func (b *buffers) detach(p *[]byte) *frames.Frame {
 	b.left.Add(1)
 	return (*frames.Frame)(*p)

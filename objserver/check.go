@@ -35,14 +35,15 @@ const maxProblems = 100
 //   - the header of every block describes the object that the block belongs to
 //   - no pool file was cut short
 //
-// It reads only the payloads that a file seems to lack. Other calls may run at the same time, but
-// freed blocks are not reused until Check returns. It returns all problems joined, up to 100.
+// It reads a payload only if the pool file seems to lack it. Other calls may run at the same time,
+// but freed blocks are not reused until Check returns. It returns all problems joined, up to 100.
 func (s *Server) Check(ctx context.Context) error { return s.check(ctx, &checker{}) }
 
 // Scrub is a Check that also reads and verifies every payload.
 func (s *Server) Scrub(ctx context.Context) error { return s.check(ctx, &checker{payloads: true}) }
 
-// FindDamage is Check, or Scrub with payloads. It also returns all objects that need a Repair.
+// FindDamage runs Check, or Scrub if payloads is set. It also returns all objects that need a
+// Repair: those with a damaged block, and those with a block in a damaged file.
 func (s *Server) FindDamage(ctx context.Context, payloads bool) (damaged []cluster.ObjectID, problems error) {
 	found := map[cluster.ObjectID]bool{}
 	problems = s.check(ctx, &checker{payloads: payloads, allSuspects: true, damaged: found})
@@ -60,7 +61,7 @@ func (s *Server) FindDamage(ctx context.Context, payloads bool) (damaged []clust
 	return slices.SortedFunc(maps.Keys(found), compareIDs), problems
 }
 
-// WithClones returns a set of some objects and all their clones.
+// WithClones returns a set that has the given objects and all their clones.
 func (s *Server) WithClones(ids []cluster.ObjectID) (map[cluster.ObjectID]bool, error) {
 	all := make(map[cluster.ObjectID]bool, len(ids))
 	return all, s.store.View(func(sn *store.Snapshot) error {
@@ -78,13 +79,15 @@ func (s *Server) WithClones(ids []cluster.ObjectID) (map[cluster.ObjectID]bool, 
 	})
 }
 
-// check runs a checker, in which the caller has set what it wants, on a snapshot of the server.
+// check runs c on a snapshot of the server, and checks the store at the same time. The caller has
+// set the options of c.
 func (s *Server) check(ctx context.Context, c *checker) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
 	defer s.leave()
-	release := s.pools.DeferFrees() // before the snapshot, so that blocks in use there stay busy
+	// Defer frees before taking the snapshot, so that the blocks that it shows in use stay busy.
+	release := s.pools.DeferFrees()
 	defer release()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -92,7 +95,10 @@ func (s *Server) check(ctx context.Context, c *checker) error {
 	return s.store.View(func(sn *store.Snapshot) error {
 		storeErr := make(chan error, 1)
 		go func() { storeErr <- s.store.Check(ctx) }()
-		c.s, c.sn, c.blocks, c.regions = s, sn, true, newRegionSums(s.pools)
+		c.s = s
+		c.sn = sn
+		c.blocks = true
+		c.regions = newRegionSums(s.pools)
 		err := c.run(ctx)
 		if err := <-storeErr; err != nil {
 			return fmt.Errorf("objserver: store: %w", err)
@@ -107,17 +113,17 @@ func (s *Server) check(ctx context.Context, c *checker) error {
 
 // checker verifies one snapshot. It reads the object records in their order, and the pool files in
 // the order of their blocks, each on all processors. For every region it compares two sums of
-// hashes: of the headers that the records want, and of those in the file. Only the objects of
-// regions whose sums differ are examined one by one. So the checker reads files in large pieces,
-// and needs memory only for regionSums.
+// hashes: one over the headers that the records call for, and one over the headers in the file. A
+// region whose sums differ is a suspect, and only the objects of suspects are examined one by one.
+// So the checker reads files in large pieces, and needs memory only for regionSums.
 //
-// Its methods report problems, and return errors that end the check.
+// Its methods pass the damage that they find to report. They return only errors that end the check.
 type checker struct {
 	s           *Server
 	sn          *store.Snapshot
 	blocks      bool // compare the records with the busy set and the block headers, too
 	payloads    bool // read and verify payloads, too
-	allSuspects bool // go on examining suspects when maxProblems are known
+	allSuspects bool // examine all suspect regions, even after maxProblems were found
 
 	from, to *pools.RegionID // only the regions in [from, to) are added up; nil = no limit
 
@@ -125,19 +131,30 @@ type checker struct {
 	regions       *regionSums
 	pending       atomic.Int64 // pending payloads
 	continuations atomic.Int64
-	cloneKeys     atomic.Int64 // keys that the clones and their origins need
+	cloneKeys     atomic.Int64 // the number of keys with prefixClone that the objects need
 
 	mu       sync.Mutex
 	problems []error
-	newer    error            // about data of a newer ostor: then the problems may be none
-	suspects []pools.RegionID // with a header or payload that does not fit the objects
-	// damaged gets the objects with such a block, unless it is nil.
+
+	// newer is set if the checker has met data of a newer ostor. The problems are then not
+	// returned, because what looks like damage may be a newer format.
+	newer error
+
+	// suspects has the regions in which a header or payload does not match the object records.
+	suspects []pools.RegionID
+
+	// damaged collects the objects that have a damaged block. It is nil if the caller does not need
+	// them.
 	damaged map[cluster.ObjectID]bool
 }
 
 const (
-	maxSuspects = 4 * maxProblems // regions whose objects are examined in one pass over all objects
-	maxDeferred = 1 << 22         // blocks that are freed while a running server is checked
+	// maxSuspects is how many suspect regions are examined in one pass over all objects.
+	maxSuspects = 4 * maxProblems
+
+	// A check keeps freed blocks from being reused. It gives up when more than maxDeferred blocks
+	// wait for that.
+	maxDeferred = 1 << 22
 )
 
 func (c *checker) report(err error) {
@@ -176,7 +193,8 @@ func (c *checker) run(ctx context.Context) error {
 	return c.checkOtherRecords()
 }
 
-// checkOtherRecords compares the other records with the sums of checkObjects.
+// checkOtherRecords compares the region records, trash records, pending payloads and clone keys
+// with the object records. checkObjects must have run.
 func (c *checker) checkOtherRecords() error {
 	for _, step := range []func() error{c.checkRegions, c.checkTrash, c.checkPending, c.checkCloneKeys} {
 		if err := step(); err != nil {
@@ -186,7 +204,8 @@ func (c *checker) checkOtherRecords() error {
 	return nil
 }
 
-// checkObjects verifies all object records, and adds them up.
+// checkObjects verifies all object records, and computes the sums that the later steps compare with
+// the files and the other records.
 func (c *checker) checkObjects(ctx context.Context) error {
 	pending, err := c.hasPending()
 	if err != nil {
@@ -238,12 +257,16 @@ func (c *checker) interrupted(ctx context.Context) error {
 	return c.s.interrupted(ctx)
 }
 
+// hasRegion reports whether a region is in the range [c.from, c.to) that this pass checks.
 func (c *checker) hasRegion(id pools.RegionID) bool {
 	before := func(limit *pools.RegionID) bool {
 		var a, b [regionKeyBytes]byte
 		return bytes.Compare(appendRegionKey(a[:0], id), appendRegionKey(b[:0], *limit)) < 0
 	}
-	return (c.from == nil || !before(c.from)) && (c.to == nil || before(c.to))
+	if c.from != nil && before(c.from) {
+		return false
+	}
+	return c.to == nil || before(c.to)
 }
 
 // decode decodes an object record and reads its continuations.
@@ -264,7 +287,7 @@ func (c *checker) decode(id cluster.ObjectID, value []byte) (o objectRecord, lis
 }
 
 // checkObject verifies the record of an object, and adds its extents to the sums of their regions.
-// hasPending says that there are pending payloads.
+// hasPending is false if the snapshot has no pending payloads, which saves a lookup.
 func (c *checker) checkObject(id cluster.ObjectID, value []byte, hasPending bool) error {
 	o, list, err := c.decode(id, value)
 	if err != nil {
@@ -301,7 +324,7 @@ func (c *checker) checkObject(id cluster.ObjectID, value []byte, hasPending bool
 		if region, _, err := c.regions.pools.Region(e.Addr); err == nil && !c.hasRegion(region) {
 			continue
 		}
-		var want *pools.Header
+		var want *pools.Header // stays nil for a pending payload, whose header is not written yet
 		if pending == nil {
 			h := expectedHeader(&o, i, e)
 			want = &h
@@ -329,11 +352,14 @@ func (c *checker) checkSharing(o *objectRecord, list []extent) error {
 		c.report(err)
 		return nil
 	}
+
+	// Count the clones that need each block, and compare the result with the clones record.
 	want := clones{needs: make([]uint32, len(list))}
 	var failed error
 	err = eachClone(c.sn, o.id, func(id cluster.ObjectID) bool {
 		h, _, ok, err := loadHead(c.sn, id)
-		if err == nil && (!ok || h.Sharing != isClone || h.Origin.Object != o.id) {
+		isItsClone := ok && h.Sharing == isClone && h.Origin.Object == o.id
+		if err == nil && !isItsClone {
 			err = fault.New(fault.Corrupt, "object %v is not a clone of object %v", id, o.id)
 		}
 		if err == nil {
@@ -355,8 +381,10 @@ func (c *checker) checkSharing(o *objectRecord, list []extent) error {
 	if got.total != want.total || !slices.Equal(got.needs, want.needs) || want.total == 0 {
 		c.reportf(fault.Corrupt, "the clones record of object %v is %+v, but should be %+v", o.id, got, want)
 	}
+
 	for i, e := range list {
-		if e.isFreed() != (o.head.Sharing == isDeleted && want.needs[i] == 0) {
+		shouldBeFreed := o.head.Sharing == isDeleted && want.needs[i] == 0
+		if e.isFreed() != shouldBeFreed {
 			c.reportf(fault.Corrupt, "block %d of object %v: %d clones need it, but its address is %v",
 				i, o.id, want.needs[i], e.Addr)
 		}
@@ -364,8 +392,8 @@ func (c *checker) checkSharing(o *objectRecord, list []extent) error {
 	return nil
 }
 
-// checkCloneKeys verifies that there are no clones records and names of clones that belong to no
-// object.
+// checkCloneKeys verifies that every key with prefixClone belongs to an origin or to one of its
+// clones.
 func (c *checker) checkCloneKeys() error {
 	it := c.sn.Iter([]byte{prefixClone}, []byte{prefixClone + 1})
 	defer it.Close()
@@ -379,8 +407,8 @@ func (c *checker) checkCloneKeys() error {
 	return it.Err()
 }
 
-// checkFiles reads the headers of all blocks in use, and their payloads if the caller wants that.
-// It notes the regions with something that does not fit the objects.
+// checkFiles reads the headers of all blocks in use, and their payloads if c.payloads is set. It
+// adds each region that does not match the object records to c.suspects.
 func (c *checker) checkFiles(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(cmp.Or(c.s.opts.CheckWorkers, runtime.GOMAXPROCS(0)))
@@ -398,7 +426,8 @@ func (c *checker) checkFiles(ctx context.Context) error {
 	return group.Wait()
 }
 
-// checkRegion compares the blocks of a region with sum, and reports whether all of them fit.
+// checkRegion reports whether all blocks of a region match sum, which comes from the object
+// records.
 func (c *checker) checkRegion(ctx context.Context, id pools.RegionID, sum *regionSum) (fits bool, err error) {
 	blocks := sum.written(id)
 	before := func(int) error { return c.interrupted(ctx) }
@@ -413,6 +442,8 @@ func (c *checker) checkRegion(ctx context.Context, id pools.RegionID, sum *regio
 	if left != 0 {
 		return false, nil
 	}
+
+	// The headers are right. Unless payloads are to be read, only check that the file has no gaps.
 	if !c.payloads {
 		stored := make([]pools.Stored, len(blocks))
 		for i, h := range headers {
@@ -421,6 +452,8 @@ func (c *checker) checkRegion(ctx context.Context, id pools.RegionID, sum *regio
 		gaps, err := c.s.pools.FindGaps(stored)
 		return len(gaps) == 0, err
 	}
+
+	// Verify the payloads. Those that have only one chunk are read together at the end.
 	buf := c.s.bufs.get(bigBuffer)
 	defer c.s.bufs.put(buf)
 	var oneChunk []pools.Stored
@@ -450,9 +483,9 @@ func (c *checker) checkRegion(ctx context.Context, id pools.RegionID, sum *regio
 	return fits, err
 }
 
-// examineSuspects verifies each object with a block in a suspected region, and reports what is
-// wrong. One pass examines some of the regions. There are more passes until enough problems are
-// known.
+// examineSuspects verifies each object with a block in a suspect region, and reports what is wrong.
+// Each pass over all objects examines up to maxSuspects regions. It makes no further pass once
+// maxProblems are known, unless c.allSuspects is set.
 func (c *checker) examineSuspects(ctx context.Context) error {
 	for some := range slices.Chunk(c.suspects, maxSuspects) {
 		if len(c.problems) >= maxProblems && !c.allSuspects {
@@ -491,6 +524,7 @@ func (c *checker) examineSuspects(ctx context.Context) error {
 	return nil
 }
 
+// checkHeader reports damage unless the header of block i of an object describes that block.
 func (c *checker) checkHeader(id cluster.ObjectID, o head, i int, e extent) {
 	expected := func(h pools.Header) bool {
 		return h.Object == id && h.SizeBytes == o.Size && h.Offset == e.Offset && int(h.Part) == i &&
@@ -510,7 +544,8 @@ func (c *checker) checkHeader(id cluster.ObjectID, o head, i int, e extent) {
 	c.reportBlock(id, err)
 }
 
-// checkPayloadIfNeeded reads a payload if the caller wants them all, or if its file may lack it.
+// checkPayloadIfNeeded verifies the payload of a block if c.payloads is set, or if the file seems
+// to have a gap there.
 func (c *checker) checkPayloadIfNeeded(ctx context.Context, o *objectRecord, e extent) error {
 	if !c.payloads {
 		gaps, err := c.s.pools.FindGaps([]pools.Stored{{Addr: e.Addr, Length: e.Length}})
@@ -521,6 +556,7 @@ func (c *checker) checkPayloadIfNeeded(ctx context.Context, o *objectRecord, e e
 	return c.checkPayload(ctx, o, e)
 }
 
+// checkPayload verifies the payload of a block, and the checksum in its header.
 func (c *checker) checkPayload(ctx context.Context, o *objectRecord, e extent) error {
 	buf := c.s.bufs.get(bigBuffer)
 	defer c.s.bufs.put(buf)
@@ -545,8 +581,8 @@ func (c *checker) checkPayload(ctx context.Context, o *objectRecord, e extent) e
 	return nil
 }
 
-// checkRegions compares the region records with the objects. Afterwards it has removed the sums
-// that have a record.
+// checkRegions compares the region records with the sums over the objects. It removes each sum from
+// c.regions when it finds the record, so the remaining sums are the regions without a record.
 func (c *checker) checkRegions() error {
 	var failed error
 	for id, got := range regionRecords(c.sn, &failed) {

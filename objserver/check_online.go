@@ -12,16 +12,20 @@ import (
 	"ostor/pools"
 )
 
-// The check of a running volume must not keep freed blocks from being reused for hours. So it
-// separates what Check does at once. CheckPart compares the records of one snapshot with each
-// other, and reads no block. CheckBlocks compares a few objects with their blocks, and pins them
-// meanwhile, as a read does.
+// The check of a running volume must not keep freed blocks from being reused for hours. So it does
+// the work of Check in two separate calls. CheckPart compares the records of one snapshot with each
+// other, and reads no block. CheckBlocks compares a few objects with their blocks, and pins these
+// objects meanwhile, as a read does.
 
 var _ cluster.ObjectChecker = (*Server)(nil)
 
 const (
-	regionsPerPass = 1 << 17 // whose sums a check has in memory: about 50 MiB
-	lookupsAtOnce  = 16      // each may be a round trip on a cluster mount
+	// regionsPerPass is for how many regions a check keeps sums in memory. They take about 50 MiB.
+	regionsPerPass = 1 << 17
+
+	// lookupsAtOnce is how many objects ObjectSizes looks up concurrently. On a cluster mount, each
+	// lookup may cost a round trip.
+	lookupsAtOnce = 16
 )
 
 // CheckStatus implements [cluster.Checker].
@@ -34,7 +38,8 @@ func (s *Server) CheckStatus(context.Context) (st cluster.CheckStatus, err error
 	return st, err
 }
 
-// WatchFiles returns a watch of the server's log and tree. End its use before Close.
+// WatchFiles returns a FileWatch for the server's log and tree. The caller must stop using it
+// before Close.
 func (s *Server) WatchFiles() *store.FileWatch { return s.store.WatchFiles() }
 
 // CheckPart implements [cluster.Checker].
@@ -67,6 +72,7 @@ func (s *Server) checkPart(ctx context.Context, part cluster.CheckedPart) (probl
 	return problems[:min(len(problems), maxProblems)], err
 }
 
+// checkAllFiles returns the damage to the files of the store, and to pool files as a whole.
 func (s *Server) checkAllFiles(ctx context.Context) ([]error, error) {
 	if err := s.pools.FindMissing(); err != nil {
 		return nil, err
@@ -79,17 +85,18 @@ func (s *Server) checkAllFiles(ctx context.Context) ([]error, error) {
 	return append(problems, damaged...), err
 }
 
-// checkRecords compares the records with each other. Each pass has its own snapshot, and adds up
-// the blocks of at most so many regions.
-func (s *Server) checkRecords(ctx context.Context, regions int) (problems []error, err error) {
+// checkRecords compares the records with each other, in passes. Each pass has its own snapshot, and
+// adds up the blocks of at most maxRegions regions.
+func (s *Server) checkRecords(ctx context.Context, maxRegions int) (problems []error, err error) {
 	for from := new(pools.RegionID); from != nil && len(problems) < maxProblems; {
 		c := &checker{s: s, regions: newRegionSums(s.pools), from: from}
-		release := s.pools.DeferFrees() // so that no file of the snapshot is unlinked before Layout
+		// Defer frees until Layout has been called, so that it knows all files of the snapshot.
+		release := s.pools.DeferFrees()
 		err := s.store.View(func(sn *store.Snapshot) error {
 			c.sn = sn
 			c.regions.pools = s.pools.Layout()
 			release()
-			if err := c.limitRegions(regions); err != nil {
+			if err := c.limitRegions(maxRegions); err != nil {
 				return err
 			}
 			if err := c.checkObjects(ctx); err != nil {
@@ -110,7 +117,8 @@ func (s *Server) checkRecords(ctx context.Context, regions int) (problems []erro
 	return problems, nil
 }
 
-// limitRegions sets c.to, unless at most n regions are left.
+// limitRegions sets c.to, so that the pass covers n region records. If at most n are left, c.to
+// stays nil.
 func (c *checker) limitRegions(n int) (err error) {
 	for id := range regionRecords(c.sn, &err) {
 		if !c.hasRegion(id) {
@@ -150,17 +158,22 @@ type blockChecker struct {
 	reply   cluster.CheckBlocksReply
 }
 
-// checkNextObjects verifies a batch of objects. An object with a large payload ends the batch.
+// checkNextObjects verifies the next batch of objects, and advances the cursor. If payloads are
+// checked, a large object ends the batch, and checkLargeObject verifies it.
 func (c *blockChecker) checkNextObjects(ctx context.Context) error {
 	var batch []cluster.ObjectID
 	var seen, blocks int
 	var bytes int64
 	large := false
 	first := len(c.reply.Objects)
-	old := time.Now().Add(-c.request.OrphanAge).UnixMilli()
+	orphanCutoff := time.Now().Add(-c.request.OrphanAge).UnixMilli()
+
+	// Choose the objects.
 	c.reply.Done = true
 	err := c.s.eachHead(ctx, c.reply.Next.Object, func(id cluster.ObjectID, h *head) bool {
-		if large || seen >= scrubBatch || blocks >= 2*scrubBatch || c.request.Payloads && bytes >= scrubPinned {
+		enoughRecords := seen >= scrubBatch || blocks >= 2*scrubBatch
+		enoughBytes := c.request.Payloads && bytes >= scrubPinned
+		if large || enoughRecords || enoughBytes {
 			c.reply.Done = false
 			return false
 		}
@@ -170,7 +183,8 @@ func (c *blockChecker) checkNextObjects(ctx context.Context) error {
 			return true
 		}
 		if h.Sharing != isDeleted {
-			c.reply.Objects = append(c.reply.Objects, cluster.CheckedObject{ID: id, NeedsName: h.CreatedMs <= old})
+			object := cluster.CheckedObject{ID: id, NeedsName: h.CreatedMs <= orphanCutoff}
+			c.reply.Objects = append(c.reply.Objects, object)
 		}
 		large = c.request.Payloads && h.Size > scrubTogether
 		if !large {
@@ -186,6 +200,8 @@ func (c *blockChecker) checkNextObjects(ctx context.Context) error {
 	if err := c.exemptTrash(c.reply.Objects[first:]); err != nil {
 		return err
 	}
+
+	// Verify their blocks.
 	verify := c.checkHeaders
 	if c.request.Payloads {
 		verify = c.scrubTogether
@@ -206,6 +222,7 @@ func (c *blockChecker) checkNextObjects(ctx context.Context) error {
 	return nil
 }
 
+// exemptTrash clears NeedsName for the objects that are in the trash. objects is sorted by id.
 func (c *blockChecker) exemptTrash(objects []cluster.CheckedObject) error {
 	if len(objects) == 0 {
 		return nil
@@ -230,7 +247,8 @@ func (c *blockChecker) checkLargeObject(ctx context.Context) error {
 	return c.note(ctx, at.Object, err)
 }
 
-// checkHeaders is scrubTogether without the payloads, except for those that seem to be missing.
+// checkHeaders verifies the headers of blocks, and sets the errors of their objects. Unlike
+// scrubTogether, it reads a payload only if the file seems to lack it.
 func (c *blockChecker) checkHeaders(ctx context.Context, blocks []scrubbedBlock, errs []error) error {
 	addrs := make([]pools.Addr, len(blocks))
 	for i, b := range blocks {
@@ -248,7 +266,8 @@ func (c *blockChecker) checkHeaders(ctx context.Context, blocks []scrubbedBlock,
 	return c.checkGaps(ctx, blocks, errs)
 }
 
-// checkGaps reads the payloads that their files seem to lack.
+// checkGaps verifies the blocks that reach into a hole or beyond the end of their file, and sets
+// the errors of their objects.
 func (c *blockChecker) checkGaps(ctx context.Context, blocks []scrubbedBlock, errs []error) error {
 	stored := make([]pools.Stored, len(blocks))
 	for i, b := range blocks {
@@ -266,7 +285,8 @@ func (c *blockChecker) checkGaps(ctx context.Context, blocks []scrubbedBlock, er
 	return nil
 }
 
-// note adds the damage of an object to the reply. It returns the errors that are no damage.
+// note adds the error that the check of an object has found to the reply, as damage. If the error
+// is not damage, for example because the server is closing, note returns an error instead.
 func (c *blockChecker) note(ctx context.Context, id cluster.ObjectID, found error) error {
 	if found == nil || fault.IsNewer(found) {
 		return found
@@ -274,7 +294,9 @@ func (c *blockChecker) note(ctx context.Context, id cluster.ObjectID, found erro
 	if err := c.s.interrupted(ctx); err != nil {
 		return err
 	}
-	clones, err := c.s.clonesOf(id) // it also fails if a new owner may have removed the file
+	// clonesOf also fails if the lease is lost. A new owner may then have removed the file, which
+	// is not damage.
+	clones, err := c.s.clonesOf(id)
 	if err != nil {
 		return err
 	}
@@ -291,7 +313,9 @@ func (s *Server) ObjectSizes(ctx context.Context, ids []cluster.ObjectID) ([]clu
 	sizes := make([]cluster.ObjectSize, len(ids))
 	return sizes, s.store.View(func(sn *store.Snapshot) error {
 		return together.Each(lookupsAtOnce, lookupsAtOnce, func(n int) error {
-			for i := n * len(ids) / lookupsAtOnce; i < (n+1)*len(ids)/lookupsAtOnce && ctx.Err() == nil; i++ {
+			// Each goroutine looks up an equal share of ids.
+			from, to := n*len(ids)/lookupsAtOnce, (n+1)*len(ids)/lookupsAtOnce
+			for i := from; i < to && ctx.Err() == nil; i++ {
 				h, _, ok, err := loadExisting(sn, ids[i])
 				switch {
 				case fault.KindOf(err) == fault.Corrupt:

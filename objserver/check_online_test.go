@@ -19,11 +19,12 @@ func TestCheckOutlivesFiles(t *testing.T) {
 	t.Parallel()
 	s := openChecked(t, testOptions(newFS(t), &fake.Owner{Gen: 1}))
 	var ids []cluster.ObjectID
-	for i := range 1100 { // more than timeslice.Wait lets pass
+	for i := range 1100 { // enough objects that timeslice.Wait pauses the check
 		ids = append(ids, create(t, s, content(i, 100)))
 	}
 	var work timeslice.Table[int, []error]
 	records := func(ctx context.Context) ([]error, error) { return s.checkRecords(ctx, regionsPerPass) }
+	// Start the check with time slices of zero, until it has paused in the middle of its snapshot.
 	for read := int64(0); read == 0; {
 		read, _, _ = work.Give(t.Context(), 0, 0, records)
 	}
@@ -35,13 +36,16 @@ func TestCheckOutlivesFiles(t *testing.T) {
 	if files := s.pools.Files(); len(files) > 0 {
 		t.Fatalf("%d files are left", len(files))
 	}
-	if read, problems, err := work.Give(t.Context(), 0, time.Hour, records); err != nil || len(*problems) > 0 ||
-		read != int64(len(ids)) {
+
+	// Let the check finish.
+	read, problems, err := work.Give(t.Context(), 0, time.Hour, records)
+	if err != nil || len(*problems) > 0 || read != int64(len(ids)) {
 		t.Errorf("%d records: %v, %v", read, problems, err)
 	}
 }
 
-// TestCheckInPasses removes each region record in turn. One of the passes must miss it.
+// TestCheckInPasses removes each region record in turn. A check in passes of two regions must
+// report exactly one problem each time.
 func TestCheckInPasses(t *testing.T) {
 	t.Parallel()
 	s := openChecked(t, testOptions(newFS(t), &fake.Owner{Gen: 1}))
@@ -76,7 +80,8 @@ func TestCheckInPasses(t *testing.T) {
 	}
 }
 
-// TestCheckBlocksReadsAll has an object that needs several pins between two small ones.
+// TestCheckBlocksReadsAll checks that CheckBlocks reads every byte exactly once, also of an object
+// that is too large for one pin, and of the small objects before and after it.
 func TestCheckBlocksReadsAll(t *testing.T) {
 	t.Parallel()
 	s := openChecked(t, testOptions(newFS(t), &fake.Owner{Gen: 1}))

@@ -27,13 +27,14 @@ import (
 //  5. Whoever reads a clone pins its origin, and looks up the clone again after that.
 //  6. A clone has one small block of its own, which says where its bytes are. Only a rebuild reads
 //     it.
-//  7. The source of a clone exists when the clone is committed. So no new clone gets bytes of a
-//     deleted origin that no clone has, and a repair may leave them out (repair_copies.go).
+//  7. The source from which a clone is made must exist when the clone is committed. So a new clone
+//     never gets bytes of a deleted origin that no other clone needs, and a repair may leave these
+//     bytes out (repair_copies.go).
 //
 // A clone refers to a range of bytes, so it need not copy the blocks that it covers only in part.
 
-// minShared is the length from which a clone shares blocks. A shorter one would need as much space
-// for its own block.
+// minShared is the smallest length at which a clone shares blocks. A shorter range is copied,
+// because the clone's own block would need as much space as the copy.
 const minShared = pools.MinBlockBytes + 1
 
 // sharing says how an object shares blocks.
@@ -41,17 +42,17 @@ type sharing uint8
 
 const (
 	notShared sharing = iota
-	isClone           // its bytes are in the blocks of its origin
-	isOrigin          // clones need some of its blocks
-	isDeleted         // as isOrigin, but the object itself was deleted
+	isClone           // the object's bytes are in the blocks of its origin
+	isOrigin          // clones need some of the object's blocks
+	isDeleted         // the object was deleted, but clones still need some of its blocks
 )
 
-// origin says where the bytes of a clone are. It is in the record of the clone, and also the
-// payload that the clone has itself.
+// origin says where the bytes of a clone are. It is stored twice: in the clone's record, and as the
+// payload of the clone's own block.
 type origin struct {
 	Object cluster.ObjectID
-	Offset int64  // in the origin
-	Size   int64  // of the clone
+	Offset int64  // where the clone's bytes begin in the origin
+	Size   int64  // the size of the clone
 	CRC    uint32 // CRC32C of the clone's bytes
 }
 
@@ -83,7 +84,7 @@ func decodeOrigin(b []byte) (o origin, rest []byte, err error) {
 	return o, b[originBytes:], nil
 }
 
-// blocks returns the blocks of the origin that the clone needs: from first to end-1. h is the
+// blocks returns the indexes [first, end) of the origin's blocks that the clone needs. h is the
 // origin's head.
 func (o origin) blocks(h head) (first, end int) {
 	at := int64(0)
@@ -126,10 +127,13 @@ func decodeClones(v []byte) (c clones, err error) {
 	return c, nil
 }
 
-// add counts n clones with the given range. n is 1 or -1.
+// add counts one clone more (n = 1) or less (n = -1), which needs the blocks [first, end). If the
+// record does not allow that, add changes nothing and returns fault.Corrupt.
 func (c *clones) add(first, end int, n int32) error {
 	total := int64(c.total) + int64(n)
-	ok := 0 <= total && total <= math.MaxUint32 && 0 <= first && first < end && end <= len(c.needs)
+	totalFits := 0 <= total && total <= math.MaxUint32
+	blocksExist := 0 <= first && first < end && end <= len(c.needs)
+	ok := totalFits && blocksExist
 	for i := first; ok && i < end; i++ {
 		ok = int64(c.needs[i])+int64(n) >= 0
 	}
@@ -209,7 +213,8 @@ func (s *Server) CloneObject(ctx context.Context, id, from cluster.ObjectID, off
 	return info, err
 }
 
-// commitClone fails unless the object from exists, or is zero.
+// commitClone creates the clone id with the bytes that o describes. It fails if its source, the
+// object from, does not exist. A rebuild passes a zero from, which skips that check.
 func (s *Server) commitClone(ctx context.Context, id, from cluster.ObjectID, o origin, created time.Time) (
 	cluster.ObjectInfo, error) {
 	data := o.append(nil)
@@ -223,8 +228,9 @@ func (s *Server) commitClone(ctx context.Context, id, from cluster.ObjectID, o o
 	return s.commitNew(ctx, id, rec, data)
 }
 
-// rangeCRC returns the CRC32C of length bytes that are in blocks. It reads only the first and the
-// last chunk. It knows the checksums of the others from the record.
+// rangeCRC returns the CRC32C of length bytes at loc, which must not be in a pending payload. It
+// reads at most the first and the last chunk, and takes the checksums of whole chunks from the
+// record.
 func (s *Server) rangeCRC(ctx context.Context, loc *location, length int64) (crc uint32, err error) {
 	buf := s.bufs.get(pools.ChunkBytes)
 	defer s.bufs.put(buf)
@@ -260,7 +266,8 @@ func addClone(tx putter, id, from cluster.ObjectID, o origin) error {
 	if err != nil {
 		return err
 	}
-	if !ok || h.Sharing == isClone || h.Small || o.Offset+o.Size > h.Size { // its id was used again
+	// The origin may have been deleted, and its id may since have been used for another object.
+	if !ok || h.Sharing == isClone || h.Small || o.Offset+o.Size > h.Size {
 		return errNotFound(o.Object)
 	}
 	c, err := loadClones(tx, o.Object, h)
@@ -315,7 +322,8 @@ func removeClone(tx putter, batch *regionBatch, id cluster.ObjectID, o origin) (
 		}
 	}
 
-	// No error is fault.Corrupt from here on.
+	// The changes begin here. No later error is fault.Corrupt, which promises that nothing has
+	// changed.
 	tx.Delete(appendCloneKey(nil, o.Object, id))
 	if c.total > 0 {
 		tx.Put(appendClonesKey(nil, o.Object), c.encode())
@@ -325,7 +333,8 @@ func removeClone(tx putter, batch *regionBatch, id cluster.ObjectID, o origin) (
 	if frees {
 		return record.free(tx, batch, list, c)
 	}
-	if c.total == 0 { // then the origin still exists
+	// If the last clone is gone and no block was freed, the origin has not been deleted.
+	if c.total == 0 {
 		record.head.Sharing = notShared
 		record.putHead(tx)
 	}
@@ -336,7 +345,7 @@ func removeClone(tx putter, batch *regionBatch, id cluster.ObjectID, o origin) (
 type freedBlocks struct {
 	owner cluster.ObjectID
 	addrs []pools.Addr
-	bytes int64 // of payload
+	bytes int64 // the payload in these blocks
 }
 
 // free frees the blocks of a deleted object that no clone needs, and removes its record when there
@@ -348,6 +357,7 @@ func (o *objectRecord) free(tx putter, batch *regionBatch, list []extent, c clon
 			continue
 		}
 		if c.total > 0 && c.needs[i] > 0 {
+			// The block stays for the clones, but its region must not count the deleted object.
 			if o.countedAt(i) {
 				if err := batch.uncount(e.Addr); err != nil {
 					return freed, err
@@ -375,6 +385,7 @@ func (o *objectRecord) free(tx putter, batch *regionBatch, list []extent, c clon
 // putDeleted writes the record of a deleted object that has clones. It removes the addresses of the
 // blocks that no clone needs.
 func (o *objectRecord) putDeleted(tx putter, list []extent, needs []uint32) {
+	// list and needs advance through the extents, over all parts of the record.
 	for n, part := range o.extentData {
 		changed := bytes.Clone(part)
 		at := 0

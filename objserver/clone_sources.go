@@ -5,9 +5,10 @@ import (
 	"ostor/internal/fault"
 )
 
-// Clients rename a large object by copying it in parts, and deleting it. If it was a clone, the
-// backups know its bytes only under its id and range, and its record is gone. So the clone of a
-// clone remembers that. Only repairs read it, and a rebuild drops it.
+// Clients rename a large object by copying it in parts, and deleting it. If the deleted object was
+// a clone, the backups know its bytes only under its id and range, but its record is gone. So the
+// clone of a clone has a sources record with the id and range of its source. Only repairs read that
+// record, and a rebuild drops it.
 
 // formerSource is a clone from which another one was made.
 type formerSource struct {
@@ -18,11 +19,12 @@ type formerSource struct {
 const (
 	sourcesVersion = 1
 	sourceBytes    = len(cluster.ObjectID{}) + originBytes
-	maxSources     = 4 // the newest ones
+	maxSources     = 4 // a sources record keeps only this many of the newest sources
 )
 
-// sourcesOf returns the sources record for a new clone of an object, which is empty unless that is
-// a clone. It keeps invariant 7 of clones. from may be zero.
+// sourcesOf returns the sources record for a new clone of the object from. The record is empty if
+// from is zero, or is not a clone itself. sourcesOf returns fault.NotFound if the object does not
+// exist, as invariant 7 in clone.go requires.
 func sourcesOf(g getter, from cluster.ObjectID) ([]byte, error) {
 	if from.IsZero() {
 		return nil, nil

@@ -9,8 +9,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestRepairFromAFormerSource renames a clone in smaller and smaller parts. The backups have only
-// the first one.
+// TestRepairFromAFormerSource repeatedly clones a part of a clone, and deletes the source. The
+// backups have only the first clone. A repair must still find the bytes of the last one.
 func TestRepairFromAFormerSource(t *testing.T) {
 	inClinic(t, func(c *clinic) {
 		f := c.film()

@@ -83,7 +83,8 @@ func TestLargeClones(t *testing.T) {
 		}
 		left -= n
 	}
-	newID := func() (id cluster.ObjectID) { // DeleteObjects sorts the ids, so they come from the seed, too
+	// DeleteObjects sorts the ids, so they must come from the seed too for a repeatable run.
+	newID := func() (id cluster.ObjectID) {
 		binary.BigEndian.PutUint64(id[:], rng.Uint64())
 		return id
 	}
@@ -93,7 +94,8 @@ func TestLargeClones(t *testing.T) {
 	}
 
 	ids := []cluster.ObjectID{from}
-	checkShared := func() { // the running sum and a new count
+	// checkShared verifies the running sum of the shared bytes, and also a fresh count of them.
+	checkShared := func() {
 		t.Helper()
 		sn := s.store.Snapshot()
 		defer sn.Close()
@@ -113,13 +115,13 @@ func TestLargeClones(t *testing.T) {
 	checkShared()
 	for i := range 60 {
 		id := newID()
-		offset := rng.Int64N(size/pools.ChunkBytes-1) * pools.ChunkBytes // whole chunks need not be read
+		offset := rng.Int64N(size/pools.ChunkBytes-1) * pools.ChunkBytes // CloneObject does not read whole chunks
 		length := min(size-offset, (1+rng.Int64N(1<<rng.IntN(17)))*pools.ChunkBytes)
 		if i == 0 {
 			offset, length = 0, size
 		}
 		if length < size-offset && length == pools.ChunkBytes {
-			length *= 2 // otherwise it would be copied
+			length *= 2 // a range of one chunk would be copied instead of shared
 		}
 		if _, err := s.CloneObject(t.Context(), id, from, offset, min(length, size-offset)); err != nil {
 			t.Fatal(err)
@@ -151,9 +153,8 @@ func TestLargeClones(t *testing.T) {
 }
 
 // TestDeleteCloneInDamagedTree damages each page of the tree in turn, and tries twice to delete one
-// of two clones. The other one must keep its bytes. When the page with the pending payload of the
-// clone was damaged, each try took one clone from the count of the origin. So the second try freed
-// the blocks of both.
+// of two clones. The other clone must keep its bytes. If each failed try decremented the origin's
+// count of clones, the second try would free the blocks of both.
 func TestDeleteCloneInDamagedTree(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)

@@ -35,10 +35,11 @@ const (
 	gone                 // the delete was acknowledged
 )
 
+// past is what a test knows about one object: its content and its fate.
 type past struct {
 	seed, size int
 	fate       fate
-	from       int // offset of a clone in the first object that had its bytes
+	from       int // for a clone, where its bytes begin in the content of seed
 }
 
 func (p past) bytes() []byte { return content(p.seed, p.from+p.size)[p.from:] }
@@ -63,7 +64,8 @@ func (h *history) now() map[cluster.ObjectID]past {
 	return maps.Clone(h.objects)
 }
 
-// step does one random operation. It returns errors of the server.
+// step does one random operation, records it, and returns the server's error. n is the seed for the
+// content of a new object.
 func (h *history) step(s *Server, rng *rand.Rand, n int) error {
 	ctx := context.Background()
 	pick := func() (cluster.ObjectID, past, bool) {
@@ -75,9 +77,9 @@ func (h *history) step(s *Server, rng *rand.Rand, n int) error {
 		return cluster.ObjectID{}, past{}, false
 	}
 	switch k := rng.IntN(24); {
-	case k >= 20:
+	case k >= 20: // clone an object
 		from, p, ok := pick()
-		for range 20 { // small ones would be copied
+		for range 20 { // prefer a large source, because a small one would be copied
 			if ok && p.size < 20_000 {
 				from, p, ok = pick()
 			}
@@ -99,7 +101,7 @@ func (h *history) step(s *Server, rng *rand.Rand, n int) error {
 		}
 		p.fate = live
 		h.set(id, p)
-	case k < 12:
+	case k < 12: // create an object
 		p := past{seed: n, size: 1 + rng.IntN(1<<(1+rng.IntN(18))), fate: creating}
 		id := cluster.NewObjectID()
 		h.set(id, p)
@@ -108,7 +110,7 @@ func (h *history) step(s *Server, rng *rand.Rand, n int) error {
 		}
 		p.fate = live
 		h.set(id, p)
-	case k < 16:
+	case k < 16: // delete an object
 		id, p, ok := pick()
 		if !ok {
 			return nil
@@ -120,7 +122,7 @@ func (h *history) step(s *Server, rng *rand.Rand, n int) error {
 		}
 		p.fate = gone
 		h.set(id, p)
-	case k < 18:
+	case k < 18: // read an object
 		id, p, ok := pick()
 		if !ok {
 			return nil
@@ -158,8 +160,9 @@ func compareObjects(s *Server, objects map[cluster.ObjectID]past) error {
 		var b bytes.Buffer
 		err := s.ReadObject(context.Background(), id, 0, int64(p.size), &b)
 		missing := errors.Is(err, fault.NotFound)
+		intact := err == nil && bytes.Equal(b.Bytes(), p.bytes())
 		switch {
-		case err == nil && bytes.Equal(b.Bytes(), p.bytes()) && p.fate != gone:
+		case intact && p.fate != gone:
 		case missing && p.fate != live:
 		default:
 			return errors.Join(fmt.Errorf("object of %d bytes, fate %d: read %d bytes", p.size, p.fate, b.Len()), err)
@@ -168,6 +171,8 @@ func compareObjects(s *Server, objects map[cluster.ObjectID]past) error {
 	return nil
 }
 
+// crashOptions returns options with a tiny memtable and log, so that short runs have many
+// checkpoints.
 func crashOptions(fs fsbackend.FS, o *fake.Owner) Options {
 	opts := testOptions(fs, o)
 	opts.MemtableBytes = 64 << 10
@@ -201,7 +206,7 @@ func TestCrashEverywhere(t *testing.T) {
 		return func(op, name string) {
 			mu.Lock()
 			defer mu.Unlock()
-			h.mu.Lock() // no delete may begin between the two copies
+			h.mu.Lock() // no delete may begin between copying the file system and copying the history
 			defer h.mu.Unlock()
 			points++
 			keep := []memfs.Keep{memfs.Nothing, memfs.Everything, memfs.Some(seed + uint64(points))}[points%3]
@@ -211,6 +216,8 @@ func TestCrashEverywhere(t *testing.T) {
 				fmt.Sprintf("point %d, %s %s %s", points, when, op, name)})
 		}
 	}
+
+	// Run random operations, and keep a crashed copy of the file system at each sync.
 	fs.OnSync(hook("after"))
 	fs.BeforeSync(hook("before"))
 	s := open(t, crashOptions(fs, &fake.Owner{Gen: 1}))
@@ -229,6 +236,8 @@ func TestCrashEverywhere(t *testing.T) {
 	if err := s.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
+	// Recover from each crash. Every fourth server gets a second life.
 	for i, c := range crashes {
 		s := open(t, crashOptions(stalefs.Old(c.fs, c.earlier), &fake.Owner{Gen: 2}))
 		verify(t, s, c.objects, c.what)
@@ -300,6 +309,8 @@ func TestFailEverywhere(t *testing.T) {
 					err = e
 				}
 			}
+
+			// The test ends when the run has fewer than n changes, so that nothing has failed.
 			if ffs.Fired() == 0 {
 				if err != nil {
 					t.Fatalf("operation %d: %v, although the file system reported no error", n, err)
@@ -310,6 +321,8 @@ func TestFailEverywhere(t *testing.T) {
 			if err != nil && o.Failure() == nil && s != nil && s.pools.Err() == nil && s.store.Err() == nil {
 				t.Logf("operation %d: temporary error %v", n, err)
 			}
+
+			// Crash, and recover on a working file system.
 			for i, keep := range []memfs.Keep{memfs.Everything, memfs.Some(seed + uint64(n))} {
 				clone := mem.CrashClone(keep)
 				s := open(t, crashOptions(clone, &fake.Owner{Gen: 2}))
@@ -399,7 +412,7 @@ func TestFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	fs.SetCapacity(fs.Used() + 2<<20)
-	for _, size := range []int{300_000, 3000} { // written to blocks, and logged
+	for _, size := range []int{300_000, 3000} { // one size goes straight to blocks, and one through the log
 		full := false
 		for i := 0; i < 5000 && !full; i++ {
 			id := cluster.NewObjectID()
@@ -423,6 +436,8 @@ func TestFullDisk(t *testing.T) {
 			wantBytes(t, s, id, content(i, 1+i*1000))
 		}
 	}
+
+	// Deletes work on the full file system, and writes work again when it has room.
 	if err := s.DeleteObjects(ctx, extra[:len(extra)/2]); err != nil {
 		t.Errorf("delete on a full file system: %v", err)
 	}
@@ -432,13 +447,13 @@ func TestFullDisk(t *testing.T) {
 	}
 	err := s.Checkpoint(ctx)
 	for deadline := time.Now().Add(time.Minute); errors.Is(err, fault.NoSpace) && time.Now().Before(deadline); {
-		err = s.Checkpoint(ctx) // this may still report the past
+		err = s.Checkpoint(ctx) // a checkpoint may still report the failure from the full disk
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	for deadline := time.Now().Add(time.Minute); s.store.Room() != nil && time.Now().Before(deadline); {
-		time.Sleep(10 * time.Millisecond) // until the store has its reserve again
+		time.Sleep(10 * time.Millisecond) // wait until the store has allocated its reserve again
 	}
 	for i := range 50 {
 		kept = append(kept, create(t, s, content(20+i, 1+(20+i)*1000)))
@@ -477,8 +492,8 @@ func TestCloseWhileFull(t *testing.T) {
 }
 
 // TestLateWrites lets a server hang while another one takes over its service. Then the last writes
-// of the first server reach its files. They must not damage objects of the new owner. It writes no
-// payloads to those files, and has given the space of their free blocks back.
+// of the first server reach its files. They must not damage objects of the new owner, which writes
+// no payloads to those files, and has given the space of their free blocks back.
 func TestLateWrites(t *testing.T) {
 	t.Parallel()
 	mem := newFS(t)

@@ -61,8 +61,9 @@ func (s *Server) buildSmall(data []byte, created time.Time) (*recordBuilder, err
 	return s.buildWhole(data, true, created, func(pools.Payload) {})
 }
 
-// buildWhole reserves blocks for a payload in memory, and returns the record of its object. It
-// calls placed for each block, with a header that lacks only the id of the object.
+// buildWhole reserves blocks for a payload in memory, and returns the record of its object. pending
+// says that the payload will be committed with the record. buildWhole calls placed for each block,
+// with a header that lacks only the id of the object.
 func (s *Server) buildWhole(data []byte, pending bool, created time.Time,
 	placed func(pools.Payload)) (*recordBuilder, error) {
 	size := int64(len(data))
@@ -113,15 +114,17 @@ func errExists(id cluster.ObjectID) error {
 	return fault.New(fault.Exists, "objserver: object %v exists", id)
 }
 
-// commitNew commits the record of a new object. Its blocks are reserved. data is the payload, which
-// becomes pending, or nil when the payload is durable in the blocks.
+// commitNew commits the record of a new object, whose blocks the caller has reserved. data is the
+// payload, which becomes pending, or nil when the payload is durable in the blocks.
 //
 // After an error the blocks are free again, unless the store has failed and the object may exist.
 func (s *Server) commitNew(ctx context.Context, id cluster.ObjectID, rec *recordBuilder,
 	data []byte) (cluster.ObjectInfo, error) {
-	free := func() { s.pins.afterReaders(id, func() { s.pools.Free(rec.addrs...) }) } // see commitEarly
+	// Freeing waits for pins, because commitEarly pins the object while it still writes headers.
+	free := func() { s.pins.afterReaders(id, func() { s.pools.Free(rec.addrs...) }) }
 	err := s.commitBlocks(ctx, free, func(tx *store.Tx) error {
-		// After a stall of the mount, thousands of calls can be here whose clients have left.
+		// After a stall of the mount, thousands of calls may arrive here whose clients have given
+		// up. Do not create their objects.
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -163,7 +166,8 @@ func (s *Server) commitNew(ctx context.Context, id cluster.ObjectID, rec *record
 }
 
 // commitBlocks commits a batch in which records refer to reserved blocks for the first time. After
-// an error it calls free, unless the batch may be in the log. Then they must stay busy.
+// an error it calls free, unless the batch may be in the log. In that case the blocks must stay
+// busy, because a recovery may still apply the batch.
 func (s *Server) commitBlocks(ctx context.Context, free func(), fn func(*store.Tx) error) error {
 	mayBeLogged := false
 	wait, err := s.store.Submit(func(tx *store.Tx) error {
@@ -209,7 +213,7 @@ func readBody(body io.Reader, b []byte) error {
 // expectEnd returns fault.Invalid when the body has more bytes.
 func expectEnd(body io.Reader) error {
 	var b [1]byte
-	for range 100 {
+	for range 100 { // Read may return neither a byte nor an error, so try again a few times
 		switch n, err := body.Read(b[:]); {
 		case n > 0:
 			return fault.New(fault.Invalid, "objserver: the body is longer than announced")

@@ -20,7 +20,7 @@ const (
 	// dirty pages.
 	flushBytes = 32 << 20
 
-	maxWrites = 96 // of one upload at the same time
+	maxWrites = 96 // the most writes that one upload runs at the same time
 )
 
 // createLarge writes the payload to blocks while it arrives, and commits the record after that.
@@ -46,13 +46,19 @@ func (s *Server) createLarge(ctx context.Context, id cluster.ObjectID, size int6
 	w := &largeWriter{s: s, rec: rec, out: s.pools.NewWriter(), id: id, left: size,
 		io: trace.Of(ctx).IO("write pool files")}
 	defer func() { s.space.arriving.Add(w.left - size) }()
+
+	// Write the blocks. commitEarly writes the headers of a striped object later.
 	headers, err := w.write(ctx, split, body)
 	if err == nil && !shape.Striped {
 		err = w.out.WriteHeaders(headers)
 	}
-	waitErr := w.waitAll() // also after an error: no write may reach a block that is free again
+
+	// Wait for the writes even after an error, so that none reaches a block that is free again.
+	waitErr := w.waitAll()
 	err = cmp.Or(err, waitErr)
 	w.io.End()
+
+	// Make the blocks durable.
 	_, sync := trace.Start(ctx, "sync pool files")
 	if err == nil {
 		err = w.out.Sync()
@@ -71,6 +77,8 @@ func (s *Server) createLarge(ctx context.Context, id cluster.ObjectID, size int6
 		}
 		return cluster.ObjectInfo{}, err
 	}
+
+	// Commit the record. If stripes have just become worthwhile, create files for the next uploads.
 	if s.stripes.observe(time.Duration(w.fastest.Load())) {
 		s.pools.Spread(pools.StripePool)
 	}
@@ -88,13 +96,13 @@ type largeWriter struct {
 	id    cluster.ObjectID
 	left  int64           // bytes whose write has not begun
 	dirty int64           // bytes since the last flush
-	flush <-chan struct{} // closed when the last flush has ended. nil if there was none.
-	io    *trace.IO       // writes of blocks, for the trace of the request; nil = there is none
+	flush <-chan struct{} // closed when the last flush has ended; nil if there was none
+	io    *trace.IO       // records the writes in the request's trace; nil if there is no trace
 
-	fastest atomic.Int64 // time of the fastest write of a whole buffer; 0 = there was none
+	fastest atomic.Int64 // duration of the fastest write of a whole big buffer; 0 if there was none
 
-	running int        // writes in other goroutines
-	ended   chan error // has room for all of them; nil before the first
+	running int        // the number of writes in other goroutines
+	ended   chan error // gets the results of background writes; nil until the first one starts
 }
 
 // write writes the body, and returns the headers of its blocks. Some writes may still run.
@@ -121,13 +129,17 @@ func (w *largeWriter) write(ctx context.Context, split []pools.Pool, body io.Rea
 	return headers, expectEnd(body)
 }
 
-// mountFlushes reports whether a write only copies to a bounded cache, which the mount sends on by
-// itself. Writes in order then reach its servers in the largest pieces, and an early sync would
-// cut these. Uploads still need different files, because a sync blocks the writes of its file.
+// mountFlushes reports whether the mount is ceph-fuse. There a write only copies to a bounded
+// cache, which the mount flushes by itself. Sequential writes then reach Ceph's servers in the
+// largest pieces, and an early sync would split these pieces. Uploads still need different files,
+// because a sync blocks the writes of its file.
 func (w *largeWriter) mountFlushes() bool { return w.s.mount.cephFUSE != nil }
 
+// reserve reserves a block of pool k. Where writes would queue up in one file, it spreads large
+// blocks over several files. The caller calls started when it has started all writes of the block.
 func (w *largeWriter) reserve(k pools.Pool) (a pools.Addr, started func(), err error) {
-	if k.BlockBytes() >= bigBuffer && (w.s.writes.slow() || w.mountFlushes()) {
+	writesQueueUp := w.s.writes.slow() || w.mountFlushes()
+	if k.BlockBytes() >= bigBuffer && writesQueueUp {
 		return w.s.pools.ReserveApart(k)
 	}
 	a, err = w.s.pools.Reserve(k)
@@ -183,8 +195,10 @@ func (w *largeWriter) writePiece(a pools.Addr, off int64, buf *[]byte, n int) er
 		w.io.Add(begun, n)
 		took := time.Since(begun)
 		w.s.writes.observe(took)
-		if least := w.fastest.Load(); n == bigBuffer && (least == 0 || int64(took) < least) {
-			w.fastest.Store(max(int64(took), 1)) // a lost update does no harm
+		fastest := w.fastest.Load()
+		isFastest := fastest == 0 || int64(took) < fastest
+		if n == bigBuffer && isFastest {
+			w.fastest.Store(max(int64(took), 1)) // concurrent writes race here, which does no harm
 		}
 		w.s.bufs.put(buf)
 	}
@@ -219,8 +233,9 @@ func (w *largeWriter) waitAll() (first error) {
 	return first
 }
 
-// flushIfDue counts n written bytes. It starts a sync in the background when there are enough of
-// them and the last flush has ended. In the last block it would only delay the last sync.
+// flushIfDue counts n written bytes. It starts a sync in the background when flushBytes have been
+// written since the last flush, and that flush has ended. It starts none within the last 8 MiB of
+// the object, where a flush would only delay the final sync.
 func (w *largeWriter) flushIfDue(n int) {
 	w.dirty += int64(n)
 	w.left -= int64(n)

@@ -29,7 +29,7 @@ func unevenMount(then func()) []faultfs.Rule {
 }
 
 // TestOverlappingWritesFail fails each write and sync of an upload in turn, while others run. No
-// write may be left when the call returns, because its block is free by then.
+// write may still be running when the call returns, because its block is free by then.
 func TestOverlappingWritesFail(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "uploads 16 MiB for each fault")
@@ -53,7 +53,7 @@ func TestOverlappingWritesFail(t *testing.T) {
 					t.Errorf("%v at %d: %d writes still run", cause, n, buffers-left)
 				}
 				switch {
-				case err == nil: // further files are optional
+				case err == nil: // the upload survives if only the creation of an additional file has failed
 					after := openChecked(t, testOptions(disk.CrashClone(memfs.Nothing), &fake.Owner{Gen: 2}))
 					wantBytes(t, after, id, data)
 				case fault.KindOf(err) != kind || s.Stats().Allocated > 0:
@@ -101,8 +101,9 @@ func TestOverlappingWritesPowerCut(t *testing.T) {
 	})
 }
 
-// TestSpreadBlocks uploads to a slow mount. A body that breaks off leaves nothing, and the janitor
-// does not take the files of a whole one for sparse.
+// TestSpreadBlocks uploads to a slow mount, which spreads the blocks over several files. A
+// truncated upload must leave nothing behind. The janitor must not take the files of a complete
+// upload for sparse, and move its blocks.
 func TestSpreadBlocks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -116,7 +117,9 @@ func TestSpreadBlocks(t *testing.T) {
 		if err := s.Collect(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if files, emptied := len(s.pools.Files()), s.n.emptied.Load(); files < 2 || files > 3 || emptied > 0 {
+		files := len(s.pools.Files())
+		emptied := s.n.emptied.Load()
+		if files < 2 || files > 3 || emptied > 0 {
 			t.Errorf("3 blocks are in %d files, and %d regions were emptied", files, emptied)
 		}
 		wantBytes(t, s, id, data)

@@ -10,13 +10,14 @@ import (
 	"ostor/pools"
 )
 
-// isMedium reports whether to try createMedium. Where a write waits for the mount's servers, blocks
-// of 1 MiB are faster in different files.
+// isMedium reports whether an object should be stored with createMedium. Where a write waits for
+// the mount's servers, objects that need a block of 1 MiB do not qualify, because such blocks are
+// written faster in different files.
 func (s *Server) isMedium(size int64) bool {
 	if s.mount.cephFUSE != nil {
 		return size <= bigBuffer
 	}
-	return s.mount.queuesWrites && size <= bigBuffer*7/8 // three smaller blocks hold so much
+	return s.mount.queuesWrites && size <= bigBuffer*7/8 // the most that three blocks below 1 MiB hold
 }
 
 // createMedium stores an object that fits into buf, on FUSE. It receives the whole payload before

@@ -40,6 +40,8 @@ func TestMediumObjectsAreDurable(t *testing.T) {
 	})
 }
 
+// TestMediumObjectsShareSyncs checks that concurrent uploads on ceph-fuse share their syncs, and
+// that a single client does not wait for a group to form.
 func TestMediumObjectsShareSyncs(t *testing.T) {
 	onCeph(t, func(t *testing.T, s *Server, _ *likeCeph, faults *faultfs.FS) {
 		faults.Add(faultfs.Rule{Ops: faultfs.Syncs, Delay: roundTrip})
@@ -50,14 +52,16 @@ func TestMediumObjectsShareSyncs(t *testing.T) {
 				time.Sleep(time.Duration(i) * roundTrip)
 				for range 20 {
 					create(t, s, data)
-					time.Sleep(roundTrip) // for the name
+					time.Sleep(roundTrip) // a gateway would commit the name now
 				}
 			})
 		}
 		clients.Wait()
-		if syncs := s.pools.Stats().Datasyncs; syncs > 48 { // about 80 if no group waits
+		if syncs := s.pools.Stats().Datasyncs; syncs > 48 { // about 80 if groups did not wait for members
 			t.Errorf("20 rounds of 8 clients took %d syncs", syncs)
 		}
+
+		// After some uploads of a single client, groups stop waiting for other members.
 		for range 10 {
 			create(t, s, data)
 		}
@@ -69,7 +73,8 @@ func TestMediumObjectsShareSyncs(t *testing.T) {
 	})
 }
 
-// TestMediumObjectsOnFullDisk: all members of a group hear of its error, and the next group works.
+// TestMediumObjectsOnFullDisk checks that all uploads of a group get its error, and that the next
+// group works.
 func TestMediumObjectsOnFullDisk(t *testing.T) {
 	onCeph(t, func(t *testing.T, s *Server, _ *likeCeph, faults *faultfs.FS) {
 		data := content(1, 200_000)

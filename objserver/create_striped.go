@@ -12,12 +12,12 @@ import (
 // for the mount, and its header once more. Where these waits are long, an object is striped:
 //
 //  1. Its last bytes go to stripes in different files (pools.SplitStriped), all at the same time.
-//  2. When they are durable, the record is committed, and beside that the headers are written and
-//     synced.
-//  3. The object is acknowledged when both are durable.
+//  2. When the stripes are durable, the record is committed. At the same time, the headers are
+//     written and synced.
+//  3. The object is acknowledged when record and headers are durable.
 //
-// A crash in step 2 can leave an object without headers. Nobody has heard of it, so it is garbage,
-// and no rebuild needs it. head.Early tells that from damage.
+// A crash in step 2 can leave an object without headers. That object was never acknowledged, so it
+// is garbage, and no rebuild needs it. The flag head.Early distinguishes it from a damaged object.
 
 const minStriped = 2 << 20
 
@@ -25,7 +25,8 @@ const minStriped = 2 << 20
 // durable.
 func (s *Server) commitEarly(ctx context.Context, w *largeWriter, headers []pools.BlockHeader) (
 	cluster.ObjectInfo, error) {
-	pin := s.pins.acquire(w.id) // no header may reach a block that is free again
+	// If the commit fails, it frees the blocks. The pin delays that until the headers are written.
+	pin := s.pins.acquire(w.id)
 	written := make(chan error, 1)
 	go func() {
 		err := w.out.WriteHeaders(headers)
@@ -43,14 +44,17 @@ func (s *Server) commitEarly(ctx context.Context, w *largeWriter, headers []pool
 	}
 	ctx = context.WithoutCancel(ctx)
 	if headerErr != nil {
-		// If this fails too, the garbage collector deletes the object.
+		// Ignore an error of the deletion, because the garbage collector then deletes the object.
 		_ = s.DeleteObjects(ctx, []cluster.ObjectID{w.id})
 		return cluster.ObjectInfo{}, headerErr
 	}
-	// Without this change, checks only would not notice damage to the headers.
+
+	// The headers are durable, so clear the flag Early. If this update is lost, the only harm is
+	// that checks do not notice damage to the headers.
 	_ = s.store.UpdateLazy(ctx, func(tx *store.Tx) error {
 		h, inline, ok, err := loadHead(tx, w.id)
-		if err != nil || !ok || h.CreatedMs != w.rec.head.CreatedMs || h.CRC != w.rec.head.CRC {
+		isSameObject := ok && h.CreatedMs == w.rec.head.CreatedMs && h.CRC == w.rec.head.CRC
+		if err != nil || !isSameObject {
 			return err
 		}
 		h.Early = false

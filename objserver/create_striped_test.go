@@ -21,13 +21,14 @@ import (
 	"ostor/pools"
 )
 
-// stripedSite is a server on a mount that has shown that its writes are slow.
+// stripedSite is a server that stripes its uploads, because it has seen that its mount is slow.
 type stripedSite struct {
 	*Server
 	disk   *memfs.FS
 	faults *faultfs.FS
 }
 
+// likeFUSE is a file system that reports that each file takes one write at a time.
 type likeFUSE struct{ fsbackend.FS }
 
 func (likeFUSE) QueuesWrites() bool { return true }
@@ -41,6 +42,7 @@ func (s stripedSite) inject(r faultfs.Rule) {
 	s.faults.Add(slowWrites)
 }
 
+// withStripes runs a test with a stripedSite, in simulated time.
 func withStripes(t *testing.T, test func(t *testing.T, s stripedSite)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -58,9 +60,10 @@ func withStripes(t *testing.T, test func(t *testing.T, s stripedSite)) {
 	})
 }
 
+// headOf returns the head of an object, after lazy updates have become durable.
 func (s stripedSite) headOf(t *testing.T, id cluster.ObjectID) (h head) {
 	t.Helper()
-	time.Sleep(time.Second) // for lazy changes
+	time.Sleep(time.Second)
 	if err := s.store.View(func(sn *store.Snapshot) (err error) {
 		h, _, _, err = loadHead(sn, id)
 		return err
@@ -99,7 +102,8 @@ func TestStripes(t *testing.T) {
 	})
 }
 
-// TestWaitsOfStripes: the janitor leaves the files that the first slow upload has created.
+// TestWaitsOfStripes counts the round trips of a striped upload. The janitor must not remove the
+// empty files that the first slow upload has created for stripes, or this upload would wait longer.
 func TestWaitsOfStripes(t *testing.T) {
 	withStripes(t, func(t *testing.T, s stripedSite) {
 		for range 3 {
@@ -116,7 +120,8 @@ func TestWaitsOfStripes(t *testing.T) {
 	})
 }
 
-// TestCloneOfStripes keeps the middle of a deleted object, while other objects get its free blocks.
+// TestCloneOfStripes clones the middle of a striped object, and deletes the object. The clone must
+// keep its bytes when other objects reuse the free blocks, and after a rebuild.
 func TestCloneOfStripes(t *testing.T) {
 	withStripes(t, func(t *testing.T, s stripedSite) {
 		const from, to = 3<<20 - 5, 5<<20 + 5
@@ -176,8 +181,8 @@ func TestCrashInStripes(t *testing.T) {
 			if h, _, _ := next.pools.Header(blocksOf(t, next, id)[0], nil); h.Object != id {
 				withoutHeaders++
 			}
-			if r, err := next.ScrubObjects(t.Context(), cluster.ObjectID{}, ScrubPace{}, func(Damage) {}); err != nil ||
-				r.Damaged > 0 {
+			r, err := next.ScrubObjects(t.Context(), cluster.ObjectID{}, ScrubPace{}, func(Damage) {})
+			if err != nil || r.Damaged > 0 {
 				t.Errorf("scrub: %+v, %v", r, err)
 			}
 		}
@@ -191,30 +196,33 @@ func TestCrashInStripes(t *testing.T) {
 func TestDamagedStripeHeader(t *testing.T) {
 	withStripes(t, func(t *testing.T, s stripedSite) {
 		id := create(t, s.Server, content(1, 3<<20))
-		s.headOf(t, id)
+		s.headOf(t, id) // wait until the flag Early is cleared
 		a := blocksOf(t, s.Server, id)[1]
 		flip(t, s.disk, a.Name(testDir), s.pools.HeaderOffset(a)+9)
 		if err := s.Check(t.Context()); err == nil || !strings.Contains(err.Error(), "header") {
 			t.Errorf("check: %v", err)
 		}
-		flip(t, s.disk, a.Name(testDir), s.pools.HeaderOffset(a)+9)
+		flip(t, s.disk, a.Name(testDir), s.pools.HeaderOffset(a)+9) // undo the damage for the final check
 	})
 }
 
-// TestStripesWithoutRoom refuses the headers. Then there is no object.
+// TestStripesWithoutRoom fails the write of the headers with ENOSPC. The upload must fail, and
+// leave no object.
 func TestStripesWithoutRoom(t *testing.T) {
 	withStripes(t, func(t *testing.T, s stripedSite) {
 		s.inject(faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-*", Skip: 3, Count: 1, Err: syscall.ENOSPC})
 		id := cluster.NewObjectID()
 		_, err := s.CreateObject(t.Context(), id, 3<<20, bytes.NewReader(content(1, 3<<20)))
-		if _, after := s.StatObject(t.Context(), id); !errors.Is(err, fault.NoSpace) ||
-			!errors.Is(after, fault.NotFound) {
+		_, after := s.StatObject(t.Context(), id)
+		if !errors.Is(err, fault.NoSpace) || !errors.Is(after, fault.NotFound) {
 			t.Errorf("got %v, and then %v", err, after)
 		}
 	})
 }
 
-// TestStripesOnFullDisk has no room but the block of a deleted object that was not striped.
+// TestStripesOnFullDisk has no room for stripes, but a free block from a deleted object without
+// stripes. After one upload has failed, the next must use that block. Stripes must return when
+// there is room again.
 func TestStripesOnFullDisk(t *testing.T) {
 	withStripes(t, func(t *testing.T, s stripedSite) {
 		s.inject(faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-08.*", Err: syscall.ENOSPC})

@@ -14,17 +14,17 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
-// TestAbandonedCreate lets a client give up while its call waits for the store. The call must not
-// take time from those that come later.
+// TestAbandonedCreate lets a client give up while its call waits for the store. The call must then
+// not create the object, which would only delay later calls.
 func TestAbandonedCreate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := openChecked(t, testOptions(newFS(t), &fake.Owner{Gen: 1}))
-		moves := make(chan struct{})
-		time.AfterFunc(time.Minute, func() { close(moves) })
+		unblock := make(chan struct{})
+		time.AfterFunc(time.Minute, func() { close(unblock) })
 		go func() {
 			_ = s.store.Update(t.Context(), func(*store.Tx) error {
-				<-moves
+				<-unblock
 				return nil
 			})
 		}()

@@ -12,11 +12,14 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
+// TestCorruptBlock flips a bit in a small and in a large object. Reads and the scrub must report
+// the damage, and no client may get a wrong byte.
 func TestCorruptBlock(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
 	s := open(t, testOptions(fs, &fake.Owner{Gen: 1}))
-	small, large := create(t, s, content(1, 3000)), create(t, s, content(2, 3<<20))
+	small := create(t, s, content(1, 3000))
+	large := create(t, s, content(2, 3<<20))
 	other := create(t, s, content(3, 3<<20))
 	if err := s.Checkpoint(t.Context()); err != nil {
 		t.Fatal(err)

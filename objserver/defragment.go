@@ -11,8 +11,9 @@ import (
 	"ostor/pools"
 )
 
-// The janitor ignores a region that it could not empty for some time, which doubles up to maxStuck.
-// A block of the region is damaged, or an object in it is being read, or is not written yet.
+// A region is stuck if the janitor could not empty it, because a block is damaged, or an object is
+// being read or is not written yet. The janitor then skips the region for a time, which begins at
+// minStuck and doubles up to maxStuck.
 const (
 	minStuck = 5 * time.Second
 	maxStuck = 10 * time.Minute
@@ -21,8 +22,8 @@ const (
 // stuckRegion is a region that could not be emptied.
 type stuckRegion struct {
 	until time.Time     // when to try again
-	wait  time.Duration // after the last try
-	due   bool          // until has passed, and forgetStuck has reported it
+	wait  time.Duration // the length of the present pause
+	due   bool          // forgetStuck has already reported that the pause is over
 }
 
 // defragment moves all objects out of two sparse regions, so that their space can be given back:
@@ -33,7 +34,8 @@ func (s *Server) defragment(ctx context.Context) (found bool, err error) {
 	if err != nil && !errors.Is(err, fault.NoSpace) {
 		return false, err
 	}
-	// This only needs free blocks of existing files. So it can make room on a full file system.
+	// Emptying a home region needs only free blocks of existing files. So try it even if the file
+	// system is full, where it can make room.
 	home, homeErr := s.emptyHomeRegion(ctx)
 	if home {
 		err = homeErr
@@ -41,8 +43,8 @@ func (s *Server) defragment(ctx context.Context) (found bool, err error) {
 	return old || home, err
 }
 
-// emptyHomeRegion empties a region of the home generation, into blocks before it. The pools take
-// turns.
+// emptyHomeRegion moves the objects of one region of the home generation to free blocks at lower
+// addresses. Successive calls go through the pools in round-robin order.
 func (s *Server) emptyHomeRegion(ctx context.Context) (found bool, err error) {
 	for range pools.PoolCount {
 		k := s.janitor.next
@@ -67,8 +69,9 @@ func (s *Server) emptyHomeRegion(ctx context.Context) (found bool, err error) {
 	return false, nil
 }
 
-// sweepForMove writes the pending payloads to their blocks. Until then no header says whose these
-// blocks are, so one of them can keep a whole file from shrinking.
+// sweepForMove makes a checkpoint, which writes the pending payloads to their blocks, unless it has
+// made one recently. Until then these blocks have no header that names their object. So the janitor
+// cannot move them, and one such block can keep a whole file from shrinking.
 func (s *Server) sweepForMove(ctx context.Context) error {
 	if time.Since(s.janitor.swept) < 2*minStuck {
 		return nil
@@ -129,8 +132,9 @@ func (s *Server) isStuck(id pools.RegionID) bool {
 	return ok && time.Now().Before(r.until)
 }
 
-// forgetStuck reports whether it is time to try a stuck region again. It forgets regions that were
-// not tried again for a while, because they have changed.
+// forgetStuck reports whether the pause of some stuck region has ended since the last call. It also
+// forgets the regions whose pause ended more than maxStuck ago. No new attempt has failed on them,
+// so they have changed.
 func (s *Server) forgetStuck(now time.Time) (due bool) {
 	for id, r := range s.janitor.stuck {
 		if !r.due && now.After(r.until) {

@@ -23,8 +23,8 @@ func defragOptions(fs *memfs.FS, generation uint64) Options {
 	return opts
 }
 
-// createSparse creates many objects and deletes most of them at random, so that every region keeps
-// some.
+// createSparse creates n objects and deletes most of them at random, so that every region keeps
+// some. It returns the remaining objects with the seeds of their content.
 func createSparse(t testing.TB, s *Server, rng *rand.Rand, size, n int) map[cluster.ObjectID]int {
 	t.Helper()
 	left := map[cluster.ObjectID]int{}
@@ -67,7 +67,8 @@ func TestDefragment(t *testing.T) {
 	live := int64(len(left)) * size
 	// Each pool may have one region that is more than half empty. The log and the tree use space,
 	// too.
-	if after := fs.Used(); after > 2*live+16*size+8<<20 || after > before/2 || st.EmptiedRegions == 0 {
+	const twoRegions, logAndTree = 16 * size, 8 << 20
+	if after := fs.Used(); after > 2*live+twoRegions+logAndTree || after > before/2 || st.EmptiedRegions == 0 {
 		t.Errorf("%d bytes are used for %d, %d before", after, live, before)
 	}
 	for id, n := range left {

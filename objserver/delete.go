@@ -22,8 +22,8 @@ const (
 type deletedObject struct {
 	id      cluster.ObjectID
 	size    int64
-	trashed bool           // it was in the trash
-	freed   [2]freedBlocks // of the object, and of its origin if it was a clone
+	trashed bool           // the object was in the trash
+	freed   [2]freedBlocks // blocks of the object itself, and of its origin if it was a clone
 }
 
 // DeleteObjects implements cluster.ObjectServer.
@@ -40,7 +40,8 @@ func (s *Server) deleteObjects(ctx context.Context, ids []cluster.ObjectID,
 		return err
 	}
 	defer s.leave()
-	if len(ids) > 1 { // in order, because neighbours share tree pages and regions
+	// Sort the ids, because neighbouring ids share tree pages and regions.
+	if len(ids) > 1 {
 		ids = slices.Clone(ids)
 		slices.SortFunc(ids, compareIDs)
 		ids = slices.Compact(ids)
@@ -108,7 +109,10 @@ func (s *Server) deleteSome(ctx context.Context, ids []cluster.ObjectID,
 	if notInUse > 0 {
 		s.log.Error("deleted objects had blocks that were not in use", logkey.Count, notInUse)
 	}
-	for _, r := range gone { // the batch is durable, and the store has checked the lease after that
+
+	// Now the blocks may be reused: the batch is durable, and the store has checked the lease after
+	// that.
+	for _, r := range gone {
 		s.objects.Add(-1)
 		if r.trashed {
 			s.trashed.Add(-1)
@@ -153,7 +157,8 @@ func (s *Server) deleteOne(tx *store.Tx, batch *regionBatch,
 		return r, false, err
 	}
 
-	// 2. Delete the clone from the records of its origin. This reads them first.
+	// 2. Remove a clone from the records of its origin, or read the clones record of an origin.
+	//    removeClone also reads everything before it changes anything.
 	var c clones
 	switch o.head.Sharing {
 	case isClone:
@@ -172,7 +177,7 @@ func (s *Server) deleteOne(tx *store.Tx, batch *regionBatch,
 	if r.trashed {
 		tx.Delete(appendTrashKey(nil, id))
 	}
-	shared := o.head.Sharing // free changes it
+	shared := o.head.Sharing // o.free may change this field
 	r.freed[0], err = o.free(tx, batch, list, c)
 	switch shared {
 	case isClone:

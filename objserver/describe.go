@@ -14,19 +14,19 @@ import (
 // Record is a decoded record of an object server's store. It is for tools that examine records
 // offline.
 type Record struct {
-	Text    string           // description in one line
-	Object  cluster.ObjectID // zero if the record does not belong to one object
-	Blocks  []Block          // blocks of an object record or continuation, in the order of the object
-	Region  *pools.RegionID  // region of a region record, else nil
-	InUse   pools.RegionRecord
-	Payload bool // this is a pending payload, so the content of the object's blocks is undefined
+	Text    string             // description in one line
+	Object  cluster.ObjectID   // zero if the record does not belong to one object
+	Blocks  []Block            // blocks of an object record or continuation, in the order of the object
+	Region  *pools.RegionID    // region of a region record, else nil
+	InUse   pools.RegionRecord // the content of a region record
+	Payload bool               // the record is a pending payload, so its object's blocks are not written yet
 }
 
 // Block is one block of an object.
 type Block struct {
 	Addr   pools.Addr
 	Part   int   // index among the blocks of the object
-	Offset int64 // in the object
+	Offset int64 // where the block begins in the object
 	Length int64
 }
 
@@ -148,7 +148,8 @@ func (d *Decoder) object(key, value []byte) (r Record, err error) {
 		return r, nil
 	}
 	r.Blocks, err = d.extents(rest)
-	if err == nil && (d.next.Offset != h.Size || d.next.Part != h.Extents) {
+	extentsMatchHead := d.next.Offset == h.Size && d.next.Part == h.Extents
+	if err == nil && !extentsMatchHead {
 		err = fault.New(fault.Corrupt, "object %v: %d extents hold %d bytes, but the head says %d extents and %d bytes",
 			d.id, d.next.Part, d.next.Offset, h.Extents, h.Size)
 	}
@@ -171,6 +172,7 @@ func (d *Decoder) continuation(key, value []byte) (r Record, err error) {
 	return r, err
 }
 
+// extents decodes the next extents of the current object. It leaves out blocks that were freed.
 func (d *Decoder) extents(b []byte) (blocks []Block, err error) {
 	x := extentIterator{size: d.head.Size, offset: d.next.Offset, b: b}
 	for {

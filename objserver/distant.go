@@ -9,7 +9,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Distant is an object server on another host, whose files this process does not read. It keeps
+// Distant is an object server on another host, whose files this process does not read. It caches
 // large objects that are read repeatedly, so that their bytes stop crossing the network. It sends
 // all other calls to its Remote.
 type Distant struct {
@@ -17,7 +17,7 @@ type Distant struct {
 	cache *ReadCache
 }
 
-// NewDistant returns the object server to, with a cache in this process.
+// NewDistant wraps a remote object server, so that repeated reads use a cache in this process.
 func NewDistant(to Remote, cache *ReadCache) *Distant { return &Distant{Remote: to, cache: cache} }
 
 // ReadObjects implements cluster.BatchReader.
@@ -25,8 +25,9 @@ func (d *Distant) ReadObjects(ctx context.Context, objects []cluster.SizedObject
 	return cluster.ReadObjects(ctx, d.Remote, objects, p)
 }
 
-// ReadObject implements cluster.ObjectServer. The first read of a range costs nothing extra. Later
-// ones ask the server for the object's record, so they find no frames of a deleted object.
+// ReadObject implements cluster.ObjectServer. The first read of a range goes straight to the
+// server. A repeated read first calls StatObject, so that it never serves a deleted object from the
+// cache.
 func (d *Distant) ReadObject(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer) error {
 	if length < minFrameBytes || !d.cache.seenBefore(frameKey{object: id, offset: offset}) {
 		return d.Remote.ReadObject(ctx, id, offset, length, w)
@@ -35,7 +36,7 @@ func (d *Distant) ReadObject(ctx context.Context, id cluster.ObjectID, offset, l
 	if err != nil {
 		return err
 	}
-	if offset < 0 || length > info.Size-offset { // the server words the error
+	if offset < 0 || length > info.Size-offset { // let the server report the invalid range
 		return d.Remote.ReadObject(ctx, id, offset, length, w)
 	}
 	r := &repeatedRead{cache: d.cache, id: id, info: info, at: offset, end: offset + length, client: w}
@@ -58,12 +59,12 @@ type repeatedRead struct {
 	cache   *ReadCache
 	id      cluster.ObjectID
 	info    cluster.ObjectInfo
-	at, end int64
+	at, end int64 // the part of the range that is not sent yet, as offsets in the object
 	client  io.Writer
-	filling *frame // gets the bytes at at; nil = they are not kept
+	filling *frame // the frame that gets the next bytes; nil if they are not cached
 }
 
-// keyAt returns the key of the frame that has a byte of the object.
+// keyAt returns the key of the frame that contains the byte at an offset of the object.
 func (r *repeatedRead) keyAt(offset int64) frameKey {
 	return frameKey{object: r.id, size: r.info.Size, crc: r.info.CRC32C, offset: offset - offset%frameBytes}
 }
@@ -99,10 +100,12 @@ func (r *repeatedRead) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// fill takes the next bytes, which are all in the current frame.
+// fill advances the read by p, which lies within the current frame. If that frame is being cached,
+// fill copies p to it, and adds it to the cache once it is complete.
 func (r *repeatedRead) fill(p []byte) {
 	end := r.frameEnd()
-	if r.at%frameBytes == 0 && end <= r.end && end-r.at >= minFrameBytes {
+	readsWholeFrame := r.at%frameBytes == 0 && end <= r.end
+	if readsWholeFrame && end-r.at >= minFrameBytes {
 		r.beginFrame()
 	}
 	f := r.filling
@@ -116,7 +119,7 @@ func (r *repeatedRead) fill(p []byte) {
 	}
 }
 
-// beginFrame sets filling, if the cache wants the current frame.
+// beginFrame sets r.filling to a new frame, if there is memory and the cache admits the frame.
 func (r *repeatedRead) beginFrame() {
 	memory := frames.Alloc()
 	if memory == nil {

@@ -21,7 +21,7 @@ type farServer struct {
 	Remote
 	data       []byte // nil = the object was deleted
 	sent       int64
-	breakAfter int64 // sent bytes; 0 = never
+	breakAfter int64 // reads fail when this many bytes have been sent; 0 = never
 }
 
 func newFarServer(size int) *farServer {
@@ -62,6 +62,8 @@ func (s *farServer) readThrough(t *testing.T, d *Distant, offset, length int64) 
 	return s.sent - before
 }
 
+// TestRepeatedReadsStopCrossing reads an object three times. At the third read, only the bytes that
+// do not fit into the cache may cross the network.
 func TestRepeatedReadsStopCrossing(t *testing.T) {
 	t.Parallel()
 	const size = 3*frameBytes + minFrameBytes
@@ -94,6 +96,8 @@ func TestDistantRanges(t *testing.T) {
 	}
 }
 
+// TestDistantKeepsNothingWrong checks that the cache serves no incomplete frame, no frame of an
+// earlier object with the same id, and no deleted object.
 func TestDistantKeepsNothingWrong(t *testing.T) {
 	t.Parallel()
 	const size = 2 * frameBytes
@@ -111,7 +115,7 @@ func TestDistantKeepsNothingWrong(t *testing.T) {
 		t.Errorf("%d bytes cross after half a frame, want the whole frame", crossed)
 	}
 
-	s.data[0]++ // the id was used again
+	s.data[0]++ // as if the id had been used again for another object
 	s.readThrough(t, d, 0, size)
 
 	s.data = nil
@@ -120,6 +124,8 @@ func TestDistantKeepsNothingWrong(t *testing.T) {
 	}
 }
 
+// TestCacheYieldsToUploads checks that Yield shrinks the cache, and that the cache grows again when
+// it gets the memory back.
 func TestCacheYieldsToUploads(t *testing.T) {
 	t.Parallel()
 	const size = 4 * frameBytes

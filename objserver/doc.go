@@ -13,8 +13,8 @@
 //     block that no record refers to is free.
 //  3. A block of a deleted or moved object is only reused when the batch is durable, the lease was
 //     checked after that, all reads have ended that may know its address, and no sweep is running
-//     that may write to it. Gateways of the same host may read it themselves for some seconds
-//     (locate.go).
+//     that may write to it. A gateway that reads the files itself pins the block for some seconds,
+//     which counts as a read (locate.go).
 //  4. All bytes that a client reads were verified against a checksum from their upload. Readers,
 //     the read cache and repairs take only verified.Bytes, and a move copies the checksums.
 //  5. After a failed write or sync, except for a lack of space, the server calls Owner.Fail, and
@@ -24,44 +24,47 @@
 //  7. Files of earlier generations are read, and their blocks are freed, but nothing is written to
 //     them. The janitor gives the space of free blocks back to the file system. For that it may
 //     move objects to files of the home generation. It unlinks the files that are empty.
-//  8. A payload that was pending at a crash is in the old log until the janitor has written it to
-//     blocks, even if the tree has it. So a rebuild finds it when the tree is lost.
-//  9. With Options.Repairs, damaged blocks move to new ones, with the right bytes from a backup. A
-//     read gets these bytes at once (repair.go).
+//  8. A payload that was pending at a crash stays in the old log until the janitor has written it
+//     to blocks, even if the tree has it. So a rebuild finds the payload when the tree is lost.
+//  9. With Options.Repairs, the server replaces damaged blocks by new ones, with the right bytes
+//     from a backup. A read gets these bytes without waiting for the new blocks (repair.go).
 //
 // # Memory
 //
 // Payloads pass through buffers of 1 MiB, whose total size is limited by Options.BufferBytes. When
-// that is used up, calls continue with buffers of 64 KiB. On a slow mount a call takes several, but
-// leaves a quarter of them to calls that have none. The store keeps one copy of each small payload
-// in its memtable until the next checkpoint, and limits the size of the memtable.
+// that is used up, calls continue with buffers of 64 KiB. On a slow mount a call takes several
+// large buffers, but a quarter of the budget is reserved for calls that have none. The store keeps
+// one copy of each small payload in its memtable until the next checkpoint, and limits the size of
+// the memtable.
 //
-// [ReadCache] keeps pieces of large objects that were read. Its size has a limit of its own. Pieces
-// that nobody reads leave it, after 10 s or more.
+// [ReadCache] keeps pieces of large objects that were read. Its size has a limit of its own. A
+// piece is evicted when nobody has read it for 10 s, or for longer in a large cache.
 //
 // # Goroutines
 //
 // From Open to Close (jobs.go):
 //
-//   - the janitor gives the space of free blocks and empty files back, and moves objects where
-//     that is needed for it (janitor.go)
+//   - the janitor gives the space of free blocks and empty files back to the file system, and moves
+//     objects if that requires it (janitor.go)
 //   - the orphan search looks for objects without a name, if the name servers are known
 //     (orphans.go)
 //   - the scrub verifies all objects (scrubber.go)
-//   - the repair job moves what reads have found damaged, and empties damaged files
-//     (repair_job.go). Up to 8 goroutines fetch bytes for reads, 1 MiB each (repair_read.go)
+//   - the repair job repairs the objects in which reads have found damage, and moves all objects
+//     out of damaged files (repair_job.go). Up to 8 goroutines fetch the right bytes for reads, 1
+//     MiB each (repair_read.go)
 //   - the store has goroutines of its own. One of them calls Server.sweep.
 //
 // On a slow mount, reads and creates use one goroutine for each piece that is under way
 // (read_send.go, create_large.go, backlog.go). A striped object has one more for its headers
-// (create_striped.go). They end before the call returns. A question about the space may start the
-// goroutines of packages tally and du.
+// (create_striped.go). They end before the call returns. ObjectSpace may start the goroutines of
+// packages tally and du.
 //
 // # Locks
 //
 // Locks that are held during I/O are channels of capacity 1 or semaphores. They are given out in
 // order of arrival, and simulated time goes on while a goroutine waits for one (testing/synctest).
-// These are: calls, which each call holds; janitorMu and orphansMu, held during a round; and one in
-// package pools, held while it creates a file. Lock order: the write lock of the store, the locks
-// of pools, the lock of a pins shard.
+// These locks are Server.calls, which each call holds; janitorMu and orphansMu, which are held
+// during a round of their job; and a lock in package pools, which is held while it creates a file.
+//
+// Lock order: the write lock of the store, the locks of pools, the lock of a pins shard.
 package objserver

@@ -43,7 +43,9 @@ func TestSharedExtents(t *testing.T) {
 		options := func(o *fake.Owner) Options {
 			opts := spaceOptions(disk, o.Gen)
 			opts.Owner = o
-			opts.Geometry = func(pools.Pool) pools.Geometry { // a full file, which is not moved for being small
+			// Let the objects fill the file, or the janitor would empty it just because it is
+			// small.
+			opts.Geometry = func(pools.Pool) pools.Geometry {
 				return pools.Geometry{BlocksPerRegion: count, Regions: 1}
 			}
 			return opts

@@ -80,7 +80,8 @@ func TestFullDiskGetsFreeBlocks(t *testing.T) {
 		if freed := before - allocated(); freed != 2*size {
 			t.Errorf("%d bytes came back, want %d", freed, 2*size)
 		}
-		ids[1], ids[4] = create(t, s, data), create(t, s, data)
+		ids[1] = create(t, s, data)
+		ids[4] = create(t, s, data)
 	}
 	for _, id := range ids {
 		wantBytes(t, s, id, data)

@@ -21,54 +21,68 @@ import (
 const (
 	idleRounds = 3   // number of rounds for which an empty file is kept for new objects
 	roundHoles = 256 // largest number of holes per round
-	fewHoles   = 32  // the same while objects are moved, which may make small holes needless
+	fewHoles   = 32  // roundHoles while objects are being moved, which may make small holes needless
 	roundFiles = 16  // largest number of files that a round truncates, or that it unlinks
 
-	// With less free space, the space of all free blocks is given back. The reserves and logs of a
-	// few services need about as much. A janitor without work looks in one of quietLook rounds.
+	// When the file system has less free space than lowSpaceBytes, the janitor gives back the space
+	// of all free blocks. The reserves and logs of a few services need about this much.
 	lowSpaceBytes = 128 << 20
-	quietLook     = 5
 
-	minRest        = 10 * time.Millisecond  // between two rounds when there is more to do
-	restRatio      = 5                      // of a rest to the round before it, while clients work
-	punchTimeSlice = 100 * time.Millisecond // after which a round begins no further hole
+	// An idle janitor checks the free space only once in quietLook rounds.
+	quietLook = 5
+
+	// minRest is the shortest pause between two rounds when there is more to do.
+	minRest = 10 * time.Millisecond
+
+	// While clients use the server, the janitor rests this many times as long as its last round
+	// took.
+	restRatio = 5
+
+	// A round that has punched holes for punchTimeSlice begins no further hole.
+	punchTimeSlice = 100 * time.Millisecond
 
 	payloadBatch = 4 * moveObjects // pending payloads of earlier generations moved per round
 )
 
 // janitor is the state of the janitor between two rounds. Server.janitorMu guards it.
 type janitor struct {
-	payloadsMoved bool             // all pending payloads of earlier generations were looked at
-	payloadsFrom  []byte           // key of the next one
-	aged          time.Time        // last call of Pools.Age
-	swept         time.Time        // last checkpoint of sweepForMove
-	changes       int64            // blocks freed and objects created until the start of the last round
-	quiet         int              // rounds in a row that found nothing to do, and before which nothing changed
-	old           []pools.RegionID // regions of earlier generations to be emptied
-	next          pools.Pool       // pool of which a region is emptied next
-	onlyHoles     bool             // the last round has left holes to punch, and has moved nothing
-	punchedAll    bool             // relieveFullDisk has looked at all blocks
-	punchedAt     int64            // value of Pools.Freed then
-	stuck         map[pools.RegionID]stuckRegion
+	payloadsMoved bool   // moveOldPayloads has passed all pending payloads of earlier generations
+	payloadsFrom  []byte // the key at which moveOldPayloads continues
+
+	aged    time.Time // when Pools.Age was last called
+	swept   time.Time // when sweepForMove last made a checkpoint
+	changes int64     // blocks freed plus objects created, as of the start of the last round
+	quiet   int       // consecutive rounds in which nothing had changed, and there was nothing to do
+
+	old       []pools.RegionID // regions of earlier generations to be emptied
+	next      pools.Pool       // the pool in which emptyHomeRegion looks first
+	stuck     map[pools.RegionID]stuckRegion
+	onlyHoles bool // the last round has left holes to punch, and has moved nothing
+
+	punchedAll bool  // the last pass of relieveFullDisk has punched all free blocks
+	punchedAt  int64 // the value of Pools.Freed at the last pass of relieveFullDisk
 }
 
-// janitorJob does rounds.
+// janitorJob returns the background job that runs the rounds of the janitor.
 //
 // As long as there is something to do, it works for a sixth of the time, so that requests get most
 // of the disk. If the disk is slow, each round takes longer, and so does the rest after it. It
 // rests only shortly while there are no requests, and while the file system is full.
 func (s *Server) janitorJob() worker.Job {
-	var requests int64 // until the end of the last round
+	var requests int64 // the value of s.load at the end of the last round
 	round := func(ctx context.Context) (time.Duration, error) {
 		begin := time.Now()
 		before := requests
 		more, err := s.janitorRound(ctx, idleRounds)
 		requests = s.load()
-		switch {
-		case err == nil && more && (requests == before || s.store.Room() != nil):
-			return minRest, nil //nolint:nilerr // the round itself has succeeded
-		case err == nil && more:
+		if err == nil && more {
+			noClients := requests == before
+			if noClients || s.store.Room() != nil {
+				return minRest, nil //nolint:nilerr // the round itself has succeeded
+			}
 			return max(minRest, restRatio*time.Since(begin)), nil
+		}
+		switch {
 		case err == nil, s.interrupted(ctx) != nil, fault.KindOf(err) == fault.Busy:
 			return s.opts.JanitorEvery, nil //nolint:nilerr // requests come first
 		case fault.KindOf(err) == fault.NoSpace:
@@ -84,13 +98,15 @@ func (s *Server) janitorJob() worker.Job {
 		Report: func() worker.Report { return worker.Count(s.n.moved.Load(), "objects moved") }}
 }
 
-// load counts the requests of clients so far, and each MiB of them as a further request.
+// load returns the number of creates and reads since Open. Each MiB that they have transferred
+// counts as a further request.
 func (s *Server) load() int64 {
-	return s.n.creates.Load() + s.n.reads.Load() + (s.n.createdBytes.Load()+s.readBytes.Load())>>20
+	transferred := s.n.createdBytes.Load() + s.readBytes.Load()
+	return s.n.creates.Load() + s.n.reads.Load() + transferred>>20
 }
 
-// Collect does rounds of the janitor until there is nothing left to do. Unlike the regular rounds,
-// it does not leave places alone that were used a moment ago.
+// Collect runs rounds of the janitor until there is nothing left to do. Unlike the regular rounds,
+// it also works on regions and files that were used a moment ago.
 func (s *Server) Collect(ctx context.Context) error {
 	if err := s.enter(); err != nil {
 		return err
@@ -104,7 +120,8 @@ func (s *Server) Collect(ctx context.Context) error {
 }
 
 // janitorRound frees some space. more says that there may be more to do. idle is the number of
-// rounds after which an empty file is unlinked.
+// rounds after which an empty file is unlinked. Collect passes 1, and then recently used regions
+// are not spared either.
 //
 // A round does nothing if the last rounds found nothing to do, and nothing has changed since then.
 func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err error) {
@@ -139,13 +156,14 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 		if j.payloadsMoved && s.n.moved.Load() > 0 {
 			s.store.Tidy()
 		}
-		if fault.KindOf(err) != fault.NoSpace { // otherwise the next steps may make the room
+		if fault.KindOf(err) != fault.NoSpace { // after NoSpace go on, because the next steps may make room
 			return true, err
 		}
 		defer func(full error) { err = cmp.Or(err, full) }(err)
 	}
 
-	// 2. Leave regions alone that were used in the last two to four seconds.
+	// 2. Age the pools. The next steps spare regions that were used within the last two calls of
+	//    Age, which is two to four seconds by default.
 	if now := time.Now(); now.Sub(j.aged) >= s.opts.JanitorEvery {
 		s.pools.Age()
 		j.aged = now
@@ -179,8 +197,8 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 
 var errTimeSliceOver = errors.New("objserver: the turn for holes is over")
 
-// punchSpare punches the holes of one round. Their time is limited, because a disk may serve no
-// other request while it discards blocks.
+// punchSpare punches the holes of one round, and reports whether there may be more. It stops after
+// punchTimeSlice, because a disk may serve no other request while it discards blocks.
 func (s *Server) punchSpare(ctx context.Context) (more bool, _ error) {
 	limit := fewHoles
 	if s.janitor.onlyHoles {
@@ -205,7 +223,9 @@ func (s *Server) punchSpare(ctx context.Context) (more bool, _ error) {
 // returns the number of holes. freed is the value of Pools.Freed.
 func (s *Server) relieveFullDisk(ctx context.Context, freed int64, idle int) (holes int, err error) {
 	j := &s.janitor
-	if j.punchedAll && j.punchedAt == freed || j.quiet > idle && j.quiet%quietLook != 0 {
+	nothingToPunch := j.punchedAll && j.punchedAt == freed
+	skipWhileIdle := j.quiet > idle && j.quiet%quietLook != 0
+	if nothingToPunch || skipWhileIdle {
 		return 0, nil
 	}
 	if s.store.Room() == nil {
@@ -232,7 +252,7 @@ func (s *Server) unlink(ctx context.Context, files []pools.FileID) error {
 			if err := noRegion(tx, f); err != nil {
 				return err
 			}
-			if f.Generation != s.home { // no new files are created there
+			if f.Generation != s.home { // only the home generation gets new files
 				continue
 			}
 			key := appendLastKey(nil, f.Generation, f.Pool)
@@ -284,7 +304,7 @@ func noRegion(tx *store.Tx, f pools.FileID) error {
 }
 
 // moveOldPayloads writes the next pending payloads of earlier generations to new blocks. Their own
-// blocks are in files that cannot be written any more. done says that there are no others.
+// blocks are in files that cannot be written any more. done says that no such payloads are left.
 func (s *Server) moveOldPayloads(ctx context.Context) (done bool, err error) {
 	var ids []cluster.ObjectID
 	next := []byte{prefixPayload + 1}
@@ -296,7 +316,7 @@ func (s *Server) moveOldPayloads(ctx context.Context) (done bool, err error) {
 			if err != nil {
 				return err
 			}
-			if generation == s.home { // the next sweep writes these
+			if generation == s.home { // skip the home generation, whose payloads the next sweep writes
 				it.Seek(appendPayloadKey(nil, s.home+1, cluster.ObjectID{}))
 				continue
 			}

@@ -7,15 +7,18 @@ import (
 	"ostor/fsbackend"
 )
 
-// Requests have waited for a start, so they come before the janitor. But servers that each end
-// before its first round must not pile up files.
+// After a start, the janitor normally waits before its first round, because requests have been
+// waiting for the server. But in a crash loop each server would end before that round, and the
+// files of their generations would pile up. So a server that finds many such files merges them at
+// once.
 
 const (
-	crowdedGenerations = 4
-	catchUpTime        = 500 * time.Millisecond // for each step
+	crowdedGenerations = 4                      // see isCrowded
+	catchUpTime        = 500 * time.Millisecond // the timeout of each step of catchUp
 )
 
-// isCrowded reports whether many of the last servers have left files that should be merged.
+// isCrowded reports whether at least half of the last eight generations have left files that should
+// be merged.
 func (s *Server) isCrowded() bool {
 	recent := map[uint64]bool{}
 	for _, r := range s.pools.OldRegions() {
@@ -26,15 +29,15 @@ func (s *Server) isCrowded() bool {
 	return len(recent) >= crowdedGenerations
 }
 
-// catchUp merges crowded files before the server answers. On a cluster mount that would delay a
-// failover too much.
+// catchUp merges the files of recent generations before the server answers, if there are many. It
+// does so only on a local disk, because on a cluster mount it would delay a failover too much.
 func (s *Server) catchUp(ctx context.Context) {
 	if !fsbackend.OnLocalDisk(s.opts.FS) || s.opts.JanitorEvery < 0 || s.store.Room() != nil || !s.isCrowded() {
 		return
 	}
 	for _, step := range []func(context.Context) error{s.Collect, s.store.Checkpoint} {
 		ctx, cancel := context.WithTimeout(ctx, catchUpTime)
-		_ = step(ctx) // the jobs go on with it, and report its errors
+		_ = step(ctx) // the background jobs continue the work, and report its errors
 		cancel()
 	}
 }

@@ -20,7 +20,8 @@ import (
 	"ostor/pools"
 )
 
-// holeKind says what a mount makes of holes.
+// holeKind says how a mount treats holes: it shows them in the space of a file, hides them, or does
+// not support them.
 type holeKind string
 
 const (
@@ -42,8 +43,8 @@ func collect(t *testing.T, s *Server) {
 	}
 }
 
-// TestIdleSpace deletes a share of objects of mixed sizes. The pool files must then take little
-// more than the rest, and nothing may be copied where holes are enough.
+// TestIdleSpace deletes a percentage of objects of mixed sizes. The pool files must then take
+// little more space than the remaining objects, and nothing may be copied where holes are enough.
 func TestIdleSpace(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "writes 40 MiB for each case")
@@ -66,8 +67,9 @@ func testIdleSpace(t *testing.T, kind holeKind, killed bool, percent int) {
 	live := 0
 	var gone []cluster.ObjectID
 	for i := range 500 {
-		size := int(float64(16<<10)*math.Pow(15, rng.Float64())) &^ 4095
-		if id := create(t, s, content(size, size)); i*37%100 < percent {
+		size := int(float64(16<<10)*math.Pow(15, rng.Float64())) &^ 4095 // 16 to 240 KiB, in whole pages
+		id := create(t, s, content(size, size))
+		if i*37%100 < percent { // the factor scatters the deleted objects
 			gone = append(gone, id)
 		} else {
 			left[id] = size
@@ -88,6 +90,9 @@ func testIdleSpace(t *testing.T, kind holeKind, killed bool, percent int) {
 	defer s.Close(t.Context())
 	written := s.Stats().Pools.WrittenBytes
 	collect(t, s)
+
+	// Compare the space that the mount shows, and the space that is really used, with the live
+	// bytes.
 	shown := float64(poolBytes(t, kind.mount(fs))) / float64(live)
 	stored := float64(poolBytes(t, fs)) / float64(live)
 	most := map[holeKind][2]float64{shownHoles: {1.1, 1.1}, hiddenHoles: {2.2, 1.1}, noHoles: {1.25, 1.25}}[kind]
@@ -155,7 +160,8 @@ func TestFilesAfterManyKills(t *testing.T) {
 	}
 }
 
-// TestSlowHolesYield counts which share of the time a disk spends on holes.
+// TestSlowHolesYield measures which share of the time a slow disk spends on punching holes. The
+// share must be small while a client reads, and large without clients.
 func TestSlowHolesYield(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -180,8 +186,9 @@ func TestSlowHolesYield(t *testing.T) {
 			return float64(s.Stats().Pools.PunchedRegions-before) * float64(holeTime) / float64(time.Since(begin))
 		}
 		for i := range 6 {
-			if share := shareBeside(func() { wantBytes(t, s, id, content(left[id], size)) }); share > 0.2 ||
-				i == 5 && share < 0.1 {
+			share := shareBeside(func() { wantBytes(t, s, id, content(left[id], size)) })
+			starved := i == 5 && share < 0.1 // the janitor must be at work by the last period
+			if share > 0.2 || starved {
 				t.Errorf("holes take %.2f of period %d beside a client", share, i)
 			}
 		}
@@ -226,7 +233,8 @@ func TestShortLives(t *testing.T) {
 	})
 }
 
-// TestInterruptedMerges gives each server too few rounds to merge the files of all pools.
+// TestInterruptedMerges gives each server too few rounds to merge the files of all pools. The
+// number of files must stay bounded all the same.
 func TestInterruptedMerges(t *testing.T) {
 	t.Parallel()
 	const usedPools, rounds = 7, 5

@@ -2,7 +2,7 @@ package objserver
 
 import "ostor/internal/base/worker"
 
-// startJobs starts the background work. Each job stands in the file of its topic.
+// startJobs starts the background jobs. Each job is defined in the file of its topic.
 func (s *Server) startJobs() {
 	if s.opts.JanitorEvery > 0 {
 		s.jobs.Start(s.closing, s.janitorJob())

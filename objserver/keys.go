@@ -10,7 +10,7 @@ import (
 
 // The first byte of a key is the type of its record. FORMAT.md describes the keys.
 const (
-	prefixClone   = 'C' // clones record, or name of a clone
+	prefixClone   = 'C' // clones record, or key of one clone
 	prefixLast    = 'L' // highest number of an unlinked pool file
 	prefixObject  = 'O' // object record or continuation
 	prefixRegion  = 'R' // region record
@@ -71,7 +71,10 @@ func decodeRegionKey(k []byte) (r pools.RegionID, err error) {
 		return r, fault.New(fault.Corrupt, "%x is not the key of a region record", k)
 	}
 	be := binary.BigEndian
-	r.Generation, r.Pool, r.Number, r.Region = be.Uint64(k[1:]), pools.Pool(k[9]), be.Uint32(k[10:]), be.Uint32(k[14:])
+	r.Generation = be.Uint64(k[1:])
+	r.Pool = pools.Pool(k[9])
+	r.Number = be.Uint32(k[10:])
+	r.Region = be.Uint32(k[14:])
 	return r, nil
 }
 

@@ -16,7 +16,8 @@ import (
 	"ostor/internal/testkit/latetest"
 )
 
-// TestFailedCallsLandLate lets each kind of call on each kind of file fail, and happen later.
+// TestFailedCallsLandLate lets each kind of call on each kind of file report a failure, but take
+// effect later. No acknowledged object may be harmed.
 func TestFailedCallsLandLate(t *testing.T) {
 	t.Parallel()
 	for _, holes := range []bool{true, false} { // without holes, the janitor truncates files
@@ -43,7 +44,7 @@ func TestFailedCallsLandLate(t *testing.T) {
 	}
 }
 
-// lateServer is a latetest.Service.
+// lateServer adapts an object server to latetest.Service.
 type lateServer struct {
 	t     *testing.T
 	h     *history

@@ -20,36 +20,38 @@ import (
 // files itself (Neighbour). It verifies them against the checksums of the object's record, as the
 // server does. On some file systems it does the same with the servers of other hosts.
 //
-// The blocks are pinned for some seconds. So the server does not use them again, even if the object
-// is deleted. It forgets the pins when it is restarted, and may then write other bytes to the
-// blocks of a deleted object. The checksums show that. After every failure, and when time is up,
-// the gateway lets the server send the rest.
+// The server pins the blocks for some seconds, so it does not reuse them even if the object is
+// deleted. A restart drops the pins, and the server may then write other bytes to the blocks of a
+// deleted object. The gateway notices that by the checksums. When its own read fails, or the pin
+// expires, the gateway lets the server send the rest.
 //
-// Server.Pin does the same for long ranges, whose pins the gateway renews while it reads, and for
-// the objects that Locate cannot describe.
+// Server.Pin is like Locate, but the gateway renews the pin while it reads. It is for long ranges,
+// and for the objects that Locate cannot describe.
 const (
-	pinFor       = 15 * time.Second // how long blocks stay after Locate
-	readWithin   = 10 * time.Second // how long a Neighbour reads them
-	renewAfter   = 2 * time.Second  // how often it renews a hold
-	mountTimeout = 5 * time.Second  // how long it waits for the mount, as for an answer of the server
-	maxLocated   = 1 << 18          // ranges that are pinned at the same time
-	minNear      = 16<<10 + 1       // smaller ranges are sent together with others
-	maxNear      = 64 << 20         // larger ranges need Pin
+	pinFor       = 15 * time.Second // how long a pin lasts after Locate, Pin or RenewPin
+	readWithin   = 10 * time.Second // how long a Neighbour relies on a pin; shorter than pinFor
+	renewAfter   = 2 * time.Second  // how often a Neighbour renews a pin
+	mountTimeout = 5 * time.Second  // a Neighbour waits this long for the mount, as it would for a server
+	maxLocated   = 1 << 18          // the most ranges that a server pins at the same time
+	minNear      = 16<<10 + 1       // the server sends shorter ranges itself, together with others
+	maxNear      = 64 << 20         // longer ranges need Pin instead of Locate
 	nearBuffers  = 48 << 20
 
-	// After a failure, the server sends everything for so long. This process may never be able to
-	// read the files.
+	// After a Neighbour has failed to read the files, it lets the server send everything for this
+	// long. The failure may be permanent, if this process has no access to the files.
 	tryAgainAfter = time.Minute
 )
 
 // Locate implements cluster.Locator.
 func (s *Server) Locate(ctx context.Context, id cluster.ObjectID, offset, length int64) ([]byte, error) {
 	record := func(loc *location) []byte {
-		// A record says nothing about the offset of a clone in its origin.
+		// The reply is one object record. It cannot carry continuations, or the offset of a clone
+		// in its origin.
 		if loc.head.continuations() > 0 || loc.offset != offset {
 			return nil
 		}
-		// Only the server needs to know these, and a gateway of 0.3.0 does not know stripes.
+		// Clear the flags that only the server needs. A gateway of 0.3.0 would not understand a
+		// record with stripes.
 		loc.head.Sharing = notShared
 		loc.head.Striped = false
 		loc.head.Early = false
@@ -59,8 +61,9 @@ func (s *Server) Locate(ctx context.Context, id cluster.ObjectID, offset, length
 	return s.lend(ctx, id, offset, length, record, func(release func()) { time.AfterFunc(pinFor+s.pinLonger, release) })
 }
 
-// lend pins a range for another process, and returns what describe says about its blocks. Unless
-// that is nil, it passes the function that ends the pin to keep.
+// lend pins a range for another process, and returns the description of its blocks that describe
+// makes. It passes keep the function that releases the pin. If the range cannot be described, or
+// too many are pinned, lend returns nil and keeps no pin.
 func (s *Server) lend(ctx context.Context, id cluster.ObjectID, offset, length int64,
 	describe func(*location) []byte, keep func(release func())) ([]byte, error) {
 	if err := s.enter(); err != nil {
@@ -83,7 +86,8 @@ func (s *Server) lend(ctx context.Context, id cluster.ObjectID, offset, length i
 	if fault.KindOf(err) == fault.Corrupt {
 		s.n.corrupt.Add(1)
 	}
-	// View can call the function and fail after that, because the lease has ended.
+	// Check err even though there may be a location: View can call its function and fail
+	// afterwards, because the lease has ended.
 	if s.located.Add(1) > maxLocated || record == nil || err != nil {
 		release()
 		return nil, err
@@ -127,12 +131,15 @@ type Neighbour struct {
 	files  *pools.Reader
 	reader reader
 	within time.Duration // readWithin, except in tests
-	// The server has another mount, which may answer while the one of this process hangs.
+
+	// otherHost says that the server runs on another host. Its mount may then answer while the
+	// mount of this process hangs.
 	otherHost bool
-	failed    atomic.Int64 // when the files could not be used, in ns since 1970
+
+	failed atomic.Int64 // when reading the files last failed, as Unix time in ns
 }
 
-// Connect returns the object server to, which keeps its files in dir.
+// Connect wraps a remote object server of this host, which keeps its files in dir.
 func (n *Neighbours) Connect(to Remote, dir string, id cluster.ServiceID) *Neighbour {
 	files := pools.NewReader(n.fs, dir, id)
 	return &Neighbour{Remote: to, files: files, within: readWithin,
@@ -155,13 +162,15 @@ func (n *Neighbour) Close() error {
 // ReadObject implements cluster.ObjectServer.
 func (n *Neighbour) ReadObject(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer) error {
 	begin := time.Now()
-	if length < minNear || begin.UnixNano()-n.failed.Load() < int64(tryAgainAfter) {
+	failedLately := begin.UnixNano()-n.failed.Load() < int64(tryAgainAfter)
+	if length < minNear || failedLately {
 		return n.Remote.ReadObject(ctx, id, offset, length, w)
 	}
 	l := loan{n: n, since: begin}
 	defer l.end()
 	loc, err := l.begin(ctx, id, offset, length)
-	if err != nil && !errors.Is(err, fault.NotSupported) { // or the server has another version
+	// NotSupported means that the server has another version. It can still send the bytes itself.
+	if err != nil && !errors.Is(err, fault.NotSupported) {
 		return err
 	}
 	c := &cluster.ClientWriter{W: w}
@@ -173,9 +182,12 @@ func (n *Neighbour) ReadObject(ctx context.Context, id cluster.ObjectID, offset,
 		if err == nil || c.Err != nil || ctx.Err() != nil {
 			return err
 		}
-		if !errors.Is(err, errLoanEnded) && fault.KindOf(err) != fault.Corrupt { // damage is about one block
+		// Stop reading the files for a while, unless only the pin has expired, or one block is
+		// damaged.
+		if !errors.Is(err, errLoanEnded) && fault.KindOf(err) != fault.Corrupt {
 			n.failed.Store(time.Now().UnixNano())
 		}
+		// A server on this host uses the same mount, so it would hang too.
 		if errors.Is(err, errNoAnswer) && !n.otherHost {
 			return err
 		}
@@ -188,17 +200,18 @@ func (n *Neighbour) ReadObjects(ctx context.Context, objects []cluster.SizedObje
 	return cluster.ReadObjects(ctx, n.Remote, objects, p)
 }
 
-// loan is the time in which a Neighbour may read the blocks of a range.
+// loan tracks the pin of a range, to know how long a Neighbour may read its blocks.
 type loan struct {
 	n     *Neighbour
-	since time.Time // before the server pinned them
+	since time.Time // a moment before the server pinned the blocks
 
-	// These are only for a hold.
-	renewed atomic.Int64 // when the last renewal began, as a time.Duration after since
+	// These fields are only used for a pin from Server.Pin, which is renewed.
+	renewed atomic.Int64 // when the last successful renewal began, as a time.Duration after since
 	stop    func()       // ends the renewals, and waits for them
 }
 
-// begin asks where a range is. Without a location and an error, only the server can read it.
+// begin asks the server to pin a range, and returns its location. It returns nil and no error if
+// only the server can read the range.
 func (l *loan) begin(ctx context.Context, id cluster.ObjectID, offset, length int64) (*location, error) {
 	if length <= maxNear {
 		record, err := l.n.Locate(ctx, id, offset, length)
@@ -223,7 +236,7 @@ func (l *loan) begin(ctx context.Context, id cluster.ObjectID, offset, length in
 	return decodeLocation(b)
 }
 
-// renew keeps a hold until stop is called, also while the client pauses. So a long download
+// renew keeps renewing a pin until stop is called, also while the client pauses. So a long download
 // survives when its object is replaced.
 func (l *loan) renew(ctx context.Context, pinner cluster.Pinner, pinID cluster.PinID) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -246,7 +259,7 @@ func (l *loan) end() {
 
 var errLoanEnded = errors.New("the blocks are not pinned any more")
 
-// check returns an error when the read must end.
+// check returns an error when the read must end, because the pin may expire soon or ctx has ended.
 func (l *loan) check(ctx context.Context) error {
 	if time.Since(l.since)-time.Duration(l.renewed.Load()) >= l.n.within {
 		return errLoanEnded

@@ -30,7 +30,7 @@ func (s *Server) RenewPin(_ context.Context, pinID cluster.PinID) error {
 	return nil
 }
 
-// pinTimers has the timers that end the pins of Pin.
+// pinTimers has a timer for each pin of Server.Pin, which releases the pin unless it is renewed.
 type pinTimers struct {
 	mu     sync.Mutex
 	timers map[cluster.PinID]*time.Timer
@@ -50,6 +50,7 @@ func (p *pinTimers) add(id cluster.PinID, d time.Duration, release func()) {
 	})
 }
 
+// renew restarts the timer of a pin. It returns false if the pin has already expired.
 func (p *pinTimers) renew(id cluster.PinID, d time.Duration) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -11,7 +11,8 @@ import (
 	"ostor/pools"
 )
 
-// TestHold reads a clone, which Locate cannot describe, for longer than a pin lasts.
+// TestHold checks that a Neighbour renews its pin during a long read, and lets the server send the
+// rest if the pin is lost. It reads a clone, which Locate cannot describe, so that Pin is used.
 func TestHold(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -30,26 +31,32 @@ func TestHold(t *testing.T) {
 			}
 			return r.sent.Load()
 		}
-		s.pinLonger = time.Second - pinFor // the hold ends before its renewal, as after a restart
+
+		// The pin expires before its first renewal, as it would after a restart of the server.
+		s.pinLonger = time.Second - pinFor
 		if n := read(func() { time.Sleep(2 * pinFor) }); n != 3<<20 {
-			t.Errorf("after the hold had ended, the server sent %d bytes", n)
+			t.Errorf("after the pin had expired, the server sent %d bytes", n)
 		}
+
+		// A renewed pin keeps the blocks, even if the object is deleted.
 		s.pinLonger = 0
-		if n := read(func() {
+		deleteAndOverwrite := func() {
 			if err := s.DeleteObjects(t.Context(), []cluster.ObjectID{id, origin}); err != nil {
 				t.Error(err)
 			}
 			time.Sleep(2 * pinFor)
-			create(t, s, content(2, len(whole))) // it would get the same blocks
-		}); n != 0 {
-			t.Errorf("the server sent %d bytes of a range that was held", n)
+			create(t, s, content(2, len(whole))) // without the pin, this object would get the same blocks
+		}
+		if n := read(deleteAndOverwrite); n != 0 {
+			t.Errorf("the server sent %d bytes of a range that was pinned", n)
 		}
 		time.Sleep(pinFor)
-		synctest.Wait() // the check of the server finds blocks that stay pinned
+		synctest.Wait() // let the pins expire, or the final check of the server would report them
 	})
 }
 
-// TestLocationOfHugeObject passes a range on that begins in one continuation and ends in the next.
+// TestLocationOfHugeObject encodes and decodes the location of a range that begins in one
+// continuation and ends in the next.
 func TestLocationOfHugeObject(t *testing.T) {
 	t.Parallel()
 	const continuationBytes = continuationExtents * pools.MaxBlockBytes

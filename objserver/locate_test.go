@@ -57,7 +57,7 @@ func TestNeighbourConformance(t *testing.T) {
 			}
 		})
 		n, _ := connect(t, s, fs)
-		// The contract must hold however slow the machine is. Other tests reach these limits.
+		// Make the timeouts so long that a slow machine cannot reach them. Other tests cover them.
 		s.pinLonger = time.Hour
 		n.within = time.Hour
 		n.reader.timeout = time.Hour
@@ -101,7 +101,7 @@ func TestNeighbour(t *testing.T) {
 			t.Errorf("%d bytes, %d of them from the server: %v", c.Len(), r.sent.Load(), err)
 		}
 		time.Sleep(pinFor)
-		synctest.Wait() // the check of the server finds blocks that stay pinned
+		synctest.Wait() // let the pin expire, or the final check of the server would report it
 	})
 }
 
@@ -134,7 +134,7 @@ func TestNeighbourGivesUp(t *testing.T) {
 	})
 }
 
-// hungFS is a mount whose reads wait until it is closed.
+// hungFS is a mount whose reads block until the channel answers is closed.
 type hungFS struct {
 	fsbackend.FS
 	answers chan struct{}
@@ -155,7 +155,8 @@ func (f *hungFile) ReadAt(b []byte, off int64) (int, error) {
 	return f.File.ReadAt(b, off)
 }
 
-// TestNeighbourOnHungMount must not wait longer for the mount than for a server.
+// TestNeighbourOnHungMount checks that a read from a hung mount times out like a call to a server,
+// and that the next read goes to the server.
 func TestNeighbourOnHungMount(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -167,8 +168,8 @@ func TestNeighbourOnHungMount(t *testing.T) {
 		free := n.reader.bufs.left.Load()
 		begin := time.Now()
 		err := n.ReadObject(t.Context(), id, 0, 3<<20, io.Discard)
-		if took := time.Since(begin); !errors.Is(err, os.ErrDeadlineExceeded) || took != mountTimeout ||
-			r.sent.Load() > 0 {
+		took := time.Since(begin)
+		if !errors.Is(err, os.ErrDeadlineExceeded) || took != mountTimeout || r.sent.Load() > 0 {
 			t.Errorf("after %v: %v", took, err)
 		}
 		if err := n.ReadObject(t.Context(), id, 0, 3<<20, io.Discard); err != nil || r.sent.Load() != 3<<20 {
@@ -183,7 +184,8 @@ func TestNeighbourOnHungMount(t *testing.T) {
 	})
 }
 
-// TestOtherHostOnHungMount asks the server at once, because that has another mount.
+// TestOtherHostOnHungMount checks that a read from a hung mount falls back to a server on another
+// host, because that server has its own mount.
 func TestOtherHostOnHungMount(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 
 // The limits of one batch of moves. They also limit how long other transactions wait.
 const (
-	moveObjects = 256  // objects
-	moveExtents = 2048 // blocks of these objects, whether they are moved or not
+	moveObjects = 256  // the most objects in a batch
+	moveExtents = 2048 // the most blocks of a batch's objects, whether they are moved or not
 )
 
 // errNoRoom says that there is no free block to move to.
@@ -32,8 +32,8 @@ type movedObject struct {
 	objectRecord
 	pending []byte // the pending payload, or nil if the payload is in blocks
 	list    []extent
-	to      []pools.Addr // new address of each extent. Zero if it stays.
-	skip    bool         // Nothing is moved: there is no room, a block is damaged, or the object has changed.
+	to      []pools.Addr // the new address of each extent, or zero if the extent stays
+	skip    bool         // the object stays, because there is no room, a block is damaged, or it has changed
 }
 
 // movedBlock is extent i of an object.
@@ -73,7 +73,7 @@ func (s *Server) move(ctx context.Context, ids []cluster.ObjectID, to relocation
 	return nil
 }
 
-// moveSome is move for the first n of some objects.
+// moveSome moves one batch from the start of ids, and returns how many ids it has dealt with.
 func (s *Server) moveSome(ctx context.Context, ids []cluster.ObjectID, to relocation) (n int, err error) {
 	// 1. Pin the objects, and read their records.
 	for _, id := range ids {
@@ -128,7 +128,9 @@ func (s *Server) moveSome(ctx context.Context, ids []cluster.ObjectID, to reloca
 	return n, full
 }
 
-// loadObjects reads the records of the first n objects. It returns those that exist.
+// loadObjects reads the records of the first n objects in ids, as many as moveExtents allows. It
+// leaves out objects that do not exist or have a damaged record, and objects with a pending payload
+// unless includePending is set.
 func (s *Server) loadObjects(ids []cluster.ObjectID, includePending bool) (objects []*movedObject, n int, err error) {
 	err = s.store.View(func(sn *store.Snapshot) error {
 		extents := 0
@@ -154,7 +156,8 @@ func (s *Server) loadObjects(ids []cluster.ObjectID, includePending bool) (objec
 				}
 			}
 			o.list, err = o.extents()
-			if err != nil || o.pending != nil && !includePending {
+			skipPending := o.pending != nil && !includePending
+			if err != nil || skipPending {
 				continue
 			}
 			o.to = make([]pools.Addr, len(o.list))
@@ -173,9 +176,11 @@ func (s *Server) copyBlocks(ctx context.Context, blocks []movedBlock) error {
 	var (
 		pending []pools.Payload
 		stored  []pools.Stored
-		which   []movedBlock // of stored
+		which   []movedBlock // which[i] is the block of stored[i]
 		headers []pools.BlockHeader
 	)
+
+	// Copy the blocks that do not fit into buf one by one, and collect the others.
 	for _, b := range blocks {
 		e := b.from()
 		switch {
@@ -198,6 +203,8 @@ func (s *Server) copyBlocks(ctx context.Context, blocks []movedBlock) error {
 			headers = append(headers, b.header())
 		}
 	}
+
+	// Copy the smaller blocks, several with each read.
 	err := s.pools.ReadBlocks(stored, *buf, func(int) error { return s.interrupted(ctx) },
 		func(run []pools.Loaded) error {
 			items := make([]pools.Payload, 0, len(run))
@@ -245,13 +252,13 @@ func (s *Server) copyLarge(ctx context.Context, b movedBlock, buf []byte, out *p
 	return nil
 }
 
-// commitMoves replaces the addresses in the records of objects, except of those that have changed
-// since they were read. After an error the reserved blocks are free, unless the batch may be in the
-// log.
+// commitMoves writes the new addresses to the records of objects. It skips the objects whose
+// records have changed since they were read. After an error the reserved blocks are free, unless
+// the batch may be in the log.
 func (s *Server) commitMoves(ctx context.Context, objects []*movedObject, reserved []pools.Addr) error {
 	copied := slices.DeleteFunc(slices.Clone(objects), func(o *movedObject) bool { return o.skip || !o.moves() })
 	return s.commitBlocks(ctx, func() { s.pools.Free(reserved...) }, func(tx *store.Tx) error {
-		tx.Frees() // the old blocks, which is more space than the batch needs
+		tx.Frees() // the old blocks become free, and they are larger than this batch
 		batch := newRegionBatch(s.pools, tx)
 		for _, o := range copied {
 			now, ok, err := loadRecord(tx, o.id)
@@ -264,7 +271,9 @@ func (s *Server) commitMoves(ctx context.Context, objects []*movedObject, reserv
 			}
 			for i, e := range o.list {
 				if o.to[i] != (pools.Addr{}) && !batch.inUse(e.Addr) {
-					o.skip = true // the region record is damaged, which Check reports, or a later run reads it
+					// The region record is damaged, which Check reports, or it cannot be read now.
+					// A later move tries again.
+					o.skip = true
 				}
 			}
 			if o.skip {

@@ -12,8 +12,8 @@ import (
 )
 
 // FindNewer returns an error if a newer ostor has written a file, a record or the header of a block
-// of the object server in dir. It ignores damage, and writes nothing. A rebuild would take such
-// objects for lost.
+// of the object server in dir. It ignores damage, and writes nothing. A rebuild calls it first,
+// because it would take the objects of a newer ostor for lost.
 func FindNewer(ctx context.Context, fsys fsbackend.FS, dir string) error {
 	err := store.FindNewer(ctx, fsys, dir, func(key, value []byte) error {
 		_, err := (&Decoder{NoText: true}).Decode(key, value)
@@ -22,10 +22,10 @@ func FindNewer(ctx context.Context, fsys fsbackend.FS, dir string) error {
 	if err != nil {
 		return err
 	}
-	generations, _ := fsys.List(path.Join(dir, fsbackend.GenDir)) // what cannot be read is damage
+	generations, _ := fsys.List(path.Join(dir, fsbackend.GenDir)) // ignore the error, as all damage
 	for _, g := range generations {
 		gen := path.Join(dir, fsbackend.GenDir, g)
-		if strings.Contains(g, ".") { // a claim or a release
+		if strings.Contains(g, ".") { // a claim file or release file of the lease, not a directory
 			continue
 		}
 		files, _ := fsys.List(gen)

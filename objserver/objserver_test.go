@@ -107,9 +107,9 @@ func check(t testing.TB, s *Server) {
 	}
 }
 
-// settledStats returns the stats of an idle server that should have allocated so many bytes. While
-// a checkpoint sweeps in the background, deleted blocks stay allocated. So if there are more bytes,
-// settledStats waits for the end of the checkpoint.
+// settledStats returns the stats of an idle server. allocated is the expected value of
+// Stats.Allocated. While a checkpoint sweeps in the background, deleted blocks stay allocated. So
+// if the value is higher, settledStats waits for the end of the checkpoint.
 func settledStats(s *Server, allocated int64) Stats {
 	st := s.Stats()
 	if st.Allocated > allocated {
@@ -162,8 +162,9 @@ func neededBlocks(t testing.TB, s *Server) map[cluster.ObjectID]map[int]neededBl
 	return needed
 }
 
-// TestCloseLate checks that a server without running calls closes well although its time is over,
-// for example because another service of the process took all of it. Then its lease is released.
+// TestCloseLate checks that Close succeeds without running calls, even if its context has ended, so
+// that the lease is released. That happens when another service of the process has used up the time
+// for the shutdown.
 func TestCloseLate(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
@@ -181,7 +182,7 @@ func TestCloseLate(t *testing.T) {
 // content returns the payload of object n.
 func content(n, size int) []byte { return clustertest.Content(n, size) }
 
-// clone makes a clone, whose bytes are data.
+// clone clones len(data) bytes at an offset of an object. data is what the clone must contain.
 func clone(t testing.TB, s *Server, from cluster.ObjectID, offset int, data []byte) cluster.ObjectID {
 	t.Helper()
 	id := cluster.NewObjectID()
@@ -206,7 +207,7 @@ func create(t testing.TB, s *Server, data []byte) cluster.ObjectID {
 
 func wantBytes(t testing.TB, s *Server, id cluster.ObjectID, want []byte) {
 	t.Helper()
-	b := bytes.NewBuffer(make([]byte, 0, len(want))) // growing would cost more than the read
+	b := bytes.NewBuffer(make([]byte, 0, len(want))) // growing the buffer would cost more than the read
 	if err := s.ReadObject(context.Background(), id, 0, int64(len(want)), b); err != nil ||
 		!bytes.Equal(b.Bytes(), want) {
 		t.Fatalf("read object %v of %d bytes: got %d, equal %v, %v", id, len(want), b.Len(),
@@ -235,6 +236,8 @@ func TestConformance(t *testing.T) {
 	}
 }
 
+// TestReopen checks that objects and deletions survive a restart, whether the next owner inherits
+// the files or not.
 func TestReopen(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
@@ -269,7 +272,7 @@ func TestReopen(t *testing.T) {
 		check(t, s)
 		return s
 	}
-	s = verify(&fake.Owner{Gen: 2, Prior: 1}) // this one inherits
+	s = verify(&fake.Owner{Gen: 2, Prior: 1}) // generation 2 inherits the files of generation 1
 	a := create(t, s, content(7, 100_000))
 	if s.home != 1 {
 		t.Errorf("home is %d, want the inherited 1", s.home)
@@ -277,7 +280,7 @@ func TestReopen(t *testing.T) {
 	if err := s.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	s = verify(&fake.Owner{Gen: 3}) // this one does not, so it only reads the old files
+	s = verify(&fake.Owner{Gen: 3}) // generation 3 does not inherit, so it only reads the old files
 	wantBytes(t, s, a, content(7, 100_000))
 	if s.home != 3 {
 		t.Errorf("home is %d, want 3", s.home)
@@ -345,8 +348,9 @@ func TestOldPayloads(t *testing.T) {
 	}
 }
 
-// TestEvacuate checks that sparse files of an earlier generation are emptied and unlinked, where
-// their lengths count.
+// TestEvacuate checks that sparse files of an earlier generation are emptied and unlinked, on a
+// mount that counts the whole length of a file as used. Files that store.KeepOld protects must stay
+// as they are.
 func TestEvacuate(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "one goroutine moves 115 MiB")
@@ -360,6 +364,8 @@ func TestEvacuate(t *testing.T) {
 	if err := s.DeleteObjects(t.Context(), append(ids[:13:13], ids[16:]...)); err != nil {
 		t.Fatal(err)
 	}
+
+	// With KeepOld, the janitor must copy nothing.
 	kept := fs.CrashClone(memfs.Keep{})
 	fs = fs.CrashClone(memfs.Keep{})
 	used := fs.Used()
@@ -373,6 +379,8 @@ func TestEvacuate(t *testing.T) {
 	if got := kept.Used(); got > used+10<<20 {
 		t.Errorf("objects of kept files were copied: %d bytes are used, %d before", got, used)
 	}
+
+	// Without KeepOld, it must give the space back.
 	s = openChecked(t, testOptions(hiddenHoles.mount(fs), &fake.Owner{Gen: 2}))
 	for range 6 {
 		if err := s.Collect(t.Context()); err != nil {
@@ -398,7 +406,7 @@ func TestSpaceComesBack(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
 	s := openChecked(t, testOptions(fs, &fake.Owner{Gen: 1}))
-	var after [2]int64
+	var after [2]int64 // the number of files created after the second round, and after the last
 	for round := range 12 {
 		var ids []cluster.ObjectID
 		for i := range 30 {
@@ -441,7 +449,8 @@ func TestPins(t *testing.T) {
 	if freed != 1 {
 		t.Error("not freed immediately, although there are no readers")
 	}
-	a, b := p.acquire(id), p.acquire(id)
+	a := p.acquire(id)
+	b := p.acquire(id)
 	p.afterReaders(id, func() { freed++ })
 	c := p.acquire(id)
 	p.afterReaders(id, func() { freed += 10 })
@@ -459,9 +468,9 @@ func TestPins(t *testing.T) {
 	}
 }
 
-// TestPinsLateLookUp is a regression test. A reader pins an object, but reads the object's record
-// only after the object was moved. Then the object is deleted. Its new blocks must not be reused
-// while the reader reads them. A scrub once reported damage in healthy objects because of that.
+// TestPinsLateLookUp covers a reader that pins an object, but reads the object's record only after
+// the object was moved. Then the object is deleted. Its new blocks must not be reused while the
+// reader reads them, or a scrub would report damage in healthy objects.
 func TestPinsLateLookUp(t *testing.T) {
 	t.Parallel()
 	p := newPins()
@@ -493,6 +502,8 @@ func TestPinsLateLookUp(t *testing.T) {
 	}
 }
 
+// TestStaleOwner checks that reads, creates and deletes fail with fault.Stale once the lease is
+// lost.
 func TestStaleOwner(t *testing.T) {
 	t.Parallel()
 	o := &fake.Owner{Gen: 1}
@@ -517,6 +528,8 @@ func TestStaleOwner(t *testing.T) {
 	}
 }
 
+// TestManyExtents reads short ranges and the whole of an object whose record has continuations. A
+// short range may read only the chunks that it needs.
 func TestManyExtents(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "stores 490 MiB in memory")
@@ -566,6 +579,7 @@ func (p *pattern) Read(b []byte) (int, error) {
 
 func patternByte(i int64) byte { return byte(i) ^ byte(i>>8) ^ byte(i>>16)*3 ^ byte(i>>24)*7 }
 
+// patternChecker is a writer that fails unless it gets the bytes of pattern.
 type patternChecker struct {
 	t  *testing.T
 	at int64

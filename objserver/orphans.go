@@ -20,9 +20,9 @@ import (
 // the name servers about the objects that no list has. It puts the orphans into the trash
 // (trash.go), and deletes those that have been there for long enough.
 //
-// The regular search examines the objects since the last one (searchstate.go). So it costs as much
-// as what was written since. All objects are examined when a name server says that names may have
-// been lost, and every fullSearchEvery.
+// The regular search examines only the objects that are new since the last search (searchstate.go).
+// So its cost depends on how much was written since then. All objects are examined when a name
+// server says that names may have been lost, and every fullSearchEvery. Rules:
 //
 //  1. The search only examines objects that are older than OrphanAge. Their names have been written
 //     by then, or their guards have expired.
@@ -34,16 +34,23 @@ import (
 //     old backup. Then the bytes may be the only copy. The next search examines them again.
 const (
 	orphanBatch = 1 << 16 // objects that are compared with the lists of the name servers at a time
-	maxOrphans  = 1 << 20 // orphans that are put into the trash after one search. More searches follow.
+	maxOrphans  = 1 << 20 // the most orphans that one pass puts into the trash; further passes follow
 
-	// Rule 3 accepts plausibleOrphans orphans, or one in plausibleShare objects if that is more.
+	// A search believes in up to plausibleOrphans orphans, or in one of plausibleShare objects if
+	// that is more. Beyond that it keeps all of them (rule 3 above).
 	plausibleOrphans = 10
 	plausibleShare   = 10
 
+	// outageRetry is the pause after a search that failed because a server was unreachable. It is
+	// short, because the status is degraded until the next search.
+	outageRetry = 30 * time.Second
+
+	// A search that has waited for countTimeout for the orphan counts of other object servers is
+	// reported as failed.
+	countTimeout = 72 * time.Hour
+
 	firstSearchDelay = 10 * time.Minute // from Open to the first search
 	searchRetry      = time.Hour        // pause after a search that failed
-	outageRetry      = 30 * time.Second // if a server was away: status is degraded until the next search
-	countTimeout     = 72 * time.Hour   // a longer wait for the counts of other servers is a failure
 	fullSearchEvery  = 30 * 24 * time.Hour
 	restFactor       = 4 // after each batch the search rests for this many times its duration
 	maxRest          = time.Minute
@@ -61,15 +68,15 @@ type OrphanReport struct {
 	Freed      int64 // orphans that were deleted after their time in the trash
 	FreedBytes int64 // payload of the deleted orphans
 	Returned   int64 // objects that left the trash, because a name server knows them
-	Kept       int64 // orphans that were not put into the trash because of rule 3
+	Kept       int64 // orphans that were not put into the trash, because there were too many
 }
 
 // FreeOrphans searches all objects for orphans, puts them into the trash, and deletes those whose
 // time there is over.
 //
 // It stops with fault.Unavailable when a name server does not answer in time, or when the name
-// servers of the volume change. It returns fault.Precondition when there are too many orphans (rule
-// 3).
+// servers of the volume change. It returns fault.Precondition when there are too many orphans to be
+// plausible.
 func (s *Server) FreeOrphans(ctx context.Context) (OrphanReport, error) {
 	return s.freeOrphans(ctx, true)
 }
@@ -87,10 +94,15 @@ func (s *Server) freeOrphans(ctx context.Context, all bool) (r OrphanReport, err
 	if err != nil {
 		return r, err
 	}
-	if now := time.Now(); all || names != last.names || now.Sub(last.full).Abs() >= fullSearchEvery {
+	now := time.Now()
+	fullSearchDue := names != last.names || now.Sub(last.full).Abs() >= fullSearchEvery
+	if all || fullSearchDue {
 		all = true
 		last = searchState{full: now, names: names}
 	}
+
+	// One pass finds at most maxOrphans orphans. If it finds that many, search the same range
+	// again.
 	for more := true; more; {
 		found, err := s.searchOrphans(ctx, last.through, all)
 		if err != nil {
@@ -119,7 +131,9 @@ func (s *Server) freeOrphans(ctx context.Context, all bool) (r OrphanReport, err
 	if err := s.saveSearchState(ctx, last); err != nil {
 		return r, err
 	}
-	now := time.Now()
+
+	// Delete the objects whose time in the trash is over.
+	now = time.Now()
 	due := func(t cluster.TrashedObject) bool { return !now.Before(t.Since.Add(s.opts.TrashFor)) }
 	return r, s.deleteTrashed(ctx, 0, due, &r)
 }
@@ -136,14 +150,14 @@ func (s *Server) CountOrphans(ctx context.Context) (c cluster.OrphanCount, notTr
 // orphanSearch is the result of searchOrphans.
 type orphanSearch struct {
 	cluster.OrphanCount
-	newOrphans []cluster.TrashedObject // to be put into the trash, at most maxOrphans
-	known      []cluster.TrashedObject // in the trash, although a name server knows them
-	through    cluster.ObjectID        // every object up to this one was old enough, and was examined
+	newOrphans []cluster.TrashedObject // the orphans to put into the trash, at most maxOrphans
+	known      []cluster.TrashedObject // objects that are in the trash, although a name server knows them
+	through    cluster.ObjectID        // every object up to this id was old enough, and was examined
 }
 
-// searchOrphans examines the objects whose ids are greater than after. If all is not set, it ends
-// at the first id that is too young. Ids come from the clocks of gateways, so a few old objects may
-// follow. The next search finds them.
+// searchOrphans examines the objects whose ids are greater than after. If all is not set, it stops
+// at the first id whose time is younger than OrphanAge. Ids come from the clocks of gateways, so a
+// few old objects may follow that id. The next search finds them.
 func (s *Server) searchOrphans(ctx context.Context, after cluster.ObjectID, all bool) (found orphanSearch, err error) {
 	if s.opts.Names == nil {
 		return found, fault.New(fault.NotSupported, "objserver: the name servers are not known")
@@ -211,7 +225,7 @@ func (s *Server) restBetweenBatches(ctx context.Context, d time.Duration) error 
 			s.logTrashError(ctx, s.emptyTrash(ctx))
 		case <-full:
 			s.logTrashError(ctx, s.makeRoom(ctx))
-			full = nil // at most once per rest, because it asks the name servers
+			full = nil // make room at most once per rest, because that calls all name servers
 		}
 	}
 }
@@ -235,6 +249,7 @@ func (s *Server) searchBatch(ctx context.Context, from, to cluster.ObjectID, ids
 	for _, t := range list {
 		inTrash[t.Object] = t
 	}
+	// Objects that an administrator has restored from the trash are never orphans.
 	ids = slices.DeleteFunc(ids, func(id cluster.ObjectID) bool { return inTrash[id].State == cluster.TrashKept })
 	found.Examined += int64(len(ids))
 	s.n.orphansExamined.Add(int64(len(ids)))
@@ -253,7 +268,8 @@ func (s *Server) searchBatch(ctx context.Context, from, to cluster.ObjectID, ids
 	for _, id := range unknown {
 		t, trashed := inTrash[id]
 		delete(inTrash, id)
-		if t.State != cluster.TrashBelieved { // rule 3 does not count orphans that an administrator confirmed
+		// Orphans that an administrator has confirmed do not count for the limit of checkPlausible.
+		if t.State != cluster.TrashBelieved {
 			found.Unknown++
 		}
 		if !trashed {
@@ -264,6 +280,8 @@ func (s *Server) searchBatch(ctx context.Context, from, to cluster.ObjectID, ids
 			found.newOrphans = append(found.newOrphans, t)
 		}
 	}
+
+	// A name server knows each examined object that is still in inTrash.
 	for _, id := range ids {
 		if t, ok := inTrash[id]; ok {
 			found.known = append(found.known, t)
@@ -272,7 +290,8 @@ func (s *Server) searchBatch(ctx context.Context, from, to cluster.ObjectID, ids
 	return nil
 }
 
-// checkPlausible returns fault.Precondition when there are too many orphans (rule 3).
+// checkPlausible returns fault.Precondition when there are too many orphans, on this server or in
+// the whole volume (rule 3 at the top of this file).
 func (s *Server) checkPlausible(ctx context.Context, here cluster.OrphanCount) error {
 	if s.opts.BelieveOrphans {
 		return nil
@@ -313,7 +332,7 @@ func (s *Server) unlisted(ctx context.Context, from, to cluster.ObjectID, ids []
 				return nil, err
 			}
 			listed := page.Objects
-			next := 0 // in listed
+			next := 0 // index in listed
 			ids = slices.DeleteFunc(ids, func(id cluster.ObjectID) bool {
 				for next < len(listed) && compareIDs(listed[next], id) < 0 {
 					next++
@@ -329,8 +348,8 @@ func (s *Server) unlisted(ctx context.Context, from, to cluster.ObjectID, ids []
 	return ids, nil
 }
 
-// listLinks calls ListLinks. It returns fault.Internal when the answer does not end after the id
-// that it was asked for, because then a search might never end.
+// listLinks calls ListLinks. It returns fault.Internal when the last id of the answer is not
+// greater than after, because the search would then make no progress.
 func (s *Server) listLinks(ctx context.Context, ns cluster.NameServer, after, last cluster.ObjectID) (
 	cluster.LinkPage, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerMaxAge)
@@ -358,7 +377,7 @@ func (s *Server) nameIndexes(ctx context.Context) (sum uint64, err error) {
 		if err != nil {
 			return 0, err
 		}
-		sum ^= p.Index // random numbers
+		sum ^= p.Index // each index is a random number, so a change of any one changes the sum
 	}
 	return sum, err
 }
@@ -419,8 +438,8 @@ func (s *Server) sleep(ctx context.Context, d time.Duration) error {
 // the trash when an administrator wants that, or when the file system is full.
 func (s *Server) orphanJob() worker.Job {
 	first := min(firstSearchDelay, s.opts.OrphanEvery)
-	due := time.Now().Add(first)     // of the next search
-	var failed atomic.Pointer[error] // the result of the last one
+	due := time.Now().Add(first)     // when the next search begins
+	var failed atomic.Pointer[error] // the result of the last search
 	round := func(ctx context.Context) (time.Duration, error) {
 		err := s.serveTrash(ctx)
 		if !time.Now().Before(due) {
@@ -441,8 +460,9 @@ func (s *Server) orphanJob() worker.Job {
 		}}
 }
 
-// askTrash makes a request, which is emptyRequested or outOfSpace. A running search answers it in
-// its next rest, and otherwise serveTrash does.
+// askTrash asks the orphan job to delete objects from the trash. request is s.emptyRequested or
+// s.outOfSpace. A running search serves the request in its next rest, and otherwise serveTrash
+// does.
 func (s *Server) askTrash(request chan struct{}) {
 	pause.Wake(request)
 	pause.Wake(s.wakeOrphans)
@@ -466,7 +486,7 @@ func (s *Server) serveTrash(ctx context.Context) (err error) {
 	default:
 		return nil
 	}
-	pause.Wake(s.wakeOrphans) // the other request may wait too
+	pause.Wake(s.wakeOrphans) // a request of the other kind may be waiting too
 	return err
 }
 
@@ -486,7 +506,9 @@ func (s *Server) searchAndLog(ctx context.Context) (next time.Duration, err erro
 		if s.uncountedSince.IsZero() {
 			s.uncountedSince = begun
 		}
-		if begun.Sub(s.uncountedSince) < countTimeout { // one server must be the first to count
+		// One server must be the first to count its orphans, so waiting for the others is no
+		// failure at first.
+		if begun.Sub(s.uncountedSince) < countTimeout {
 			err = nil
 		}
 		return min(searchRetry, s.opts.OrphanEvery), err

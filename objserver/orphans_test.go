@@ -53,8 +53,8 @@ type orphanSite struct {
 	fs    *memfs.FS
 	s     *Server
 	names []cluster.NameServer
-	on    []*memfs.FS  // directories of the name servers
-	lapse atomic.Int64 // the time.Duration that the next check of the object server's lease takes
+	on    []*memfs.FS  // on[i] is the file system of names[i]
+	lapse atomic.Int64 // how long the next check of the object server's lease takes, in ns
 }
 
 // orphanOptions returns options with which every object is old enough to be an orphan.
@@ -126,6 +126,8 @@ func exists(t testing.TB, s *Server, id cluster.ObjectID) bool {
 	return err == nil
 }
 
+// TestOrphans checks that a search deletes the objects without a name, and keeps those with a name
+// or a guard.
 func TestOrphans(t *testing.T) {
 	t.Parallel()
 	st := newOrphanSite(t, 2)
@@ -139,8 +141,8 @@ func TestOrphans(t *testing.T) {
 		t.Fatal(err)
 	}
 	orphans := []cluster.ObjectID{create(t, st.s, content(51, 10)), create(t, st.s, content(52, 200_000))}
-	if c, fresh, err := st.s.CountOrphans(t.Context()); err != nil ||
-		c != (cluster.OrphanCount{Examined: 23, Unknown: 2}) || fresh != 2 {
+	c, fresh, err := st.s.CountOrphans(t.Context())
+	if err != nil || c != (cluster.OrphanCount{Examined: 23, Unknown: 2}) || fresh != 2 {
 		t.Errorf("counted: %+v, %d, %v", c, fresh, err)
 	}
 	if !exists(t, st.s, orphans[0]) {
@@ -177,7 +179,8 @@ func TestOrphansYoung(t *testing.T) {
 	}
 }
 
-// refusing is a name server whose answer to UnknownLinks is an error, or is followed by a change.
+// refusing is a name server whose UnknownLinks fails with err. If err is nil, it answers normally,
+// and then calls after.
 type refusing struct {
 	cluster.NameServer
 	err   error
@@ -243,7 +246,7 @@ func TestOrphansRace(t *testing.T) {
 				data := content(w*100+i, 1+rng.IntN(9000))
 				id, err := upload(context.Background(), st.s, ns, key, data)
 				if errors.Is(err, fault.GuardGone) || errors.Is(err, fault.NotFound) {
-					continue // deleted before it got its name
+					continue // the search has deleted the object before it got its name
 				}
 				if err != nil {
 					t.Errorf("upload: %v", err)
@@ -286,8 +289,8 @@ func TestOrphansRace(t *testing.T) {
 }
 
 // TestOrphansCrash simulates a power cut after the answer of the name servers, and one after the
-// deletion. Objects with a name must remain, and the next search deletes the other ones. The orphan
-// arises like a real one: the power cut loses the guard, but not the bytes.
+// deletion. Objects with a name must remain, and the orphan must be gone after the next search. The
+// orphan has bytes but no guard, like a real one whose guard was lost in a power cut.
 func TestOrphansCrash(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
@@ -297,16 +300,22 @@ func TestOrphansCrash(t *testing.T) {
 		lost := cluster.Link{Server: testID, Object: create(t, st.s, content(9, 300_000))}
 		clone := func(fs *memfs.FS) *memfs.FS { return fs.CrashClone(memfs.Some(seed)) }
 		var objects, names *memfs.FS
-		hook := &refusing{NameServer: st.names[0], after: func() { objects, names = clone(st.fs), clone(st.on[0]) }}
+		cutPower := func() {
+			objects = clone(st.fs)
+			names = clone(st.on[0])
+		}
+		hook := &refusing{NameServer: st.names[0], after: cutPower}
 		whole := st.names
 		st.names = []cluster.NameServer{hook}
 		if r := st.free(); r.Freed != 1 {
 			t.Fatalf("got %+v", r)
 		}
 		if late {
-			objects, names = clone(st.fs), clone(st.on[0])
+			cutPower()
 		}
 		st.names = whole
+
+		// Restart both servers from the crashed file systems, and search again.
 		after := &orphanSite{t: t, fs: objects}
 		opts := orphanOptions(objects, 2)
 		opts.Names = func() ([]cluster.NameServer, error) { return after.names, nil }
@@ -323,8 +332,8 @@ func TestOrphansCrash(t *testing.T) {
 	}
 }
 
-// TestOrphansEmptyNameServer starts a name server on an empty directory instead of its own. It is
-// younger than the objects, so it must not report them as unknown.
+// TestOrphansEmptyNameServer starts a name server on an empty directory instead of its own. That
+// server is younger than the objects, so it must not report them as unknown.
 func TestOrphansEmptyNameServer(t *testing.T) {
 	t.Parallel()
 	st := newOrphanSite(t, 1)
@@ -347,7 +356,8 @@ func TestOrphansEmptyNameServer(t *testing.T) {
 }
 
 // TestPrepareCloseDuringSearch checks that a handover does not wait for a search, which may take
-// days. The regular search ends. One of a caller goes on, and the job may be waiting behind it.
+// days. PrepareClose stops the regular search. A search by FreeOrphans goes on, and PrepareClose
+// must not wait for the job that is blocked behind it.
 func TestPrepareCloseDuringSearch(t *testing.T) {
 	for name, byCaller := range map[string]bool{"regular": false, "behind a call": true} {
 		t.Run(name, func(t *testing.T) {

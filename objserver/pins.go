@@ -24,17 +24,17 @@ type pins struct {
 type pinShard struct {
 	mu sync.Mutex
 	m  map[cluster.ObjectID]*readerGroup // newest group of each object that is being read
-	_  [48]byte                          // keeps neighbours in different cache lines
+	_  [48]byte                          // padding, so that each shard has its own cache line
 }
 
 // readerGroup is a group of readers of one object.
 type readerGroup struct {
 	readers int
 	waiters []*waiter    // if there are any, the group is closed: new readers form another group
-	older   *readerGroup // next older group that has readers. It is closed.
+	older   *readerGroup // the next older group that has readers; all older groups are closed
 }
 
-// waiter is a call of afterReaders that waits.
+// waiter is a call of afterReaders whose function has not run yet.
 type waiter struct {
 	groups int // number of groups that still have readers. Guarded by pinShard.mu.
 	fn     func()

@@ -39,10 +39,10 @@ func testRandom(t *testing.T, kind holeKind) {
 	}
 	for i := range longtest.Size(t, 400, 1200) {
 		switch n := rng.IntN(100); {
-		case n < 30:
+		case n < 30: // create an object
 			o := past{seed: i, size: 1 + rng.IntN(1<<(1+rng.IntN(21)))}
 			model[create(t, s, o.bytes())] = o
-		case n < 45:
+		case n < 45: // clone an object
 			if from, o, ok := pick(); ok {
 				offset := rng.IntN(2) * rng.IntN(o.size)
 				o.size = 1 + rng.IntN(o.size-offset)
@@ -50,7 +50,7 @@ func testRandom(t *testing.T, kind holeKind) {
 				model[clone(t, s, from, offset, o.bytes())] = o
 				clones++
 			}
-		case n < 75:
+		case n < 75: // read a range
 			if id, o, ok := pick(); ok {
 				from := rng.IntN(o.size)
 				length := 1 + rng.IntN(o.size-from)
@@ -60,7 +60,7 @@ func testRandom(t *testing.T, kind holeKind) {
 					t.Fatalf("step %d: read %d at %d of %+v: %v", i, length, from, o, err)
 				}
 			}
-		case n < 92:
+		case n < 92: // delete some objects
 			var ids []cluster.ObjectID
 			for id := range model {
 				ids = append(ids, id)

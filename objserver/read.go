@@ -104,6 +104,8 @@ func (s *Server) eachHead(ctx context.Context, after cluster.ObjectID,
 	}
 	defer s.leave()
 	return s.store.View(func(sn *store.Snapshot) error {
+		// The three bytes 0xff skip the continuations of the object after, whose keys have two more
+		// bytes.
 		it := sn.Iter(append(appendObjectKey(nil, after), 0xff, 0xff, 0xff), []byte{prefixObject + 1})
 		defer it.Close()
 		for it.Next() {
@@ -160,12 +162,14 @@ func errNotFound(id cluster.ObjectID) error {
 
 // location says where the bytes of a range are: in the pending payload, or in blocks.
 type location struct {
-	info    cluster.ObjectInfo // of the object that was looked up
-	id      cluster.ObjectID   // of the object that has the blocks: the same one, or its origin
-	offset  int64              // of the range, in that object
-	head    head               // of that object
-	pending []byte             // pending payload of the object. nil if the payload is in blocks.
-	extents extentIterator     // starts at or before the range
+	info cluster.ObjectInfo // describes the object that was looked up
+
+	// The other fields are about the object that owns the blocks. For a clone, that is its origin.
+	id      cluster.ObjectID
+	offset  int64 // where the range begins in the object id
+	head    head
+	pending []byte         // the object's pending payload, or nil if the payload is in blocks
+	extents extentIterator // starts at or before the range
 }
 
 // find fills in the location of a range. It returns fault.NotFound when the object does not exist,
@@ -179,7 +183,8 @@ func (l *location) find(g getter, id cluster.ObjectID, offset, length int64) err
 	if !ok {
 		return errNotFound(id)
 	}
-	l.head, l.info = h, h.info()
+	l.head = h
+	l.info = h.info()
 	if size := l.info.Size; offset < 0 || length < 1 || offset >= size || length > size-offset {
 		return fault.New(fault.Invalid, "objserver: object %v has %d bytes, but %d bytes at offset %d were requested",
 			id, size, length, offset)
@@ -192,13 +197,15 @@ func (l *location) find(g getter, id cluster.ObjectID, offset, length int64) err
 
 // findInOrigin is find for a clone whose origin is pinned.
 func (l *location) findInOrigin(g getter, id cluster.ObjectID, offset, length int64) error {
-	err := l.find(g, id, offset, length) // again, because it may have been deleted before the origin was pinned
+	// Look up the clone again, because it may have been deleted before its origin was pinned.
+	err := l.find(g, id, offset, length)
 	if err != nil || l.head.Sharing != isClone {
 		return err
 	}
 	o := l.head.Origin
 	h, inline, ok, err := loadHead(g, o.Object)
-	if err == nil && (!ok || h.Sharing == isClone || o.Offset+o.Size > h.Size) {
+	hasRange := ok && h.Sharing != isClone && o.Offset+o.Size <= h.Size
+	if err == nil && !hasRange {
 		err = fault.New(fault.Corrupt, "object %v does not have the bytes %d+%d of its clone %v",
 			o.Object, o.Offset, o.Size, id)
 	}
@@ -208,7 +215,8 @@ func (l *location) findInOrigin(g getter, id cluster.ObjectID, offset, length in
 	return l.findBlocks(g, o.Object, h, inline, o.Offset+offset, length)
 }
 
-// findBlocks finds a range of the object that has the blocks.
+// findBlocks fills in the location of a range of the object id, which owns its blocks and so is not
+// a clone.
 func (l *location) findBlocks(
 	g getter, id cluster.ObjectID, h head, inline []byte, offset, length int64,
 ) (err error) {
@@ -229,7 +237,7 @@ func (l *location) findBlocks(
 	return err
 }
 
-// pin keeps the blocks of an object, and of its origin if it is a clone.
+// pin keeps the blocks of an object from being reused, and those of its origin if it is a clone.
 type pin struct {
 	id, origin           cluster.ObjectID
 	readers, ofTheOrigin *readerGroup
@@ -239,7 +247,8 @@ type pin struct {
 // read the bytes, also after an error.
 func (s *Server) locate(ctx context.Context, loc *location, id cluster.ObjectID, offset, length int64) (
 	p pin, err error) {
-	p.id, p.readers = id, s.pins.acquire(id) // before the record is read: see pins
+	p.id = id
+	p.readers = s.pins.acquire(id) // pins requires this before the record is read
 	err = s.store.ViewFor(ctx, func(sn *store.Snapshot) error { return loc.find(sn, id, offset, length) })
 	if err == nil && loc.head.Sharing == isClone {
 		p.origin = loc.head.Origin.Object
@@ -257,7 +266,8 @@ func (s *Server) unpin(p pin) {
 }
 
 // loadPending returns the pending payload of a small object, or nil when the payload is in its
-// blocks. inline has the extents of the object. The first one names the generation of the key.
+// blocks. inline has the extents of the object. The payload's key contains the generation of the
+// first extent.
 func loadPending(g getter, id cluster.ObjectID, inline []byte) ([]byte, error) {
 	if len(inline) < extentBytes {
 		return nil, fault.New(fault.Corrupt, "object %v: %d bytes of extents", id, len(inline))
@@ -270,7 +280,8 @@ func loadPending(g getter, id cluster.ObjectID, inline []byte) ([]byte, error) {
 	return v, nil
 }
 
-// loadPayload compares a pending payload with the size and checksum of its object.
+// loadPayload verifies a pending payload against the size and checksum of its object, and returns
+// the verified bytes.
 func loadPayload(payload []byte, id cluster.ObjectID, h head) (verified.Bytes, error) {
 	data, wrong := verified.Whole(payload, h.CRC)
 	if wrong != nil || int64(len(payload)) != h.Size {
@@ -281,7 +292,7 @@ func loadPayload(payload []byte, id cluster.ObjectID, h head) (verified.Bytes, e
 	return data, nil
 }
 
-// verifyPayload is loadPayload for callers that only check it.
+// verifyPayload is loadPayload for callers that do not need the bytes.
 func verifyPayload(payload []byte, id cluster.ObjectID, h head) error {
 	_, err := loadPayload(payload, id, h)
 	return err
@@ -320,12 +331,12 @@ func (r *reader) write(w io.Writer, b verified.Bytes) error {
 // piece is a read of some whole chunks of one block.
 type piece struct {
 	addr       pools.Addr
-	off        int64 // in the block, a multiple of ChunkBytes
+	off        int64 // where the piece begins in the block; a multiple of ChunkBytes
 	length     int
 	crcs       []byte
-	skip, take int // the requested bytes are the take bytes behind the first skip bytes
+	skip, take int // the client wants take bytes, which begin skip bytes into the piece
 	cache      pools.Cache
-	inSpan     *spanRead // nil = it is in no span
+	inSpan     *spanRead // nil if the piece is not part of a span (read_span.go)
 }
 
 // rangeReader writes one range of an object to a client.
@@ -334,19 +345,19 @@ type rangeReader struct {
 	head    head
 	extents extentIterator
 	current extent
-	at, end int64 // rest of the range, in the object
-	sent    int64 // run has written the bytes before this one
-	failed  bool  // run could not read the next ones
+	at, end int64 // the part of the range that is not fetched yet, as offsets in the object
+	sent    int64 // the offset in the object up to which run has written the range
+	failed  bool  // run has stopped because it could not read the bytes at the offset sent
 
-	span      *span         // of the last piece, or nil
-	lastWrite time.Duration // that the client took for a piece
+	span      *span         // the span of the last piece, or nil
+	lastWrite time.Duration // how long the client took to accept the last piece
 }
 
 // source is the part of a rangeReader that its goroutines need.
 type source struct {
 	*reader
 	id cluster.ObjectID
-	io *trace.IO // reads of blocks, for the trace of the request; nil = there is none
+	io *trace.IO // records the reads in the request's trace; nil if there is no trace
 }
 
 // trace lets the trace of a request show the reads of blocks. The caller must end r.io.
@@ -377,21 +388,24 @@ func (r *rangeReader) findExtent() error {
 	return nil
 }
 
-// next returns the next piece, which is in one frame. It has at most limit bytes, which is a
-// multiple of ChunkBytes.
+// next returns the next piece of the range, which lies within one frame. The piece has at most
+// limit bytes. limit must be a multiple of ChunkBytes.
 func (r *rangeReader) next(limit int64) (p piece, err error) {
 	if err := r.findExtent(); err != nil {
 		return p, err
 	}
+
+	// These are offsets in the block. The client wants the bytes from begin to stop.
 	begin := r.at - r.current.Offset
-	stop := min(r.end-r.current.Offset, r.current.Length)
+	frameBegin := begin &^ (frameBytes - 1)
+	frameEnd := min(frameBegin+frameBytes, r.current.Length)
+	stop := min(r.end-r.current.Offset, frameEnd)
+
+	// Only whole chunks can be verified, so round both ends outwards.
 	p.addr = r.current.Addr
 	p.off = begin &^ (pools.ChunkBytes - 1)
-	frame := begin &^ (frameBytes - 1)
-	frameEnd := min(frame+frameBytes, r.current.Length)
-	stop = min(stop, frameEnd)
-	whole := min((stop+pools.ChunkBytes-1)&^(pools.ChunkBytes-1), frameEnd)
-	p.length = int(min(whole-p.off, limit))
+	chunksEnd := min((stop+pools.ChunkBytes-1)&^(pools.ChunkBytes-1), frameEnd)
+	p.length = int(min(chunksEnd-p.off, limit))
 	p.crcs = r.current.CRCs[p.off/pools.ChunkBytes*4:]
 	p.skip = int(begin - p.off)
 	p.take = int(min(stop, p.off+int64(p.length)) - begin)

@@ -14,27 +14,27 @@ import (
 	"ostor/pools"
 )
 
-// Pieces of minFrameBytes or more are read past the page cache, which saves one copy of two. Only
-// those that were read before go through it, unless the mount is a fast disk (mountSpeed) or
-// ceph-fuse (read_span.go).
+// Pieces of minFrameBytes or more are read with direct I/O, which saves one of two copies. Only a
+// piece that was read before goes through the page cache. On a fast disk (mountSpeed) and on
+// ceph-fuse (read_span.go), even such a piece is read directly.
 
 // pieceBytes is how many bytes are read from the page cache, verified and written at a time while
 // the mount is fast. They stay in the second-level cache of the processor between these steps.
-// Smaller pieces, and pieces of 1 MiB that other goroutines read ahead, both cost more CPU time.
+// Smaller pieces cost more CPU time, and so do pieces of 1 MiB that other goroutines read ahead.
 const pieceBytes = 6 * pools.ChunkBytes
 
 // fetch is a part of the range on its way to the client.
 type fetch struct {
-	skip, take int // as in piece
+	skip, take int // the client wants take bytes, which begin skip bytes into the result
 
-	// The bytes are in one of these.
+	// The bytes are either in buf or in frame.
 	buf   *[]byte
 	frame *frame
 
-	span    *span           // that the read is in, or nil
+	span    *span           // the span that the read belongs to, or nil
 	fills   bool            // the frame is new, and the read fills it
-	result  readResult      // has only the bytes for a frame that was cached
-	running chan readResult // has the result instead if another goroutine reads; capacity 1
+	result  readResult      // if the frame was already cached, only data is set
+	running chan readResult // gets the result if another goroutine reads; capacity 1
 }
 
 type readResult struct {
@@ -45,7 +45,8 @@ type readResult struct {
 
 // run writes the range to w. While the bytes come from memory, it reads one piece after the other.
 // When the mount is slower than the client, other goroutines read the next pieces, as far as the
-// window and the spare buffers reach. It calls interrupted between pieces, whose error ends it.
+// window and the spare buffers allow. It calls interrupted between pieces, and stops if that
+// returns an error.
 func (r *rangeReader) run(ctx context.Context, w io.Writer, interrupted func(context.Context) error) error {
 	var window readahead.Window
 	if r.end-r.at > smallBuffer {
@@ -60,8 +61,14 @@ func (r *rangeReader) run(ctx context.Context, w io.Writer, interrupted func(con
 	defer func() { r.abandon(queue) }()
 	r.sent = r.at
 	for first := true; ; first = false {
-		for r.at < r.end && (len(queue) == 0 || r.mayReadAhead(window)) {
-			f, ok, err := r.begin(window >= pieceBytes, len(queue) > 0)
+		// Begin one fetch, or as many as may be read ahead.
+		for r.at < r.end {
+			ahead := len(queue) > 0
+			if ahead && !r.mayReadAhead(window) {
+				break
+			}
+			overlap := window >= pieceBytes
+			f, ok, err := r.begin(overlap, ahead)
 			if err != nil {
 				return err
 			}
@@ -70,6 +77,8 @@ func (r *rangeReader) run(ctx context.Context, w io.Writer, interrupted func(con
 			}
 			queue = append(queue, f)
 		}
+
+		// Send the oldest fetch to the client.
 		f := &queue[0]
 		if err := r.await(f); err != nil {
 			r.failed = true
@@ -83,8 +92,12 @@ func (r *rangeReader) run(ctx context.Context, w io.Writer, interrupted func(con
 		if r.sent == r.end {
 			return nil
 		}
+
+		// Adapt the window. A read that begins with a large window is for a later part of a
+		// download. Its first write waits for the earlier parts, so it does not show the client's
+		// speed.
 		r.lastWrite = time.Since(begin)
-		if !first || window <= readahead.Start { // the first write of a later part waits for its turn
+		if !first || window <= readahead.Start {
 			window.Observe(f.take, f.result.took, r.lastWrite)
 		}
 		r.release(f)
@@ -103,8 +116,9 @@ func (r *rangeReader) mayReadAhead(window readahead.Window) bool {
 	return r.at-r.sent < int64(window) && r.reading.hasRoom()
 }
 
-// begin fetches the next bytes of the range. With overlap it does not wait for the mount. ahead
-// says that other fetches come first: then ok is false if there is no spare buffer.
+// begin fetches the next bytes of the range. If overlap is set, another goroutine reads them, so
+// that begin does not wait for the mount. ahead says that earlier fetches are still queued. Then
+// another goroutine reads too, and ok is false if there is no spare buffer.
 func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 	if err := r.findExtent(); err != nil {
 		return f, false, err
@@ -113,8 +127,11 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 	if f.frame != nil {
 		return f, true, nil
 	}
+
+	// Get a buffer.
 	if !ahead {
-		f.buf = r.bufs.get(r.end - r.at&^(pools.ChunkBytes-1))
+		chunkBegin := r.at &^ (pools.ChunkBytes - 1)
+		f.buf = r.bufs.get(r.end - chunkBegin)
 	} else {
 		f.buf = r.bufs.trySpare()
 		if f.buf == nil {
@@ -123,6 +140,8 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 	}
 	b := *f.buf
 	elsewhere := overlap || ahead || r.timeout > 0
+
+	// Decide whether to read past the page cache, and whether the read cache gets the frame.
 	cache := pools.Cached
 	if skip, length := r.restOfFrame(); len(b) == frameBytes && min(length, r.end-r.at) >= minFrameBytes {
 		key := r.frameKey(r.at - skip)
@@ -130,8 +149,10 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 		if !again || r.mount.isFast() || r.mount.cephFUSE != nil {
 			cache = pools.Direct
 		}
-		// On ceph-fuse only a repeated read gets a frame, whose new memory costs processor time.
-		if skip == 0 && length <= r.end-r.at && (again || r.mount.cephFUSE == nil) {
+		// On ceph-fuse, cache a frame only at its second read, because new memory costs CPU time.
+		readsWholeFrame := skip == 0 && length <= r.end-r.at
+		worthCaching := again || r.mount.cephFUSE == nil
+		if readsWholeFrame && worthCaching {
 			f.frame = r.cache.admit(key, again)
 		}
 	}
@@ -142,6 +163,8 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 	} else if cache == pools.Cached && !elsewhere {
 		b = b[:min(len(b), pieceBytes)]
 	}
+
+	// Read the piece, or start a goroutine that reads it.
 	at := r.at
 	p, err := r.next(int64(len(b)))
 	if err != nil {
@@ -186,8 +209,8 @@ func (r *rangeReader) cached() fetch {
 	return fetch{skip: int(skip), take: int(take), frame: f, result: readResult{data: f.data}}
 }
 
-// restOfFrame returns how many bytes of the current frame come before the next byte, and how many
-// are left.
+// restOfFrame returns how many bytes of the current frame lie before r.at, and how many lie from
+// there to the frame's end.
 func (r *rangeReader) restOfFrame() (before, left int64) {
 	at := r.at - r.current.Offset
 	before = at % frameBytes
@@ -224,13 +247,15 @@ func (s source) readPiece(p piece, b []byte) readResult {
 	return readResult{data, took, err}
 }
 
+// readElsewhere is readPiece for a goroutine of its own. It sends the result to done.
 func (s source) readElsewhere(p piece, b []byte, done chan<- readResult) {
 	result := s.readPiece(p, b)
 	s.reading.end(p.length)
 	done <- result
 }
 
-// errNoAnswer says that the mount does not answer. A caller of the server knows it as a timeout.
+// errNoAnswer says that the mount does not answer. It wraps os.ErrDeadlineExceeded, so that callers
+// treat it like a timeout of the server.
 var errNoAnswer = fault.Wrap(fault.Unavailable, os.ErrDeadlineExceeded, "objserver: read: the mount does not answer")
 
 // await waits until the bytes of a fetch are verified.
@@ -258,7 +283,7 @@ func (r *reader) await(f *fetch) error {
 	return nil
 }
 
-// release gives the memory of a fetch back when its read has ended.
+// release waits until the read of a fetch has ended, and then gives its memory back.
 func (r *reader) release(f *fetch) {
 	if f.running != nil {
 		<-f.running
@@ -270,6 +295,8 @@ func (r *reader) release(f *fetch) {
 	}
 }
 
+// abandon releases the fetches that are still queued when run returns. If reads have a timeout, it
+// does not wait for the running ones, because the mount may hang.
 func (r *rangeReader) abandon(queue []fetch) {
 	for _, f := range queue {
 		if f.running != nil && r.timeout > 0 {

@@ -9,22 +9,28 @@ import (
 	"ostor/fsbackend"
 )
 
-// ceph-fuse asks an OSD for each 128 KiB on its own, unless it has read them ahead. It reads ahead
+// ceph-fuse asks an OSD for each 128 KiB separately, unless it has read them ahead. It reads ahead
 // while each read of a descriptor begins where the last one ended, and doubles the length each
-// time. After a run of 2^n bytes it has asked for about 2^(n+1).
+// time. Such a sequence of reads is a run. After a run of 2^n bytes, ceph-fuse has asked for about
+// 2^(n+1).
 //
-// Left alone, it would read far into the next objects of a pool file. So a download reads each
-// span, a row of adjacent blocks, in order and through its own descriptor. It breaks off the run
-// when ceph-fuse has asked for the whole span. Only the cost depends on this, and not the bytes.
+// Left alone, ceph-fuse would read far into the next objects of a pool file. So a download reads
+// each span, a row of adjacent blocks, in order and through its own descriptor. It breaks off the
+// run when ceph-fuse has asked for the whole span. This only affects the cost of a download, and
+// never which bytes it gets.
 const (
 	cephRequest = 128 << 10
-	minSpan     = 2 << 20 // shorter ones save less than their descriptor costs
+	minSpan     = 2 << 20 // a shorter span saves less than opening its descriptor costs
 	maxSpan     = 32 << 20
 
-	// The cache of ceph-fuse has 200 MiB, and must keep what it has read ahead until it is read.
-	// That is a third of each span on average, and takes long if the client is slow.
+	// spanBytes limits the total size of all spans. The cache of ceph-fuse has 200 MiB, and must
+	// keep the bytes that it has read ahead until a download reads them. On average these are a
+	// third of each span.
 	spanBytes = 192 << 20
-	slowPiece = 200 * time.Millisecond // in the hands of the client
+
+	// A client that takes slowPiece or longer for one piece gets no new span, because its bytes
+	// would stay in the cache of ceph-fuse for long.
+	slowPiece = 200 * time.Millisecond
 )
 
 // spanBudget is shared by the servers of a process, because they share the mount.
@@ -32,25 +38,27 @@ var spanBudget = semaphore.NewWeighted(spanBytes)
 
 // span is a part of a download whose blocks are adjacent.
 type span struct {
-	begin, end int64         // in the object
-	users      int           // the rangeReader while it is in the span, and its fetches
-	last       chan struct{} // closed when the newest read has ended; nil = none has begun
+	begin, end int64         // offsets in the object
+	users      int           // reference count: each fetch, and the rangeReader while it is in the span
+	last       chan struct{} // closed when the newest read has ended; nil if none has begun
 
-	// The reads take turns at these.
-	fs           fsbackend.FS
-	file         fsbackend.File // nil until the first read
-	next, runEnd int64          // in the file
+	// The reads of a span run one after the other, so these fields need no lock.
+	fs     fsbackend.FS
+	file   fsbackend.File // nil until the first read
+	next   int64          // the offset in the file at which the last read has ended
+	runEnd int64          // the offset in the file at which the present run is broken off
 }
 
-// spanRead is the turn of one piece in a span.
+// spanRead is the read of one piece of a span. It waits for the read of the piece before it.
 type spanRead struct {
 	*span
-	left        int64 // bytes from the piece to the end of the span
-	after, done chan struct{}
+	left        int64         // bytes from the piece to the end of the span
+	after, done chan struct{} // closed when the previous read has ended, and when this read has
 }
 
-// joinSpan returns the turn of the piece that begins at an offset of the object, in the current
-// extent. It returns nil if the piece is read on its own.
+// joinSpan adds the piece that begins at an offset of the object to the current span, or to a new
+// span. The piece lies in the current extent. joinSpan returns nil if the piece is read without a
+// span.
 func (r *rangeReader) joinSpan(at int64) *spanRead {
 	if r.span != nil && at >= r.span.end {
 		r.leaveSpan(r.span)
@@ -68,6 +76,9 @@ func (r *rangeReader) joinSpan(at int64) *spanRead {
 	return inSpan
 }
 
+// newSpan returns a span that begins at an offset of the object. The span covers the adjacent
+// blocks, or only the current block if the budget is short. newSpan returns nil if a span is not
+// worthwhile, or does not fit into the budget.
 func (r *rangeReader) newSpan(at int64) *span {
 	if r.mount.cephFUSE == nil || r.lastWrite >= slowPiece {
 		return nil
@@ -81,23 +92,29 @@ func (r *rangeReader) newSpan(at int64) *span {
 	return nil
 }
 
-// adjacentEnd returns how far the object goes on in the next blocks of the same file.
+// adjacentEnd returns the offset in the object at which the row of adjacent blocks ends that begins
+// with the current block. It stops at the end of the range, and before a span from at would exceed
+// maxSpan.
 func (r *rangeReader) adjacentEnd(at int64) int64 {
 	for last, rest := r.current, r.extents; ; {
 		end := last.Offset + last.Length
 		if end >= r.end {
 			return end
 		}
-		e, ok, err := rest.next() // findExtent reports the error
-		if err != nil || !ok || e.Addr.FileID != last.Addr.FileID || e.Addr.Block != last.Addr.Block+1 ||
-			end+e.Length-at > maxSpan {
+		e, ok, err := rest.next() // findExtent will meet the same error, and report it
+		if err != nil || !ok {
+			return end
+		}
+		isAdjacent := e.Addr.FileID == last.Addr.FileID && e.Addr.Block == last.Addr.Block+1
+		if !isAdjacent || end+e.Length-at > maxSpan {
 			return end
 		}
 		last = e
 	}
 }
 
-// leaveSpan closes a span after its last user.
+// leaveSpan drops a reference to a span, and closes the span if that was the last one. s may be
+// nil.
 func (r *reader) leaveSpan(s *span) {
 	if s == nil {
 		return
@@ -107,7 +124,7 @@ func (r *reader) leaveSpan(s *span) {
 		return
 	}
 	if r.timeout > 0 {
-		go s.close() // ends when the mount answers
+		go s.close() // the mount may hang, and the caller must not wait for it
 	} else {
 		s.close()
 	}
@@ -116,7 +133,7 @@ func (r *reader) leaveSpan(s *span) {
 func (s *span) close() {
 	<-s.last
 	if s.file != nil {
-		_ = s.file.Close() // it was only read
+		_ = s.file.Close() // the file was only read, so an error loses nothing
 	}
 	spanBudget.Release(s.end - s.begin)
 }
@@ -128,7 +145,8 @@ func (s *spanRead) wait() {
 	}
 }
 
-// readAt is a fsbackend.ReadFunc.
+// readAt is a fsbackend.ReadFunc that reads through the span's own descriptor, in runs. If it
+// cannot open the file, it uses the shared descriptor.
 func (s *spanRead) readAt(shared fsbackend.File, b []byte, off int64) (n int, err error) {
 	if s.file == nil {
 		f, err := s.fs.OpenRead(shared.Name())
@@ -150,22 +168,26 @@ func (s *spanRead) readAt(shared fsbackend.File, b []byte, off int64) (n int, er
 	return n, err
 }
 
-// beginRun plans the longest run that lets ceph-fuse read no more than the left bytes. To break off
-// the run before it, it reads a byte of that run again.
+// beginRun plans the longest run from the offset at that makes ceph-fuse read no more than left
+// bytes. If the new run would continue the previous one, beginRun breaks the sequence by reading a
+// byte of the previous run again.
 func (s *span) beginRun(at, left int64) {
-	length, back := int64(cephRequest), int64(2) // a request that follows no other reads nothing ahead
+	// Reading the byte at-1 starts a new sequence, which the run continues. After reading the byte
+	// at-2, the next request continues no sequence, so ceph-fuse reads nothing ahead.
+	length := int64(cephRequest)
+	back := int64(2)
 	if left >= 2*cephRequest {
 		length = 1 << (bits.Len64(uint64(left)) - 2)
 		back = 1
 	}
 	if at == s.next {
-		_, _ = s.file.ReadAt(make([]byte, 1), at-back) // the next read reports an error
+		_, _ = s.file.ReadAt(make([]byte, 1), at-back) // if the mount fails, the next read reports that
 	}
 	s.runEnd = at + length
 }
 
-// readBackwards is a fsbackend.ReadFunc after which ceph-fuse reads nothing ahead. After an error
-// it returns no bytes.
+// readBackwards is a fsbackend.ReadFunc that reads from the end of b to its start, so that
+// ceph-fuse reads nothing ahead. After an error it returns no bytes.
 func readBackwards(f fsbackend.File, b []byte, off int64) (int, error) {
 	for end := len(b); end > 0; end -= cephRequest {
 		begin := max(0, end-cephRequest)

@@ -19,8 +19,9 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// likeCeph counts what ceph-fuse would ask of its OSDs for the reads of pool files. It does not
-// know that ceph-fuse rounds to RADOS objects. `make bench-fs` counts at real OSDs.
+// likeCeph counts the operations and bytes that ceph-fuse would request from its OSDs for the reads
+// of pool files. It does not model that ceph-fuse rounds to RADOS objects. `make bench-fs` counts
+// at real OSDs.
 type likeCeph struct {
 	likeFUSE
 
@@ -59,12 +60,17 @@ func (c *likeCeph) reset() (open int64) {
 	return c.open
 }
 
+// cephFile is a descriptor of likeCeph, with the state of its read-ahead.
 type cephFile struct {
 	fsbackend.File
-	fs                  *likeCeph
-	next, ahead, window int64
+	fs     *likeCeph
+	next   int64 // where the last request has ended
+	ahead  int64 // how far the file has been read ahead
+	window int64 // the length of the last read-ahead
 }
 
+// ReadAt splits a read into the requests of FUSE. Sequential requests double the read-ahead
+// whenever half of the last one is consumed, and any other request resets it.
 func (f *cephFile) ReadAt(p []byte, off int64) (int, error) {
 	f.fs.mu.Lock()
 	for at, end := off, off+int64(len(p)); at < end; at = f.next {
@@ -84,6 +90,7 @@ func (f *cephFile) ReadAt(p []byte, off int64) (int, error) {
 	return f.File.ReadAt(p, off)
 }
 
+// fetch counts one operation, and the bytes of the uncached pages in [from, to), if there are any.
 func (f *cephFile) fetch(from, to int64) {
 	before := f.fs.bytes
 	for page := (cephPage{f.Name(), from / 4096}); page.number*4096 < to; page.number++ {
@@ -104,8 +111,8 @@ func (f *cephFile) Close() error {
 	return f.File.Close()
 }
 
-// onCeph runs a test, and then looks for spans that have not ended. Such tests are not parallel,
-// because they share spanBudget.
+// onCeph runs a test on a simulated ceph-fuse, and then checks that all spans have been closed.
+// Such tests are not parallel, because they share spanBudget.
 func onCeph(t *testing.T, test func(*testing.T, *Server, *likeCeph, *faultfs.FS)) {
 	synctest.Test(t, func(t *testing.T) {
 		faults := faultfs.New(newFS(t), 1)
@@ -128,7 +135,7 @@ func TestSpansNeedFewReadsAndWasteNone(t *testing.T) {
 	onCeph(t, func(t *testing.T, s *Server, fs *likeCeph, faults *faultfs.FS) {
 		data := content(1, 40<<20)
 		id := create(t, s, data)
-		faults.Add(faultfs.Rule{Ops: faultfs.OpRead, Delay: roundTrip}) // so that pieces overlap
+		faults.Add(faultfs.Rule{Ops: faultfs.OpRead, Delay: roundTrip}) // make the reads slow, so that they overlap
 		for _, c := range []struct{ offset, length, ops, waste int64 }{
 			{0, 256 << 10, 2, 0},
 			{0, 2 << 20, 6, cephRequest},
@@ -150,6 +157,8 @@ func TestSpansNeedFewReadsAndWasteNone(t *testing.T) {
 	})
 }
 
+// TestSpansWithFaults injects faults into the reads of a span, for a server and for a Neighbour. A
+// client must get all bytes, or an error after some right ones.
 func TestSpansWithFaults(t *testing.T) {
 	onCeph(t, func(t *testing.T, s *Server, fs *likeCeph, faults *faultfs.FS) {
 		data := content(1, 11<<20+5)
@@ -172,8 +181,8 @@ func TestSpansWithFaults(t *testing.T) {
 				faults.Add(faultfs.Rule{Ops: faultfs.OpRead, Delay: roundTrip})
 				var got bytes.Buffer
 				err := from.ReadObject(t.Context(), id, 0, int64(len(data)), &got)
-				if !errors.Is(err, c.want) || !bytes.HasPrefix(data, got.Bytes()) ||
-					err == nil && got.Len() < len(data) {
+				truncated := err == nil && got.Len() < len(data)
+				if !errors.Is(err, c.want) || !bytes.HasPrefix(data, got.Bytes()) || truncated {
 					t.Errorf("%T with %s: %d bytes and %v, want %v", from, name, got.Len(), err, c.want)
 				}
 			}
@@ -189,6 +198,8 @@ func TestSpansWithFaults(t *testing.T) {
 	})
 }
 
+// TestSpansAreBounded checks that stalled clients get no more spans than spanBudget allows, and
+// that another read still works.
 func TestSpansAreBounded(t *testing.T) {
 	onCeph(t, func(t *testing.T, s *Server, fs *likeCeph, _ *faultfs.FS) {
 		data := content(1, 16<<20)
@@ -215,7 +226,9 @@ func TestUploadToCephSyncsOnce(t *testing.T) {
 		create(t, s, content(1, 8<<20))
 		before := s.pools.Stats().Datasyncs
 		create(t, s, content(2, 48<<20))
-		if syncs, files := s.pools.Stats().Datasyncs-before, s.pools.Files(); syncs != 1 || len(files) != 1 {
+		syncs := s.pools.Stats().Datasyncs - before
+		files := s.pools.Files()
+		if syncs != 1 || len(files) != 1 {
 			t.Errorf("%d syncs, and the files %v", syncs, files)
 		}
 	})

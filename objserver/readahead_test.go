@@ -33,7 +33,8 @@ func TestReadAhead(t *testing.T) {
 			disk := newFS(t)
 			opts := testOptions(faultfs.New(disk, 1, faultfs.Rule{Ops: faultfs.OpRead, Delay: c.delay}),
 				&fake.Owner{Gen: 1})
-			opts.BufferBytes, opts.ReadCache = c.buffers*bigBuffer, NewReadCache(c.cache*frameBytes)
+			opts.BufferBytes = c.buffers * bigBuffer
+			opts.ReadCache = NewReadCache(c.cache * frameBytes)
 			s := openChecked(t, opts)
 			id := create(t, s, data)
 			gone := errors.New("client is gone")
@@ -72,7 +73,8 @@ func TestReadAhead(t *testing.T) {
 	}
 }
 
-// TestSlowReader reads from a slow mount for a client that is slower still.
+// TestSlowReader reads from a slow mount for a client that is slower still. The server must not
+// read far ahead of that client.
 func TestSlowReader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -13,23 +13,24 @@ import (
 )
 
 const (
-	// frameBytes is the size of a frame. Frames begin at multiples of it in their block, and end
-	// with the block.
+	// frameBytes is the size of a frame. Frames begin at multiples of frameBytes in their block.
+	// The last frame of a block may be shorter.
 	frameBytes = frames.Size
-	// minFrameBytes is the length from which a frame is kept. Shorter ones would waste most of
-	// their buffer.
+	// minFrameBytes is the length of the shortest frame that is cached. Shorter frames would waste
+	// most of their buffer.
 	minFrameBytes = frameBytes / 2
 
-	// A frame that was read within replaceAfter is not replaced by others. So when clients read
-	// more than the cache can hold, over and over, it keeps one part of it instead of replacing
-	// everything before it is read again.
+	// A frame that was read within replaceAfter is not evicted for another frame. When clients
+	// repeatedly read more than the cache can hold, the cache thus keeps one part of the data.
+	// Otherwise it would evict every frame before its next read.
 	replaceAfter = 10 * time.Second
-	// A frame that nobody reads gives its memory back after replaceAfter, or after this time for
-	// each frame of a larger cache: 40 s for a GiB. A large cache takes longer to fill again.
+	// A frame that nobody reads expires after keepPerFrame times the number of frames that the
+	// cache can hold, which is 40 s for a GiB, but not before replaceAfter. A large cache keeps its
+	// frames longer, because it takes longer to fill again.
 	keepPerFrame = 40 * time.Millisecond
 	forgetEvery  = 2 * time.Second
 
-	// seenSets is the size of ReadCache.seen, which covers about 64 GiB.
+	// seenSets is the length of ReadCache.seen. That is enough to remember reads of about 64 GiB.
 	seenSets = 1 << 14
 )
 
@@ -43,39 +44,42 @@ const (
 //
 // Readers look up the record of an object first. So they do not find frames of deleted objects.
 //
-// The cache takes the buffer into which a frame was read, so filling it costs no copy. A frame that
-// is read for the first time needs free room, and an object that the cache could hold.
+// The cache takes over the buffer into which a frame was read, so filling it costs no copy. At its
+// first read, a frame is cached only if there is free room, and if its whole object would fit into
+// the cache.
 type ReadCache struct {
 	seed        maphash.Seed
 	budget      int64
 	forgetAfter time.Duration
 
 	mu sync.Mutex
-	// seen has hashes of frames that were read. Another part of the same hash is the index. Each
-	// index has several, or two frames that are read in turns would keep each other out.
+	// seen is a set-associative table with hashes of the frames that were read lately. One part of
+	// a hash selects the set, and another part is stored. A set has several entries, because
+	// otherwise two frames that are read alternately would evict each other.
 	seen    [][4]uint32
-	room    int // number of frames that may be added; negative if more has been yielded
+	room    int // how many frames may be added; negative if Yield has taken more than was free
 	frames  map[frameKey]*list.Element
-	order   list.List // of *frame; the one that was read last is in front
+	order   list.List // has *frame values, the most recently read first
 	forgets bool      // a timer will call forget
 }
 
-// frameKey names bytes that never change. The id alone would do so, but an id may be used again
-// after its object was deleted. Then time, size or checksum differ.
+// frameKey identifies bytes that never change. Object and offset are not enough, because an id may
+// be used again after its object was deleted. The new object then differs in time, size or
+// checksum.
 type frameKey struct {
 	object  cluster.ObjectID
 	created int64
 	size    int64
 	crc     uint32
-	offset  int64 // in the object
+	offset  int64 // where the frame begins in the object
 }
 
 type frame struct {
 	key     frameKey
 	memory  *frames.Frame
-	data    verified.Bytes // in memory, once the frame is kept
-	read    time.Time      // when it was added or read last
-	readers int            // the memory may be freed only when there are none
+	data    verified.Bytes // refers to memory; set when the frame is added to the cache
+	read    time.Time      // when the frame was added or last read
+	readers int            // the memory may be freed only when there are no readers
 	kept    bool           // the frame is in the cache
 }
 
@@ -117,13 +121,16 @@ func (c *ReadCache) release(f *frame) {
 	}
 }
 
-// admit is called before a frame is read from its file. again is the result of seenBefore. If the
-// cache wants the frame, the caller gives it memory, fills that, calls keep if the bytes are right,
-// and then release.
+// admit returns a new frame if the cache wants it, and otherwise nil. It is called before the frame
+// is read from its file. again is the result of seenBefore.
+//
+// The caller gives the new frame memory and fills it. It calls keep if the bytes are right, and
+// release in any case.
 func (c *ReadCache) admit(key frameKey, again bool) *frame {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !again && (c.room <= 0 || key.size > c.budget) {
+	fitsWithoutEviction := c.room > 0 && key.size <= c.budget
+	if !again && !fitsWithoutEviction {
 		return nil
 	}
 	if c.room <= 0 && !c.remove(time.Now().Add(-replaceAfter)) {
@@ -151,7 +158,7 @@ func (c *ReadCache) seenBefore(key frameKey) bool {
 	return false
 }
 
-// keep adds a frame from admit whose memory has the data.
+// keep adds a frame from admit to the cache. data is the verified content of the frame's memory.
 func (c *ReadCache) keep(f *frame, data verified.Bytes) {
 	frames.Freeze(f.memory)
 	c.mu.Lock()
@@ -169,8 +176,9 @@ func (c *ReadCache) keep(f *frame, data verified.Bytes) {
 	}
 }
 
-// Yield leaves a number of bytes of the budget to others, and frees frames if it must. A negative
-// number takes them back. It must be a multiple of the size of a frame.
+// Yield shrinks the cache by a number of bytes, so that others can use the memory, and evicts
+// frames if necessary. A negative number lets the cache grow again. The number must be a multiple
+// of the size of a frame.
 func (c *ReadCache) Yield(bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -180,7 +188,7 @@ func (c *ReadCache) Yield(bytes int64) {
 	}
 }
 
-// remove frees the oldest frame. It returns false if there is none.
+// remove evicts the frame that oldest returns. It returns false if there is none.
 func (c *ReadCache) remove(before time.Time) bool {
 	e := c.oldest(before)
 	if e == nil {
@@ -197,8 +205,8 @@ func (c *ReadCache) free(f *frame) {
 	c.room++
 }
 
-// oldest returns the frame that was not read for the longest time, or nil if it was read after
-// before. It passes frames that slow clients are still reading.
+// oldest returns the least recently read frame that nobody is reading now. It returns nil if there
+// is none, or if that frame was read later than before.
 func (c *ReadCache) oldest(before time.Time) *list.Element {
 	for e := c.order.Back(); e != nil; e = e.Prev() {
 		f := e.Value.(*frame)
@@ -212,11 +220,12 @@ func (c *ReadCache) oldest(before time.Time) *list.Element {
 	return nil
 }
 
-// forget removes the frames that nobody has read for forgetAfter. It runs until the cache is empty,
-// also after its servers were closed: the garbage collector does not free frames.
+// forget evicts the frames that nobody has read for forgetAfter. It reschedules itself until the
+// cache is empty, even after the servers were closed, because Go's garbage collector does not free
+// frames.
 func (c *ReadCache) forget() {
 	for before, more := time.Now().Add(-c.forgetAfter), true; more; {
-		c.mu.Lock() // for one frame at a time, because each takes a system call
+		c.mu.Lock() // lock for one frame at a time, because freeing a frame takes a system call
 		more = c.remove(before)
 		c.mu.Unlock()
 	}

@@ -84,7 +84,7 @@ func TestReadCacheDamage(t *testing.T) {
 
 		time.Sleep(2 * replaceAfter)
 		other := content(2, 4<<20)
-		readTwice(t, s, create(t, s, other), other) // takes the place of all frames
+		readTwice(t, s, create(t, s, other), other) // this object replaces all cached frames
 		for range 2 {
 			var b bytes.Buffer
 			err := s.ReadObject(t.Context(), id, 0, int64(len(data)), &b)
@@ -127,7 +127,8 @@ func TestReadCacheBudget(t *testing.T) {
 	})
 }
 
-// TestReadCacheScan reads many objects once, while the cache is full of one that rests for a while.
+// TestReadCacheScan checks that an object that is read only once does not evict the cached one,
+// even if that has not been read for a while.
 func TestReadCacheScan(t *testing.T) {
 	withReadCache(t, 4, func(t *testing.T, _ *memfs.FS, s *Server) {
 		s.cache.forgetAfter = time.Hour
@@ -144,7 +145,8 @@ func TestReadCacheScan(t *testing.T) {
 	})
 }
 
-// TestReadCacheLargeObject: one download of more than the cache can hold takes no memory.
+// TestReadCacheLargeObject checks that an object larger than the cache is cached only at its second
+// read.
 func TestReadCacheLargeObject(t *testing.T) {
 	withReadCache(t, 4, func(t *testing.T, _ *memfs.FS, s *Server) {
 		data := content(1, 5<<20)
@@ -158,7 +160,8 @@ func TestReadCacheLargeObject(t *testing.T) {
 	})
 }
 
-// TestReadCacheNewObject deletes an object, and creates another one with the same id.
+// TestReadCacheNewObject deletes a cached object, and creates another one with the same id. Reads
+// must not get the old bytes.
 func TestReadCacheNewObject(t *testing.T) {
 	withReadCache(t, 4, func(t *testing.T, _ *memfs.FS, s *Server) {
 		data := content(1, 1<<20)
@@ -186,8 +189,8 @@ func (w *slowWriter) Write(p []byte) (int, error) {
 	return w.Buffer.Write(p)
 }
 
-// TestReadCacheSlowClient reads other objects while a slow client is reading a frame. Its buffer
-// must not be used for them.
+// TestReadCacheSlowClient reads other objects while a slow client is reading a frame. The frame's
+// memory must not be reused for these objects.
 func TestReadCacheSlowClient(t *testing.T) {
 	withReadCache(t, 2, func(t *testing.T, _ *memfs.FS, s *Server) {
 		data := content(0, 1<<20)
@@ -217,8 +220,8 @@ func TestReadCacheSlowClient(t *testing.T) {
 	})
 }
 
-// TestReadCacheTogether reads random ranges from several goroutines. The cache is too small for
-// all.
+// TestReadCacheTogether reads random ranges from several goroutines, through a cache that is too
+// small for all objects.
 func TestReadCacheTogether(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
@@ -245,7 +248,7 @@ func TestReadCacheTogether(t *testing.T) {
 					t.Errorf("object %d, %d bytes from %d: %v, or wrong bytes", i, n, from, err)
 					return
 				}
-				if rng.IntN(5) == 0 { // as if the frames were old
+				if rng.IntN(5) == 0 { // evict a frame, as if it were old
 					s.opts.ReadCache.mu.Lock()
 					s.opts.ReadCache.remove(time.Now())
 					s.opts.ReadCache.mu.Unlock()

@@ -29,9 +29,9 @@ import (
 //     may still describe the old payload.
 //  4. Blocks stay where they are, in files of earlier generations. These files are synced before
 //     they are read. Only files of the new generation are written, and no file is removed.
-//  5. Clones are made again, because their own blocks say which bytes of which object they have. If
-//     that object was deleted, its blocks are found by its id, too. Hollow blocks count only for
-//     clones, each of which is compared with its own checksum.
+//  5. Clones are recreated from their own blocks, which say which bytes of which origin they have.
+//     If the origin was deleted, the rebuild still finds its blocks by its id. Hollow blocks are
+//     used only for clones, and each clone is compared with its own checksum.
 //  6. store.Adopt makes the new generation valid in one step. Until then the service does not
 //     start. An interrupted rebuild must be repeated from the start.
 
@@ -52,14 +52,14 @@ type RebuildReport struct {
 	Conflicts      int64 // lost objects for which two different payloads were found
 	Unreadable     int64 // damaged records, pages and files of the old log and tree
 	Lost           []LostObject
-	Damaged        []error // damaged places in pool files, up to 1000
+	Damaged        []error // the damage found in pool files, up to 1000 errors
 	Kept           bool    // files of earlier generations are kept: see store.KeepOld
 }
 
 const (
 	maxDamaged   = 1000
 	rebuildBatch = 256     // largest number of objects in a batch
-	rebuildBytes = 1 << 20 // a batch is written when its records have so many bytes
+	rebuildBytes = 1 << 20 // a batch is written when its records reach this size
 )
 
 // RebuildOptions configures a rebuild.
@@ -68,8 +68,9 @@ type RebuildOptions struct {
 	// Wanted has every object that something on a name server refers to, with its size. The size is
 	// 0 if only a guard refers to the object. Then it may be incomplete.
 	Wanted map[cluster.ObjectID]int64
-	// Sums has the result of Server.DeletedSums for the old tree. An object with another checksum
-	// is lost: a repair of 0.4.0 has changed its bytes, and has not marked the block as hollow.
+	// Sums has the result of Server.DeletedSums for the old tree. An object whose blocks give
+	// another checksum counts as lost. That happens if a repair of 0.4.0 has changed its bytes,
+	// because that release does not mark blocks as hollow.
 	Sums map[cluster.ObjectID]uint32
 	// SkipUnreadable treats blocks that the file system cannot read as lost. If it is not set, such
 	// an error ends the rebuild, because it may be temporary.
@@ -121,6 +122,7 @@ func Rebuild(ctx context.Context, opts RebuildOptions) (RebuildReport, error) {
 	return r.report, nil
 }
 
+// rebuild is the state of one call of Rebuild.
 type rebuild struct {
 	s          *Server
 	opts       RebuildOptions
@@ -131,7 +133,7 @@ type rebuild struct {
 	clones     map[cluster.ObjectID]origin // missing objects that are clones
 	regions    *regionSums
 
-	batch      []rebuiltObject // not written yet
+	batch      []rebuiltObject // objects whose records are not written yet
 	batchBytes int
 }
 
@@ -294,8 +296,8 @@ func (r *rebuild) assembleObjects(ctx context.Context) error {
 var errConflict = errors.New("two different payloads were found")
 
 // assemble builds the record of an object from the blocks that were found. If size is 0, it takes
-// the size from the headers. It returns fault.Corrupt when the object is incomplete. If partial is
-// set, the record then says that the missing blocks were freed.
+// the size from the headers. It returns fault.Corrupt when the object is incomplete, unless partial
+// is set. In that case the record says that the missing blocks were freed.
 func (r *rebuild) assemble(id cluster.ObjectID, size int64, found []candidate, partial bool) (*recordBuilder, error) {
 	if size == 0 && len(found) > 0 {
 		size = found[0].header.SizeBytes
@@ -306,7 +308,9 @@ func (r *rebuild) assemble(id cluster.ObjectID, size int64, found []candidate, p
 	if size < minStriped {
 		return r.assembleAs(id, head{Size: size}, found, partial)
 	}
-	// Both splits have headers only if an id was used again after its first object had failed.
+	// Headers do not say whether the object is striped, so first try the split for which more bytes
+	// were found. Both splits have headers only if an id was used again after its first upload had
+	// failed.
 	splits := []head{{Size: size}, {Size: size, Striped: true}}
 	if coveredBytes(splits[1], found) > coveredBytes(splits[0], found) {
 		slices.Reverse(splits)
@@ -320,7 +324,8 @@ func (r *rebuild) assemble(id cluster.ObjectID, size int64, found []candidate, p
 	return rec, err
 }
 
-// coveredBytes returns how many bytes of an object have a candidate if its blocks follow h.
+// coveredBytes returns for how many bytes of an object a candidate exists, if the object is split
+// into blocks as h says.
 func coveredBytes(h head, found []candidate) (n int64) {
 	for b := range wantedBlocks(h, found) {
 		if len(b.fitting)+len(b.hollow) > 0 {
@@ -335,7 +340,7 @@ type wantedBlock struct {
 	pool           pools.Pool
 	offset, length int64
 	fitting        []candidate
-	hollow         []candidate // fit too, but are hollow
+	hollow         []candidate // candidates that would fit, but are hollow
 }
 
 // wantedBlocks yields the blocks of an object in order. found is in the order of the parts.
@@ -369,12 +374,16 @@ func (r *rebuild) assembleAs(id cluster.ObjectID, h head, found []candidate, par
 	rec.head.Striped = h.Striped
 	for b := range wantedBlocks(h, found) {
 		err := r.chooseBlock(rec, b.fitting)
-		if partial && fault.KindOf(err) == fault.Corrupt {
-			err = r.chooseHollow(rec, b.hollow)
-		} else if len(b.hollow) > 0 && fault.KindOf(err) == fault.Corrupt {
-			err = errHollow
+		if fault.KindOf(err) == fault.Corrupt {
+			// Hollow blocks can serve the clones of a deleted object, but never a whole object.
+			if partial {
+				err = r.chooseHollow(rec, b.hollow)
+			} else if len(b.hollow) > 0 {
+				err = errHollow
+			}
 		}
 		if partial && fault.KindOf(err) == fault.Corrupt {
+			// Record the missing block as freed. Its checksums are unknown, and stay zero.
 			rec.addExtent(extent{Addr: pools.Addr{FileID: pools.FileID{Pool: b.pool}},
 				CRCs: make([]byte, 4*pools.Chunks(b.length))})
 		} else if err != nil {
@@ -383,7 +392,7 @@ func (r *rebuild) assembleAs(id cluster.ObjectID, h head, found []candidate, par
 		}
 	}
 	if sum, known := r.opts.Sums[id]; known && partial {
-		rec.head.CRC = sum // for the next rebuild
+		rec.head.CRC = sum // keep the checksum of the upload for the next rebuild
 	} else if known && sum != rec.head.CRC {
 		return nil, errHollow
 	}
@@ -393,8 +402,9 @@ func (r *rebuild) assembleAs(id cluster.ObjectID, h head, found []candidate, par
 var errHollow = fault.New(fault.Corrupt, "it was damaged after its deletion, and a repair has kept only what "+
 	"its copies need")
 
-// chooseHollow is chooseBlock for hollow blocks. Those of two repairs may differ, but both have the
-// bytes of the clones that have outlived them.
+// chooseHollow is chooseBlock for hollow blocks, but it takes the first intact one without looking
+// for conflicts. The blocks of two repairs may differ, but both have the bytes of the clones that
+// still exist.
 func (r *rebuild) chooseHollow(rec *recordBuilder, candidates []candidate) error {
 	for i := range candidates {
 		if err := r.chooseBlock(rec, candidates[i:i+1]); fault.KindOf(err) != fault.Corrupt {
@@ -534,7 +544,8 @@ func (r *rebuild) salvage(ctx context.Context) error {
 			r.clones[id] = o
 			return nil
 		}
-		if len(value) == 0 || want != 0 && want != int64(len(value)) {
+		wrongSize := want != 0 && want != int64(len(value))
+		if len(value) == 0 || wrongSize {
 			return nil
 		}
 		data := bytes.Clone(value)

@@ -13,8 +13,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// DeletedSums returns the checksums that the deleted objects with clones had at their upload. With
-// fault.Corrupt it returns those that it could read.
+// DeletedSums returns the checksum from the upload of each deleted object that still has clones. If
+// it fails with fault.Corrupt, it also returns the checksums that it could read.
 func (s *Server) DeletedSums(ctx context.Context) (map[cluster.ObjectID]uint32, error) {
 	sums := map[cluster.ObjectID]uint32{}
 	var failed error
@@ -24,8 +24,8 @@ func (s *Server) DeletedSums(ctx context.Context) (map[cluster.ObjectID]uint32, 
 		}
 		var loaded []*movedObject
 		loaded, _, failed = s.loadObjects([]cluster.ObjectID{id}, false)
-		// A rebuild that has missed a block has not learnt the checksum, and the next one may find
-		// more.
+		// Skip an object that an earlier rebuild has restored with a block missing. That rebuild
+		// could not compute the checksum, and the next one may find the block.
 		wasMissed := func(e extent) bool { return e.isFreed() && slices.Max(e.CRCs) == 0 }
 		if len(loaded) > 0 && !slices.ContainsFunc(loaded[0].list, wasMissed) {
 			sums[id] = h.CRC
@@ -35,14 +35,16 @@ func (s *Server) DeletedSums(ctx context.Context) (map[cluster.ObjectID]uint32, 
 	return sums, cmp.Or(err, failed)
 }
 
-// originOf returns the origin of a clone from its own payload. ok is false if an object of the
-// wanted size with this payload is no clone.
+// originOf decodes the payload of a clone's own block. wanted is the size of the object, or 0 if
+// that is unknown. ok is false if the payload does not describe a clone of that size.
 func originOf(payload []byte, wanted int64) (o origin, ok bool) {
 	o, rest, err := decodeOrigin(payload)
-	return o, err == nil && len(rest) == 0 && (wanted == o.Size || wanted == 0)
+	sizeFits := wanted == o.Size || wanted == 0
+	return o, err == nil && len(rest) == 0 && sizeFits
 }
 
-// findOrigin returns the origin of a clone from one of its blocks.
+// findOrigin looks among the blocks that were found for an object for the own block of a clone, and
+// returns the origin from it. ok is false if there is no such block.
 func (r *rebuild) findOrigin(wanted int64, found []candidate) (o origin, ok bool) {
 	for _, c := range found {
 		if c.header.SizeBytes != originBytes || c.header.Length != originBytes {
@@ -51,7 +53,7 @@ func (r *rebuild) findOrigin(wanted int64, found []candidate) (o origin, ok bool
 		var payload [originBytes]byte
 		sum := binary.LittleEndian.AppendUint32(nil, c.header.CRC)
 		if r.s.pools.Read(c.addr, c.header.Object, 0, payload[:], sum) != nil {
-			continue // assemble reports it
+			continue // assemble will report the unreadable block
 		}
 		o, ok = originOf(payload[:], wanted)
 		if ok {
@@ -123,6 +125,8 @@ func (r *rebuild) restoreOrigins(ctx context.Context) (deleted []cluster.ObjectI
 	if err != nil || len(origins) == 0 {
 		return nil, err
 	}
+
+	// Read all headers again, this time for the blocks of the origins.
 	report := r.report
 	r.ids = slices.SortedFunc(maps.Keys(origins), compareIDs)
 	r.candidates = nil
@@ -148,7 +152,7 @@ func (r *rebuild) restoreOrigins(ctx context.Context) (deleted []cluster.ObjectI
 		}
 		deleted = append(deleted, id)
 	}
-	r.report = report // the headers were counted before, and the objects will be deleted
+	r.report = report // do not count the headers twice, or the origins, which will be deleted
 	if err := r.writeRecords(ctx); err != nil {
 		return nil, err
 	}

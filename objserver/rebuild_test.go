@@ -94,9 +94,9 @@ func rebuildOf(t testing.TB, fs fsbackend.FS, generation uint64, wanted map[clus
 	return r
 }
 
-// usedServer runs a server for several generations, and kills it. It leaves objects of all sizes.
-// Some objects were deleted or moved, and some payloads are only in the log. It returns the history
-// and the next generation.
+// usedServer runs a server for three generations, and leaves the last one open, so that a copy of
+// fs looks like a crash. It leaves objects of all sizes. Some objects were deleted or moved, and
+// some payloads are only in the log. It returns the history and the next generation.
 func usedServer(t testing.TB, fs *memfs.FS, seed uint64, steps int, sizes ...int) (h *history, next uint64) {
 	t.Helper()
 	h = newHistory()
@@ -125,7 +125,7 @@ func usedServer(t testing.TB, fs *memfs.FS, seed uint64, steps int, sizes ...int
 	if err := s.Checkpoint(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for i := range 40 { // these stay in the log, because they are smaller than a memtable
+	for i := range 40 { // these payloads stay in the log, because they do not fill a memtable
 		p := past{seed: 9_000_000 + i, size: 1 + rng.IntN(1<<10), fate: live}
 		h.set(create(t, s, p.bytes()), p)
 	}
@@ -133,6 +133,8 @@ func usedServer(t testing.TB, fs *memfs.FS, seed uint64, steps int, sizes ...int
 	return h, next
 }
 
+// TestRebuild removes various files of the store, and rebuilds the server. No object may be lost,
+// and the server must work normally afterwards.
 func TestRebuild(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
@@ -191,7 +193,7 @@ func TestRebuild(t *testing.T) {
 }
 
 // TestRebuildWithoutLog removes the log and the tree after all payloads were written to their
-// blocks.
+// blocks. The rebuild must find all objects in the pool files.
 func TestRebuildWithoutLog(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
@@ -234,7 +236,7 @@ func TestRebuildCrash(t *testing.T) {
 	var mu sync.Mutex
 	var crashes []crash
 	points := 0
-	stride := 5
+	stride := 5 // crash only at every fifth point, unless a long run is wanted
 	if os.Getenv("OSTOR_CRASH") == "long" {
 		stride = 1
 	}
@@ -242,9 +244,11 @@ func TestRebuildCrash(t *testing.T) {
 		return func(op, name string) {
 			mu.Lock()
 			defer mu.Unlock()
+			// Never skip the syncs that make the new generation valid: advance to the next multiple
+			// of stride.
 			if name == testDir+"/"+fsbackend.GenDir || strings.HasSuffix(name, fsbackend.GenerationName(next)) ||
 				strings.HasSuffix(name, "manifest") {
-				points += stride - 1 - points%stride // always
+				points += stride - 1 - points%stride
 			}
 			points++
 			if points%stride != 0 {
@@ -260,6 +264,9 @@ func TestRebuildCrash(t *testing.T) {
 	rebuildOf(t, fs, next, wantedOf(objects))
 	fs.OnSync(nil)
 	fs.BeforeSync(nil)
+
+	// After a crash, the server either has all objects, or asks for a rebuild. A second rebuild
+	// must work in both cases.
 	adopted := 0
 	rebuildAgain := longtest.Sample(t, 4)
 	for i, c := range crashes {
@@ -312,8 +319,10 @@ func TestRebuildDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 20 {
-		add(2000) // these stay in the log, because they are smaller than a memtable
+		add(2000) // these payloads stay in the log, because they do not fill a memtable
 	}
+
+	// Damage the header of object 3, the payload of object 7, and the log record of object 25.
 	header := blocksOf(t, s, ids[3])[1]
 	payload := blocksOf(t, s, ids[7])[0]
 	crashed := fs.CrashClone(memfs.Nothing)
@@ -337,7 +346,7 @@ func TestRebuildDamage(t *testing.T) {
 		_, _ = f.ReadAt(b, 0)
 		if i := bytes.Index(b, marker); i >= 0 {
 			flip(t, crashed, dir+"/"+name, int64(i)+100)
-			flip(t, crashed, dir+"/"+name, 17) // in the segment header
+			flip(t, crashed, dir+"/"+name, 17) // damage the segment header too
 			damaged = true
 		}
 	})
@@ -424,9 +433,9 @@ func TestRebuildConflict(t *testing.T) {
 	wantBytes(t, s, ids[0], content(0, 5000))
 }
 
-// TestRebuildAgain checks that a later rebuild recovers an object whose block could
-// not be read the first time. Meanwhile the service has worked and the janitor has run. The old
-// files are removed when an administrator accepts the loss.
+// TestRebuildAgain checks that a later rebuild recovers an object whose block could not be read the
+// first time. Meanwhile the service has worked and the janitor has run. The old files are removed
+// when an administrator accepts the loss.
 func TestRebuildAgain(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
@@ -445,7 +454,8 @@ func TestRebuildAgain(t *testing.T) {
 	if r := rebuildOf(t, fs, 2, wanted); len(r.Lost) != 1 {
 		t.Fatalf("lost %v, want one", r.Lost)
 	}
-	live := func(generation uint64) {
+	// serve runs a server that deletes and creates an object, and lets its janitor work.
+	serve := func(generation uint64) {
 		t.Helper()
 		s := open(t, crashOptions(fs, &fake.Owner{Gen: generation}))
 		if err := s.DeleteObjects(t.Context(), []cluster.ObjectID{other}); err != nil {
@@ -461,7 +471,7 @@ func TestRebuildAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	live(3)
+	serve(3)
 	flip(t, fs, block.Name(testDir), at) // the file can be read again
 	if r := rebuildOf(t, fs, 4, map[cluster.ObjectID]int64{unreadable: 40_000}); len(r.Lost) != 0 {
 		t.Fatalf("lost %v after the file could be read again", r.Lost)
@@ -475,7 +485,7 @@ func TestRebuildAgain(t *testing.T) {
 	if err := store.AcceptLoss(fs, testDir); err != nil {
 		t.Errorf("accept the loss: %v", err)
 	}
-	live(6)
+	serve(6)
 	if _, err := fs.Stat(block.Name(testDir)); !errors.Is(err, iofs.ErrNotExist) {
 		t.Errorf("the old pool file was not removed: %v", err)
 	}

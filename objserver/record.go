@@ -14,13 +14,13 @@ import (
 
 const (
 	recordVersion  = 1
-	stripedVersion = 2 // of a record whose blocks follow pools.SplitStriped
-	hollowVersion  = 3 // of a record that may have hollow blocks
+	stripedVersion = 2 // the version of a record whose blocks follow pools.SplitStriped
+	hollowVersion  = 3 // the version of a record that may have hollow blocks
 
 	headBytes   = 32
-	extentBytes = 20 // and 4 for each chunk
+	extentBytes = 20 // the size of an extent without its checksums, which take 4 bytes for each chunk
 
-	extentAddrBytes = 16 // of an extent: the address without the pool
+	extentAddrBytes = 16 // the start of an extent: its address without the pool
 
 	// continuationExtents is how many extents one record holds. With their checksums, 60 full
 	// blocks of 8 MiB take 31,920 bytes. That fits a value of the store, and a read of a huge
@@ -30,8 +30,8 @@ const (
 	maxExtents = cluster.MaxStoredBytes/pools.MaxBlockBytes + 3
 
 	flagSmall   = 1 // the payload was committed with the record, and may still be pending
-	flagEarly   = 2 // only with stripes: see head.Early
-	flagStriped = 4 // only in hollowVersion
+	flagEarly   = 2 // see head.Early; only striped objects have this flag
+	flagStriped = 4 // the object is striped; only records of hollowVersion have this flag
 
 	extentOffHollow = 17
 )
@@ -66,18 +66,19 @@ type head struct {
 	Extents   int
 
 	Striped bool // the object ends in stripes
-	// Early says that the record was committed while the headers of the blocks were written. So
-	// they may be missing if the object was never acknowledged.
+	// Early says that the record was committed while the headers of the blocks were being written.
+	// So the headers may be missing if the object was never acknowledged.
 	Early bool
-	// Hollow says that some extents may be hollow, and keeps readers out that do not know those.
+	// Hollow says that some extents may be hollow. The record then gets hollowVersion, so that
+	// releases that do not know hollow blocks refuse to read it.
 	Hollow bool
 
 	Sharing sharing
-	Origin  origin // only of clones
+	Origin  origin // set only for a clone
 }
 
-// info describes the bytes that clients read. The other fields of the head of a clone describe the
-// small payload that it has itself.
+// info returns the size and checksum of the bytes that clients read. For a clone these come from
+// h.Origin, because h.Size and h.CRC describe the clone's own small payload.
 func (h *head) info() cluster.ObjectInfo {
 	if h.Sharing == isClone {
 		return cluster.ObjectInfo{Size: h.Origin.Size, CRC32C: h.Origin.CRC}
@@ -157,12 +158,15 @@ func decodeHead(b []byte) (h head, rest []byte, err error) {
 	}
 	le := binary.LittleEndian
 	hollow := b[headOffVersion] == hollowVersion
-	striped := b[headOffVersion] == stripedVersion || hollow && b[headOffFlags]&flagStriped != 0
+	striped := b[headOffVersion] == stripedVersion
+	if hollow {
+		striped = b[headOffFlags]&flagStriped != 0
+	}
 	knownFlags := byte(flagSmall)
-	most := int(maxExtents)
+	mostExtents := int(maxExtents)
 	if striped {
 		knownFlags = flagEarly
-		most += pools.MaxStripes
+		mostExtents += pools.MaxStripes
 	}
 	if hollow {
 		knownFlags |= flagStriped
@@ -189,10 +193,11 @@ func decodeHead(b []byte) (h head, rest []byte, err error) {
 			return h, nil, err
 		}
 	}
-	zeros := h.Sharing <= isDeleted && b[headOffZero] == 0 && le.Uint32(b[headOffZero2:]) == 0
-	sizeOK := 1 <= h.Size && h.Size <= cluster.MaxStoredBytes && 1 <= h.Extents && h.Extents <= most
+
+	fieldsOK := h.Sharing <= isDeleted && b[headOffZero] == 0 && le.Uint32(b[headOffZero2:]) == 0
+	sizeOK := 1 <= h.Size && h.Size <= cluster.MaxStoredBytes && 1 <= h.Extents && h.Extents <= mostExtents
 	extentsFollow := len(rest) > 0
-	if !zeros || !sizeOK || extentsFollow != (h.continuations() == 0) {
+	if !fieldsOK || !sizeOK || extentsFollow != (h.continuations() == 0) {
 		return h, nil, fault.New(fault.Corrupt,
 			"object record says %d bytes in %d extents, and has %d bytes behind the head",
 			h.Size, h.Extents, len(rest))
@@ -203,14 +208,14 @@ func decodeHead(b []byte) (h head, rest []byte, err error) {
 // extent is one block of an object.
 type extent struct {
 	Addr   pools.Addr
-	Offset int64  // in the object
-	Length int64  // of the payload
-	CRCs   []byte // of the chunks, 4 bytes each, little endian. Part of the record.
+	Offset int64  // where the block's payload begins in the object
+	Length int64  // the length of the block's payload
+	CRCs   []byte // the checksums of the chunks, 4 bytes each, little endian; a slice of the record
 	Hollow bool   // the payload has zeros for some bytes that no clone needs (repair_copies.go)
 }
 
 // isFreed reports whether the block was freed, because the object was deleted and no clone needs
-// the block. File numbers begin at 1.
+// the block. A freed block has the file number 0, and real file numbers begin at 1.
 func (e *extent) isFreed() bool { return e.Addr.Number == 0 }
 
 func appendExtent(b []byte, a pools.Addr) []byte {
@@ -244,16 +249,17 @@ func decodeExtent(b []byte, left int64) (e extent, rest []byte, err error) {
 // extentIterator yields the extents of an object in order. It starts at the first extent, or at the
 // first one of a continuation.
 type extentIterator struct {
-	size   int64    // of the object
-	offset int64    // of the next extent in the object
-	b      []byte   // rest of the present record
-	more   [][]byte // continuations after that
+	size   int64    // the size of the object
+	offset int64    // where the next extent begins in the object
+	b      []byte   // the remaining extents of the present record or continuation
+	more   [][]byte // the continuations that follow b
 }
 
 // next returns the next extent. ok is false at the end.
 func (x *extentIterator) next() (e extent, ok bool, err error) {
 	for len(x.b) == 0 && len(x.more) > 0 {
-		x.b, x.more = x.more[0], x.more[1:]
+		x.b = x.more[0]
+		x.more = x.more[1:]
 	}
 	if len(x.b) == 0 {
 		return e, false, nil
@@ -361,9 +367,11 @@ type recordBuilder struct {
 	head    head
 	addrs   []pools.Addr // blocks, in the order of the object
 	extents []byte       // encoded extents
-	starts  []int        // where in extents each one begins
+	starts  []int        // the offset of each extent in the slice extents
 
-	source cluster.ObjectID // of a clone: the object that must still exist; may be zero
+	// source is the object from which a clone is made. It must still exist at the commit. It is
+	// zero if there is no such object.
+	source cluster.ObjectID
 }
 
 func newRecordBuilder(size int64, small bool, now time.Time, extents int) *recordBuilder {
@@ -382,7 +390,7 @@ func (rec *recordBuilder) addBlock(a pools.Addr) {
 	rec.extents = appendExtent(rec.extents, a)
 }
 
-// addExtent adds the address, the checksums and the kind of a block that is written already.
+// addExtent adds a block that is already written, with its address, checksums and hollow flag.
 func (rec *recordBuilder) addExtent(e extent) {
 	rec.addBlock(e.Addr)
 	if e.Hollow {
@@ -439,7 +447,8 @@ func (o *objectRecord) remove(tx putter) {
 	}
 }
 
-// countedAt reports whether the region record of block i counts the object.
+// countedAt reports whether the region record of block i counts the object. An object is counted in
+// the region of its first block, unless it was deleted.
 func (o *objectRecord) countedAt(i int) bool { return i == 0 && o.head.Sharing != isDeleted }
 
 // equal reports whether two records of the same object are equal.

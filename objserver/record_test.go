@@ -34,7 +34,8 @@ func recordOf(size int64) *recordBuilder { return recordLike(head{Size: size}) }
 
 // recordLike is recordOf for the size and the split of h.
 func recordLike(h head) *recordBuilder {
-	size, split := h.Size, h.split()
+	size := h.Size
+	split := h.split()
 	d := newRecordBuilder(size, size <= MaxSmallBytes, time.UnixMilli(1_700_000_000_123), len(split))
 	d.head.CRC = 0xcafef00d
 	d.head.Striped = h.Striped
@@ -114,8 +115,8 @@ func TestRecordRoundTrip(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.New(t), 4))
 	sizes := []int64{1, 4096, 65536, 65537, 60 * pools.MaxBlockBytes, 60*pools.MaxBlockBytes + 1, cluster.MaxPutBytes,
 		cluster.MaxPutBytes - 1}
-	// Regression test, from seed 11880126416577918266: the small blocks at the end of this object
-	// begin in one continuation and end in the next. They could not be read.
+	// The small blocks at the end of an object of this size begin in one continuation and end in
+	// the next.
 	sizes = append(sizes, 1001906345)
 	for full := int64(58); full <= 61; full++ {
 		sizes = append(sizes, (full+continuationExtents)*pools.MaxBlockBytes+7<<20+3<<19+5)
@@ -145,14 +146,17 @@ func TestRecordRoundTrip(t *testing.T) {
 				t.Fatalf("size %d: extent %d: %+v", size, i, e)
 			}
 		}
-		var f location // a range near the end is found without reading the beginning
+
+		// The last byte must be found without reading the first continuations.
+		var f location
 		if err := f.find(tx, goldenID(), size-1, 1); err != nil {
 			t.Fatal(err)
 		}
 		r := rangeReader{extents: f.extents, at: size - 1, end: size}
 		p, err := r.next(1 << 20)
-		if last := list[len(list)-1]; err != nil || p.addr != last.Addr || p.off+int64(p.skip) != last.Length-1 ||
-			p.take != 1 || p.length > pools.ChunkBytes {
+		last := list[len(list)-1]
+		isLastByte := p.addr == last.Addr && p.off+int64(p.skip) == last.Length-1 && p.take == 1
+		if err != nil || !isLastByte || p.length > pools.ChunkBytes {
 			t.Fatalf("size %d: last byte: %+v, %v", size, p, err)
 		}
 		o.remove(tx)
@@ -187,6 +191,8 @@ func TestRecordDamage(t *testing.T) {
 			t.Fatalf("truncated to %d bytes: %v", n, err)
 		}
 	}
+	// Change the version, flags, sharing, number of extents and padding of the head, and the pool
+	// and hollow flag of the first extent.
 	for _, at := range []int{0, 1, 2, 24, 28, 32 + 16, 32 + 17} {
 		b := bytes.Clone(whole)
 		b[at] ^= 0x80

@@ -24,8 +24,8 @@ import (
 // reply. The server has a million objects and a full log of 1 GiB. Run it with `make recovery`, or
 // with OSTOR_RECOVERY=1. OSTOR_RECOVERY_OBJECTS changes the number of objects.
 //
-// A child process fills the server and is killed. The result does not include the lease, because it
-// does not wait after a kill on the same host.
+// A child process fills the server and is killed. The result does not include taking over the
+// lease, which needs no wait after a kill on the same host.
 func TestRecoveryTime(t *testing.T) {
 	if os.Getenv("OSTOR_RECOVERY") == "" {
 		t.Skip("set OSTOR_RECOVERY=1: it takes minutes and gigabytes")
@@ -151,7 +151,7 @@ func TestRecoveryChild(t *testing.T) {
 	fmt.Printf("%d objects made, log %d MiB, memtables %d and %d MiB of %d, %d checkpoints\n", n.Load(),
 		st.LogBytes>>20, st.MemtableBytes>>20, st.FrozenBytes>>20, memtable>>20, st.Checkpoints)
 	fmt.Printf("full %s\n", last)
-	time.Sleep(time.Hour) // until the parent kills this process
+	time.Sleep(time.Hour) // wait until the parent kills this process
 }
 
 // cpuTime returns the processor time that this process has used. Unlike the elapsed time, it does

@@ -19,8 +19,8 @@ type regionBatch struct {
 	pools    *pools.Pools
 	tx       putter
 	entries  []regionEntry
-	room     [4]regionEntry
-	notInUse int // blocks to remove that were not in use, although an object record refers to them
+	room     [4]regionEntry // the initial storage of entries, which saves an allocation
+	notInUse int            // blocks to remove that were not in use, although an object record refers to them
 }
 
 type regionEntry struct {
@@ -93,8 +93,9 @@ func (b *regionBatch) inUse(a pools.Addr) bool {
 }
 
 // remove marks a block as not in use, and reports whether it was in use. If it was not, or if its
-// region record is damaged, the caller must not free the block. remove only counts that, so that
-// the object can still be deleted. Check reports such blocks. Errors are never fault.Corrupt.
+// region record is damaged, the caller must not free the block. remove then only increments
+// b.notInUse and returns no error, so that the object can still be deleted. Check reports such
+// blocks. Errors are never fault.Corrupt.
 func (b *regionBatch) remove(a pools.Addr, length int64, first bool) (removed bool, err error) {
 	e, bit, err := b.entry(a)
 	switch {
@@ -115,8 +116,9 @@ func (b *regionBatch) remove(a pools.Addr, length int64, first bool) (removed bo
 	return true, nil
 }
 
-// uncount removes the object whose first block is a from the number of objects. The block stays in
-// use. It fails like remove.
+// uncount subtracts a deleted object from the number of objects in the region of its first block a.
+// The block stays in use. Like remove, uncount only increments b.notInUse if the region record is
+// damaged.
 func (b *regionBatch) uncount(a pools.Addr) error {
 	e, _, err := b.entry(a)
 	if fault.KindOf(err) == fault.Corrupt {
@@ -145,9 +147,9 @@ func (b *regionBatch) flush() {
 	}
 }
 
-// regionSums computes the region records that fit the extents of all objects. It also compares the
-// headers that the blocks should have with those that they have. A region needs about 300 bytes,
-// and two bits for each block. It is safe for concurrent use.
+// regionSums computes from the extents of all objects what the region records should be. It also
+// sums up hashes of the headers that the blocks should have, for a comparison with the files. A
+// region needs about 300 bytes, and two bits for each block. regionSums is safe for concurrent use.
 type regionSums struct {
 	pools pools.Layout
 	seed  maphash.Seed
@@ -158,7 +160,7 @@ type regionSums struct {
 
 type regionSum struct {
 	mu     sync.Mutex
-	first  uint32 // number of the first block in the file
+	first  uint32 // the number of the region's first block in its file
 	record pools.RegionRecord
 	// headers is the sum of the hashes of the headers that the blocks should have.
 	headers uint64
@@ -208,7 +210,8 @@ func (r *regionSums) add(id cluster.ObjectID, first bool, e extent, want *pools.
 	}
 	sum.mu.Lock()
 	defer sum.mu.Unlock()
-	sum.headers += hash // also for a block of two objects, so that the headers do not fit
+	// Add the hash even if the block belongs to two objects, so that the region becomes a suspect.
+	sum.headers += hash
 	record := &sum.record
 	if int(bit/8) >= len(record.Mask) || record.Has(bit) {
 		return fault.New(fault.Corrupt, "objserver: block %v of object %v also belongs to another object", e.Addr, id)

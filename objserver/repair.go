@@ -16,18 +16,19 @@ import (
 	"ostor/pools"
 )
 
-// A repair is a move (mover.go) that takes the chunks that it cannot read from a backup.
+// A repair is a move (mover.go) that takes unreadable chunks from a backup. Rules:
 //
 //  1. Only the addresses of blocks change. The object keeps its id, and no name server is told.
 //
-//     Why: so no client can see a repair, and it causes no event. The clones are repaired with it.
+//     Why: no client can then see a repair, and it causes no event. The object's clones are
+//     repaired with it.
 //
-//  2. The bytes go to a new block, and the record changes only if it is still the same.
+//  2. The bytes go to a new block, and the record is updated only if it has not changed meanwhile.
 //
-//     Why: a kill leaves the old state or the new one, and a deleted object cannot return.
+//     Why: a crash leaves the old state or the new one, and a deleted object cannot return.
 //
 //  3. Only verified bytes are written, and the block keeps its checksums. Only a block of a deleted
-//     object can get new ones, and is then marked as hollow (repair_copies.go).
+//     object can get new checksums, and is then marked as hollow (repair_copies.go).
 //
 //     Why: a backup can be wrong too, and a new checksum would make any bytes valid.
 //
@@ -37,41 +38,48 @@ import (
 
 // RepairOptions say how a server repairs damage.
 type RepairOptions struct {
-	Backups cluster.Backups // nil = there are none
+	Backups cluster.Backups // nil if there are no backups
 	Log     RepairLog       // required
-	// Manual is for a tool. Only Repair repairs then, at full speed.
+	// Manual turns automatic repairs off, for a tool such as fsck. Only calls of Server.Repair
+	// repair then, and without a rate limit.
 	Manual bool
 }
 
 // RepairLog records repairs. Its calls can overlap.
 type RepairLog interface {
-	// Begin is called before the records of some objects change.
+	// Begin is called with the repairs that are about to change the records of their objects.
 	Begin(ctx context.Context, repairs []*Repair)
-	// End gets the same repairs with their outcome, and those that have failed earlier.
+	// End gets the repairs of Begin with their outcome. It also gets repairs that never reached
+	// Begin, because they failed before or found the object intact.
 	End(ctx context.Context, repairs []*Repair)
 	// Damaged returns the objects that are known to be damaged. They are examined after a start.
 	Damaged() []cluster.ObjectID
 }
 
-// Repair is what was done about one object.
+// Repair describes the attempt to repair one object.
 type Repair struct {
-	// Damage is the first one that remains, or else the first one. Its Err is nil if the object
-	// was intact.
+	// Damage is the first damage that could not be repaired. If all was repaired, it is the first
+	// damage that was found. Its Err is nil if the object was intact.
 	Damage
-	Files    []string             // that had damage
-	Readable []cluster.ObjectID   // the objects that have its bytes: itself unless it is a clone, and its clones
-	Names    []cluster.ObjectName // of the object and its clones
-	Bytes    int64                // from the backup
 
-	Failure error // why damage remains
-	Again   bool  // it has failed in the same way before
+	Files []string // the files in which damage was found
 
-	unnamed bool // all name servers have answered, and none has a name
+	// Readable has the objects through which clients read the bytes: the object and its clones. It
+	// is empty if the object is a clone, because clients never read a clone's own block.
+	Readable []cluster.ObjectID
+
+	Names []cluster.ObjectName // the names of the object and of its clones
+	Bytes int64                // how many bytes came from a backup
+
+	Failure error // why damage remains; nil if none does
+	Again   bool  // the repair of this object has failed in the same way before
+
+	unnamed bool // all name servers have answered, and none has a name for the object or its clones
 }
 
 const (
 	repairRate = 64 << 20    // bytes a second that are read to examine damaged objects
-	repairTime = time.Second // after this time a batch takes no more objects
+	repairTime = time.Second // a batch that has run for this long takes no more objects
 )
 
 // ErrOvertaken is the Failure of a repair whose object was moved or deleted meanwhile.
@@ -91,13 +99,14 @@ func (s *Server) Repair(ctx context.Context, ids []cluster.ObjectID) (unnamed []
 	return unnamed, err
 }
 
-// withOrigins adds the objects that have the bytes of clones.
+// withOrigins returns ids and the origins of all clones among them, sorted and without duplicates.
 func (s *Server) withOrigins(ids []cluster.ObjectID) []cluster.ObjectID {
 	all := slices.Clone(ids)
 	sn := s.store.Snapshot()
 	defer sn.Close()
 	for _, id := range ids {
-		if h, _, ok, _ := loadHead(sn, id); ok && h.Sharing == isClone { // Check reports a damaged record
+		// Ignore a record that cannot be read. Check reports it.
+		if h, _, ok, _ := loadHead(sn, id); ok && h.Sharing == isClone {
 			all = append(all, h.Origin.Object)
 		}
 	}
@@ -105,7 +114,8 @@ func (s *Server) withOrigins(ids []cluster.ObjectID) []cluster.ObjectID {
 	return slices.Compact(all)
 }
 
-// repair calls done for each object that it has examined.
+// repair examines and repairs objects, in batches. It calls done for each object that it has
+// examined.
 func (r *repairer) repair(ctx context.Context, ids []cluster.ObjectID, done func(*Repair)) error {
 	if err := r.s.enter(); err != nil {
 		return err
@@ -128,25 +138,27 @@ func (r *repairer) repair(ctx context.Context, ids []cluster.ObjectID, done func
 	return nil
 }
 
-// repairRun is one call of repair.
+// repairRun is the state of one call of repairer.repair.
 type repairRun struct {
 	*repairer
-	since time.Time
-	pacer scrubber
-	block []byte // buffer
+	since time.Time // when the call began
+	pacer scrubber  // only used to throttle the reads
+	block []byte    // a buffer for the payload of one block
 
-	out      *pools.Writer  // of the batch
-	reserved []pools.Addr   // by the batch
-	moved    []*movedObject // by the batch
+	// These fields belong to the current batch.
+	out      *pools.Writer
+	reserved []pools.Addr
+	moved    []*movedObject
 }
 
-// batch repairs the first n objects, with one sync for each file and one transaction.
+// batch repairs some objects from the start of ids, with one sync for each file and one
+// transaction. n is the number of ids that it has dealt with.
 func (r *repairRun) batch(ctx context.Context, ids []cluster.ObjectID) (repairs []*Repair, n int, err error) {
 	s := r.s
 	r.out = s.pools.NewWriter()
 	r.reserved = nil
 	r.moved = nil
-	var begun []*Repair // of r.moved
+	var begun []*Repair // begun[i] is the repair of r.moved[i]
 	for start := time.Now(); n < min(len(ids), moveObjects) && time.Since(start) < repairTime; n++ {
 		pin := s.pins.acquire(ids[n])
 		defer s.pins.release(ids[n], pin)
@@ -198,8 +210,8 @@ func (r *repairRun) commit(ctx context.Context, begun []*Repair) error {
 	return nil
 }
 
-// copyObject writes the damaged blocks of a pinned object to new ones. The object is nil if it has
-// no intact record.
+// copyObject writes the right bytes of an object's damaged blocks to new blocks. The caller has
+// pinned the object. The result is nil if the object does not exist, or if its record is damaged.
 func (r *repairRun) copyObject(ctx context.Context, id cluster.ObjectID) (*movedObject, *Repair, error) {
 	loaded, _, err := r.s.loadObjects([]cluster.ObjectID{id}, true)
 	if err != nil || len(loaded) == 0 {
@@ -208,16 +220,19 @@ func (r *repairRun) copyObject(ctx context.Context, id cluster.ObjectID) (*moved
 	o := loaded[0]
 	c := &copies{repairer: r.repairer, record: &o.objectRecord, since: r.since}
 	repair := &Repair{Object: id}
+
+	// A pending payload must move with all its blocks, or with none. So if one of its blocks is in
+	// a damaged file, all of them count as damaged.
 	var pending verified.Bytes
-	var doomed error // a pending payload moves with all its blocks, or with none
+	var fileDamage error
 	if o.pending != nil {
 		pending, err = loadPayload(o.pending, id, o.head)
 		if err != nil {
 			return nil, nil, nil //nolint:nilerr // the payload is a part of the record
 		}
 		for _, e := range o.list {
-			doomed = r.s.pools.FileDamage(e.Addr.FileID)
-			if doomed != nil {
+			fileDamage = r.s.pools.FileDamage(e.Addr.FileID)
+			if fileDamage != nil {
 				break
 			}
 		}
@@ -227,7 +242,7 @@ func (r *repairRun) copyObject(ctx context.Context, id cluster.ObjectID) (*moved
 			continue
 		}
 		var data *verified.Patch
-		damage := doomed
+		damage := fileDamage
 		failure := error(nil)
 		if o.pending != nil {
 			data = verified.PatchOf(pending.Range(int(e.Offset), int(e.Length)))
@@ -255,7 +270,8 @@ func (r *repairRun) copyObject(ctx context.Context, id cluster.ObjectID) (*moved
 	return o, repair, nil
 }
 
-// add notes the damage of a block in a file.
+// add notes the damage of a block in a file. failure says why the block cannot be repaired, and is
+// nil if it can.
 func (r *Repair) add(file string, damage, failure error) {
 	if c, ok := errors.AsType[*fault.Corruption](damage); ok {
 		file = c.File
@@ -263,14 +279,18 @@ func (r *Repair) add(file string, damage, failure error) {
 	if !slices.Contains(r.Files, file) {
 		r.Files = append(r.Files, file)
 	}
-	if r.Err == nil || failure != nil && r.Failure == nil {
+	isFirstDamage := r.Err == nil
+	isFirstFailure := failure != nil && r.Failure == nil
+	if isFirstDamage || isFirstFailure {
 		r.Damage = newDamage(r.Object, damage)
 		r.Failure = failure
 		r.File = file
 	}
 }
 
-// examine returns the right payload of a block, and why the block must move.
+// examine reads a block and its header, and returns the right payload. damage says why the block
+// must move, and is nil if it is intact. failure says why the block could not be examined or
+// repaired.
 func (r *repairRun) examine(ctx context.Context, c *copies, b movedBlock) (
 	data *verified.Patch, damage, failure error) {
 	s := r.s
@@ -295,7 +315,8 @@ func (r *repairRun) examine(ctx context.Context, c *copies, b movedBlock) (
 	return data, err, nil
 }
 
-// write gives a block a new address. It keeps rule 3.
+// write writes a payload and its header to a new block. It refuses to change the checksums, unless
+// the object was deleted. Then it marks the block as hollow (rule 3 at the top of this file).
 func (r *repairRun) write(b movedBlock, payload *verified.Patch) error {
 	e := &b.list[b.i]
 	data, sums := payload.Padded()
@@ -318,9 +339,9 @@ func (r *repairRun) write(b movedBlock, payload *verified.Patch) error {
 	return r.out.WriteHeaders([]pools.BlockHeader{b.header()})
 }
 
-// isDamage reports whether the error of a read is about the bytes, and not about the mount. A bad
-// sector gives EIO, and so does a wrong checksum of ZFS or Btrfs. A file that another host has
-// removed can give ESTALE or ENOENT.
+// isDamage reports whether the error of a read means that the bytes are damaged, and not that the
+// mount has failed. A bad sector gives EIO, and so does a wrong checksum of ZFS or Btrfs. A file
+// that another host has removed can give ESTALE or ENOENT.
 func isDamage(err error) bool {
 	errno, _ := errors.AsType[syscall.Errno](err)
 	return fault.KindOf(err) == fault.Corrupt ||

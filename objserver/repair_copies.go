@@ -16,12 +16,12 @@ import (
 	"ostor/pools"
 )
 
-// The bytes of a damaged chunk are sought under the names of the object and of its clones, and then
-// anywhere in the backups. They count as verified in two ways:
+// A repair looks for the bytes of a damaged chunk under the names of the object and of its clones,
+// and then anywhere in the backups. The bytes count as verified in either of two cases:
 //
 //  1. The chunk has the checksum in the record again.
-//  2. They are from a copy of a clone, which has the checksum in the record of that clone. The copy
-//     need not have the whole chunk.
+//  2. The bytes come from the backup of a clone, and that backup has the checksum in the clone's
+//     record. The clone need not cover the whole chunk.
 //
 // The blocks of a deleted origin can have bytes that no clone needs, and so no backup has. Such a
 // block is repaired with zeros in the place of these bytes, and is hollow from then on: its record
@@ -35,39 +35,45 @@ import (
 var (
 	errNoBackups = fault.New(fault.NotFound, "the setting backup-dir names no backups")
 	errNotSaved  = fault.New(fault.NotFound, "the backup has other bytes")
-	// Garbage is deleted soon, and an upload gets its name. So these two can pass.
+	// These two failures are temporary. An object without a name is garbage, which is deleted soon,
+	// or an upload, which will get its name. A name server that does not answer will come back.
 	errUnnamed   = fault.New(fault.Unavailable, "no backup has it under a name that it has now")
 	errNamesAway = fault.New(fault.Unavailable, "a name server does not answer")
 )
 
-// copies finds the right bytes of one object. It is for one goroutine.
+// copies finds the right bytes of one object, on the disk or in the backups. It is not safe for
+// concurrent use.
 type copies struct {
 	*repairer
 	record *objectRecord
 	since  time.Time
-	// forRead is set for a client, who may have found the object just before it lost its name.
+	// forRead is set if a client's read needs the bytes. The backups are then searched even if the
+	// object has no name, because the client may have looked it up just before it lost its name.
 	forRead bool
 
-	shares   []*share // nil before list
-	complete bool     // shares has all clones
-	namesErr error    // some names may be missing
-	bytes    int64    // that the backups have supplied
+	shares   []*share // nil until list has been called
+	complete bool     // shares includes all clones of the object
+	namesErr error    // if set, a name server did not answer, so shares may lack names
+	bytes    int64    // how many bytes the backups have supplied
 }
 
-// share is an object that has a range of the bytes.
+// share is an object whose backup may have a range of the damaged object's bytes. It is the damaged
+// object itself, one of its clones, or a former source of a clone.
 type share struct {
-	cluster.Sought // Anywhere says how far the last search went
-	offset         int64
-	deleted        bool                // nobody needs its bytes, but a backup may have them
-	saved          cluster.SavedObject // nil before Find, and after err
-	err            error
+	cluster.Sought // its field Anywhere says how far the last search went
+
+	offset  int64               // where the share's bytes begin in the damaged object
+	deleted bool                // nobody needs the share's bytes, but a backup may have them
+	saved   cluster.SavedObject // the copy in a backup; nil until Backups.Find has found one
+	err     error               // why the copy was not found, or cannot be read
 }
 
-// read returns the bytes from an offset in a block on, as many as buf has room for, and the first
-// damage that it has met. The patch has gaps where nobody needs the bytes, and after a failure.
+// read reads len(buf) bytes from the offset off of a block, and takes damaged chunks from the
+// backups. damage is the first damage that it has met, and failure says why bytes are missing. The
+// patch has gaps after a failure, and where nobody needs the bytes.
 func (c *copies) read(ctx context.Context, e extent, off int64, buf []byte) (
 	patch *verified.Patch, damage, failure error) {
-	// Past the page cache, which may have the right bytes while the disk has lost them.
+	// Bypass the page cache, which may have the right bytes while the disk has lost them.
 	load := func(at int, b []byte) (verified.Bytes, error) {
 		off := off + int64(at)
 		return c.s.pools.Load(pools.Direct, e.Addr, c.record.id, off, b, e.CRCs[off/pools.ChunkBytes*4:])
@@ -76,10 +82,12 @@ func (c *copies) read(ctx context.Context, e extent, off int64, buf []byte) (
 	if !isDamage(damage) {
 		return verified.PatchOf(whole), nil, damage
 	}
+
+	// Read chunk by chunk, to find out which chunks are damaged.
 	patch = verified.NewPatch(len(buf))
 	for at := 0; at < len(buf); at += pools.ChunkBytes {
 		b := buf[at:min(at+pools.ChunkBytes, len(buf))]
-		clear(b) // a missing file would leave the bytes of another object
+		clear(b) // if the file is missing, b would keep the bytes of another object
 		data, err := load(at, b)
 		if isDamage(err) {
 			sum := binary.LittleEndian.Uint32(e.CRCs[(off+int64(at))/pools.ChunkBytes*4:])
@@ -89,7 +97,9 @@ func (c *copies) read(ctx context.Context, e extent, off int64, buf []byte) (
 			patch.Put(at, data)
 		}
 		failure = cmp.Or(failure, err)
-		if failure != nil && !c.forRead { // a read may need only other chunks
+		// For a client's read, go on after a failure, because the client may need only other
+		// chunks.
+		if failure != nil && !c.forRead {
 			break
 		}
 	}
@@ -98,23 +108,27 @@ func (c *copies) read(ctx context.Context, e extent, off int64, buf []byte) (
 
 // chunk is a damaged chunk.
 type chunk struct {
-	guess  []byte // what the disk has, and on top of it what the backups have
-	offset int64  // in the object
-	sum    uint32
-	hollow bool // sum may be of zeros, where a backup has the real bytes
+	guess  []byte // the bytes from the disk, overwritten with those that the backups have supplied
+	offset int64  // where the chunk begins in the object
+	sum    uint32 // the chunk's checksum in the record
+
+	// hollow says that the block is hollow. Then sum may cover zeros where a backup has real bytes.
+	hollow bool
 
 	patch *verified.Patch // gets the bytes that are verified
-	at    int             // in patch
+	at    int             // where the chunk begins in patch
 }
 
-// partOf returns the range of the chunk that a share has. n is not positive if it has none.
+// partOf returns the range of the chunk that a share covers. n is zero or negative if they do not
+// overlap.
 func (k *chunk) partOf(s *share) (from, n int) {
 	begin := max(k.offset, s.offset)
 	end := min(k.offset+int64(len(k.guess)), s.offset+s.Size)
 	return int(begin - k.offset), int(end - begin)
 }
 
-// isRight moves the guess to the patch if it has the checksum.
+// isRight reports whether the guess has the chunk's checksum. If so, it puts the guess into the
+// patch.
 func (k *chunk) isRight() bool {
 	data, wrong := verified.Whole(k.guess, k.sum)
 	if wrong == nil {
@@ -123,10 +137,11 @@ func (k *chunk) isRight() bool {
 	return wrong == nil
 }
 
-// fill puts the right bytes of a chunk into its patch. It fails unless it finds all that are
-// needed.
+// fill puts the right bytes of a damaged chunk into its patch. It fails unless it finds all bytes
+// that somebody needs.
 func (c *copies) fill(ctx context.Context, k *chunk) (failure error) {
-	if h := &c.record.head; h.Sharing == isClone { // its own block only repeats its record
+	// The payload of a clone's own block repeats a part of its record, so it needs no backup.
+	if h := &c.record.head; h.Sharing == isClone {
 		copy(k.guess, h.Origin.append(nil))
 		if !k.isRight() {
 			return errNotSaved
@@ -139,9 +154,14 @@ func (c *copies) fill(ctx context.Context, k *chunk) (failure error) {
 	if c.serves(k) {
 		return nil
 	}
+
+	// First search under the names of the shares, and then anywhere in the backups, which is
+	// slower.
 	for _, anywhere := range []bool{false, true} {
 		for _, s := range c.shares {
-			if _, n := k.partOf(s); n <= 0 || !anywhere && len(s.Names) == 0 {
+			_, overlap := k.partOf(s)
+			canSearch := anywhere || len(s.Names) > 0
+			if overlap <= 0 || !canSearch {
 				continue
 			}
 			if err := c.fetch(ctx, s, k, anywhere); err != nil {
@@ -151,24 +171,34 @@ func (c *copies) fill(ctx context.Context, k *chunk) (failure error) {
 			}
 		}
 	}
-	if c.serves(k) { // a fetch that has failed may have brought a part
+	if c.serves(k) { // even a failed fetch may have supplied the missing bytes
 		return nil
 	}
 	return cmp.Or(c.namesErr, failure, errNotSaved)
 }
 
-// serves reports whether the object was deleted, and the patch has all that its clones need.
+// serves reports whether the object was deleted, and the patch has all bytes of the chunk that its
+// clones need.
 func (c *copies) serves(k *chunk) bool {
-	return c.record.head.Sharing == isDeleted && c.complete && !slices.ContainsFunc(c.shares, func(s *share) bool {
+	if c.record.head.Sharing != isDeleted || !c.complete {
+		return false
+	}
+	lacksBytes := func(s *share) bool {
 		from, n := k.partOf(s)
 		_, has := k.patch.Range(k.at+from, n)
 		return n > 0 && !s.deleted && !has
-	})
+	}
+	return !slices.ContainsFunc(c.shares, lacksBytes)
 }
 
-// moreHopeful prefers an error that can pass, and of these the one of a backup.
+// moreHopeful chooses which of two failures to report. It prefers a temporary failure to the answer
+// that the backups lack the bytes. Among temporary failures, it prefers that of a backup to
+// errUnnamed. a may be nil.
 func moreHopeful(a, b error) error {
-	if a == nil || isAbsent(a) || errors.Is(a, errUnnamed) && !isAbsent(b) {
+	if a == nil || isAbsent(a) {
+		return b
+	}
+	if errors.Is(a, errUnnamed) && !isAbsent(b) {
 		return b
 	}
 	return a
@@ -177,7 +207,7 @@ func moreHopeful(a, b error) error {
 // isAbsent reports whether the backups have answered, and lack the bytes for now.
 func isAbsent(failure error) bool { return fault.KindOf(failure) == fault.NotFound }
 
-// fetch reads the part of a chunk that a share has from its saved copy.
+// fetch reads the part of a chunk that a share covers from the share's copy in a backup.
 func (c *copies) fetch(ctx context.Context, s *share, k *chunk, anywhere bool) error {
 	if err := c.find(ctx, s, anywhere); err != nil {
 		return err
@@ -185,8 +215,13 @@ func (c *copies) fetch(ctx context.Context, s *share, k *chunk, anywhere bool) e
 	from, n := k.partOf(s)
 	offset := k.offset + int64(from) - s.offset
 	source, sum := cluster.VerifiedOf(s.saved)
-	// Where the copy has the whole chunk, the checksum of the chunk decides.
-	vouches := source != nil && sum == s.CRC32C && (n < len(k.guess) || k.hollow)
+
+	// A copy with the share's checksum vouches for its bytes, so they go straight into the patch.
+	// That is only needed if the chunk's own checksum cannot verify them, because the copy has only
+	// a part of the chunk, or the chunk is hollow.
+	isVerifiedCopy := source != nil && sum == s.CRC32C
+	chunkSumDecides := n >= len(k.guess) && !k.hollow
+	vouches := isVerifiedCopy && !chunkSumDecides
 	var err error
 	if vouches {
 		var part verified.Bytes
@@ -206,21 +241,30 @@ func (c *copies) fetch(ctx context.Context, s *share, k *chunk, anywhere bool) e
 	return err
 }
 
-// find looks for the saved copy of a share. It does not ask again after an error that can pass.
+// find looks for the copy of a share in the backups, and stores the result in s. It searches a
+// second time only if the copy was not found under its names, and may now be sought anywhere. So it
+// does not retry after a temporary error.
 func (c *copies) find(ctx context.Context, s *share, anywhere bool) error {
-	switch {
-	case c.Backups == nil:
+	if c.Backups == nil {
 		return errNoBackups
-	case !c.forRead && !slices.ContainsFunc(c.shares, func(s *share) bool { return len(s.Names) > 0 }):
+	}
+	hasName := func(s *share) bool { return len(s.Names) > 0 }
+	if !c.forRead && !slices.ContainsFunc(c.shares, hasName) {
 		return errUnnamed
-	case s.saved == nil && (s.err == nil || isAbsent(s.err) && anywhere && !s.Anywhere):
+	}
+	if s.saved != nil {
+		return s.err
+	}
+	isFirstSearch := s.err == nil
+	isWiderSearch := isAbsent(s.err) && anywhere && !s.Anywhere
+	if isFirstSearch || isWiderSearch {
 		s.Anywhere = anywhere
 		s.saved, s.err = c.Backups.Find(ctx, s.Sought)
 	}
 	return s.err
 }
 
-// list finds the clones of the object, and all names.
+// list sets c.shares and looks up their names, unless it has done so before.
 func (c *copies) list(ctx context.Context) error {
 	if c.shares != nil {
 		return nil
@@ -234,7 +278,8 @@ func (c *copies) list(ctx context.Context) error {
 	return nil
 }
 
-// loadShares returns the object, its clones, and the deleted clones from which those were made.
+// loadShares returns the object, its clones, and the former sources of these clones
+// (clone_sources.go). It sets c.complete.
 func (c *copies) loadShares() (shares []*share, err error) {
 	added := map[cluster.ObjectID]bool{}
 	add := func(id cluster.ObjectID, info cluster.ObjectInfo, offset int64, deleted bool) {
@@ -249,11 +294,11 @@ func (c *copies) loadShares() (shares []*share, err error) {
 	var former []formerSource
 	err = c.s.store.View(func(sn *store.Snapshot) error {
 		return eachClone(sn, c.record.id, func(id cluster.ObjectID) bool {
-			h, _, ok, _ := loadHead(sn, id) // Check reports a damaged record
+			h, _, ok, _ := loadHead(sn, id) // ignore a damaged record, which Check reports
 			c.complete = c.complete && ok && len(shares) < cluster.MaxFindLinks
 			if c.complete {
 				add(id, h.info(), h.Origin.Offset, false)
-				sources, _ := loadSources(sn, c.record.id, id) // they are only hints
+				sources, _ := loadSources(sn, c.record.id, id) // sources are only hints, so ignore an error
 				former = append(former, sources...)
 			}
 			return c.complete
@@ -265,9 +310,9 @@ func (c *copies) loadShares() (shares []*share, err error) {
 	return shares, err
 }
 
-// describe completes the report of a repair.
+// describe fills in the names of a repair, the objects that it affects, and the bytes from backups.
 func (c *copies) describe(ctx context.Context, r *Repair) (err error) {
-	if c.record.head.Sharing != isClone { // this was only its own block
+	if c.record.head.Sharing != isClone { // damage to a clone's own block affects no reader
 		r.Readable, err = c.s.clonesOf(r.Object)
 		if err != nil {
 			return err
@@ -282,7 +327,8 @@ func (c *copies) describe(ctx context.Context, r *Repair) (err error) {
 	}
 	r.Names = c.names()
 	r.Bytes = c.bytes
-	r.unnamed = len(r.Names) == 0 && len(r.Readable) > 0 && c.complete && c.namesErr == nil && c.s.opts.Names != nil
+	knowsAllNames := c.complete && c.namesErr == nil && c.s.opts.Names != nil
+	r.unnamed = knowsAllNames && len(r.Names) == 0 && len(r.Readable) > 0
 	for _, n := range r.Names {
 		r.Holders = append(r.Holders, n.LinkHolder)
 	}

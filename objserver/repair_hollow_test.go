@@ -15,13 +15,13 @@ import (
 	"ostor/pools"
 )
 
-// film is an object in one block, with a clone that begins and ends inside chunks. The backups have
-// only the clone.
+// film is a test object in one block. Its clone, clip, begins and ends inside chunks. The backups
+// have only the clone.
 type film struct {
 	*clinic
 	id, clip cluster.ObjectID
 	data     []byte
-	sizes    map[cluster.ObjectID]int64 // of all that have had a name
+	sizes    map[cluster.ObjectID]int64 // the sizes of all objects that have ever had a name
 }
 
 const filmBytes, clipFrom, clipTo = 2 << 20, 100_000, 700_000
@@ -47,14 +47,15 @@ func (f *film) repair() {
 	must.Succeed(f, f.lastOutcome().Failure)
 }
 
-// oldTree returns what a rebuild learns from the old tree, unless that is lost.
+// oldTree returns the checksums that a rebuild gets from the old tree, if that tree is not lost.
 func (f *film) oldTree() map[cluster.ObjectID]uint32 {
 	sums, err := f.s.DeletedSums(f.Context())
 	must.Succeed(f, err)
 	return sums
 }
 
-// comesBack rebuilds the server as after a restore of all names, and returns the lost objects.
+// comesBack rebuilds the server as if all deleted names had been restored, and returns the lost
+// objects. The clone must survive without a backup.
 func (f *film) comesBack(sums map[cluster.ObjectID]uint32) (lost []cluster.ObjectID) {
 	f.Helper()
 	check(f.T, f.s)
@@ -75,6 +76,8 @@ func (f *film) comesBack(sums map[cluster.ObjectID]uint32) (lost []cluster.Objec
 	return lost
 }
 
+// TestRepairedObjectDoesNotComeBackWrong repairs a deleted object in ways that leave a hollow
+// block. A rebuild must report that object as lost, instead of restoring it with zeros.
 func TestRepairedObjectDoesNotComeBackWrong(t *testing.T) {
 	for name, harm := range map[string]func(*film){
 		"outside of the clone": func(f *film) { f.flip(f.id, 1_500_000) },
@@ -99,7 +102,7 @@ func TestRepairedObjectDoesNotComeBackWrong(t *testing.T) {
 			f.restart()
 			must.Succeed(f, f.s.move(f.Context(), []cluster.ObjectID{f.id},
 				relocation{shouldMove: func(pools.Addr) bool { return true }, reserve: f.s.pools.Reserve}))
-			_ = f.fs.Remove(old) // unless the janitor was faster
+			_ = f.fs.Remove(old) // the janitor may have removed the file already
 			f.restart()
 		},
 	} {
@@ -119,6 +122,8 @@ func TestRepairedObjectDoesNotComeBackWrong(t *testing.T) {
 	}
 }
 
+// TestCloneOfTheZerosDoesNotComeBack checks that a rebuild does not restore a deleted clone whose
+// bytes a repair has replaced with zeros.
 func TestCloneOfTheZerosDoesNotComeBack(t *testing.T) {
 	inClinic(t, func(c *clinic) {
 		f := c.film()
@@ -135,8 +140,9 @@ func TestCloneOfTheZerosDoesNotComeBack(t *testing.T) {
 	})
 }
 
-// TestDamageInsideTheCloneLeavesNoHole: the chunk gets its checksum back, so all bytes are
-// verified.
+// TestDamageInsideTheCloneLeavesNoHole checks that a block does not become hollow if the backup of
+// a clone has all damaged bytes. The chunks then get their checksums back, and a rebuild restores
+// the deleted object.
 func TestDamageInsideTheCloneLeavesNoHole(t *testing.T) {
 	inClinic(t, func(c *clinic) {
 		f := c.film()
@@ -148,7 +154,8 @@ func TestDamageInsideTheCloneLeavesNoHole(t *testing.T) {
 	})
 }
 
-// TestRepairOf040DoesNotComeBack writes a block as 0.4.0 did: with new checksums, and no mark.
+// TestRepairOf040DoesNotComeBack writes a block with zeros as 0.4.0 did: with new checksums, but
+// without the hollow flag. A rebuild must still report the object as lost.
 func TestRepairOf040DoesNotComeBack(t *testing.T) {
 	inClinic(t, func(c *clinic) {
 		f := c.film()
@@ -157,7 +164,8 @@ func TestRepairOf040DoesNotComeBack(t *testing.T) {
 		run := &repairRun{repairer: c.s.repairs, out: c.s.pools.NewWriter(), pacer: scrubber{s: c.s}}
 		o, repair, err := run.copyObject(c.Context(), f.id)
 		must.Succeed(c, err)
-		o.list[0].Hollow, run.moved = false, []*movedObject{o}
+		o.list[0].Hollow = false
+		run.moved = []*movedObject{o}
 		must.Succeed(c, run.out.WriteHeaders([]pools.BlockHeader{movedBlock{o, 0}.header()}))
 		must.Succeed(c, run.commit(c.Context(), []*Repair{repair}))
 		for range 2 {
@@ -168,7 +176,7 @@ func TestRepairOf040DoesNotComeBack(t *testing.T) {
 	})
 }
 
-// slowReader does something after its first bytes.
+// slowReader is a client that calls meanwhile before it accepts its first bytes.
 type slowReader struct {
 	bytes.Buffer
 	meanwhile func()
@@ -181,6 +189,8 @@ func (r *slowReader) Write(p []byte) (int, error) {
 	return r.Buffer.Write(p)
 }
 
+// TestSlowReaderOfADeletedObject deletes an object during a read that will meet damage. The read
+// must fail with fault.NotFound, and never get the zeros of a repair.
 func TestSlowReaderOfADeletedObject(t *testing.T) {
 	for name, repaired := range map[string]bool{"before the repair": false, "after the repair": true} {
 		t.Run(name, func(t *testing.T) {
@@ -202,7 +212,9 @@ func TestSlowReaderOfADeletedObject(t *testing.T) {
 	}
 }
 
-// TestCloneOfAnUnsavedObject: the clone can be read, and its origin keeps damage and checksums.
+// TestCloneOfAnUnsavedObject damages an origin of which the backups have only a clone. The clone
+// must be readable. The origin must keep its damage and checksums while it exists, and is repaired
+// after its deletion.
 func TestCloneOfAnUnsavedObject(t *testing.T) {
 	inClinic(t, func(c *clinic) {
 		f := c.film()
@@ -216,7 +228,8 @@ func TestCloneOfAnUnsavedObject(t *testing.T) {
 	})
 }
 
-// TestRetries: no answer of the backups is final, and a new failure does not wait for an old one.
+// TestRetries checks that a failed repair is retried whatever the backups have answered, and that a
+// new failure does not inherit the long pause of an old one.
 func TestRetries(t *testing.T) {
 	for name, tc := range map[string]struct {
 		answer    fault.Kind
@@ -258,7 +271,9 @@ func TestGoldenHollow(t *testing.T) {
 		record, _, _ := loadRecord(tx, goldenID())
 		o := &movedObject{objectRecord: record}
 		o.list, _ = o.extents()
-		o.head.Sharing, o.list[1].Hollow, o.to = isDeleted, true, make([]pools.Addr, len(o.list))
+		o.head.Sharing = isDeleted
+		o.list[1].Hollow = true
+		o.to = make([]pools.Addr, len(o.list))
 		o.relocated().put(tx, goldenID())
 		goldenOf(t, "v3", name, tx[string(appendObjectKey(nil, goldenID()))])
 		got, _, err := loadRecord(tx, goldenID())

@@ -20,20 +20,27 @@ import (
 )
 
 const (
-	// Of objects that wait for a repair, and of those that are known to have none. Reads and the
-	// scrub find the others again.
+	// maxRemembered limits the objects that are queued for a repair, and likewise those whose
+	// repair has failed. Reads and the scrub will find further damaged objects again.
 	maxRemembered = 4096
 
-	// A repair that has failed is tried again and again, because the backups may come back or
-	// change. The pauses grow to retryAway, or to retryAbsent while the backups answer and lack all
-	// objects. They are at least retryShare times as long as the last attempt.
+	// A failed repair is retried indefinitely, because the backups may come back or change. The
+	// pauses grow to retryAway while a backup fails, and otherwise to retryAbsent. A pause is at
+	// least retryShare times as long as the last attempt.
 	retryAway   = time.Minute
 	retryAbsent = 10 * time.Minute
 	retryShare  = 10
 
-	lookEvery   = 10 * time.Second       // for missing files, if files were read or written
-	firstRound  = 100 * time.Millisecond // the name servers of the process start after this one
-	scanRecords = 100_000                // in one round of the search for the objects of damaged files
+	// lookEvery is how often the job checks for missing pool files, if files were read or written.
+	lookEvery = 10 * time.Second
+
+	// firstRound delays the job, because the name servers of the process start after the object
+	// server.
+	firstRound = 100 * time.Millisecond
+
+	// scanRecords is how many records one round reads in its search for the objects in damaged
+	// files.
+	scanRecords = 100_000
 )
 
 // repairer repairs the objects of a server.
@@ -41,23 +48,23 @@ type repairer struct {
 	RepairOptions
 	s       *Server
 	wake    chan struct{}       // capacity 1: there is work for the job
-	waiting *semaphore.Weighted // reads
+	waiting *semaphore.Weighted // limits the reads that wait for a patch or for a repair
 
-	repaired atomic.Int64 // objects
-	scanning atomic.Bool  // the job empties damaged files
+	repaired atomic.Int64 // the number of objects repaired since Open
+	scanning atomic.Bool  // the job is moving objects out of damaged files
 
 	mu         sync.Mutex
-	queue      map[cluster.ObjectID]chan struct{} // closed after the attempt
+	queue      map[cluster.ObjectID]chan struct{} // objects to repair; each channel is closed after the attempt
 	unrepaired map[cluster.ObjectID]unrepaired
 	patches    []*patch // the oldest first
 	newFailure bool     // an object has failed for the first time, or in another way
 
-	// Only the job uses these.
-	begun   bool
-	calls   int64 // of the pools, when it looked for missing files
-	looked  time.Time
-	files   []pools.FileID   // that are damaged, as of the last scan
-	scanned cluster.ObjectID // the scan goes on after this one
+	// Only the job's goroutine uses these fields, so they need no lock.
+	begun   bool             // the first round has queued the objects that the log knows as damaged
+	calls   int64            // the reads and writes of pool files, as of the last check for missing files
+	looked  time.Time        // when the job last checked for missing files
+	files   []pools.FileID   // the damaged files that still have busy blocks
+	scanned cluster.ObjectID // the scan for objects in damaged files continues after this id
 	rescan  alarm
 	retry   alarm
 }
@@ -66,17 +73,17 @@ type repairer struct {
 type unrepaired struct {
 	failure error
 	at      time.Time
-	told    bool // the log has heard of it
+	told    bool // the failure has been reported to the RepairLog
 }
 
-// alarm rings after ever longer pauses.
+// alarm is a retry timer with growing pauses. The repair job polls it.
 type alarm struct {
 	pauses worker.Backoff
-	least  time.Duration // of the next pause
-	at     time.Time     // zero = not set
+	least  time.Duration // the minimum length of the next pause
+	at     time.Time     // when the alarm rings; zero if it is not set
 }
 
-// rings reports once that the time has come.
+// rings reports whether the alarm is due. If so, it clears the alarm.
 func (a *alarm) rings() bool {
 	if a.at.IsZero() || time.Now().Before(a.at) {
 		return false
@@ -85,7 +92,8 @@ func (a *alarm) rings() bool {
 	return true
 }
 
-// set returns the time until the alarm rings. One that is not needed begins anew.
+// set starts the next pause, unless one is running, and returns the time until the alarm rings. If
+// needed is false, set instead clears the alarm and resets the backoff.
 func (a *alarm) set(needed bool) time.Duration {
 	if !needed {
 		a.pauses.Reset()
@@ -98,7 +106,7 @@ func (a *alarm) set(needed bool) time.Duration {
 	return time.Until(a.at)
 }
 
-// newRepairer returns nil without options.
+// newRepairer returns nil if o is nil, which means that the server does not repair.
 func newRepairer(s *Server, o *RepairOptions) *repairer {
 	if o == nil {
 		return nil
@@ -112,12 +120,15 @@ func newRepairer(s *Server, o *RepairOptions) *repairer {
 // isOn reports whether the server repairs by itself.
 func (r *repairer) isOn() bool { return r != nil && !r.Manual }
 
-// ask queues an object, unless its repair has failed and there is no new hope. The channel is
-// closed after the attempt. It is nil if that is not soon.
-func (r *repairer) ask(id cluster.ObjectID, hope bool) <-chan struct{} {
+// ask queues an object for a repair. An object whose last repair has failed is only queued if
+// retryFailed is set. ask returns a channel that is closed after the attempt. It returns nil if the
+// object is not in the queue, or if a scan may delay the attempt.
+func (r *repairer) ask(id cluster.ObjectID, retryFailed bool) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, failed := r.unrepaired[id]; r.queue[id] == nil && (hope || !failed) && len(r.queue) < maxRemembered {
+	_, failed := r.unrepaired[id]
+	worthTrying := retryFailed || !failed
+	if r.queue[id] == nil && worthTrying && len(r.queue) < maxRemembered {
 		r.queue[id] = make(chan struct{})
 		pause.Wake(r.wake)
 	}
@@ -138,7 +149,8 @@ func (r *repairer) job() worker.Job {
 		}}
 }
 
-// round repairs the queued objects, and some of those in damaged files.
+// round repairs the queued objects, and some objects in damaged files. It returns the time until
+// the next round.
 func (r *repairer) round(ctx context.Context) (time.Duration, error) {
 	if !r.begun {
 		r.begun = true
@@ -146,9 +158,10 @@ func (r *repairer) round(ctx context.Context) (time.Duration, error) {
 			r.ask(id, true)
 		}
 	}
-	again := r.retry.rings()
+	isRetry := r.retry.rings()
 	begun := time.Now()
-	if ids, _ := r.hopeful(); again {
+	if isRetry {
+		ids, _ := r.hopeful()
 		for _, id := range ids {
 			r.ask(id, true)
 		}
@@ -156,7 +169,7 @@ func (r *repairer) round(ctx context.Context) (time.Duration, error) {
 	if err := r.repairQueue(ctx); err != nil {
 		return 0, err
 	}
-	if again {
+	if isRetry {
 		r.retry.least = retryShare * time.Since(begun)
 	}
 	r.lookAtFiles()
@@ -166,8 +179,8 @@ func (r *repairer) round(ctx context.Context) (time.Duration, error) {
 	return min(lookEvery, r.setRetry(), r.rescan.set(len(r.files) > 0)), nil
 }
 
-// setRetry returns the time until the failed repairs are tried again. A new failure does not wait
-// for the long pauses of an old one.
+// setRetry returns the time until the failed repairs are tried again. A new failure resets the
+// backoff, so that it does not have to wait for the long pause of an old failure.
 func (r *repairer) setRetry() time.Duration {
 	ids, trouble := r.hopeful()
 	r.retry.pauses.Max = retryAbsent
@@ -183,8 +196,8 @@ func (r *repairer) setRetry() time.Duration {
 	return r.retry.set(len(ids) > 0)
 }
 
-// hopeful returns the unrepaired objects that are worth another try, and the failure of a backup
-// if that is the cause.
+// hopeful returns the unrepaired objects that are worth another try. trouble is set if a repair has
+// failed for a reason that the operator should know, such as an unreachable backup.
 func (r *repairer) hopeful() (ids []cluster.ObjectID, trouble error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -200,12 +213,14 @@ func (r *repairer) hopeful() (ids []cluster.ObjectID, trouble error) {
 	return ids, trouble
 }
 
-// isQuiet reports whether a failure is part of the normal life of a store.
+// isQuiet reports whether a failure happens in normal operation: the object has no name, a name
+// server does not answer, or the object was moved or deleted.
 func isQuiet(failure error) bool {
 	return errors.Is(failure, errUnnamed) || errors.Is(failure, errNamesAway) || errors.Is(failure, ErrOvertaken)
 }
 
-// repairQueue leaves the objects in the queue after an error.
+// repairQueue repairs the queued objects, and wakes those who wait for them. After an error, the
+// objects stay in the queue.
 func (r *repairer) repairQueue(ctx context.Context) error {
 	r.mu.Lock()
 	r.dropPatches()
@@ -226,12 +241,13 @@ func (r *repairer) repairQueue(ctx context.Context) error {
 	return nil
 }
 
-// lookAtFiles begins a scan if a file is newly damaged. While one has blocks in use, scans are
-// repeated: an upload may have been under way, or the backup away.
+// lookAtFiles checks for missing and damaged pool files, and begins a scan for their objects if a
+// file is newly damaged. It repeats the scan while a damaged file has blocks in use, because an
+// upload may have been under way, or the backup may have been unreachable.
 func (r *repairer) lookAtFiles() {
 	st := r.s.pools.Stats()
 	if calls := st.Preads + st.Pwrites; calls != r.calls && time.Since(r.looked) >= lookEvery {
-		if r.s.pools.FindMissing() == nil { // others report a mount that fails
+		if r.s.pools.FindMissing() == nil { // ignore an error, because other calls report a failing mount
 			r.calls = calls
 		}
 		r.looked = time.Now()
@@ -261,8 +277,8 @@ func (r *repairer) scan(ctx context.Context) error {
 	return nil
 }
 
-// objectsIn returns some objects with blocks in these files, beginning after an id. The next call
-// goes on after last, which is zero at the end.
+// objectsIn returns the next batch of objects that have blocks in the given files, beginning after
+// an id. To continue, pass last as after. last is zero when all objects have been searched.
 func (s *Server) objectsIn(ctx context.Context, files []pools.FileID, after cluster.ObjectID) (
 	ids []cluster.ObjectID, last cluster.ObjectID, err error) {
 	isIn := func(b Block) bool {
@@ -270,6 +286,8 @@ func (s *Server) objectsIn(ctx context.Context, files []pools.FileID, after clus
 		return found
 	}
 	err = s.store.View(func(sn *store.Snapshot) error {
+		// The three bytes 0xff skip the continuations of the object after, whose keys have two more
+		// bytes.
 		it := sn.Iter(append(appendObjectKey(nil, after), 0xff, 0xff, 0xff), []byte{prefixObject + 1})
 		defer it.Close()
 		d := Decoder{NoText: true}
@@ -280,7 +298,7 @@ func (s *Server) objectsIn(ctx context.Context, files []pools.FileID, after clus
 				}
 				last = cluster.ObjectID(it.Key()[1:])
 			}
-			record, _ := d.Decode(it.Key(), it.Value()) // Check reports a damaged record
+			record, _ := d.Decode(it.Key(), it.Value()) // ignore a damaged record, which Check reports
 			if slices.ContainsFunc(record.Blocks, isIn) && !slices.Contains(ids, record.Object) {
 				ids = append(ids, record.Object)
 			}
@@ -291,33 +309,43 @@ func (s *Server) objectsIn(ctx context.Context, files []pools.FileID, after clus
 	return ids, last, err
 }
 
-// settle remembers the outcomes of a batch, and returns those that the log should get.
+// settle updates r.unrepaired with the outcomes of a batch, and returns the repairs that
+// RepairLog.End should get. begun has the repairs that RepairLog.Begin has got.
 func (r *repairer) settle(repairs, begun []*Repair) (news []*Repair) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, repair := range repairs {
-		// Nobody misses an object without a name. Only the scrub reports it.
-		silent := isQuiet(repair.Failure) && len(repair.Names) == 0 || errors.Is(repair.Failure, errNamesAway)
+		// Do not log an ordinary failure if the object has no name, because nobody misses such an
+		// object. Only the scrub reports it. Also keep silent while the names cannot be looked up.
+		nobodyMissesIt := isQuiet(repair.Failure) && len(repair.Names) == 0
+		silent := nobodyMissesIt || errors.Is(repair.Failure, errNamesAway)
 		if !silent || slices.Contains(begun, repair) {
 			news = append(news, repair)
 		}
-		if repair.Failure != nil {
-			before, known := r.unrepaired[repair.Object]
-			alike := known && isAbsent(before.failure) == isAbsent(repair.Failure)
-			same := before.told && alike
-			r.newFailure = r.newFailure || !alike && (known || len(r.unrepaired) < maxRemembered)
-			repair.Again = !r.remember(repair.Object, repair.Failure, !silent || same) || same
-		} else {
+		if repair.Failure == nil {
 			delete(r.unrepaired, repair.Object)
 			if repair.Err != nil {
 				r.repaired.Add(1)
 			}
+			continue
 		}
+
+		before, known := r.unrepaired[repair.Object]
+		failsAsBefore := known && isAbsent(before.failure) == isAbsent(repair.Failure)
+		loggedBefore := before.told && failsAsBefore
+		remembered := r.remember(repair.Object, repair.Failure, !silent || loggedBefore)
+		if remembered && !failsAsBefore {
+			r.newFailure = true
+		}
+		// A failure that cannot be remembered would look new at each attempt, so it counts as
+		// repeated.
+		repair.Again = loggedBefore || !remembered
 	}
 	return news
 }
 
-// remember returns false if there is no room. The caller holds mu.
+// remember records that the repair of an object has failed. It returns false if r.unrepaired has no
+// room for the object. The caller holds mu.
 func (r *repairer) remember(id cluster.ObjectID, failure error, told bool) bool {
 	if _, known := r.unrepaired[id]; !known && len(r.unrepaired) >= maxRemembered {
 		return false
@@ -334,7 +362,7 @@ func (r *repairer) forget(id cluster.ObjectID) {
 
 var errNoRecord = fault.New(fault.NotFound, "its record is damaged")
 
-// afterScrub repairs what the scrub has found, and returns the rest.
+// afterScrub repairs the damage that the scrub has found, and returns the damage that remains.
 func (r *repairer) afterScrub(ctx context.Context, damaged []Damage) []Damage {
 	if !r.isOn() || len(damaged) == 0 {
 		return damaged
@@ -354,21 +382,23 @@ func (r *repairer) afterScrub(ctx context.Context, damaged []Damage) []Damage {
 		r.remember(d.Object, errNoRecord, false)
 		r.mu.Unlock()
 		if err != nil {
-			r.ask(d.Object, true) // the job shows the error
+			r.ask(d.Object, true) // let the job retry, and show the error in its status
 		}
 	}
 	return damaged
 }
 
-// beforeScrub looks at the files as a whole. The scrub reads only their blocks.
+// beforeScrub checks the system blocks of the pool files, which the scrub does not read. It then
+// wakes the job, which empties the damaged files.
 func (r *repairer) beforeScrub(ctx context.Context) {
 	if r.isOn() {
-		_ = r.s.pools.CheckSystemBlocks(ctx) // the scrub ends with ctx too
+		_ = r.s.pools.CheckSystemBlocks(ctx) // it only fails when ctx ends, which stops the scrub too
 		pause.Wake(r.wake)
 	}
 }
 
-// scrubbed forgets the objects in which a whole scrub has found no damage: they were deleted.
+// scrubbed is called after a complete scrub. It forgets the failures from before the scrub began.
+// The scrub has not found that damage again, so the objects were deleted.
 func (r *repairer) scrubbed(begun time.Time) {
 	if !r.isOn() {
 		return
@@ -378,7 +408,8 @@ func (r *repairer) scrubbed(begun time.Time) {
 	maps.DeleteFunc(r.unrepaired, func(_ cluster.ObjectID, u unrepaired) bool { return u.at.Before(begun) })
 }
 
-// count corrects the statistics for repairs after the last scrub.
+// count sets st.Repaired, and lowers st.DamagedObjects if objects were repaired since the last
+// scrub.
 func (r *repairer) count(st *Stats) {
 	if r == nil {
 		return

@@ -9,7 +9,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// findNames asks the name servers until each share has its name.
+// findNames asks one name server after the other for the names of the shares that were not deleted.
+// It returns errNamesAway if a name is missing, and some name server did not answer.
 func (c *copies) findNames(ctx context.Context) (failure error) {
 	if c.s.opts.Names == nil {
 		return nil
@@ -49,10 +50,12 @@ func (c *copies) findNames(ctx context.Context) (failure error) {
 	return failure
 }
 
-// NameOf asks the name server of a referrer for the rest of its name. It leaves out what it cannot
-// find.
+// NameOf returns the full name for a referrer, with details such as version and ETag from its name
+// server. It leaves out the details that it cannot find.
 func NameOf(ctx context.Context, ns cluster.Keys, h cluster.Referrer) cluster.ObjectName {
 	name := cluster.ObjectName{LinkHolder: h}
+	// isIn reports whether an entry or one of its parts links to the object. If so, it fills in
+	// name.
 	isIn := func(e *cluster.Entry, parts []cluster.Part) bool {
 		for l, content := range cluster.Contents(e, parts) {
 			if l.Object == h.Object {
@@ -67,16 +70,21 @@ func NameOf(ctx context.Context, ns cluster.Keys, h cluster.Referrer) cluster.Ob
 		}
 		return false
 	}
-	// The referrer of a part does not say which version or upload has it.
-	lister, canList := ns.(cluster.NameServer)
 	first, parts := versionWith(ctx, ns, h, h.Version)
-	if !isIn(first, parts) && h.Part > 0 && canList && !inUploads(ctx, lister, h, isIn) {
+	if isIn(first, parts) {
+		return name
+	}
+
+	// The referrer of a part does not say which version or upload has the part, so search them all.
+	lister, canList := ns.(cluster.NameServer)
+	if h.Part > 0 && canList && !inUploads(ctx, lister, h, isIn) {
 		inVersions(ctx, lister, h, first.Version, isIn)
 	}
 	return name
 }
 
-// versionWith returns a version of a referrer's key, and some parts around the referrer's number.
+// versionWith looks up version v of a referrer's key. For a multipart object, it also returns the
+// page of parts that should contain the referrer's part. It ignores errors.
 func versionWith(ctx context.Context, ns cluster.Keys, h cluster.Referrer, v cluster.VersionID) (
 	_ *cluster.Entry, parts []cluster.Part) {
 	e, err := ns.Lookup(ctx, cluster.LookupRequest{Bucket: h.Bucket, Key: h.Key, Version: v})
@@ -93,6 +101,7 @@ func versionWith(ctx context.Context, ns cluster.Keys, h cluster.Referrer, v clu
 // maxOfKey is how many uploads, and how many versions, of one key are searched for a part.
 const maxOfKey = 1000
 
+// inUploads reports whether isIn is true for one of the unfinished uploads of a referrer's key.
 func inUploads(ctx context.Context, ns cluster.NameServer, h cluster.Referrer,
 	isIn func(*cluster.Entry, []cluster.Part) bool) bool {
 	page, _ := ns.ListUploads(ctx, cluster.ListUploadsRequest{Bucket: h.Bucket, Prefix: h.Key, Limit: maxOfKey})
@@ -109,6 +118,8 @@ func inUploads(ctx context.Context, ns cluster.NameServer, h cluster.Referrer,
 	})
 }
 
+// inVersions reports whether isIn is true for one of the versions of a referrer's key, other than
+// except.
 func inVersions(ctx context.Context, ns cluster.NameServer, h cluster.Referrer, except cluster.VersionID,
 	isIn func(*cluster.Entry, []cluster.Part) bool) bool {
 	page, _ := ns.ListVersions(ctx, cluster.ListVersionsRequest{Bucket: h.Bucket, Prefix: h.Key, Limit: maxOfKey})
@@ -117,8 +128,9 @@ func inVersions(ctx context.Context, ns cluster.NameServer, h cluster.Referrer, 
 	})
 }
 
-// names puts those last that no version or upload was found for, because the log shows the first.
-// The parts of a deleted object keep such a name until they are collected.
+// names returns the names of all shares. The log shows only the first name, so names for which a
+// version or upload was found come first. The other names are typically those of the parts of a
+// deleted object, which remain until the garbage is collected.
 func (c *copies) names() []cluster.ObjectName {
 	var found, others []cluster.ObjectName
 	for _, s := range c.shares {
@@ -133,7 +145,8 @@ func (c *copies) names() []cluster.ObjectName {
 	return append(found, others...)
 }
 
-// bucketsTime bounds the search for the names of buckets, of which there can be millions.
+// bucketsTime is the timeout for looking up the names of buckets. The lookup walks all buckets, and
+// there can be millions.
 const bucketsTime = 2 * time.Second
 
 // nameBuckets fills in the names of buckets, as far as it finds them.
@@ -150,7 +163,7 @@ func (r *repairer) nameBuckets(ctx context.Context, repairs []*Repair) {
 	}
 	ctx, cancel := context.WithTimeout(discovery.WithoutRetries(ctx), bucketsTime)
 	defer cancel()
-	servers, _ := r.s.opts.Names() // they have just answered
+	servers, _ := r.s.opts.Names() // ignore an error, because this call has just succeeded in findNames
 	for _, ns := range servers {
 		walk := cluster.WalkBucketsOf([]cluster.BucketLister{ns}, cluster.ListBucketsRequest{}, cluster.AllBuckets)
 		for b, err := range walk.All(ctx) {

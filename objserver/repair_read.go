@@ -14,30 +14,33 @@ import (
 	"ostor/internal/fault"
 )
 
-// A read that meets damage goes on with a patch: the right bytes of one frame, in memory.
+// A read that meets damage continues with a patch, which has the right bytes of one frame in
+// memory. Rules:
 //
 //  1. A read does not depend on the repair on disk.
 //
 //     Why: the disk may be full, and the repair of a large object takes long.
 //
-//  2. A read waits only for a moment, and only a few reads do. The others get fault.Repairing,
-//     while the patch is fetched on. The gateway asks again.
+//  2. A read waits only briefly for its patch, and only a few reads wait at the same time. The
+//     others get fault.Repairing, while the fetch continues in the background. The gateway retries.
 //
-//     Why: a call that takes long makes the server look dead, and takes one of its connections.
-//     Reads of intact objects would wait for a slow backup too.
+//     Why: a call that takes long makes the server look dead, and occupies one of its connections.
+//     Reads of intact objects would then wait for a slow backup too.
 //
-//  3. A read gets a patch only if its object still exists afterwards.
+//  3. A read uses a patch only if the object still exists after the patch was fetched.
 //
 //     Why: the patch is from a later record than the read. If the object was deleted meanwhile,
 //     that record may have zeros for its bytes.
 
 const (
 	maxPatches   = 8
-	maxWaiting   = 16 // reads
+	maxWaiting   = 16 // the most reads that wait for a patch or a repair at the same time
 	patchWait    = time.Second
 	patchTimeout = 2 * time.Minute
-	// A patch stays for the next range of the same frame. A failure stays only for the reads that
-	// were sent away.
+
+	// A patch is cached for keepPatch, because the next read may need the same frame. The failure
+	// of a fetch is cached for keepFailure, and only if a read has got fault.Repairing and will
+	// retry.
 	keepPatch   = 10 * time.Second
 	keepFailure = 2 * time.Second
 )
@@ -47,14 +50,15 @@ var errRepairing = fault.New(fault.Repairing, "objserver: the bytes are damaged,
 // unreadable is the error of a read that has met damage in a block.
 type unreadable struct {
 	error
-	sent  int64 // bytes before the damage
-	frame frameKey
-	skip  int64 // bytes of the frame before the damage
+	sent  int64    // how many bytes the read has sent before the damage
+	frame frameKey // the frame with the damage
+	skip  int64    // where in that frame the read must continue
 }
 
 func (u *unreadable) Unwrap() error { return u.error }
 
-// unreadable describes the error of a block, after the bytes up to sent were written.
+// unreadable wraps the error of a read in an *unreadable, if it is damage to a block. sent is the
+// offset in the object up to which the client has got its bytes.
 func (s *Server) unreadable(loc *location, sent int64, err error) error {
 	r := s.rangeReader(loc, 0)
 	r.at = sent
@@ -65,11 +69,13 @@ func (s *Server) unreadable(loc *location, sent int64, err error) error {
 	return &unreadable{err, sent - loc.offset, r.frameKey(sent - skip), skip}
 }
 
-// readOn continues a read after an error.
+// readOn continues a read that has failed with err. As long as the errors are damage, it sends the
+// damaged frame from a patch, and reads the rest from the blocks again.
 func (r *repairer) readOn(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer,
 	err error) error {
 	var repaired <-chan struct{}
 	for err != nil {
+		// Do not unwrap err. If w has returned a wrapped *unreadable, that is about another object.
 		u, ok := err.(*unreadable) //nolint:errorlint // one that w has returned is about another object
 		if !ok {
 			return err
@@ -81,6 +87,7 @@ func (r *repairer) readOn(ctx context.Context, id cluster.ObjectID, offset, leng
 		if errors.Is(failure, ErrOvertaken) {
 			return errNotFound(id)
 		}
+		// The patch is only valid if the object still exists (rule 3 at the top of this file).
 		if _, err := r.s.stat(id); err != nil {
 			return err
 		}
@@ -89,7 +96,7 @@ func (r *repairer) readOn(ctx context.Context, id cluster.ObjectID, offset, leng
 			return r.explain(u.error, failure)
 		}
 		data, ok := frame.Range(int(u.skip), int(min(int64(frame.Len())-u.skip, length-u.sent)))
-		if !ok { // a failure about other bytes of the frame does not matter
+		if !ok { // the failure of the fetch matters only if these bytes are missing
 			return r.explain(u.error, cmp.Or(failure, errNotSaved))
 		}
 		if err := r.s.write(w, data); err != nil {
@@ -109,7 +116,9 @@ func (r *repairer) readOn(ctx context.Context, id cluster.ObjectID, offset, leng
 
 // explain returns the error of a read whose damage remains.
 func (r *repairer) explain(damage, failure error) error {
-	if err := r.s.opts.Owner.Check(); err != nil { // a new owner has moved the object, and removed its file
+	// If the lease is lost, there may be no damage. A new owner may have moved the object, and
+	// removed its file.
+	if err := r.s.opts.Owner.Check(); err != nil {
 		return err
 	}
 	if r.Backups == nil {
@@ -132,20 +141,21 @@ func (r *repairer) awaitRepair(repaired <-chan struct{}) {
 	}
 }
 
-// patch is a frame that is being fetched, or was.
+// patch is the fetch of the right bytes of one frame. It may be running, or have ended.
 type patch struct {
 	frame frameKey
 	done  chan struct{} // closed when data and err are set
 	data  *verified.Patch
 	err   error
 
-	// repairer.mu guards these.
-	awaited bool      // a read was sent away
-	until   time.Time // zero while it is fetched
+	// repairer.mu guards the following fields.
+	awaited bool      // a read has got fault.Repairing, and will come back for the result
+	until   time.Time // when the result expires; zero while the fetch is running
 }
 
-// patch returns the right bytes of a frame, and why some are missing. The caller must not change
-// them. They are nil if all are missing.
+// patch returns the right bytes of a frame, which the caller must not change. The error says why
+// some bytes are missing, and the result is nil if all are. patch returns errRepairing if the fetch
+// has not ended in time.
 func (r *repairer) patch(ctx context.Context, frame frameKey) (*verified.Patch, error) {
 	if r.Backups == nil {
 		return nil, errNoBackups
@@ -171,7 +181,8 @@ func (r *repairer) patch(ctx context.Context, frame frameKey) (*verified.Patch, 
 	return p.data, p.err
 }
 
-// findPatch begins to fetch a frame, unless that was done. It returns nil if too many are fetched.
+// findPatch returns the patch of a frame, and starts its fetch if there is none yet. It returns nil
+// if maxPatches fetches are running, or if the server is closed.
 func (r *repairer) findPatch(frame frameKey) *patch {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -186,7 +197,7 @@ func (r *repairer) findPatch(frame frameKey) *patch {
 		}
 		r.patches = slices.Delete(r.patches, oldest, oldest+1)
 	}
-	if r.s.enter() != nil { // so Close waits for the goroutine
+	if r.s.enter() != nil { // the goroutine counts as a call, so that Close waits for it
 		return nil
 	}
 	p := &patch{frame: frame, done: make(chan struct{})}
@@ -198,21 +209,23 @@ func (r *repairer) findPatch(frame frameKey) *patch {
 	return p
 }
 
-// dropPatches drops those that have expired. The caller holds mu.
+// dropPatches drops the patches that have expired. The caller holds mu.
 func (r *repairer) dropPatches() {
 	now := time.Now()
 	r.patches = slices.DeleteFunc(r.patches, func(p *patch) bool { return !p.until.IsZero() && !now.Before(p.until) })
 }
 
+// finish fetches the bytes of a patch, stores the result, and wakes the reads that wait for it.
 func (r *repairer) finish(p *patch) {
 	ctx, cancel := context.WithTimeout(r.s.closing, patchTimeout)
 	defer cancel()
 	data, err := r.fetch(ctx, p.frame)
-	if errors.Is(err, errNamesAway) || r.s.closing.Err() != nil { // both pass, so the read may wait
+	// An unreachable name server and a closing server are temporary, so let the gateway retry.
+	if errors.Is(err, errNamesAway) || r.s.closing.Err() != nil {
 		err = errRepairing
 	}
 	if err == nil {
-		r.ask(p.frame.object, true) // also if no read comes back
+		r.ask(p.frame.object, true) // repair the object even if no read comes back for the patch
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -24,19 +24,20 @@ import (
 	"ostor/pools"
 )
 
-// clinic is a server with backups, a name server that has a name for each object, and a log.
+// clinic is a test rig for repairs. It runs a server, and acts as its backups, its RepairLog, and a
+// name server that has a name for each object.
 type clinic struct {
-	cluster.NameServer // nil
+	cluster.NameServer // nil, so that unexpected calls panic
 	*testing.T
 	s    *Server
 	fs   *memfs.FS
 	disk *faultfs.FS
 	gen  uint64
 
-	saved    sync.Map // by id: the bytes
-	unnamed  sync.Map
-	current  sync.Map // by key: the entry
-	finding  atomic.Pointer[func(context.Context) error]
+	saved    sync.Map                                    // the content of the backups: maps an object id to its bytes
+	unnamed  sync.Map                                    // has the ids of objects without a name as keys
+	current  sync.Map                                    // maps a key to the entry that Lookup returns
+	finding  atomic.Pointer[func(context.Context) error] // if set, Find calls it first
 	mu       sync.Mutex
 	outcomes []Repair
 }
@@ -53,6 +54,8 @@ func inClinic(t *testing.T, test func(*clinic)) {
 	})
 }
 
+// start opens the server in the next generation. inherit is the generation whose files it inherits,
+// or 0.
 func (c *clinic) start(inherit uint64) {
 	c.gen++
 	c.disk = faultfs.New(c.fs, 1)
@@ -174,6 +177,7 @@ func (c *clinic) fails(id cluster.ObjectID, size int, kind fault.Kind) {
 	}
 }
 
+// TestReadRepairs checks that reads of damaged objects get the right bytes, and cause a repair.
 func TestReadRepairs(t *testing.T) {
 	inClinic(t, func(c *clinic) {
 		for i, tc := range []struct {
@@ -205,6 +209,8 @@ func TestReadRepairs(t *testing.T) {
 	})
 }
 
+// TestWrongBackupRepairsNothing checks that bytes with a wrong checksum are not written, and that
+// the failure is logged as new only once.
 func TestWrongBackupRepairsNothing(t *testing.T) {
 	inClinic(t, func(c *clinic) {
 		id := c.put(content(1, 300_000))
@@ -214,8 +220,11 @@ func TestWrongBackupRepairsNothing(t *testing.T) {
 		c.fails(id, 300_000, fault.Corrupt)
 		time.Sleep(time.Hour)
 		r := c.lastOutcome()
-		told := slices.IndexFunc(c.outcomes[1:], func(r Repair) bool { return !r.Again })
-		if r.Failure == nil || r.File != file || c.firstBlock(id) != before || told >= 0 || len(c.outcomes) > 20 {
+		loggedAsNewAgain := slices.ContainsFunc(c.outcomes[1:], func(r Repair) bool { return !r.Again })
+		if r.Failure == nil || r.File != file || c.firstBlock(id) != before {
+			c.Errorf("the object has not stayed as it was: the log has %+v", c.outcomes)
+		}
+		if loggedAsNewAgain || len(c.outcomes) > 20 {
 			c.Errorf("the log has %+v", c.outcomes)
 		}
 		c.saved.Store(id, content(1, 300_000))
@@ -224,7 +233,9 @@ func TestWrongBackupRepairsNothing(t *testing.T) {
 	})
 }
 
-// TestRepairOfClones loses the file of a deleted object whose clone begins and ends inside chunks.
+// TestRepairOfClones repairs an origin and the own block of its clone. Then it loses the file of
+// the deleted origin, which must be repaired from the backup of a clone that begins and ends inside
+// chunks.
 func TestRepairOfClones(t *testing.T) {
 	inClinic(t, func(c *clinic) {
 		data := content(1, 1<<20)
@@ -233,7 +244,7 @@ func TestRepairOfClones(t *testing.T) {
 		id := clone(c.T, c.s, origin, 100_000, part)
 		must.Succeed(c, c.s.Checkpoint(c.Context()))
 		c.flip(origin, 200_000)
-		c.flip(id, 3) // its own block
+		c.flip(id, 3) // damage the clone's own block
 		wantBytes(c.T, c.s, id, part)
 		_, err := c.s.ScrubObjects(c.Context(), cluster.ObjectID{}, ScrubPace{}, func(d Damage) { c.Error(d) })
 		must.Succeed(c, err)
@@ -256,7 +267,8 @@ func TestRepairOfClones(t *testing.T) {
 	})
 }
 
-// TestRepairNamesWhatExists: the parts of a deleted object keep its key until they are collected.
+// TestRepairNamesWhatExists checks that the log gets the name of an existing version first. The
+// parts of a deleted object also have a name, until they are collected.
 func TestRepairNamesWhatExists(t *testing.T) {
 	inClinic(t, func(c *clinic) {
 		data := content(1, 200_000)
@@ -272,7 +284,8 @@ func TestRepairNamesWhatExists(t *testing.T) {
 	})
 }
 
-// TestSlowBackup: a read does not stay in the server, and finds its bytes when it comes back.
+// TestSlowBackup checks that a read does not wait long in the server for a slow backup, and gets
+// its bytes when it retries. Reads of intact objects must not wait at all.
 func TestSlowBackup(t *testing.T) {
 	inClinic(t, func(c *clinic) {
 		intact := c.put(content(0, 9000))
@@ -295,7 +308,8 @@ func TestSlowBackup(t *testing.T) {
 					var got bytes.Buffer
 					begun := time.Now()
 					err := c.s.ReadObject(c.Context(), id, 0, 9000, &got)
-					if time.Since(begun) > 2*patchWait || err == nil && !bytes.Equal(got.Bytes(), content(i, 9000)) {
+					wrongBytes := err == nil && !bytes.Equal(got.Bytes(), content(i, 9000))
+					if time.Since(begun) > 2*patchWait || wrongBytes {
 						c.Errorf("a read took %v, or has other bytes", time.Since(begun))
 					}
 					if !errors.Is(err, fault.Repairing) {
@@ -336,6 +350,7 @@ func TestRepairWhenTheBackupIsBack(t *testing.T) {
 	})
 }
 
+// TestRepairBringsNothingBack deletes an object during its repair. The object must stay deleted.
 func TestRepairBringsNothingBack(t *testing.T) {
 	inClinic(t, func(c *clinic) {
 		id := c.put(content(1, 300_000))
@@ -351,6 +366,8 @@ func TestRepairBringsNothingBack(t *testing.T) {
 	})
 }
 
+// TestReadOnAFullDiskOrBadSector checks that a read gets the right bytes while the repair has no
+// room, and when the disk returns EIO.
 func TestReadOnAFullDiskOrBadSector(t *testing.T) {
 	inClinic(t, func(c *clinic) {
 		id := c.put(content(1, 300_000))
@@ -365,7 +382,8 @@ func TestReadOnAFullDiskOrBadSector(t *testing.T) {
 		c.isWhole(1)
 
 		c.disk.Add(faultfs.Rule{Ops: faultfs.OpRead, Name: c.firstBlock(id).Name(testDir)})
-		// That rule is about a whole file, but the new block must not be in the bad sector.
+		// The read error covers the whole file. Clear it at the next write, so that the new block
+		// is not in the bad sector.
 		c.disk.Add(faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-*", Delay: time.Millisecond, Then: c.disk.Clear})
 		wantBytes(c.T, c.s, id, content(1, 300_000))
 		c.disk.Clear()
@@ -373,6 +391,8 @@ func TestReadOnAFullDiskOrBadSector(t *testing.T) {
 	})
 }
 
+// TestLostPoolFile loses or damages a whole pool file at various times. All its objects must move
+// to other files.
 func TestLostPoolFile(t *testing.T) {
 	for name, lose := range map[string]func(c *clinic, file string){
 		"while stopped": func(c *clinic, file string) {
@@ -384,7 +404,7 @@ func TestLostPoolFile(t *testing.T) {
 			must.Succeed(c, c.fs.Remove(file))
 		},
 		"while it is open": func(c *clinic, file string) {
-			c.saved.Clear() // its bytes can still be read
+			c.saved.Clear() // no backup is needed, because the open file can still be read
 			must.Succeed(c, c.fs.Remove(file))
 		},
 		"its system block": func(c *clinic, file string) {
@@ -400,7 +420,7 @@ func TestLostPoolFile(t *testing.T) {
 					ids = append(ids, c.put(content(i, 4000)))
 				}
 				lose(c, c.firstBlock(ids[0]).Name(testDir))
-				ids = append(ids, create(c.T, c.s, content(10, 4000))) // it stays pending
+				ids = append(ids, create(c.T, c.s, content(10, 4000))) // this payload stays pending
 				time.Sleep(time.Minute)
 				must.Succeed(c, c.s.Checkpoint(c.Context()))
 				c.saved.Clear()
@@ -426,7 +446,8 @@ func TestScrubRepairsAHeader(t *testing.T) {
 	})
 }
 
-// TestPowerCutDuringARepair: after a cut at any sync, the object is whole or damaged as before.
+// TestPowerCutDuringARepair cuts the power at each sync of a repair. Afterwards the object must be
+// readable, and the server must finish the repair.
 func TestPowerCutDuringARepair(t *testing.T) {
 	inClinic(t, func(c *clinic) {
 		data := content(1, 1<<20+5000)

@@ -22,16 +22,16 @@ const (
 	scrubBatch    = 1024                  // objects listed at a time
 	scrubTogether = 1 << 20               // objects up to this size are read together
 	scrubPinned   = 64 << 20              // bytes that are read while their objects are pinned
-	scrubErrors   = 16                    // the scrub fails after so many failed reads in a row that found no damage
+	scrubErrors   = 16                    // a scrub fails after this many consecutive errors that are not damage
 	scrubDelay    = time.Minute           // from Open to the first scrub
-	scrubMinSleep = 20 * time.Millisecond // shorter waits are added up
+	scrubMinSleep = 20 * time.Millisecond // throttle adds up shorter waits instead of sleeping
 )
 
 // Damage describes an object that cannot be read completely.
 type Damage struct {
 	Object cluster.ObjectID
-	File   string // where the first damage was found, in the file system of the service. "" = in the object tree
-	Offset int64  // in File
+	File   string // the file with the first damage, as a path in Options.FS; "" if it is in the object tree
+	Offset int64  // where the damage is in File
 	Err    error
 	// Holders has the referrers: the names of the object and of its clones, up to 1000. It is nil
 	// if there are none, or if the name servers did not answer.
@@ -48,15 +48,15 @@ type ScrubReport struct {
 // ScrubPace limits what a scrub reads in a second. 0 means no limit.
 type ScrubPace struct {
 	Bytes int64
-	Reads int64 // calls to the mount. They are what small objects cost.
+	Reads int64 // calls to the mount, which are the main cost of small objects
 }
 
 // ScrubObjects reads every object, and compares payloads and block headers with their checksums. It
 // begins with the objects whose ids are greater than from, and continues with the others.
 //
-// It keeps to the limits of pace. It reads small objects whose blocks are side by side together,
-// and pins objects only while it reads 64 MiB of them. For each damaged object that it cannot
-// repair it looks up the names, and calls report.
+// It keeps to the limits of pace. It reads small objects together if their blocks are adjacent, and
+// holds a pin for at most 64 MiB of reading. For each damaged object that it cannot repair it looks
+// up the names, and calls report.
 //
 // It continues after damage. It fails when ctx ends, or when reads keep failing for another reason.
 func (s *Server) ScrubObjects(ctx context.Context, from cluster.ObjectID, pace ScrubPace,
@@ -76,13 +76,14 @@ type scrubber struct {
 	report func(Damage)
 	r      ScrubReport
 	next   time.Time // when the next read may begin
-	failed int       // failed reads in a row that found no damage
+	failed int       // the number of consecutive objects whose error was not damage
 }
 
 // scrubRange scrubs the objects with ids greater than after, up to and including last. A zero last
 // means all.
 func (p *scrubber) scrubRange(ctx context.Context, after, last cluster.ObjectID) error {
 	for {
+		// List the next batch of objects.
 		var ids, small []cluster.ObjectID
 		var bytes int64
 		err := p.s.eachHead(ctx, after, func(id cluster.ObjectID, h *head) bool {
@@ -100,6 +101,8 @@ func (p *scrubber) scrubRange(ctx context.Context, after, last cluster.ObjectID)
 			return err
 		}
 		after = ids[len(ids)-1]
+
+		// Verify the small objects together, and the large ones one by one.
 		errs, err := p.withBlocks(ctx, small, p.scrubTogether)
 		if err != nil {
 			return err
@@ -155,7 +158,7 @@ func (p *scrubber) reportDamaged(ctx context.Context, damaged []Damage) {
 	p.r.Damaged += int64(len(damaged))
 	p.s.n.scrubDamaged.Add(int64(len(damaged)))
 	var ids []cluster.ObjectID
-	object := make(map[cluster.ObjectID]int) // index in damaged, also of clones
+	object := make(map[cluster.ObjectID]int) // maps an object, and each of its clones, to its index in damaged
 	for i := range damaged {
 		clones, err := p.s.clonesOf(damaged[i].Object)
 		if err != nil {
@@ -196,15 +199,15 @@ func (s *Server) findReferrers(ctx context.Context, ids []cluster.ObjectID) (fou
 
 // scrubbedBlock is block i of one of several objects that are scrubbed together.
 type scrubbedBlock struct {
-	object int // in the list of objects
+	object int // the object's index in the ids and errs of withBlocks
 	record *objectRecord
 	i      int
 	extent
 }
 
-// withBlocks pins objects, and calls verify with all their blocks in order. It returns an error for
-// each object, or nil. It ignores objects that are deleted or moved meanwhile. err is not nil if
-// the scrub must end.
+// withBlocks pins objects, and calls verify with all their blocks, sorted by address. errs[i] is
+// what is wrong with the object ids[i], or nil. Objects that are deleted or moved meanwhile cause
+// no error. err is not nil if the scrub must end.
 func (p *scrubber) withBlocks(ctx context.Context, ids []cluster.ObjectID,
 	verify func(context.Context, []scrubbedBlock, []error) error) (errs []error, err error) {
 	s := p.s
@@ -233,8 +236,8 @@ func (p *scrubber) withBlocks(ctx context.Context, ids []cluster.ObjectID,
 	return errs, verify(ctx, blocks, errs)
 }
 
-// blocksOf returns the blocks of object number n. If the payload is pending, it verifies the
-// payload instead.
+// blocksOf returns the blocks of an object, which has the index n in its batch. If the payload is
+// pending, it verifies the payload instead.
 func (p *scrubber) blocksOf(sn *store.Snapshot, id cluster.ObjectID, n int) (blocks []scrubbedBlock, err error) {
 	o, ok, err := loadRecord(sn, id)
 	if err != nil || !ok {
@@ -268,9 +271,9 @@ func (p *scrubber) scrubTogether(ctx context.Context, blocks []scrubbedBlock, er
 	before := func(bytes int) error { return p.throttle(ctx, bytes) }
 	var stored []pools.Stored
 	var addrs []pools.Addr
-	var which []scrubbedBlock // of stored and addrs
+	var which []scrubbedBlock // which[i] is the block of stored[i] and addrs[i]
 	for _, b := range blocks {
-		if b.Length > int64(len(*buf)) { // only if many calls use buffers
+		if b.Length > int64(len(*buf)) { // buf is too small only if other calls have used up the big buffers
 			err := p.scrubBlock(ctx, b.record, b.i, b.extent)
 			errs[b.object] = cmp.Or(errs[b.object], err)
 			continue
@@ -279,6 +282,8 @@ func (p *scrubber) scrubTogether(ctx context.Context, blocks []scrubbedBlock, er
 		addrs = append(addrs, b.Addr)
 		which = append(which, b)
 	}
+
+	// Verify the payloads.
 	want := make([]pools.Header, len(which))
 	err := s.pools.ReadBlocks(stored, *buf, before, func(run []pools.Loaded) error {
 		for _, l := range run {
@@ -296,6 +301,8 @@ func (p *scrubber) scrubTogether(ctx context.Context, blocks []scrubbedBlock, er
 	if err != nil {
 		return err
 	}
+
+	// Verify the headers. verifyHeader reads a header that differs again, and describes the damage.
 	headers, err := s.pools.ReadHeaders(addrs, before)
 	if err != nil {
 		return err
@@ -418,14 +425,14 @@ func expectedHeader(o *objectRecord, i int, e extent) pools.Header {
 	}
 }
 
-// throttle waits until another read of n bytes may begin. Time in which nothing was read does not
-// count for later.
+// throttle waits until another read of n bytes may begin. Idle time is not saved up, so a pause is
+// not followed by a burst.
 func (p *scrubber) throttle(ctx context.Context, n int) error {
 	now := time.Now()
 	if p.next.Before(now) {
 		p.next = now
 	}
-	share := 0.0 // of a second
+	share := 0.0 // the fraction of one second's budget that this read uses
 	if p.pace.Bytes > 0 {
 		share = float64(n) / float64(p.pace.Bytes)
 	}
@@ -442,7 +449,9 @@ func (p *scrubber) throttle(ctx context.Context, n int) error {
 // scrubJob scrubs all objects at regular intervals. Each scrub begins at a random object.
 // Otherwise, frequent restarts would prevent that the newest objects are ever scrubbed.
 func (s *Server) scrubJob() worker.Job {
-	var before, total atomic.Int64 // objects that were scrubbed, and that existed, when the last scrub began
+	// Both are set when a scrub begins: before to the number of objects scrubbed so far, and total
+	// to the number of existing objects.
+	var before, total atomic.Int64
 	scrub := func(ctx context.Context) error {
 		begin := time.Now()
 		before.Store(s.n.scrubbedObjects.Load())
@@ -507,6 +516,7 @@ func (s *Server) randomStart() (id cluster.ObjectID) {
 		return id
 	}
 	at := from + rand.Int64N(to-from)
+	// The first 6 bytes of an id are its time in ms, big endian.
 	for i := range 6 {
 		id[i] = byte(at >> (8 * (5 - i)))
 	}

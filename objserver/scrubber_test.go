@@ -18,7 +18,7 @@ import (
 	"ostor/pools"
 )
 
-// damage flips a byte in an object's block or in its header, and returns the position.
+// damage flips a bit in an object's last block or in that block's header, and returns the position.
 func damage(t testing.TB, st *orphanSite, id cluster.ObjectID, header bool) (file string, offset int64) {
 	t.Helper()
 	sn := st.s.store.Snapshot()
@@ -72,6 +72,8 @@ func TestScrubLocates(t *testing.T) {
 		offset int64
 		key    string
 	}
+
+	// Damage the objects 0, 2, 4 and 6. Object 2 gets a damaged header, and object 6 has no name.
 	want := map[cluster.ObjectID]position{}
 	for i, id := range ids {
 		if i%2 == 1 && i < 6 {
@@ -107,12 +109,16 @@ func TestScrubLocates(t *testing.T) {
 			if got[id] != w {
 				t.Errorf("object %v: got %+v, want %+v", id, got[id], w)
 			}
-			if id != ids[6] && !strings.HasPrefix(w.key, "key") || id == ids[6] && w.key != "" {
+			nameIsRight := strings.HasPrefix(w.key, "key")
+			if id == ids[6] {
+				nameIsRight = w.key == ""
+			}
+			if !nameIsRight {
 				t.Errorf("object %v has the name %q", id, w.key)
 			}
 		}
 	}
-	for _, id := range ids { // so that the check at the end succeeds
+	for _, id := range ids { // delete the damaged objects, so that the final check succeeds
 		if _, bad := want[id]; bad {
 			if err := st.s.DeleteObjects(t.Context(), []cluster.ObjectID{id}); err != nil {
 				t.Fatal(err)
@@ -213,7 +219,7 @@ func TestScrubTogether(t *testing.T) {
 	}
 	perMiB := float64(counted.calls.Load()) * (1 << 20) / float64(r.Bytes)
 	t.Logf("%d calls for %d objects: %.1f for each MiB", counted.calls.Load(), r.Objects, perMiB)
-	if perMiB > 20 { // it was 2048
+	if perMiB > 20 { // separate reads of each payload and header would make 2048
 		t.Errorf("%.1f calls for each MiB", perMiB)
 	}
 }

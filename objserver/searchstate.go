@@ -12,12 +12,12 @@ import (
 
 // searchState says how far the searches for orphans have come. It is stored when a search is
 // complete. So after a restart the next search continues there, and a search that was interrupted
-// begins again. An object that arrives later although its id is older took longer than OrphanAge to
-// upload. Only a search of all objects examines it.
+// begins again. An upload that takes longer than OrphanAge can create an object with an id below
+// through. Only a search of all objects examines such an object.
 type searchState struct {
 	through cluster.ObjectID // every object up to this one was examined
 	full    time.Time        // when the last search of all objects began; zero: never
-	names   uint64           // result of nameIndexes at that time
+	names   uint64           // the result of nameIndexes when the last search of all objects began
 }
 
 const (
@@ -63,7 +63,7 @@ func (s *Server) loadSearchState() (st searchState, err error) {
 
 func (s *Server) saveSearchState(ctx context.Context, st searchState) error {
 	return s.store.Update(context.WithoutCancel(ctx), func(tx *store.Tx) error {
-		tx.Frees() // the search frees space
+		tx.Frees() // accept this batch on a full disk, because the search serves to free space
 		tx.Put(searchKey, st.encode())
 		return nil
 	})

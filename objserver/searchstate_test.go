@@ -33,8 +33,8 @@ func (c *counting) UnknownLinks(ctx context.Context, server cluster.ServiceID, i
 	return c.NameServer.UnknownLinks(ctx, server, ids)
 }
 
-// nextMillisecond returns in the next millisecond. The ids of new objects are then greater than the
-// ids of existing ones, as they are when an object is old enough for a search.
+// nextMillisecond waits until the next millisecond has begun. The ids of new objects are then
+// greater than the ids of existing ones, as they are when an object is old enough for a search.
 func nextMillisecond() {
 	for now := time.Now().UnixMilli(); time.Now().UnixMilli() == now; {
 		runtime.Gosched()
@@ -58,7 +58,8 @@ func TestRegularSearch(t *testing.T) {
 			st.upload(first+i, fmt.Sprint("k", first+i))
 		}
 	}
-	// search expects the number of objects that it examines, lists and asks about.
+	// search runs a regular search. It checks how many objects the search examines, the name
+	// servers list, the name servers are asked about, and the search puts into the trash.
 	search := func(s *Server, examined int64, listed, asked int, trashed int64) {
 		t.Helper()
 		for _, c := range names {
@@ -66,26 +67,30 @@ func TestRegularSearch(t *testing.T) {
 			c.asked = 0
 		}
 		r, err := s.freeOrphans(t.Context(), false)
-		l := names[0].listed + names[1].listed
-		a := names[0].asked + names[1].asked
-		if err != nil || r.Examined != examined || r.Trashed != trashed || l != listed || a != asked {
-			t.Errorf("%+v, %d listed, asked about %d, %v; want %d, %d, %d", r, l, a, err, examined, listed, asked)
+		gotListed := names[0].listed + names[1].listed
+		gotAsked := names[0].asked + names[1].asked
+		if err != nil || r.Examined != examined || r.Trashed != trashed || gotListed != listed || gotAsked != asked {
+			t.Errorf("%+v, %d listed, asked about %d, %v; want %d, %d, %d",
+				r, gotListed, gotAsked, err, examined, listed, asked)
 		}
 	}
 	upload(0, 100)
-	search(st.s, 100, 100, 0, 0) // the first one
+	search(st.s, 100, 100, 0, 0) // the first search examines all objects
 	search(st.s, 0, 0, 0, 0)
 	upload(100, 20)
 	create(t, st.s, content(1, 10))
 	search(st.s, 21, 20, 2, 1) // each name server is asked about the orphan
 	search(st.s, 0, 0, 0, 0)
 
+	// After a restart, the search continues where the last one has ended.
 	upload(200, 5)
 	opts := orphanOptions(st.fs.CrashClone(memfs.Nothing), 2)
 	opts.Names = st.s.opts.Names
 	opts.TrashFor = time.Hour
 	s := openChecked(t, opts)
 	search(s, 5, 5, 0, 0)
+
+	// After fullSearchEvery, the search examines all objects again.
 	last, err := s.loadSearchState()
 	if err != nil {
 		t.Fatal(err)

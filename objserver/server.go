@@ -41,19 +41,19 @@ type Options struct {
 	// which is also the maximum; negative = none.
 	SmallBytes  int64
 	BufferBytes int64      // total size of the 1 MiB buffers. 0 = 48 MiB
-	ReadCache   *ReadCache // for large objects. nil = none
+	ReadCache   *ReadCache // the cache for large objects. nil = none
 
-	SegmentBytes, LogBytes, MemtableBytes, CacheBytes int64         // of the store. 0 = its defaults
+	SegmentBytes, LogBytes, MemtableBytes, CacheBytes int64         // sizes for the store; 0 = its defaults
 	StallFor                                          time.Duration // see store.Options
 
-	JanitorEvery time.Duration // between two rounds of the janitor. 0 = 2 s; negative = only Collect does rounds
+	JanitorEvery time.Duration // the janitor's interval. 0 = 2 s; negative = only Collect does rounds
 	Logger       *slog.Logger  // nil = slog.Default
 
 	// Names returns the name servers of the volume. They are asked which objects are orphans, and
 	// which names damaged objects have. nil disables both.
 	Names       func() ([]cluster.NameServer, error)
 	OrphanAge   time.Duration // younger objects are never orphans. Must be longer than any guard lasts. 0 = 48 h
-	OrphanEvery time.Duration // between two searches for orphans. 0 = 24 h; negative = only FreeOrphans searches
+	OrphanEvery time.Duration // interval of orphan searches. 0 = 24 h; negative = only FreeOrphans searches
 	TrashFor    time.Duration // how long orphans stay in the trash. 0 = 7 days; negative = not at all
 
 	// Tally receives the result of a search for orphans, and returns the sum of the latest results
@@ -66,7 +66,7 @@ type Options struct {
 
 	ScrubRate  int64         // bytes per second that the scrub reads. 0 = 8 MiB
 	ScrubReads int64         // reads per second of the scrub. 0 = 100
-	ScrubEvery time.Duration // from one scrub to the next. 0 = 24 h; negative = only ScrubObjects scrubs
+	ScrubEvery time.Duration // the interval of scrubs. 0 = 24 h; negative = only ScrubObjects scrubs
 	// ScrubFound is called for each damaged object that a regular scrub finds, and ScrubEnded at
 	// the end of the scrub. whole says that it has read all objects. Both may be nil.
 	ScrubFound func(Damage)
@@ -136,11 +136,11 @@ type Server struct {
 	janitor   janitor
 
 	orphansMu      chan struct{} // lock, capacity 1: held during a search for orphans
-	uncountedSince time.Time     // when searches began to wait for other servers. Only their job uses it.
+	uncountedSince time.Time     // since when searches wait for the counts of other servers; only orphanJob uses it
 	emptyRequested chan struct{} // capacity 1: an administrator wants the trash to be emptied
 	outOfSpace     chan struct{} // capacity 1: a write found the file system full
-	wakeOrphans    chan struct{} // capacity 1: one of these two has a request
-	trashed        atomic.Int64  // objects in the trash. Never too small while a transaction runs.
+	wakeOrphans    chan struct{} // capacity 1: emptyRequested or outOfSpace has a request
+	trashed        atomic.Int64  // objects in the trash; may be too large during a transaction, never too small
 	trashedBytes   atomic.Int64
 
 	located            atomic.Int64 // ranges that Locate and Pin have pinned
@@ -198,7 +198,8 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 	return s, nil
 }
 
-// maxCalls is more than can ever run at the same time.
+// maxCalls is the capacity of the semaphore Server.calls. It is more calls than can ever run at the
+// same time.
 const maxCalls = 1 << 40
 
 // newServer returns a server without store and pools.
@@ -285,7 +286,8 @@ func (s *Server) openPools(ctx context.Context) error {
 	opts := s.poolOptions()
 	opts.LastUnlinked = func(k pools.Pool) uint32 { return lastUnlinked[k] }
 	var err error
-	// Only an administrator changes this, while the service is stopped.
+	// It is enough to read KeepsOld once. Only an administrator changes it, while the service is
+	// stopped.
 	opts.KeepOld, err = store.KeepsOld(s.opts.FS, s.opts.Dir)
 	if err != nil {
 		return err
@@ -352,7 +354,8 @@ func (s *Server) leave() { s.calls.Release(1) }
 func (s *Server) Close(ctx context.Context) error {
 	s.stop()
 	s.store.StopWaiting()
-	if !s.calls.TryAcquire(maxCalls) { // Acquire would fail after the end of ctx, even without calls
+	// Try without ctx first. Acquire fails if ctx has ended, even if no call is running.
+	if !s.calls.TryAcquire(maxCalls) {
 		if err := s.calls.Acquire(ctx, maxCalls); err != nil {
 			return err
 		}
@@ -370,18 +373,19 @@ func (s *Server) Close(ctx context.Context) error {
 	return errors.Join(failed, s.pools.Close())
 }
 
-// jobsEndWithin is how long PrepareClose waits for the background jobs. A job may wait for a call
-// that goes on, or for room on a full disk. Only Close ends that.
+// jobsEndWithin is how long PrepareClose waits for the background jobs to stop. A job may be
+// blocked by a running call, or wait for room on a full disk, and only Close interrupts that.
 const jobsEndWithin = time.Second
 
 // PrepareClose does the slow part of Close while requests go on. It ends the background jobs, and
 // makes the last checkpoint: see store.PrepareClose.
 func (s *Server) PrepareClose(ctx context.Context) error {
+	// This goroutine may outlive the call. Close waits for the jobs too.
 	ending, ended := context.WithTimeout(ctx, jobsEndWithin)
 	go func() {
 		defer ended()
 		s.jobs.Stop()
-	}() // Close waits for the jobs too
+	}()
 	<-ending.Done()
 	return s.store.PrepareClose(ctx)
 }

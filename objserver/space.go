@@ -15,9 +15,12 @@ import (
 
 var _ cluster.ObjectSpacer = (*Server)(nil)
 
-// space is the part of a Server that knows where its space is.
+// space is the state with which a Server accounts for its disk space.
 type space struct {
-	shared   tally.Tally[int64] // the sizes of all clones, less the blocks that deleted origins keep for them
+	// shared is the space that clones save: the sizes of all clones, less the blocks that deleted
+	// origins keep for them.
+	shared tally.Tally[int64]
+
 	files    du.Meter
 	arriving atomic.Int64 // bytes that running calls of createLarge have written
 }
@@ -63,15 +66,19 @@ func (s *Server) ObjectSpace(ctx context.Context, garbage []cluster.ObjectID) (c
 	r.Shared = shared
 	r.Garbage = deleted
 	r.MoreGarbage = more
-	// The end of a block may never have been written.
+	// Spare cannot exceed what the files have beyond the other figures. The sum over the free
+	// blocks can, because the end of a block may never have been written.
 	r.Spare = max(0, min(r.Spare, r.Files.Bytes-r.Live-r.Arriving-r.Holes))
-	pinned := s.pools.Stats().PinnedBytes // du does not show them, but df does
+
+	// Some holes may keep their space in the file system. du does not show that space, but df does.
+	pinned := s.pools.Stats().PinnedBytes
 	r.Files.Bytes += pinned
 	r.Spare += pinned
 	return r, nil
 }
 
-// blockSpace returns the figures that are in memory. sparse says that du leaves out holes.
+// blockSpace returns the figures that the server knows without any I/O. sparse says that the
+// measured size of the files leaves out holes.
 func (s *Server) blockSpace(sparse bool) cluster.ObjectSpace {
 	blocks := s.pools.Stats()
 	r := cluster.ObjectSpace{Live: s.liveBytes.Load(), Arriving: s.space.arriving.Load(),
@@ -82,8 +89,8 @@ func (s *Server) blockSpace(sparse bool) cluster.ObjectSpace {
 	return r
 }
 
-// sizeOfAll adds up the sizes of the objects that exist. more says that ctx has ended before that
-// was done.
+// sizeOfAll adds up the sizes of the objects that exist. more says that ctx has ended before all
+// objects were looked up, so size is too small.
 func (s *Server) sizeOfAll(ctx context.Context, ids []cluster.ObjectID) (size int64, more bool, err error) {
 	ids = slices.Compact(slices.SortedFunc(slices.Values(ids), compareIDs))
 	err = s.viewAsCall(func(sn *store.Snapshot) error {
@@ -105,15 +112,17 @@ func (s *Server) sizeOfAll(ctx context.Context, ids []cluster.ObjectID) (size in
 	return size, more, err
 }
 
-// countShared counts space.shared. It reads only the records of clones and their origins.
+// countShared computes the value of space.shared from a snapshot. It reads only the records of
+// clones and their origins.
 func (s *Server) countShared(sn *store.Snapshot) (shared int64, err error) {
 	it := sn.Iter([]byte{prefixClone}, []byte{prefixClone + 1})
 	defer it.Close()
 	for it.Next() && s.closing.Err() == nil {
 		k := it.Key()
-		if len(k) != clonesKeyBytes && len(k) != cloneKeyBytes { // Check reports it
+		if len(k) != clonesKeyBytes && len(k) != cloneKeyBytes { // skip an invalid key, which Check reports
 			continue
 		}
+		// The key ends with the id of the origin, or of one of its clones.
 		o, _, err := loadRecord(sn, cluster.ObjectID(k[len(k)-len(cluster.ObjectID{}):]))
 		if err != nil {
 			return 0, err
@@ -140,7 +149,7 @@ func (s *Server) countShared(sn *store.Snapshot) (shared int64, err error) {
 	return shared, s.closing.Err()
 }
 
-// viewAsCall is store.View as a call, for which Close waits.
+// viewAsCall runs store.View between enter and leave, so that Close waits for it.
 func (s *Server) viewAsCall(fn func(*store.Snapshot) error) error {
 	if err := s.enter(); err != nil {
 		return err

@@ -17,7 +17,8 @@ import (
 	"ostor/pools"
 )
 
-// callCounter counts all calls of a mount, except Close.
+// callCounter counts all calls of a mount, except Close. It can also imitate mounts that lack
+// holes, or hide them.
 type callCounter struct {
 	fsbackend.FS
 	calls   atomic.Int64
@@ -105,7 +106,8 @@ func (f *countedFile) PunchHole(off, length int64) error {
 	return f.File.PunchHole(off, length)
 }
 
-// spaceOptions returns options for pool files as users have them, without checkpoints of their own.
+// spaceOptions returns options with the default layout of pool files, and a log so large that no
+// checkpoint begins by itself.
 func spaceOptions(fs fsbackend.FS, generation uint64) Options {
 	opts := testOptions(fs, &fake.Owner{Gen: generation})
 	opts.Geometry = nil
@@ -161,7 +163,7 @@ func TestMoveTogether(t *testing.T) {
 		moved := s.Stats().Moved
 		holes := s.Stats().Pools.PunchedRegions
 		calls := counted.calls.Load() - holes
-		if holes > int64(len(left))/2 { // three of four objects follow a gap
+		if holes > int64(len(left))/2 { // holes alone would be about three for every four remaining objects
 			t.Errorf("killed %v: %d holes, although most objects are moved", killed, holes)
 		}
 		t.Logf("killed %v: %d objects moved with %d syncs and %d calls", killed, moved, syncs.Load(), calls)
@@ -172,7 +174,7 @@ func TestMoveTogether(t *testing.T) {
 			wantBytes(t, s, id, content(n, 1000))
 		}
 		check(t, s)
-		if err := s.Checkpoint(t.Context()); err != nil { // so that the store has nothing to do, either
+		if err := s.Checkpoint(t.Context()); err != nil { // finish the store's work, so that it makes no calls either
 			t.Fatal(err)
 		}
 		for range idleRounds + 1 {
@@ -195,8 +197,8 @@ func TestMoveTogether(t *testing.T) {
 	}
 }
 
-// TestSpaceAfterKill deletes every third object, and kills the server. The next one must give their
-// space back, although it may not write to the files. It may not copy large objects for that.
+// TestSpaceAfterKill deletes every third object, and kills the server. The next server must give
+// their space back, although it may not write to the files. It may not copy large objects for that.
 func TestSpaceAfterKill(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "one goroutine writes 100 MiB")
@@ -206,7 +208,7 @@ func TestSpaceAfterKill(t *testing.T) {
 	}{{3000, 3000, true}, {64 << 10, 512, false}, {8 << 20, 8, false}} {
 		options := func(fs *memfs.FS, generation uint64) Options {
 			opts := spaceOptions(fs, generation)
-			opts.Geometry = func(k pools.Pool) pools.Geometry { // full files
+			opts.Geometry = func(k pools.Pool) pools.Geometry { // small files, which the objects fill
 				g := pools.DefaultGeometry(k)
 				g.Regions = 1
 				return g
@@ -233,14 +235,10 @@ func TestSpaceAfterKill(t *testing.T) {
 		got := before - poolBytes(t, fs)
 		t.Logf("objects of %d bytes: %d bytes were deleted, %d came back, %d objects moved", tc.size, freed, got,
 			s.Stats().Moved)
-		if got < freed*8/10 || !tc.copies && s.Stats().Moved > 0 {
-			t.Errorf(
-				"objects of %d bytes: %d bytes were deleted, but %d came back, and %d objects moved",
-				tc.size,
-				freed,
-				got,
-				s.Stats().Moved,
-			)
+		copiedInVain := !tc.copies && s.Stats().Moved > 0
+		if got < freed*8/10 || copiedInVain {
+			t.Errorf("objects of %d bytes: %d bytes were deleted, but %d came back, and %d objects moved",
+				tc.size, freed, got, s.Stats().Moved)
 		}
 	}
 }
@@ -285,7 +283,7 @@ func poolBytes(t testing.TB, fs fsbackend.FS) (n int64) {
 		t.Fatal(err)
 	}
 	for _, g := range generations {
-		files, _ := fs.List(gen + "/" + g) // fails for claims
+		files, _ := fs.List(gen + "/" + g) // this fails for claim files, which are not directories
 		for _, name := range files {
 			if info, err := fs.Stat(gen + "/" + g + "/" + name); err == nil && strings.HasPrefix(name, "pool-") {
 				n += info.Alloc

@@ -19,15 +19,18 @@ import (
 //
 // So they share no measurement. A mount can have slow writes and fast reads.
 
-// writeGauge tells from the last writes of a server whether its mount is slow. One write that a
+// writeGauge estimates from the last writes of a server whether its mount is slow. One write that a
 // busy processor has delayed does not change the answer.
 type writeGauge struct {
-	level atomic.Int32 // 0 to twice slowLevel. A lost update does no harm.
+	// level rises with each slow write and falls with each fast one, between 0 and twice slowLevel.
+	// Concurrent updates may get lost, which does no harm.
+	level atomic.Int32
 }
 
 const (
-	// slowWrite is the time from which writes go on in other goroutines. The buffers before the
-	// server cover faster ones.
+	// A write that takes slowWrite or longer counts as slow, and on a slow mount uploads write in
+	// other goroutines. During a faster write, the buffers between client and server keep
+	// receiving.
 	slowWrite = time.Millisecond
 	slowLevel = 2
 )
@@ -42,20 +45,22 @@ func (g *writeGauge) observe(took time.Duration) {
 	}
 }
 
-// stripeGauge tells whether to stripe new objects.
+// stripeGauge decides whether to stripe new objects.
 type stripeGauge struct {
-	mayPay bool // the files of the mount take one write at a time, which waits for its servers
+	mayPay bool // a file on this mount takes one write at a time, and each write is a round trip
 	slow   atomic.Bool
 	noRoom verdict
 }
 
-// stripeWait is the time of a write from which stripes save more than their syncs cost.
+// If a write takes stripeWait or longer, stripes save more time than their additional syncs cost.
 const stripeWait = 2 * time.Millisecond
 
+// pay reports whether stripes pay off now.
 func (g *stripeGauge) pay() bool { return g.slow.Load() && !g.noRoom.holds() }
 
-// foundNoRoom lets the next uploads try the other kind of blocks. On a full file system, only the
-// blocks of deleted objects are free.
+// foundNoRoom notes that an upload has found the file system full. If that upload was striped, the
+// next ones are not, and vice versa. On a full file system only the blocks of deleted objects are
+// free, and they may have the other sizes.
 func (g *stripeGauge) foundNoRoom(striped bool) {
 	if striped {
 		g.noRoom.set()
@@ -64,8 +69,9 @@ func (g *stripeGauge) foundNoRoom(striped bool) {
 	}
 }
 
-// observe takes the time of the fastest large write of an upload, or 0. The others may have waited
-// for each other, or for a processor. It reports whether stripes have begun to pay.
+// observe takes the duration of the fastest large write of an upload, or 0 if there was none.
+// Slower writes say little about the mount, because they may have waited for each other or for a
+// processor. observe reports whether stripes have just begun to pay off.
 func (g *stripeGauge) observe(fastest time.Duration) (begun bool) {
 	if !g.mayPay || fastest == 0 {
 		return false
@@ -78,13 +84,14 @@ const (
 	// fastDisk is the rate from which a disk serves repeated reads itself, in bytes per second.
 	// Most SSDs reach it, and no hard disk does.
 	fastDisk = 300 << 20
-	// sampleTime is over how much reading the rate is measured. Even a fast disk has short stalls.
+	// sampleTime is the reading time over which the rate is averaged. It must not be short, because
+	// even a fast disk has short stalls.
 	sampleTime = time.Second
 )
 
-// mountSpeed tells whether to read a piece again costs less than to keep it in the page cache. That
-// is so only for a fast local disk: a direct read takes less processor time than a copy out of the
-// page cache, but a network and its servers take more.
+// mountSpeed decides whether reading a piece again with direct I/O costs less than keeping it in
+// the page cache. That is so only for a fast local disk. There a direct read takes less CPU time
+// than a copy out of the page cache, but a network and its servers take more.
 type mountSpeed struct {
 	local        bool
 	queuesWrites bool         // a file takes one write or sync at a time
@@ -93,10 +100,10 @@ type mountSpeed struct {
 	slow         verdict
 
 	mu      sync.Mutex
-	running int           // direct reads
-	since   time.Time     // from when their time is not in busy yet
-	busy    time.Duration // in which at least one was running
-	bytes   int           // that were read in that time
+	running int           // the number of direct reads under way
+	since   time.Time     // the moment up to which busy has been updated
+	busy    time.Duration // the time in this sample during which a direct read was running
+	bytes   int           // the bytes that direct reads have read in this sample
 }
 
 func speedOf(fs fsbackend.FS) *mountSpeed {
@@ -109,8 +116,9 @@ func speedOf(fs fsbackend.FS) *mountSpeed {
 
 func (m *mountSpeed) isFast() bool { return m.local && !m.slow.holds() }
 
-// latency returns how much of the time of a read could be hidden by reading ahead. On a local disk
-// the rest was spent in the queue behind other transfers, and more reads only make that longer.
+// latency returns how much of the duration of a read could be hidden by reading ahead. On a local
+// disk, a read spends the rest of its time in the queue behind other transfers, and reading ahead
+// would only make that queue longer.
 func (m *mountSpeed) latency(took time.Duration) time.Duration {
 	if !m.local {
 		return took
@@ -118,7 +126,7 @@ func (m *mountSpeed) latency(took time.Duration) time.Duration {
 	return took / time.Duration(max(1, m.transfers.Load()))
 }
 
-// begin and end enclose a direct read.
+// begin notes the start of a direct read. The caller must call end when the read has ended.
 func (m *mountSpeed) begin(now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -128,6 +136,8 @@ func (m *mountSpeed) begin(now time.Time) {
 	}
 }
 
+// end notes the end of a direct read. After each sampleTime of reading, it checks whether the disk
+// is slow.
 func (m *mountSpeed) end(bytes int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -146,8 +156,8 @@ func (m *mountSpeed) end(bytes int) {
 	m.bytes = 0
 }
 
-// verdict is a finding against stripes or direct reads. While it holds they are not used, so
-// nothing could show that they work again. Therefore it expires.
+// verdict is a flag that turns stripes or direct reads off. It expires after verdictLasts.
+// Otherwise they would stay off for ever, because only using them can show that they work again.
 type verdict struct {
 	until atomic.Pointer[time.Time]
 }

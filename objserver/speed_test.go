@@ -33,11 +33,11 @@ func (f directFile) ReadDirectAt(p []byte, off int64) (int, error) {
 	return f.ReadAt(p, off)
 }
 
-// TestDirectReads: the first read of large pieces passes the page cache by. Later ones do that only
-// on a fast disk.
+// TestDirectReads checks that the first read of large pieces bypasses the page cache. Later reads
+// do that only on a fast disk.
 func TestDirectReads(t *testing.T) {
 	t.Parallel()
-	const size = 4<<20 + 700_001 // ends with a block of 512 KiB and two small ones
+	const size = 4<<20 + 700_001 // the object ends with a block of 512 KiB and two small blocks
 	for name, c := range map[string]struct {
 		local       bool
 		delay       time.Duration
@@ -56,7 +56,9 @@ func TestDirectReads(t *testing.T) {
 			wantBytes(t, s, id, data)
 			first := fs.bytes.Swap(0)
 			wantBytes(t, s, id, data)
-			if second := fs.bytes.Swap(0); first != 4<<20+512<<10 || (second == first) != c.directAgain {
+			second := fs.bytes.Swap(0)
+			directAgain := second == first
+			if first != 4<<20+512<<10 || directAgain != c.directAgain {
 				t.Errorf("%s: %d bytes were read directly, and then %d", name, first, second)
 			}
 			time.Sleep(verdictLasts)

@@ -8,7 +8,7 @@ import (
 	"ostor/pools"
 )
 
-// counters counts since Open. Stats describes them.
+// counters has the counts of events since Open. The fields of Stats describe them.
 type counters struct {
 	creates, reads, deletes atomic.Int64
 	clones                  atomic.Int64
@@ -30,7 +30,7 @@ type Stats struct {
 	Allocated int64 // size of the blocks that are in use or reserved
 	Pinned    int   // objects that are being read
 
-	Creates, Reads, Deletes int64 // successful ones. Deletes of missing objects do not count.
+	Creates, Reads, Deletes int64 // successful operations; deletes of missing objects do not count
 	Clones                  int64 // created clones, which share the blocks of another object
 	CreatedBytes, ReadBytes int64
 	CachedBytes             int64 // part of ReadBytes that came from the read cache
@@ -38,7 +38,7 @@ type Stats struct {
 	Moved                   int64 // objects that the janitor moved to other blocks
 	EmptiedRegions          int64 // regions that the janitor emptied
 	Corrupt                 int64 // reads that failed because of damage
-	Repaired                int64 // objects
+	Repaired                int64 // objects that were repaired
 
 	OrphanPasses    int64 // completed searches for orphans
 	OrphansExamined int64 // objects that the name servers were asked about

@@ -12,8 +12,8 @@ import (
 //
 // An object may be deleted after the checkpoint began, and another object may get its blocks. So
 // sweep first defers frees. Then it looks up each object in the newest durable state. It skips
-// objects that do not exist any more. The blocks of the others stay their own until the sweep ends,
-// even if the objects are deleted meanwhile.
+// objects that do not exist any more. The blocks of the other objects are not reused until the
+// sweep ends, even if these objects are deleted meanwhile.
 func (s *Server) sweep(ctx context.Context, _ uint64, entries iter.Seq2[[]byte, []byte]) error {
 	select {
 	case <-s.poolsReady:
@@ -56,7 +56,8 @@ func (s *Server) sweep(ctx context.Context, _ uint64, entries iter.Seq2[[]byte, 
 			if e.Addr.Generation != generation {
 				break // The janitor has moved the object, with its payload.
 			}
-			data, header := payload[e.Offset:e.Offset+e.Length], expectedHeader(&objectRecord{id: id, head: h}, part, e)
+			data := payload[e.Offset : e.Offset+e.Length]
+			header := expectedHeader(&objectRecord{id: id, head: h}, part, e)
 			items = append(items, pools.Payload{
 				Data: data, BlockHeader: pools.BlockHeader{Addr: e.Addr, Header: header},
 			})

@@ -12,7 +12,8 @@ import (
 )
 
 // TestDeleteDuringSweep stops a sweep before its first write. Then it deletes the objects that the
-// sweep is about to write, and creates others that need the same blocks.
+// sweep is about to write, and creates others that need blocks of the same size. The sweep must not
+// overwrite the new objects.
 func TestDeleteDuringSweep(t *testing.T) {
 	t.Parallel()
 	fs := &gateFS{FS: newFS(t)}
@@ -24,7 +25,7 @@ func TestDeleteDuringSweep(t *testing.T) {
 	for i := range 16 {
 		ids = append(ids, create(t, s, content(i, 4096)))
 	}
-	// Only the sweep writes 16 blocks at once to the pool of 4 KiB blocks.
+	// Block the sweep at its first write of payloads, which is longer than 16 headers.
 	entered := make(chan struct{})
 	leave := make(chan struct{})
 	fs.onWrite.Store(func(name string, n int) {

@@ -32,8 +32,8 @@ const (
 	trashBytes    = 18
 
 	trashChunk = 256              // objects per transaction
-	roomBytes  = 1 << 30          // payload deleted when a write found the file system full
-	roomEvery  = 10 * time.Second // shortest time between two such deletions
+	roomBytes  = 1 << 30          // how much makeRoom deletes from the trash when the file system is full
+	roomEvery  = 10 * time.Second // the shortest pause after serveTrash has called makeRoom
 )
 
 func appendTrashKey(b []byte, id cluster.ObjectID) []byte {
@@ -57,8 +57,9 @@ func decodeTrashed(k, v []byte) (t cluster.TrashedObject, err error) {
 	if len(k) != trashKeyBytes || k[0] != prefixTrash || len(v) != trashBytes || v[0] != trashVersion {
 		return t, fault.Undecodable(fmt.Sprintf("the trash record with key %x", k), v, trashVersion)
 	}
-	t.Object, t.State, t.Size = cluster.ObjectID(k[1:]), cluster.TrashState(v[1]),
-		int64(binary.LittleEndian.Uint64(v[10:]))
+	t.Object = cluster.ObjectID(k[1:])
+	t.State = cluster.TrashState(v[1])
+	t.Size = int64(binary.LittleEndian.Uint64(v[10:]))
 	if t.State < cluster.TrashFound || t.State > cluster.TrashKept {
 		return t, fault.New(fault.Corrupt, "trash record with key %x has the invalid state %d", k, t.State)
 	}
@@ -123,23 +124,27 @@ func (s *Server) putInTrash(ctx context.Context, list []cluster.TrashedObject) (
 		// s.trashed must grow before the transaction ends, because isTrashed relies on it.
 		var added, addedBytes, done int64
 		err := s.store.Update(context.WithoutCancel(ctx), func(tx *store.Tx) error {
-			s.trashed.Add(-added) // of an earlier run
+			// The store may run this function several times. Undo the counts of an earlier run.
+			s.trashed.Add(-added)
 			s.trashedBytes.Add(-addedBytes)
 			added = 0
 			addedBytes = 0
 			done = 0
-			tx.Frees() // these objects will be deleted later
+			tx.Frees() // accept this batch on a full disk, because it leads to deletions
 			for _, t := range chunk {
-				if _, _, ok, err := loadExisting(tx, t.Object); err != nil || !ok {
-					if err != nil {
-						return err
-					}
+				_, _, exists, err := loadExisting(tx, t.Object)
+				if err != nil {
+					return err
+				}
+				if !exists {
 					continue
 				}
 				key := appendTrashKey(nil, t.Object)
-				if _, ok, err := tx.Get(key); err != nil {
+				_, inTrash, err := tx.Get(key)
+				if err != nil {
 					return err
-				} else if !ok {
+				}
+				if !inTrash {
 					added++
 					addedBytes += t.Size
 					s.trashed.Add(1)
@@ -163,7 +168,8 @@ func (s *Server) putInTrash(ctx context.Context, list []cluster.TrashedObject) (
 	return n, nil
 }
 
-// removeFromTrash removes the trash records of objects, except of restored ones.
+// removeFromTrash removes the trash records of objects. It keeps the records of objects that an
+// administrator has restored.
 func (s *Server) removeFromTrash(ctx context.Context, list []cluster.TrashedObject) error {
 	for chunk := range slices.Chunk(list, trashChunk) {
 		var removed, removedBytes int64
@@ -205,7 +211,7 @@ func isDeletable(tx *store.Tx, id cluster.ObjectID) (bool, error) {
 
 // isTrashed reports whether an object has a trash record.
 func (s *Server) isTrashed(tx *store.Tx, id cluster.ObjectID) (bool, error) {
-	if s.trashed.Load() == 0 { // the usual case
+	if s.trashed.Load() == 0 { // the trash is usually empty, which saves the lookup
 		return false, nil
 	}
 	_, ok, err := tx.Get(appendTrashKey(nil, id))
@@ -334,15 +340,17 @@ func (s *Server) deleteTrashed(ctx context.Context, enough int64, due func(clust
 	}
 }
 
-// deleteOrphans deletes objects about which the name servers were asked at a time.
+// deleteOrphans deletes a chunk of objects from the trash. asked is when the name servers were
+// asked about them. It fails if their answers have become too old.
 func (s *Server) deleteOrphans(ctx context.Context, chunk []cluster.TrashedObject, asked time.Time,
 	r *OrphanReport) error {
 	ids := make([]cluster.ObjectID, len(chunk))
 	for i, t := range chunk {
 		ids[i] = t.Object
 	}
-	// The transaction looks at the age, because it may have waited for the lease for any time. It
-	// uses both clocks, because the monotonic one stands still while a machine sleeps.
+	// Check the age of the answers within the transaction, which may have waited for the lease for
+	// any length of time. Use both the monotonic and the wall clock, because the monotonic clock
+	// stops while a machine is suspended.
 	mayDelete := func(tx *store.Tx, id cluster.ObjectID) (bool, error) {
 		if max(time.Since(asked), time.Since(asked.Round(0))) > answerMaxAge {
 			return false, fault.New(fault.Unavailable,

@@ -26,7 +26,8 @@ func (forgetful) ListLinks(context.Context, cluster.ServiceID, cluster.ObjectID,
 	return cluster.LinkPage{}, nil
 }
 
-// TestUnfinishedSearch checks which causes are a failure of the job, and when it tries again.
+// TestUnfinishedSearch checks which errors of a search count as a failure of the job, and when the
+// job tries again.
 func TestUnfinishedSearch(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -135,13 +136,19 @@ func TestTrash(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	wantBytes(t, st.s, id, content(100, 5000))
-	if list := st.trash(); len(list) != 1 || list[0].Object != id || list[0].Size != 5000 ||
-		list[0].State != cluster.TrashFound || time.Since(list[0].Since) > time.Hour {
+	list := st.trash()
+	if len(list) != 1 {
+		t.Fatalf("trash: %+v", list)
+	}
+	got := list[0]
+	if got.Object != id || got.Size != 5000 || got.State != cluster.TrashFound || time.Since(got.Since) > time.Hour {
 		t.Errorf("trash: %+v", list)
 	}
 	if c, fresh, err := st.s.CountOrphans(t.Context()); err != nil || c.Unknown != 1 || fresh != 0 {
 		t.Errorf("counted %+v, %d, %v", c, fresh, err)
 	}
+
+	// Restart the server after a crash.
 	opts := orphanOptions(st.fs.CrashClone(memfs.Nothing), 2)
 	opts.Names = st.s.opts.Names
 	opts.TrashFor = time.Hour
@@ -173,7 +180,7 @@ func TestTrashKnownAgain(t *testing.T) {
 			t.Fatalf("%+v", r)
 		}
 		st.s.opts.BelieveOrphans = false
-		// Orphans that an administrator has confirmed do not count.
+		// Orphans that an administrator has confirmed do not count as too many.
 		if r := st.free(); r != (OrphanReport{Examined: 31}) {
 			t.Errorf("%+v", r)
 		}
@@ -182,8 +189,16 @@ func TestTrashKnownAgain(t *testing.T) {
 			st.s.opts.TrashFor = -1
 		}
 		r := st.free()
-		if list := st.trash(); r.Returned != 30 || st.s.Stats().Objects != 31-r.Freed || over != (r.Freed == 1) ||
-			over != (len(list) == 0) || exists(t, st.s, id) == over {
+		if r.Returned != 30 || st.s.Stats().Objects != 31-r.Freed {
+			t.Errorf("time over %v: %+v, and %d objects remain", over, r, st.s.Stats().Objects)
+		}
+
+		// The real orphan must be deleted if its time is over, and otherwise stay in the trash.
+		list := st.trash()
+		freed := r.Freed == 1
+		emptied := len(list) == 0
+		deleted := !exists(t, st.s, id)
+		if freed != over || emptied != over || deleted != over {
 			t.Errorf("time over %v: %+v, %+v", over, r, list)
 		}
 	}
@@ -217,7 +232,8 @@ func TestTrashByHand(t *testing.T) {
 	}
 }
 
-// restorer is a name server. While it answers, an administrator restores an object.
+// restorer is a name server that calls restore before UnknownLinks returns. Tests use that to
+// change something between the answer and the deletion.
 type restorer struct {
 	cluster.NameServer
 	restore func()
@@ -246,9 +262,11 @@ func TestTrashRestoredLate(t *testing.T) {
 	st.s.orphansMu <- struct{}{}
 	defer func() { <-st.s.orphansMu }()
 	all := func(cluster.TrashedObject) bool { return true }
-	if err := st.s.deleteTrashed(t.Context(), 0, all, &r); err != nil ||
-		r != (OrphanReport{Freed: 1, FreedBytes: 10}) ||
-		exists(t, st.s, other) || !exists(t, st.s, id) || len(st.trash()) != 1 {
+	err := st.s.deleteTrashed(t.Context(), 0, all, &r)
+	if err != nil || r != (OrphanReport{Freed: 1, FreedBytes: 10}) {
+		t.Errorf("%+v, %v", r, err)
+	}
+	if exists(t, st.s, other) || !exists(t, st.s, id) || len(st.trash()) != 1 {
 		t.Errorf("%+v, %v, trash %+v", r, err, st.trash())
 	}
 }
@@ -259,7 +277,7 @@ func TestTrashEmptiedDuringSearch(t *testing.T) {
 	t.Parallel()
 	st, id := trashSite(t)
 	st.free()
-	st.s.orphansMu <- struct{}{} // as a search does
+	st.s.orphansMu <- struct{}{} // hold the lock, as a running search does
 	defer func() { <-st.s.orphansMu }()
 	ctx, cancel := context.WithCancel(t.Context())
 	rested := make(chan error)
@@ -312,6 +330,8 @@ func TestTrashMakesRoom(t *testing.T) {
 	}
 	fs.SetCapacity(1)
 	defer fs.SetCapacity(0)
+
+	// Upload until the file system has been full, and then until an upload succeeds again.
 	for full, deadline := false, time.Now().Add(time.Minute); ; {
 		if time.Now().After(deadline) {
 			t.Fatal("no object was deleted from the trash")
@@ -334,7 +354,8 @@ func TestTrashMakesRoom(t *testing.T) {
 }
 
 // TestTrashAfterALapse lets a deletion wait for the lease until the name servers have forgotten
-// their answers. They accept a guard for the orphan again, so it must stay.
+// that they called the object unknown. They would then accept a guard for it again, so the object
+// must not be deleted.
 func TestTrashAfterALapse(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -34,7 +34,8 @@ func Dial(ctx context.Context, opts rpc.ClientOptions) (*Client, error) {
 	return &Client{wire.ObjectServer{To: caller{c}}, c}, nil
 }
 
-// caller lets reads of objects end early when their reader is slow.
+// caller makes downloads with DownloadPart, so that they end early with rpc.ErrSlow when their
+// reader is slow.
 type caller struct{ *rpc.Client }
 
 func (c caller) Download(ctx context.Context, op uint16, request []byte, w io.Writer, size int64, reply []byte) (
@@ -45,7 +46,8 @@ func (c caller) Download(ctx context.Context, op uint16, request []byte, w io.Wr
 const (
 	pieceBytes = 128 << 10
 	// steadyBytes is how much a reader that was slow must take without a long pause before it gets
-	// a connection for itself again. The buffers between us and an S3 client hold some MiB.
+	// a connection for itself again. It is well above the few MiB that the buffers between the
+	// gateway and an S3 client hold.
 	steadyBytes = 16 << 20
 	// longPause is how long a reader may take for a piece and still count as steady.
 	longPause = 50 * time.Millisecond
@@ -62,12 +64,14 @@ func (c *Client) ReadObject(ctx context.Context, id cluster.ObjectID, offset, le
 		if !errors.Is(err, rpc.ErrSlow) {
 			return err
 		}
-		offset, length = offset+n, length-n
+		offset += n
+		length -= n
 		n, err = c.readPieces(ctx, id, offset, length, w)
 		if err != nil || n == length {
 			return err
 		}
-		offset, length = offset+n, length-n
+		offset += n
+		length -= n
 	}
 }
 
@@ -80,7 +84,8 @@ func (c *Client) readPieces(ctx context.Context, id cluster.ObjectID, offset, le
 	for steady := int64(0); done < length && steady < steadyBytes; {
 		piece := bytes.NewBuffer(buf[:0])
 		_, err := c.ReadSome(ctx, id, offset+done, min(pieceBytes, length-done), piece)
-		if err != nil && !errors.Is(err, rpc.ErrSlow) { // a busy machine can be slow too
+		// Even a read into memory can be slow on a busy machine. The next piece then continues it.
+		if err != nil && !errors.Is(err, rpc.ErrSlow) {
 			return done, err
 		}
 		begin := time.Now()

@@ -44,7 +44,7 @@ func serve(t testing.TB, srv cluster.ObjectServer, network string, change ...fun
 	}
 	go func() { _ = s.Serve(l) }()
 	o := rpc.ClientOptions{Address: network + ":" + l.Addr().String(), TLS: tls, Service: uint64(id), Generation: 1,
-		DialTimeout: time.Minute} // many readers connect at once, also on a busy machine
+		DialTimeout: time.Minute} // long enough for many simultaneous dials on a busy machine
 	for _, c := range change {
 		c(&o)
 	}
@@ -84,7 +84,7 @@ func TestConformance(t *testing.T) {
 
 var errBody = errors.New("the gateway's client hung up")
 
-// If the body fails in the gateway, the server must store nothing.
+// TestBodyFails checks that the server stores nothing if reading the body fails in the gateway.
 func TestBodyFails(t *testing.T) {
 	t.Parallel()
 	srv := newServer(t)
@@ -95,7 +95,6 @@ func TestBodyFails(t *testing.T) {
 		if _, err := c.CreateObject(t.Context(), oid, 400_000, body); !errors.Is(err, errBody) {
 			t.Errorf("after %d bytes: got %v", n, err)
 		}
-		// The same id again succeeds once the server has seen the end of the first attempt.
 		if _, err := c.StatObject(t.Context(), oid); !errors.Is(err, fault.NotFound) {
 			t.Errorf("after %d bytes: stat says %v", n, err)
 		}
@@ -106,7 +105,8 @@ type failing struct{}
 
 func (failing) Read([]byte) (int, error) { return 0, errBody }
 
-// The client must return an error when the server sends too few or too many bytes.
+// TestWrongLength checks that the client returns an error when the server sends too few or too many
+// bytes.
 func TestWrongLength(t *testing.T) {
 	t.Parallel()
 	c := serve(t, liar{}, "unix")
@@ -117,11 +117,12 @@ func TestWrongLength(t *testing.T) {
 			t.Errorf("asked for %d, it sends 10: got %v and %d bytes", n, err, w.Len())
 		}
 	}
-	if err := c.DeleteObjects(t.Context(), nil); err != nil { // makes no call
+	if err := c.DeleteObjects(t.Context(), nil); err != nil { // an empty list causes no call, on which liar would panic
 		t.Error(err)
 	}
 }
 
+// liar is an object server that sends 10 bytes, whatever was asked for.
 type liar struct{ cluster.ObjectServer }
 
 func (liar) ReadObject(_ context.Context, _ cluster.ObjectID, _, _ int64, w io.Writer) error {
@@ -129,7 +130,7 @@ func (liar) ReadObject(_ context.Context, _ cluster.ObjectID, _, _ int64, w io.W
 	return err
 }
 
-// null reads bodies and sends zeroes.
+// null is an object server that discards bodies and sends zeroes.
 type null struct{ cluster.ObjectServer }
 
 var zeroes [1 << 20]byte
@@ -183,7 +184,7 @@ func BenchmarkSmall(b *testing.B) {
 func TestSlowReaders(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "sends 280 MiB")
-	const conns, readers = 16, 140 // 128 of them keep a connection
+	const conns, readers = 16, 140 // only 128 slow readers may keep their connection
 	c := serve(t, newServer(t), "unix", func(o *rpc.ClientOptions) { o.MaxConns = conns })
 	content := make([]byte, 2<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(content)

@@ -30,7 +30,7 @@ func (s failureReporter) ReadObject(ctx context.Context, id cluster.ObjectID, of
 }
 
 // TestReaderOutlastsTheServer lets a reader pause until the server has given up the call. The
-// reader gets the rest all the same.
+// reader must get the rest all the same.
 func TestReaderOutlastsTheServer(t *testing.T) {
 	t.Parallel()
 	srv := newServer(t)
