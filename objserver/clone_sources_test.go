@@ -12,7 +12,7 @@ import (
 // TestRepairFromAFormerSource repeatedly clones a part of a clone, and deletes the source. The
 // backups have only the first clone. A repair must still find the bytes of the last one.
 func TestRepairFromAFormerSource(t *testing.T) {
-	inClinic(t, func(c *clinic) {
+	withRepairRig(t, func(c *repairRig) {
 		f := c.film()
 		f.delete(f.id)
 		id := f.clip
@@ -26,7 +26,7 @@ func TestRepairFromAFormerSource(t *testing.T) {
 		must.Succeed(c, c.s.Checkpoint(c.Context()))
 		c.flip(f.id, clipFrom-1, clipFrom+1, 300_000, clipTo)
 		wantBytes(c.T, c.s, id, data)
-		c.isWhole(1)
+		c.wantRepaired(1)
 	})
 }
 

@@ -35,30 +35,30 @@ const (
 	gone                 // the delete was acknowledged
 )
 
-// past is what a test knows about one object: its content and its fate.
-type past struct {
+// modelObject is what a test knows about one object: its content and its fate.
+type modelObject struct {
 	seed, size int
 	fate       fate
 	from       int // for a clone, where its bytes begin in the content of seed
 }
 
-func (p past) bytes() []byte { return content(p.seed, p.from+p.size)[p.from:] }
+func (p modelObject) bytes() []byte { return content(p.seed, p.from+p.size)[p.from:] }
 
 // history records which calls were acknowledged. It is safe for concurrent use.
 type history struct {
 	mu      sync.Mutex
-	objects map[cluster.ObjectID]past
+	objects map[cluster.ObjectID]modelObject
 }
 
-func newHistory() *history { return &history{objects: map[cluster.ObjectID]past{}} }
+func newHistory() *history { return &history{objects: map[cluster.ObjectID]modelObject{}} }
 
-func (h *history) set(id cluster.ObjectID, p past) {
+func (h *history) set(id cluster.ObjectID, p modelObject) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.objects[id] = p
 }
 
-func (h *history) now() map[cluster.ObjectID]past {
+func (h *history) now() map[cluster.ObjectID]modelObject {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return maps.Clone(h.objects)
@@ -68,13 +68,13 @@ func (h *history) now() map[cluster.ObjectID]past {
 // content of a new object.
 func (h *history) step(s *Server, rng *rand.Rand, n int) error {
 	ctx := context.Background()
-	pick := func() (cluster.ObjectID, past, bool) {
+	pick := func() (cluster.ObjectID, modelObject, bool) {
 		for id, p := range h.now() {
 			if p.fate == live {
 				return id, p, true
 			}
 		}
-		return cluster.ObjectID{}, past{}, false
+		return cluster.ObjectID{}, modelObject{}, false
 	}
 	switch k := rng.IntN(24); {
 	case k >= 20: // clone an object
@@ -102,7 +102,7 @@ func (h *history) step(s *Server, rng *rand.Rand, n int) error {
 		p.fate = live
 		h.set(id, p)
 	case k < 12: // create an object
-		p := past{seed: n, size: 1 + rng.IntN(1<<(1+rng.IntN(18))), fate: creating}
+		p := modelObject{seed: n, size: 1 + rng.IntN(1<<(1+rng.IntN(18))), fate: creating}
 		id := cluster.NewObjectID()
 		h.set(id, p)
 		if _, err := s.CreateObject(ctx, id, int64(p.size), bytes.NewReader(p.bytes())); err != nil {
@@ -143,7 +143,7 @@ func (h *history) step(s *Server, rng *rand.Rand, n int) error {
 }
 
 // verify checks that a server is consistent, and that it has all objects that were acknowledged.
-func verify(t *testing.T, s *Server, objects map[cluster.ObjectID]past, what string) {
+func verify(t *testing.T, s *Server, objects map[cluster.ObjectID]modelObject, what string) {
 	t.Helper()
 	if err := compareObjects(s, objects); err != nil {
 		t.Fatalf("%s: %v", what, err)
@@ -155,7 +155,7 @@ func verify(t *testing.T, s *Server, objects map[cluster.ObjectID]past, what str
 }
 
 // compareObjects returns an error unless each object is as its fate requires.
-func compareObjects(s *Server, objects map[cluster.ObjectID]past) error {
+func compareObjects(s *Server, objects map[cluster.ObjectID]modelObject) error {
 	for id, p := range objects {
 		var b bytes.Buffer
 		err := s.ReadObject(context.Background(), id, 0, int64(p.size), &b)
@@ -191,7 +191,7 @@ func TestCrashEverywhere(t *testing.T) {
 	type crash struct {
 		fs      *memfs.FS
 		earlier *memfs.FS // older state, which the recovering host has in its cache
-		objects map[cluster.ObjectID]past
+		objects map[cluster.ObjectID]modelObject
 		what    string
 	}
 	var (

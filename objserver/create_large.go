@@ -39,7 +39,7 @@ func (s *Server) createLarge(ctx context.Context, id cluster.ObjectID, size int6
 			return s.createMedium(ctx, id, size, body, buf)
 		}
 	}
-	shape := head{Size: size, Striped: size >= minStriped && s.stripes.pay()}
+	shape := head{Size: size, Striped: size >= minStriped && s.stripes.payOff()}
 	split := shape.split()
 	rec := newRecordBuilder(size, false, time.Now(), len(split))
 	rec.head.Striped = shape.Striped

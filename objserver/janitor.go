@@ -28,8 +28,8 @@ const (
 	// of all free blocks. The reserves and logs of a few services need about this much.
 	lowSpaceBytes = 128 << 20
 
-	// An idle janitor checks the free space only once in quietLook rounds.
-	quietLook = 5
+	// An idle janitor checks the free space only once in idleCheckRounds rounds.
+	idleCheckRounds = 5
 
 	// minRest is the shortest pause between two rounds when there is more to do.
 	minRest = 10 * time.Millisecond
@@ -224,7 +224,7 @@ func (s *Server) punchSpare(ctx context.Context) (more bool, _ error) {
 func (s *Server) relieveFullDisk(ctx context.Context, freed int64, idle int) (holes int, err error) {
 	j := &s.janitor
 	nothingToPunch := j.punchedAll && j.punchedAt == freed
-	skipWhileIdle := j.quiet > idle && j.quiet%quietLook != 0
+	skipWhileIdle := j.quiet > idle && j.quiet%idleCheckRounds != 0
 	if nothingToPunch || skipWhileIdle {
 		return 0, nil
 	}

@@ -107,7 +107,7 @@ func (l *lateServer) Work(int) error {
 func (l *lateServer) create(size int) (cluster.ObjectID, error) {
 	l.seeds++
 	id := cluster.NewObjectID()
-	p := past{seed: l.seeds, size: size, fate: creating}
+	p := modelObject{seed: l.seeds, size: size, fate: creating}
 	l.h.set(id, p)
 	if _, err := l.s.CreateObject(l.t.Context(), id, int64(size), bytes.NewReader(p.bytes())); err != nil {
 		return id, err

@@ -30,17 +30,17 @@ func testRandom(t *testing.T, kind holeKind) {
 	generation := uint64(1)
 	s := open(t, testOptions(kind.mount(fs), &fake.Owner{Gen: generation}))
 	clones := 0
-	model := map[cluster.ObjectID]past{}
-	pick := func() (cluster.ObjectID, past, bool) {
+	model := map[cluster.ObjectID]modelObject{}
+	pick := func() (cluster.ObjectID, modelObject, bool) {
 		for id, o := range model {
 			return id, o, true
 		}
-		return cluster.ObjectID{}, past{}, false
+		return cluster.ObjectID{}, modelObject{}, false
 	}
 	for i := range longtest.Size(t, 400, 1200) {
 		switch n := rng.IntN(100); {
 		case n < 30: // create an object
-			o := past{seed: i, size: 1 + rng.IntN(1<<(1+rng.IntN(21)))}
+			o := modelObject{seed: i, size: 1 + rng.IntN(1<<(1+rng.IntN(21)))}
 			model[create(t, s, o.bytes())] = o
 		case n < 45: // clone an object
 			if from, o, ok := pick(); ok {

@@ -239,8 +239,8 @@ func (l *location) findBlocks(
 
 // pin keeps the blocks of an object from being reused, and those of its origin if it is a clone.
 type pin struct {
-	id, origin           cluster.ObjectID
-	readers, ofTheOrigin *readerGroup
+	id, origin             cluster.ObjectID
+	readers, originReaders *readerGroup
 }
 
 // locate pins an object, and finds a range of it. The caller passes the pin to unpin when it has
@@ -252,7 +252,7 @@ func (s *Server) locate(ctx context.Context, loc *location, id cluster.ObjectID,
 	err = s.store.ViewFor(ctx, func(sn *store.Snapshot) error { return loc.find(sn, id, offset, length) })
 	if err == nil && loc.head.Sharing == isClone {
 		p.origin = loc.head.Origin.Object
-		p.ofTheOrigin = s.pins.acquire(p.origin)
+		p.originReaders = s.pins.acquire(p.origin)
 		err = s.store.ViewFor(ctx, func(sn *store.Snapshot) error { return loc.findInOrigin(sn, id, offset, length) })
 	}
 	return p, err
@@ -260,8 +260,8 @@ func (s *Server) locate(ctx context.Context, loc *location, id cluster.ObjectID,
 
 func (s *Server) unpin(p pin) {
 	s.pins.release(p.id, p.readers)
-	if p.ofTheOrigin != nil {
-		s.pins.release(p.origin, p.ofTheOrigin)
+	if p.originReaders != nil {
+		s.pins.release(p.origin, p.originReaders)
 	}
 }
 

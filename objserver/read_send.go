@@ -139,7 +139,7 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 		}
 	}
 	b := *f.buf
-	elsewhere := overlap || ahead || r.timeout > 0
+	inBackground := overlap || ahead || r.timeout > 0
 
 	// Decide whether to read past the page cache, and whether the read cache gets the frame.
 	cache := pools.Cached
@@ -160,7 +160,7 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 		f.frame.memory = r.bufs.detach(f.buf)
 		f.buf = nil
 		f.fills = true
-	} else if cache == pools.Cached && !elsewhere {
+	} else if cache == pools.Cached && !inBackground {
 		b = b[:min(len(b), pieceBytes)]
 	}
 
@@ -178,10 +178,10 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 	if p.inSpan != nil {
 		f.span = p.inSpan.span
 	}
-	if elsewhere {
+	if inBackground {
 		f.running = make(chan readResult, 1)
 		r.reading.begin(p.length)
-		go r.readElsewhere(p, b, f.running)
+		go r.readInBackground(p, b, f.running)
 	} else {
 		f.result = r.readPiece(p, b)
 	}
@@ -247,8 +247,8 @@ func (s source) readPiece(p piece, b []byte) readResult {
 	return readResult{data, took, err}
 }
 
-// readElsewhere is readPiece for a goroutine of its own. It sends the result to done.
-func (s source) readElsewhere(p piece, b []byte, done chan<- readResult) {
+// readInBackground is readPiece for a goroutine of its own. It sends the result to done.
+func (s source) readInBackground(p piece, b []byte, done chan<- readResult) {
 	result := s.readPiece(p, b)
 	s.reading.end(p.length)
 	done <- result

@@ -71,7 +71,7 @@ func flip(t testing.TB, fs *memfs.FS, name string, off int64) {
 }
 
 // wantedOf returns the objects of a history that name servers would refer to.
-func wantedOf(objects map[cluster.ObjectID]past) map[cluster.ObjectID]int64 {
+func wantedOf(objects map[cluster.ObjectID]modelObject) map[cluster.ObjectID]int64 {
 	m := map[cluster.ObjectID]int64{}
 	for id, p := range objects {
 		switch p.fate {
@@ -110,7 +110,7 @@ func usedServer(t testing.TB, fs *memfs.FS, seed uint64, steps int, sizes ...int
 			}
 		}
 		for i, size := range sizes {
-			p := past{seed: int(next)*1_000_000 + steps + i, size: size, fate: live}
+			p := modelObject{seed: int(next)*1_000_000 + steps + i, size: size, fate: live}
 			h.set(create(t, s, p.bytes()), p)
 		}
 		if next < 3 {
@@ -126,7 +126,7 @@ func usedServer(t testing.TB, fs *memfs.FS, seed uint64, steps int, sizes ...int
 		t.Fatal(err)
 	}
 	for i := range 40 { // these payloads stay in the log, because they do not fill a memtable
-		p := past{seed: 9_000_000 + i, size: 1 + rng.IntN(1<<10), fate: live}
+		p := modelObject{seed: 9_000_000 + i, size: 1 + rng.IntN(1<<10), fate: live}
 		h.set(create(t, s, p.bytes()), p)
 	}
 	cleanup.Register(t, func() { _ = s.Close(context.Background()) })

@@ -37,8 +37,8 @@ var (
 	errNotSaved  = fault.New(fault.NotFound, "the backup has other bytes")
 	// These two failures are temporary. An object without a name is garbage, which is deleted soon,
 	// or an upload, which will get its name. A name server that does not answer will come back.
-	errUnnamed   = fault.New(fault.Unavailable, "no backup has it under a name that it has now")
-	errNamesAway = fault.New(fault.Unavailable, "a name server does not answer")
+	errUnnamed          = fault.New(fault.Unavailable, "no backup has it under a name that it has now")
+	errNamesUnreachable = fault.New(fault.Unavailable, "a name server does not answer")
 )
 
 // copies finds the right bytes of one object, on the disk or in the backups. It is not safe for
@@ -51,7 +51,7 @@ type copies struct {
 	// object has no name, because the client may have looked it up just before it lost its name.
 	forRead bool
 
-	shares   []*share // nil until list has been called
+	shares   []*share // nil until listShares has been called
 	complete bool     // shares includes all clones of the object
 	namesErr error    // if set, a name server did not answer, so shares may lack names
 	bytes    int64    // how many bytes the backups have supplied
@@ -127,9 +127,9 @@ func (k *chunk) partOf(s *share) (from, n int) {
 	return int(begin - k.offset), int(end - begin)
 }
 
-// isRight reports whether the guess has the chunk's checksum. If so, it puts the guess into the
-// patch.
-func (k *chunk) isRight() bool {
+// acceptIfRight reports whether the guess has the chunk's checksum. If so, it puts the guess into
+// the patch.
+func (k *chunk) acceptIfRight() bool {
 	data, wrong := verified.Whole(k.guess, k.sum)
 	if wrong == nil {
 		k.patch.Put(k.at, data)
@@ -143,15 +143,15 @@ func (c *copies) fill(ctx context.Context, k *chunk) (failure error) {
 	// The payload of a clone's own block repeats a part of its record, so it needs no backup.
 	if h := &c.record.head; h.Sharing == isClone {
 		copy(k.guess, h.Origin.append(nil))
-		if !k.isRight() {
+		if !k.acceptIfRight() {
 			return errNotSaved
 		}
 		return nil
 	}
-	if err := c.list(ctx); err != nil {
+	if err := c.listShares(ctx); err != nil {
 		return err
 	}
-	if c.serves(k) {
+	if c.servesClones(k) {
 		return nil
 	}
 
@@ -165,21 +165,21 @@ func (c *copies) fill(ctx context.Context, k *chunk) (failure error) {
 				continue
 			}
 			if err := c.fetch(ctx, s, k, anywhere); err != nil {
-				failure = moreHopeful(failure, err)
-			} else if k.isRight() || c.serves(k) {
+				failure = preferTemporary(failure, err)
+			} else if k.acceptIfRight() || c.servesClones(k) {
 				return nil
 			}
 		}
 	}
-	if c.serves(k) { // even a failed fetch may have supplied the missing bytes
+	if c.servesClones(k) { // even a failed fetch may have supplied the missing bytes
 		return nil
 	}
 	return cmp.Or(c.namesErr, failure, errNotSaved)
 }
 
-// serves reports whether the object was deleted, and the patch has all bytes of the chunk that its
-// clones need.
-func (c *copies) serves(k *chunk) bool {
+// servesClones reports whether the object was deleted, and the patch has all bytes of the chunk
+// that its clones need.
+func (c *copies) servesClones(k *chunk) bool {
 	if c.record.head.Sharing != isDeleted || !c.complete {
 		return false
 	}
@@ -191,10 +191,10 @@ func (c *copies) serves(k *chunk) bool {
 	return !slices.ContainsFunc(c.shares, lacksBytes)
 }
 
-// moreHopeful chooses which of two failures to report. It prefers a temporary failure to the answer
-// that the backups lack the bytes. Among temporary failures, it prefers that of a backup to
+// preferTemporary chooses which of two failures to report. It prefers a temporary failure to the
+// answer that the backups lack the bytes. Among temporary failures, it prefers that of a backup to
 // errUnnamed. a may be nil.
-func moreHopeful(a, b error) error {
+func preferTemporary(a, b error) error {
 	if a == nil || isAbsent(a) {
 		return b
 	}
@@ -264,8 +264,8 @@ func (c *copies) find(ctx context.Context, s *share, anywhere bool) error {
 	return s.err
 }
 
-// list sets c.shares and looks up their names, unless it has done so before.
-func (c *copies) list(ctx context.Context) error {
+// listShares sets c.shares and looks up their names, unless it has done so before.
+func (c *copies) listShares(ctx context.Context) error {
 	if c.shares != nil {
 		return nil
 	}
@@ -322,7 +322,7 @@ func (c *copies) describe(ctx context.Context, r *Repair) (err error) {
 	if r.Err == nil {
 		return nil
 	}
-	if err := c.list(ctx); err != nil {
+	if err := c.listShares(ctx); err != nil {
 		return err
 	}
 	r.Names = c.names()

@@ -18,7 +18,7 @@ import (
 // film is a test object in one block. Its clone, clip, begins and ends inside chunks. The backups
 // have only the clone.
 type film struct {
-	*clinic
+	*repairRig
 	id, clip cluster.ObjectID
 	data     []byte
 	sizes    map[cluster.ObjectID]int64 // the sizes of all objects that have ever had a name
@@ -26,8 +26,8 @@ type film struct {
 
 const filmBytes, clipFrom, clipTo = 2 << 20, 100_000, 700_000
 
-func (c *clinic) film() *film {
-	f := &film{clinic: c, data: content(1, filmBytes)}
+func (c *repairRig) film() *film {
+	f := &film{repairRig: c, data: content(1, filmBytes)}
 	f.id = create(c.T, c.s, f.data)
 	f.clip = clone(c.T, c.s, f.id, clipFrom, f.data[clipFrom:clipTo])
 	f.sizes = map[cluster.ObjectID]int64{f.id: filmBytes, f.clip: clipTo - clipFrom}
@@ -54,9 +54,9 @@ func (f *film) oldTree() map[cluster.ObjectID]uint32 {
 	return sums
 }
 
-// comesBack rebuilds the server as if all deleted names had been restored, and returns the lost
+// rebuildAll rebuilds the server as if all deleted names had been restored, and returns the lost
 // objects. The clone must survive without a backup.
-func (f *film) comesBack(sums map[cluster.ObjectID]uint32) (lost []cluster.ObjectID) {
+func (f *film) rebuildAll(sums map[cluster.ObjectID]uint32) (lost []cluster.ObjectID) {
 	f.Helper()
 	check(f.T, f.s)
 	must.Succeed(f, f.s.Close(f.Context()))
@@ -107,13 +107,13 @@ func TestRepairedObjectDoesNotComeBackWrong(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inClinic(t, func(c *clinic) {
+			withRepairRig(t, func(c *repairRig) {
 				f := c.film()
 				f.delete(f.id)
 				harm(f)
 				f.repair()
 				for range 2 {
-					if lost := f.comesBack(nil); len(lost) != 1 || lost[0] != f.id {
+					if lost := f.rebuildAll(nil); len(lost) != 1 || lost[0] != f.id {
 						c.Errorf("the rebuild has lost %v, want %v", lost, f.id)
 					}
 				}
@@ -125,7 +125,7 @@ func TestRepairedObjectDoesNotComeBackWrong(t *testing.T) {
 // TestCloneOfTheZerosDoesNotComeBack checks that a rebuild does not restore a deleted clone whose
 // bytes a repair has replaced with zeros.
 func TestCloneOfTheZerosDoesNotComeBack(t *testing.T) {
-	inClinic(t, func(c *clinic) {
+	withRepairRig(t, func(c *repairRig) {
 		f := c.film()
 		other := clone(c.T, c.s, f.id, 1<<20, f.data[1<<20:])
 		must.Succeed(c, c.s.Checkpoint(c.Context()))
@@ -134,7 +134,7 @@ func TestCloneOfTheZerosDoesNotComeBack(t *testing.T) {
 		c.flip(f.id, 1_500_000)
 		f.repair()
 		f.sizes[other] = 1 << 20
-		if lost := f.comesBack(nil); len(lost) != 2 {
+		if lost := f.rebuildAll(nil); len(lost) != 2 {
 			c.Errorf("the rebuild has lost only %v", lost)
 		}
 	})
@@ -144,12 +144,12 @@ func TestCloneOfTheZerosDoesNotComeBack(t *testing.T) {
 // a clone has all damaged bytes. The chunks then get their checksums back, and a rebuild restores
 // the deleted object.
 func TestDamageInsideTheCloneLeavesNoHole(t *testing.T) {
-	inClinic(t, func(c *clinic) {
+	withRepairRig(t, func(c *repairRig) {
 		f := c.film()
 		f.delete(f.id)
 		c.flip(f.id, clipFrom, 300_000)
 		f.repair()
-		f.comesBack(f.oldTree())
+		f.rebuildAll(f.oldTree())
 		wantBytes(c.T, c.s, f.id, f.data)
 	})
 }
@@ -157,7 +157,7 @@ func TestDamageInsideTheCloneLeavesNoHole(t *testing.T) {
 // TestRepairOf040DoesNotComeBack writes a block with zeros as 0.4.0 did: with new checksums, but
 // without the hollow flag. A rebuild must still report the object as lost.
 func TestRepairOf040DoesNotComeBack(t *testing.T) {
-	inClinic(t, func(c *clinic) {
+	withRepairRig(t, func(c *repairRig) {
 		f := c.film()
 		f.delete(f.id)
 		c.flip(f.id, 1_500_000)
@@ -169,7 +169,7 @@ func TestRepairOf040DoesNotComeBack(t *testing.T) {
 		must.Succeed(c, run.out.WriteHeaders([]pools.BlockHeader{movedBlock{o, 0}.header()}))
 		must.Succeed(c, run.commit(c.Context(), []*Repair{repair}))
 		for range 2 {
-			if lost := f.comesBack(f.oldTree()); len(lost) != 1 {
+			if lost := f.rebuildAll(f.oldTree()); len(lost) != 1 {
 				c.Errorf("the rebuild has lost %v, want %v", lost, f.id)
 			}
 		}
@@ -194,7 +194,7 @@ func (r *slowReader) Write(p []byte) (int, error) {
 func TestSlowReaderOfADeletedObject(t *testing.T) {
 	for name, repaired := range map[string]bool{"before the repair": false, "after the repair": true} {
 		t.Run(name, func(t *testing.T) {
-			inClinic(t, func(c *clinic) {
+			withRepairRig(t, func(c *repairRig) {
 				f := c.film()
 				c.flip(f.id, filmBytes-5)
 				r := &slowReader{meanwhile: func() {
@@ -216,7 +216,7 @@ func TestSlowReaderOfADeletedObject(t *testing.T) {
 // must be readable. The origin must keep its damage and checksums while it exists, and is repaired
 // after its deletion.
 func TestCloneOfAnUnsavedObject(t *testing.T) {
-	inClinic(t, func(c *clinic) {
+	withRepairRig(t, func(c *repairRig) {
 		f := c.film()
 		c.flip(f.id, 5, clipFrom-1, clipFrom+1, clipTo)
 		wantBytes(c.T, c.s, f.clip, f.data[clipFrom:clipTo])
@@ -224,7 +224,7 @@ func TestCloneOfAnUnsavedObject(t *testing.T) {
 		c.fails(f.id, clipFrom, fault.Corrupt)
 		f.delete(f.id)
 		time.Sleep(retryAbsent)
-		c.isWhole(1)
+		c.wantRepaired(1)
 	})
 }
 
@@ -235,7 +235,7 @@ func TestRetries(t *testing.T) {
 		answer    fault.Kind
 		away, lag time.Duration
 	}{
-		"away for a day":        {fault.Unavailable, 24 * time.Hour, retryAway},
+		"away for a day":        {fault.Unavailable, 24 * time.Hour, retryFailing},
 		"another one for a day": {fault.NotFound, 24 * time.Hour, retryAbsent},
 		"another one for 20 s":  {fault.NotFound, 20 * time.Second, 20 * time.Second},
 	} {
@@ -243,7 +243,7 @@ func TestRetries(t *testing.T) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
-			inClinic(t, func(c *clinic) {
+			withRepairRig(t, func(c *repairRig) {
 				lost := create(c.T, c.s, content(1, 300_000))
 				id := c.put(content(2, 9000))
 				c.flip(lost, 5)

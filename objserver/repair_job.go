@@ -25,14 +25,15 @@ const (
 	maxRemembered = 4096
 
 	// A failed repair is retried indefinitely, because the backups may come back or change. The
-	// pauses grow to retryAway while a backup fails, and otherwise to retryAbsent. A pause is at
+	// pauses grow to retryFailing while a backup fails, and otherwise to retryAbsent. A pause is at
 	// least retryShare times as long as the last attempt.
-	retryAway   = time.Minute
-	retryAbsent = 10 * time.Minute
-	retryShare  = 10
+	retryFailing = time.Minute
+	retryAbsent  = 10 * time.Minute
+	retryShare   = 10
 
-	// lookEvery is how often the job checks for missing pool files, if files were read or written.
-	lookEvery = 10 * time.Second
+	// checkFilesEvery is how often the job checks for missing pool files, if files were read or
+	// written.
+	checkFilesEvery = 10 * time.Second
 
 	// firstRound delays the job, because the name servers of the process start after the object
 	// server.
@@ -62,7 +63,7 @@ type repairer struct {
 	// Only the job's goroutine uses these fields, so they need no lock.
 	begun   bool             // the first round has queued the objects that the log knows as damaged
 	calls   int64            // the reads and writes of pool files, as of the last check for missing files
-	looked  time.Time        // when the job last checked for missing files
+	checked time.Time        // when the job last checked for missing files
 	files   []pools.FileID   // the damaged files that still have busy blocks
 	scanned cluster.ObjectID // the scan for objects in damaged files continues after this id
 	rescan  alarm
@@ -73,7 +74,7 @@ type repairer struct {
 type unrepaired struct {
 	failure error
 	at      time.Time
-	told    bool // the failure has been reported to the RepairLog
+	logged  bool // the failure has been reported to the RepairLog
 }
 
 // alarm is a retry timer with growing pauses. The repair job polls it.
@@ -144,7 +145,7 @@ func (r *repairer) job() worker.Job {
 		Log:   r.s.log, Warning: "cannot repair damaged objects, will retry",
 		Report: func() worker.Report {
 			report := worker.Count(r.repaired.Load(), "objects repaired")
-			_, report.Trouble = r.hopeful()
+			_, report.Trouble = r.retriable()
 			return report
 		}}
 }
@@ -161,7 +162,7 @@ func (r *repairer) round(ctx context.Context) (time.Duration, error) {
 	isRetry := r.retry.rings()
 	begun := time.Now()
 	if isRetry {
-		ids, _ := r.hopeful()
+		ids, _ := r.retriable()
 		for _, id := range ids {
 			r.ask(id, true)
 		}
@@ -172,20 +173,20 @@ func (r *repairer) round(ctx context.Context) (time.Duration, error) {
 	if isRetry {
 		r.retry.least = retryShare * time.Since(begun)
 	}
-	r.lookAtFiles()
+	r.checkFiles()
 	if r.scanning.Load() {
 		return 0, r.scan(ctx)
 	}
-	return min(lookEvery, r.setRetry(), r.rescan.set(len(r.files) > 0)), nil
+	return min(checkFilesEvery, r.setRetry(), r.rescan.set(len(r.files) > 0)), nil
 }
 
 // setRetry returns the time until the failed repairs are tried again. A new failure resets the
 // backoff, so that it does not have to wait for the long pause of an old failure.
 func (r *repairer) setRetry() time.Duration {
-	ids, trouble := r.hopeful()
+	ids, trouble := r.retriable()
 	r.retry.pauses.Max = retryAbsent
 	if trouble != nil {
-		r.retry.pauses.Max = retryAway
+		r.retry.pauses.Max = retryFailing
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -196,9 +197,9 @@ func (r *repairer) setRetry() time.Duration {
 	return r.retry.set(len(ids) > 0)
 }
 
-// hopeful returns the unrepaired objects that are worth another try. trouble is set if a repair has
-// failed for a reason that the operator should know, such as an unreachable backup.
-func (r *repairer) hopeful() (ids []cluster.ObjectID, trouble error) {
+// retriable returns the unrepaired objects that are worth another try. trouble is set if a repair
+// has failed for a reason that the operator should know, such as an unreachable backup.
+func (r *repairer) retriable() (ids []cluster.ObjectID, trouble error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for id, u := range r.unrepaired {
@@ -206,17 +207,17 @@ func (r *repairer) hopeful() (ids []cluster.ObjectID, trouble error) {
 			continue
 		}
 		ids = append(ids, id)
-		if !isQuiet(u.failure) && !isAbsent(u.failure) {
+		if !isRoutine(u.failure) && !isAbsent(u.failure) {
 			trouble = u.failure
 		}
 	}
 	return ids, trouble
 }
 
-// isQuiet reports whether a failure happens in normal operation: the object has no name, a name
+// isRoutine reports whether a failure happens in normal operation: the object has no name, a name
 // server does not answer, or the object was moved or deleted.
-func isQuiet(failure error) bool {
-	return errors.Is(failure, errUnnamed) || errors.Is(failure, errNamesAway) || errors.Is(failure, ErrOvertaken)
+func isRoutine(failure error) bool {
+	return errors.Is(failure, errUnnamed) || errors.Is(failure, errNamesUnreachable) || errors.Is(failure, ErrOvertaken)
 }
 
 // repairQueue repairs the queued objects, and wakes those who wait for them. After an error, the
@@ -241,16 +242,16 @@ func (r *repairer) repairQueue(ctx context.Context) error {
 	return nil
 }
 
-// lookAtFiles checks for missing and damaged pool files, and begins a scan for their objects if a
+// checkFiles checks for missing and damaged pool files, and begins a scan for their objects if a
 // file is newly damaged. It repeats the scan while a damaged file has blocks in use, because an
 // upload may have been under way, or the backup may have been unreachable.
-func (r *repairer) lookAtFiles() {
+func (r *repairer) checkFiles() {
 	st := r.s.pools.Stats()
-	if calls := st.Preads + st.Pwrites; calls != r.calls && time.Since(r.looked) >= lookEvery {
+	if calls := st.Preads + st.Pwrites; calls != r.calls && time.Since(r.checked) >= checkFilesEvery {
 		if r.s.pools.FindMissing() == nil { // ignore an error, because other calls report a failing mount
 			r.calls = calls
 		}
-		r.looked = time.Now()
+		r.checked = time.Now()
 	}
 	files := r.s.pools.DamagedFiles()
 	if slices.ContainsFunc(files, func(f pools.FileID) bool { return !slices.Contains(r.files, f) }) {
@@ -317,8 +318,8 @@ func (r *repairer) settle(repairs, begun []*Repair) (news []*Repair) {
 	for _, repair := range repairs {
 		// Do not log an ordinary failure if the object has no name, because nobody misses such an
 		// object. Only the scrub reports it. Also keep silent while the names cannot be looked up.
-		nobodyMissesIt := isQuiet(repair.Failure) && len(repair.Names) == 0
-		silent := nobodyMissesIt || errors.Is(repair.Failure, errNamesAway)
+		nobodyMissesIt := isRoutine(repair.Failure) && len(repair.Names) == 0
+		silent := nobodyMissesIt || errors.Is(repair.Failure, errNamesUnreachable)
 		if !silent || slices.Contains(begun, repair) {
 			news = append(news, repair)
 		}
@@ -332,7 +333,7 @@ func (r *repairer) settle(repairs, begun []*Repair) (news []*Repair) {
 
 		before, known := r.unrepaired[repair.Object]
 		failsAsBefore := known && isAbsent(before.failure) == isAbsent(repair.Failure)
-		loggedBefore := before.told && failsAsBefore
+		loggedBefore := before.logged && failsAsBefore
 		remembered := r.remember(repair.Object, repair.Failure, !silent || loggedBefore)
 		if remembered && !failsAsBefore {
 			r.newFailure = true
@@ -346,11 +347,11 @@ func (r *repairer) settle(repairs, begun []*Repair) (news []*Repair) {
 
 // remember records that the repair of an object has failed. It returns false if r.unrepaired has no
 // room for the object. The caller holds mu.
-func (r *repairer) remember(id cluster.ObjectID, failure error, told bool) bool {
+func (r *repairer) remember(id cluster.ObjectID, failure error, logged bool) bool {
 	if _, known := r.unrepaired[id]; !known && len(r.unrepaired) >= maxRemembered {
 		return false
 	}
-	r.unrepaired[id] = unrepaired{failure, time.Now(), told}
+	r.unrepaired[id] = unrepaired{failure, time.Now(), logged}
 	return true
 }
 

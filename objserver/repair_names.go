@@ -10,14 +10,14 @@ import (
 )
 
 // findNames asks one name server after the other for the names of the shares that were not deleted.
-// It returns errNamesAway if a name is missing, and some name server did not answer.
+// It returns errNamesUnreachable if a name is missing, and some name server did not answer.
 func (c *copies) findNames(ctx context.Context) (failure error) {
 	if c.s.opts.Names == nil {
 		return nil
 	}
 	servers, err := c.s.opts.Names()
 	if err != nil {
-		return errNamesAway
+		return errNamesUnreachable
 	}
 	unnamed := map[cluster.ObjectID]*share{}
 	for _, s := range c.shares {
@@ -35,7 +35,7 @@ func (c *copies) findNames(ctx context.Context) (failure error) {
 		}
 		referrers, err := ns.FindLinks(ctx, c.s.opts.ID, ids)
 		if err != nil {
-			failure = errNamesAway
+			failure = errNamesUnreachable
 		}
 		for _, h := range referrers {
 			if s := unnamed[h.Object]; s != nil {

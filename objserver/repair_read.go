@@ -221,7 +221,7 @@ func (r *repairer) finish(p *patch) {
 	defer cancel()
 	data, err := r.fetch(ctx, p.frame)
 	// An unreachable name server and a closing server are temporary, so let the gateway retry.
-	if errors.Is(err, errNamesAway) || r.s.closing.Err() != nil {
+	if errors.Is(err, errNamesUnreachable) || r.s.closing.Err() != nil {
 		err = errRepairing
 	}
 	if err == nil {

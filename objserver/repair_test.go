@@ -24,9 +24,9 @@ import (
 	"ostor/pools"
 )
 
-// clinic is a test rig for repairs. It runs a server, and acts as its backups, its RepairLog, and a
-// name server that has a name for each object.
-type clinic struct {
+// repairRig is a test rig for repairs. It runs a server, and acts as its backups, its RepairLog,
+// and a name server that has a name for each object.
+type repairRig struct {
 	cluster.NameServer // nil, so that unexpected calls panic
 	*testing.T
 	s    *Server
@@ -42,12 +42,12 @@ type clinic struct {
 	outcomes []Repair
 }
 
-// inClinic runs a test in simulated time.
-func inClinic(t *testing.T, test func(*clinic)) {
+// withRepairRig runs a test in simulated time.
+func withRepairRig(t *testing.T, test func(*repairRig)) {
 	t.Helper()
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := &clinic{T: t, fs: newFS(t)}
+		c := &repairRig{T: t, fs: newFS(t)}
 		c.start(0)
 		defer func() { _ = c.s.Close(context.Background()) }()
 		test(c)
@@ -56,7 +56,7 @@ func inClinic(t *testing.T, test func(*clinic)) {
 
 // start opens the server in the next generation. inherit is the generation whose files it inherits,
 // or 0.
-func (c *clinic) start(inherit uint64) {
+func (c *repairRig) start(inherit uint64) {
 	c.gen++
 	c.disk = faultfs.New(c.fs, 1)
 	opts := testOptions(c.disk, &fake.Owner{Gen: c.gen, Prior: inherit})
@@ -66,34 +66,34 @@ func (c *clinic) start(inherit uint64) {
 	c.s = open(c.T, opts)
 }
 
-func (c *clinic) restart() {
+func (c *repairRig) restart() {
 	must.Succeed(c, c.s.Close(c.Context()))
 	c.start(c.gen)
 }
 
 // put makes an object that the backups have.
-func (c *clinic) put(data []byte) cluster.ObjectID {
+func (c *repairRig) put(data []byte) cluster.ObjectID {
 	id := create(c.T, c.s, data)
 	c.saved.Store(id, data)
 	must.Succeed(c, c.s.Checkpoint(c.Context()))
 	return id
 }
 
-func (c *clinic) flip(id cluster.ObjectID, at ...int64) (file string) {
+func (c *repairRig) flip(id cluster.ObjectID, at ...int64) (file string) {
 	for _, at := range at {
 		file = flipBit(c.T, c.fs, c.s, id, at)
 	}
 	return file
 }
 
-func (c *clinic) firstBlock(id cluster.ObjectID) pools.Addr {
+func (c *repairRig) firstBlock(id cluster.ObjectID) pools.Addr {
 	loaded, _, err := c.s.loadObjects([]cluster.ObjectID{id}, true)
 	must.Succeed(c, err)
 	return loaded[0].list[0].Addr
 }
 
-// isWhole waits for the repairs, and checks that the disk has no damage left.
-func (c *clinic) isWhole(repaired int64) {
+// wantRepaired waits for the repairs, and checks that the disk has no damage left.
+func (c *repairRig) wantRepaired(repaired int64) {
 	c.Helper()
 	time.Sleep(time.Minute)
 	check(c.T, c.s)
@@ -102,13 +102,13 @@ func (c *clinic) isWhole(repaired int64) {
 	}
 }
 
-func (c *clinic) lastOutcome() Repair {
+func (c *repairRig) lastOutcome() Repair {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.outcomes[len(c.outcomes)-1]
 }
 
-func (c *clinic) FindLinks(_ context.Context, _ cluster.ServiceID, ids []cluster.ObjectID) (
+func (c *repairRig) FindLinks(_ context.Context, _ cluster.ServiceID, ids []cluster.ObjectID) (
 	found []cluster.Referrer, _ error) {
 	for _, id := range ids {
 		if _, unnamed := c.unnamed.Load(id); !unnamed {
@@ -118,18 +118,18 @@ func (c *clinic) FindLinks(_ context.Context, _ cluster.ServiceID, ids []cluster
 	return found, nil
 }
 
-func (c *clinic) Lookup(_ context.Context, q cluster.LookupRequest) (cluster.Entry, error) {
+func (c *repairRig) Lookup(_ context.Context, q cluster.LookupRequest) (cluster.Entry, error) {
 	if e, ok := c.current.Load(q.Key); ok {
 		return e.(cluster.Entry), nil
 	}
 	return cluster.Entry{}, nil
 }
 
-func (c *clinic) ListBuckets(context.Context, cluster.ListBucketsRequest) (page cluster.BucketPage, _ error) {
+func (c *repairRig) ListBuckets(context.Context, cluster.ListBucketsRequest) (page cluster.BucketPage, _ error) {
 	return page, nil
 }
 
-func (c *clinic) Find(ctx context.Context, s cluster.Sought) (cluster.SavedObject, error) {
+func (c *repairRig) Find(ctx context.Context, s cluster.Sought) (cluster.SavedObject, error) {
 	if f := c.finding.Load(); f != nil {
 		if err := (*f)(ctx); err != nil {
 			return nil, err
@@ -141,7 +141,7 @@ func (c *clinic) Find(ctx context.Context, s cluster.Sought) (cluster.SavedObjec
 	return nil, fault.New(fault.NotFound, "not saved")
 }
 
-func (c *clinic) onFind(f func(context.Context) error) { c.finding.Store(&f) }
+func (c *repairRig) onFind(f func(context.Context) error) { c.finding.Store(&f) }
 
 type savedBytes []byte
 
@@ -157,10 +157,10 @@ func (b savedBytes) ReadAt(_ context.Context, p []byte, offset int64) error {
 	return nil
 }
 
-func (c *clinic) Damaged() []cluster.ObjectID      { return nil }
-func (c *clinic) Begin(context.Context, []*Repair) {}
+func (c *repairRig) Damaged() []cluster.ObjectID      { return nil }
+func (c *repairRig) Begin(context.Context, []*Repair) {}
 
-func (c *clinic) End(_ context.Context, repairs []*Repair) {
+func (c *repairRig) End(_ context.Context, repairs []*Repair) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, r := range repairs {
@@ -170,7 +170,7 @@ func (c *clinic) End(_ context.Context, repairs []*Repair) {
 	}
 }
 
-func (c *clinic) fails(id cluster.ObjectID, size int, kind fault.Kind) {
+func (c *repairRig) fails(id cluster.ObjectID, size int, kind fault.Kind) {
 	c.Helper()
 	if err := c.s.ReadObject(c.Context(), id, 0, int64(size), io.Discard); fault.KindOf(err) != kind {
 		c.Errorf("the read returns %v, want %v", err, kind)
@@ -179,7 +179,7 @@ func (c *clinic) fails(id cluster.ObjectID, size int, kind fault.Kind) {
 
 // TestReadRepairs checks that reads of damaged objects get the right bytes, and cause a repair.
 func TestReadRepairs(t *testing.T) {
-	inClinic(t, func(c *clinic) {
+	withRepairRig(t, func(c *repairRig) {
 		for i, tc := range []struct {
 			size, from, length int
 			flips              []int64
@@ -198,7 +198,7 @@ func TestReadRepairs(t *testing.T) {
 			if !bytes.Equal(got.Bytes(), data[tc.from:][:tc.length]) {
 				c.Errorf("%+v: other bytes", tc)
 			}
-			c.isWhole(int64(i + 1))
+			c.wantRepaired(int64(i + 1))
 			if r := c.lastOutcome(); r.Failure != nil || !slices.Contains(r.Files, file) || r.Names[0].Object != id {
 				c.Errorf("%+v: the log has %+v", tc, r)
 			}
@@ -212,7 +212,7 @@ func TestReadRepairs(t *testing.T) {
 // TestWrongBackupRepairsNothing checks that bytes with a wrong checksum are not written, and that
 // the failure is logged as new only once.
 func TestWrongBackupRepairsNothing(t *testing.T) {
-	inClinic(t, func(c *clinic) {
+	withRepairRig(t, func(c *repairRig) {
 		id := c.put(content(1, 300_000))
 		c.saved.Store(id, content(2, 300_000))
 		file := c.flip(id, 100_000)
@@ -229,7 +229,7 @@ func TestWrongBackupRepairsNothing(t *testing.T) {
 		}
 		c.saved.Store(id, content(1, 300_000))
 		wantBytes(c.T, c.s, id, content(1, 300_000))
-		c.isWhole(1)
+		c.wantRepaired(1)
 	})
 }
 
@@ -237,7 +237,7 @@ func TestWrongBackupRepairsNothing(t *testing.T) {
 // the deleted origin, which must be repaired from the backup of a clone that begins and ends inside
 // chunks.
 func TestRepairOfClones(t *testing.T) {
-	inClinic(t, func(c *clinic) {
+	withRepairRig(t, func(c *repairRig) {
 		data := content(1, 1<<20)
 		origin := c.put(data)
 		part := data[100_000:700_000]
@@ -248,7 +248,7 @@ func TestRepairOfClones(t *testing.T) {
 		wantBytes(c.T, c.s, id, part)
 		_, err := c.s.ScrubObjects(c.Context(), cluster.ObjectID{}, ScrubPace{}, func(d Damage) { c.Error(d) })
 		must.Succeed(c, err)
-		c.isWhole(2)
+		c.wantRepaired(2)
 
 		unsaved := clone(c.T, c.s, id, 1000, part[1000:300_000])
 		file := c.firstBlock(origin).Name(testDir)
@@ -260,7 +260,7 @@ func TestRepairOfClones(t *testing.T) {
 		c.fails(id, len(part), fault.Corrupt)
 		c.saved.Store(id, part)
 		wantBytes(c.T, c.s, unsaved, part[1000:300_000])
-		c.isWhole(1)
+		c.wantRepaired(1)
 		c.saved.Clear()
 		wantBytes(c.T, c.s, id, part)
 		wantBytes(c.T, c.s, clone(c.T, c.s, id, 5, part[5:]), part[5:])
@@ -270,14 +270,14 @@ func TestRepairOfClones(t *testing.T) {
 // TestRepairNamesWhatExists checks that the log gets the name of an existing version first. The
 // parts of a deleted object also have a name, until they are collected.
 func TestRepairNamesWhatExists(t *testing.T) {
-	inClinic(t, func(c *clinic) {
+	withRepairRig(t, func(c *repairRig) {
 		data := content(1, 200_000)
 		deleted := c.put(data)
 		moved := clone(c.T, c.s, deleted, 0, data)
 		c.current.Store(moved.String(), cluster.Entry{Modified: time.Now(), Content: cluster.Link{Object: moved}})
 		c.flip(deleted, 7)
 		wantBytes(c.T, c.s, moved, data)
-		c.isWhole(1)
+		c.wantRepaired(1)
 		if names := c.lastOutcome().Names; len(names) != 2 || names[0].Object != moved {
 			c.Errorf("the log has the names %v", names)
 		}
@@ -287,7 +287,7 @@ func TestRepairNamesWhatExists(t *testing.T) {
 // TestSlowBackup checks that a read does not wait long in the server for a slow backup, and gets
 // its bytes when it retries. Reads of intact objects must not wait at all.
 func TestSlowBackup(t *testing.T) {
-	inClinic(t, func(c *clinic) {
+	withRepairRig(t, func(c *repairRig) {
 		intact := c.put(content(0, 9000))
 		var ids []cluster.ObjectID
 		for i := range 3 * maxWaiting {
@@ -331,12 +331,12 @@ func TestSlowBackup(t *testing.T) {
 		if most.Load() > maxPatches+1 {
 			c.Errorf("%d fetches ran together", most.Load())
 		}
-		c.isWhole(int64(len(ids)))
+		c.wantRepaired(int64(len(ids)))
 	})
 }
 
 func TestRepairWhenTheBackupIsBack(t *testing.T) {
-	inClinic(t, func(c *clinic) {
+	withRepairRig(t, func(c *repairRig) {
 		id := c.put(content(1, 9000))
 		c.flip(id, 5)
 		c.onFind(func(context.Context) error { return fault.New(fault.Unavailable, "away") })
@@ -346,13 +346,13 @@ func TestRepairWhenTheBackupIsBack(t *testing.T) {
 			c.Errorf("the job is %+v, and the log has %+v", st, c.lastOutcome())
 		}
 		c.finding.Store(nil)
-		c.isWhole(1)
+		c.wantRepaired(1)
 	})
 }
 
 // TestRepairBringsNothingBack deletes an object during its repair. The object must stay deleted.
 func TestRepairBringsNothingBack(t *testing.T) {
-	inClinic(t, func(c *clinic) {
+	withRepairRig(t, func(c *repairRig) {
 		id := c.put(content(1, 300_000))
 		c.flip(id, 5)
 		c.onFind(func(ctx context.Context) error { return c.s.DeleteObjects(ctx, []cluster.ObjectID{id}) })
@@ -362,14 +362,14 @@ func TestRepairBringsNothingBack(t *testing.T) {
 			c.Errorf("the log has %+v", c.lastOutcome())
 		}
 		c.fails(id, 1, fault.NotFound)
-		c.isWhole(0)
+		c.wantRepaired(0)
 	})
 }
 
 // TestReadOnAFullDiskOrBadSector checks that a read gets the right bytes while the repair has no
 // room, and when the disk returns EIO.
 func TestReadOnAFullDiskOrBadSector(t *testing.T) {
-	inClinic(t, func(c *clinic) {
+	withRepairRig(t, func(c *repairRig) {
 		id := c.put(content(1, 300_000))
 		c.flip(id, 5)
 		c.disk.Add(faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-*", Err: syscall.ENOSPC})
@@ -379,7 +379,7 @@ func TestReadOnAFullDiskOrBadSector(t *testing.T) {
 			c.Error("a repair has needed no space")
 		}
 		c.disk.Clear()
-		c.isWhole(1)
+		c.wantRepaired(1)
 
 		c.disk.Add(faultfs.Rule{Ops: faultfs.OpRead, Name: c.firstBlock(id).Name(testDir)})
 		// The read error covers the whole file. Clear it at the next write, so that the new block
@@ -387,34 +387,34 @@ func TestReadOnAFullDiskOrBadSector(t *testing.T) {
 		c.disk.Add(faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-*", Delay: time.Millisecond, Then: c.disk.Clear})
 		wantBytes(c.T, c.s, id, content(1, 300_000))
 		c.disk.Clear()
-		c.isWhole(2)
+		c.wantRepaired(2)
 	})
 }
 
 // TestLostPoolFile loses or damages a whole pool file at various times. All its objects must move
 // to other files.
 func TestLostPoolFile(t *testing.T) {
-	for name, lose := range map[string]func(c *clinic, file string){
-		"while stopped": func(c *clinic, file string) {
+	for name, lose := range map[string]func(c *repairRig, file string){
+		"while stopped": func(c *repairRig, file string) {
 			must.Succeed(c, c.fs.Remove(file))
 			c.restart()
 		},
-		"before it is opened": func(c *clinic, file string) {
+		"before it is opened": func(c *repairRig, file string) {
 			c.restart()
 			must.Succeed(c, c.fs.Remove(file))
 		},
-		"while it is open": func(c *clinic, file string) {
+		"while it is open": func(c *repairRig, file string) {
 			c.saved.Clear() // no backup is needed, because the open file can still be read
 			must.Succeed(c, c.fs.Remove(file))
 		},
-		"its system block": func(c *clinic, file string) {
+		"its system block": func(c *repairRig, file string) {
 			c.saved.Clear()
 			must.Succeed(c, c.fs.Flip(file, 100, 1))
 			c.s.repairs.beforeScrub(c.Context())
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inClinic(t, func(c *clinic) {
+			withRepairRig(t, func(c *repairRig) {
 				var ids []cluster.ObjectID
 				for i := range 10 {
 					ids = append(ids, c.put(content(i, 4000)))
@@ -425,7 +425,7 @@ func TestLostPoolFile(t *testing.T) {
 				must.Succeed(c, c.s.Checkpoint(c.Context()))
 				c.saved.Clear()
 				c.restart()
-				c.isWhole(0)
+				c.wantRepaired(0)
 				for i, id := range ids {
 					wantBytes(c.T, c.s, id, content(i, 4000))
 				}
@@ -435,21 +435,21 @@ func TestLostPoolFile(t *testing.T) {
 }
 
 func TestScrubRepairsAHeader(t *testing.T) {
-	inClinic(t, func(c *clinic) {
+	withRepairRig(t, func(c *repairRig) {
 		id := c.put(content(1, 9<<20))
 		a := c.firstBlock(id)
 		c.saved.Clear()
 		must.Succeed(c, c.fs.Flip(a.Name(testDir), tiny(0).HeaderOffset(a.Pool, a.Block)+20, 1))
 		_, err := c.s.ScrubObjects(c.Context(), cluster.ObjectID{}, ScrubPace{}, func(d Damage) { c.Error(d) })
 		must.Succeed(c, err)
-		c.isWhole(1)
+		c.wantRepaired(1)
 	})
 }
 
 // TestPowerCutDuringARepair cuts the power at each sync of a repair. Afterwards the object must be
 // readable, and the server must finish the repair.
 func TestPowerCutDuringARepair(t *testing.T) {
-	inClinic(t, func(c *clinic) {
+	withRepairRig(t, func(c *repairRig) {
 		data := content(1, 1<<20+5000)
 		id := c.put(data)
 		c.flip(id, 5, 1<<20+7)
@@ -463,7 +463,7 @@ func TestPowerCutDuringARepair(t *testing.T) {
 		c.fs.BeforeSync(cut)
 		c.fs.OnSync(cut)
 		wantBytes(c.T, c.s, id, data)
-		c.isWhole(1)
+		c.wantRepaired(1)
 		c.fs.BeforeSync(nil)
 		c.fs.OnSync(nil)
 		if len(cuts) < 8 {

@@ -49,14 +49,14 @@ func (g *writeGauge) observe(took time.Duration) {
 type stripeGauge struct {
 	mayPay bool // a file on this mount takes one write at a time, and each write is a round trip
 	slow   atomic.Bool
-	noRoom verdict
+	noRoom expiringFlag
 }
 
 // If a write takes stripeWait or longer, stripes save more time than their additional syncs cost.
 const stripeWait = 2 * time.Millisecond
 
-// pay reports whether stripes pay off now.
-func (g *stripeGauge) pay() bool { return g.slow.Load() && !g.noRoom.holds() }
+// payOff reports whether stripes pay off now.
+func (g *stripeGauge) payOff() bool { return g.slow.Load() && !g.noRoom.isSet() }
 
 // foundNoRoom notes that an upload has found the file system full. If that upload was striped, the
 // next ones are not, and vice versa. On a full file system only the blocks of deleted objects are
@@ -97,7 +97,7 @@ type mountSpeed struct {
 	queuesWrites bool         // a file takes one write or sync at a time
 	cephFUSE     fsbackend.FS // the mount if it is one of ceph-fuse, or nil
 	transfers    atomic.Int32 // large reads of clients that are under way
-	slow         verdict
+	slow         expiringFlag
 
 	mu      sync.Mutex
 	running int           // the number of direct reads under way
@@ -114,7 +114,7 @@ func speedOf(fs fsbackend.FS) *mountSpeed {
 	return m
 }
 
-func (m *mountSpeed) isFast() bool { return m.local && !m.slow.holds() }
+func (m *mountSpeed) isFast() bool { return m.local && !m.slow.isSet() }
 
 // latency returns how much of the duration of a read could be hidden by reading ahead. On a local
 // disk, a read spends the rest of its time in the queue behind other transfers, and reading ahead
@@ -156,18 +156,18 @@ func (m *mountSpeed) end(bytes int) {
 	m.bytes = 0
 }
 
-// verdict is a flag that turns stripes or direct reads off. It expires after verdictLasts.
+// expiringFlag is a flag that turns stripes or direct reads off. It expires after flagLasts.
 // Otherwise they would stay off for ever, because only using them can show that they work again.
-type verdict struct {
+type expiringFlag struct {
 	until atomic.Pointer[time.Time]
 }
 
-const verdictLasts = time.Minute
+const flagLasts = time.Minute
 
-func (v *verdict) set()   { v.until.Store(new(time.Now().Add(verdictLasts))) }
-func (v *verdict) clear() { v.until.Store(nil) }
+func (v *expiringFlag) set()   { v.until.Store(new(time.Now().Add(flagLasts))) }
+func (v *expiringFlag) clear() { v.until.Store(nil) }
 
-func (v *verdict) holds() bool {
+func (v *expiringFlag) isSet() bool {
 	until := v.until.Load()
 	return until != nil && time.Now().Before(*until)
 }

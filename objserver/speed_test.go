@@ -61,7 +61,7 @@ func TestDirectReads(t *testing.T) {
 			if first != 4<<20+512<<10 || directAgain != c.directAgain {
 				t.Errorf("%s: %d bytes were read directly, and then %d", name, first, second)
 			}
-			time.Sleep(verdictLasts)
+			time.Sleep(flagLasts)
 			if s.mount.isFast() != c.local {
 				t.Errorf("%s: the speed is not measured again", name)
 			}
