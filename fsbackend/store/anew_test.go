@@ -35,7 +35,8 @@ func openAnew(t *testing.T, fsys fsbackend.FS, own *fake.Owner) *Store {
 	return s
 }
 
-// isAdopted opens the store after a crash. It must have all of the new content, or be unusable.
+// isAdopted opens the files that a crash has left, and reports whether the rebuilt store is in use.
+// The store must either have all of the new content, or fail to open with fault.Corrupt.
 func isAdopted(t *testing.T, fsys *memfs.FS) bool {
 	t.Helper()
 	s, err := Open(t.Context(), crashOptions(fsys, &fake.Owner{Gen: 3}))
@@ -93,8 +94,8 @@ func TestAdopt(t *testing.T) {
 	mustClose(t, s)
 }
 
-// TestAdoptFails makes each change of a file fail during Adopt. If Adopt returns nil, the store
-// must be in use after a power cut. Otherwise the owner must know of the error.
+// TestAdoptFails makes each of Adopt's changes to the file system fail in turn. If Adopt returns
+// nil, the store must be in use after a power cut. Otherwise the owner must know of the error.
 func TestAdoptFails(t *testing.T) {
 	t.Parallel()
 	for n := 0; ; n++ {
@@ -112,6 +113,7 @@ func TestAdoptFails(t *testing.T) {
 		if err != nil && own.Failure() == nil {
 			t.Errorf("operation %d failed: %v, and the owner does not know", n, err)
 		}
+		// The rule has not fired if Adopt makes fewer changes than n. Then all changes were tried.
 		if !fired {
 			if err != nil || n < 5 {
 				t.Errorf("after %d operations: %v", n, err)
@@ -121,22 +123,23 @@ func TestAdoptFails(t *testing.T) {
 	}
 }
 
-// TestRightEnds lets the owner's right end at each of its checks, while it opens a store, makes a
-// checkpoint, and adopts a store. Without the right it must not remove files, or adopt a store. The
-// next owner finds every update.
+// TestRightEnds makes the owner lose its right to write at each check of that right in turn, while
+// it opens a store, makes a checkpoint, or adopts a store. Without the right, the owner must
+// neither remove files nor adopt a store. The next owner must find every update.
 func TestRightEnds(t *testing.T) {
 	t.Parallel()
 	for _, anew := range []bool{false, true} {
 		for n := int64(1); ; n++ {
 			under := newFS(t)
 			own := &fake.Owner{Gen: 2}
-			var checksLeft atomic.Int64 // the right ends at the check that brings this to 0
+			var checksLeft atomic.Int64 // the owner loses its right at the check that brings this to 0
 			own.OnCheck = func() {
 				if checksLeft.Add(-1) == 0 {
 					own.Lose()
 				}
 			}
 			f := faultfs.New(under, 1)
+			// forbid fails the test if an operation on a file happens after the right was lost.
 			forbid := func(op faultfs.Op, name string) {
 				f.Add(faultfs.Rule{Ops: op, Name: name, Delay: 1, Then: func() {
 					if own.Lost() {
@@ -172,7 +175,8 @@ func TestRightEnds(t *testing.T) {
 				s.abandon()
 			}
 			lost := own.Lost()
-			if err != nil && (!lost || !errors.Is(err, fault.Stale)) {
+			failedAsStale := lost && errors.Is(err, fault.Stale)
+			if err != nil && !failedAsStale {
 				t.Errorf("anew %v, check %d: the right was lost: %v, got %v", anew, n, lost, err)
 			}
 			if !anew {

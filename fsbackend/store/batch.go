@@ -31,7 +31,7 @@ func opBytes(e *entry) int {
 	return n
 }
 
-// appendBatch encodes the operations.
+// appendBatch appends the encoding of a batch with the operations ops to b.
 func appendBatch(b []byte, ops []entry) []byte {
 	b = append(b, batchVersion)
 	b = binary.AppendUvarint(b, uint64(len(ops)))
@@ -53,53 +53,57 @@ func appendBatch(b []byte, ops []entry) []byte {
 }
 
 // decodeBatch decodes the output of appendBatch. The operations point into b. It returns
-// fault.ErrNewer for a later version, and fault.Corrupt for anything else.
+// fault.ErrNewer for a batch of a later version, and fault.Corrupt for any other invalid input.
 func decodeBatch(b []byte) ([]entry, error) { return appendOps(nil, b) }
 
-// appendOps is decodeBatch that appends to ops. With an error it returns ops unchanged.
+// appendOps decodes a batch as decodeBatch does, and appends its operations to ops. After an error
+// it returns ops unchanged.
 func appendOps(ops []entry, b []byte) ([]entry, error) {
-	was := ops
+	unchanged := ops
 	bad := func(what string) error { return fault.New(fault.Corrupt, "batch: %s", what) }
 	if len(b) == 0 || b[0] != batchVersion {
-		return was, fault.Undecodable("the batch", b, batchVersion)
+		return unchanged, fault.Undecodable("the batch", b, batchVersion)
 	}
 	b = b[1:]
 	count, n := binary.Uvarint(b)
 	if n <= 0 || count > uint64(len(b)) {
-		return was, bad("impossible count")
+		return unchanged, bad("impossible count")
 	}
 	b = b[n:]
+
+	// field takes a length and that many bytes from the front of b.
 	field := func(limit int) ([]byte, bool) {
-		l, n := binary.Uvarint(b)
-		if n <= 0 || l > uint64(len(b)-n) || l > uint64(limit) {
+		length, n := binary.Uvarint(b)
+		if n <= 0 || length > uint64(len(b)-n) || length > uint64(limit) {
 			return nil, false
 		}
-		f := b[n : n+int(l) : n+int(l)]
-		b = b[n+int(l):]
+		end := n + int(length)
+		f := b[n:end:end]
+		b = b[end:]
 		return f, true
 	}
 	ops = slices.Grow(ops, int(count))
 	for range count {
-		if len(b) == 0 || b[0] != opPut && b[0] != opDelete {
-			return was, bad("unknown operation")
+		if len(b) == 0 || (b[0] != opPut && b[0] != opDelete) {
+			return unchanged, bad("unknown operation")
 		}
 		e := entry{deleted: b[0] == opDelete}
 		b = b[1:]
 		e.key, _ = field(MaxKeyBytes)
-		if len(e.key) == 0 { // also nil, when it is too long
-			return was, bad("impossible key length")
+		if len(e.key) == 0 { // field returns nil for a key that is too long
+			return unchanged, bad("impossible key length")
 		}
 		if !e.deleted {
 			var ok bool
 			e.value, ok = field(MaxVolatileBytes)
 			if !ok {
-				return was, bad("impossible value length")
+				return unchanged, bad("impossible value length")
 			}
 		}
 		ops = append(ops, e)
 	}
 	if len(b) != 0 {
-		return was, bad("bytes after the last operation")
+		return unchanged, bad("bytes after the last operation")
 	}
 	return ops, nil
 }

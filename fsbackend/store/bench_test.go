@@ -32,8 +32,8 @@ func benchStore(b *testing.B) *Store {
 	return s
 }
 
-// BenchmarkUpdate measures batches of three changes with 500 bytes by many writers, in a directory
-// of the operating system, checkpoints included.
+// BenchmarkUpdate lets many writers commit batches of three changes and 500 bytes. It uses a real
+// directory, and includes the cost of checkpoints.
 func BenchmarkUpdate(b *testing.B) {
 	for _, writers := range []int{1, 16, 64, 256} {
 		b.Run(fmt.Sprintf("writers=%d", writers), func(b *testing.B) {
@@ -49,7 +49,7 @@ func BenchmarkUpdate(b *testing.B) {
 				go func() {
 					defer wg.Done()
 					for i := next.Add(1); i <= int64(b.N); i = next.Add(1) {
-						h := uint64(i) * 0x9e3779b97f4a7c15
+						h := uint64(i) * 0x9e3779b97f4a7c15 // spreads the keys evenly, as a hash does
 						err := s.Update(context.Background(), func(tx *Tx) error {
 							key := fmt.Appendf(nil, "o/bucket/%016x", h)
 							if _, _, err := tx.Get(key); err != nil {

@@ -31,6 +31,8 @@ func (s *Store) Check(ctx context.Context) error {
 	return s.checkMemory()
 }
 
+// checkSnapshot verifies that the keys of a snapshot are valid and in order: in each memtable, in
+// the tree, and as an iterator shows them.
 func (s *Store) checkSnapshot(ctx context.Context, sn *Snapshot) error {
 	bad := func(format string, args ...any) error {
 		return fault.New(fault.Internal, "store: check: "+format, args...)
@@ -42,8 +44,8 @@ func (s *Store) checkSnapshot(ctx context.Context, sn *Snapshot) error {
 		var prev *entry
 		var err error
 		t.Scan(func(e *entry) bool {
-			if prev != nil && bytes.Compare(prev.key, e.key) >= 0 || len(e.key) == 0 || len(e.key) > MaxKeyBytes ||
-				e.volatile != s.volatile(e.key) {
+			outOfOrder := prev != nil && bytes.Compare(prev.key, e.key) >= 0
+			if outOfOrder || !validKeyLength(e.key) || e.volatile != s.volatile(e.key) {
 				err = bad("memtable entry %q", e.key)
 			}
 			prev = e
@@ -80,8 +82,8 @@ func (s *Store) checkTreeKeys(ctx context.Context, sn *Snapshot, lo, hi []byte) 
 		if hi != nil && bytes.Compare(k, hi) >= 0 {
 			return nil
 		}
-		if last != nil && bytes.Compare(last, k) >= 0 || len(k) == 0 || len(k) > MaxKeyBytes ||
-			len(cursor.Value()) > MaxValueBytes || s.volatile(k) {
+		outOfOrder := last != nil && bytes.Compare(last, k) >= 0
+		if outOfOrder || !validKeyLength(k) || len(cursor.Value()) > MaxValueBytes || s.volatile(k) {
 			return fault.New(fault.Internal, "store: check: tree has key %q with %d bytes of value behind %q",
 				k, len(cursor.Value()), last)
 		}
@@ -93,8 +95,10 @@ func (s *Store) checkTreeKeys(ctx context.Context, sn *Snapshot, lo, hi []byte) 
 	return nil
 }
 
-// checkMemory compares the counts of the memtables with their entries, and the positions of log,
-// readers and tree.
+func validKeyLength(key []byte) bool { return len(key) > 0 && len(key) <= MaxKeyBytes }
+
+// checkMemory verifies that the byte count of each memtable matches its entries, and that the LSNs
+// of the memtables, the readers and the tree fit the LSNs of the log.
 func (s *Store) checkMemory() error {
 	s.writer <- struct{}{}
 	defer func() { <-s.writer }()
@@ -115,7 +119,9 @@ func (s *Store) checkMemory() error {
 		if n != m.bytes {
 			return bad("memtable has %d bytes, its count says %d", n, m.bytes)
 		}
-		if m.last > s.redo.LastLocked() || (m.tree.Len() > 0) != (m.last > 0) {
+		hasEntries := m.tree.Len() > 0
+		hasRecords := m.last > 0
+		if m.last > s.redo.LastLocked() || hasEntries != hasRecords {
 			return bad("memtable with %d entries ends at LSN %d, the log at %d", m.tree.Len(), m.last,
 				s.redo.LastLocked())
 		}

@@ -13,8 +13,8 @@ import (
 )
 
 // CheckFiles verifies the files that the next start would read: the manifest, the log, and each
-// page of the tree. It opens them anew, so it also notices a file that has lost its name. Other
-// calls may run at the same time. err is a failure of the check itself.
+// page of the tree. It opens them again by their names, so it also notices a file that was removed
+// or renamed. Other calls may run at the same time. err is a failure of the check itself.
 func (s *Store) CheckFiles(ctx context.Context) (damage []error, err error) {
 	damage, err = s.checkLog(ctx)
 	if err != nil {
@@ -34,31 +34,41 @@ func isDamage(err error) bool {
 	return fault.KindOf(err) == fault.Corrupt || errors.Is(err, fs.ErrNotExist)
 }
 
-// checkLog reads the manifest and the log as a recovery does. A segment that is written or reused
-// just then can look damaged, but not at the same place in several looks.
+// checkLog reads the manifest and the log as a recovery does, and returns the damage that it finds.
+// A segment that is being written or reused can look damaged for a moment. So checkLog reads
+// several times, and reports only the errors that every read finds.
 func (s *Store) checkLog(ctx context.Context) (lasting []error, err error) {
-	const looks, between = 4, 50 * time.Millisecond
+	const (
+		tries        = 4
+		betweenTries = 50 * time.Millisecond
+	)
 	durable := s.redo.Durable()
-	for look := range looks {
+	for try := range tries {
 		found, err := s.lookAtLog(ctx, durable)
 		if isDamage(err) {
 			found = append(found, err)
 		} else if err != nil {
 			return nil, err
 		}
-		lasting = slices.DeleteFunc(found, func(now error) bool {
-			return look > 0 && !slices.ContainsFunc(lasting, func(e error) bool { return e.Error() == now.Error() })
-		})
+		if try > 0 {
+			isNew := func(damage error) bool {
+				return !slices.ContainsFunc(lasting, func(e error) bool { return e.Error() == damage.Error() })
+			}
+			found = slices.DeleteFunc(found, isNew)
+		}
+		lasting = found
 		if len(lasting) == 0 {
 			break
 		}
-		if err := pause.For(ctx, between); err != nil {
+		if err := pause.For(ctx, betweenTries); err != nil {
 			return nil, err
 		}
 	}
 	return lasting, nil
 }
 
+// findLogDamage reads the manifest and the log once. A log that ends before the record durable
+// counts as damage.
 func (s *Store) lookAtLog(ctx context.Context, durable uint64) (found []error, err error) {
 	var in Inspected
 	in.Manifest, err = ReadManifest(s.opts.FS, s.opts.Dir, s.manifest)

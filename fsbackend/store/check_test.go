@@ -80,7 +80,8 @@ func TestCheckFindsDamage(t *testing.T) {
 	}
 }
 
-// TestCheckReadsAll has the error in the first of many pages of the tree.
+// TestCheckReadsAll checks that Check finds a wrong key in the first of many pages of the tree, and
+// that it accepts the longest key with a long value.
 func TestCheckReadsAll(t *testing.T) {
 	t.Parallel()
 	s := storeWithKeys(t, newFS(t), 4000)

@@ -19,9 +19,9 @@ import (
 // Checkpoints: steps 7 to 10 of a write (see the package comment). Invariants:
 //
 //  1. Only a frozen memtable whose records are all durable is swept or written to the tree.
-//  2. A log record is given up only when a durable root contains it and the owner's right was
-//     checked after that.
-//  3. At most one memtable is frozen. While the active one is full, too, writers wait.
+//  2. A log record is discarded only when a durable root contains it and the owner's right to write
+//     was checked after that.
+//  3. At most one memtable is frozen. While the active memtable is full, too, writers wait.
 //  4. When a checkpoint meets a full file system or a damaged page of the tree, the store's state
 //     does not change, and the checkpoint is tried again. Its records stay in the log and in
 //     memory. Reads go on, and so do writes until log and memory are full.
@@ -33,11 +33,17 @@ type checkpointer struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	// Used by the goroutine only.
+	// These fields are used by the checkpoint goroutine only.
 	tidy    tidier
-	cleaned bool   // the files of older generations are removed
-	ahead   uint64 // the tree may have changes up to this LSN, beyond its root's LSN (pieces.go)
-	shrunk  uint64 // transaction of the last root after which the tree was shrunk
+	cleaned bool // the files of older generations have been removed
+
+	// A checkpoint that is made in pieces can put changes into the tree that are newer than the LSN
+	// of the tree's root (pieces.go). ahead is the highest LSN that such a change can have.
+	ahead uint64
+
+	// shrunk is the transaction id that the root had when Tree.Shrink was last called to make room
+	// for the reserve.
+	shrunk uint64
 
 	// postponed has the older generations whose empty directories Close removes.
 	postponed []uint64
@@ -46,21 +52,23 @@ type checkpointer struct {
 	reserveLock chan struct{} // holds a token while the reserve's file is changed; capacity 1
 	logRefused  atomic.Bool   // the file system has refused a write of the log since Open
 
-	// Used by the log's committer only: see nextLogStep.
-	logStep   int64
-	logStepAt uint64 // durable LSN when the log was last refused
+	// These two fields are used only by the goroutine that writes the log, in nextLogStep.
+	logStep   int64  // step by which the reserve is freed for the log, in bytes
+	logStepAt uint64 // durable LSN when the file system last refused a write of the log
 
-	// Guarded by Store.mu.
-	// Why the last checkpoint must be tried again: fault.NoSpace or fault.Corrupt; nil = it need
-	// not.
-	stuck        error
-	reserve      bool           // the reserve exists (reserve.go)
-	reserveBytes int64          // size of its file, also while it is not whole
-	restored     time.Time      // when the reserve was last used, created, or tried to be created
-	pause        time.Duration  // until the reserve is tried to be created again
-	pauses       worker.Backoff // gives the next pause
+	// All fields from here on are guarded by Store.mu.
+
+	// stuck is the error of the last checkpoint if that checkpoint must be tried again:
+	// fault.NoSpace or fault.Corrupt. Otherwise it is nil.
+	stuck error
+
+	reserve      bool           // the reserve exists at its full size (reserve.go)
+	reserveBytes int64          // size of the reserve's file, also while a part of it is freed
+	restored     time.Time      // time of the last use of the reserve, or of the last try to create it
+	pause        time.Duration  // wait before the next try to create the reserve
+	pauses       worker.Backoff // computes the next value of pause
 	done         uint64         // epoch of the last memtable that the tree contains
-	started      time.Time      // when the frozen memtable was frozen; zero = there is none
+	started      time.Time      // when the frozen memtable was frozen; zero while no memtable is frozen
 	extra        int64          // bytes by which the active memtable may exceed its size: see planNext
 }
 
@@ -71,7 +79,8 @@ const (
 	lastRetry  = 5 * time.Second
 )
 
-// damagedDelay is the pause after a checkpoint that met damage, which seldom goes away.
+// damagedDelay is the wait before a checkpoint that met a damaged page is tried again. It is long,
+// because damage seldom goes away.
 const damagedDelay = 30 * time.Second
 
 // maybeFreezeLocked freezes the active memtable when it, or the log, is large enough. writer and mu
@@ -85,8 +94,8 @@ func (s *Store) maybeFreezeLocked() {
 	}
 }
 
-// freezeLocked is step 7: it hands the active memtable to the checkpointer. writer and mu are held,
-// nothing is frozen, and the active memtable is not empty.
+// freezeLocked is step 7 of a write (doc.go): it hands the active memtable to the checkpointer.
+// writer and mu are held, nothing is frozen, and the active memtable is not empty.
 func (s *Store) freezeLocked() {
 	invariant.Assert(s.frozen == nil && s.active.last != 0, "store: freeze an empty memtable, or a second one")
 	s.frozen = s.active
@@ -95,12 +104,13 @@ func (s *Store) freezeLocked() {
 	s.ckpt.wake()
 }
 
-// wake makes the goroutine look for work.
+// wake makes the checkpoint goroutine check whether there is work.
 func (c *checkpointer) wake() {
 	pause.Wake(c.kick)
 }
 
-// checkpointLoop is the checkpoint goroutine.
+// checkpointLoop is the checkpoint goroutine. In each round it makes a checkpoint if a memtable is
+// frozen, and then does a step of tidying up. It ends when the store is closed or fails.
 func (s *Store) checkpointLoop() {
 	defer s.ckpt.wg.Done()
 	s.ckpt.tidy.looked = time.Now()
@@ -114,10 +124,12 @@ func (s *Store) checkpointLoop() {
 		case <-s.ckpt.kick:
 		case <-timer.C:
 		}
+
+		// Make the checkpoint, and let those who wait for it see the result.
 		err := s.checkpointOrReserve(s.ckpt.stop)
 		s.mu.Lock()
-		again := !s.ckpt.reserve
-		pause := s.ckpt.pause
+		hasReserve := s.ckpt.reserve
+		wait := s.ckpt.pause
 		s.ckpt.stuck = nil
 		if stuckKind(err) != fault.Other {
 			s.ckpt.stuck = err
@@ -127,13 +139,20 @@ func (s *Store) checkpointLoop() {
 		if err == nil {
 			retry.Reset()
 		}
-		if err == nil && !again {
-			pause, err = s.tidy(s.ckpt.stop)
+
+		// Tidy up. Without the reserve, wait for the next try to create the reserve instead.
+		if err == nil && hasReserve {
+			wait, err = s.tidy(s.ckpt.stop)
 		}
+
+		if err == nil {
+			timer.Reset(wait)
+			continue
+		}
+		stopping := s.ckpt.stop.Err() != nil
+		harmless := errors.Is(err, context.Canceled) || stuckKind(err) != fault.Other
 		switch {
-		case err == nil:
-			timer.Reset(pause)
-		case s.ckpt.stop.Err() != nil && (errors.Is(err, context.Canceled) || stuckKind(err) != fault.Other):
+		case stopping && harmless:
 			return // Close cancelled the checkpoint: the store has not failed
 		case stuckKind(err) == fault.NoSpace:
 			s.log.Warn("the file system is full: the checkpoint will be tried again", logkey.Error, err)
@@ -150,7 +169,7 @@ func (s *Store) checkpointLoop() {
 }
 
 // stuckKind returns fault.NoSpace or fault.Corrupt for an error after which a checkpoint is tried
-// again, and fault.Other for one that fails the store.
+// again. It returns fault.Other for nil, and for an error that fails the store.
 func stuckKind(err error) fault.Kind {
 	if k := openKind(err); k == fault.NoSpace || k == fault.Corrupt {
 		return k
@@ -177,6 +196,8 @@ func (s *Store) checkpointOrReserve(ctx context.Context) error {
 			return err
 		}
 	}
+
+	// Create a missing reserve again, if the pause since the last try has passed.
 	s.mu.Lock()
 	due := !s.ckpt.reserve && time.Since(s.ckpt.restored) >= s.ckpt.pause
 	s.mu.Unlock()
@@ -186,6 +207,9 @@ func (s *Store) checkpointOrReserve(ctx context.Context) error {
 	if err := s.restoreReserve(); err != nil || s.Room() == nil {
 		return err
 	}
+
+	// The file system is still full. Make room: give the free pages of the tree back, once for each
+	// root, and start a checkpoint if the memtable has deletions.
 	if tx := uint64(s.tree.Root().TxID); tx != s.ckpt.shrunk {
 		s.ckpt.shrunk = tx
 		s.tree.Shrink(ctx)
@@ -194,12 +218,12 @@ func (s *Store) checkpointOrReserve(ctx context.Context) error {
 	return nil
 }
 
-// checkpointWithReserve gives the reserve's space back, and repeats a checkpoint that a full file
-// system has refused. It does so in steps, because others may take what the checkpoint does not
-// need.
+// checkpointWithReserve frees space of the reserve, and repeats a checkpoint that a full file
+// system has refused. It frees the reserve in growing steps, because other writers on the file
+// system may take the space that the checkpoint does not need.
 //
-// The log creates no segment meanwhile. It tries that again and again on a full file system, and
-// could take all that was freed. Then no checkpoint could ever make room.
+// The log creates no segment meanwhile. On a full file system the log tries again and again to
+// create one, and could take all the space that was freed. Then no checkpoint could ever make room.
 func (s *Store) checkpointWithReserve(ctx context.Context, refusal error) error {
 	resume := s.redo.PauseGrowth()
 	defer resume()
@@ -219,7 +243,8 @@ func (s *Store) checkpointWithReserve(ctx context.Context, refusal error) error 
 	}
 }
 
-// checkpointFrozen does steps 8 to 10 for the frozen memtable, if there is one.
+// checkpointFrozen writes the frozen memtable to the tree, if there is one. These are steps 8 to 10
+// of a write (doc.go).
 func (s *Store) checkpointFrozen(ctx context.Context) error {
 	s.mu.Lock()
 	m := s.frozen
@@ -246,14 +271,14 @@ func (s *Store) checkpointFrozen(ctx context.Context) error {
 	}
 
 	// Step 9: merge the other entries into the tree.
-	written := s.tree.Stats().PagesWritten
+	pagesBefore := s.tree.Stats().PagesWritten
 	if err := s.applyToTree(ctx, m); err != nil {
 		return fault.Wrap(fault.KindOf(err), err, "store: write the tree up to LSN %d", m.last)
 	}
 
-	// Step 10: give up the log that the new tree replaces, and then use the tree. In the other
-	// order, an update that waits for room could see a full log while no checkpoint runs. It would
-	// give up.
+	// Step 10: recycle the log that the new tree replaces, and then use the tree. In the other
+	// order, an update that waits for room could see a full log while no checkpoint runs, and would
+	// fail.
 	if err := s.check(); err != nil {
 		return err
 	}
@@ -262,7 +287,8 @@ func (s *Store) checkpointFrozen(ctx context.Context) error {
 	if err := s.redo.Recycle(m.last); err != nil {
 		return err
 	}
-	s.planNext(m, (s.tree.Stats().PagesWritten-written)*btree.PageBytes)
+	pagesWritten := s.tree.Stats().PagesWritten - pagesBefore
+	s.planNext(m, pagesWritten*btree.PageBytes)
 	s.useNewTree(m)
 	if err := s.removeOldGenerations(m.last); err != nil {
 		return err
@@ -276,23 +302,32 @@ func (s *Store) checkpointFrozen(ctx context.Context) error {
 // A checkpoint is scattered if it writes more than scatteredFrom times the bytes of its memtable.
 const scatteredFrom = 4
 
-// planNext lets the memtable after a scattered checkpoint grow to twice its size, so that more
-// changes share a page. It stays smaller if writers would be paced during its longer checkpoint.
+// planNext decides how large the next memtable may become, after the checkpoint of m has written a
+// number of bytes to the tree. After a scattered checkpoint, the next memtable may grow to twice
+// the usual size, so that more changes share a page. It grows less if its checkpoint would take so
+// long that writers are slowed down (paceLocked).
 func (s *Store) planNext(m *memtable, written int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ckpt.extra = 0
-	if size := s.opts.MemtableBytes; m.bytes >= size/2 && written > scatteredFrom*m.bytes {
-		// Pacing begins when half a memtable has arrived during a checkpoint.
-		factor := float64(m.bytes) / float64(2*s.active.bytes+1)
-		s.ckpt.extra = int64(float64(size) * min(max(factor-1, 0), 1))
+	size := s.opts.MemtableBytes
+	scattered := written > scatteredFrom*m.bytes
+	if m.bytes < size/2 || !scattered {
+		return
 	}
+	// Writers are slowed down once half a memtable has arrived during a checkpoint. The active
+	// memtable has what arrived during this checkpoint. So the next checkpoint may take factor
+	// times as long.
+	factor := float64(m.bytes) / float64(2*s.active.bytes+1)
+	growth := min(max(factor-1, 0), 1)
+	s.ckpt.extra = int64(float64(size) * growth)
 }
 
-// applyToTree is step 9. It works in pieces when there is no room for all changes at once, and no
-// reserve to make some.
+// applyToTree merges the changes of m into the tree, which is step 9 of a write (doc.go). It works
+// in pieces (pieces.go) when the file system has no room for all changes at once, and the reserve
+// has no more space for checkpoints.
 func (s *Store) applyToTree(ctx context.Context, m *memtable) error {
-	if s.ckpt.ahead >= m.last { // an earlier try has begun so
+	if s.ckpt.ahead >= m.last { // an earlier try has begun to apply these changes in pieces
 		return s.applyInPieces(ctx, m)
 	}
 	err := s.tree.Apply(ctx, m.last, m.treeChanges())
@@ -309,9 +344,10 @@ func (s *Store) applyToTree(ctx context.Context, m *memtable) error {
 	return s.applyInPieces(ctx, m)
 }
 
-// useNewTree lets readers and writers use the tree that contains m instead of m. It does not take
-// the writer lock: the Update that holds it may be waiting for the room that this checkpoint makes.
-// That Update's Tx still has the old state.
+// useNewTree drops the frozen memtable m, and switches readers and writers to the new tree, which
+// contains the changes of m. It does not take the writer lock, because the Update that holds the
+// lock may be waiting for the room that this checkpoint makes. The Tx of that Update keeps the old
+// state.
 func (s *Store) useNewTree(m *memtable) {
 	ref := s.newTreeRef()
 	s.mu.Lock()
@@ -324,7 +360,9 @@ func (s *Store) useNewTree(m *memtable) {
 	s.pub.Lock()
 	st := s.published
 	s.pub.Unlock()
-	if st.epoch <= m.epoch { // readers have a copy of m at its last record, which the tree contains
+	// If the active memtable that readers see is a copy of m, drop that copy too. It ends at the
+	// last record of m, which the tree contains.
+	if st.epoch <= m.epoch {
 		st.active = nil
 		st.epoch = m.epoch + 1
 	}
@@ -338,7 +376,12 @@ func (s *Store) useNewTree(m *memtable) {
 // liveVolatile yields the volatile entries that are not deleted, in key order.
 func (m *memtable) liveVolatile() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
-		m.tree.Scan(func(e *entry) bool { return !e.volatile || e.deleted || yield(e.key, e.value) })
+		m.tree.Scan(func(e *entry) bool {
+			if !e.volatile || e.deleted {
+				return true
+			}
+			return yield(e.key, e.value)
+		})
 	}
 }
 
@@ -346,7 +389,10 @@ func (m *memtable) liveVolatile() iter.Seq2[[]byte, []byte] {
 func (m *memtable) treeChanges() iter.Seq[btree.Change] {
 	return func(yield func(btree.Change) bool) {
 		m.tree.Scan(func(e *entry) bool {
-			return e.volatile || yield(btree.Change{Key: e.key, Value: e.value, Delete: e.deleted})
+			if e.volatile {
+				return true
+			}
+			return yield(btree.Change{Key: e.key, Value: e.value, Delete: e.deleted})
 		})
 	}
 }
@@ -372,31 +418,33 @@ func (s *Store) Checkpoint(ctx context.Context) error {
 }
 
 // freeze freezes the active memtable. It returns the epoch whose checkpoint contains everything
-// that was updated before the call. While another memtable is frozen, it waits for its checkpoint.
+// that was updated before the call. If another memtable is still frozen, freeze first waits for the
+// checkpoint of that memtable.
 func (s *Store) freeze(ctx context.Context) (epoch uint64, err error) {
 	for {
 		s.writer <- struct{}{}
 		s.mu.Lock()
-		var before uint64
+		var mustWaitFor uint64 // epoch of a frozen memtable that is in the way
+		activeIsEmpty := s.active.last == 0
 		switch {
-		case s.active.last == 0 && s.frozen == nil:
+		case activeIsEmpty && s.frozen == nil:
 			epoch = s.ckpt.done
-		case s.active.last == 0:
+		case activeIsEmpty:
 			epoch = s.frozen.epoch
 			s.ckpt.wake()
 		case s.frozen == nil:
 			s.freezeLocked()
 			epoch = s.frozen.epoch
 		default:
-			before = s.frozen.epoch
+			mustWaitFor = s.frozen.epoch
 			s.ckpt.wake()
 		}
 		s.mu.Unlock()
 		<-s.writer
-		if before == 0 {
+		if mustWaitFor == 0 {
 			return epoch, nil
 		}
-		if err := s.waitCheckpoint(ctx, before); err != nil {
+		if err := s.waitCheckpoint(ctx, mustWaitFor); err != nil {
 			return 0, err
 		}
 	}

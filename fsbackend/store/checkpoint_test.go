@@ -15,7 +15,7 @@ import (
 )
 
 // TestCheckpointIsDue writes until the memtable or the log is large. Then a checkpoint must begin,
-// because they bound memory and the time of a recovery.
+// and not much earlier. Checkpoints are what limits the memory and the time of a recovery.
 func TestCheckpointIsDue(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -30,12 +30,15 @@ func TestCheckpointIsDue(t *testing.T) {
 			o.MemtableBytes = tc.memtable
 			o.LogBytes = tc.log
 			s := mustOpen(t, o)
+			// The checkpoint is due after limit bytes, give or take one segment.
 			limit := min(tc.memtable, tc.log/2)
-			for i := 0; int64(i)*4000 < limit+o.SegmentBytes; i++ {
-				if n := s.Stats().Checkpoints; n > 0 && int64(i)*4000 < limit-o.SegmentBytes {
+			const valueBytes = 4000
+			for i := 0; int64(i)*valueBytes < limit+o.SegmentBytes; i++ {
+				tooEarly := int64(i)*valueBytes < limit-o.SegmentBytes
+				if s.Stats().Checkpoints > 0 && tooEarly {
 					t.Fatalf("%s: a checkpoint after %d updates", name, i)
 				}
-				mustUpdate(t, s, put(strings.ReplaceAll(tc.key, "%d", fmt.Sprint(i)), strings.Repeat("v", 4000)))
+				mustUpdate(t, s, put(strings.ReplaceAll(tc.key, "%d", fmt.Sprint(i)), strings.Repeat("v", valueBytes)))
 				synctest.Wait()
 			}
 			if s.Stats().Checkpoints == 0 {
@@ -78,10 +81,13 @@ func TestCheckpointTriesAgain(t *testing.T) {
 			if err := s.Checkpoint(t.Context()); !errors.Is(err, kind) {
 				t.Errorf("%v: checkpoint: %v", kind, err)
 			}
-			if st := s.Stats(); st.NoSpace != (kind == fault.NoSpace) || st.Damaged != (kind == fault.Corrupt) ||
-				st.FrozenBytes == 0 {
+			wantNoSpace := kind == fault.NoSpace
+			wantDamaged := kind == fault.Corrupt
+			if st := s.Stats(); st.NoSpace != wantNoSpace || st.Damaged != wantDamaged || st.FrozenBytes == 0 {
 				t.Errorf("%v: stats %+v", kind, st)
 			}
+
+			// Remove the cause. A second flip repairs the page.
 			if kind == fault.Corrupt {
 				flipAt(t, fsys, tree, leaf+100)
 			}
@@ -126,7 +132,7 @@ func TestCheckpointNeedsDurableLog(t *testing.T) {
 }
 
 // TestCheckpointCannotUseReserve has a mount that is full and fails to remove the reserve. The
-// state of its directory is unknown then, so the store must end.
+// state of the directory is unknown then, so the store must fail.
 func TestCheckpointCannotUseReserve(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 // home contains every record up to upTo: their logs, rings of roots and manifests, and directories
 // that are then empty. It leaves claims, releases, and files of other packages (tree-, pool-).
 //
-// The owner's manifest still names the removed logs. Recovery does not read those below the newest
-// root.
+// The owner's manifest still names the removed logs. That does no harm, because recovery skips the
+// segments whose records are all in the newest root.
 func (s *Store) removeOldGenerations(upTo uint64) error {
 	if s.opts.Anew {
 		return nil
@@ -35,7 +35,8 @@ func (s *Store) removeOldGenerations(upTo uint64) error {
 	if err != nil {
 		return fault.Wrap(openKind(err), err, "store: list generations of %s", s.opts.Dir)
 	}
-	// Recovery must find this root in the home's ring.
+	// The old files may go only if the newest root is in the home's own ring of roots, where the
+	// next recovery looks for it.
 	if root := s.tree.Root(); root.Generation != s.home || root.LSN < upTo {
 		return nil
 	}
@@ -43,11 +44,13 @@ func (s *Store) removeOldGenerations(upTo uint64) error {
 	s.sealed = nil
 	s.mu.Unlock()
 	if s.needsOldLogs() {
-		return nil // a later checkpoint looks again
+		return nil // a later checkpoint checks again
 	}
-	if kept, err := KeepsOld(s.opts.FS, s.opts.Dir); err != nil {
+	kept, err := KeepsOld(s.opts.FS, s.opts.Dir)
+	if err != nil {
 		return fault.Wrap(openKind(err), err, "store: look at %s", s.opts.Dir)
-	} else if kept {
+	}
+	if kept {
 		gens = nil
 	}
 	for _, g := range gens {
@@ -65,16 +68,21 @@ func (s *Store) removeOldGenerations(upTo uint64) error {
 	return nil
 }
 
-// needsOldLogs reports whether the tree may have a key of Options.Unswept.
+// needsOldLogs reports whether the logs of older generations must stay, because the tree may have a
+// key with the prefix Options.Unswept. If the tree is not open or cannot be read, the logs stay.
 func (s *Store) needsOldLogs() bool {
 	prefix := s.opts.Unswept
-	if prefix == nil || s.tree == nil {
-		return prefix != nil
+	if prefix == nil {
+		return false
+	}
+	if s.tree == nil {
+		return true
 	}
 	tree := s.tree.Snapshot()
 	defer tree.Release()
 	c := tree.Cursor()
-	return c.Seek(prefix) && bytes.HasPrefix(c.Key(), prefix) || c.Err() != nil
+	found := c.Seek(prefix) && bytes.HasPrefix(c.Key(), prefix)
+	return found || c.Err() != nil
 }
 
 // removeGeneration removes the engine's files of an old generation, and its directory when it is
@@ -104,6 +112,8 @@ func (s *Store) removeGeneration(g uint64) error {
 		}
 		s.log.Info("removed logs of an old generation", logkey.Generation, g, logkey.Count, removed)
 	}
+
+	// The manifest and the directory stay as long as other packages have files there.
 	rest := slices.DeleteFunc(names, func(name string) bool {
 		return madeByStore(name) || name == fsbackend.ManifestName || name == fsbackend.OwnerName
 	})
@@ -121,13 +131,13 @@ func (s *Store) removeGeneration(g uint64) error {
 	return s.removeDirectory(g)
 }
 
-// maxPostponed is how many empty directories may wait for Close. It matters for a service that
-// never stops cleanly.
+// maxPostponed is how many empty directories of old generations may wait for Close to remove them.
+// Without this limit, they would pile up in a service that never stops cleanly.
 const maxPostponed = 32
 
-// postponeRemoval reports whether the empty directory of a generation stays until Close. On CephFS,
-// a change of gen/ waits for any lost host that has listed it. The renewals of the lease would wait
-// too, and with them all requests.
+// postponeRemoval decides whether the empty directory of a generation stays until Close, and notes
+// it for Close if so. On CephFS, a change of the directory gen/ blocks on any lost host that has
+// listed gen/. The renewals of the lease would block too, and with them all requests.
 func (s *Store) postponeRemoval(g uint64) bool {
 	if slices.Contains(s.ckpt.postponed, g) {
 		return true

@@ -19,28 +19,33 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// cleanUp makes generation 1 with logs, and kills it. Then generation 2 makes a checkpoint with
-// some faults. It returns the files of each generation in the end.
+// cleanUp lets generation 1 write logs, and kills it. Then generation 2 makes a checkpoint, which
+// cleans up, while the given faults apply. before can change the options of generation 2. cleanUp
+// returns the open store of generation 2, and the files that each generation has in the end.
 func cleanUp(t *testing.T, fsys *memfs.FS, before func(o *Options), faults ...faultfs.Rule) (
 	s *Store, files map[uint64][]string) {
 	t.Helper()
 	o := crashOptions(fsys, &fake.Owner{Gen: 1})
-	o.SegmentBytes, o.MemtableBytes, o.LogBytes = 64<<10, 1<<20, 1<<20 // no checkpoint
+	// These sizes are so large that generation 1 makes no checkpoint.
+	o.SegmentBytes = 64 << 10
+	o.MemtableBytes = 1 << 20
+	o.LogBytes = 1 << 20
 	old := mustOpen(t, o)
 	for i := range 6 {
 		mustUpdate(t, old, put(fmt.Sprint("k", i), strings.Repeat("v", 3000)))
 	}
 	synctest.Wait()
 	old.abandon()
-	_ = fsys.Remove(fsbackend.GenerationDir(testDir, 1) + "/tree-001") // if there is one, it is empty
+	_ = fsys.Remove(fsbackend.GenerationDir(testDir, 1) + "/tree-001") // without a checkpoint, a tree file is empty
 	f := faultfs.New(fsys, 1)
 	o = crashOptions(f, &fake.Owner{Gen: 2})
 	before(&o)
 	s = mustOpen(t, o)
 	f.Add(faults...)
-	// The update may begin a checkpoint, too.
+	// The update may begin a checkpoint, too. The cleanup may also come before the update, so a
+	// fault can make either call fail.
 	err := errors.Join(s.Update(t.Context(), put("new", "1")), s.Checkpoint(t.Context()))
-	if err != nil && s.Err() == nil && !errors.Is(err, fault.NoSpace) { // the cleanup may come before the update
+	if err != nil && s.Err() == nil && !errors.Is(err, fault.NoSpace) {
 		t.Errorf("checkpoint: %v", err)
 	}
 	time.Sleep(time.Millisecond) // a fault may delay the cleanup, which is the end of the checkpoint
@@ -72,7 +77,7 @@ func TestCleanup(t *testing.T) {
 	for name, tc := range map[string]struct {
 		before     func(t *testing.T, o *Options)
 		generation uint64
-		want       []string // remains of it; nil = the directory is gone
+		want       []string // kinds of files that remain of that generation; nil if its directory is gone
 	}{
 		"logs and manifest": {func(t *testing.T, o *Options) { create(t, o.FS, 1, fsbackend.OwnerName) }, 1, nil},
 		"files of other packages": {func(t *testing.T, o *Options) { create(t, o.FS, 1, "pool-1") }, 1,
@@ -132,7 +137,7 @@ func TestCleanupFails(t *testing.T) {
 		fsys := newFS(t)
 		s, _ := cleanUp(t, fsys, func(*Options) {},
 			faultfs.Rule{Ops: faultfs.OpRemove, Name: "manifest", Count: 1, Err: fault.NoSpace})
-		time.Sleep(time.Minute) // until updates are accepted again
+		time.Sleep(time.Minute) // wait until updates are accepted again
 		mustUpdate(t, s, put("again", "1"))
 		if err := s.Checkpoint(t.Context()); err != nil {
 			t.Error(err)
@@ -143,7 +148,8 @@ func TestCleanupFails(t *testing.T) {
 		}
 		mustClose(t, s)
 	})
-	synctest.Test(t, func(t *testing.T) { // somebody else removes the same files
+	// It is no failure if somebody else removes the same files at the same time.
+	synctest.Test(t, func(t *testing.T) {
 		s, files := cleanUp(t, newFS(t), func(*Options) {},
 			faultfs.Rule{Ops: faultfs.OpRemove, Err: fs.ErrNotExist, Land: faultfs.Whole})
 		if s.Err() != nil || files[1] != nil {
@@ -159,8 +165,9 @@ func TestCleanupFails(t *testing.T) {
 	})
 }
 
-// TestCleanupOfInherited has an owner that continues the files of generation 1. Its own directory
-// has only its manifest, which must remain, like the home.
+// TestCleanupOfInherited has an owner that continues the files of generation 1. The owner's own
+// directory has only a manifest. The cleanup must remove neither that manifest nor the manifest of
+// generation 1.
 func TestCleanupOfInherited(t *testing.T) {
 	t.Parallel()
 	fsys, _ := killedOwners(t, 1)
@@ -179,8 +186,8 @@ func TestCleanupOfInherited(t *testing.T) {
 	})
 }
 
-// TestCleanupAfterClose has a former owner that left all records in its tree, and its reserve. The
-// next owner must give the space of the reserve back.
+// TestCleanupAfterClose has a former owner that has closed its store, so all its records are in the
+// tree. The next owner must remove the reserve that the former owner has left.
 func TestCleanupAfterClose(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -191,14 +198,18 @@ func TestCleanupAfterClose(t *testing.T) {
 			mustClose(t, s)
 		}
 		names, err := fsys.List(fsbackend.GenerationDir(testDir, 1))
-		if slices.Contains(names, reserveName) || err != nil && !errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("generation 1 still has %q, %v", names, err)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("list generation 1: %v", err)
+		}
+		if slices.Contains(names, reserveName) {
+			t.Errorf("generation 1 still has %q", names)
 		}
 	})
 }
 
 // TestCleanupWaitsForNoLostHost cleans up on CephFS, where a lost host has listed gen/. The lease
-// must still be able to list that directory. The empty directory goes when the store closes.
+// must still be able to list that directory. So the empty directory of the old generation is
+// removed only when the store closes.
 func TestCleanupWaitsForNoLostHost(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -8,20 +8,22 @@ import (
 )
 
 // Close refuses new updates, waits for those in progress, makes a last checkpoint unless the file
-// system is full or PrepareClose was called, and ends the store. After Close without error all I/O
-// has ended well, and the owner may leave a clean release. That includes all I/O through
-// [Store.FS], even if its caller has ignored an error.
+// system is full or PrepareClose was called, and ends the store. If Close returns nil, all I/O has
+// completed without an error, and the owner may release its lease cleanly. That includes all I/O
+// through [Store.FS], even if its caller has ignored an error.
 //
-// Snapshots must be closed before. When ctx ends first, Close gives up the checkpoint but still
+// All snapshots must be closed first. If ctx ends early, Close abandons the checkpoint but still
 // writes the log, so the next recovery reads more. A second call returns the store's error.
 func (s *Store) Close(ctx context.Context) error {
 	s.writer <- struct{}{}
-	again := s.closed
+	wasClosed := s.closed
 	s.closed = true
 	<-s.writer
-	if again {
+	if wasClosed {
 		return s.Err()
 	}
+
+	// Make the last checkpoint, stop the goroutines, and flush the log.
 	s.redo.StopWaiting()
 	if s.Err() == nil && s.redo.Full() == nil && !s.prepared.Load() {
 		if err := s.Checkpoint(ctx); err != nil && s.Err() == nil {
@@ -37,6 +39,8 @@ func (s *Store) Close(ctx context.Context) error {
 	if err := s.removePostponed(); err != nil {
 		s.log.Debug("cannot remove the directories of old generations", logkey.Error, err)
 	}
+
+	// Drop the store's references to the tree, and close the tree.
 	s.pub.Lock()
 	st := s.published
 	s.published.tree = nil
@@ -54,8 +58,9 @@ func (s *Store) Close(ctx context.Context) error {
 }
 
 // PrepareClose makes the last checkpoint early, while updates go on. Close then leaves later
-// updates in the log, because the next owner reads a few records sooner than a checkpoint writes
-// them. PrepareClose may be called again. After an error the log has everything too.
+// updates in the log, because the next owner needs less time to read a few records than a
+// checkpoint needs to write them. PrepareClose may be called again. If it fails, nothing is lost,
+// because the log still has every update.
 func (s *Store) PrepareClose(ctx context.Context) error {
 	s.prepared.Store(true)
 	if err := s.redo.Full(); err != nil {

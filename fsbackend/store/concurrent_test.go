@@ -34,6 +34,8 @@ func TestConcurrent(t *testing.T) {
 		}
 		return nil
 	})
+
+	// The readers check that the sum of all accounts never changes.
 	var work, readers sync.WaitGroup
 	var stop atomic.Bool
 	for range 3 {
@@ -48,7 +50,7 @@ func TestConcurrent(t *testing.T) {
 					}
 					last = sn.LSN()
 					var sum uint64
-					it := sn.Iter([]byte("account"), []byte("accounu"))
+					it := sn.Iter([]byte("account"), []byte("accounu")) // "accounu" is the first key after that prefix
 					defer it.Close()
 					for it.Next() {
 						sum += binary.BigEndian.Uint64(it.Value())
@@ -65,11 +67,13 @@ func TestConcurrent(t *testing.T) {
 			}
 		}()
 	}
+
+	// Each writer makes its moves, and goes on until there have been three checkpoints.
 	for w := range writers {
 		work.Add(1)
 		go func() {
 			defer work.Done()
-			for i := 0; i < moves || s.Stats().Checkpoints < 3; i++ { // until there were checkpoints, too
+			for i := 0; i < moves || s.Stats().Checkpoints < 3; i++ {
 				from, to := (w+i)%accounts, (w*7+i*3+1)%accounts
 				err := s.Update(context.Background(), func(tx *Tx) error {
 					a, _, err := tx.Get(key(from))
@@ -89,7 +93,8 @@ func TestConcurrent(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				if own := fmt.Appendf(nil, "log/%d/%d", w, i); from != to { // an acknowledged update is visible
+				// An acknowledged update must be visible to readers.
+				if own := fmt.Appendf(nil, "log/%d/%d", w, i); from != to {
 					err := s.View(func(sn *Snapshot) error {
 						if _, ok, err := sn.Get(own); !ok {
 							return fmt.Errorf("%s is not there: %w", own, errors.Join(err, fault.Internal))
@@ -154,9 +159,11 @@ func TestFullLogWaits(t *testing.T) {
 	var s *Store
 	ready := make(chan struct{})
 	slow := true
+	// The first checkpoint hangs in its sweep until a writer has had to wait.
 	o.Sweep = func(ctx context.Context, _ uint64, _ iter.Seq2[[]byte, []byte]) error {
 		<-ready
-		for deadline := time.Now().Add(time.Minute); slow && s.Stats().Stalls == 0 && time.Now().Before(deadline); {
+		deadline := time.Now().Add(time.Minute)
+		for slow && s.Stats().Stalls == 0 && time.Now().Before(deadline) {
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
@@ -170,7 +177,8 @@ func TestFullLogWaits(t *testing.T) {
 	close(ready)
 	want := map[string]string{}
 	for i := range 200 {
-		k, v := fmt.Sprintf("key%d", i), fmt.Sprintf("%04000d", i)
+		k := fmt.Sprintf("key%d", i)
+		v := fmt.Sprintf("%04000d", i)
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		if err := s.Update(ctx, put(k, v)); err != nil {
 			t.Fatalf("update %d: %v, %+v", i, err, s.Stats())
@@ -220,7 +228,7 @@ func TestWritersTakeTurns(t *testing.T) {
 }
 
 // TestClockRunsWhileWritersWait checks that simulated time goes on while updates wait for a slow
-// one. With a sync.Mutex as the writer lock, the clock of testing/synctest would stop, and this
+// update. With a sync.Mutex as the writer lock, the clock of testing/synctest would stop, and this
 // test would hang.
 func TestClockRunsWhileWritersWait(t *testing.T) {
 	t.Parallel()

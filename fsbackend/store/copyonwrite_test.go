@@ -20,8 +20,8 @@ import (
 
 var firstReserveName = fsbackend.GenerationDir(testDir, 1) + "/" + reserveName
 
-// onCopyingDisks runs a test on stand-ins for btrfs and ZFS, also behind a mount that hides their
-// type.
+// onCopyingDisks runs a test on simulations of btrfs and ZFS, which copy on write. It runs it again
+// on each behind a mount that hides the type of the file system.
 func onCopyingDisks(t *testing.T, test func(*testing.T, *cowfs.FS)) {
 	t.Parallel()
 	for name, opts := range map[string]cowfs.Options{
@@ -57,8 +57,8 @@ func deleteNow(t *testing.T, s *Store, key string, want map[string]string) {
 	delete(want, key)
 }
 
-// TestDeleteOnCopyingDisk lets another program take the last byte. Deletions must work, and writes
-// must resume when there is room again.
+// TestDeleteOnCopyingDisk lets another program take the last free byte of the disk. Deletions must
+// work, and writes must resume when there is room again.
 func TestDeleteOnCopyingDisk(t *testing.T) {
 	onCopyingDisks(t, func(t *testing.T, disk *cowfs.FS) {
 		s := mustOpen(t, withWholeReserve(disk, &fake.Owner{Gen: 1}))
@@ -78,7 +78,8 @@ func TestDeleteOnCopyingDisk(t *testing.T) {
 	})
 }
 
-// TestLendOnCopyingDisk checks that a loan from the reserve frees as much as it says.
+// TestLendOnCopyingDisk checks that LendReserve really frees lendBytes on a disk that copies on
+// write.
 func TestLendOnCopyingDisk(t *testing.T) {
 	onCopyingDisks(t, func(t *testing.T, disk *cowfs.FS) {
 		mustClose(t, mustOpen(t, withWholeReserve(disk, &fake.Owner{Gen: 1})))
@@ -89,8 +90,9 @@ func TestLendOnCopyingDisk(t *testing.T) {
 	})
 }
 
-// TestSweepLeavesRoomForLog has a checkpoint that takes every byte that it gets, and never ends.
-// Deletions must go on for a long time all the same, because only they can make room for it.
+// TestSweepLeavesRoomForLog has a checkpoint that uses up all the space that it gets, and still
+// cannot finish. Deletions must go on for a long time all the same, because only they can make room
+// for the checkpoint.
 func TestSweepLeavesRoomForLog(t *testing.T) {
 	onCopyingDisks(t, func(t *testing.T, disk *cowfs.FS) {
 		pool, err := disk.Create("pool")
@@ -129,7 +131,8 @@ func TestSweepLeavesRoomForLog(t *testing.T) {
 }
 
 // TestDeletionsMakeRoomOnCopyingDisk deletes keys in all leaves of a tree that is larger than the
-// reserve. Their space must come back, although a copy of the leaves has no room.
+// reserve. The space of the keys must become free, although the disk has no room for a copy of all
+// leaves.
 func TestDeletionsMakeRoomOnCopyingDisk(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "stores and deletes 30 MB")
@@ -171,8 +174,8 @@ func TestDeletionsMakeRoomOnCopyingDisk(t *testing.T) {
 	})
 }
 
-// TestUselessReserveIsReplaced starts with reserves as ostor 0.5.0 has made them: one extent on
-// btrfs, and no space at all on ZFS.
+// TestUselessReserveIsReplaced starts with a reserve as ostor 0.5.0 made it: one extent on btrfs,
+// and no space at all on ZFS. The store must replace it by a reserve that can free space.
 func TestUselessReserveIsReplaced(t *testing.T) {
 	t.Parallel()
 	for _, wholeExtents := range []bool{true, false} {
@@ -195,7 +198,8 @@ func TestUselessReserveIsReplaced(t *testing.T) {
 	}
 }
 
-// TestOldReserveIsLentWhole has a reserve of one extent, which ostor 0.5.0 has cut in vain.
+// TestOldReserveIsLentWhole has a reserve of one extent, which ostor 0.5.0 has truncated without
+// freeing any space. LendReserve must free the whole extent.
 func TestOldReserveIsLentWhole(t *testing.T) {
 	t.Parallel()
 	disk := cowfs.New(newFS(t), cowfs.Options{WholeExtents: true})
@@ -226,7 +230,8 @@ func makeOldReserve(t *testing.T, fsys fsbackend.FS) fsbackend.File {
 	return f
 }
 
-// TestReserveIsNotWritten checks that a start costs few calls where allocations take space.
+// TestReserveIsNotWritten checks that a start does not write the reserve on a file system where
+// Allocate really takes space. A few calls of Allocate must be enough.
 func TestReserveIsNotWritten(t *testing.T) {
 	t.Parallel()
 	f := faultfs.New(newFS(t), 1, faultfs.Rule{Ops: faultfs.OpWrite, Name: reserveName})
@@ -236,8 +241,8 @@ func TestReserveIsNotWritten(t *testing.T) {
 	}
 }
 
-// TestShortenedReserveGrowsAgain cuts the reserve of a running store, as a loan does, or a
-// truncation that happens long after it has failed.
+// TestShortenedReserveGrowsAgain truncates the reserve of a running store, as LendReserve does, or
+// a failed truncation that takes effect later. The next checkpoint must restore the reserve.
 func TestShortenedReserveGrowsAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -1,7 +1,8 @@
 package store
 
-// CountEntries looks up at most so many keys of each memtable. In a large tree each one may cost a
-// read, and the memtables matter little.
+// CountEntries looks up a sample of each memtable's keys in the tree, to learn how many keys are
+// new. A tree with more than smallTreeEntries entries gets the smaller sample: there each lookup
+// may cost a read, and the memtables change the total little.
 const (
 	smallTreeEntries = 16 << 10
 	smallTreeSamples = 8 << 10
@@ -28,8 +29,9 @@ func (sn *Snapshot) CountEntries() (int64, error) {
 	return max(0, n+frozen+active), err
 }
 
-// addedBy returns how many entries a memtable adds to the memtable below it and the tree. The
-// result is negative if it deletes more. Both memtables may be nil.
+// addedBy estimates how many entries the memtable changes adds to the layers under it, which are
+// the memtable below and the tree. The result is negative if it deletes more entries than it adds.
+// Both memtables may be nil.
 func (sn *Snapshot) addedBy(changes, below *memTree, samples int) (added int64, err error) {
 	if changes == nil || changes.Len() == 0 {
 		return 0, nil

@@ -11,7 +11,10 @@ import (
 func TestCountEntries(t *testing.T) {
 	t.Parallel()
 	o := crashOptions(memfs.New(), &fake.Owner{Gen: 1})
-	o.SegmentBytes, o.MemtableBytes, o.LogBytes = 4<<20, 16<<20, 16<<20 // no checkpoint of its own
+	// These sizes are so large that the store starts no checkpoint by itself.
+	o.SegmentBytes = 4 << 20
+	o.MemtableBytes = 16 << 20
+	o.LogBytes = 16 << 20
 	s := mustOpen(t, o)
 	for _, step := range []struct {
 		name        string

@@ -30,12 +30,13 @@ import (
 type history struct {
 	mu     sync.Mutex
 	states []map[string]string
-	acked  atomic.Int64 // every update up to it was acknowledged
+	acked  atomic.Int64 // number of the last update that was acknowledged
 }
 
 func newHistory() *history { return &history{states: []map[string]string{{}}} }
 
-// update runs one random update and records it.
+// update runs one random update and records it. The key "n" holds the number of the update. Keys
+// that begin with "!" are volatile.
 func (h *history) update(s *Store, r *rand.Rand, lazy bool) error {
 	n := 0
 	fn := func(tx *Tx) error {
@@ -50,7 +51,7 @@ func (h *history) update(s *Store, r *rand.Rand, lazy bool) error {
 			n, _ = strconv.Atoi(string(last))
 			n++
 		}
-		h.states = h.states[:n] // without the states of runs that did not count
+		h.states = h.states[:n] // the function may run again: drop the state of an earlier run
 		next := maps.Clone(h.states[n-1])
 		set := func(k, v string) {
 			tx.Put([]byte(k), []byte(v))
@@ -81,6 +82,7 @@ func (h *history) update(s *Store, r *rand.Rand, lazy bool) error {
 	if err := s.Update(context.Background(), fn); err != nil {
 		return err
 	}
+	// Raise acked to n, unless a later update was acknowledged first.
 	for {
 		old := h.acked.Load()
 		if old >= int64(n) || h.acked.CompareAndSwap(old, int64(n)) {
@@ -119,8 +121,8 @@ func sweeper(fsys fsbackend.FS, generation uint64) func(context.Context, uint64,
 	}
 }
 
-// addSwept adds to got the volatile keys of want that were swept to files and are no longer in the
-// log.
+// addSwept adds to got the volatile entries of want that got lacks, if a sweep has stored them in a
+// file. Such entries have left the log.
 func addSwept(t *testing.T, fsys fsbackend.FS, got, want map[string]string) {
 	t.Helper()
 	names, err := fsys.List("")
@@ -161,6 +163,7 @@ func readFile(t *testing.T, fsys fsbackend.FS, name string) []byte {
 	return b
 }
 
+// crashOptions returns options with so small a log and memtable that checkpoints are frequent.
 func crashOptions(fsys fsbackend.FS, o Owner) Options {
 	opts := smallOptions(fsys, o)
 	opts.SegmentBytes = 16 << 10
@@ -171,8 +174,9 @@ func crashOptions(fsys fsbackend.FS, o Owner) Options {
 }
 
 // verifyRecovered opens the store after a crash and compares it with the history: the content must
-// be a complete state, at or after update acked. The host that opens the store has read every file
-// before, when the mount looked like earlier, and still has that in its cache.
+// be a complete state, at or after update acked. The host that opens the store has a stale cache,
+// which shows the files as they are in earlier. verifyRecovered returns the store and the number of
+// the recovered update.
 func verifyRecovered(t *testing.T, fsys, earlier *memfs.FS, o *fake.Owner, h *history, acked int64,
 	what string) (s *Store, state int) {
 	t.Helper()
@@ -194,8 +198,8 @@ func verifyRecovered(t *testing.T, fsys, earlier *memfs.FS, o *fake.Owner, h *hi
 	}
 	want := h.states[n]
 	addSwept(t, fsys, got, want)
-	// Swept entries may come back from a log that was not recycled yet. Deleted keys of the tree
-	// must not.
+	// A key that the state does not have must not be in the store. Swept entries may come back from
+	// a log that was not recycled yet, but deleted keys of the tree must not.
 	for k := range got {
 		if !hasKey(want, k) {
 			t.Fatalf("%s: update %d: %q is there", what, n, k)
@@ -212,17 +216,17 @@ func verifyRecovered(t *testing.T, fsys, earlier *memfs.FS, o *fake.Owner, h *hi
 	return s, n
 }
 
-// TestCrashAtEverySync takes the files as a power cut leaves them at every sync of a run, for
-// several choices of the other writes that reached the disk, and recovers them as a new generation.
-// Then it cuts that generation's power before its first checkpoint, and recovers again.
+// TestCrashAtEverySync simulates a power cut at every sync of a run, with several choices of which
+// unsynced writes reached the disk. A new generation must recover each result. For some of them,
+// the test cuts that generation's power before its first checkpoint, and recovers again.
 func TestCrashAtEverySync(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
 	updates := 60
-	some := 2
+	randomKeeps := 2 // random choices of unsynced writes at each sync
 	if os.Getenv("OSTOR_CRASH") == "long" {
 		updates = 400
-		some = 4
+		randomKeeps = 4
 	}
 	type crash struct {
 		fsys    *memfs.FS
@@ -232,7 +236,7 @@ func TestCrashAtEverySync(t *testing.T) {
 	}
 	var mu sync.Mutex
 	var crashes []crash
-	var states []*memfs.FS // the files at each point, as other hosts saw them
+	var states []*memfs.FS // the files at each sync, as other hosts saw them
 	h := newHistory()
 	fsys := newFS(t)
 	points := 0
@@ -241,16 +245,19 @@ func TestCrashAtEverySync(t *testing.T) {
 		defer mu.Unlock()
 		points++
 		keeps := []memfs.Keep{memfs.Nothing, memfs.Everything}
-		for range some {
+		for range randomKeeps {
 			keeps = append(keeps, memfs.Some(r.Uint64()))
 		}
 		states = append(states, fsys.CrashClone(memfs.Everything))
 		for i, k := range keeps {
-			acked := h.acked.Load() // read before the clone, which need not have later updates
+			// Read acked before the clone is made, because the clone need not have later updates.
+			acked := h.acked.Load()
 			crashes = append(crashes, crash{fsys.CrashClone(k), states[r.IntN(len(states))], acked,
 				fmt.Sprintf("point %d (%s %s) keep %d", points, op, path.Base(name), i)})
 		}
 	})
+
+	// Run updates, with a checkpoint, a kill or a clean restart now and then.
 	own := &fake.Owner{Gen: 1}
 	s := mustOpen(t, crashOptions(fsys, own))
 	wr := testseed.Rand(t)
@@ -260,7 +267,9 @@ func TestCrashAtEverySync(t *testing.T) {
 			if err := s.Checkpoint(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-		case i%23 == 22: // kill, go on as the next generation; nothing lazy is lost here, so that the history goes on
+		case i%23 == 22:
+			// Kill the owner, and go on as the next generation. A durable update comes first, so
+			// that no lazy update is lost and the history stays valid.
 			if err := h.update(s, wr, false); err != nil {
 				t.Fatal(err)
 			}
@@ -281,6 +290,8 @@ func TestCrashAtEverySync(t *testing.T) {
 	mustClose(t, s)
 	fsys.OnSync(nil)
 	t.Logf("%d updates, %d sync points, %d crashes", updates, points, len(crashes))
+
+	// Recover from each power cut.
 	try := longtest.Sample(t, 5)
 	for i, c := range crashes {
 		if !try() {
@@ -295,6 +306,9 @@ func TestCrashAtEverySync(t *testing.T) {
 			s.abandon()
 			continue
 		}
+
+		// After every third recovery, make a few updates, cut the power again, and then restart
+		// cleanly.
 		after := &history{states: slices.Clone(h.states[:n+1])}
 		ar := rand.New(rand.NewPCG(uint64(i), 2))
 		for range 3 {

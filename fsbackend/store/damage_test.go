@@ -35,11 +35,13 @@ func TestDamagedPage(t *testing.T) {
 		})
 	}
 	mustClose(t, s)
+
+	// Find all pages of the tree.
 	dir := fsbackend.GenerationDir(testDir, 1)
 	type location struct {
 		file string
 		page btree.PageInfo
-		has  []string // of a leaf
+		has  []string // the keys in the page, if it is a leaf
 	}
 	var pages []location
 	names, err := fsys.List(dir)
@@ -66,6 +68,8 @@ func TestDamagedPage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// Damage each page in a copy of the files. kinds counts the outcomes for each kind of page.
 	kinds := map[string]int{}
 	for _, p := range pages {
 		c := fsys.CrashClone(memfs.Everything)
@@ -83,7 +87,8 @@ func TestDamagedPage(t *testing.T) {
 		err = s.View(func(sn *Snapshot) error {
 			for i := range keys {
 				v, ok, err := sn.Get([]byte(key(i)))
-				switch x, located := errors.AsType[*fault.Corruption](err); {
+				x, located := errors.AsType[*fault.Corruption](err)
+				switch {
 				case located && x.File == p.file && x.Offset == p.page.ID.Offset():
 					lost++
 				case err != nil || !ok || string(v) != "value of "+key(i):
@@ -99,6 +104,8 @@ func TestDamagedPage(t *testing.T) {
 			t.Errorf("damaged %s: Check says %v", p.page.Kind, err)
 		}
 		kinds[fmt.Sprintf("%s, opened, %v", p.page.Kind, lost > 0)]++
+
+		// Go on with writes for the first three damaged leaves.
 		if p.page.Kind != "leaf" || lost == 0 || kinds["leaf, worked on"] >= 3 {
 			s.abandon()
 			continue
@@ -116,7 +123,7 @@ func TestDamagedPage(t *testing.T) {
 }
 
 // TestStartWithoutTreeFile checks that a missing or damaged tree file or page makes the start fail,
-// but not the owner: nothing is lost, and the owner may repair the files.
+// but does not end the ownership: nothing is lost, and the owner may repair the files.
 func TestStartWithoutTreeFile(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
@@ -160,7 +167,8 @@ func workOnDamaged(t *testing.T, c *memfs.FS, s *Store, damaged []string) {
 		}
 		return err
 	}
-	if err := write(damaged[len(damaged)/2]); err != nil { // does not read the leaf
+	// A put does not read the leaf, so it succeeds.
+	if err := write(damaged[len(damaged)/2]); err != nil {
 		t.Fatalf("write to a damaged leaf: %v", err)
 	}
 	if err := s.Checkpoint(ctx); !errors.Is(err, fault.Corrupt) {
@@ -176,7 +184,7 @@ func workOnDamaged(t *testing.T, c *memfs.FS, s *Store, damaged []string) {
 	if !errors.Is(err, fault.Corrupt) || len(acked) < 50 {
 		t.Fatalf("after %d writes: %v", len(acked), err)
 	}
-	look := func() {
+	wantAcked := func() {
 		t.Helper()
 		err := s.View(func(sn *Snapshot) error {
 			for k, v := range acked {
@@ -190,10 +198,10 @@ func workOnDamaged(t *testing.T, c *memfs.FS, s *Store, damaged []string) {
 			t.Fatal(err)
 		}
 	}
-	look() // reads go on
+	wantAcked() // reads go on although the log is full
 	s.abandon()
 	s = mustOpen(t, smallOptions(c, &fake.Owner{Gen: 3}))
-	look()
+	wantAcked()
 	s.abandon()
 }
 

@@ -6,19 +6,20 @@ import (
 	"ostor/fsbackend/btree"
 )
 
-// Diff gets what a checkpoint has, compared with an earlier one: see btree.Diff.
+// Diff receives the differences between a checkpoint and an earlier checkpoint: see btree.Diff.
 type Diff = btree.Diff
 
 // Checkpointed returns the number of the newest checkpoint that the snapshot is based on. Later
 // checkpoints have higher numbers, also checkpoints of later owners, except after Adopt.
 func (sn *Snapshot) Checkpointed() uint64 { return uint64(sn.tree.snap.Root().TxID) }
 
-// Diff compares the state of that checkpoint with the one of checkpoint since, which must be an
-// earlier state of this store. With since = 0 every entry is new. Changes that the checkpoint does
-// not have yet are left out. The cost depends on what has changed: see btree.Snapshot.Diff.
+// Diff compares the snapshot's checkpoint ([Snapshot.Checkpointed]) with the checkpoint since,
+// which must be an earlier state of this store. With since = 0 every entry is new. Changes that the
+// snapshot's checkpoint does not have yet are left out. The cost depends on what has changed: see
+// btree.Snapshot.Diff.
 //
-// It returns fault.NoSpace when a full file system has left the checkpoint incomplete. That is only
-// known after a call of [Store.Checkpoint].
+// It returns fault.NoSpace when a full file system has left the checkpoint incomplete. The store
+// knows that only after a call of [Store.Checkpoint].
 func (sn *Snapshot) Diff(ctx context.Context, since uint64, from, to []byte, d Diff) error {
 	if sn.tree.ahead {
 		return errAhead

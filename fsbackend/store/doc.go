@@ -3,9 +3,9 @@
 //
 // # Guarantees
 //
-//  1. [Store.Update] returns nil only when its batch is durable and the owner's right was checked
-//     after that. A batch is one record of the log: after a crash either all of it is there or
-//     nothing.
+//  1. [Store.Update] returns nil only when its batch is durable and the owner's right to write
+//     ([Owner]) was checked after that. A batch is one record of the log: after a crash either all
+//     of it is there or nothing.
 //  2. Readers see a durable state ([Store.View], [Store.Snapshot]). The function of an Update sees
 //     the newest state, durable or not. So Update returns the function's error only when everything
 //     that the function could have read is durable.
@@ -16,9 +16,9 @@
 //     is full.
 //  4. Memory is bounded by two memtables, the tree's cache and the log's queue. Recovery time is
 //     bounded by Options.LogBytes.
-//  5. A call that has failed destroys nothing if it happens later (fsbackend.Quarantine). The store
-//     goes on after a hole that has failed, but then [Store.Close] returns an error, so that no
-//     later owner inherits the files.
+//  5. A call to the file system that has failed may still take effect later. It destroys nothing
+//     then (fsbackend.Quarantine). If punching a hole fails, the store goes on, but [Store.Close]
+//     returns an error, so that no later owner inherits the files.
 //
 // # A write, step by step
 //
@@ -40,8 +40,8 @@
 //     recovery applies the record again.
 //  7. When the active memtable or its part of the log is large enough, it is frozen, and an empty
 //     memtable takes its place. The checkpointer does the rest in the background.
-//  8. Options.Sweep stores the volatile entries elsewhere. After a crash they are still in the log,
-//     and Sweep gets them again.
+//  8. Options.Sweep stores the volatile entries, which never go to the tree, elsewhere. After a
+//     crash they are still in the log, and Sweep gets them again.
 //  9. The other entries are merged into the tree. Its new root is the point of no return. If a
 //     crash comes before it, recovery starts from the old root and applies the whole log. If a
 //     crash comes later, recovery starts from the new root and skips the records that the tree has.
@@ -64,14 +64,14 @@
 //
 // # Goroutines
 //
-// The checkpointer (checkpoint.go), the one that publishes high-water marks (highwater.go), and
-// the goroutines of package redolog. Close ends them.
+// The store runs the checkpointer (checkpoint.go), a goroutine that publishes high-water marks
+// (highwater.go), and the goroutines of package redolog. Close ends them.
 //
 // # Lock order
 //
 // Store.writer > Store.mu > Store.pub. The writer lock is held while an Update function runs, while
-// its batch waits for room in the log, and while a memtable is frozen. The checkpointer never waits
-// for it. mu is also the log's lock. No I/O happens under mu or pub.
+// its batch waits for room in the log, and while a memtable is being frozen. The checkpointer never
+// waits for the writer lock. mu is also the log's lock. No I/O happens under mu or pub.
 //
 // The writer lock is a channel of capacity 1, not a sync.Mutex, because it is held during waits:
 // the simulated clock of testing/synctest goes on while goroutines wait for a channel. Waiting

@@ -17,8 +17,9 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// faultRun opens a store on f twice, updates it and makes checkpoints. The second owner inherits
-// the files of the first. It returns the first error.
+// faultRun lets two owners in a row open a store on f, update it, make checkpoints and close it.
+// The second owner inherits the files of the first. faultRun stops at the first error, and returns
+// it.
 func faultRun(f fsbackend.FS, h *history, owners *[]*fake.Owner) error {
 	r := rand.New(rand.NewPCG(7, 7))
 	var last *fake.Owner
@@ -50,6 +51,7 @@ func faultRun(f fsbackend.FS, h *history, owners *[]*fake.Owner) error {
 				return err
 			})
 		}
+		// After an error, the store must refuse further updates.
 		if err != nil {
 			if e := s.Update(context.Background(), put("later", "")); e == nil {
 				err = fmt.Errorf("an update went well after %w", err)
@@ -66,11 +68,12 @@ func faultRun(f fsbackend.FS, h *history, owners *[]*fake.Owner) error {
 	return nil
 }
 
-// TestNthIOFails makes each I/O operation of a run fail in turn, first without effect and then
-// after half of it. No acknowledged update may be lost, and the owner must be told of the failure.
+// TestNthIOFails makes each I/O operation of a run fail in turn: without effect, with a part of its
+// effect, and with all of it. No acknowledged update may be lost.
 func TestNthIOFails(t *testing.T) {
 	t.Parallel()
-	base := func() (*memfs.FS, *history) { // generation 1 was killed, and must be sealed
+	// base returns the files of a generation 1 that was killed, which the next owner must seal.
+	base := func() (*memfs.FS, *history) {
 		fsys := newFS(t)
 		h := newHistory()
 		s := mustOpen(t, crashOptions(fsys, &fake.Owner{Gen: 1}))
@@ -122,7 +125,8 @@ func TestFailedSyncIsFinal(t *testing.T) {
 		own := &fake.Owner{Gen: 1}
 		s := mustOpen(t, smallOptions(f, own))
 		mustUpdate(t, s, put("a", "1"))
-		// Wait until the preparer is idle: the test must not stop its writes.
+		// Wait until the log has prepared its spare segments, so that the fault hits the update's
+		// record and not a spare segment.
 		for s.Stats().Log.Free < 2 {
 			time.Sleep(time.Millisecond)
 		}
@@ -198,7 +202,8 @@ func TestNoSpace(t *testing.T) {
 		if i > 100_000 {
 			t.Fatal("the file system never filled up")
 		}
-		k, v := fmt.Sprintf("key%07d", i), fmt.Sprintf("%0500d", i)
+		k := fmt.Sprintf("key%07d", i)
+		v := fmt.Sprintf("%0500d", i)
 		err = s.Update(t.Context(), put(k, v))
 		if err == nil {
 			want[k] = v
@@ -211,6 +216,8 @@ func TestNoSpace(t *testing.T) {
 		t.Fatalf("a full file system failed the owner: %v", err)
 	}
 	wantContents(t, s, want)
+
+	// Batches that free space are still accepted.
 	mustUpdate(t, s, func(tx *Tx) error {
 		tx.Delete([]byte("key0000000"))
 		return nil
@@ -224,6 +231,8 @@ func TestNoSpace(t *testing.T) {
 	})
 	delete(want, "key0000001")
 	want["queue"] = ""
+
+	// With room again, all writes work, and a power cut on the full file system has lost nothing.
 	crash := fsys.CrashClone(memfs.Nothing)
 	fsys.SetCapacity(0)
 	deadline := time.Now().Add(time.Minute)
@@ -257,10 +266,10 @@ func TestCorruptLog(t *testing.T) {
 	}
 	s.abandon()
 	name := fsbackend.GenerationDir(testDir, 1) + "/log-00000001"
-	flips := 0
+	noticed := 0
 	for off := int64(0); off < 4096+50*64; off += 37 {
 		if off >= 64 && off < 4096 {
-			continue // padding of the header
+			continue // nobody checks the padding of the segment's header
 		}
 		c := fsys.CrashClone(memfs.Everything)
 		f, err := c.Open(name)
@@ -285,18 +294,18 @@ func TestCorruptLog(t *testing.T) {
 			}
 			continue
 		}
-		flips++
+		noticed++
 		if !errors.Is(err, fault.Corrupt) {
 			t.Errorf("offset %d: got %v, want Corrupt", off, err)
 		}
 	}
-	if flips < 60 {
-		t.Errorf("only %d of the flips were noticed", flips)
+	if noticed < 60 {
+		t.Errorf("only %d of the flips were noticed", noticed)
 	}
 }
 
 // TestSyncFailsWhileClosing makes the sync of the root fail during a checkpoint that Close has
-// given up. The state of the disk is unknown then, so Close must return an error: after a clean
+// cancelled. The state of the disk is unknown then, so Close must return an error: after a clean
 // release the next owner would rely on the files.
 func TestSyncFailsWhileClosing(t *testing.T) {
 	t.Parallel()
@@ -333,8 +342,9 @@ func meetFullQuota(s *Store, fsys *memfs.FS) <-chan error {
 	return late
 }
 
-// TestFullQuota fills a quota where each sync drops the writes since the last one. Reads go on, new
-// updates are refused, and an update in progress waits for room. The owner is not told of an error.
+// TestFullQuota simulates a full quota on a mount where each sync then fails and drops the writes
+// since the last sync. Reads go on, new updates are refused, and an update in progress waits for
+// room. The owner gets no error.
 func TestFullQuota(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
@@ -394,6 +404,8 @@ func TestQuotaFullNowAndThen(t *testing.T) {
 	fsys := newFS(t)
 	own := &fake.Owner{Gen: 1}
 	s := mustOpen(t, crashOptions(fsys, own))
+
+	// A goroutine switches between a full and a free quota.
 	done := make(chan struct{})
 	toggled := make(chan struct{})
 	pauses := testseed.Rand(t)
@@ -417,7 +429,8 @@ func TestQuotaFullNowAndThen(t *testing.T) {
 		s.mu.Unlock()
 		before := len(h.states)
 		err := h.update(s, r, r.IntN(4) == 0)
-		if errors.Is(err, fault.NoSpace) { // nothing has changed
+		// A refused update has changed nothing, so remove it from the history.
+		if errors.Is(err, fault.NoSpace) {
 			h.states = h.states[:before]
 			refused++
 			time.Sleep(100 * time.Microsecond)
@@ -452,8 +465,8 @@ func TestQuotaFullNowAndThen(t *testing.T) {
 	t.Logf("%d updates were refused, %d crashes", refused, crashes)
 }
 
-// TestSyncOfHomeFails checks that no root is written after a sync of the home's directory has
-// failed for somebody else: the root could refer to a file whose name is lost.
+// TestSyncOfHomeFails lets another user of Store.FS fail to sync the home's directory. The store
+// must write no root after that, because the root could refer to a file whose name is lost.
 func TestSyncOfHomeFails(t *testing.T) {
 	t.Parallel()
 	f := faultfs.New(newFS(t), 1)

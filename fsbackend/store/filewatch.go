@@ -14,10 +14,10 @@ import (
 )
 
 // An open store answers from its memory and from open descriptors. It would not notice that a file
-// is damaged or has lost its name, but its next start would. A FileWatch finds that out earlier.
+// is damaged, removed or renamed, but its next start would. A FileWatch finds that out earlier.
 //
-//  1. Each look verifies what costs the same in a store of any size: the ring of roots, the headers
-//     of the log, and the names, lengths and maps of the tree's files.
+//  1. Each check verifies what costs the same in a store of any size: the ring of roots, the
+//     headers of the log, and the names, lengths and maps of the tree's files.
 //
 //  2. The records of the log and the pages of the tree are read at watchRate on average. A tree
 //     above maxWatchedTree is left to CheckFiles.
@@ -27,41 +27,45 @@ import (
 //  3. Damage in the log or the ring leads to a checkpoint, unless the ring is missing.
 //
 //     Why: the memtable still has the changes, and a start needs no record below the newest root.
-//     But a checkpoint frees the log that a start without the ring could still use.
+//     But if the ring is missing, a start could still recover from the log, which a checkpoint
+//     would free.
 //
-//  4. A look waits for a running write of the log or the tree before it opens their files.
+//  4. A check waits for a running write of the log or the tree before it opens their files.
 //
-//     Why: if the write hangs, the open hangs too. On MooseFS each such call holds one of the ten
-//     threads of the mount, and without a free thread the host loses its leases.
+//     Why: if the write hangs, the open hangs too. On MooseFS each such call occupies one of the
+//     ten threads of the mount, and without a free thread the host loses its leases.
 
 const (
 	watchRate      = 32 << 10 // bytes per second
 	maxWatchedTree = 256 << 20
 )
 
-// FileWatch looks at the files of an open store again and again. It leaves the manifest to its
-// caller. It must be used by one goroutine.
+// FileWatch checks the files of an open store for damage, each time that Look is called. It does
+// not check the manifest, which is the caller's task. It must be used by one goroutine.
 type FileWatch struct {
 	s         *Store
 	log, tree pacedRead
 }
 
-// pacedRead is a read that is repeated at watchRate.
+// pacedRead limits how often the whole log or the whole tree is read, so that the reads average
+// watchRate.
 type pacedRead struct {
-	last   time.Time
-	damage error // that the last read has found
+	last   time.Time // time of the last read
+	damage error     // what the last read has found
 }
 
-// WatchFiles returns a watch. It reads nothing yet.
+// WatchFiles returns a FileWatch for the store. It reads nothing yet.
 func (s *Store) WatchFiles() *FileWatch {
-	now := time.Now() // The recovery has just read the log.
+	// The first full read need not come at once, because the recovery has just read the log.
+	now := time.Now()
 	return &FileWatch{s: s, log: pacedRead{last: now}, tree: pacedRead{last: now}}
 }
 
-// Look returns fault.Corrupt if a file is damaged or missing. Other calls of the store may run at
-// the same time.
+// Look checks the files once. It returns fault.Corrupt if a file is damaged or missing. Other calls
+// of the store may run at the same time.
 func (w *FileWatch) Look(ctx context.Context) error { return w.lookAt(ctx, time.Now()) }
 
+// checkAt is Look at a given time, which decides whether the full reads are due.
 func (w *FileWatch) lookAt(ctx context.Context, now time.Time) error {
 	s := w.s
 	if err := s.awaitCheckpoint(ctx); err != nil {
@@ -136,7 +140,8 @@ func (w *FileWatch) lookAtLog(ctx context.Context, now time.Time) error {
 	})
 }
 
-// read calls verify if so many bytes are due. Otherwise it returns the damage of the last call.
+// read calls verify, which reads the given number of bytes, if watchRate allows that many bytes
+// since the last read. Otherwise it returns the damage that the last read has found.
 func (p *pacedRead) read(now time.Time, bytes int64, verify func() error) error {
 	if now.Sub(p.last) < time.Duration(bytes/watchRate)*time.Second {
 		return p.damage
@@ -172,7 +177,9 @@ func (s *Store) awaitCheckpoint(ctx context.Context) error {
 	running := s.frozen
 	s.mu.Unlock()
 	if running != nil && s.redo.Full() == nil {
-		_ = s.waitCheckpoint(ctx, running.epoch) // After a failure, the look must find the cause.
+		// Ignore an error: if the checkpoint has failed, the check of the files must find the
+		// cause.
+		_ = s.waitCheckpoint(ctx, running.epoch)
 	}
 	return ctx.Err()
 }
@@ -183,6 +190,7 @@ func (s *Store) sealedSegments() []redolog.Segment {
 	return slices.Clone(s.sealed)
 }
 
+// statSealed returns fault.Corrupt if the file of a sealed segment is missing or too short.
 func (s *Store) statSealed(seg redolog.Segment) error {
 	info, err := s.opts.FS.Stat(seg.Name())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -195,8 +203,9 @@ func (s *Store) statSealed(seg redolog.Segment) error {
 	return err
 }
 
-// unlessObsolete returns the error of a sealed segment, unless a checkpoint has made the segment
-// needless meanwhile.
+// unlessObsolete returns err, an error from reading the sealed segment seg. It returns nil instead
+// if the tree has all records of the segment by now, because a checkpoint may then have removed the
+// file.
 func (s *Store) unlessObsolete(seg redolog.Segment, err error) error {
 	if err == nil || s.tree.Root().LSN >= seg.Last {
 		return nil

@@ -24,7 +24,7 @@ import (
 // watchedStore returns an open store with keys in its tree, and others only in its log.
 func watchedStore(t *testing.T, fsys fsbackend.FS) (s *Store, want map[string]string) {
 	s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
-	t.Cleanup(func() { _ = s.Close(context.Background()) }) // Damage may make it fail.
+	t.Cleanup(func() { _ = s.Close(context.Background()) }) // the test's damage may make Close fail
 	want = map[string]string{}
 	for i := range 60 {
 		key := fmt.Sprintf("key %02d", i)
@@ -40,6 +40,8 @@ func watchedStore(t *testing.T, fsys fsbackend.FS) (s *Store, want map[string]st
 	return s, want
 }
 
+// TestFileWatchFindsDamage damages or removes one file of an open store at a time. The next check
+// must report fault.Corrupt with the name of that file.
 func TestFileWatchFindsDamage(t *testing.T) {
 	t.Parallel()
 	home := fsbackend.GenerationDir(testDir, 1) + "/"
@@ -80,7 +82,7 @@ func TestFileWatchFindsDamage(t *testing.T) {
 	for name, test := range map[string]struct {
 		damage func(*testing.T, *memfs.FS, *Store)
 		file   string
-		saved  bool // after the look, a crash loses nothing
+		saved  bool // the check repairs the damage with a checkpoint, so a later crash loses nothing
 	}{
 		"ring is removed":    {remove(ring), ring, false},
 		"root is damaged":    {flipRoot, ring, true},
@@ -116,13 +118,14 @@ func TestFileWatchFindsDamage(t *testing.T) {
 	}
 }
 
-// TestFileWatchBesideWrites looks all the time while the log is recycled and the tree rewritten.
+// TestFileWatchBesideWrites checks the files again and again while the log is recycled and the tree
+// is rewritten. No check may report damage.
 func TestFileWatchBesideWrites(t *testing.T) {
 	t.Parallel()
 	s, _ := watchedStore(t, newFS(t))
 	writing, stop := context.WithCancel(t.Context())
-	var looking sync.WaitGroup
-	looking.Go(func() {
+	var checking sync.WaitGroup
+	checking.Go(func() {
 		w := s.WatchFiles()
 		for now := time.Now(); writing.Err() == nil; now = now.Add(time.Hour) {
 			if err := w.lookAt(t.Context(), now); errors.Is(err, fault.Corrupt) {
@@ -135,11 +138,11 @@ func TestFileWatchBesideWrites(t *testing.T) {
 		mustUpdate(t, s, put(fmt.Sprint("key ", i%500), strings.Repeat("w", 1000)))
 	}
 	stop()
-	looking.Wait()
+	checking.Wait()
 }
 
-// TestFileWatchWaitsForWrites lets the sync of a file hang. A look must not open that file
-// meanwhile, but must do so afterwards.
+// TestFileWatchWaitsForWrites lets the sync of a file hang. FileWatch.Look must not open that file
+// during the hang, but must open it afterwards.
 func TestFileWatchWaitsForWrites(t *testing.T) {
 	t.Parallel()
 	const hang = 2 * time.Minute
@@ -149,7 +152,9 @@ func TestFileWatchWaitsForWrites(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				fsys := faultfs.New(newFS(t), 1)
 				s, _ := watchedStore(t, fsys)
-				synctest.Wait() // Otherwise the sync that hangs may be that of the log's spare segment.
+				// Wait for the log's spare segment. Otherwise the rule could hit the sync of that
+				// segment.
+				synctest.Wait()
 				fsys.Add(faultfs.Rule{Ops: faultfs.Syncs, Name: files, Count: 1, Delay: hang})
 				var work sync.WaitGroup
 				work.Go(func() {
@@ -178,7 +183,8 @@ func TestFileWatchWaitsForWrites(t *testing.T) {
 	}
 }
 
-// TestFileWatchOnAFullDisk checks that a look does not wait for writes that wait for room.
+// TestFileWatchOnAFullDisk checks that FileWatch.Look does not wait for writes that are blocked by
+// a full disk.
 func TestFileWatchOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	for _, files := range []string{"log-*", "tree-*"} {
@@ -193,9 +199,9 @@ func TestFileWatchOnAFullDisk(t *testing.T) {
 				if errors.Join(s.Update(writing, put("key", "v")), s.Checkpoint(writing)) == nil {
 					t.Fatal("the disk is not full")
 				}
-				looking, stop := context.WithTimeout(t.Context(), time.Second)
+				checking, stop := context.WithTimeout(t.Context(), time.Second)
 				defer stop()
-				if err := s.WatchFiles().Look(looking); err != nil {
+				if err := s.WatchFiles().Look(checking); err != nil {
 					t.Error(err)
 				}
 			})
@@ -203,7 +209,8 @@ func TestFileWatchOnAFullDisk(t *testing.T) {
 	}
 }
 
-// TestFileWatchKeepsItsRate counts the bytes that an idle store reads in an hour.
+// TestFileWatchKeepsItsRate counts the bytes that the checks of an idle store read in an hour. They
+// must read the tree several times, but keep to watchRate.
 func TestFileWatchKeepsItsRate(t *testing.T) {
 	t.Parallel()
 	fsys, counters := fsbackend.Count(newFS(t))
@@ -214,11 +221,15 @@ func TestFileWatchKeepsItsRate(t *testing.T) {
 	if err := s.Checkpoint(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	const every, looks, perLook = 20 * time.Second, 180, 128 << 10
+	const (
+		every         = 20 * time.Second
+		checks        = 180       // an hour of checks
+		bytesPerCheck = 128 << 10 // allowance for what each check reads in any case
+	)
 	w := s.WatchFiles()
 	now := time.Now()
 	before := counters.ReadBytes.Load()
-	for range looks {
+	for range checks {
 		now = now.Add(every)
 		if err := w.lookAt(t.Context(), now); err != nil {
 			t.Fatal(err)
@@ -226,7 +237,8 @@ func TestFileWatchKeepsItsRate(t *testing.T) {
 	}
 	read := counters.ReadBytes.Load() - before
 	tree := int64(s.tree.Root().Pages) * btree.PageBytes
-	if limit := int64(2*watchRate*3600 + looks*perLook); read < 10*tree || read > limit {
+	limit := int64(2*watchRate*3600 + checks*bytesPerCheck)
+	if read < 10*tree || read > limit {
 		t.Errorf("it has read %d bytes, want its tree of %d bytes ten times, and at most %d", read, tree, limit)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// placedFS is a file system with room, which is local or shared.
+// roomyFS is a file system that reports plenty of free space, and says that it is local or shared.
 type placedFS struct {
 	fsbackend.FS
 	local bool
@@ -30,8 +30,8 @@ type successor struct {
 
 func (s successor) FollowsRelease(uint64) bool { return s.afterRelease }
 
-// TestFirstSegment checks how many zeroes a new owner writes while requests wait for it. A batch
-// that is larger than its first segment must still be stored.
+// TestFirstSegment checks the size of a new owner's first log segment, which is filled with zeroes
+// while requests wait. A batch that is larger than that segment must still be stored.
 func TestFirstSegment(t *testing.T) {
 	t.Parallel()
 	const whole = 6 << 20

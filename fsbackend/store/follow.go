@@ -6,8 +6,9 @@ import "context"
 // log record that it contains.
 type Position struct{ Home, LSN uint64 }
 
-// Follow is like Watch, and independent of it. fn also gets the number of the batch's log record,
-// which can be compared with Snapshot.LSN. It hears of every record after last.
+// Follow makes the store call fn with every key of every later batch. It is like Watch, and
+// independent of it. But fn also gets the LSN of the batch's log record, which can be compared with
+// Snapshot.LSN. fn is called for all records after the returned LSN.
 func (s *Store) Follow(ctx context.Context, fn func(lsn uint64, key []byte)) (last uint64, err error) {
 	resume, err := s.Pause(ctx)
 	if err != nil {
@@ -20,7 +21,7 @@ func (s *Store) Follow(ctx context.Context, fn func(lsn uint64, key []byte)) (la
 	return s.redo.LastLocked(), nil
 }
 
-// Pause lets no update begin until resume is called, which must be soon. Reads go on, and earlier
+// Pause blocks new updates until resume is called, which must be soon. Reads go on, and earlier
 // updates still become durable.
 func (s *Store) Pause(ctx context.Context) (resume func(), err error) {
 	select {

@@ -37,6 +37,8 @@ func goldenBatch() []entry {
 		{key: bytes.Repeat([]byte("k"), 200), value: bytes.Repeat([]byte("v"), 300)}}
 }
 
+// TestGolden compares the encoding of a manifest and of a batch with the golden files, and decodes
+// these files. It also checks that truncated and damaged copies are refused.
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join("testdata", "golden", "v1")
@@ -91,7 +93,8 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// TestDecodeBatchLimits has batches that are just valid, and others that are just not.
+// TestDecodeBatchLimits checks that decodeBatch accepts batches at each limit, and refuses batches
+// just beyond it with fault.Corrupt.
 func TestDecodeBatchLimits(t *testing.T) {
 	t.Parallel()
 	one := func(e entry) []byte { return appendBatch(nil, []entry{e}) }
@@ -111,18 +114,22 @@ func TestDecodeBatchLimits(t *testing.T) {
 		"longest value":      {one(entry{key: []byte("k"), value: make([]byte, MaxVolatileBytes)}), true},
 		"value is too large": {one(entry{key: []byte("k"), value: make([]byte, MaxVolatileBytes+1)}), false},
 	} {
-		if _, err := decodeBatch(tc.b); (err == nil) != tc.ok || err != nil && !errors.Is(err, fault.Corrupt) {
+		var want error
+		if !tc.ok {
+			want = fault.Corrupt
+		}
+		if _, err := decodeBatch(tc.b); !errors.Is(err, want) {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}
 }
 
-// TestManifestLimits has manifests that are just valid, and others that are just not. Their
-// checksums are right.
+// TestManifestLimits checks that DecodeManifest accepts manifests at each limit, and refuses
+// manifests just beyond it, although their checksums are right.
 func TestManifestLimits(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		change func(m *Manifest, seg *redolog.Segment) // seg is the last one
+		change func(m *Manifest, seg *redolog.Segment) // seg is the last sealed segment of m
 		ok     bool
 	}{
 		"golden": {func(*Manifest, *redolog.Segment) {}, true},
@@ -156,11 +163,16 @@ func TestManifestLimits(t *testing.T) {
 	} {
 		m := goldenManifest()
 		tc.change(m, &m.Sealed[1])
-		_, err := DecodeManifest(m.Append(nil))
-		if (err == nil) != tc.ok || err != nil && !errors.Is(err, fault.Corrupt) {
+		var want error
+		if !tc.ok {
+			want = fault.Corrupt
+		}
+		if _, err := DecodeManifest(m.Append(nil)); !errors.Is(err, want) {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}
+
+	// Change one byte in each field. The offsets are those of FORMAT.md.
 	for name, tc := range map[string]struct {
 		at   int
 		want error
@@ -181,7 +193,8 @@ func TestManifestLimits(t *testing.T) {
 	}
 }
 
-// TestManifestBase has a manifest without a tree, and one with a damaged root.
+// TestManifestBase checks that a manifest without a tree has zeros in place of the root, and that a
+// manifest with a damaged root is refused.
 func TestManifestBase(t *testing.T) {
 	t.Parallel()
 	m := Manifest{Generation: 9, Home: 9, First: 2000}
@@ -198,7 +211,8 @@ func TestManifestBase(t *testing.T) {
 	}
 }
 
-// torn is a file system that shows zeroes to one way of reading: through this host's cache or not.
+// torn is a file system on which one way of reading returns zeroes: reads through this host's cache
+// if cache is set, and otherwise reads past the cache.
 type torn struct {
 	fsbackend.FS
 	cache bool
@@ -230,7 +244,8 @@ func (f tornFile) ReadUncachedAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// TestManifestReadTwice checks that a manifest counts when one way of reading shows all of it.
+// TestManifestReadTwice checks that ReadManifest succeeds if either the cached or the uncached read
+// returns the whole manifest.
 func TestManifestReadTwice(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
@@ -286,7 +301,7 @@ func FuzzDecodeManifest(f *testing.F) {
 	})
 }
 
-func le32(b []byte, v uint32) { b[0], b[1], b[2], b[3] = byte(v), byte(v>>8), byte(v>>16), byte(v>>24) }
+func le32(b []byte, v uint32) { binary.LittleEndian.PutUint32(b, v) }
 
 // rawPayload is the payload of a log record.
 type rawPayload []byte

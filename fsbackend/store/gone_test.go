@@ -12,8 +12,8 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 )
 
-// removeAfter is a rule that removes generation 1 with all its files after an operation, as the
-// late cleanup of a former owner does.
+// removeAfter returns a rule that removes generation 1 with all its files right after an operation,
+// as the late cleanup of a former owner does.
 func removeAfter(t *testing.T, fsys fsbackend.FS, op faultfs.Op, name string) faultfs.Rule {
 	dir := fsbackend.GenerationDir(testDir, 1)
 	return faultfs.Rule{Ops: op, Name: name, Count: 1, Delay: 1, Then: func() {
@@ -27,11 +27,13 @@ func removeAfter(t *testing.T, fsys fsbackend.FS, op faultfs.Op, name string) fa
 	}}
 }
 
-// TestOldGenerationDisappears removes the directory of an old generation between two operations of
-// the store in it.
+// TestOldGenerationDisappears removes the directory of an old generation while the store is working
+// in that directory. The store must not fail.
 func TestOldGenerationDisappears(t *testing.T) {
 	t.Parallel()
 	old := fsbackend.GenerationDir(testDir, 1)
+	// with returns a file system on which generation 1 has one file, and disappears after the first
+	// operation op on name.
 	with := func(t *testing.T, file string, op faultfs.Op, name string) *faultfs.FS {
 		fsys := memfs.New()
 		if err := fsys.MkdirAll(old); err != nil {

@@ -14,15 +14,15 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// A high-water mark says how far the log was durable, apart from the log's own bytes. It is an
-// empty file durable-<LSN> in the home's directory. Every record up to that LSN was durable before
-// the file was made. A new owner that finds a shorter log does not see everything that was written,
-// and must not serve less than was acknowledged.
+// A high-water mark records how far the log was durable, independently of the log's own bytes. It
+// is an empty file durable-<LSN> in the home's directory. Every record up to that LSN was durable
+// before the file was made. A new owner that finds a shorter log does not see everything that was
+// written. It refuses to start, because it would serve less than was acknowledged.
 //
 // Every mount shows new names to other hosts immediately. So the mark helps where a host's cache
-// shows old content. When a power cut takes the name away, the mark proves less, which does no
-// harm. The directory is synced all the same: a name that was lost makes the next sync of the
-// directory fail, perhaps much later, and that ends the owner.
+// shows old content. If a power cut loses the newest mark, a recovery can detect less, which does
+// no harm. The directory is synced all the same: a name that the mount has lost makes the next sync
+// of the directory fail, perhaps much later, and that failure ends the ownership.
 
 const (
 	highWaterPrefix = "durable-"
@@ -81,7 +81,7 @@ const shortTries = 4
 
 // AcceptLoss lets a service start without the records that it lost. The caller must own the
 // service. AcceptLoss removes the high-water marks, so that the service starts with the records in
-// its log, and the file that keeps old generations (keep.go).
+// its log. It also removes the file [KeepName].
 func AcceptLoss(fsys fsbackend.FS, dir string) error {
 	gens, err := generations(fsys, dir)
 	if err != nil {
@@ -100,19 +100,20 @@ func AcceptLoss(fsys fsbackend.FS, dir string) error {
 		}
 	}
 	kept, err := KeepsOld(fsys, dir)
-	if !kept { // or err is set
+	if !kept { // kept is also false after an error
 		return err
 	}
 	return errors.Join(fsys.Remove(path.Join(dir, KeepName)), fsys.SyncDir(dir))
 }
 
-// highWaterLoop publishes a high-water mark now and then, when the log has grown. It ends with the
-// checkpointer.
+// highWaterLoop publishes a high-water mark every Options.HighWaterEvery, if the log has grown.
+// While the log does not grow, it calls reclaimDirectory instead. It ends with the checkpointer.
 func (s *Store) highWaterLoop() {
 	defer s.ckpt.wg.Done()
 	ticker := time.NewTicker(s.opts.HighWaterEvery)
 	defer ticker.Stop()
-	for quiet := 0; ; {
+	idleRounds := 0
+	for {
 		select {
 		case <-s.ckpt.stop.Done():
 			return
@@ -120,18 +121,18 @@ func (s *Store) highWaterLoop() {
 		}
 		before := s.highWater
 		s.publishHighWater()
-		quiet++
+		idleRounds++
 		if s.highWater != before {
-			quiet = 0
+			idleRounds = 0
 		}
-		if quiet == reclaimAfter {
-			quiet = 0
+		if idleRounds == reclaimAfter {
+			idleRounds = 0
 			s.reclaimDirectory()
 		}
 	}
 }
 
-// reclaimAfter is the number of rounds without a new mark after which the directory is reclaimed.
+// highWaterLoop calls [ReclaimDirectory] after reclaimAfter rounds without a new high-water mark.
 const reclaimAfter = 2
 
 func (s *Store) reclaimDirectory() {
@@ -143,12 +144,14 @@ func (s *Store) reclaimDirectory() {
 	}
 }
 
-// ReclaimDirectory takes the directory of a generation back from other hosts on CephFS. Only its
-// owner may call it. A host that has read a file there, as each gateway does to find the server,
-// keeps a hold on the directory until somebody changes it. If that host were lost, the next new
-// file would wait for the end of its session, and so would every request that opens a file.
+// ReclaimDirectory makes other hosts give up their CephFS capabilities on the directory of a
+// generation. Only the owner of the generation may call it. A host that has read a file there, as
+// each gateway does to find the server, keeps a capability on the directory until somebody changes
+// the directory. If that host were lost, the creation of the next file would block until the host's
+// session ends, and so would every request that opens a file.
 //
-// The change is the mark of an empty log, which is always true.
+// To change the directory, ReclaimDirectory creates and removes the high-water mark for LSN 0. That
+// mark is true for every log, so it does no harm if it stays behind.
 func ReclaimDirectory(fsys fsbackend.FS, dir string, generation uint64) error {
 	if !fsbackend.OnCephFS(fsys) {
 		return nil
@@ -165,8 +168,9 @@ func (s *Store) publishHighWater() {
 	if lsn <= s.highWater || s.Err() != nil {
 		return
 	}
-	// A mark that appears late is true, and one that disappears late only proves less. So a call
-	// that is in doubt need not cost the owner its release.
+	// Bypass the quarantine, so that a failed call here does not prevent a clean release. Such a
+	// call is harmless even if it takes effect later: a mark that appears late is still true, and a
+	// mark that disappears late only lets a recovery detect less.
 	marks := s.quarantine.Unwrap()
 	f, err := marks.Create(path.Join(dir, highWaterName(lsn)))
 	if err == nil {

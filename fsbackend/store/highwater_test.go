@@ -24,7 +24,7 @@ func TestShortLog(t *testing.T) {
 		fsys := newFS(t)
 		s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 		mustUpdate(t, s, put("a", "1"))
-		old := fsys.CrashClone(memfs.Nothing) // another host still sees this state
+		old := fsys.CrashClone(memfs.Nothing) // the stale state that another host's cache shows
 		mustUpdate(t, s, put("b", "2"))
 		time.Sleep(2 * s.opts.HighWaterEvery)
 		home := fsbackend.GenerationDir(testDir, 1)
@@ -49,9 +49,8 @@ func TestShortLog(t *testing.T) {
 			t.Errorf("gave up after %v, want 7 s", d)
 		}
 		var damage []error
-		if _, err := Inspect(t.Context(), old, testDir, nil,
-			func(err error) { damage = append(damage, err) }); err != nil || len(damage) != 1 ||
-			!errors.Is(damage[0], fault.Unavailable) {
+		_, err = Inspect(t.Context(), old, testDir, nil, func(err error) { damage = append(damage, err) })
+		if err != nil || len(damage) != 1 || !errors.Is(damage[0], fault.Unavailable) {
 			t.Errorf("inspect: %v, damage %v", err, damage)
 		}
 		if err := AcceptLoss(old, testDir); err != nil {
@@ -65,8 +64,8 @@ func TestShortLog(t *testing.T) {
 	})
 }
 
-// TestHiddenLogAfterClose checks that the mark of a clean end makes the next owner wait for records
-// that its mount still hides.
+// TestHiddenLogAfterClose checks that Close leaves a high-water mark, which makes the next owner
+// wait for records that its mount does not show yet.
 func TestHiddenLogAfterClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)
@@ -116,7 +115,8 @@ func TestHighWaterMark(t *testing.T) {
 		mustUpdate(t, s, put("a", "1"))
 		mustClose(t, s)
 		want(1, 4)
-		s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 2, Prior: 1})) // continues in the same directory
+		// Generation 2 inherits the directory of generation 1.
+		s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 2, Prior: 1}))
 		mustUpdate(t, s, put("a", "2"))
 		time.Sleep(time.Minute)
 		want(1, 5)
@@ -126,7 +126,7 @@ func TestHighWaterMark(t *testing.T) {
 		if err := s.Checkpoint(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		synctest.Wait() // for the removal of old files, after the checkpoint
+		synctest.Wait() // wait for the removal of old files, which follows the checkpoint
 		want(1)
 		mustClose(t, s)
 		want(3, 6)
@@ -137,7 +137,9 @@ func TestParseHighWaterMark(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]bool{highWaterName(5): true, "durable-5": false, "durable-x": false,
 		"durable-99999999999999999999": false, "00000000000000000005": false} {
-		if lsn, ok := ParseHighWaterMark(name); ok != want || ok && lsn != 5 {
+		lsn, ok := ParseHighWaterMark(name)
+		wrongLSN := ok && lsn != 5
+		if ok != want || wrongLSN {
 			t.Errorf("%s: got %d, %v", name, lsn, ok)
 		}
 	}
@@ -149,7 +151,7 @@ func TestHighWaterErrors(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		rule faultfs.Rule
-		ends bool
+		ends bool // the store must fail
 	}{
 		{faultfs.Rule{Ops: faultfs.OpCreate, Name: "durable-*"}, false},
 		{faultfs.Rule{Ops: faultfs.OpRemove, Name: "durable-*"}, false},
@@ -199,8 +201,12 @@ func TestAcceptLossFails(t *testing.T) {
 		f.Clear()
 		names, _, listErr := highWaterMarks(f, testDir, 1)
 		kept, keptErr := KeepsOld(f, testDir)
-		if err == nil && (len(names) > 0 || kept) || listErr != nil || keptErr != nil {
-			t.Errorf("after operation %d: %q, %v, %v, %v", n, names, kept, listErr, keptErr)
+		if listErr != nil || keptErr != nil {
+			t.Errorf("after operation %d: %v, %v", n, listErr, keptErr)
+		}
+		filesRemain := len(names) > 0 || kept
+		if err == nil && filesRemain {
+			t.Errorf("after operation %d: no error, but marks %q, kept %v", n, names, kept)
 		}
 	})
 	if hit < 7 {
@@ -208,8 +214,8 @@ func TestAcceptLossFails(t *testing.T) {
 	}
 }
 
-// TestLostReaderDoesNotBlockTheDirectory has a host that looks into the directory of an idle store
-// on CephFS, and is lost later.
+// TestLostReaderDoesNotBlockTheDirectory has a host that lists the directory of an idle store on
+// CephFS, and is lost later. The store must still be able to create a file in that directory.
 func TestLostReaderDoesNotBlockTheDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)

@@ -14,10 +14,10 @@ import (
 
 // Inspected is the state of a service's store as Inspect found it.
 type Inspected struct {
-	Manifest *Manifest         // the newest valid one; nil when there is none
-	Root     btree.Root        // from which a recovery would start
+	Manifest *Manifest         // the newest valid manifest; nil when there is none
+	Root     btree.Root        // the root from which a recovery would start
 	Last     uint64            // LSN of the last record
-	Segments []redolog.Segment // with records above the root, oldest first
+	Segments []redolog.Segment // the log segments with records above the root, oldest first
 	Files    []redolog.Segment // all segments of the home
 }
 
@@ -62,11 +62,14 @@ func madeByStore(name string) bool {
 	return segment || highWater || name == rootsName || name == reserveName
 }
 
-// read reads the root and the log of the home.
+// read reads the root and the log that in.Manifest leads to, and sets the other fields of
+// Inspected. fn and damage are the callbacks of Inspect.
 func (in *Inspected) read(ctx context.Context, fsys fsbackend.FS, dir string, fn func(*redolog.Record) error,
 	damage func(error)) error {
 	m := in.Manifest
-	_, highWater, err := highWaterMarks(fsys, dir, m.Home) // read before the log, which may still grow
+	// Read the high-water mark before the log. The log may still grow, and a later mark could be
+	// ahead of the records that were read.
+	_, highWater, err := highWaterMarks(fsys, dir, m.Home)
 	if err != nil {
 		return err
 	}
@@ -79,6 +82,8 @@ func (in *Inspected) read(ctx context.Context, fsys fsbackend.FS, dir string, fn
 		in.Root = root
 	}
 	in.Last = in.Root.LSN
+
+	// Read the sealed segments of older generations that have records above the root.
 	apply := func(rec *redolog.Record) error {
 		if rec.LSN <= in.Root.LSN || fn == nil {
 			return nil
@@ -96,6 +101,8 @@ func (in *Inspected) read(ctx context.Context, fsys fsbackend.FS, dir string, fn
 		in.Last = max(in.Last, seg.Last)
 		in.Segments = append(in.Segments, seg)
 	}
+
+	// Read the home's own segments. Each one must begin where the one before it ends.
 	in.Files, err = redolog.List(fsys, fsbackend.GenerationDir(dir, m.Home), m.Home)
 	if err != nil {
 		damage(err)

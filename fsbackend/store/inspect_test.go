@@ -18,7 +18,7 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
-// TestInspect reads the records above the root of a killed owner.
+// TestInspect checks that Inspect finds the records that killed owners have left above the root.
 func TestInspect(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
@@ -64,7 +64,8 @@ func TestInspect(t *testing.T) {
 	if err := DumpBatch(&redolog.Record{Payload: []byte("junk")}, nil); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("not a batch: %v", err)
 	}
-	// An error of the function in the last record, which is not sealed, is no damage.
+	// If the callback fails for the last record, which is in no sealed segment, Inspect returns
+	// that error and reports no damage.
 	if _, err := Inspect(t.Context(), fsys, testDir, func(r *redolog.Record) error {
 		if r.LSN == 3 {
 			return io.ErrClosedPipe
@@ -88,11 +89,12 @@ func TestInspect(t *testing.T) {
 	}
 }
 
-// TestInspectUnreadable makes each read of Inspect fail in turn. It must say so.
+// TestInspectUnreadable makes each read of Inspect fail in turn. Inspect must return an error or
+// report damage.
 func TestInspectUnreadable(t *testing.T) {
 	t.Parallel()
 	base, _ := killedOwners(t, 2)
-	torn := fsbackend.GenerationDir(testDir, 3) // its manifest was not written
+	torn := fsbackend.GenerationDir(testDir, 3) // a generation that has not written its manifest
 	if err := base.MkdirAll(torn); err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +103,9 @@ func TestInspectUnreadable(t *testing.T) {
 	hit := faultfs.Each(reads, fresh, func(f *faultfs.FS, n int) {
 		damages := 0
 		_, err := Inspect(t.Context(), f, testDir, nil, func(error) { damages++ })
-		if failed := f.Fired() > 0; failed != (err != nil || damages > 0) {
+		failed := f.Fired() > 0
+		reported := err != nil || damages > 0
+		if failed != reported {
 			t.Errorf("read %d failed: %v, got %v and %d damages", n, failed, err, damages)
 		}
 	})

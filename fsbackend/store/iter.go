@@ -18,29 +18,30 @@ import (
 //
 // It must be used by one goroutine, and not longer than its Tx or Snapshot.
 type Iter struct {
-	lo, hi  []byte // lo: where to start, or to continue after Seek
-	seek    bool   // the sources must move to lo first
+	lo, hi  []byte // bounds of the walk; Seek moves lo forward
+	seek    bool   // the next call of Next must first move all sources to lo
 	done    bool
 	sources []source // newest layer first
-	current int      // index in sources of the current key; -1 = none
+	current int      // index of the source that has the current key; -1 if there is no current key
 	err     error
-	steps   uint64
-	total   *atomic.Uint64 // Close adds steps to it; nil after Close
-	buf     [3]source
+	steps   uint64         // moves of the sources, for Stats.Steps
+	total   *atomic.Uint64 // the store's counter, to which Close adds steps; nil after Close
+	buf     [3]source      // memory for sources, which saves an allocation
 }
 
-// source is one layer of the store, at a key or at its end.
+// source is the position of an iterator in one layer of the store: at a key, or at the end.
 type source struct {
 	kind   uint8
-	ok     bool // at a key
+	ok     bool // the source is at a key, not at its end
 	cursor *btree.Cursor
 	mem    *memIter
-	own    []entry
-	pos    int    // in own
-	e      *entry // current entry of own or mem
+	own    []entry // the changes that the iterator's Tx has made, in key order
+	pos    int     // index of the current entry in own
+	e      *entry  // current entry of own or mem
 	key    []byte
 }
 
+// The values of source.kind.
 const (
 	fromOwn = iota
 	fromMem
@@ -77,6 +78,7 @@ func (it *Iter) Next() bool {
 		if it.done || !it.choose() {
 			break
 		}
+		// Skip the key if its newest layer has deleted it. The tree has no deleted entries.
 		if s := &it.sources[it.current]; s.kind == fromTree || !s.e.deleted {
 			return true
 		}
@@ -92,18 +94,25 @@ func (it *Iter) choose() bool {
 	it.current = -1
 	var least []byte
 	for i := range it.sources {
-		if s := &it.sources[i]; s.ok && (it.current < 0 || bytes.Compare(s.key, least) < 0) {
+		s := &it.sources[i]
+		if !s.ok {
+			continue
+		}
+		if it.current < 0 || bytes.Compare(s.key, least) < 0 {
 			it.current = i
 			least = s.key
 		}
 	}
-	return it.current >= 0 && (it.hi == nil || bytes.Compare(least, it.hi) < 0)
+	if it.current < 0 {
+		return false
+	}
+	return it.hi == nil || bytes.Compare(least, it.hi) < 0
 }
 
-// pass moves every layer that is at the key of source i behind it.
+// skipKey advances source i, and every other source that is at the same key.
 func (it *Iter) pass(i int) {
 	key := it.sources[i].key
-	// The tree's key is valid until its cursor moves, so source i moves last.
+	// Source i moves last. If it is the tree, key is valid only until the tree's cursor moves.
 	for j := len(it.sources) - 1; j >= 0; j-- {
 		if s := &it.sources[j]; j != i && s.ok && bytes.Equal(s.key, key) {
 			it.advance(s)
@@ -112,6 +121,7 @@ func (it *Iter) pass(i int) {
 	it.advance(&it.sources[i])
 }
 
+// position moves a source to its first key at or after it.lo.
 func (it *Iter) position(s *source) {
 	it.steps++
 	switch s.kind {
@@ -138,6 +148,7 @@ func (it *Iter) advance(s *source) {
 	}
 }
 
+// showOwn, showMem and showTree update the fields ok, e and key of a source after it has moved.
 func (s *source) showOwn() {
 	s.ok = s.pos < len(s.own)
 	if s.ok {
@@ -170,8 +181,10 @@ func (it *Iter) Seek(key []byte) {
 	if it.done {
 		return
 	}
-	if it.current >= 0 && bytes.Compare(key, it.sources[it.current].key) <= 0 ||
-		it.seek && bytes.Compare(key, it.lo) <= 0 {
+	if it.current >= 0 && bytes.Compare(key, it.sources[it.current].key) <= 0 {
+		return
+	}
+	if it.seek && bytes.Compare(key, it.lo) <= 0 { // the pending seek already goes at least as far
 		return
 	}
 	it.lo = slices.Clone(key)

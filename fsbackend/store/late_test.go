@@ -16,7 +16,8 @@ import (
 	"ostor/internal/testkit/latetest"
 )
 
-// TestFailedCallsLandLate lets each kind of call on each kind of file fail, and happen later.
+// TestFailedCallsLandLate lets each kind of call on each kind of file return an error, and take
+// effect later all the same. The store must lose nothing.
 func TestFailedCallsLandLate(t *testing.T) {
 	t.Parallel()
 	latetest.Run(t, latetest.Options{
@@ -29,11 +30,11 @@ func TestFailedCallsLandLate(t *testing.T) {
 	})
 }
 
-// lateStore is a latetest.Service.
+// lateStore adapts a store to latetest.Service.
 type lateStore struct {
 	t       *testing.T
 	rand    *rand.Rand
-	allowed map[string][]string // the values that each key may have; "" = none
+	allowed map[string][]string // the values that each key may have; "" means that it may be missing
 
 	s          *Store
 	generation uint64
@@ -50,13 +51,13 @@ func (l *lateStore) Start(mount fsbackend.FS) (err error) {
 	o := smallOptions(mount, own)
 	o.SegmentBytes = 256 << 10
 	o.LogBytes = 4 << 20
-	o.MemtableBytes = maxReserveBytes / 4 // so the reserve has a stub, and is truncated
+	o.MemtableBytes = maxReserveBytes / 4 // large enough that the reserve is truncated, not removed
 	l.s, err = Open(l.t.Context(), o)
 	return err
 }
 
-// Work fills hundreds of pages and frees most of them. Then it gives their space back in one of the
-// ways that a store has.
+// Work fills hundreds of pages. In every second round it then frees most of them, and gives their
+// space back in one of the three ways that a store has.
 func (l *lateStore) Work(round int) error {
 	const keys = 32
 	for i := range keys {
@@ -67,7 +68,9 @@ func (l *lateStore) Work(round int) error {
 	if err := l.s.Checkpoint(l.t.Context()); err != nil {
 		return err
 	}
-	if round%2 == 1 { // these values stay in the pages that the round before has freed
+	// In odd rounds keep the values. They lie in the pages that the previous round has freed, where
+	// a late call could destroy them.
+	if round%2 == 1 {
 		time.Sleep(2 * l.s.opts.HighWaterEvery)
 		return l.s.Err()
 	}
@@ -91,7 +94,8 @@ func (l *lateStore) Work(round int) error {
 	return l.s.Err()
 }
 
-// set gives a key a value, or deletes it.
+// set gives key number i a value, or deletes the key if the value is empty. If the update fails,
+// both the old and the new value stay allowed.
 func (l *lateStore) set(i int, value string) error {
 	key := fmt.Sprintf("key%02d", i)
 	if l.allowed[key] == nil {
@@ -134,8 +138,9 @@ func (l *lateStore) Stop() error {
 	return err
 }
 
-// TestNoReleaseAfterCallInDoubt checks that the store goes on after a failed call whose caller
-// ignores the error, and that only a call in doubt costs the owner its release.
+// TestNoReleaseAfterCallInDoubt lets a call through Store.FS fail, and ignores the error. The store
+// must go on. Close must fail only if the call is in doubt, which means that it may still take
+// effect. A clear refusal does not prevent a clean release.
 func TestNoReleaseAfterCallInDoubt(t *testing.T) {
 	t.Parallel()
 	for _, refusal := range []error{nil, errors.ErrUnsupported} {

@@ -19,8 +19,8 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
-// openGated opens a store in a bubble of synctest. Each checkpoint waits until the test receives
-// from held. Until then, its memtable is frozen.
+// openGated opens a store in a bubble of synctest. Each checkpoint waits, with its memtable frozen,
+// until the test receives from gate.
 func openGated(t *testing.T, fsys fsbackend.FS) (s *Store, gate <-chan struct{}) {
 	t.Helper()
 	ch := make(chan struct{})
@@ -45,8 +45,10 @@ func TestIterLayers(t *testing.T) {
 	key := func(i int) string { return fmt.Sprintf("k%02d", i) }
 	r := rand.New(rand.NewPCG(1, 1))
 	want := map[string]string{}
+	// change returns an update that sets some keys to the name of a layer, and deletes some others.
 	change := func(layer string) func(tx *Tx) error {
-		changes := map[string]string{} // the function may run twice
+		// Choose the changes here, because the Update function may run twice.
+		changes := map[string]string{}
 		for i := range keys {
 			switch r.IntN(4) {
 			case 0:
@@ -96,10 +98,12 @@ func TestIterLayers(t *testing.T) {
 	})
 }
 
-// checkIter compares iterators over all ranges with the keys and values that there are.
+// checkIter compares iterators with want: over every range of keys, and with a Seek before and
+// after the first key.
 func checkIter(t *testing.T, iterate func(lo, hi []byte) *Iter, want map[string]string, keys int) {
 	t.Helper()
 	sorted := slices.Sorted(maps.Keys(want))
+	// rest returns what an iterator over [from, to) must show.
 	rest := func(from, to string) (all []string) {
 		for _, k := range sorted {
 			if k >= from && k < to {
@@ -157,7 +161,7 @@ func TestSweep(t *testing.T) {
 			for k, v := range entries {
 				got = append(got, string(k)+"="+string(v))
 			}
-			for range entries { // it may stop early
+			for range entries { // Sweep may stop the iteration early
 				break
 			}
 			if kind := verdict.Load().(fault.Kind); kind != fault.Other {
@@ -181,7 +185,7 @@ func TestSweep(t *testing.T) {
 		}
 		wantContents(t, s, map[string]string{"!a": "1", "!c": "1", "a": "1", "b": "1"})
 		verdict.Store(fault.Other)
-		time.Sleep(time.Minute) // it is tried again
+		time.Sleep(time.Minute) // the checkpoint is tried again meanwhile
 		synctest.Wait()
 		if want := []string{"2", "!a=1", "!c=1"}; !slices.Equal(got, want) {
 			t.Errorf("swept %q, want %q", got, want)
@@ -196,8 +200,8 @@ func TestSweep(t *testing.T) {
 	})
 }
 
-// TestCheckpointWaits calls Checkpoint while another one runs. It must not return before the tree
-// has every update.
+// TestCheckpointWaits calls Checkpoint while another checkpoint runs. The call must not return
+// before the tree has every earlier update.
 func TestCheckpointWaits(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -210,7 +214,7 @@ func TestCheckpointWaits(t *testing.T) {
 		}
 		mustLog(t, s, put("!a", "1"))
 		first := start(t.Context())
-		second := start(t.Context()) // there is nothing new
+		second := start(t.Context()) // has no new update, so it only waits for the first checkpoint
 		mustLog(t, s, put("!b", "1"))
 		third := start(t.Context())
 		ctx, cancel := context.WithCancel(t.Context())
@@ -227,7 +231,7 @@ func TestCheckpointWaits(t *testing.T) {
 		if err := errors.Join(<-first, <-second); err != nil || len(third) > 0 || s.Stats().RootLSN != 1 {
 			t.Errorf("first memtable: %v, root at %d", err, s.Stats().RootLSN)
 		}
-		wantContents(t, s, map[string]string{"!b": "1"}) // the first one was swept
+		wantContents(t, s, map[string]string{"!b": "1"}) // the first checkpoint has swept "!a"
 		<-gate
 		if err := <-third; err != nil || s.Stats().RootLSN != 2 {
 			t.Errorf("second memtable: %v, root at %d", err, s.Stats().RootLSN)
@@ -263,7 +267,7 @@ func TestPagesAreReused(t *testing.T) {
 				t.Fatal(err)
 			}
 			sn.Close()
-			sn.Close() // does nothing
+			sn.Close() // a second Close does nothing
 			synctest.Wait()
 			if i == 5 {
 				used = fsys.Used()
@@ -276,8 +280,8 @@ func TestPagesAreReused(t *testing.T) {
 	})
 }
 
-// TestSnapshotClosedTwice closes other snapshots twice. The tree must keep the pages of the one
-// that is still open.
+// TestSnapshotClosedTwice keeps one snapshot open, and closes other snapshots twice. The tree must
+// retain the pages of the open snapshot.
 func TestSnapshotClosedTwice(t *testing.T) {
 	t.Parallel()
 	const keys = 200

@@ -85,8 +85,9 @@ func TestWithLease(t *testing.T) {
 	_ = l.Close()
 }
 
-// TestLapsedLease stalls the renewals of a lease, while the store's own I/O goes on. Past the
-// deadline calls wait. Without a successor all of them then succeed, and with one none does.
+// TestLapsedLease blocks the renewals of a lease, while the store's own I/O goes on. After the
+// lease's deadline, calls of the store wait. When renewals work again, all these calls succeed,
+// unless a successor has taken over. Then all of them fail.
 func TestLapsedLease(t *testing.T) {
 	t.Parallel()
 	p := lease.Default
@@ -125,6 +126,7 @@ func testLapsedLease(t *testing.T, stall time.Duration, successor bool) {
 		mustClose(t, next)
 	}
 
+	// Call the store while the renewals are still blocked.
 	calls := []func() error{
 		func() error { return s.Update(t.Context(), put("after", "x")) },
 		func() error { return s.View(func(*Snapshot) error { return nil }) },
@@ -136,7 +138,8 @@ func testLapsedLease(t *testing.T, stall time.Duration, successor bool) {
 	}
 	synctest.Wait()
 	lapsed := successor || stall >= lease.Default.Validity()
-	if lapsed && !successor && len(results) > 0 { // a successor removes files, which fails the store
+	// With a successor, calls may return early: the successor removes files, which fails the store.
+	if lapsed && !successor && len(results) > 0 {
 		t.Errorf("%d calls have returned during the lapse", len(results))
 	}
 	cut := fsys.CrashClone(memfs.Nothing)
@@ -144,6 +147,8 @@ func testLapsedLease(t *testing.T, stall time.Duration, successor bool) {
 	if !lapsed {
 		wantAfterCut["after"] = "x"
 	}
+
+	// Let the renewals go on, and check the results of the calls.
 	renewals.Clear()
 	stuck.Release()
 	for range calls {
@@ -154,6 +159,8 @@ func testLapsedLease(t *testing.T, stall time.Duration, successor bool) {
 	if !successor {
 		want["after"] = "x"
 	}
+
+	// Recover from a power cut during the stall, and from a power cut now.
 	for mount, want := range map[*memfs.FS]map[string]string{cut: wantAfterCut, fsys.CrashClone(memfs.Nothing): want} {
 		recovered := mustOpen(t, smallOptions(mount, acquire(mount, 3)))
 		wantContents(t, recovered, want)

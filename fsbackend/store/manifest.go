@@ -18,12 +18,13 @@ import (
 // Manifest says from which files a generation starts. It is written once, before the generation
 // serves anything (FORMAT.md).
 type Manifest struct {
-	Generation uint64     // that wrote it
-	Home       uint64     // generation whose directory it writes: its own, or the one that it inherited
+	Generation uint64     // the generation that wrote the manifest
+	Home       uint64     // Generation writes to the directory of this generation: its own, or an inherited one
 	First      uint64     // LSN of the first record of this generation
 	Base       btree.Root // tree from which Home started; valid until Home's ring of roots has a newer root
-	// Logs of older generations with records above Base, oldest first: exactly these bytes are
-	// valid.
+
+	// Sealed lists the log segments of older generations that have records above Base, oldest
+	// first. Only the bytes that an entry describes are valid.
 	Sealed []redolog.Segment
 }
 
@@ -46,7 +47,7 @@ func (m *Manifest) Append(b []byte) []byte {
 	start := len(b)
 	b = append(b, manifestMagic[:]...)
 	b = binary.LittleEndian.AppendUint32(b, manifestVersion)
-	b = binary.LittleEndian.AppendUint32(b, 0) // checksum
+	b = binary.LittleEndian.AppendUint32(b, 0) // the checksum, which is filled in at the end
 	b = binary.LittleEndian.AppendUint64(b, uint64(manifestFixedSize+len(m.Sealed)*sealedSize))
 	for _, v := range [...]uint64{m.Generation, m.Home, m.First} {
 		b = binary.LittleEndian.AppendUint64(b, v)
@@ -55,6 +56,7 @@ func (m *Manifest) Append(b []byte) []byte {
 	root := len(b)
 	b = append(b, make([]byte, btree.RootBytes)...)
 	if !m.Base.IsZero() {
+		// This overwrites the zeros that were just appended.
 		m.Base.Append(b[:root])
 	}
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(m.Sealed)))
@@ -71,9 +73,9 @@ func (m *Manifest) Append(b []byte) []byte {
 	return b
 }
 
-// DecodeManifest decodes the output of Append. It leaves the directories of the segments empty. It
-// returns fault.NotSupported for an unknown version, and fault.Corrupt for anything else that is
-// not a manifest.
+// DecodeManifest decodes the output of Append. It does not set the field Dir of the sealed
+// segments. It returns fault.NotSupported for an unknown version, and fault.Corrupt for anything
+// else that is not a manifest.
 func DecodeManifest(b []byte) (*Manifest, error) {
 	bad := func(format string, args ...any) (*Manifest, error) {
 		return nil, fault.New(fault.Corrupt, "manifest: "+format, args...)
@@ -95,6 +97,8 @@ func DecodeManifest(b []byte) (*Manifest, error) {
 	if len(b) < manifestFixedSize {
 		return bad("%d bytes, want %d at least", len(b), manifestFixedSize)
 	}
+
+	// u64 and u32 take the next number from the front of b.
 	u64 := func() uint64 {
 		v := binary.LittleEndian.Uint64(b)
 		b = b[8:]
@@ -123,8 +127,14 @@ func DecodeManifest(b []byte) (*Manifest, error) {
 	}
 	for len(b) > 0 {
 		s := redolog.Segment{Valid: true}
-		s.Header.Home, s.Number, s.Header.Sequence, s.SizeBytes = u64(), u64(), u64(), int64(u64())
-		s.Header.Generation, s.Header.First, s.Last, s.End = u64(), u64(), u64(), int64(u64())
+		s.Header.Home = u64()
+		s.Number = u64()
+		s.Header.Sequence = u64()
+		s.SizeBytes = int64(u64())
+		s.Header.Generation = u64()
+		s.Header.First = u64()
+		s.Last = u64()
+		s.End = int64(u64())
 		if u64() != 0 {
 			return bad("unknown field is set")
 		}
@@ -151,6 +161,8 @@ func allZero(b []byte) bool {
 	return true
 }
 
+// validate checks that the fields of a decoded manifest are possible, and that no record is missing
+// between the base and the last sealed segment.
 func (m *Manifest) validate() error {
 	if m.Home == 0 || m.Home > m.Generation {
 		return fmt.Errorf("generation %d, home %d", m.Generation, m.Home)
@@ -158,9 +170,11 @@ func (m *Manifest) validate() error {
 	next := m.Base.LSN + 1
 	for i := range m.Sealed {
 		s := &m.Sealed[i]
-		if s.Header.Home == 0 || s.Header.Home >= m.Generation || s.Header.First == 0 || s.Header.First > next ||
-			s.Last+1 < s.Header.First || s.End < redolog.HeaderBytes ||
-			s.End > s.SizeBytes || s.SizeBytes > 1<<40 {
+		validHome := s.Header.Home != 0 && s.Header.Home < m.Generation
+		validFirst := s.Header.First != 0 && s.Header.First <= next
+		validLast := s.Last+1 >= s.Header.First
+		validSize := s.End >= redolog.HeaderBytes && s.End <= s.SizeBytes && s.SizeBytes <= 1<<40
+		if !validHome || !validFirst || !validLast || !validSize {
 			return fmt.Errorf("impossible sealed segment %d", i)
 		}
 		next = max(next, s.Last+1)
@@ -177,6 +191,7 @@ func ReadManifest(fsys fsbackend.FS, dir string, generation uint64) (*Manifest, 
 	name := path.Join(fsbackend.GenerationDir(dir, generation), fsbackend.ManifestName)
 	var m *Manifest
 	var err error
+	// Read past the cache first. If the result looks damaged, try an ordinary read too.
 	for _, readAt := range [...]fsbackend.ReadFunc{fsbackend.File.ReadUncachedAt, fsbackend.File.ReadAt} {
 		b, rerr := fsbackend.ReadFileBy(readAt, fsys, name, maxManifestBytes)
 		if rerr != nil {

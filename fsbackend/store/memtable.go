@@ -7,7 +7,8 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// entry is the newest state of a key in a memtable. It is never modified once it is in one.
+// entry is the newest state of a key in a memtable. An entry is never modified once it is in a
+// memtable.
 type entry struct {
 	key      []byte
 	value    []byte
@@ -28,10 +29,10 @@ type memTree = btree.BTreeG[*entry]
 type memtable struct {
 	epoch uint64 // number of the memtable since Open
 	tree  *memTree
-	bytes int64  // of all entries
-	last  uint64 // LSN of the newest record in it; 0 = empty
+	bytes int64  // sum of entry.bytes over all entries
+	last  uint64 // LSN of the newest record in the memtable; 0 while it is empty
 
-	deletions bool // it has, or had, a deleted entry
+	deletions bool // a key was deleted in this memtable, even if it was set again later
 }
 
 const memDegree = 16
@@ -52,8 +53,8 @@ func (m *memtable) set(e *entry) {
 	}
 }
 
-// setNear is a faster set for keys that mostly come in order: near remembers the place of the last
-// one.
+// setNear is like set, but faster for keys that mostly come in order. near remembers where in the
+// tree the previous key went.
 func (m *memtable) setNear(e *entry, near *btree.PathHint) {
 	old, replaced := m.tree.SetHint(e, near)
 	m.deletions = m.deletions || e.deleted
@@ -63,7 +64,8 @@ func (m *memtable) setNear(e *entry, near *btree.PathHint) {
 	}
 }
 
-// probes holds entries to search with, since the tree compares pointers to entries.
+// probes is a pool of entries that serve as search keys. A lookup needs such an entry, because the
+// memtable's tree compares pointers to entries.
 var probes = sync.Pool{New: func() any { return new(entry) }}
 
 // lookup returns the entry of key probe.key in t, or nil. t may be nil.

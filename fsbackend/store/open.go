@@ -29,18 +29,18 @@ import (
 //     synced before recovery relies on them. Writes to them after the seal are ignored: the
 //     manifest names root, segments, lengths and checksums.
 //  3. The owner's manifest is durable before any other file is created or written. The owner's
-//     right is checked after that, and before the store serves anything.
+//     right to write is checked after that, and before the store serves anything.
 //  4. An owner that has resumed a generation writes no manifest. It writes to the home of the
-//     newest one, where the next recovery looks anyway (resume.go).
+//     newest manifest, where the next recovery looks anyway (resume.go).
 
 // found is the state that recovery has read.
 type found struct {
-	manifest Manifest          // of this generation, to be written
-	existing []redolog.Segment // files of the inherited home; nil when nothing is inherited
-	mem      *memtable         // the records above root
-	root     btree.Root        // newest
+	manifest Manifest          // the manifest that this generation is going to write
+	existing []redolog.Segment // log segments of the inherited home; nil when nothing is inherited
+	mem      *memtable         // the changes of the log records above root
+	root     btree.Root        // the newest root of the tree
 	last     uint64            // LSN of the newest record
-	resumed  bool              // the manifest of manifest.Generation exists, and stays as it is
+	resumed  bool              // the owner has resumed a generation, so the manifest exists already
 }
 
 // Open recovers the store in opts.Dir: it reads the newest root and the log, and seals the files of
@@ -48,8 +48,8 @@ type found struct {
 // records are damaged, fault.Stale when ownership is lost meanwhile, and fault.NoSpace when there
 // is no room for the first files.
 //
-// ctx can end Open only before it writes anything. So a stop never leaves files that are half made,
-// and the owner can release its lease.
+// Cancelling ctx has an effect only until Open begins to write. So a stop never leaves half-written
+// files, and the owner can release its lease.
 func Open(ctx context.Context, opts Options) (*Store, error) {
 	opts.EnsureDefaults()
 	if err := opts.Validate(); err != nil {
@@ -71,7 +71,8 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 	s.home = r.manifest.Home
 	s.sealed = r.manifest.Sealed
 	s.manifest = r.manifest.Generation
-	if !opts.Anew && !r.resumed { // otherwise Adopt writes it, or it exists
+	// A store that starts anew gets its manifest from Adopt. A resumed generation has one already.
+	if !opts.Anew && !r.resumed {
 		if err := r.manifest.write(opts.FS, opts.Dir); err != nil {
 			return nil, s.failOwner(fault.Wrap(openKind(err), err, "store: write the manifest of generation %d",
 				r.manifest.Generation))
@@ -93,9 +94,12 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 	return s, nil
 }
 
-// failOwner tells the owner of an error in writing, so that there is no clean release. It ignores
-// three kinds of errors, after which the files are as they should be: a full file system, and a
-// file that is missing, damaged or of a newer ostor. It ignores none after a call in doubt.
+// failOwner reports an error of Open to the owner, so that the owner leaves no clean release. It
+// returns err.
+//
+// It does not report errors after which the files are as they should be: a full file system, and a
+// file that is missing, damaged or written by a newer ostor. But it reports every error if the
+// quarantine has a failed call that may still take effect.
 func (s *Store) failOwner(err error) error {
 	harmless := errors.Is(err, fault.NoSpace) || errors.Is(err, fault.Corrupt) || errors.Is(err, fs.ErrNotExist) ||
 		fault.IsNewer(err)
@@ -123,7 +127,8 @@ const (
 	takeoverSegmentBytes = 4 << 20 // more writes have piled up than during a handover
 )
 
-// firstSegmentBytes returns the size of the log segment that a start creates, or 0 for a whole one.
+// firstSegmentBytes returns the size of the log segment that a start creates, or 0 for the usual
+// size.
 func (s *Store) firstSegmentBytes() int64 {
 	own := s.opts.Owner.Generation()
 	if s.home != own || own == 1 {
@@ -154,7 +159,8 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 			return err
 		}
 	}
-	// The log removes segments of another length.
+	// The home has begun its log if it has a valid segment of the configured size. Segments of
+	// another size do not count, because the log removes them.
 	s.begun = slices.ContainsFunc(r.existing, func(seg redolog.Segment) bool {
 		return seg.Valid && seg.SizeBytes == o.SegmentBytes&^4095
 	})
@@ -162,6 +168,8 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 	if err != nil {
 		return err
 	}
+
+	// Open the tree, and publish the recovered state to readers.
 	kept, err := KeepsOld(o.FS, o.Dir)
 	if err != nil {
 		return err
@@ -187,12 +195,16 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 		s.published.active = r.mem.tree.Copy()
 	}
 	s.live.refs.Add(1)
+
+	// Prepare the checkpointer's state, which the log's callbacks use.
 	s.ckpt.kick = make(chan struct{}, 1)
 	s.ckpt.tidy.finished = make(chan struct{}, 1)
 	s.restartPauses(firstRestore)
 	s.ckpt.reserveFile = newReserveFile(o.FS, fsbackend.GenerationDir(o.Dir, s.home), o.MemtableBytes)
 	s.ckpt.reserveLock = make(chan struct{}, 1)
 	s.ckpt.stop, s.ckpt.cancel = context.WithCancel(context.Background())
+
+	// Open the log. On a full file system, try each way to get room for it.
 	logOptions := redolog.Options{
 		FS: o.FS, Dir: fsbackend.GenerationDir(o.Dir, s.home), Home: s.home, Generation: o.Owner.Generation(),
 		SegmentBytes: o.SegmentBytes, MaxSegments: int(max(o.LogBytes/o.SegmentBytes, 4)) + 1,
@@ -205,7 +217,8 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 		s.redo, err = redolog.Open(ctx, logOptions)
 		return err
 	})
-	// A log that is resumed erases its torn end, for which a file system that copies needs room.
+	// A resumed log erases its torn end. A file system that copies on write needs free space for
+	// that, so take some from the reserve.
 	for errors.Is(err, fault.NoSpace) && r.resumed && s.ckpt.reserveFile.copyOnWrite && LendReserve(o.FS, o.Dir) {
 		s.redo, err = redolog.Open(ctx, logOptions)
 	}
@@ -218,6 +231,8 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 		_ = s.tree.Close()
 		return err
 	}
+
+	// Create the reserve, and start the background work.
 	if err := s.firstReserve(); err != nil {
 		s.ckpt.cancel()
 		_ = s.redo.Close(ctx)
@@ -225,7 +240,9 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 		return err
 	}
 	s.mu.Lock()
-	s.begun = s.begun || r.resumed && s.redo.UsedBytesLocked() > 0 // it continues a segment of any length
+	if r.resumed && s.redo.UsedBytesLocked() > 0 {
+		s.begun = true // a resumed log continues its last segment, whatever its size
+	}
 	s.maybeFreezeLocked()
 	if !s.ckpt.reserve {
 		s.ckpt.wake()
@@ -256,9 +273,9 @@ func generations(fsys fsbackend.FS, dir string) ([]uint64, error) {
 	return gens, nil
 }
 
-// newestManifest returns the newest durable manifest of a generation before below, nil when there
-// is none. It skips a damaged manifest when its generation made no other file: then the manifest
-// was being written when the owner stopped.
+// newestManifest returns the newest durable manifest among the generations lower than below, or nil
+// if there is none. It skips a damaged manifest if its generation made no other file, because the
+// manifest was then still being written when the owner stopped.
 func newestManifest(fsys fsbackend.FS, dir string, below uint64) (*Manifest, error) {
 	gens, err := generations(fsys, dir)
 	if err != nil {
@@ -288,8 +305,8 @@ func newestManifest(fsys fsbackend.FS, dir string, below uint64) (*Manifest, err
 	return nil, nil
 }
 
-// writtenAfterManifest reports whether a generation creates the file only after its manifest is
-// durable.
+// writtenAfterManifest reports whether a file of this name is created only after the manifest of
+// its generation is durable.
 func writtenAfterManifest(name string) bool {
 	return madeByStore(name) || strings.HasPrefix(name, "tree-") || strings.HasPrefix(name, "pool-")
 }
@@ -337,7 +354,8 @@ func (s *Store) recover(ctx context.Context) (*found, error) {
 	if prior == nil {
 		return r, o.checkServed(prior)
 	}
-	// A missing file explains the errors of the second step, so its error comes first.
+	// Check for missing files, and read the files, at the same time. If both steps fail, the error
+	// of the first is returned, because a missing file explains why reading has failed.
 	return r, together.Do(func() error { return o.checkServed(prior) }, func() error {
 		if g, ok := o.Owner.Inherits(); ok && g == prior.Generation {
 			_, err := s.inherit(ctx, prior, r)
@@ -357,11 +375,14 @@ func (s *Store) inherit(ctx context.Context, prior *Manifest, r *found) (*found,
 	if err := s.readHome(ctx, prior, nil, r); err != nil {
 		return nil, err
 	}
-	// The logs between the old base and this root may be gone.
+	// The new manifest starts from the newest root, and not from the base of prior. The logs
+	// between these two roots may be gone.
 	r.manifest.Home = prior.Home
 	r.manifest.Base = r.root
 	r.manifest.First = r.last + 1
-	// Segments of the home with records above the root have been read; the others can be reused.
+	// The home's own segments are not sealed, because this generation continues them. readHome has
+	// read the segments with records above the root, so its results replace their entries in the
+	// list. The log can reuse the other segments.
 	read, older := splitHome(r.manifest.Sealed, prior.Home)
 	r.manifest.Sealed = older
 	var err error
@@ -380,12 +401,15 @@ func (s *Store) inherit(ctx context.Context, prior *Manifest, r *found) (*found,
 	return r, nil
 }
 
-// checkServed returns fault.Corrupt when files of generation o.Served are missing. prior, the
-// newest manifest, must belong to o.Served or a later one, and its home must have a log (see
-// Begin).
+// checkServed returns fault.Corrupt when files of generation o.Served are missing. The newest
+// manifest, prior, must belong to o.Served or a later generation. If it belongs to o.Served, its
+// home must have a log (see Begin).
 func (o *Options) checkServed(prior *Manifest) error {
-	if o.Served == 0 || prior != nil && prior.Generation > o.Served { // a later generation has checked this
+	if o.Served == 0 {
 		return nil
+	}
+	if prior != nil && prior.Generation > o.Served {
+		return nil // a later generation has already checked the files of o.Served
 	}
 	missing := func(generation uint64, name, what string) error {
 		return &fault.Corruption{File: path.Join(fsbackend.GenerationDir(o.Dir, generation), name), What: what,
@@ -409,7 +433,9 @@ func (o *Options) checkServed(prior *Manifest) error {
 // Options.Served can tell a lost log from an empty store.
 func (s *Store) Begin(ctx context.Context) error {
 	defer s.tidyIfCrowded(ctx)
-	if s.begun { // keep the segments: their records may still be needed for a salvage
+	// Write no needless record. It could reuse a segment whose old records a salvage may still
+	// need.
+	if s.begun {
 		return nil
 	}
 	return s.Update(ctx, func(tx *Tx) error {
@@ -442,19 +468,21 @@ func (s *Store) newestRoot(m *Manifest) (btree.Root, error) {
 	return root, nil
 }
 
-// sealTries is how often seal tries to read a home that does not change meanwhile.
+// sealTries is how often seal reads the former owner's files before it gives up because they keep
+// changing.
 const sealTries = 16
 
-// followsRelease reports whether the owner knows that generation g is the one before its own, and
-// has left a release (lease.Lease.FollowsRelease). Then all writes of g are durable, and no more
+// followsRelease reports whether generation g is known to be the owner's direct predecessor, and to
+// have left a release (lease.Lease.FollowsRelease). Then all writes of g are durable, and no more
 // will come.
 func (s *Store) followsRelease(g uint64) bool {
 	o, ok := s.opts.Owner.(interface{ FollowsRelease(uint64) bool })
 	return ok && o.FollowsRelease(g)
 }
 
-// seal calls trySeal until the files of the former owner stay as they are. After a release it reads
-// them only once.
+// seal reads the files of the former owner into r, and syncs them. The former owner may still be
+// writing, so seal repeats trySeal until the files have not changed during a try. After a release,
+// a single read is enough.
 func (s *Store) seal(ctx context.Context, prior *Manifest, r *found) error {
 	if s.followsRelease(prior.Generation) {
 		err := together.Do(func() error { return s.readHome(ctx, prior, nil, r) },
@@ -500,11 +528,12 @@ func (s *Store) trySeal(ctx context.Context, prior *Manifest, r *found) error {
 	return nil
 }
 
-// syncsAtOnce is how many files syncOld syncs at the same time. Requests wait for it.
+// syncsAtOnce is how many files syncOld syncs at the same time. The syncs run in parallel, because
+// requests wait until the store is open.
 const syncsAtOnce = 16
 
-// syncOld syncs every file in a home that its owner has written, so that the bytes that were read
-// stay there.
+// syncOld syncs the files that the store of a former owner has written in its home. Otherwise a
+// power cut could lose bytes that the recovery has read and relies on.
 func (s *Store) syncOld(home uint64) error {
 	dir := fsbackend.GenerationDir(s.opts.Dir, home)
 	names, err := s.opts.FS.List(dir)
@@ -532,14 +561,20 @@ func (s *Store) syncOld(home uint64) error {
 	return all.Wait()
 }
 
-// readHome reads the root and the log of m's home into r: root, last, the segments above the root
-// (into r.manifest.Sealed) and, unless r.mem is nil, their records. limits bounds the bytes that
-// are read of the home's own segments, by file number; nil = no bounds.
+// readHome reads the newest root and the log of m's home. It sets r.root and r.last, and lists the
+// segments with records above the root in r.manifest.Sealed. Unless r.mem is nil, it applies these
+// records to r.mem.
+//
+// limits is for the second read of trySeal, and is nil otherwise. It says for each of the home's
+// own segments, by file number, how many bytes may be read.
 func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int64, r *found) (err error) {
 	dir := fsbackend.GenerationDir(s.opts.Dir, m.Home)
 	var highWater uint64
 	var all []redolog.Segment
-	err = s.inOrderUnlessReleased(m, func() (err error) { // before the log, which may still grow
+
+	// Read the high-water mark before the log. The log may still grow, and a later mark could be
+	// ahead of the records that were read.
+	err = s.inOrderUnlessReleased(m, func() (err error) {
 		_, highWater, err = highWaterMarks(s.opts.FS, s.opts.Dir, m.Home)
 		return err
 	}, func() (err error) {
@@ -557,6 +592,8 @@ func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int
 			err = &ShortLog{m.Home, r.last, highWater}
 		}
 	}()
+
+	// apply gets every record that is read, and replays those above the root.
 	r.last = r.root.LSN
 	r.manifest.Sealed = nil
 	apply := func(*redolog.Record) error { return nil }
@@ -573,6 +610,8 @@ func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int
 			return in.add(rec)
 		}
 	}
+
+	// Read the sealed segments of older generations.
 	for _, seg := range m.Sealed {
 		if seg.Last <= r.root.LSN {
 			continue
@@ -583,6 +622,8 @@ func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int
 		r.last = max(r.last, seg.Last)
 		r.manifest.Sealed = append(r.manifest.Sealed, seg)
 	}
+
+	// Read the home's own segments. Each one must begin where the one before it ends.
 	if len(all) == 0 && r.root.Generation != m.Home {
 		if err := logLost(s.opts.FS, dir); err != nil {
 			return err
@@ -593,15 +634,15 @@ func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int
 		return err
 	}
 	for i := range segs {
-		// Ignore a segment that appeared after the first look, and its information about the end of
-		// the one before it.
+		// In the second read, ignore a segment that has appeared since the first read. Its header
+		// must not be used to check where the previous segment ends.
 		if _, known := limits[segs[i].Number]; limits != nil && !known {
 			segs = segs[:i]
 			break
 		}
 	}
 	if limits != nil {
-		all = nil // the first look has checked the unused segments
+		all = nil // the first read has checked the unused segments
 	}
 	return redolog.CheckUnusedDuring(s.opts.FS, all, m.Home, func() (redolog.LSN, error) {
 		for i := range segs {
@@ -624,8 +665,8 @@ func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int
 	})
 }
 
-// inOrderUnlessReleased calls functions that read the home of m. While its owner may still write,
-// their order matters. After its release they run at the same time.
+// inOrderUnlessReleased calls the functions reads, which read the home of m. It calls them in order
+// if the owner of m may still be writing, and at the same time if that owner has left a release.
 func (s *Store) inOrderUnlessReleased(m *Manifest, reads ...func() error) error {
 	if s.followsRelease(m.Generation) {
 		return together.Do(reads...)
@@ -638,14 +679,15 @@ func (s *Store) inOrderUnlessReleased(m *Manifest, reads ...func() error) error 
 	return nil
 }
 
-// endsEarly returns the error for a segment that ends before the record that its successor follows.
+// endsEarly returns the error for a gap in the log: according to the next segment, seg should have
+// the records up to last, but it ends earlier.
 func endsEarly(seg *redolog.Segment, last uint64) error {
 	return &fault.Corruption{File: seg.Name(), Offset: seg.End, What: "log segment",
 		Want: "records up to LSN " + strconv.FormatUint(last, 10), Got: "up to LSN " + strconv.FormatUint(seg.Last, 10)}
 }
 
-// logLost returns fault.Corrupt when a home has neither a root nor a log, but has files that exist
-// only together with a log.
+// logLost is called for a home that has neither a root nor a log. It returns fault.Corrupt if the
+// home has files that are only created after a log, because the log was then lost.
 func logLost(fsys fsbackend.FS, dir string) error {
 	names, err := fsys.List(dir)
 	if err != nil {

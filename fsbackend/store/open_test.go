@@ -21,8 +21,8 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
-// openOptions has small segments and large memtables, so that records stay in the log. The store
-// rounds the length of a segment.
+// openOptions returns options with small segments and large memtables, so that records stay in the
+// log. The size of a segment is deliberately odd, so the store has to round it.
 func openOptions(fsys fsbackend.FS, o Owner) Options {
 	opts := smallOptions(fsys, o)
 	opts.SegmentBytes = 16<<10 + 1000
@@ -31,15 +31,16 @@ func openOptions(fsys fsbackend.FS, o Owner) Options {
 	return opts
 }
 
-// mustLog updates a store in a bubble of synctest. It waits until there is a free segment. Without
-// one, the update would begin a checkpoint.
+// mustLog updates a store in a bubble of synctest, so that the record stays in the log. It first
+// waits until the log has a free segment, because otherwise the update would begin a checkpoint.
 func mustLog(t *testing.T, s *Store, fn func(*Tx) error) {
 	t.Helper()
 	synctest.Wait()
 	mustUpdate(t, s, fn)
 }
 
-// killedOwners has records in the log of each of some owners. It returns the number of updates.
+// killedOwners returns the files of a store whose owners were all killed. Each owner has left
+// records in its log. n is the number of updates, whose keys are k0, k1 and so on.
 func killedOwners(t *testing.T, owners uint64) (fsys *memfs.FS, n int) {
 	t.Helper()
 	fsys = newFS(t)
@@ -57,8 +58,8 @@ func killedOwners(t *testing.T, owners uint64) (fsys *memfs.FS, n int) {
 }
 
 // TestOpenFails makes each I/O operation of Open fail in turn. The records are in the logs of two
-// generations, and the third one continues the files of the second one or not. The next owner
-// must find all records in any case.
+// generations. Generation 3 opens the store, with and without inheriting the files of generation 2.
+// The next owner must find all records in any case.
 func TestOpenFails(t *testing.T) {
 	t.Parallel()
 	base, n := killedOwners(t, 2)
@@ -73,11 +74,11 @@ func TestOpenFails(t *testing.T) {
 			s, err := Open(t.Context(), openOptions(f, &fake.Owner{Gen: 3, Prior: prior}))
 			if err == nil {
 				f.Clear()
-				if f.Fired() == 0 { // otherwise the store may fail at any time
+				if f.Fired() == 0 { // after a fault, the store may fail at any time
 					wantUpdates(t, s, n, when)
 				}
 				s.abandon()
-			} else if f.Fired() == 0 || errors.Is(err, fault.Corrupt) { // an I/O error is no damage
+			} else if f.Fired() == 0 || errors.Is(err, fault.Corrupt) { // an I/O error must not count as damage
 				t.Errorf("%s: %v", when, err)
 			}
 			s = mustOpen(t, openOptions(under, &fake.Owner{Gen: 4}))
@@ -90,8 +91,8 @@ func TestOpenFails(t *testing.T) {
 	}
 }
 
-// TestInherit continues the files of the generation before. The log's segments must not be reused
-// before their records are in the tree.
+// TestInherit lets an owner continue the files of the previous generation. The log's segments must
+// not be reused before their records are in the tree.
 func TestInherit(t *testing.T) {
 	t.Parallel()
 	for prior := uint64(1); prior <= 2; prior++ {
@@ -113,7 +114,9 @@ func TestInherit(t *testing.T) {
 			s.abandon()
 		})
 		m, err := ReadManifest(fsys, testDir, prior+1)
-		if err != nil || m.Home != prior || m.First != first || (len(m.Sealed) > 0) != (prior > 1) {
+		hasSealed := err == nil && len(m.Sealed) > 0
+		wantSealed := prior > 1 // only generations before the inherited home are sealed
+		if err != nil || m.Home != prior || m.First != first || hasSealed != wantSealed {
 			t.Fatalf("manifest %+v, %v", m, err)
 		}
 		for _, seg := range m.Sealed {
@@ -132,8 +135,9 @@ type killedBefore struct{ *fake.Owner }
 
 func (killedBefore) Inherits() (prior uint64, ok bool) { return 1, false }
 
-// TestInheritOnlyTheLast has a release of generation 1, but generation 2 has written after that. It
-// also has an owner that may not inherit.
+// TestInheritOnlyTheLast checks two cases in which an owner must write to a home of its own. In the
+// first, the owner may not inherit. In the second, it may inherit from generation 1, but generation
+// 2 has written since then.
 func TestInheritOnlyTheLast(t *testing.T) {
 	t.Parallel()
 	killed, _ := killedOwners(t, 1)
@@ -151,14 +155,14 @@ func TestInheritOnlyTheLast(t *testing.T) {
 	s.abandon()
 }
 
-// TestSealSyncs finds a record that its owner has written and not synced. The new owner serves it,
-// so it must survive a power cut.
+// TestSealSyncs has a record that the former owner has written but not synced. The new owner serves
+// that record, so it must sync it: the record must survive a power cut.
 func TestSealSyncs(t *testing.T) {
 	t.Parallel()
 	fsys, n := killedOwners(t, 2)
 	f := faultfs.New(fsys, 1)
 	s := mustOpen(t, openOptions(f, &fake.Owner{Gen: 3}))
-	for range 4 { // the last one begins the second segment
+	for range 4 { // the fourth update begins the second segment
 		mustUpdate(t, s, put(fmt.Sprint("k", n), strings.Repeat("v", 4000)))
 		n++
 	}
@@ -181,7 +185,8 @@ func TestSealSyncs(t *testing.T) {
 	}
 }
 
-// TestOpenFindsDamage damages files of a killed owner. Open must not take the rest for the whole.
+// TestOpenFindsDamage damages the log of a killed owner. Open and Inspect must report the damage,
+// and not treat the readable records as the whole log.
 func TestOpenFindsDamage(t *testing.T) {
 	t.Parallel()
 	fsys, _ := killedOwners(t, 2)
@@ -217,8 +222,8 @@ func TestOpenFindsDamage(t *testing.T) {
 	}
 }
 
-// TestUnreadableRoots has a ring of roots that cannot be read. An older root would not have the
-// records whose log was recycled.
+// TestUnreadableRoots checks that Open fails when the ring of roots cannot be read. Open must not
+// fall back to an older root, which would lack the records whose log was recycled.
 func TestUnreadableRoots(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
@@ -254,15 +259,19 @@ func TestCloseFails(t *testing.T) {
 				t.Fatal(err)
 			}
 			f.Add(rule)
-			if err := s.Close(t.Context()); err == nil || own.Failure() == nil || s.Close(t.Context()) == nil {
+			err := s.Close(t.Context())
+			if err == nil || own.Failure() == nil {
 				t.Errorf("%+v: close: %v, the owner was told %v", rule, err, own.Failure())
+			}
+			if s.Close(t.Context()) == nil {
+				t.Errorf("%+v: a second close returns no error", rule)
 			}
 		})
 	}
 }
 
-// TestOpenTellsOwner checks after which errors the owner must end. After a full file system the
-// files are as they should be.
+// TestOpenTellsOwner checks which errors of Open end the ownership. A full file system does not,
+// because the files are then as they should be.
 func TestOpenTellsOwner(t *testing.T) {
 	t.Parallel()
 	killed, _ := killedOwners(t, 1)
@@ -275,21 +284,24 @@ func TestOpenTellsOwner(t *testing.T) {
 		{faultfs.Rule{Ops: faultfs.OpCreate, Name: "roots"}, true},
 		{faultfs.Rule{Ops: faultfs.OpCreate, Name: "roots", Err: fault.NoSpace}, false},
 		{faultfs.Rule{Ops: faultfs.OpCreate, Name: "roots", Err: errors.Join(io.EOF, fault.NoSpace)}, false},
-		{faultfs.Rule{Ops: faultfs.OpStat, Name: KeepName}, true}, // are there trees that must be kept?
+		{faultfs.Rule{Ops: faultfs.OpStat, Name: KeepName}, true},
 		{faultfs.Rule{Ops: faultfs.OpList, Name: "0000000002"}, true},
-		{faultfs.Rule{Ops: faultfs.OpRemove, Name: reserveName}, true}, // of generation 1
+		{faultfs.Rule{Ops: faultfs.OpRemove, Name: reserveName}, true}, // the reserve of generation 1
 	} {
 		own := &fake.Owner{Gen: 2}
 		_, err := Open(t.Context(), openOptions(faultfs.New(killed.CrashClone(memfs.Everything), 1, tc.rule), own))
-		if err == nil || (own.Failure() != nil) != tc.told || (fault.KindOf(err) != fault.NoSpace) != tc.told {
+		told := own.Failure() != nil
+		noSpace := fault.KindOf(err) == fault.NoSpace
+		wantNoSpace := !tc.told
+		if err == nil || told != tc.told || noSpace != wantNoSpace {
 			t.Errorf("%+v: got %v, the owner was told %v", tc.rule, err, own.Failure())
 		}
 	}
 }
 
-// TestOpenOnFullFileSystem opens a store that was killed, while the file system is full. There must
-// be room for more than the manifest, because the reserve of the former owner is removed. Updates
-// are accepted once there is room for a new reserve.
+// TestOpenOnFullFileSystem opens a store that was killed, while the file system has room only for a
+// manifest. Open must succeed, because it removes the reserve of the former owner. Updates are
+// accepted once there is room for a new reserve.
 func TestOpenOnFullFileSystem(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -299,8 +311,9 @@ func TestOpenOnFullFileSystem(t *testing.T) {
 		s := mustOpen(t, o)
 		mustUpdate(t, s, put("a", "1"))
 		s.abandon()
-		fsys.SetCapacity(fsys.Used() + 4096)                  // for the manifest
-		o.Owner, o.MemtableBytes = &fake.Owner{Gen: 2}, 2<<20 // more than the old files can give
+		fsys.SetCapacity(fsys.Used() + 4096) // leave room for the manifest
+		o.Owner = &fake.Owner{Gen: 2}
+		o.MemtableBytes = 2 << 20 // the new reserve needs more space than the old files can free
 		s = mustOpen(t, o)
 		if err := s.Room(); !errors.Is(err, fault.NoSpace) {
 			t.Errorf("room on a full file system: %v", err)
@@ -353,8 +366,9 @@ func TestOldTree(t *testing.T) {
 	}
 }
 
-// TestOtherGenerations has directories of other generations. Those without a manifest count only if
-// they have files that come after it. Later generations and other names do not count.
+// TestOtherGenerations adds a directory to gen/. A generation without a valid manifest is damage
+// only if it has files that are written after a manifest. Open ignores later generations, and
+// directories whose names are not generations.
 func TestOtherGenerations(t *testing.T) {
 	t.Parallel()
 	fsys, n := killedOwners(t, 1)
@@ -383,8 +397,12 @@ func TestOtherGenerations(t *testing.T) {
 			}
 		}
 		var damage error
-		if _, err := Inspect(t.Context(), c, testDir, nil, func(err error) { damage = err }); err != nil ||
-			!errors.Is(damage, tc.want) && tc.dir != "0000000009" { // Inspect knows no owner
+		_, err := Inspect(t.Context(), c, testDir, nil, func(err error) { damage = err })
+		// Inspect has no generation of its own, so it cannot ignore a later generation as Open
+		// does.
+		isLater := tc.dir == "0000000009"
+		wrongDamage := !isLater && !errors.Is(damage, tc.want)
+		if err != nil || wrongDamage {
 			t.Errorf("%s: inspect: %v, damage %v, want %v", name, err, damage, tc.want)
 		}
 		s, err := Open(t.Context(), openOptions(c, &fake.Owner{Gen: 3}))
@@ -398,8 +416,8 @@ func TestOtherGenerations(t *testing.T) {
 	}
 }
 
-// TestManifestInTheWrongPlace has a copy of a manifest in the directory of another generation, and
-// an owner that opens its store twice.
+// TestManifestInTheWrongPlace checks that an owner cannot open its store twice, and that a copy of
+// a manifest in the directory of another generation counts as damage.
 func TestManifestInTheWrongPlace(t *testing.T) {
 	t.Parallel()
 	fsys, _ := killedOwners(t, 1)
@@ -426,7 +444,8 @@ func TestManifestInTheWrongPlace(t *testing.T) {
 	}
 }
 
-// TestShortLogEnds ends the wait for missing records early: the context ends, or the owner's right.
+// TestShortLogEnds checks that Open stops waiting for missing records when its context expires, or
+// when the owner loses its right to write.
 func TestShortLogEnds(t *testing.T) {
 	t.Parallel()
 	fsys, _ := killedOwners(t, 1)
@@ -460,7 +479,8 @@ func TestSealGivesUp(t *testing.T) {
 	mustUpdate(t, s, put("a", "1"))
 	reads := 0
 	fsys.BeforeSync(func(op, name string) {
-		if op == "sync" && strings.HasSuffix(name, "/log-00000001") { // the first read is over
+		// The new owner syncs the old log between its two reads.
+		if op == "sync" && strings.HasSuffix(name, "/log-00000001") {
 			reads++
 			mustUpdate(t, s, put("a", fmt.Sprint(reads)))
 			if err := s.Checkpoint(t.Context()); err != nil {
@@ -476,8 +496,8 @@ func TestSealGivesUp(t *testing.T) {
 	mustClose(t, s)
 }
 
-// TestNewestRoot: a recovery starts from the newer of two roots, the root in the manifest and the
-// newest of the home.
+// TestNewestRoot checks that a recovery starts from the newer of two roots: the base in the
+// manifest, and the newest root in the home's ring.
 func TestNewestRoot(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, smallOptions(newFS(t), &fake.Owner{Gen: 1}))

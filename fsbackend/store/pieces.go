@@ -13,16 +13,19 @@ import (
 // A checkpoint copies each page that it changes, and the old pages are free only after its end. On
 // a full file system it could never end, even if all its changes were deletions. So it is made in
 // pieces there: each piece is a new root, and reuses the pages that the piece before it has freed.
-// Deletions come first, also those that are newer than the frozen memtable, because they make the
+// Deletions come first, even those that are newer than the frozen memtable, because they make the
 // room for the rest. Invariants:
 //
 //  1. Only the last root has the LSN of the checkpoint. The others keep the old LSN, so that a
 //     recovery applies all records again. That does no harm: a record sets or deletes whole values.
-//  2. A piece has only changes that are durable and that readers see in a memtable. So a tree that
-//     is ahead of its LSN looks the same to them. Only Snapshot.Diff reads the tree alone.
+//  2. A piece has only changes that are durable and that readers see in a memtable. So readers see
+//     no difference when the tree is ahead of its LSN. Only Snapshot.Diff reads the tree without
+//     the memtables.
 
-// Numbers of changes in a piece. It is halved after a refusal and doubled after a success. New
-// values stop at a larger piece, so that they leave some pages to later deletions.
+// These are limits for the number of changes in a piece of a checkpoint. The number is halved when
+// the file system refuses a piece, and doubled after a success. A piece of deletions can shrink to
+// one change. A piece of new values shrinks only to smallestOfNew, so that new values leave some
+// pages to later deletions.
 const (
 	largestPiece  = 4096
 	smallestOfNew = 128
@@ -30,31 +33,39 @@ const (
 
 var errAhead = fault.New(fault.NoSpace, "store: the file system is full: the last checkpoint is not complete")
 
-// applyInPieces is step 9 on a full file system. After fault.NoSpace, the next call continues.
+// applyInPieces merges the changes of m into the tree in several small steps, for a full file
+// system. If it returns fault.NoSpace, the next call continues where it stopped.
 func (s *Store) applyInPieces(ctx context.Context, m *memtable) error {
 	sn := s.Snapshot()
 	newer := sn.active
 	lsn := sn.lsn
-	sn.Close() // it would keep the pages that the pieces free
+	sn.Close() // an open snapshot would retain the pages that the pieces free
 	s.ckpt.ahead = lsn
+
+	// Apply the deletions of both memtables first.
 	deleted := func(e *entry) bool { return e.deleted }
 	for _, t := range [...]*memTree{m.tree, newer} {
 		if err := s.applySome(ctx, t, deleted, 1); err != nil {
 			return err
 		}
 	}
+
+	// Apply the new values of m, except for those that the newer memtable has deleted again.
 	stays := func(e *entry) bool {
 		later := lookup(newer, e)
-		return !e.deleted && (later == nil || !later.deleted)
+		deletedLater := later != nil && later.deleted
+		return !e.deleted && !deletedLater
 	}
 	if err := s.applySome(ctx, m.tree, stays, smallestOfNew); err != nil {
 		return err
 	}
+
+	// Write a last root without changes, which gets the LSN of the checkpoint.
 	return s.tree.Apply(ctx, m.last, slices.Values([]btree.Change(nil)))
 }
 
-// applySome applies the wanted entries of a memtable, which may be nil. It gives up when the file
-// system refuses a piece of the smallest size.
+// applySome merges the wanted entries of the memtable t into the tree, piece by piece. t may be
+// nil. It gives up when the file system refuses a piece that has no more than smallest changes.
 func (s *Store) applySome(ctx context.Context, t *memTree, wanted func(*entry) bool, smallest int) error {
 	if t == nil {
 		return nil
@@ -82,15 +93,17 @@ func (s *Store) applySome(ctx context.Context, t *memTree, wanted func(*entry) b
 	}
 }
 
-// dropRefusedPages frees the pages that a refused Apply has written, on a file system that copies
-// on write. The next try cannot reuse their space there, and the log needs some too.
+// dropRefusedPages frees the pages that Tree.Apply wrote before it ran out of space. Only a file
+// system that copies on write needs this: the next try cannot reuse the space of these pages there,
+// and the log needs free space too.
 func (s *Store) dropRefusedPages(ctx context.Context) {
 	if s.ckpt.reserveFile.copyOnWrite {
 		s.tree.Shrink(ctx)
 	}
 }
 
-// nextPiece returns the first wanted entries from a key on that the tree does not have yet.
+// nextPiece returns up to size changes that the tree does not have yet. It takes them from the
+// wanted entries of t, beginning at the key from.
 func (s *Store) nextPiece(t *memTree, from []byte, size int, wanted func(*entry) bool) (
 	piece []btree.Change, err error) {
 	tree := s.tree.Snapshot()
@@ -100,7 +113,9 @@ func (s *Store) nextPiece(t *memTree, from []byte, size int, wanted func(*entry)
 			return true
 		}
 		value, found, getErr := tree.Get(e.key)
-		if found == e.deleted || found && !bytes.Equal(value, e.value) {
+		needsDelete := e.deleted && found
+		needsPut := !e.deleted && (!found || !bytes.Equal(value, e.value))
+		if needsDelete || needsPut {
 			piece = append(piece, btree.Change{Key: e.key, Value: e.value, Delete: e.deleted})
 		}
 		err = getErr
@@ -109,8 +124,8 @@ func (s *Store) nextPiece(t *memTree, from []byte, size int, wanted func(*entry)
 	return piece, err
 }
 
-// usePiece lets readers and writers use the newest tree below the same memtables, so that the
-// pages of the old tree become free.
+// useNewestRoot switches readers and writers to the newest root of the tree, so that the pages of
+// the old root become free. Unlike useNewTree, it keeps the memtables.
 func (s *Store) usePiece() {
 	ref := s.newTreeRef()
 	s.mu.Lock()
@@ -135,8 +150,8 @@ func (s *Store) freezeDeletions() {
 	}
 }
 
-// tryFreeze begins a checkpoint if there is something to write. It returns false while an update
-// runs: the checkpointer must not wait for the writer lock.
+// tryFreeze begins a checkpoint if there is something to write. It returns false, and does nothing,
+// while an update runs, because the checkpointer must not wait for the writer lock.
 func (s *Store) tryFreeze() bool {
 	select {
 	case s.writer <- struct{}{}:

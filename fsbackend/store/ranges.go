@@ -7,11 +7,13 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// rangesPerWorker is the number of ranges that EachRange makes for each of its goroutines. So they
-// end at about the same time, although ranges take differently long.
+// rangesPerWorker is the number of ranges that EachRange makes for each of its goroutines. With
+// several ranges each, the goroutines finish at about the same time, although some ranges take
+// longer than others.
 const rangesPerWorker = 8
 
-// Entries returns about how many entries there are. It counts some changed ones twice.
+// Entries returns about how many entries there are. A key that is both in a memtable and in the
+// tree counts twice.
 func (sn *Snapshot) Entries() (n int) {
 	if sn.tree != nil {
 		n = int(sn.tree.snap.Root().Entries)
@@ -25,9 +27,9 @@ func (sn *Snapshot) Entries() (n int) {
 }
 
 // EachRange divides the keys in [lo, hi) into ranges, and calls fn with an iterator for each. A nil
-// hi is no limit. So many calls run at the same time as workers says; 0 means one for each
-// processor. fn must be safe for concurrent use. EachRange returns the first error, after which ctx
-// of the other calls ends.
+// hi is no limit. Up to workers calls run at the same time; 0 means one for each processor. fn must
+// be safe for concurrent use. EachRange returns the first error, which also cancels the context of
+// the other calls.
 func (sn *Snapshot) EachRange(ctx context.Context, lo, hi []byte, workers int,
 	fn func(ctx context.Context, it *Iter) error) error {
 	if sn.tree == nil {

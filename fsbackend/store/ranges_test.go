@@ -20,7 +20,7 @@ func TestEachRange(t *testing.T) {
 	t.Parallel()
 	const keys = 4000
 	s := storeWithKeys(t, newFS(t), keys)
-	mustUpdate(t, s, put("k0100x", "")) // in the memtable
+	mustUpdate(t, s, put("k0100x", "")) // this key is only in the memtable
 	sn := s.Snapshot()
 	if n := sn.Entries(); n != keys+1 {
 		t.Errorf("%d entries, want %d", n, keys+1)
@@ -49,7 +49,8 @@ func TestEachRange(t *testing.T) {
 			}
 			return nil
 		})
-		if err != nil || n.Load() != int64(tc.want) || tc.want > 1 && ranges.Load() < 2 {
+		notSplit := tc.want > 1 && ranges.Load() < 2
+		if err != nil || n.Load() != int64(tc.want) || notSplit {
 			t.Errorf("%+v: %d keys in %d ranges, %v", tc, n.Load(), ranges.Load(), err)
 		}
 	}
@@ -57,7 +58,7 @@ func TestEachRange(t *testing.T) {
 	mustClose(t, s)
 }
 
-// storeWithKeys has the keys k0000, k0001 and so on in its tree.
+// storeWithKeys returns an open store whose tree has the keys k0000, k0001 and so on.
 func storeWithKeys(t *testing.T, fsys fsbackend.FS, keys int) *Store {
 	t.Helper()
 	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
@@ -73,7 +74,8 @@ func storeWithKeys(t *testing.T, fsys fsbackend.FS, keys int) *Store {
 	return s
 }
 
-// TestEachRangeFails has errors of the function, the context, the store, and a damaged leaf.
+// TestEachRangeFails checks that EachRange returns an error when its callback fails, the context is
+// cancelled, the store is closed, or a leaf is damaged.
 func TestEachRangeFails(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
@@ -112,7 +114,7 @@ func TestEachRangeFails(t *testing.T) {
 			for it.Next() {
 				calls++
 			}
-			return nil // EachRange looks at the error of the iterator
+			return nil // EachRange itself must check the iterator's error
 		})
 	})
 	if !errors.Is(err, fault.Corrupt) {

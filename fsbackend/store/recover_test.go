@@ -19,7 +19,7 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
-// TestInvalidOptions has options without which a store can't work.
+// TestInvalidOptions checks that Open refuses options with which a store cannot work.
 func TestInvalidOptions(t *testing.T) {
 	t.Parallel()
 	for name, spoil := range map[string]func(o *Options){
@@ -55,12 +55,12 @@ func TestGenerations(t *testing.T) {
 	}
 }
 
-// TestUnreadableFiles makes each read of a recovery fail in turn. Open must fail, too: it must not
-// take the rest for the whole.
+// TestUnreadableFiles makes each read of a recovery fail in turn. Open must fail too, and not start
+// with only the records that it could read. It must not report the I/O error as damage.
 func TestUnreadableFiles(t *testing.T) {
 	t.Parallel()
 	killed, _ := killedOwners(t, 2)
-	closed := newFS(t) // has a root
+	closed := newFS(t) // this store gets a root from its clean stop
 	s := mustOpen(t, openOptions(closed, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
 	mustClose(t, s)
@@ -82,7 +82,9 @@ func TestUnreadableFiles(t *testing.T) {
 		for _, prior := range []uint64{0, 2} {
 			for n := 0; ; n++ {
 				under := base.CrashClone(memfs.Everything)
-				var recovers atomic.Bool // the manifest is written after that
+				// The fault has hit the recovery if the new manifest does not exist yet at that
+				// time.
+				var recovers atomic.Bool
 				f := faultfs.New(under, 1, faultfs.Rule{
 					Ops:  faultfs.OpList | faultfs.OpOpen | faultfs.OpRead | faultfs.OpSize | faultfs.OpSync,
 					Skip: n, Count: 1,
@@ -108,8 +110,8 @@ func TestUnreadableFiles(t *testing.T) {
 	}
 }
 
-// TestLostHome has a generation that continued the files of the one before. The directory with
-// these files is gone. The service must not start empty.
+// TestLostHome removes the directory of generation 1 after generation 2 has inherited it. The
+// service must not start empty.
 func TestLostHome(t *testing.T) {
 	t.Parallel()
 	fsys, _ := killedOwners(t, 1)
@@ -138,7 +140,8 @@ func TestLostHome(t *testing.T) {
 	}
 }
 
-// TestLostLog has a generation whose log is gone. Other files show that there was one.
+// TestLostLog has a generation without a log. That is damage if the generation has files that are
+// only created after a log.
 func TestLostLog(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]error{
@@ -154,8 +157,9 @@ func TestLostLog(t *testing.T) {
 		}
 		var damage []error
 		note := func(err error) { damage = append(damage, err) }
-		if _, err := Inspect(t.Context(), fsys, testDir, nil, note); err != nil ||
-			!errors.Is(errors.Join(damage...), want) || want == nil && len(damage) > 0 {
+		_, err := Inspect(t.Context(), fsys, testDir, nil, note)
+		// errors.Is with a nil target holds only if there is no damage at all.
+		if err != nil || !errors.Is(errors.Join(damage...), want) {
 			t.Errorf("%s: inspect: %v, damage %v", name, err, damage)
 		}
 		s, err := Open(t.Context(), openOptions(fsys, &fake.Owner{Gen: 2}))
@@ -168,9 +172,9 @@ func TestLostLog(t *testing.T) {
 	}
 }
 
-// TestKilledWithoutLog has an owner that continues the files of the one before with another segment
-// length. So it removes the old segments. It is killed before there are new ones. Nothing is lost,
-// because all records are in the tree.
+// TestKilledWithoutLog has an owner that inherits the files of the previous generation, but uses
+// another segment size. So it removes the old segments. It is killed before it has created new
+// segments. Nothing is lost, because all records are in the tree.
 func TestKilledWithoutLog(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
@@ -194,14 +198,14 @@ func TestKilledWithoutLog(t *testing.T) {
 	mustClose(t, s)
 }
 
-// TestBeginAfterUnusedSegments has a home with segments that no record was written to. Begin must
-// write one, or the next owner takes the log for lost.
+// TestBeginAfterUnusedSegments has a home whose log segments have no record. Begin must write a
+// record, or the next owner concludes that the log was lost.
 func TestBeginAfterUnusedSegments(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)
 		s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
-		synctest.Wait() // for the segments
+		synctest.Wait() // wait until the log has created its segments
 		mustClose(t, s)
 		if len(logsOf(t, fsys)) == 0 {
 			t.Fatal("there is no segment")
@@ -222,9 +226,9 @@ func TestBeginAfterUnusedSegments(t *testing.T) {
 	})
 }
 
-// TestRootsChange changes the ring of roots after the owner has read its newest root. The owner may
-// see an older ring, because the manifest has the root, too. It must not use a newer one: another
-// process still writes then.
+// TestRootsChange changes the ring of roots after the recovery has read the newest root. If the
+// ring then looks older, Open must succeed, because the manifest has the root too. If the ring is
+// newer, another process is still writing, and Open must fail.
 func TestRootsChange(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
@@ -269,7 +273,7 @@ func TestRootsChange(t *testing.T) {
 	}
 }
 
-// TestCheckpointAfterOpen opens a store whose log is longer than the options allow now. A
+// TestCheckpointAfterOpen opens a store whose log is longer than the new options allow. A
 // checkpoint must begin without an update, or the next recovery takes long, too.
 func TestCheckpointAfterOpen(t *testing.T) {
 	t.Parallel()
@@ -287,8 +291,8 @@ func TestCheckpointAfterOpen(t *testing.T) {
 	})
 }
 
-// TestRightEndsInTheEnd takes the owner's right away when all files of the store are there. Open
-// must not return a store.
+// TestRightEndsInTheEnd makes the owner lose its right to write just when Open has created the last
+// file. Open must not return a store.
 func TestRightEndsInTheEnd(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
@@ -303,7 +307,8 @@ func TestRightEndsInTheEnd(t *testing.T) {
 	}
 }
 
-// TestOpenEnds ends the context before the log is read.
+// TestOpenEnds calls Open with a cancelled context. Open must fail without writing a manifest, and
+// without ending the ownership.
 func TestOpenEnds(t *testing.T) {
 	t.Parallel()
 	fsys, _ := killedOwners(t, 1)
@@ -319,7 +324,7 @@ func TestOpenEnds(t *testing.T) {
 }
 
 // TestMarkDisappears has a former owner that replaces its high-water mark while the next owner
-// syncs its files.
+// syncs the old files. The missing file must not make Open fail.
 func TestMarkDisappears(t *testing.T) {
 	t.Parallel()
 	fsys, n := killedOwners(t, 1)
@@ -361,7 +366,8 @@ func TestSweptStaysAway(t *testing.T) {
 	}
 }
 
-// TestRecordIsNoBatch has a valid record whose payload this program can't read.
+// TestRecordIsNoBatch checks that Open reports damage for a valid log record whose payload is not a
+// batch.
 func TestRecordIsNoBatch(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)

@@ -12,10 +12,11 @@ import (
 // tree starts at the last key of the same kind, and one goroutine reads and decodes while another
 // inserts.
 const (
-	// Of a slab of keys and values. Not larger, because each entry keeps its whole slab in memory.
+	// replayBytes is the size of a slab of keys and values. It is small, because each entry keeps
+	// its whole slab in memory.
 	replayBytes = 64 << 10
-	replayOps   = 512 // of a slab of entries
-	replayQueue = 16  // slabs between the two goroutines
+	replayOps   = 512 // entries in a slab of entries
+	replayQueue = 16  // slabs of entries that can wait for the inserting goroutine
 )
 
 // replayer applies log records to a memtable. Nothing else may use the memtable until wait has
@@ -23,11 +24,11 @@ const (
 type replayer struct {
 	s    *Store
 	m    *memtable
-	room []byte  // unused part of the slab of keys and values
-	ops  []entry // not sent to insert yet
-	last uint64
-	full chan []entry
-	done chan struct{}
+	room []byte        // unused part of the slab of keys and values
+	ops  []entry       // the slab of entries that is being filled
+	last uint64        // LSN of the last record that was added
+	full chan []entry  // takes filled slabs to the inserting goroutine
+	done chan struct{} // closed when the inserting goroutine has ended
 
 	follow func(lsn uint64, key []byte) // see Options.Replay
 }
@@ -38,7 +39,7 @@ func newReplayer(s *Store, m *memtable) *replayer {
 	return r
 }
 
-// add decodes a record and copies its bytes.
+// add copies and decodes a record, and queues its entries for the memtable.
 func (r *replayer) add(rec *redolog.Record) (err error) {
 	n := len(rec.Payload)
 	if n > len(r.room) {
@@ -63,6 +64,8 @@ func (r *replayer) add(rec *redolog.Record) (err error) {
 		}
 	}
 	r.last = rec.LSN
+	// Send the slab when it is nearly full, so that the entries of the next record seldom make it
+	// grow.
 	if len(r.ops) > replayOps-8 {
 		r.full <- r.ops
 		r.ops = nil
@@ -70,10 +73,11 @@ func (r *replayer) add(rec *redolog.Record) (err error) {
 	return nil
 }
 
-// insert is the goroutine that changes the memtable. It ends in wait.
+// insert is the goroutine that puts the queued entries into the memtable. The method wait ends it.
 func (r *replayer) insert() {
 	defer close(r.done)
-	var hints [256]btree.PathHint // by the first byte of the key, which is its kind
+	// The first byte of a key says which kind of key it is. Each kind has its own hint.
+	var hints [256]btree.PathHint
 	for ops := range r.full {
 		for i := range ops {
 			r.m.setNear(&ops[i], &hints[ops[i].key[0]])

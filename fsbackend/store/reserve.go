@@ -19,7 +19,8 @@ import (
 //
 // On some mounts a quota that is reached also refuses bytes that are overwritten in place. Then
 // every service under the quota removes its reserve, and one that creates it again can fill the
-// quota for the others. So there are pauses between the tries, and they grow.
+// quota for the others. So the store pauses between its tries to create the reserve, for longer
+// each time.
 //
 // A file system that copies on write needs free space for each write of the log. If a checkpoint
 // took the last byte there, no deletion could be recorded. So a share of the reserve is only for
@@ -28,19 +29,26 @@ import (
 var errFull = fault.New(fault.NoSpace, "store: the file system is full: only batches that free space are accepted")
 
 const (
-	firstRestore = 200 * time.Millisecond // pause before the reserve is created again
-	lastRestore  = 5 * time.Second        // the pause doubles up to this
-	// After the reserve has existed for this long, the pause is firstRestore again.
+	firstRestore = 200 * time.Millisecond // first pause before the reserve is created again
+	lastRestore  = 5 * time.Second        // longest pause before the reserve is created again
+
+	// When the reserve has existed for calmRestore, the pauses start from firstRestore again.
 	calmRestore = time.Minute
 )
 
-// firstReserve is restoreReserve for a start, when older generations may have the space.
+// firstReserve creates the reserve when the store starts. If there is no room, it removes unneeded
+// files of older generations, and tries once more.
 func (s *Store) firstReserve() error {
 	if err := s.restoreReserve(); err != nil || s.opts.Anew || s.Room() == nil {
 		return err
 	}
-	if gens, err := generations(s.opts.FS, s.opts.Dir); err != nil || len(gens) == 0 || gens[0] >= s.home {
+	gens, err := generations(s.opts.FS, s.opts.Dir)
+	if err != nil {
 		return err
+	}
+	hasOlder := len(gens) > 0 && gens[0] < s.home
+	if !hasOlder {
+		return nil
 	}
 	if err := s.shedOldFiles(); err != nil {
 		return err
@@ -63,13 +71,14 @@ func (s *Store) restoreReserve() error {
 	size, err := s.ckpt.reserveFile.complete()
 	full := errors.Is(err, fault.NoSpace)
 	s.mu.Lock()
-	changed := s.ckpt.reserve == full
+	existed := s.ckpt.reserve
 	s.ckpt.reserve = err == nil
 	s.ckpt.reserveBytes = size
-	s.ckpt.restored, s.ckpt.pause = time.Now(), s.ckpt.pauses.Next()
+	s.ckpt.restored = time.Now()
+	s.ckpt.pause = s.ckpt.pauses.Next()
 	s.mu.Unlock()
 	if full {
-		if changed {
+		if existed {
 			s.log.Warn("the file system is full: only batches that free space are accepted", logkey.Error, err)
 		}
 		return nil
@@ -92,25 +101,26 @@ func (s *Store) checkReserve() error {
 	return s.restoreReserve()
 }
 
-// useReserve frees up to so many bytes of the reserve, so that a write that met a full file system
-// can be repeated. It leaves at least keep bytes, and reports whether there were more. A reserve
-// without a stub is freed whole.
+// useReserve frees up to the given number of bytes of the reserve, so that a write that met a full
+// file system can be repeated. It leaves at least keep bytes, and reports whether there was
+// anything to free. A reserve that is too small to have a stub (stubBytes) is freed whole.
 func (s *Store) useReserve(bytes, keep int64) (bool, error) {
 	s.ckpt.reserveLock <- struct{}{}
 	defer func() { <-s.ckpt.reserveLock }()
 	s.mu.Lock()
-	had := s.ckpt.reserveBytes > keep
+	canFree := s.ckpt.reserveBytes > keep
 	s.ckpt.reserve = false
-	if had && time.Since(s.ckpt.restored) > calmRestore {
-		s.restartPauses(firstRestore)
-	}
-	if had {
-		s.ckpt.restored = time.Now() // otherwise it is created again before its space is used
-	}
-	s.mu.Unlock()
-	if !had {
+	if !canFree {
+		s.mu.Unlock()
 		return false, nil
 	}
+	if time.Since(s.ckpt.restored) > calmRestore {
+		s.restartPauses(firstRestore)
+	}
+	// Start a pause. Otherwise the reserve could be created again before the write has used the
+	// freed space.
+	s.ckpt.restored = time.Now()
+	s.mu.Unlock()
 	left, err := s.ckpt.reserveFile.free(bytes, keep)
 	s.mu.Lock()
 	s.ckpt.reserveBytes = left
@@ -122,17 +132,19 @@ func (s *Store) useReserve(bytes, keep int64) (bool, error) {
 	return true, nil
 }
 
-// onFull makes room for the log when the file system has refused its last group.
+// onFull frees a part of the reserve when the file system has refused the log's last group of
+// records.
 func (s *Store) onFull(error) {
 	s.ckpt.logRefused.Store(true)
 	if _, err := s.useReserve(s.nextLogStep(), s.ckpt.reserveFile.stub); err != nil {
 		s.fail(err)
 	}
-	s.ckpt.wake() // it creates the reserve again later
+	s.ckpt.wake() // the checkpointer creates the reserve again later
 }
 
-// nextLogStep returns how much of the reserve to free for a group of the log. Others may take what
-// the group does not need, so the steps are small at first, and grow while it is refused.
+// nextLogStep returns how many bytes of the reserve to free for a group of records that the file
+// system has refused. Other writers may take the space that the group does not need. So the steps
+// are small at first, and double while the same group is refused.
 func (s *Store) nextLogStep() int64 {
 	c := &s.ckpt
 	durable := s.redo.Durable()
@@ -145,32 +157,39 @@ func (s *Store) nextLogStep() int64 {
 	if c.reserveFile.copyOnWrite {
 		return c.logStep
 	}
-	// A quota may have been exceeded by much before it refuses anything.
+	// A quota may have been exceeded by much before it refuses anything. So free everything above
+	// the log's share at once.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return max(c.logStep, c.reserveBytes-c.reserveFile.forLog)
 }
 
-// overwritesNeedRoom reports whether the file system is known to refuse even bytes that replace
-// others when it is full.
+// overwritesNeedRoom reports whether the file system is known to refuse even overwrites when it is
+// full.
 func (s *Store) overwritesNeedRoom() bool {
 	return s.ckpt.reserveFile.copyOnWrite || s.ckpt.logRefused.Load()
 }
 
-// retryBytes is the free space below which yieldToLog lets no checkpoint run. It is more than the
-// steps that the logs of a few services have freed for themselves.
+// retryBytes is the free space that a checkpoint waits for after it has met a full file system
+// (yieldToLog). It is more than the logs of a few services free for themselves in one step, so the
+// checkpoint does not mistake that space for new room.
 const retryBytes = 4 * pieceBytes
 
-// yieldToLog returns the error of a checkpoint that has met a full file system, as long as another
-// try would only take the space that deletions need for the log. Space that has become free goes to
-// the log's share of the reserve first.
+// yieldToLog decides whether a checkpoint that has met a full file system may be tried again. It
+// returns the error of that checkpoint as long as another try would only take the space that the
+// log needs to record deletions. Space that has become free first refills the log's share of the
+// reserve.
 func (s *Store) yieldToLog() error {
 	r := &s.ckpt.reserveFile
 	s.mu.Lock()
 	stuck := s.ckpt.stuck
 	size := s.ckpt.reserveBytes
 	s.mu.Unlock()
-	if !errors.Is(stuck, fault.NoSpace) || size > r.forLog || !r.hasLogShare() || !s.overwritesNeedRoom() {
+	if !errors.Is(stuck, fault.NoSpace) {
+		return nil
+	}
+	onlyLogShareLeft := r.hasLogShare() && size <= r.forLog
+	if !onlyLogShareLeft || !s.overwritesNeedRoom() {
 		return nil
 	}
 	space, ok := fsbackend.SpaceOf(s.opts.FS)
@@ -209,9 +228,9 @@ func (s *Store) Room() error {
 	return nil
 }
 
-// StopWaiting makes updates fail that the full file system has refused, instead of waiting for
-// room. The store fails with them. Call it when the service ends, before you wait for the calls in
-// progress.
+// StopWaiting stops the wait for room on a full file system. Updates whose records the file system
+// has refused then fail, and so does the store. Call it when the service ends, before you wait for
+// the calls in progress.
 func (s *Store) StopWaiting() { s.redo.StopWaiting() }
 
 // removeReserve removes the reserve of a generation, if it has one.

@@ -35,7 +35,8 @@ func TestReserve(t *testing.T) {
 	}
 }
 
-// TestReserveFails makes operations on the reserve fail. A full file system is no error.
+// TestReserveFails makes operations on the reserve fail. After an I/O error, Open must fail. On a
+// full file system it must succeed, and create the reserve later.
 func TestReserveFails(t *testing.T) {
 	t.Parallel()
 	for _, op := range []faultfs.Op{faultfs.OpStat, faultfs.OpCreate, faultfs.OpAllocate, faultfs.OpSync} {
@@ -54,7 +55,7 @@ func TestReserveFails(t *testing.T) {
 				if got != nil {
 					return
 				}
-				synctest.Wait() // the log has free files now
+				synctest.Wait() // wait for free log segments, so that only the reserve is missing
 				if err := s.Update(t.Context(), put("a", "1")); !errors.Is(err, fault.NoSpace) {
 					t.Errorf("operation %d: an update without the reserve: %v", op, err)
 				}
@@ -67,8 +68,9 @@ func TestReserveFails(t *testing.T) {
 	}
 }
 
-// TestReserveIsDurable checks that the reserve still exists after a power cut. No other file is
-// created after it here, so nothing else makes its name durable.
+// TestReserveIsDurable checks that the reserve still exists after a power cut. The test keeps the
+// log from creating more files, so that no other sync of the directory makes the reserve's name
+// durable.
 func TestReserveIsDurable(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
@@ -82,8 +84,8 @@ func TestReserveIsDurable(t *testing.T) {
 	s.abandon()
 }
 
-// TestReserveIsIncomplete has a mount that cannot allocate space and refuses some of the zeroes.
-// The reserve must not count as one then.
+// TestReserveIsIncomplete has a mount that cannot allocate space, and refuses a part of the bytes
+// that fill the reserve. The incomplete file must not count as a reserve.
 func TestReserveIsIncomplete(t *testing.T) {
 	t.Parallel()
 	f := faultfs.New(newFS(t), 1,
@@ -100,7 +102,7 @@ func TestReserveIsIncomplete(t *testing.T) {
 
 // TestReserveMakesRoom makes a checkpoint while the file system is full. The space of the reserve
 // must be enough for it. Then only batches that free space are accepted, until the reserve exists
-// again. The store looks for room every few seconds.
+// again. The store tries to create the reserve every few seconds.
 func TestReserveMakesRoom(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -109,7 +111,8 @@ func TestReserveMakesRoom(t *testing.T) {
 		s := mustOpen(t, smallOptions(f, &fake.Owner{Gen: 1}))
 		want := map[string]string{}
 		for i := range 20 {
-			k, v := fmt.Sprint(i), strings.Repeat("v", 1000)
+			k := fmt.Sprint(i)
+			v := strings.Repeat("v", 1000)
 			mustUpdate(t, s, put(k, v))
 			want[k] = v
 		}
@@ -149,8 +152,8 @@ func TestReserveMakesRoom(t *testing.T) {
 }
 
 // TestReserveComesBack has a log that meets a full file system for a moment. The reserve's space
-// lets it go on. The reserve comes back after a pause, so that its space is not taken away at once.
-// The pause is longer when the file system was full a short time ago.
+// lets the log go on. The store creates the reserve again only after a pause, so that it does not
+// take that space back at once. The pause is longer when the file system was full a short time ago.
 func TestReserveComesBack(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -204,7 +207,7 @@ func TestReserveStays(t *testing.T) {
 	}
 }
 
-// TestStopWaiting has an update that waits for room on a full quota while the service ends.
+// TestStopWaiting checks that StopWaiting fails an update that waits for room on a full quota.
 func TestStopWaiting(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -11,26 +11,27 @@ import (
 	"ostor/internal/fault"
 )
 
-// The file of the reserve must really take its space, and give it back when it is cut. Neither
-// depends on knowing the type of the file system:
+// The file of the reserve must really take its space, and give the space back when it is truncated.
+// Both work without knowing the type of the file system:
 //
-//  1. It is allocated in pieces that end where it will be cut, because btrfs frees the space of one
-//     allocation only as a whole.
+//  1. The file is allocated in pieces that end where it will be truncated, because btrfs frees the
+//     space of one allocation only as a whole.
 //  2. If an allocation takes no space, as on ZFS, the file is filled with random bytes. Zeros would
 //     be compressed to nothing, and repeated bytes would be stored only once.
 //
-// Nobody reads its bytes. So a failed call that happens later can only change its size, which
-// Store.checkReserve mends.
+// Nobody reads the file. So a failed call that takes effect later can only change its size, which
+// Store.checkReserve repairs.
 
 // reserveName is the reserve's file in the home's directory.
 const reserveName = "reserve"
 
-// maxReserveBytes bounds the reserve. A checkpoint of a full memtable needs about as much space as
-// the memtable, and twice that with the pages above.
+// maxReserveBytes bounds the size of the reserve. A checkpoint of a full memtable needs about as
+// much space as the memtable, and twice as much with the pages above the leaves.
 const maxReserveBytes = 16 << 20
 
-// stubBytes is what stays of a reserve of the largest size when it is used. It is for the first
-// small files of the next owner: see LendReserve.
+// stubBytes is the size of the stub: the part of a reserve that a running store does not free. The
+// stub is for the first small files of the next owner: see LendReserve. A small reserve has no
+// stub.
 const stubBytes = 2 * lendBytes
 
 // pieceBytes is the smallest part of a reserve that is freed.
@@ -42,21 +43,24 @@ type reserveFile struct {
 	fs   fsbackend.FS
 	name string
 
-	whole       int64 // its size while there is room
-	forLog      int64 // checkpoints leave this size
-	stub        int64 // the log leaves this size
-	copyOnWrite bool  // see fsbackend.Space
+	whole       int64 // full size of the file, which it has while the file system has room
+	forLog      int64 // checkpoints shorten the file only to this size; the rest is for the log and the stub
+	stub        int64 // the log shortens the file only to this size: see stubBytes
+	copyOnWrite bool  // the file system needs free space even to overwrite: see fsbackend.Space
 
-	examined bool // the file that an earlier process has left is known to work, or is gone
-	mustFill bool // Allocate does not reserve space on this mount
+	examined bool // emptyIfUseless has dealt with the file that an earlier process may have left
+	mustFill bool // Allocate does not reserve space on this mount, so the file must be written
 }
 
-// newReserveFile plans the reserve in the directory of a generation.
+// newReserveFile computes the sizes of the reserve in the directory of a generation. It does not
+// create the file.
 func newReserveFile(fsys fsbackend.FS, dir string, memtableBytes int64) reserveFile {
 	space, known := fsbackend.SpaceOf(fsys)
 	r := reserveFile{fs: fsys, name: path.Join(dir, reserveName), copyOnWrite: space.CopyOnWrite}
 	r.whole = min(memtableBytes, maxReserveBytes)
-	if r.copyOnWrite { // the needs of the log do not shrink with the memtable
+	// If the file system copies on write, the log needs the reserve too, however small the memtable
+	// is.
+	if r.copyOnWrite {
 		r.whole = maxReserveBytes
 	}
 	if r.whole < maxReserveBytes/4 {
@@ -65,11 +69,13 @@ func newReserveFile(fsys fsbackend.FS, dir string, memtableBytes int64) reserveF
 	r.stub = stubBytes
 	r.forLog = stubBytes
 	if known && !space.Local {
+		// The log's share is a quarter of the reserve, rounded down to whole pieces.
 		r.forLog += r.whole / 4 / pieceBytes * pieceBytes
 	}
 	return r
 }
 
+// hasLogShare reports whether a part of the reserve is only for the log.
 func (r *reserveFile) hasLogShare() bool { return r.forLog > r.stub }
 
 // isShort reports whether the file is missing, or is smaller than a whole reserve.
@@ -87,8 +93,9 @@ func (r *reserveFile) stat() (fsbackend.Info, error) {
 	return info, err
 }
 
-// complete makes the file whole, and returns its size. It returns fault.NoSpace when there is no
-// room for that. Then the file keeps its size, or grows to the log's share or to a stub.
+// complete brings the file to its full size, and returns its size. It returns fault.NoSpace when
+// there is no room for that. Then the file grows at least to the log's share or to the stub, if
+// there is room for one of these.
 func (r *reserveFile) complete() (size int64, err error) {
 	info, err := r.stat()
 	if err != nil {
@@ -102,14 +109,14 @@ func (r *reserveFile) complete() (size int64, err error) {
 		}
 		r.examined = true
 	}
-	if info.Size > r.whole { // the size was configured differently
+	if info.Size > r.whole { // an earlier process had another size of memtables
 		return r.whole, cutReserve(r.fs, r.name, r.whole)
 	}
 	if info.Size == r.whole {
 		return r.whole, nil
 	}
-	// If a start has just removed a reserve, a file system that copies on write does not show that
-	// space yet.
+	// If a start has just removed a reserve, a file system that copies on write does not report
+	// that space as free yet. So in that case try to grow without checking the free space.
 	mayHideSpace := atStart && r.copyOnWrite && info.Size == 0
 	grow := func(to int64) error {
 		if !mayHideSpace && r.lacks(to-info.Size) {
@@ -133,8 +140,9 @@ func (r *reserveFile) complete() (size int64, err error) {
 	return info.Size, err
 }
 
-// lacks reports whether growing by so many bytes is not worth a try. On a file system that copies
-// on write, it must not take back what was freed for a log or for a start.
+// lacks reports whether the file system has too little free space for the file to grow by the given
+// number of bytes. A file system that copies on write must have retryBytes more, so that the
+// reserve does not take back what was freed for a log or for a start.
 func (r *reserveFile) lacks(bytes int64) bool {
 	if r.copyOnWrite {
 		bytes += retryBytes
@@ -146,8 +154,11 @@ func (r *reserveFile) lacks(bytes int64) bool {
 // file comes from ostor 0.5.0 or earlier, from a copy of the store, or from a crash while it grew.
 // It returns what the file is like afterwards.
 func (r *reserveFile) emptyIfUseless(info fsbackend.Info) (fsbackend.Info, error) {
-	hollow := info.Alloc < info.Size-info.Size/4
-	if info.Size == 0 || !hollow && !r.copyOnWrite {
+	if info.Size == 0 {
+		return info, nil
+	}
+	sparse := info.Alloc < info.Size-info.Size/4
+	if !sparse && !r.copyOnWrite {
 		return info, nil
 	}
 	f, err := r.fs.Open(r.name)
@@ -155,7 +166,7 @@ func (r *reserveFile) emptyIfUseless(info fsbackend.Info) (fsbackend.Info, error
 		return info, err
 	}
 	defer f.Close()
-	if !hollow && !fsbackend.SharesExtents(f) {
+	if !sparse && !fsbackend.SharesExtents(f) {
 		return info, nil
 	}
 	if err := f.Truncate(0); err != nil { // unlike a new file, this needs no free inode
@@ -164,8 +175,8 @@ func (r *reserveFile) emptyIfUseless(info fsbackend.Info) (fsbackend.Info, error
 	return fsbackend.Info{}, nil
 }
 
-// refillLogShare lets the file grow towards the log's share, by at most so many bytes. It returns
-// the size of the file.
+// refillLogShare extends the file towards the size forLog, by at most the given number of bytes. It
+// returns the size of the file.
 func (r *reserveFile) refillLogShare(bytes int64) (size int64, err error) {
 	info, err := r.stat()
 	if err != nil {
@@ -238,8 +249,8 @@ func (r *reserveFile) allocate(f fsbackend.File, old fsbackend.Info, to int64) (
 }
 
 // pieceEnd returns the end of the piece that an offset is in. Each piece costs a round trip on a
-// network mount. So unless the file system is known to copy on write, pieces end only at the most
-// important cuts.
+// network mount. So unless the file system is known to copy on write, pieces end only at the sizes
+// to which the file is most often truncated.
 func (r *reserveFile) pieceEnd(off int64) int64 {
 	if r.stub == 0 {
 		return r.whole
@@ -271,11 +282,11 @@ func fillRandomly(f fsbackend.File, from, to int64) error {
 	return nil
 }
 
-// free shortens the file by up to so many bytes, but not below keep. It returns the new size. A
-// reserve without a stub is removed.
+// free shortens the file by up to the given number of bytes, but not below keep. It returns the new
+// size. A reserve without a stub is removed.
 func (r *reserveFile) free(bytes, keep int64) (left int64, err error) {
 	if r.stub > 0 {
-		info, _ := r.fs.Stat(r.name) // cutReserve reports the error
+		info, _ := r.fs.Stat(r.name) // if Stat fails, cutReserve reports the error
 		left = max(keep, info.Size-bytes)
 	}
 	err = cutReserve(r.fs, r.name, left)
@@ -285,8 +296,8 @@ func (r *reserveFile) free(bytes, keep int64) (left int64, err error) {
 	return left, err
 }
 
-// cutReserve shortens the file of a reserve. It removes the file if nothing would be left, if a cut
-// might free nothing, or if a quota refuses the cut.
+// cutReserve truncates the file of a reserve to size. It removes the file instead if nothing would
+// be left, if truncating might free nothing, or if a quota refuses the truncation.
 func cutReserve(fsys fsbackend.FS, name string, size int64) error {
 	if size > 0 {
 		err := truncateReserve(fsys, name, size)
@@ -300,7 +311,8 @@ func cutReserve(fsys fsbackend.FS, name string, size int64) error {
 	return fsbackend.SyncRemovals(fsys, path.Dir(name))
 }
 
-// truncateReserve returns fault.NoSpace if only the removal of the file can make room.
+// truncateReserve truncates the file of a reserve to size. It returns fault.NoSpace if only the
+// removal of the file can make room.
 func truncateReserve(fsys fsbackend.FS, name string, size int64) error {
 	f, err := fsys.Open(name)
 	if err != nil {
@@ -310,7 +322,7 @@ func truncateReserve(fsys fsbackend.FS, name string, size int64) error {
 	if fsbackend.SharesExtents(f) {
 		return fault.New(fault.NoSpace, "truncate %s: the file system frees it only as a whole", name)
 	}
-	if info, _ := fsys.Stat(name); info.Size > size { // somebody may have borrowed from it
+	if info, _ := fsys.Stat(name); info.Size > size { // after LendReserve the file may be shorter already
 		if err := f.Truncate(size); err != nil {
 			return err
 		}

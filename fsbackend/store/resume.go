@@ -13,12 +13,13 @@ import (
 	"ostor/internal/fault"
 )
 
-// A start on a full file system. An owner that has resumed a generation (rule 8 of package lease)
-// continues the files of the newest manifest, and creates none. Any other owner needs new files,
-// and takes their space from what older generations do not need.
+// This file lets a store start on a full file system. An owner that has resumed a generation (rule
+// 8 of package lease) continues the files of the newest manifest, and creates no new ones. Any
+// other owner needs new files, and gets their space by removing what older generations do not need.
 
-// Resumed returns 0 unless an earlier process had the generation of o, too. Then the result is
-// higher than it was in all earlier processes. An Owner says so with a method Resumed.
+// Resumed returns 0 unless the owner has resumed a generation that an earlier process had. Then the
+// result is higher than it was in all earlier processes of that generation. The number comes from
+// the owner's optional method Resumed.
 func Resumed(o Owner) uint32 {
 	if r, ok := o.(interface{ Resumed() uint32 }); ok {
 		return r.Resumed()
@@ -36,7 +37,7 @@ func Resumable(fsys fsbackend.FS, dir string) uint64 {
 	return m.Generation
 }
 
-// resume is recover for an owner that has resumed a generation.
+// resume does the work of recover for an owner that has resumed a generation.
 func (s *Store) resume(ctx context.Context, r *found) (*found, error) {
 	o := &s.opts
 	if o.Anew {
@@ -60,12 +61,12 @@ func (s *Store) resume(ctx context.Context, r *found) (*found, error) {
 	return s.inherit(ctx, prior, r)
 }
 
-// smallSegmentBytes is the size of a first log segment where a whole one has no room. It takes
-// about a thousand deletions, which make room for the next one.
+// smallSegmentBytes is the size of the first log segment if the file system has no room for a
+// normal one. It holds about a thousand deletions, which make room for the next segment.
 const smallSegmentBytes = 256 << 10
 
-// withRoom calls create. While the file system is full, it frees space of older generations and
-// calls create again.
+// withRoom calls create. If the file system is full, it frees space of older generations and calls
+// create once more.
 func (s *Store) withRoom(create func() error) error {
 	err := create()
 	if !errors.Is(err, fault.NoSpace) || s.opts.Anew {
@@ -78,7 +79,8 @@ func (s *Store) withRoom(create func() error) error {
 }
 
 // shedOldFiles removes the reserves of older generations, and those parts of their logs that no
-// recovery and no salvage needs. The manifest that names the other parts is durable.
+// recovery and no salvage needs. The manifest, which names the parts that are needed, must be
+// durable.
 func (s *Store) shedOldFiles() error {
 	o := &s.opts
 	gens, err := generations(o.FS, o.Dir)
@@ -111,14 +113,17 @@ func (s *Store) shedOldFiles() error {
 // shedLog frees the ends of the sealed segments of an older generation, and removes its unneeded
 // segments.
 func (s *Store) shedLog(g uint64) error {
-	fsys, dir := s.opts.FS, fsbackend.GenerationDir(s.opts.Dir, g)
+	fsys := s.opts.FS
+	dir := fsbackend.GenerationDir(s.opts.Dir, g)
 	segs, err := redolog.List(fsys, dir, g)
 	if err != nil {
 		return nil //nolint:nilerr // the space is not worth a failed start, and a salvage may want these files
 	}
 	sealed, _ := splitHome(s.sealed, g)
-	// If a generation has sealed segments, no later one has made a checkpoint. So its other
-	// segments were swept by its own checkpoints.
+	// A valid segment that is not sealed may be removed only if its volatile entries are stored
+	// elsewhere (Options.Sweep). That is so if the generation has sealed segments: then no later
+	// generation has made a checkpoint, so the generation's own checkpoints have swept its other
+	// segments.
 	swept := len(sealed) > 0 || !s.needsOldLogs()
 	for _, seg := range segs {
 		i := slices.IndexFunc(sealed, func(e redolog.Segment) bool { return e.Number == seg.Number })
@@ -134,7 +139,7 @@ func (s *Store) shedLog(g uint64) error {
 	return fsbackend.SyncRemovals(fsys, dir)
 }
 
-// punchEnd frees the space of a file after its first bytes, if the mount can do that.
+// punchEnd punches a hole into a file from the offset keep to its end, if the mount can do that.
 func punchEnd(fsys fsbackend.FS, name string, keep, size int64) {
 	keep = (keep + 4095) &^ 4095
 	if f, err := fsys.Open(name); err == nil {
@@ -151,7 +156,7 @@ const lendBytes = 512 << 10
 // be created on a full file system. It reports whether there was one. The caller need not own the
 // service: nobody reads a reserve.
 func LendReserve(fsys fsbackend.FS, dir string) bool {
-	gens, _ := generations(fsys, dir) // without them there is nothing to lend
+	gens, _ := generations(fsys, dir) // after an error, there is no reserve to lend from
 	for _, g := range gens {
 		name := path.Join(fsbackend.GenerationDir(dir, g), reserveName)
 		if info, err := fsys.Stat(name); err == nil && cutReserve(fsys, name, info.Size-lendBytes) == nil {

@@ -22,8 +22,8 @@ type resumer struct{ *fake.Owner }
 
 func (resumer) Resumed() uint32 { return 1 }
 
-// resumeOptions resumes a generation on a file system that takes no new file and no new byte, and
-// on which somebody else gets each byte that becomes free.
+// resumeOptions returns options that resume a generation. It also makes the file system refuse
+// every new file and every new byte, as if somebody else took all space that becomes free.
 func resumeOptions(fsys *memfs.FS, generation uint64) Options {
 	fsys.SetCapacity(1)
 	return smallOptions(faultfs.New(fsys, 1, faultfs.Rule{Ops: faultfs.OpCreate, Err: fault.NoSpace}),
@@ -49,8 +49,9 @@ func fillKeys(t *testing.T, s *Store, prefix string, n int, want map[string]stri
 	}
 }
 
-// TestResumeOften starts a store again and again without any room, after power cuts and clean
-// stops, in the generation of the manifest and in a later one. Each process deletes a key.
+// TestResumeOften restarts a store many times on a full file system, after power cuts and clean
+// stops. It resumes the generation of the manifest at first, and then a later generation. Each
+// process must be able to delete a key.
 func TestResumeOften(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -83,7 +84,7 @@ func TestResumeOften(t *testing.T) {
 
 // TestResumeAfterTornTail loses the first of two records in a power cut. The next process of the
 // same generation writes a record of the same length in its place. That must not bring the second
-// one back, in the middle of a segment or at its start.
+// record back, whether the records are in the middle of a segment or at its start.
 func TestResumeAfterTornTail(t *testing.T) {
 	t.Parallel()
 	for _, before := range []int{0, 1} {
@@ -98,10 +99,13 @@ func TestResumeAfterTornTail(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			s.abandon() // writes both in one group
+			s.abandon() // this writes both records in one group
+
+			// Damage the first of the two records. At the start of the segment, damage the
+			// segment's header instead.
 			torn := int64(20)
 			if before > 0 {
-				torn = 4096 + 1100 // in the first of the two records; otherwise in the header
+				torn = 4096 + 1100
 			}
 			if err := fsys.Flip(fsbackend.GenerationDir(testDir, 1)+"/log-00000001", torn, 1); err != nil {
 				t.Fatal(err)
@@ -119,8 +123,9 @@ func TestResumeAfterTornTail(t *testing.T) {
 	}
 }
 
-// TestSealOften kills a store again and again on a full file system where it cannot resume. Each
-// generation must find the room for its files in the files of the older ones.
+// TestSealOften kills a store again and again on a full file system where it cannot resume its
+// generation. Each new generation must get the room for its files by shrinking the files of older
+// generations.
 func TestSealOften(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -154,11 +159,12 @@ func TestSealOften(t *testing.T) {
 }
 
 // TestDeletionsMakeRoom fills the file system with values in the tree, and deletes keys in all
-// leaves. A copy of these leaves has no room. The space must come back all the same, also the space
-// of an older generation, and no power cut on the way may change what the store has.
+// leaves. There is no room for a copy of these leaves. The space must become free all the same,
+// also if it is in the files of an older generation. No power cut on the way may change the store's
+// content.
 //
-// With a delay, the log tries to create a segment just after the reserve was freed. That space
-// belongs to the checkpoint, which could never begin without it.
+// With a delay, the log tries to create a segment just after the reserve was freed. It must not get
+// that space, because the checkpoint could never begin without it.
 func TestDeletionsMakeRoom(t *testing.T) {
 	t.Parallel()
 	for _, prior := range []uint64{1, 0} {
@@ -170,7 +176,8 @@ func TestDeletionsMakeRoom(t *testing.T) {
 	}
 }
 
-// slowReserveFS returns late from the removal of a reserve, whose space is free meanwhile.
+// slowReserveFS delays the return from the removal of a reserve. The reserve's space is already
+// free during the delay.
 type slowReserveFS struct {
 	*memfs.FS
 	delay time.Duration
@@ -200,17 +207,24 @@ func deleteInAllLeaves(t *testing.T, prior uint64, delay time.Duration) {
 	}
 	mustClose(t, s)
 	s = mustOpen(t, smallOptions(slowReserveFS{fsys, delay}, &fake.Owner{Gen: 2, Prior: prior}))
+
+	// Fill the file system until an update is refused.
 	synctest.Wait()
 	fsys.SetCapacity(fsys.Used())
 	for i := 0; ; i++ {
-		k, v := fmt.Sprint("new", i), strings.Repeat("n", 2000)
-		if _, err := timed(s, put(k, v)); errors.Is(err, fault.NoSpace) {
+		k := fmt.Sprint("new", i)
+		v := strings.Repeat("n", 2000)
+		_, err := timed(s, put(k, v))
+		if errors.Is(err, fault.NoSpace) {
 			break
-		} else if err != nil {
+		}
+		if err != nil {
 			t.Fatal(err)
 		}
 		want[k] = v
 	}
+
+	// Delete nine of ten keys, and simulate a power cut at each of the first new roots.
 	var keys []string
 	for k := range want {
 		if !strings.HasSuffix(k, "0") {
@@ -228,14 +242,17 @@ func deleteInAllLeaves(t *testing.T, prior uint64, delay time.Duration) {
 	time.Sleep(time.Minute)
 	synctest.Wait()
 	fsys.OnSync(nil)
-	then := maps.Clone(want)
+
+	// There must be room for new keys, and each power cut must recover the state after the
+	// deletions.
+	afterDeletions := maps.Clone(want)
 	fillKeys(t, s, "after", 200, want)
 	wantContents(t, s, want)
 	mustClose(t, s)
 	for _, cut := range cuts {
 		cut.SetCapacity(0)
 		s = mustOpen(t, smallOptions(cut, &fake.Owner{Gen: 3}))
-		wantContents(t, s, then)
+		wantContents(t, s, afterDeletions)
 		s.abandon()
 	}
 }
@@ -255,7 +272,8 @@ func TestSmallFirstSegment(t *testing.T) {
 		large := func(tx *Tx) error {
 			tx.Frees()
 			for i := range smallSegmentBytes / MaxValueBytes {
-				key, value := fmt.Sprint("large", i), strings.Repeat("v", MaxValueBytes)
+				key := fmt.Sprint("large", i)
+				value := strings.Repeat("v", MaxValueBytes)
 				want[key] = value
 				tx.Put([]byte(key), []byte(value))
 			}
@@ -276,8 +294,8 @@ func TestSmallFirstSegment(t *testing.T) {
 	})
 }
 
-// TestReserveInSteps has a small checkpoint on a full file system. It must leave most of the
-// reserve, so that a few deletions are enough to bring it back.
+// TestReserveInSteps makes a small checkpoint on a full file system. The checkpoint must use only a
+// small part of the reserve, so that a few deletions are enough to restore the reserve.
 func TestReserveInSteps(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
-// TestResumeInFullSmallSegment starts a store whose only segment is a small one without room. Begin
-// must not need a record there, or the service could not even answer reads.
+// TestResumeInFullSmallSegment starts a store whose only log segment is small and full. Begin must
+// not need to write a record, or the service could not even answer reads.
 func TestResumeInFullSmallSegment(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -18,6 +18,7 @@ func TestResumeInFullSmallSegment(t *testing.T) {
 		o.SegmentBytes = 1 << 20
 		o.LogBytes = 8 << 20
 		s := mustOpen(t, o)
+		// Fill the segment to its end, with ever smaller values.
 		for size := smallSegmentBytes / 2; size > 0; size /= 2 {
 			for err := error(nil); err == nil; {
 				_, err = timed(s, freeing("!", string(make([]byte, size-1))))

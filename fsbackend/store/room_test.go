@@ -56,7 +56,7 @@ func timed(s *Store, fn func(*Tx) error) (time.Duration, error) {
 	return time.Since(begun), err
 }
 
-// freeing is put in a batch that frees space.
+// freeing is like put, but marks the batch as one that frees space.
 func freeing(key, value string) func(*Tx) error {
 	return func(tx *Tx) error {
 		tx.Frees()
@@ -64,7 +64,7 @@ func freeing(key, value string) func(*Tx) error {
 	}
 }
 
-// reading reads a key, and changes another one.
+// reading returns an update function that reads a key, and then sets the key "has read".
 func reading(key string) func(*Tx) error {
 	return func(tx *Tx) error {
 		if _, ok, err := tx.Get([]byte(key)); err != nil || !ok {
@@ -114,9 +114,9 @@ func TestFullMemtables(t *testing.T) {
 	})
 }
 
-// TestPauses checks for how long an update waits. It waits only while a checkpoint runs, and more
-// when less memory is left. It waits once although its function runs twice. Lazy updates don't
-// wait, nor do any in a store without Options.StallFor.
+// TestPauses checks how long pacing delays an update. An update is delayed only while a checkpoint
+// runs, and more when less memory is left. It is delayed once, even if its function runs twice.
+// Lazy updates are not delayed, and neither is any update in a store without Options.StallFor.
 func TestPauses(t *testing.T) {
 	t.Parallel()
 	for _, stallFor := range []time.Duration{0, time.Second} {
@@ -162,7 +162,8 @@ func TestPauses(t *testing.T) {
 				if err := s.Update(ctx, put("late", "")); !errors.Is(err, context.DeadlineExceeded) {
 					t.Errorf("an update that was given up: %v", err)
 				}
-				// This one waits for its turn, then for a page, and then for room.
+				// The next update is first paced, then waits for a page, and then finds the
+				// memtable full.
 				fill(t, s, o.MemtableBytes-1000)
 				go func() {
 					time.Sleep(time.Millisecond)
@@ -182,8 +183,8 @@ func TestPauses(t *testing.T) {
 	}
 }
 
-// TestFullLog writes until the log is full, while a checkpoint waits. A batch that frees space
-// still finds room. Others wait for the checkpoint.
+// TestFullLog writes until the log is full, while a checkpoint is blocked. A batch that frees space
+// still finds room. Other batches wait for the checkpoint.
 func TestFullLog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -192,7 +193,7 @@ func TestFullLog(t *testing.T) {
 		o.MemtableBytes = 64 << 20
 		results := gateCheckpoints(&o)
 		s := mustOpen(t, o)
-		value := strings.Repeat("v", 40_000) // one for each segment
+		value := strings.Repeat("v", 40_000) // so large that each segment holds only one value
 		want := map[string]string{}
 		for err := error(nil); err == nil && len(want) < 20; {
 			key := fmt.Sprint(len(want))
@@ -216,15 +217,16 @@ func TestFullLog(t *testing.T) {
 		if err := <-done; err != nil {
 			t.Errorf("after the checkpoint: %v", err)
 		}
-		want["frees"], want["late"] = value, value
+		want["frees"] = value
+		want["late"] = value
 		wantContents(t, s, want)
 		mustClose(t, s)
 	})
 }
 
-// TestNoNewSegments has a file system without room for more files of the log. Updates must go on,
-// because checkpoints make room in the old ones. An update that waits must not get an error when
-// the checkpoint is nearly done, but has not recycled the files yet.
+// TestNoNewSegments has a file system without room for more log segments. Updates must go on,
+// because checkpoints make room in the existing segments. An update that waits must not get an
+// error when the checkpoint is nearly done, but has not recycled the segments yet.
 func TestNoNewSegments(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -246,7 +248,9 @@ func TestNoNewSegments(t *testing.T) {
 			o.MemtableBytes = 64 << 20
 			s := mustOpen(t, o)
 			synctest.Wait()
-			if _, err := timed(s, put("plain", "")); errors.Is(err, fault.NoSpace) == tc.reserve {
+			_, err := timed(s, put("plain", ""))
+			wantRefusal := !tc.reserve
+			if errors.Is(err, fault.NoSpace) != wantRefusal {
 				t.Errorf("%s: a plain update: %v", name, err)
 			}
 			for i := range 100 {
@@ -283,15 +287,15 @@ func TestOnlySegment(t *testing.T) {
 }
 
 // TestRoomOnDamagedTree has a checkpoint that fails because of a damaged page. Updates go on until
-// the log or the memtable is full, although the log gets its files slowly. Then they get the reason
-// at once. In memory, batches that free space have as much room again.
+// the log or the memtable is full, even if the log gets new segments slowly. Then updates fail at
+// once with fault.Corrupt. Batches that free space may fill the memtable to twice its size.
 func TestRoomOnDamagedTree(t *testing.T) {
 	t.Parallel()
 	const size = 20_000
 	for name, tc := range map[string]struct {
 		memtable, log  int64
-		newFile        time.Duration // for which the log waits for a new file
-		plain, freeing int64         // bytes that have room
+		newFile        time.Duration // how long the creation of a log segment takes
+		plain, freeing int64         // bytes that must fit: of plain batches, and then of batches that free space
 	}{
 		"full memtable":           {128 << 10, 64 << 20, 0, 128 << 10, 128 << 10},
 		"full memtable, slow log": {128 << 10, 64 << 20, time.Second, 128 << 10, 128 << 10},
@@ -318,6 +322,7 @@ func TestRoomOnDamagedTree(t *testing.T) {
 			if err := s.Checkpoint(t.Context()); !errors.Is(err, fault.Corrupt) {
 				t.Fatalf("checkpoint: %v", err)
 			}
+			// write makes updates until one is refused, and returns how many bytes it has written.
 			write := func(how func(key, value string) func(*Tx) error) (n int64) {
 				for ; n < 2<<20; n += size {
 					synctest.Wait()

@@ -15,8 +15,8 @@ import (
 // below a given one, even when other parts are damaged. That includes old values and deleted keys,
 // in no particular order. So it is useful only for values that never change, and only when another
 // source says which keys are wanted. Slices are valid during the call. Salvage returns how many
-// files, records and pages could not be read. An error of fn ends it, and so does a segment,
-// record or page of a newer ostor.
+// files, records and pages could not be read. It stops at an error of fn, and at a segment, record
+// or page of a newer ostor.
 func Salvage(ctx context.Context, fsys fsbackend.FS, dir string, below uint64,
 	fn func(key, value []byte) error) (lost int, err error) {
 	gens, err := generations(fsys, dir)
@@ -61,6 +61,8 @@ func Salvage(ctx context.Context, fsys fsbackend.FS, dir string, below uint64,
 	return lost, nil
 }
 
+// salvageTree calls fn for the values in all readable leaves of the tree files of generation g. It
+// returns how many files and pages could not be read.
 func salvageTree(ctx context.Context, fsys fsbackend.FS, dir string, g uint64,
 	fn func(key, value []byte) error) (lost int, err error) {
 	names, err := fsys.List(fsbackend.GenerationDir(dir, g))

@@ -42,7 +42,8 @@ func TestSalvage(t *testing.T) {
 		})
 		mustAppend(t, s, junk{})
 		s.abandon()
-		if err := (&Manifest{Generation: 2, Home: 2, First: 1}).write(base, testDir); err != nil { // it starts anew
+		// Generation 2 starts with an empty store, as after a rebuild.
+		if err := (&Manifest{Generation: 2, Home: 2, First: 1}).write(base, testDir); err != nil {
 			t.Fatal(err)
 		}
 		s = mustOpen(t, openOptions(base, &fake.Owner{Gen: 3}))
@@ -98,12 +99,16 @@ func TestSalvage(t *testing.T) {
 			found[fmt.Sprintf("%s=%s", key, value)] = true
 			return nil
 		})
-		if got := slices.Sorted(maps.Keys(found)); (err != nil) != tc.fails || err == nil &&
-			(lost != tc.lost || !slices.Equal(got, tc.want)) {
+		got := slices.Sorted(maps.Keys(found))
+		failed := err != nil
+		rightResult := lost == tc.lost && slices.Equal(got, tc.want)
+		if failed != tc.fails || (!failed && !rightResult) {
 			t.Errorf("%s: found %q, %d lost, %v; want %q, %d", name, got, lost, err, tc.want, tc.lost)
 		}
 	}
 
+	// An error of the callback, or a cancelled context, must stop Salvage: first in a log, and
+	// after the logs are removed, in a tree.
 	for _, where := range []string{"log", "tree"} {
 		calls := 0
 		fail := func(_, _ []byte) error {
@@ -122,8 +127,8 @@ func TestSalvage(t *testing.T) {
 	}
 }
 
-// TestSalvageLongValue has a long value of which only the key can still be read. It must not be
-// taken for an empty value.
+// TestSalvageLongValue damages the overflow pages of a long value, so that only its key can still
+// be read. Salvage must count the value as lost, and not report an empty value.
 func TestSalvageLongValue(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
@@ -181,7 +186,7 @@ type junk struct{}
 func (junk) PayloadBytes() int             { return 4 }
 func (junk) AppendPayload(b []byte) []byte { return append(b, "junk"...) }
 
-// mustAppend writes a record to the log that the store does not know.
+// mustAppend writes a record directly to the log, bypassing the store.
 func mustAppend(t *testing.T, s *Store, p redolog.Payload) {
 	t.Helper()
 	s.mu.Lock()

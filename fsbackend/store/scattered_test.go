@@ -8,8 +8,9 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
-// TestScatteredChangesShareCheckpoints makes the same number of changes in one place, all over a
-// large tree, and in one place again.
+// TestScatteredChangesShareCheckpoints makes the same number of changes three times: to
+// neighbouring keys, all over a large tree, and to neighbouring keys again. The scattered changes
+// must need only about half as many checkpoints, because the memtable grows for them.
 func TestScatteredChangesShareCheckpoints(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -20,6 +21,7 @@ func TestScatteredChangesShareCheckpoints(t *testing.T) {
 		o.MemtableBytes = 32 << 10
 		s := mustOpen(t, o)
 		defer mustClose(t, s)
+		// set puts n keys in one update. Their numbers are stride apart.
 		set := func(from, n, stride int, suffix string) {
 			mustUpdate(t, s, func(tx *Tx) error {
 				for i := from; i < from+n; i++ {
@@ -29,6 +31,8 @@ func TestScatteredChangesShareCheckpoints(t *testing.T) {
 			})
 			synctest.Wait()
 		}
+		// checkpoints makes all changes with one stride, and returns how many checkpoints they
+		// caused.
 		checkpoints := func(stride int, suffix string) uint64 {
 			before := s.Stats().Checkpoints
 			for i := 0; i < changes; i += 5 {

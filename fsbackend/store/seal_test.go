@@ -24,7 +24,7 @@ func TestSealWhileOwnerGoesOn(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
 	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
-	var states []*memfs.FS // after each update
+	var states []*memfs.FS // the files after each update
 	for i := range 60 {
 		mustUpdate(t, s, put(fmt.Sprint("k", i), strings.Repeat("v", 3000)))
 		states = append(states, fsys.CrashClone(memfs.Everything))
@@ -34,7 +34,8 @@ func TestSealWhileOwnerGoesOn(t *testing.T) {
 		at := states[i].CrashClone(memfs.Everything)
 		later := logsOf(t, states[i+3])
 		var once atomic.Bool
-		at.BeforeSync(func(_, name string) { // of the first log file: the first read is over
+		// The new owner syncs the first log file between its two reads.
+		at.BeforeSync(func(_, name string) {
 			if strings.Contains(name, "/log-") && !once.Swap(true) {
 				replaceLogs(at, later)
 			}
@@ -92,7 +93,7 @@ func replaceLogs(fsys *memfs.FS, logs map[string]string) {
 	}
 }
 
-// openHook calls opened before it opens a log file for reading.
+// openHook is a file system that calls opened before it opens a log file for reading.
 type openHook struct {
 	*memfs.FS
 	opened func()
@@ -105,10 +106,11 @@ func (h openHook) OpenRead(name string) (fsbackend.File, error) {
 	return h.FS.OpenRead(name)
 }
 
-// TestPowerCutDuringSeal loses the last update while the log is read for the first time, at each of
-// its steps. The update was written and not durable. If it had begun a new segment, the header of
-// that segment disappears after it was found. (The simulation found this error with seed
-// 189713605104 of TestOwnership: "want sequence 5, got another or none".)
+// TestPowerCutDuringSeal loses the last update, which was written but not durable, while a new
+// owner reads the log for the first time. It does so at each open of a log file in turn. If the
+// update had begun a new segment, the header of that segment disappears after it was found. Open
+// must succeed all the same. (The simulation found this error with seed 189713605104 of
+// TestOwnership: "want sequence 5, got another or none".)
 func TestPowerCutDuringSeal(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
@@ -118,10 +120,14 @@ func TestPowerCutDuringSeal(t *testing.T) {
 	for i := range longtest.Size(t, 8, 30) {
 		mustUpdate(t, s, put(fmt.Sprint("k", i), strings.Repeat("v", 3000)))
 		after := fsys.CrashClone(memfs.Everything)
-		for step, cut := 1, i > 0; cut; step++ {
+		// Try ever later steps, until the first read ends before the step is reached.
+		cut := i > 0
+		for step := 1; cut; step++ {
 			at := after.CrashClone(memfs.Everything)
 			opened := 0
-			var durable atomic.Bool // the first read is over; goroutines of the store sync later
+			// durable is set by the first sync, which ends the first read. It is atomic, because
+			// goroutines of the store sync later too.
+			var durable atomic.Bool
 			cut = false
 			at.BeforeSync(func(_, _ string) { durable.Store(true) })
 			o := smallOptions(at, &fake.Owner{Gen: 2})
@@ -152,16 +158,17 @@ func TestPowerCutDuringSeal(t *testing.T) {
 }
 
 // TestOwnerGoesOnDuringSecondRead is like TestSealWhileOwnerGoesOn, but the former owner writes
-// later: at each step of the second read. It begins a segment that was unused at the first one.
+// later: at each step of the second read in turn. It begins a segment that was unused during the
+// first read.
 func TestOwnerGoesOnDuringSecondRead(t *testing.T) {
 	t.Parallel()
-	var states []*memfs.FS // after each update
+	var states []*memfs.FS // the files after each update
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)
 		s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 1}))
 		for i := range 10 {
 			mustUpdate(t, s, put(fmt.Sprint("k", i), strings.Repeat("v", 4000)))
-			synctest.Wait() // for the next segment
+			synctest.Wait() // wait until the log has prepared its next segment
 			states = append(states, fsys.CrashClone(memfs.Everything))
 		}
 		s.abandon()
@@ -169,10 +176,12 @@ func TestOwnerGoesOnDuringSecondRead(t *testing.T) {
 	steps := 0
 	for i := 0; i+3 < len(states); i++ {
 		later := logsOf(t, states[i+3])
-		for step, done := 1, false; !done; step++ {
+		// Try ever later steps, until the second read ends before the step is reached.
+		done := false
+		for step := 1; !done; step++ {
 			at := states[i].CrashClone(memfs.Everything)
 			opened := 0
-			var second atomic.Bool
+			var second atomic.Bool // set during the second read
 			at.BeforeSync(func(_, name string) {
 				if strings.Contains(name, "/log-") {
 					second.Store(true) // the first read is over
@@ -207,9 +216,9 @@ func TestOwnerGoesOnDuringSecondRead(t *testing.T) {
 	}
 }
 
-// TestNewSegmentDuringSeal has an owner that begins a segment after its logs were read and synced.
-// The logs of the generation before it have a segment of the same number. The new owner must not
-// serve the later record, because a power cut can still take it away.
+// TestNewSegmentDuringSeal has a former owner that begins a segment after the new owner has read
+// and synced its logs. An even older generation has a segment of the same number. The new owner
+// must not serve the late record, because a power cut can still lose it.
 func TestNewSegmentDuringSeal(t *testing.T) {
 	t.Parallel()
 	fsys, n := killedOwners(t, 1)
@@ -217,7 +226,7 @@ func TestNewSegmentDuringSeal(t *testing.T) {
 	later := map[string]string{}
 	synctest.Test(t, func(t *testing.T) {
 		s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 2}))
-		for range 3 { // they fill the first segment
+		for range 3 { // three updates fill the first segment
 			mustLog(t, s, put(fmt.Sprint("k", n), strings.Repeat("v", 4000)))
 			n++
 		}
@@ -231,7 +240,7 @@ func TestNewSegmentDuringSeal(t *testing.T) {
 		s.abandon()
 	})
 	at.BeforeSync(func(_, name string) {
-		if strings.HasSuffix(name, "2/"+reserveName) { // it comes after the logs
+		if strings.HasSuffix(name, "2/"+reserveName) { // the reserve is synced after the logs
 			replaceLogs(at, later)
 		}
 	})
@@ -243,7 +252,8 @@ func TestNewSegmentDuringSeal(t *testing.T) {
 	s.abandon()
 }
 
-// serialized returns f for files that are opened at the same time.
+// serialized returns a function that calls f under a lock, because a recovery opens several files
+// at the same time.
 func serialized(f func()) func() {
 	var mu sync.Mutex
 	return func() {

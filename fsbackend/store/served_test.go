@@ -24,10 +24,11 @@ func TestServed(t *testing.T) {
 	}
 	mustUpdate(t, first, put("a", "1"))
 	killed := fsys.CrashClone(memfs.Everything)
-	unused := fsys.CrashClone(memfs.Everything) // generation 2 ends before it serves
+	unused := fsys.CrashClone(memfs.Everything) // in this copy, generation 2 ends before it serves
 	mustOpen(t, smallOptions(unused, &fake.Owner{Gen: 2})).abandon()
 	mustClose(t, first)
-	inherits := func(fsys fsbackend.FS) Options { // with another segment length, so that the old segments are removed
+	// The heir uses another segment size, so that it removes the old segments.
+	inherits := func(fsys fsbackend.FS) Options {
 		o := smallOptions(fsys, &fake.Owner{Gen: 2, Prior: 1})
 		o.SegmentBytes = 128 << 10
 		o.Served = 1
@@ -78,12 +79,12 @@ func TestServed(t *testing.T) {
 				}
 			}
 		}
-		_ = fsys.Remove(dir) // it is empty, or stays
+		_ = fsys.Remove(dir) // fails unless all files were removed
 		o := smallOptions(fsys, &fake.Owner{Gen: 3})
 		o.Served = tc.served
 		s, err := Open(t.Context(), o)
-		if (err == nil) != (tc.want == nil) || !errors.Is(err, tc.want) || err != nil &&
-			!strings.Contains(err.Error(), "has served") {
+		wrongMessage := err != nil && !strings.Contains(err.Error(), "has served")
+		if !errors.Is(err, tc.want) || wrongMessage {
 			t.Errorf("%s: %v, want %v", tc.name, err, tc.want)
 		}
 		if err != nil {
@@ -96,7 +97,7 @@ func TestServed(t *testing.T) {
 	}
 }
 
-// TestServedUnreadable: an error of the mount does not mean that a log is lost.
+// TestServedUnreadable checks that an I/O error of the mount is not reported as a lost log.
 func TestServedUnreadable(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)

@@ -42,6 +42,7 @@ func TestSlowReads(t *testing.T) {
 			t.Fatal(err)
 		}
 		fsys.Add(faultfs.Rule{Ops: faultfs.OpRead, Delay: delay})
+		// Updates read their pages in parallel.
 
 		const writers, each = 64, 20
 		begun := time.Now()
@@ -64,21 +65,25 @@ func TestSlowReads(t *testing.T) {
 		}
 		work.Wait()
 		reruns := s.Stats().Reruns
-		if took, limit := time.Since(begun), each*4*delay; took > limit || reruns < writers*each/2 {
+		took := time.Since(begun)
+		if limit := each * 4 * delay; took > limit || reruns < writers*each/2 {
 			t.Errorf("%d updates of each of %d writers took %s with %d reruns, want at most %s", each, writers, took,
 				reruns, limit)
 		}
 
+		// A checkpoint has at least 40 reads in flight, on average.
 		begun = time.Now()
 		read := fsys.Seen(faultfs.OpRead)
 		if err := s.Checkpoint(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		read = fsys.Seen(faultfs.OpRead) - read
-		if took, limit := time.Since(begun), time.Duration(read)*delay/40; took > limit || read < 400 {
+		took = time.Since(begun)
+		if limit := time.Duration(read) * delay / 40; took > limit || read < 400 {
 			t.Errorf("a checkpoint with %d reads took %s, want at most %s", read, took, limit)
 		}
 
+		// An iterator has at least 8 reads in flight, on average.
 		begun = time.Now()
 		read = fsys.Seen(faultfs.OpRead)
 		sn := s.Snapshot()
@@ -90,7 +95,8 @@ func TestSlowReads(t *testing.T) {
 		it.Close()
 		sn.Close()
 		read = fsys.Seen(faultfs.OpRead) - read
-		if took, limit := time.Since(begun), time.Duration(read)*delay/8; took > limit || n != keys || it.Err() != nil {
+		took = time.Since(begun)
+		if limit := time.Duration(read) * delay / 8; took > limit || n != keys || it.Err() != nil {
 			t.Errorf("a walk over %d keys with %d reads took %s, want at most %s: %v", n, read, took, limit, it.Err())
 		}
 		fsys.Clear()
@@ -174,10 +180,10 @@ func TestBusy(t *testing.T) {
 	})
 }
 
-// stalledFS is a mount whose listings wait until moves is closed.
+// stalledFS is a mount whose listings hang until the channel in moves is closed.
 type stalledFS struct {
 	fsbackend.FS
-	moves *atomic.Pointer[chan struct{}] // nil: they do not wait
+	moves *atomic.Pointer[chan struct{}] // while it has no channel, listings do not hang
 }
 
 func (f stalledFS) List(dir string) ([]string, error) {
@@ -187,8 +193,8 @@ func (f stalledFS) List(dir string) ([]string, error) {
 	return f.FS.List(dir)
 }
 
-// TestStallIsNotBusy stops the mount for a minute while both memtables are full. No update is
-// refused for that, whether it waits through the stall, or gives up and comes again.
+// TestStallIsNotBusy lets the mount hang for a minute while both memtables are full. No update may
+// get fault.Busy for that, whether it waits through the hang, or times out and is sent again.
 func TestStallIsNotBusy(t *testing.T) {
 	t.Parallel()
 	for _, timeout := range []time.Duration{time.Hour, 5 * time.Second, 100 * time.Millisecond} {
@@ -222,7 +228,7 @@ func TestStallIsNotBusy(t *testing.T) {
 			}
 			time.Sleep(time.Minute)
 			close(moves)
-			time.Sleep(o.StallFor / 2) // the rest of the checkpoint
+			time.Sleep(o.StallFor / 2) // the checkpoint needs a little more time after the hang
 			close(checkpoints)
 			writers.Wait()
 			mustClose(t, s)
@@ -230,8 +236,8 @@ func TestStallIsNotBusy(t *testing.T) {
 	}
 }
 
-// TestPrepareClose checks that the last checkpoint is made early and only then, and that later
-// updates reach the next owner.
+// TestPrepareClose checks that PrepareClose makes the last checkpoint, that Close makes no other,
+// and that the updates in between reach the next owner.
 func TestPrepareClose(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, prepareClose)

@@ -9,9 +9,9 @@ import (
 // treeRef is a snapshot of the tree that several states share.
 type treeRef struct {
 	snap  *btree.Snapshot
-	refs  atomic.Int64 // at least one while the store uses it
-	steps *atomic.Uint64
-	ahead bool // the tree may have changes beyond the LSN of its root (pieces.go)
+	refs  atomic.Int64   // counts the references; the store has one while this is its current tree
+	steps *atomic.Uint64 // the store's counter for Stats.Steps
+	ahead bool           // the tree may have changes beyond the LSN of its root (pieces.go)
 }
 
 func (s *Store) newTreeRef() *treeRef {
@@ -27,12 +27,12 @@ func (r *treeRef) release() {
 	}
 }
 
-// state is the content for readers: every record up to lsn. It is immutable.
+// state is what readers see: the result of all records up to lsn. It is immutable.
 type state struct {
 	lsn    uint64
-	epoch  uint64   // of the memtable that active is a copy of
-	active *memTree // nil = empty
-	frozen *memTree // nil = none
+	epoch  uint64   // epoch of the memtable from which active was copied
+	active *memTree // nil if the active memtable is empty
+	frozen *memTree // nil if no memtable is frozen
 	tree   *treeRef
 }
 
@@ -40,11 +40,11 @@ type state struct {
 // safe for concurrent use, except for Close.
 type Snapshot struct {
 	state
-	traced *btree.Snapshot // of state.tree, for a request that is traced; nil = it is not
+	traced *btree.Snapshot // a view of the tree that records its reads in a trace; nil if the request is not traced
 	closed bool
 }
 
-// files returns the tree.
+// files returns the snapshot's view of the tree, which has the entries that are not in a memtable.
 func (sn *Snapshot) files() *btree.Snapshot {
 	if sn.traced != nil {
 		return sn.traced

@@ -19,21 +19,24 @@ type Stats struct {
 	Updates uint64
 	Reruns  uint64 // runs of Update functions that were repeated, because a page was not in memory
 	Views   uint64
-	// Entries that iterators visited, deleted ones included, and seeks. Many more than were
-	// returned means long runs of deleted keys.
-	Steps           uint64
+
+	// Steps counts the seeks of iterators, and the entries that they visited, including deleted
+	// ones. If it is much higher than the number of entries that were returned, there are long runs
+	// of deleted keys.
+	Steps uint64
+
 	Stalls          uint64        // how often a writer waited for room
-	Checkpoints     uint64        // completed
-	CheckpointTime  time.Duration // spent on them
-	MemtableBytes   int64         // of the active memtable
+	Checkpoints     uint64        // completed checkpoints
+	CheckpointTime  time.Duration // time spent on completed checkpoints
+	MemtableBytes   int64         // size of the active memtable
 	MemtableEntries int
-	FrozenBytes     int64         // of the memtable that a checkpoint writes to the tree; 0 = none
-	FrozenFor       time.Duration // since it was frozen: grows while the checkpoint cannot finish; 0 = none
+	FrozenBytes     int64         // size of the memtable that a checkpoint is writing to the tree; 0 without one
+	FrozenFor       time.Duration // how long that checkpoint's memtable has been frozen; 0 without a checkpoint
 	NoSpace         bool          // the last checkpoint met a full file system and will be tried again
 	Damaged         bool          // the last checkpoint met a damaged page and will be tried again
 	Reserve         bool          // the reserve exists; if not, only batches that free space are accepted
-	LogBytes        int64         // log that a recovery would read
-	RootLSN         uint64        // the tree contains every record up to it
+	LogBytes        int64         // bytes of log that a recovery would read
+	RootLSN         uint64        // the tree contains every record up to this LSN
 	Failed          bool
 	Log             redolog.Stats
 	Tree            btree.Stats
@@ -49,8 +52,11 @@ func (s *Store) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st.Damaged = errors.Is(s.ckpt.stuck, fault.Corrupt)
-	st.MemtableBytes, st.MemtableEntries, st.NoSpace, st.Reserve, st.LogBytes = s.active.bytes, s.active.tree.Len(),
-		errors.Is(s.ckpt.stuck, fault.NoSpace), s.ckpt.reserve, s.logBytesLocked()
+	st.MemtableBytes = s.active.bytes
+	st.MemtableEntries = s.active.tree.Len()
+	st.NoSpace = errors.Is(s.ckpt.stuck, fault.NoSpace)
+	st.Reserve = s.ckpt.reserve
+	st.LogBytes = s.logBytesLocked()
 	if s.frozen != nil {
 		st.FrozenBytes = s.frozen.bytes
 		st.FrozenFor = time.Since(s.ckpt.started)

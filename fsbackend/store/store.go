@@ -16,21 +16,28 @@ import (
 	"ostor/internal/observe/trace"
 )
 
-// Limits.
+// These are the size limits of keys, values and batches.
 const (
 	MaxKeyBytes      = 3072
-	MaxValueBytes    = 64 << 10 // of keys that are not volatile
-	MaxVolatileBytes = 1 << 20  // of volatile keys
-	MaxBatchBytes    = 8 << 20  // of one Update, encoded; a batch must also fit in a segment
+	MaxValueBytes    = 64 << 10 // limit for the value of a key that is not volatile
+	MaxVolatileBytes = 1 << 20  // limit for the value of a volatile key
+	MaxBatchBytes    = 8 << 20  // limit for the encoded batch of one Update, which must also fit in a segment
 )
 
 // Owner is the right to write to a service's files, such as a lease. Its methods must be safe for
 // concurrent use.
 type Owner interface {
 	Generation() uint64
-	Inherits() (prior uint64, ok bool) // ok: this owner may continue the files of generation prior
-	Check() error                      // nil while the right lasts; cheap, but it may wait while that is in doubt
-	Fail(err error)                    // after an I/O error: ends the right, without a release
+
+	// Inherits reports whether this owner may continue to write the files of the generation prior.
+	Inherits() (prior uint64, ok bool)
+
+	// Check returns nil while the owner has the right to write. It is cheap, but it may wait while
+	// the right is in doubt.
+	Check() error
+
+	// Fail is called after an I/O error. It ends the ownership without leaving a release.
+	Fail(err error)
 }
 
 // Options say where a store is and how much it may use.
@@ -39,13 +46,13 @@ type Options struct {
 	Dir   string // service directory, e.g. services/0800000000000000
 	Owner Owner
 
-	SegmentBytes  int64 // of one log segment; 0 = LogBytes/8 rounded to 1 MiB, 16 MiB at most
-	LogBytes      int64 // bound of the log since the last checkpoint, and so of recovery; 0 = 64 MiB
-	MemtableBytes int64 // of one memtable; two may exist, one of them up to twice as large; 0 = 32 MiB
-	CacheBytes    int64 // of tree pages; 0 = 64 MiB
+	SegmentBytes  int64 // size of one log segment; 0 = LogBytes/8 rounded to 1 MiB, 16 MiB at most
+	LogBytes      int64 // limit for the log since the last checkpoint, which a recovery must read; 0 = 64 MiB
+	MemtableBytes int64 // size of one memtable; two may exist, one of them up to twice as large; 0 = 32 MiB
+	CacheBytes    int64 // size of the cache for the tree's pages; 0 = 64 MiB
 
 	// StallFor is how long updates wait for a checkpoint. After that they return fault.Busy, until
-	// there is room again. Time in which the mount stands still does not count. 0 = they wait as
+	// there is room again. Time in which the mount hangs does not count. With 0, updates wait as
 	// long as their contexts allow.
 	StallFor time.Duration
 
@@ -65,15 +72,18 @@ type Options struct {
 	Sweep func(ctx context.Context, lsn uint64, entries iter.Seq2[[]byte, []byte]) error
 
 	// Replay is called when a recovery begins to read the log above a root, which it may do several
-	// times. The result hears of these records, as with [Store.Follow]. May be nil.
+	// times. The function that Replay returns is called for each key of these records, as with
+	// [Store.Follow]. Replay may be nil.
 	Replay func(root Position) (follow func(lsn uint64, key []byte))
+
 	// BeforeCheckpoint is called before each try to write a checkpoint, whose records are durable
 	// by then. May be nil.
 	BeforeCheckpoint func(Position)
 
 	// Unswept is the prefix of keys that were volatile for an earlier owner, and that the caller
 	// has to store elsewhere itself. While the tree has such a key, the logs of older generations
-	// stay, so that Salvage finds its value if the tree is lost. nil = there are none.
+	// stay, so that Salvage finds the key's value if the tree is lost. nil means that there are no
+	// such keys.
 	Unswept []byte
 
 	// Anew starts with an empty store, for a rebuild from other sources. Files of earlier
@@ -88,12 +98,14 @@ type Options struct {
 	// 0 = none is known.
 	Served uint64
 
-	CheckWorkers int // goroutines of Check; 0 = one for each processor, and more for reading pages
+	// CheckWorkers is the number of goroutines that Check uses. 0 means one for each processor, and
+	// more for reading pages.
+	CheckWorkers int
 
 	Logger *slog.Logger // nil = slog.Default
 
-	MaxDelay  time.Duration // for which a group commit waits for more writers; 0 = 6 ms, negative = none
-	LazyDelay time.Duration // for which batches of UpdateLazy may stay in memory; 0 = 50 ms
+	MaxDelay  time.Duration // how long a group commit may wait for more writers; 0 = 6 ms, negative = no wait
+	LazyDelay time.Duration // how long batches of UpdateLazy may stay in memory; 0 = 50 ms
 
 	HighWaterEvery time.Duration // time between two high-water marks (highwater.go); 0 = 5 s
 }
@@ -104,7 +116,9 @@ func (o *Options) EnsureDefaults() {
 		o.LogBytes = 64 << 20
 	}
 	if o.SegmentBytes == 0 {
-		o.SegmentBytes = min(max(o.LogBytes/8&^(1<<20-1), 1<<20), 16<<20)
+		const mib = 1 << 20
+		wholeMiBs := (o.LogBytes / 8) &^ (mib - 1)
+		o.SegmentBytes = min(max(wholeMiBs, mib), 16*mib)
 	}
 	if o.MemtableBytes == 0 {
 		o.MemtableBytes = 32 << 20
@@ -142,56 +156,64 @@ type Store struct {
 	tree  *btree.Tree
 	home  uint64       // generation whose files this store writes
 	begun bool         // the home already had a log segment in use at Open
-	check func() error // Owner.Check
+	check func() error // the method Check of opts.Owner
 
-	quarantine *fsbackend.Quarantine // the same as opts.FS
+	quarantine *fsbackend.Quarantine // opts.FS with its concrete type
 
-	// manifest is the generation whose manifest describes the files: the owner's, unless that has
-	// resumed a generation without one.
+	// manifest is the generation whose manifest describes the files. That is the owner's
+	// generation, unless the owner has resumed a generation that has no manifest.
 	manifest uint64
 
-	failure  atomic.Pointer[error] // why the store has failed; nil = it has not
+	failure  atomic.Pointer[error] // why the store has failed; nil while it works
 	prepared atomic.Bool           // PrepareClose was called
 	counters counters
 
-	writer chan struct{}                // a lock: holds a token while an Update runs; capacity 1
-	watch  func(key []byte)             // see Watch; nil = nobody. Guarded by writer
-	follow func(lsn uint64, key []byte) // see Follow
-	tx     Tx                           // of the running Update; guarded by writer
-	closed bool                         // Close has begun; guarded by writer
+	// writer is the writer lock, a channel of capacity 1. It holds a token while an Update runs,
+	// and guards the other fields of this group.
+	writer chan struct{}
+	watch  func(key []byte)             // the function that was passed to Watch, or nil
+	follow func(lsn uint64, key []byte) // the function that was passed to Follow, or nil
+	tx     Tx                           // the transaction of the running Update
+	closed bool                         // Close has begun
 
-	mu     sync.Mutex // also the log's lock
-	active *memtable  // changed only while writer is held, too
-	frozen *memtable  // nil = no checkpoint runs; set only while writer is held, too
-	live   *treeRef   // the tree below active and frozen
-	// States at the ends of groups that the log is writing, oldest first; without frozen and tree.
+	mu     sync.Mutex // guards the fields from here to pub, and is also the log's lock
+	active *memtable  // takes new changes; changing it needs the writer lock, too
+	frozen *memtable  // is being written to the tree; nil without a checkpoint. Setting it needs the writer lock, too
+	live   *treeRef   // the current tree, which lies below active and frozen
+
+	// writing has a state for each group of records that the log is writing, oldest first. Readers
+	// get that state when the group is durable. Its fields frozen and tree are set only then.
 	writing []state
+
 	sealed  []redolog.Segment // log segments of older generations with records that the tree does not have yet
 	changed chan struct{}     // closed and replaced when waiting writers should check again
 	ckpt    checkpointer
-	// stalledSince is when writers began to wait for room. It is zero when one of them has found
-	// some since.
+
+	// stalledSince is when writers began to wait for room. It is reset to zero when there is room
+	// again.
 	stalledSince time.Time
 	stalledLast  time.Time // when a writer last found no room
-	probing      bool      // a writer waits for the mount: see probeMountLocked
-	probed       time.Time // when the mount has answered it
+	probing      bool      // a writer is in probeMountLocked, and waits for the mount to answer
+	probed       time.Time // when the mount last answered probeMountLocked
 
 	pub       sync.Mutex
-	published state // the state for readers
+	published state // the state that readers see; guarded by pub
 
-	highWater      uint64   // highest LSN in the home's high-water marks; used by highWaterLoop, then by Close
-	highWaterNames []string // file names of the home's high-water marks; used likewise
+	// These two fields are used by highWaterLoop, and after its end by Close.
+	highWater      uint64   // highest LSN in the home's high-water marks
+	highWaterNames []string // file names of the home's high-water marks
 }
 
 // volatile reports whether key exists in the log and in memory only.
 func (s *Store) volatile(key []byte) bool { return s.opts.Volatile != nil && s.opts.Volatile(key) }
 
-// SealedHome returns the generation whose directory this store writes: its own, or the one that it
-// inherited. Other packages that keep files for the service write to the same one.
+// SealedHome returns the generation to whose directory this store writes: the owner's own, or an
+// inherited one. Other packages that keep files for the service write to the same directory.
 func (s *Store) SealedHome() uint64 { return s.home }
 
 // FS returns the mount as the store uses it. Packages that create files in the home must use it,
-// too, so that nobody misses a failed sync of the directory, or a call that is in doubt.
+// too. Otherwise the store could miss a failed sync of the directory, or a failed call that may
+// still take effect (fsbackend.Quarantine).
 func (s *Store) FS() fsbackend.FS { return s.opts.FS }
 
 // errClosed is the error of every call after Close.
@@ -241,7 +263,8 @@ func (s *Store) signalLocked() {
 	s.changed = make(chan struct{})
 }
 
-// readTree is the name of the step of a trace that waits for files of the tree.
+// readTree names the span in a request's trace during which the request waits for pages of the
+// tree.
 const readTree = "read tree pages"
 
 // Snapshot returns the newest durable state. A caller that replies from it must call the owner's

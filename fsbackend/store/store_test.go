@@ -26,6 +26,8 @@ const testDir = "services/0800000000000000"
 
 func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
 
+// smallOptions returns options with a small log and memtable. Keys that begin with "!" are
+// volatile.
 func smallOptions(fsys fsbackend.FS, o Owner) Options {
 	return Options{FS: fsys, Dir: testDir, Owner: o, SegmentBytes: 64 << 10, LogBytes: 512 << 10,
 		MemtableBytes: 128 << 10, CacheBytes: 1 << 20, Logger: quiet(),
@@ -142,11 +144,11 @@ func TestUpdateAndView(t *testing.T) {
 	})
 	wantContents(t, s, map[string]string{"a": "1", "c": ""})
 	verdict := errors.New("no")
-	if err := s.Update(t.Context(), func(tx *Tx) error {
+	err := s.Update(t.Context(), func(tx *Tx) error {
 		tx.Put([]byte("x"), nil)
 		return verdict
-	}); !errors.Is(err,
-		verdict) {
+	})
+	if !errors.Is(err, verdict) {
 		t.Errorf("got %v, want the verdict", err)
 	}
 	wait, err := s.Submit(put("d", "4"))
@@ -159,7 +161,8 @@ func TestUpdateAndView(t *testing.T) {
 	if err := s.UpdateLazy(t.Context(), put("e", "5")); err != nil {
 		t.Fatal(err)
 	}
-	mustUpdate(t, s, func(tx *Tx) error { // changes nothing, but has read e
+	// This update changes nothing, but it waits until the lazy update that it has read is durable.
+	mustUpdate(t, s, func(tx *Tx) error {
 		if v, _, _ := tx.Get([]byte("e")); string(v) != "5" {
 			t.Errorf("e: got %q", v)
 		}
@@ -203,6 +206,7 @@ func TestLimits(t *testing.T) {
 	for _, tc := range tests {
 		t.Run(tc.name, func(t *testing.T) {
 			err := s.Update(t.Context(), func(tx *Tx) error {
+				// The test's Volatile function cannot take an empty key.
 				if tc.key == nil {
 					tx.s.opts.Volatile = nil
 					defer func() { tx.s.opts.Volatile = o.Volatile }()
@@ -215,7 +219,8 @@ func TestLimits(t *testing.T) {
 			}
 		})
 	}
-	for _, n := range []int{70, 200} { // for a segment of the log, and for any
+	// 70 values are too many for a segment of the log, and 200 for any batch.
+	for _, n := range []int{70, 200} {
 		err := s.Update(t.Context(), func(tx *Tx) error {
 			for i := range n {
 				tx.Put(fmt.Appendf(nil, "%d", i), make([]byte, MaxValueBytes))
@@ -238,7 +243,7 @@ func TestModel(t *testing.T) {
 	model := map[string]string{}
 	for step := range longtest.Size(t, 1000, 3000) {
 		switch n := r.IntN(1000); {
-		case n < 900:
+		case n < 900: // an update with random puts and deletes
 			changes := map[string]string{}
 			gone := map[string]bool{}
 			for range 1 + r.IntN(20) {
@@ -273,12 +278,12 @@ func TestModel(t *testing.T) {
 			if err := s.Checkpoint(t.Context()); err != nil {
 				t.Fatal("checkpoint:", err)
 			}
-		case n < 990:
+		case n < 990: // a clean restart
 			mustClose(t, s)
 			own = &fake.Owner{Gen: own.Gen + 1, Prior: own.Gen}
 			s = mustOpen(t, smallOptions(fsys, own))
 			wantContents(t, s, model)
-		default:
+		default: // a power cut
 			clone := fsys.CrashClone(memfs.Nothing)
 			own.Lose()
 			_ = s.Close(t.Context())
@@ -305,7 +310,7 @@ func compareRange(t *testing.T, r *rand.Rand, s *Store, model map[string]string)
 	err := s.View(func(sn *Snapshot) error {
 		it := sn.Iter([]byte(lo), []byte(hi))
 		defer it.Close()
-		at := lo
+		at := lo // the iterator must show the first key at or after this one
 		for {
 			if r.IntN(5) == 0 {
 				to := fmt.Sprintf("k%03d", r.IntN(600))
@@ -352,7 +357,7 @@ func TestTrimIdle(t *testing.T) {
 		if err := s.Checkpoint(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		synctest.Wait() // the store still prepares files of its log
+		synctest.Wait() // wait until the log has prepared its segments
 		full := fsys.Used()
 		mustUpdate(t, s, func(tx *Tx) error {
 			for i := range keys - 10 {

@@ -20,28 +20,34 @@ const (
 	tidyEvery = 15 * time.Second
 	trimPause = time.Second // between two calls of Tree.Trim, unless the store is idle
 
-	idleEntries = 256 // a store is idle if its memtable has gained fewer in tidyEvery
-	// An idle store makes a checkpoint for deletions if the memtable has so many entries, and so
-	// large a share of the entries of the tree.
+	// A store is idle if its memtable has gained fewer than idleEntries entries in tidyEvery.
+	idleEntries = 256
+
+	// An idle store makes a checkpoint for deletions if its memtable has at least worthEntries
+	// entries, and at least 1/worthShare as many entries as the tree.
 	worthEntries = 512
 	worthShare   = 32
 
-	crowdedStarts = 4           // after so many starts without a cleanup, the next one does not wait
-	catchUpTime   = time.Second // for which a start waits for the cleanup
+	// After crowdedStarts starts without a cleanup of older generations, the next start begins the
+	// cleanup at once. It waits at most catchUpTime for it: see tidyIfCrowded.
+	crowdedStarts = 4
+	catchUpTime   = time.Second
 )
 
-// tidier is the state of tidy. Only the checkpointer uses it, except for the first two fields.
+// tidier is the state of Store.tidy. Only the checkpointer uses it, except for the first two
+// fields.
 type tidier struct {
-	asked    atomic.Bool   // by Store.Tidy
-	finished chan struct{} // gets a token when all steps are done; capacity 1
+	asked    atomic.Bool   // Store.Tidy has asked for a cleanup
+	finished chan struct{} // gets a token when all steps of tidy are done; capacity 1
 
-	looked  time.Time // when the memtable had this epoch and so many entries
-	epoch   uint64
-	entries int
-	wasIdle bool // before that
+	// To find out whether the store is idle, tidy samples the active memtable every tidyEvery.
+	looked  time.Time // time of the last sample
+	epoch   uint64    // the memtable's epoch at the last sample
+	entries int       // the memtable's number of entries at the last sample
+	wasIdle bool      // the store was idle between the last two samples
 
-	compacting bool
-	treeFiles  int64
+	compacting bool  // a cleanup or compaction is under way, so tidy goes on without waiting for tidyEvery
+	treeFiles  int64 // the number of the tree's files when tidy last counted them
 }
 
 // Tidy makes the store remove the unneeded files and directories of older generations soon. Call it
@@ -51,8 +57,9 @@ func (s *Store) Tidy() {
 	s.ckpt.wake()
 }
 
-// tidyIfCrowded keeps owners that each end within seconds from piling up files. After several
-// crashes it waits for the cleanup, except on a cluster mount, where that would delay a failover.
+// tidyIfCrowded starts a cleanup at once if several generations have started without one. Otherwise
+// owners that each end within seconds would pile up files. After several crashes it also waits for
+// the cleanup, except on a cluster mount, where that would delay a failover.
 func (s *Store) tidyIfCrowded(ctx context.Context) {
 	s.mu.Lock()
 	oldest := s.home
@@ -76,49 +83,64 @@ func (s *Store) tidyIfCrowded(ctx context.Context) {
 	}
 }
 
-// tidy does one step, and returns the time until the next one. An error fails the store.
+// tidy does a bounded amount of cleanup, and returns how long to wait before the next call. An
+// error fails the store.
 func (s *Store) tidy(ctx context.Context) (next time.Duration, err error) {
 	t := &s.ckpt.tidy
 	begin := time.Now()
 	s.mu.Lock()
-	busy, epoch, entries, deletions := s.frozen != nil, s.active.epoch, s.active.tree.Len(), s.active.deletions
+	checkpointing := s.frozen != nil
+	epoch := s.active.epoch
+	entries := s.active.tree.Len()
+	deletions := s.active.deletions
 	s.mu.Unlock()
-	if busy || s.Err() != nil {
+	if checkpointing || s.Err() != nil {
 		return tidyEvery, nil //nolint:nilerr // the store has failed before
 	}
-	calm, due := epoch == t.epoch && entries < t.entries+idleEntries, begin.Sub(t.looked) >= tidyEvery
+
+	// The store is idle if it has had few changes since the last sample, and in the period before.
+	fewChanges := epoch == t.epoch && entries < t.entries+idleEntries
+	due := begin.Sub(t.looked) >= tidyEvery
 	if due {
 		t.looked = begin
 		t.epoch = epoch
 		t.entries = entries
-		t.wasIdle = calm
+		t.wasIdle = fewChanges
 	}
-	idle := calm && t.wasIdle
+	idle := fewChanges && t.wasIdle
 	next = tidyEvery - begin.Sub(t.looked)
 
 	// 1. Punch holes, and remove the tree files that no snapshot needs any more.
 	if s.tree.Trim(idle) {
 		next = trimPause
 		if idle {
-			return 0, nil // so that Compact does not copy where a hole does
+			// Finish the holes first, so that Compact does not copy pages where a hole is enough.
+			return 0, nil
 		}
 	}
 	if s.opts.Anew || s.prepared.Load() {
 		return next, nil
 	}
 
-	// 2. Remove older generations. Their logs must be in the tree for that.
+	// 2. Remove older generations. Do that again after a call of Tidy or the removal of a tree
+	//    file, because an old directory may have become empty.
 	asked := t.asked.Swap(false)
 	files := s.tree.Stats().Files
-	s.ckpt.cleaned = s.ckpt.cleaned && !asked && files >= t.treeFiles
+	if asked || files < t.treeFiles {
+		s.ckpt.cleaned = false
+	}
 	t.treeFiles = files
 	t.compacting = t.compacting || asked
-	if (due || t.compacting) && s.manifest > 1 && Resumed(s.opts.Owner) == 0 {
+	cleanupDue := due || t.compacting
+	if cleanupDue && s.manifest > 1 && Resumed(s.opts.Owner) == 0 {
 		root := s.tree.Root()
 		if err := s.removeOldGenerations(root.LSN); err != nil && stuckKind(err) == fault.Other {
 			return 0, err
 		}
-		if !s.ckpt.cleaned && (root.Generation != s.home || asked) && entries > 0 {
+		// The logs of older generations can go only when a root of the home has their records.
+		// Start a checkpoint if the home has no root yet, or if Tidy was called.
+		wantsCheckpoint := root.Generation != s.home || asked
+		if !s.ckpt.cleaned && wantsCheckpoint && entries > 0 {
 			if !s.tryFreeze() {
 				t.asked.Store(true)
 			}
@@ -126,12 +148,16 @@ func (s *Store) tidy(ctx context.Context) (next time.Duration, err error) {
 		}
 	}
 
-	// 3. Let deletions reach the tree.
-	if idle && deletions && entries >= max(worthEntries, int(s.tree.Root().Entries/worthShare)) && s.tryFreeze() {
-		return next, nil
+	// 3. If an idle store has many deletions in its memtable, write them to the tree.
+	if idle && deletions {
+		worthwhile := entries >= max(worthEntries, int(s.tree.Root().Entries/worthShare))
+		if worthwhile && s.tryFreeze() {
+			return next, nil
+		}
 	}
 
-	// 4. Empty tree files. Under load that takes at most a quarter of the time.
+	// 4. Compact the tree's files. Under load, each step is followed by a pause that is three times
+	//    as long, so compaction takes at most a quarter of the time.
 	if !due && !idle && !t.compacting {
 		return next, nil
 	}
@@ -146,8 +172,8 @@ func (s *Store) tidy(ctx context.Context) (next time.Duration, err error) {
 	return 3 * time.Since(begin), nil
 }
 
-// compact does a step of Tree.Compact. Nobody waits for it, so damage and a lack of space are only
-// logged.
+// compact does a step of Tree.Compact. No request depends on compaction, so damage and a lack of
+// space are only logged.
 func (s *Store) compact(ctx context.Context, idle bool) (more bool, err error) {
 	before := s.tree.Root().TxID
 	more, err = s.tree.Compact(ctx, idle)
@@ -159,5 +185,5 @@ func (s *Store) compact(ctx context.Context, idle bool) (more bool, err error) {
 		return more, err
 	}
 	s.usePiece()
-	return true, nil // at least the old files are to be removed
+	return true, nil // another round must at least remove the emptied files
 }

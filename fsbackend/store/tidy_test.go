@@ -13,7 +13,8 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
-// TestTidyAfterRestarts checks that owners which write too little for a checkpoint leave no files.
+// TestTidyAfterRestarts checks that old generations do not pile up when each owner writes too
+// little for a checkpoint.
 func TestTidyAfterRestarts(t *testing.T) {
 	t.Parallel()
 	for _, killed := range []bool{false, true} {
@@ -36,13 +37,13 @@ func TestTidyAfterRestarts(t *testing.T) {
 					mustUpdate(t, s, put(key, want[key]))
 				}
 				life := 10 * time.Millisecond
-				most := last / 2
+				maxDirs := last / 2
 				if g == last {
 					life = time.Minute
-					most = 2
+					maxDirs = 2
 				}
 				time.Sleep(life)
-				if gens, err := generations(fsys, testDir); len(gens) > most || err != nil {
+				if gens, err := generations(fsys, testDir); len(gens) > maxDirs || err != nil {
 					t.Errorf("killed %v: generation %d finds the directories %v, %v", killed, g, gens, err)
 				}
 				wantContents(t, s, want)
@@ -55,8 +56,9 @@ func TestTidyAfterRestarts(t *testing.T) {
 	}
 }
 
-// TestTidyInCrashLoop gives the owners no time after their only update. Each continues with a copy
-// of the files, as a kill would have left them.
+// TestTidyInCrashLoop checks that old generations do not pile up when each owner is killed right
+// after its only update. Each owner starts from a copy of the files, as a kill would have left
+// them.
 func TestTidyInCrashLoop(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -38,7 +38,7 @@ func TestTracedSteps(t *testing.T) {
 	}
 	request.End(nil)
 	tracer.Close()
-	names := map[string]string{} // by id
+	names := map[string]string{} // the names of the spans, by their ids
 	for _, s := range collector.Spans() {
 		names[string(s.SpanId)] = s.Name
 	}

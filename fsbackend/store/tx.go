@@ -14,20 +14,20 @@ import (
 type Tx struct {
 	s      *Store
 	active *memTree
-	frozen *memTree // nil = none
+	frozen *memTree // nil if no memtable is frozen
 	tree   *treeRef
-	view   *btree.Snapshot // of tree: memory, or the whole snapshot
+	view   *btree.Snapshot // what reads of the tree go through: &memory, or tree.snap if this run may read files
 
 	memory  btree.Snapshot // a view of tree that reads no files
-	missing btree.Missing  // pages that memory needed
+	missing btree.Missing  // pages that reads through memory needed, but that were not cached
 
-	ops   []entry        // changes in the order of the first call for each key
-	index map[string]int // position in ops of each key; nil while there are few
-	size  int            // of the encoded operations
+	ops   []entry        // one change for each key, in the order in which the keys were first changed
+	index map[string]int // position in ops of each key; nil while there are fewer than indexFrom
+	size  int            // bytes of the encoded operations
 	frees bool           // Frees was called
-	err   error          // of the first invalid call
+	err   error          // error of the first invalid Put or Delete
 
-	appended []func(lsn uint64) // of OnAppend
+	appended []func(lsn uint64) // the functions that were passed to OnAppend
 }
 
 // beginTx prepares the Tx of the next run of an Update function. writer is held.
@@ -54,7 +54,8 @@ func (s *Store) beginTx(r *run) *Tx {
 	return tx
 }
 
-// endTx releases the resources of the Tx. It keeps a short slice of operations for the next one.
+// endTx releases the resources of the Tx. The next Tx reuses the slice of operations, unless it is
+// large.
 func (s *Store) endTx() {
 	s.tx.tree.release()
 	ops := s.tx.ops
@@ -65,7 +66,9 @@ func (s *Store) endTx() {
 	s.tx = Tx{ops: ops[:0]}
 }
 
-const indexFrom = 16 // operations; fewer are searched linearly
+// From indexFrom operations on, a Tx finds its own changes with a map. Below that it searches
+// linearly.
+const indexFrom = 16
 
 // Put sets the value of a key. It keeps both slices, so the caller must not modify them afterwards.
 // The whole Update fails with fault.Invalid for an empty key, and with fault.TooLarge for a key or
@@ -97,8 +100,9 @@ func (tx *Tx) Frees() { tx.frees = true }
 // Changes reports whether Put or Delete was called.
 func (tx *Tx) Changes() bool { return len(tx.ops) > 0 }
 
-// OnAppend lets the store call fn if the batch of this run gets into the log. The batch is durable
-// once Snapshot.LSN has reached lsn. fn must be fast, and must not call the store.
+// OnAppend makes the store call fn if the batch of this run of the Update function is appended to
+// the log. The batch is durable once Snapshot.LSN has reached lsn. fn must be fast, and must not
+// call the store.
 func (tx *Tx) OnAppend(fn func(lsn uint64)) { tx.appended = append(tx.appended, fn) }
 
 func (tx *Tx) add(e entry) {

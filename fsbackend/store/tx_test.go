@@ -58,7 +58,8 @@ func TestTxSeesItsChanges(t *testing.T) {
 			for k := range 40 {
 				key := fmt.Sprintf("%02d", k)
 				v, ok, err := tx.Get([]byte(key))
-				if ok != hasKey(want, key) || ok && string(v) != want[key] || err != nil {
+				wrongValue := ok && string(v) != want[key]
+				if err != nil || ok != hasKey(want, key) || wrongValue {
 					t.Errorf("change %d: %s is %q, %v, %v; want %q", i, key, v, ok, err, want[key])
 				}
 			}
@@ -80,8 +81,11 @@ func TestEmptyValue(t *testing.T) {
 	for _, where := range []string{"memtable", "tree"} {
 		sn := s.Snapshot()
 		it := sn.Iter(nil, nil)
-		if v, ok, err := sn.Get([]byte("a")); v == nil || !ok || err != nil || !it.Next() || it.Value() == nil {
+		if v, ok, err := sn.Get([]byte("a")); v == nil || !ok || err != nil {
 			t.Errorf("%s: %v, %v, %v", where, v, ok, err)
+		}
+		if !it.Next() || it.Value() == nil {
+			t.Errorf("%s: the iterator shows no key, or a nil value", where)
 		}
 		it.Close()
 		sn.Close()
@@ -103,28 +107,28 @@ func TestFirstErrorOfTx(t *testing.T) {
 		"value": func(tx *Tx) { tx.Put([]byte("k"), make([]byte, MaxValueBytes+1)) },
 		"key":   func(tx *Tx) { tx.Put(make([]byte, MaxKeyBytes+1), nil) },
 	} {
-		if err := s.Update(t.Context(), func(tx *Tx) error {
+		err := s.Update(t.Context(), func(tx *Tx) error {
 			noKey(tx)
 			tooLarge(tx)
 			return nil
-		}); !errors.Is(err,
-			fault.Invalid) {
+		})
+		if !errors.Is(err, fault.Invalid) {
 			t.Errorf("an empty key, then a large %s: %v", name, err)
 		}
-		if err := s.Update(t.Context(), func(tx *Tx) error {
+		err = s.Update(t.Context(), func(tx *Tx) error {
 			tooLarge(tx)
 			noKey(tx)
 			return nil
-		}); !errors.Is(err,
-			fault.TooLarge) {
+		})
+		if !errors.Is(err, fault.TooLarge) {
 			t.Errorf("a large %s, then an empty key: %v", name, err)
 		}
 	}
 	mustClose(t, s)
 }
 
-// TestSlowPage has an update that waits an hour for a page. Other updates must not wait for it.
-// With a cache for a single page, it reads each page only once.
+// TestSlowPage has an update that waits an hour for a page. Other updates must not wait for that
+// update. And it must read each of its pages only once, although the cache holds a single page.
 func TestSlowPage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

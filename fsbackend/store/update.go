@@ -11,7 +11,8 @@ import (
 	"ostor/internal/observe/trace"
 )
 
-// A write until it is durable: steps 1 to 6 of the package comment. Invariants:
+// This file takes a write to the point where it is durable: steps 1 to 6 of the package comment.
+// Invariants:
 //
 //  1. The log and the active memtable have the same records in the same order: both change under
 //     Store.writer and Store.mu together.
@@ -19,10 +20,10 @@ import (
 
 // Update runs fn while no other update runs. fn sees the newest state, durable or not, and its
 // changes become one atomic batch. Keep fn short; it should do no I/O of its own. Update returns
-// nil once the batch is durable and the owner's right was checked after that.
+// nil once the batch is durable and the owner's right to write was checked after that.
 //
-// fn may run several times, and only its last run counts. So it must not add to variables outside,
-// only set them. An error of tx must be returned.
+// fn may run several times, and only its last run counts. So fn may set outer variables, but must
+// not append or add to them. fn must return any error that it gets from tx.
 //
 // When fn returns an error, nothing changes, and Update returns that error once everything that fn
 // could have read is durable. An fn without changes waits likewise. When ctx ends while Update
@@ -66,7 +67,7 @@ func (s *Store) UpdateLazy(ctx context.Context, fn func(tx *Tx) error) error {
 // Submit is the first half of Update, for callers that release their own locks before they wait.
 // When it returns without error, fn has run and its changes have their place in the order of all
 // batches. The caller must then call wait, which does the rest of Update and returns fn's error, if
-// any. After any other error there is nothing to wait for.
+// any. If Submit itself returns an error, there is nothing to wait for.
 func (s *Store) Submit(fn func(tx *Tx) error) (wait func(ctx context.Context) error, err error) {
 	lsn, fnErr, err := s.apply(context.Background(), fn, false)
 	if err != nil {
@@ -80,17 +81,18 @@ func (s *Store) Submit(fn func(tx *Tx) error) (wait func(ctx context.Context) er
 	}, nil
 }
 
-// Watch lets the store call fn with every key of every batch from now on, before readers can see
-// the batch. fn must be fast, because writers wait for it. It must not keep the key. nil ends the
-// calls.
+// Watch makes the store call fn with every key of every later batch, before readers can see the
+// batch. fn must be fast, because writers wait for it. It must not keep the key. Watch(nil) stops
+// the calls.
 func (s *Store) Watch(fn func(key []byte)) {
 	s.writer <- struct{}{}
 	defer func() { <-s.writer }()
 	s.watch = fn
 }
 
-// apply does steps 1 to 3: it runs fn and puts its batch into the log's queue and the memtable. lsn
-// is the newest record that fn could have read, its own included. fnErr is the error of fn.
+// apply does steps 1 to 3 of a write (doc.go): it runs fn and puts its batch into the log's queue
+// and the memtable. lsn is the newest record that fn could have read, its own included. fnErr is
+// the error of fn.
 //
 // fn does not wait for the mount while it holds the writer lock. When it needs pages that are not
 // in memory, apply releases the lock, reads them, and runs fn again.
@@ -98,13 +100,16 @@ func (s *Store) apply(ctx context.Context, fn func(tx *Tx) error, lazy bool) (ls
 	if err := s.usable(); err != nil {
 		return 0, nil, err
 	}
-	if err := s.redo.Full(); err != nil { // fn must not read records that may take long to become durable
+	// Refuse the update while the log waits for space. Otherwise fn could read records that may
+	// take long to become durable.
+	if err := s.redo.Full(); err != nil {
 		return 0, nil, err
 	}
 	var r run
 	for done := false; !done && err == nil; {
 		r.number++
-		if err := s.waitMemtables(ctx, r.number == 1 && !lazy); err != nil {
+		paced := r.number == 1 && !lazy
+		if err := s.waitMemtables(ctx, paced); err != nil {
 			return 0, nil, err
 		}
 		lsn, fnErr, done, err = s.runOnce(ctx, fn, lazy, &r)
@@ -115,19 +120,21 @@ func (s *Store) apply(ctx context.Context, fn func(tx *Tx) error, lazy bool) (ls
 	return lsn, fnErr, err
 }
 
-// memoryRuns is the number of runs of an Update function that read no files. Later ones read them
-// under the writer lock, so that an Update ends even if its pages change all the time.
+// memoryRuns is how often an Update function is run without reading files. Later runs read files
+// under the writer lock, so that an Update ends even if the pages that it needs change all the
+// time.
 const memoryRuns = 16
 
 // run is the state of an Update between two runs of its function.
 type run struct {
-	number  int            // of the current run, from 1
-	missing *btree.Missing // pages that earlier runs needed; nil = none
-	tree    *treeRef       // of the pages that the last run needed; nil = none
+	number  int            // number of the current run, counted from 1
+	missing *btree.Missing // pages that earlier runs needed and did not find in memory; nil if there are none
+	tree    *treeRef       // the tree from which loadPages must read; nil if the last run missed no page
 }
 
-// runOnce runs fn under the writer lock, and does steps 2 and 3. When it returns neither done nor
-// an error, nothing has changed, and fn must run again.
+// runOnce runs fn under the writer lock. Then it appends the batch to the log's queue and changes
+// the memtable (steps 2 and 3 in doc.go). If it returns neither done nor an error, nothing has
+// changed, and fn must run again.
 func (s *Store) runOnce(ctx context.Context, fn func(tx *Tx) error, lazy bool, r *run) (
 	lsn uint64, fnErr error, done bool, err error) {
 	// Step 1: take the writer lock, and run fn.
@@ -147,7 +154,9 @@ func (s *Store) runOnce(ctx context.Context, fn func(tx *Tx) error, lazy bool, r
 		s.counters.reruns.Add(1)
 		return 0, nil, false, nil
 	}
-	if invariant.Enabled && r.number == 1 { // find functions that may run only once
+	// When invariants are checked, run every function twice, to expose functions that work only
+	// once.
+	if invariant.Enabled && r.number == 1 {
 		return 0, nil, false, nil
 	}
 	s.counters.updates.Add(1)
@@ -172,7 +181,8 @@ func (s *Store) runOnce(ctx context.Context, fn func(tx *Tx) error, lazy bool, r
 	// Step 2: append the batch to the log's queue.
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for freesSpace := tx.freesSpace(); !s.hasRoomLocked(tx.PayloadBytes(), freesSpace); {
+	freesSpace := tx.freesSpace()
+	for !s.hasRoomLocked(tx.PayloadBytes(), freesSpace) {
 		if err := s.waitRoomLocked(ctx, freesSpace); err != nil {
 			return 0, nil, false, err
 		}
@@ -198,7 +208,7 @@ func (s *Store) runOnce(ctx context.Context, fn func(tx *Tx) error, lazy bool, r
 	}
 	s.active.last = lsn
 	s.stalledSince = time.Time{}
-	s.maybeFreezeLocked() // step 7, when it is due
+	s.maybeFreezeLocked() // step 7: start a checkpoint if one is due
 	return lsn, nil, true, nil
 }
 
@@ -216,8 +226,8 @@ func (r *run) loadPages(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// groupEnds keeps the state at the end of a group of records, which the log is about to write (step
-// 4). mu is held.
+// groupEnds is called when the log is about to write a group of records (step 4 in doc.go). It
+// saves the state at the end of the group, for groupDurable to publish. mu is held.
 func (s *Store) groupEnds(last uint64) {
 	st := state{lsn: last, epoch: s.active.epoch}
 	if s.active.tree.Len() > 0 {
@@ -226,7 +236,8 @@ func (s *Store) groupEnds(last uint64) {
 	s.writing = append(s.writing, st)
 }
 
-// groupDurable is step 5: the log has written a group, and readers may see its state. mu is held.
+// groupDurable is called when the log has made the records up to last durable. It lets readers see
+// them (step 5 in doc.go). mu is held.
 func (s *Store) groupDurable(last uint64) {
 	for len(s.writing) > 0 && s.writing[0].lsn <= last {
 		st := s.writing[0]
@@ -253,8 +264,8 @@ func (s *Store) publishLocked(st state) {
 	}
 }
 
-// waitDurable is step 6: it waits until the record lsn is durable, and then checks the owner's
-// right to reply.
+// waitDurable waits until the record lsn is durable, and then checks the owner's right to reply
+// (step 6 in doc.go).
 func (s *Store) waitDurable(ctx context.Context, lsn uint64) error {
 	if err := s.redo.Wait(ctx, lsn); err != nil {
 		if e := s.Err(); e != nil {
@@ -270,7 +281,10 @@ func (s *Store) waitDurable(ctx context.Context, lsn uint64) error {
 func (s *Store) waitMemtables(ctx context.Context, paced bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.frozen != nil && s.active.bytes >= s.opts.MemtableBytes && s.ckpt.stuck == nil && s.Err() == nil {
+	for s.frozen != nil && s.active.bytes >= s.opts.MemtableBytes {
+		if s.ckpt.stuck != nil || s.Err() != nil {
+			break // no checkpoint is about to make room
+		}
 		if err := s.stallLocked(ctx, nil); err != nil {
 			return err
 		}
@@ -295,9 +309,9 @@ func (s *Store) waitMemtables(ctx context.Context, paced bool) error {
 const longestPace = 250 * time.Millisecond
 
 // paceLocked returns how long an update should wait while a checkpoint runs and the active memtable
-// is more than half full. The delay grows with the square of the rest. So writers slow down to the
-// speed of the checkpoints, and don't run into a full memtable, where all of them would have to
-// wait, or to come back later. mu is held.
+// is more than half full. The delay grows with the square of the bytes above that half. So writers
+// slow down to the speed of the checkpoints. Otherwise they would fill the memtable, and all of
+// them would have to wait or get fault.Busy. mu is held.
 func (s *Store) paceLocked() time.Duration {
 	half := s.opts.MemtableBytes / 2
 	over := float64(s.active.bytes-half) / float64(half)
@@ -309,17 +323,20 @@ func (s *Store) paceLocked() time.Duration {
 
 // stallLocked waits until a checkpoint or a new log segment may have made room. mu is released
 // during the wait. Once writers have waited for Options.StallFor without any room, all of them get
-// fault.Busy at once, until there is some. Time in which the mount or this process stands still
-// does not count: then no checkpoint is too slow.
+// fault.Busy at once, until there is room again. Time in which the mount hangs or this process is
+// paused does not count, because it does not show that checkpoints are too slow.
 func (s *Store) stallLocked(ctx context.Context, room <-chan struct{}) error {
 	s.counters.stalls.Add(1)
 	now := time.Now()
-	if s.stalledSince.IsZero() || now.Sub(s.stalledLast) > s.opts.StallFor { // or nobody has watched
+	// Start the clock if this is the first wait. Restart it if no writer has come by for StallFor,
+	// for example because the process was paused.
+	if s.stalledSince.IsZero() || now.Sub(s.stalledLast) > s.opts.StallFor {
 		s.stalledSince = now
 	}
 	s.stalledLast = now
 	var limit <-chan time.Time
 	if s.opts.StallFor > 0 && !s.probing {
+		// When the time is up, probe the mount first. Fail only if the mount has just answered.
 		left := s.opts.StallFor - longestPace - now.Sub(s.stalledSince)
 		if left <= 0 && now.Sub(s.probed) < longestPace {
 			return errStalled
@@ -345,8 +362,8 @@ func (s *Store) stallLocked(ctx context.Context, room <-chan struct{}) error {
 	return nil
 }
 
-// probeMountLocked returns when the mount answers. If that takes long, the writers' wait begins
-// anew. mu is released meanwhile.
+// probeMountLocked finds out whether the mount hangs, by listing a directory. If the answer takes
+// long, it resets the time for which writers have waited. mu is released meanwhile.
 func (s *Store) probeMountLocked() {
 	s.probing = true
 	s.mu.Unlock()
@@ -365,8 +382,8 @@ var errStalled = fault.New(fault.Busy,
 	"store: changes arrive faster than checkpoints can write them to the tree: try again later")
 
 // hasRoomLocked reports whether a batch of n bytes may be appended now. A batch that frees space
-// may use the reserve for such batches: the last free segment, and a second share of memory. mu is
-// held.
+// gets more room than others: it may use the last free log segment, and fill the memtable to twice
+// its size. mu is held.
 func (s *Store) hasRoomLocked(n int, freesSpace bool) bool {
 	keepSegments := 1
 	if freesSpace {
@@ -397,7 +414,7 @@ func (s *Store) waitRoomLocked(ctx context.Context, freesSpace bool) error {
 		return err
 	}
 	if s.frozen == nil && s.active.last != 0 {
-		s.freezeLocked() // a checkpoint of it lets its log be recycled
+		s.freezeLocked() // the checkpoint will let the log recycle segments
 	}
 	room, full := s.redo.RoomLocked()
 	if stuck := s.ckpt.stuck; stuck != nil {

@@ -16,7 +16,7 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
-// ways has all ways to make an update and wait for its result.
+// ways lists the three methods with which a caller can make an update and get its result.
 var ways = map[string]func(s *Store, fn func(*Tx) error) error{
 	"Update":     func(s *Store, fn func(*Tx) error) error { return s.Update(context.Background(), fn) },
 	"UpdateLazy": func(s *Store, fn func(*Tx) error) error { return s.UpdateLazy(context.Background(), fn) },
@@ -58,7 +58,8 @@ func TestVerdict(t *testing.T) {
 					}
 					return verdict
 				})
-				if !errors.Is(err, want) || lost && errors.Is(err, verdict) {
+				leakedVerdict := lost && errors.Is(err, verdict)
+				if !errors.Is(err, want) || leakedVerdict {
 					t.Errorf("%s, log lost %v: got %v, want %v", name, lost, err, want)
 				}
 				crash := fsys.CrashClone(memfs.Nothing)
@@ -73,7 +74,8 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
-// TestRefusedUpdates has updates that cannot succeed. Each way must return the reason.
+// TestRefusedUpdates makes updates that cannot succeed. Update, UpdateLazy and Submit must each
+// return the reason.
 func TestRefusedUpdates(t *testing.T) {
 	t.Parallel()
 	for name, update := range ways {
@@ -92,11 +94,11 @@ func TestRefusedUpdates(t *testing.T) {
 			t.Errorf("%s, two errors: %v", name, err)
 		}
 		own.Lose()
-		if err := update(s, func(*Tx) error {
+		err := update(s, func(*Tx) error {
 			t.Errorf("%s: the function runs", name)
 			return nil
-		}); !errors.Is(err,
-			fault.Stale) {
+		})
+		if !errors.Is(err, fault.Stale) {
 			t.Errorf("%s without the right: %v", name, err)
 		}
 		if err := s.Begin(t.Context()); !errors.Is(err, fault.Stale) {
@@ -106,7 +108,8 @@ func TestRefusedUpdates(t *testing.T) {
 	}
 }
 
-// TestWatch checks that the store shows every key of a batch before readers can see it.
+// TestWatch checks that the function of Store.Watch gets every key of a batch before readers can
+// see the batch.
 func TestWatch(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, smallOptions(newFS(t), &fake.Owner{Gen: 1}))
@@ -133,7 +136,7 @@ func TestWatch(t *testing.T) {
 }
 
 // TestReadersSeeDurableGroups has three groups of records that wait for the disk. Readers must see
-// each group only when it is durable, and not with the one before.
+// each group only when that group is durable, and not already when an earlier group is.
 func TestReadersSeeDurableGroups(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -153,8 +156,10 @@ func TestReadersSeeDurableGroups(t *testing.T) {
 		}
 		for seen := 1; seen < 6; time.Sleep(time.Hour) {
 			synctest.Wait()
-			got := len(contents(t, s)) // Check compares what readers see with what is durable
-			if got < seen || got == 6 && seen < 3 {
+			// contents calls Check, which compares what readers see with what is durable.
+			got := len(contents(t, s))
+			skippedAGroup := got == 6 && seen < 3
+			if got < seen || skippedAGroup {
 				t.Fatalf("readers see %d values after %d", got, seen)
 			}
 			seen = got
@@ -174,7 +179,7 @@ func TestReadersDontSeeFrozenRecords(t *testing.T) {
 		s := mustOpen(t, smallOptions(f, &fake.Owner{Gen: 1}))
 		synctest.Wait()
 		f.Add(faultfs.Rule{Ops: faultfs.OpDatasync, Name: "log-*", Delay: time.Hour})
-		for i, key := range []string{"a", "b"} { // b comes while the disk writes a
+		for i, key := range []string{"a", "b"} { // "b" arrives while the disk is still writing "a"
 			if _, err := s.Submit(put(key, "")); err != nil {
 				t.Fatal(err)
 			}
@@ -196,7 +201,8 @@ func TestReadersDontSeeFrozenRecords(t *testing.T) {
 	})
 }
 
-// TestLargestBatch has a batch of exactly MaxBatchBytes, and one that is a byte longer.
+// TestLargestBatch checks that a batch of exactly MaxBatchBytes is accepted, and that one more byte
+// is too many.
 func TestLargestBatch(t *testing.T) {
 	t.Parallel()
 	o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
@@ -238,8 +244,9 @@ func TestUpdateWithoutChanges(t *testing.T) {
 	mustClose(t, s)
 }
 
-// TestUpdateIsGivenUp lets the context of an update end while it waits for the mount: for a page
-// that its function reads, when nothing has changed, or for the log, when the batch still commits.
+// TestUpdateIsGivenUp lets the context of an update expire while the update waits for the mount. If
+// it waits for a page that its function reads, nothing changes. If it waits for the log, the batch
+// still commits.
 func TestUpdateIsGivenUp(t *testing.T) {
 	t.Parallel()
 	for _, op := range []faultfs.Op{faultfs.OpRead, faultfs.OpDatasync} {
@@ -266,8 +273,8 @@ func TestUpdateIsGivenUp(t *testing.T) {
 	}
 }
 
-// TestUpdateReadsDamage has a function that reads a damaged page. It must get the error, and not
-// run many times before: on a broken mount, each read may take long.
+// TestUpdateReadsDamage has an update function that reads a damaged page. The function must get the
+// error without many reruns, because on a broken mount each read may take long.
 func TestUpdateReadsDamage(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
