@@ -39,7 +39,8 @@ func testRead(t *testing.T, f fsbackend.FS) {
 			t.Errorf("ReadAt(%d bytes, %d) read %q, want %q", tc.n, tc.off, b[:n], tc.want)
 		}
 		// A full read that ends at the end of the file may return io.EOF or nil (io.ReaderAt).
-		if tc.eof && err != io.EOF || !tc.eof && err != nil && err != io.EOF {
+		acceptable := err == io.EOF || (err == nil && !tc.eof)
+		if !acceptable {
 			t.Errorf("ReadAt(%d bytes, %d): error %v, want io.EOF: %v", tc.n, tc.off, err, tc.eof)
 		}
 	}
@@ -161,7 +162,8 @@ func testSparse(t *testing.T, f fsbackend.FS) {
 		t.Error("a range that was never written does not read as zeros")
 	}
 	_, err = h.ReadAt(b[:3], far)
-	if err != nil && err != io.EOF || string(b[:3]) != "end" {
+	failed := err != nil && err != io.EOF
+	if failed || string(b[:3]) != "end" {
 		t.Errorf("read %q, %v", b[:3], err)
 	}
 }
@@ -171,12 +173,12 @@ func testLock(t *testing.T, f fsbackend.FS) {
 	h2, err := f.Open("lock")
 	must(t, err)
 	defer func() { _ = h2.Close() }()
-	if err := h1.Lock(); errors.Is(err, fault.NotSupported) {
+	err = h1.Lock()
+	if errors.Is(err, fault.NotSupported) {
 		t.Skipf("not supported by this file system: %v", err)
-	} else {
-		must(t, err)
 	}
-	must(t, h1.Lock()) // this file has the lock already
+	must(t, err)
+	must(t, h1.Lock()) // locking again through the same handle succeeds
 	wantIs(t, h2.Lock(), fault.Exists)
 	_, err = h2.WriteAt([]byte("x"), 0) // locks are advisory
 	must(t, err)
@@ -210,9 +212,11 @@ func testClosed(t *testing.T, f fsbackend.FS) {
 	wantContent(t, f, "a", "one")
 }
 
+// testDisjoint lets several goroutines write interleaved parts of one file. No write may change the
+// bytes of another.
 func testDisjoint(t *testing.T, f fsbackend.FS) {
 	h := create(t, f, "a", "")
-	const writers, part = 8, 777 // so that parts share sectors and pages
+	const writers, part = 8, 777 // the odd size makes parts share sectors and pages
 	var wg sync.WaitGroup
 	for w := range writers {
 		wg.Go(func() {
@@ -223,7 +227,9 @@ func testDisjoint(t *testing.T, f fsbackend.FS) {
 					t.Errorf("write: %v", err)
 				}
 				got := make([]byte, part)
-				if _, err := h.ReadAt(got, off); err != nil && err != io.EOF || !bytes.Equal(got, p) {
+				_, err := h.ReadAt(got, off)
+				failed := err != nil && err != io.EOF
+				if failed || !bytes.Equal(got, p) {
 					t.Errorf("data written at %d reads back differently (%v)", off, err)
 				}
 			}

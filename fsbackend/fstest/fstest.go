@@ -97,7 +97,8 @@ func content(t *testing.T, f fsbackend.FS, name string) string {
 	must(t, err)
 	b := make([]byte, size)
 	n, err := h.ReadAt(b, 0)
-	if err != nil && (err != io.EOF || n != len(b)) {
+	endedExactly := err == io.EOF && n == len(b)
+	if err != nil && !endedExactly {
 		t.Fatalf("read %s: %d of %d bytes, %v", name, n, size, err)
 	}
 	return string(b)
@@ -367,7 +368,8 @@ func testSync(t *testing.T, f fsbackend.FS) {
 	must(t, h.Datasync())
 	must(t, h.Sync())
 	var wg sync.WaitGroup
-	for w := range 4 { // one call may serve several writers, and several may run at once
+	// Writers sync at the same time. One sync may then cover the writes of several of them.
+	for w := range 4 {
 		wg.Go(func() {
 			for i := range 10 {
 				if _, err := h.WriteAt([]byte{byte('a' + w)}, int64(w*10+i)); err != nil {

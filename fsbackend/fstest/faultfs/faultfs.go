@@ -55,15 +55,15 @@ const (
 	Changes = OpCreate | OpRename | OpRemove | OpMkdir | OpWrite | OpTruncate | OpAllocate | OpPunch | Syncs
 )
 
-// Land says how much of a failing operation is done before the error is returned.
+// Land says how much of a failing operation takes effect before the error is returned.
 type Land uint8
 
-// How much is done.
+// These are the values of Land.
 const (
-	None  Land = iota // nothing
-	Whole             // everything
-	Short             // the first sectors of a write, a random number; like None for other operations
-	Torn              // random sectors (512 bytes) of a write; like None for other operations
+	None  Land = iota // the operation has no effect
+	Whole             // the operation has its full effect
+	Short             // a write or read stops at a random point; like None for other operations
+	Torn              // random sectors (512 bytes) of a write are written; like None for other operations
 )
 
 // Rule is one fault. If several rules match an operation, the first one that fires is applied.
@@ -71,13 +71,13 @@ type Rule struct {
 	Ops  Op     // kinds of operations; 0 = All
 	Name string // glob (path.Match) for the name, or for its last part if the glob has no slash; "" = any
 
-	Skip  int     // number of matching operations that are not affected at first
-	Count int     // number of operations after these that are affected; 0 = all
-	Prob  float64 // probability that one of these is affected; 0 = always
+	Skip  int     // this many matching operations pass before the rule affects any
+	Count int     // this many matching operations are affected after the skipped ones; 0 = all
+	Prob  float64 // probability that an operation which Skip and Count select is affected; 0 = always
 
 	Err   error         // returned error; nil = EIO, or no error if Delay, Flip, Lie or Stuck is set
-	Land  Land          // how much is done before the error
-	Delay time.Duration // wait first. If nothing else is set, the operation then succeeds
+	Land  Land          // how much of the operation takes effect before the error
+	Delay time.Duration // wait this long first. If nothing else is set, the operation then succeeds
 	Flip  int           // number of random bits to flip in the result of a read
 	Lie   bool          // return success without doing anything
 	Stuck *Stuck        // do the operation only when Stuck.Release is called
@@ -96,6 +96,7 @@ type FS struct {
 	fired  int64
 }
 
+// active is a rule that was added to an FS, with its count.
 type active struct {
 	Rule
 	matched int // number of matching operations so far
@@ -133,6 +134,7 @@ func Each(ops Op, newFS func() fsbackend.FS, run func(f *FS, n int)) int {
 
 // CountOps returns how many operations of the given kinds run does on names that match the glob.
 func CountOps(under fsbackend.FS, ops Op, glob string, run func(fsbackend.FS)) int {
+	// The rule skips the largest possible number of operations, so it only counts.
 	f := New(under, 0, Rule{Ops: ops, Name: glob, Skip: int(^uint(0) >> 1)})
 	run(f)
 	f.mu.Lock()
@@ -201,8 +203,7 @@ func (f *FS) hit(op Op, names ...string) *Rule {
 			continue
 		}
 		r.matched++
-		if n := r.matched - r.Skip; fires == nil && n > 0 && (r.Count == 0 || n <= r.Count) &&
-			(r.Prob == 0 || f.rnd.Float64() < r.Prob) {
+		if fires == nil && r.selectsLatest() && f.happens(r.Prob) {
 			fires = &r.Rule
 			f.fired++
 		}
@@ -210,6 +211,19 @@ func (f *FS) hit(op Op, names ...string) *Rule {
 	return fires
 }
 
+// selectsLatest reports whether Skip and Count select the operation that has just matched.
+func (r *active) selectsLatest() bool {
+	n := r.matched - r.Skip
+	if n <= 0 {
+		return false
+	}
+	return r.Count == 0 || n <= r.Count
+}
+
+// happens draws whether a rule with a probability fires. 0 means always. mu is held.
+func (f *FS) happens(prob float64) bool { return prob == 0 || f.rnd.Float64() < prob }
+
+// matches reports whether the rule's glob matches one of the names.
 func (r *Rule) matches(names []string) bool {
 	if r.Name == "" {
 		return true
@@ -241,17 +255,23 @@ func (r *Rule) failure(op, name string) error {
 	return err
 }
 
-// passes reports whether the operation works as usual after the delay.
+// passes reports whether the rule lets the operation succeed, because it only delays it or flips
+// bits.
 func (r *Rule) passes() bool {
-	return r.Err == nil && r.Stuck == nil && !r.Lie && (r.Delay > 0 || r.Flip > 0)
+	if r.Err != nil || r.Stuck != nil || r.Lie {
+		return false
+	}
+	return r.Delay > 0 || r.Flip > 0
 }
 
-// do runs an operation on a name under the rules. land does the operation.
+// do runs an operation on a name under the rules. land performs the real operation. more has
+// further names that a rule can match.
 func (f *FS) do(op Op, verb, name string, land func() error, more ...string) error {
 	return f.hit(op, append(more, name)...).apply(nil, verb, name, land)
 }
 
-// apply runs any operation except reads and writes. r is nil if no rule affects it, and of is nil
+// apply runs an operation other than a read or write under the rule r, which is nil if no rule
+// affects it. land performs the real operation. The parameter of is the operation's file, or nil
 // for an operation on a name.
 func (r *Rule) apply(of *file, verb, name string, land func() error) error {
 	if r == nil {

@@ -23,7 +23,8 @@ func TestConformance(t *testing.T) {
 	fstest.Run(t, func(*testing.T) fsbackend.FS { return faultfs.New(memfs.New(), 1) })
 }
 
-// setup returns a file with 4096 dots, its faultfs, and the file system below.
+// setup returns a faultfs with the given rules, an open file of 4096 dots on it, and a function
+// that reads the file's real content without faults.
 func setup(t *testing.T, rules ...faultfs.Rule) (*faultfs.FS, fsbackend.File, func() string) {
 	t.Helper()
 	under := memfs.New()
@@ -52,6 +53,8 @@ func setup(t *testing.T, rules ...faultfs.Rule) (*faultfs.FS, fsbackend.File, fu
 
 var dots = strings.Repeat(".", 4096)
 
+// TestNthOfKindAndName checks that a rule affects only the operation that its kind, name, Skip and
+// Count select.
 func TestNthOfKindAndName(t *testing.T) {
 	t.Parallel()
 	f, h, below := setup(t, faultfs.Rule{Ops: faultfs.OpWrite, Name: "fi*", Skip: 1, Count: 1})
@@ -167,6 +170,7 @@ func TestEachReachesEveryOperation(t *testing.T) {
 	}
 }
 
+// TestLand checks which bytes of a failing write reach the file for each value of Land.
 func TestLand(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -263,8 +267,11 @@ func TestFlip(t *testing.T) {
 		}
 		return d
 	}
-	if a, b, c := diff(), diff(), diff(); a != 0 || b != 1 || c != 0 {
-		t.Errorf("bits flipped: %d %d %d, want 0 1 0", a, b, c)
+	skipped := diff()
+	affected := diff()
+	afterwards := diff()
+	if skipped != 0 || affected != 1 || afterwards != 0 {
+		t.Errorf("bits flipped: %d %d %d, want 0 1 0", skipped, affected, afterwards)
 	}
 }
 
@@ -360,8 +367,9 @@ func TestProbabilityFollowsSeed(t *testing.T) {
 	}
 }
 
-// TestStuckResultLandsLate lets another goroutine release a Create while its caller returns. The
-// race detector fails the test if both use one variable for the result.
+// TestStuckResultLandsLate lets another goroutine release a delayed Create while the caller of
+// Create returns. The race detector fails the test if the two goroutines share the variable for the
+// result.
 func TestStuckResultLandsLate(t *testing.T) {
 	t.Parallel()
 	stuck := new(faultfs.Stuck)

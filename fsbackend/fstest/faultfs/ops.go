@@ -30,7 +30,8 @@ func (f *FS) OpenRead(name string) (fsbackend.File, error) {
 
 func (f *FS) open(op Op, verb, name string, open func(string) (fsbackend.File, error)) (fsbackend.File, error) {
 	h, err := query(f.hit(op, name), nil, verb, name, func() (fsbackend.File, error) { return open(name) })
-	if err == nil && h == nil { // a Lie rule cannot return a file that does not exist
+	// A Lie rule skips the open, but the caller needs a real file.
+	if err == nil && h == nil {
 		h, err = open(name)
 	}
 	if err != nil {
@@ -42,8 +43,9 @@ func (f *FS) open(op Op, verb, name string, open func(string) (fsbackend.File, e
 	return &file{fs: f, under: h}, nil
 }
 
-// query is Rule.apply for an operation with a result. A stuck operation may be done by another
-// goroutine after its caller has returned, so it must not write to the caller's variables.
+// query is like Rule.apply, for an operation with a result. Another goroutine may perform a stuck
+// operation after its caller has returned, so the operation must not write to the caller's
+// variables.
 func query[T any](r *Rule, of *file, verb, name string, land func() (T, error)) (T, error) {
 	var result atomic.Pointer[T]
 	result.Store(new(T))
@@ -94,11 +96,12 @@ type file struct {
 	under fsbackend.File
 
 	mu      sync.Mutex
-	delayed int  // operations that a Stuck holds
-	closed  bool // under is closed as soon as delayed is 0
+	delayed int  // number of this file's operations that a Stuck has delayed
+	closed  bool // Close was called; the real file is closed as soon as delayed is 0
 }
 
-// do runs any operation except reads and writes under the rules. land does the operation.
+// do runs an operation other than a read or write under the rules. land performs the real
+// operation.
 func (f *file) do(op Op, verb string, land func() error) error {
 	return f.fs.hit(op, f.Name()).apply(f, verb, f.Name(), land)
 }
@@ -184,7 +187,8 @@ func (f *file) read(p []byte, off int64, readAt func(p []byte, off int64) (int, 
 	case r.Stuck != nil:
 		var n int
 		err := r.Stuck.delay(f, r.failure("read", f.Name()), func() (err error) {
-			if r.Stuck.Hang { // otherwise the caller has returned already and may reuse its buffer
+			// Without Hang the caller has returned already, and may be reusing its buffer.
+			if r.Stuck.Hang {
 				n, err = readAt(p, off)
 			}
 			return err
@@ -196,7 +200,8 @@ func (f *file) read(p []byte, off int64, readAt func(p []byte, off int64) (int, 
 		return n, err
 	}
 	n := 0
-	if r.Land == Whole || r.Land == Short && len(p) > 0 {
+	readsPart := r.Land == Short && len(p) > 0
+	if r.Land == Whole || readsPart {
 		n, _ = readAt(p, off)
 		if r.Land == Short {
 			n = f.fs.intn(n + 1)
@@ -267,6 +272,8 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 		})
 		return n, err
 	}
+
+	// The write fails. r.Land says which of its bytes reach the file all the same.
 	n := 0
 	switch r.Land {
 	case Whole:
@@ -275,6 +282,7 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 		n = min(len(p), f.fs.intn(len(p)/sector+1)*sector)
 		_, _ = f.under.WriteAt(p[:n], off)
 	case Torn:
+		// Write each sector with a probability of one half.
 		for i := 0; i < len(p); {
 			to := min(len(p), i+sector-int((off+int64(i))%sector))
 			if f.fs.intn(2) == 0 {

@@ -3,10 +3,12 @@ package faultfs
 import "sync"
 
 // Stuck delays operations until Release, as a lost connection to the storage does. By then, another
-// process may own the file. A change that has returned its error is done even if its file was
-// closed in the meantime, and keeps the lock of that file until then.
+// process may own the file. A change that has already returned its error still takes effect, even
+// if its file was closed in the meantime. The file's lock stays held until then.
 type Stuck struct {
-	Hang bool // the caller waits until Release. Otherwise it gets the error of the rule at once
+	// Hang makes the caller of an operation wait until Release. Without Hang, the caller gets the
+	// rule's error at once.
+	Hang bool
 
 	mu      sync.Mutex
 	delayed []*delayedOp
@@ -19,8 +21,8 @@ type delayedOp struct {
 	done chan error
 }
 
-// delay keeps an operation until Release or Drop. The file of the operation stays open that long.
-// It is nil for an operation on a name.
+// delay keeps an operation until Release or Drop. The operation's file, of, stays open that long.
+// of is nil for an operation on a name.
 func (s *Stuck) delay(of *file, failure error, land func() error) error {
 	op := &delayedOp{land: land, end: func() {}, done: make(chan error, 1)}
 	if of != nil && !s.Hang {

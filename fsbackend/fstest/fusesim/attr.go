@@ -29,17 +29,18 @@ var (
 
 // redundancy is the value of the attribute replicas.
 type redundancy struct {
-	norm, least int // copies of a new file, and copies that a write needs
+	norm  int // number of copies that a new file gets
+	least int // number of copies without which a write fails
 }
 
-// oneCopy is the default without the attribute.
+// oneCopy is the redundancy of a file without the attribute replicas.
 var oneCopy = redundancy{1, 1}
 
 const maxReplicas = 15
 
 // parseRedundancy parses norm[:min]. The default of min is 1.
 func parseRedundancy(s string) (redundancy, bool) {
-	norm, least, two := strings.Cut(s, ":")
+	norm, least, hasLeast := strings.Cut(s, ":")
 	var r redundancy
 	var err error
 	r.norm, err = strconv.Atoi(norm)
@@ -47,7 +48,7 @@ func parseRedundancy(s string) (redundancy, bool) {
 		return oneCopy, false
 	}
 	r.least = 1
-	if two {
+	if hasLeast {
 		r.least, err = strconv.Atoi(least)
 		if err != nil || r.least < 1 || r.least > r.norm {
 			return oneCopy, false
@@ -66,7 +67,7 @@ func redundancyOf(fd int) redundancy {
 	return r
 }
 
-// checkAttr returns an error for invalid values.
+// checkAttr returns an error if value is not valid for the extended attribute name.
 func (s *sim) checkAttr(name, value string) syscall.Errno {
 	ok := false
 	switch strings.TrimPrefix(name, attrPrefix) {
@@ -74,7 +75,7 @@ func (s *sim) checkAttr(name, value string) syscall.Errno {
 		var r redundancy
 		r, ok = parseRedundancy(value)
 		if ok && r.norm > len(s.opts.Stores) {
-			return syscall.ENOSPC // more copies than hosts
+			return syscall.ENOSPC // there are too few stores for that many copies
 		}
 	case "failure-domain":
 		switch value {
@@ -115,7 +116,7 @@ func (n *node) Removexattr(ctx context.Context, attr string) syscall.Errno {
 	return n.LoopbackNode.Removexattr(ctx, attr)
 }
 
-// inheritAttrs copies the attributes of the directory to a new file or directory.
+// inheritAttrs gives a new file or directory the attributes of its parent directory.
 func (n *node) inheritAttrs(name string) {
 	s := n.host.sim
 	if s.stores == nil {

@@ -23,7 +23,7 @@ type content interface {
 	Close() error
 }
 
-// plain is a file of the source.
+// plain is the content of a file that is stored directly in the source directory.
 type plain struct{ *os.File }
 
 func (p plain) Size() (int64, error) {

@@ -28,26 +28,26 @@ const maxRequestBytes = 64 << 10
 type Request struct {
 	V     int    `json:"v"`
 	Do    string `json:"do"`
-	Host  int    `json:"host"`            // AllHosts = all
-	Keep  Keep   `json:"keep,omitempty"`  // power
-	Seed  uint64 `json:"seed,omitempty"`  // power, flip
-	Errno string `json:"errno,omitempty"` // partition; default EIO
-	Locks string `json:"locks,omitempty"` // partition, freeze: "drop" releases the host's locks
-	Drop  bool   `json:"drop,omitempty"`  // release: forget the operations, do not do them
-	Bytes int64  `json:"bytes,omitempty"` // budget; < 0 = no limit
-	Rule  *Rule  `json:"rule,omitempty"`  // fail
-	Name  string `json:"name,omitempty"`  // flip: path below the source
-	Store int    `json:"store,omitempty"` // flip, lose, mend: number of the store
-	Bits  int    `json:"bits,omitempty"`  // flip
-	Off   int64  `json:"off,omitempty"`   // flip: damages bytes of [Off, Off+Len)
-	Len   int64  `json:"len,omitempty"`   // flip: 0 = to the end of the file
+	Host  int    `json:"host"`            // number of a host, or AllHosts
+	Keep  Keep   `json:"keep,omitempty"`  // for "power": which unsynced changes survive
+	Seed  uint64 `json:"seed,omitempty"`  // for "power" and "flip": seed of the random choices
+	Errno string `json:"errno,omitempty"` // for "partition": the error of all operations; default EIO
+	Locks string `json:"locks,omitempty"` // for "partition" and "freeze": "drop" releases the host's locks
+	Drop  bool   `json:"drop,omitempty"`  // for "release": discard the delayed operations instead of doing them
+	Bytes int64  `json:"bytes,omitempty"` // for "budget": bytes that may still be written; < 0 = no limit
+	Rule  *Rule  `json:"rule,omitempty"`  // for "fail": the rule to add
+	Name  string `json:"name,omitempty"`  // for "flip": path of the file below the source
+	Store int    `json:"store,omitempty"` // for "flip", "lose" and "mend": number of the store
+	Bits  int    `json:"bits,omitempty"`  // for "flip": how many bits to flip
+	Off   int64  `json:"off,omitempty"`   // for "flip": offset of the range to damage
+	Len   int64  `json:"len,omitempty"`   // for "flip": length of the range to damage; 0 = to the end of the file
 }
 
 // Reply is the reply to one request.
 type Reply struct {
 	OK     bool            `json:"ok"`
 	Error  string          `json:"error,omitempty"`
-	Kind   string          `json:"kind,omitempty"` // of the error, see package fault
+	Kind   string          `json:"kind,omitempty"` // the kind of the error, as in package fault
 	Result json.RawMessage `json:"result,omitempty"`
 }
 
@@ -67,7 +67,7 @@ type HostStatus struct {
 	Mount     string `json:"mount"`
 	Power     bool   `json:"power"`
 	Frozen    bool   `json:"frozen"`
-	Partition string `json:"partition,omitempty"` // error that all its operations get
+	Partition string `json:"partition,omitempty"` // the error that all operations of a partitioned host get
 	Stuck     int    `json:"stuck"`               // operations that are delayed
 	Waiting   int    `json:"waiting"`             // callers that wait because of a freeze or a rule
 	Budget    int64  `json:"budget"`              // bytes that may still be written; -1 = no limit
@@ -95,10 +95,12 @@ type Control struct {
 // Control starts to serve a unix socket at name. Only this user can connect. It replaces the socket
 // of a process that has ended.
 func (c *Cluster) Control(name string) (*Control, error) {
-	if conn, err := net.Dial("unix", name); err == nil {
+	conn, err := net.Dial("unix", name)
+	if err == nil {
 		_ = conn.Close()
 		return nil, fault.New(fault.Exists, "fusesim: %s is served by another process", name)
-	} else if errors.Is(err, syscall.ECONNREFUSED) {
+	}
+	if errors.Is(err, syscall.ECONNREFUSED) { // the process that made the socket has ended
 		if err := os.Remove(name); err != nil {
 			return nil, err
 		}
@@ -131,7 +133,7 @@ func (t *Control) accept() {
 	for {
 		conn, err := t.l.Accept()
 		if err != nil {
-			return // closed
+			return // Close has closed the listener
 		}
 		t.mu.Lock()
 		t.conns[conn] = struct{}{}
@@ -224,9 +226,10 @@ func (c *Cluster) Do(q Request) (any, error) {
 
 // landed is the result of "heal" and "release".
 type landed struct {
-	Landed int `json:"landed"` // operations that were delayed until now
+	Landed int `json:"landed"` // number of delayed operations that the request has ended
 }
 
+// each calls do for one host or all hosts, and adds up the delayed operations that it has ended.
 func (c *Cluster) each(host int, do func(*simHost) int) (landed, error) {
 	hosts, err := c.pick(host)
 	var n landed
@@ -297,13 +300,13 @@ func (c *Cluster) clear(host int) error {
 		return err
 	}
 	c.sim.mu.Lock()
-	rest := []*active{}
+	remaining := []*active{}
 	for _, r := range c.sim.rules {
 		if host != AllHosts && r.Host != host {
-			rest = append(rest, r)
+			remaining = append(remaining, r)
 		}
 	}
-	c.sim.rules = rest
+	c.sim.rules = remaining
 	c.sim.mu.Unlock()
 	for _, h := range hosts {
 		h.mu.Lock()
@@ -414,6 +417,7 @@ func (c *Client) Do(q Request, result any) error {
 	return json.Unmarshal(r.Result, result)
 }
 
+// kindError turns the error in a reply back into an error of the same fault.Kind.
 func kindError(r Reply) error {
 	for _, k := range []fault.Kind{fault.Invalid, fault.NotFound, fault.Exists, fault.NotSupported, fault.Unavailable,
 		fault.NoSpace} {

@@ -40,7 +40,8 @@ func newWorld(t *testing.T, hosts int, o Options) *world {
 		t.Fatal(err)
 	}
 	w := &world{t, fss, filepath.Dir(source), ctl}
-	t.Cleanup(func() { // so that nothing hangs when the file systems are closed
+	// End all faults, so that nothing hangs when the file systems are closed.
+	t.Cleanup(func() {
 		w.do(Request{Do: "clear", Host: AllHosts})
 		w.do(Request{Do: "heal", Host: AllHosts})
 		w.do(Request{Do: "release", Host: AllHosts, Drop: true})
@@ -61,6 +62,7 @@ func (w *world) rule(r Rule) {
 	w.do(Request{Do: "fail", Rule: &r})
 }
 
+// power cuts the power of a host, boots it again, and returns what was lost.
 func (w *world) power(host int, keep Keep, seed uint64) Lost {
 	w.t.Helper()
 	var lost Lost
@@ -96,6 +98,8 @@ func TestPowerCutDropsWhatWasNotSynced(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2, Options{PowerCuts: true})
 	f := w.hosts[0]
+
+	// Change the content of files on both hosts, without a sync.
 	h := w.file(0, "kept", "durable")
 	w.put(h, "DUR", 0)
 	must.Succeed(t, errors.Join(h.Truncate(5), h.Allocate(0, 8192), h.PunchHole(0, 4096)))
@@ -103,6 +107,7 @@ func TestPowerCutDropsWhatWasNotSynced(t *testing.T) {
 	other := w.file(1, "other", "abc")
 	w.put(other, "unsynced of host 1", 1)
 
+	// Change names on host 0, without a sync of the directories.
 	w.file(0, "removed", "comes back")
 	w.file(0, "from", "renamed")
 	w.file(0, "target", "replaced")
@@ -112,6 +117,7 @@ func TestPowerCutDropsWhatWasNotSynced(t *testing.T) {
 	synced := write(t, f, "new-synced-file", "the file is durable, its name is not")
 	must.Succeed(t, synced.Sync())
 
+	// The power cut of host 0 undoes its changes, but not the change of host 1.
 	lost := w.power(0, KeepNothing, 1)
 	if lost.Files < 1 || lost.Names < 7 {
 		t.Errorf("lost %+v, want at least a file and 7 names", lost)
@@ -162,11 +168,13 @@ func TestPowerCutWithoutPower(t *testing.T) {
 	w.want(0, "f", "x")
 }
 
-// TestPowerCutOfSome: the seed selects the surviving writes and sectors. The same seed and history
-// give the same result.
+// TestPowerCutOfSome checks that the seed selects which writes and sectors survive a power cut. The
+// same seed and history must give the same result.
 func TestPowerCutOfSome(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, Options{PowerCuts: true})
+	// run overwrites a file of '0's with eight writes of four sectors, and cuts the power. It
+	// returns one character for each sector, followed by the names that survived.
 	run := func(dir string, seed uint64) (shape string) {
 		must.Succeed(t, w.hosts[0].MkdirAll(dir))
 		must.Succeed(t, w.hosts[0].SyncDir(""))
@@ -182,7 +190,9 @@ func TestPowerCutOfSome(t *testing.T) {
 		must.Succeed(t, err)
 		for i := 0; i < len(b); i += sector {
 			s := b[i:min(i+sector, len(b))]
-			if bytes.Count(s, s[:1]) != sector || s[0] != '0' && s[0] != byte('1'+i/sector/4) {
+			uniform := bytes.Count(s, s[:1]) == sector
+			oldOrOwn := s[0] == '0' || s[0] == byte('1'+i/sector/4)
+			if !uniform || !oldOrOwn {
 				t.Errorf("sector %d is torn, or has the data of another write", i/sector)
 			}
 			shape += string(b[i])
@@ -191,7 +201,9 @@ func TestPowerCutOfSome(t *testing.T) {
 		must.Succeed(t, err)
 		return shape + " " + strings.Join(names, " ")
 	}
-	a, again, b := run("a", 7), run("b", 7), run("c", 8)
+	a := run("a", 7)
+	again := run("b", 7)
+	b := run("c", 8)
 	if a != again {
 		t.Errorf("the same seed gave two results:\n%s\n%s", a, again)
 	}
@@ -237,8 +249,9 @@ func TestPartitionAndHeal(t *testing.T) {
 	w.want(1, "f", "y")
 }
 
-// TestFreezeLandsLate: a write of a frozen host is done after another host has written, and when
-// its lock may be gone. This simulates the late write of a former owner.
+// TestFreezeLandsLate checks that the write of a frozen host takes effect when the host is healed,
+// even if another host has taken its lock and has written meanwhile. This simulates the late write
+// of a former owner.
 func TestFreezeLandsLate(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2, Options{PowerCuts: true})
@@ -270,7 +283,8 @@ func TestFreezeLandsLate(t *testing.T) {
 	w.want(1, "f", "later B")
 }
 
-// awaitWrite waits until the status of host 0 shows what a write does.
+// awaitWrite polls the status of host 0 until seen returns true. what describes the awaited state
+// of a write, for the failure message.
 func (w *world) awaitWrite(what string, seen func(HostStatus) bool) {
 	w.t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
@@ -285,8 +299,8 @@ func (w *world) awaitWrite(what string, seen func(HostStatus) bool) {
 	}
 }
 
-// TestKilledOnFrozenHost: a process can be killed while its host is frozen. Its write is still done
-// later.
+// TestKilledOnFrozenHost checks that a process can be killed while its host is frozen, and that its
+// write still takes effect later.
 func TestKilledOnFrozenHost(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2, Options{})
@@ -338,7 +352,8 @@ func TestFailTheNth(t *testing.T) {
 	}
 }
 
-// TestFailingWriteLands: a failing write can write everything, a part, or nothing.
+// TestFailingWriteLands checks that a failing write writes everything, a part, or nothing, as its
+// rule says.
 func TestFailingWriteLands(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, Options{Seed: 3})
@@ -369,7 +384,8 @@ func TestFailingWriteLands(t *testing.T) {
 func TestBudget(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2, Options{})
-	h, hb := w.file(0, "a", ""), w.file(1, "b", "")
+	h := w.file(0, "a", "")
+	hb := w.file(1, "b", "")
 	w.do(Request{Do: "budget", Host: 0, Bytes: 10})
 	w.put(h, "12345678", 0)
 	if _, err := h.WriteAt([]byte("90abc"), 8); !errors.Is(err, fault.NoSpace) {
@@ -401,8 +417,8 @@ func TestDelay(t *testing.T) {
 	}
 }
 
-// TestStuckLandsAtRelease: delayed operations of all kinds are done when they are released, in
-// order, or never.
+// TestStuckLandsAtRelease checks that delayed operations of all kinds take effect when they are
+// released, and never if they are dropped.
 func TestStuckLandsAtRelease(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2, Options{})
@@ -486,7 +502,9 @@ func TestFlipAndLie(t *testing.T) {
 	must.Succeed(t, err)
 	changed := 0
 	for i := range b {
-		if n := bits.OnesCount8(b[i] ^ '.'); n > 0 && (i < 10 || i >= 15) {
+		n := bits.OnesCount8(b[i] ^ '.')
+		inRange := i >= 10 && i < 15
+		if n > 0 && !inRange {
 			t.Errorf("byte %d outside the range changed", i)
 		} else {
 			changed += n
@@ -527,7 +545,7 @@ func TestStaleOverwrite(t *testing.T) {
 		t.Errorf("right after the overwrite the other host reads %q, want the old bytes and the new length", got)
 	}
 	w.want(0, "f", "two+")
-	time.Sleep(350 * time.Millisecond) // the write has returned, so it is visible after at most 300 ms
+	time.Sleep(350 * time.Millisecond) // longer than StaleOverwrite
 	w.want(1, "f", "two+")
 }
 
@@ -543,10 +561,12 @@ func TestStaleRename(t *testing.T) {
 	if time.Since(start) < 250*time.Millisecond && got != "old" {
 		t.Errorf("right after the rename the other host reads %q", got)
 	}
-	time.Sleep(350 * time.Millisecond) // since the rename returned
+	time.Sleep(350 * time.Millisecond) // longer than StaleRename
 	w.want(1, "f", "new!")
 }
 
+// TestAppend lets two hosts append to one file in turn. With LostAppend, they overwrite each
+// other's bytes.
 func TestAppend(t *testing.T) {
 	t.Parallel()
 	for _, lost := range []bool{false, true} {

@@ -17,14 +17,13 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 )
 
-// file is an open file. It extends the loopback file of the library by faults and by a real
-// fdatasync.
+// file is an open file. It adds faults and a real fdatasync to the loopback file of go-fuse.
 type file struct {
 	*fs.LoopbackFile
 	host *simHost
 	in   *inode // nil if the content is not tracked
-	name string // at the time of the open
-	boot uint64
+	name string // the name under which the file was opened
+	boot uint64 // the host's number of power cuts when the file was opened
 
 	append bool
 	mu     sync.Mutex // protects end
@@ -42,7 +41,8 @@ var (
 	_ fs.FileSetlkwer  = (*file)(nil)
 )
 
-// wrap turns an open file of the library into a file.
+// wrap turns a file that go-fuse has opened into a file of the simulator. It also returns the FUSE
+// flags for the file.
 func (n *node) wrap(fh fs.FileHandle, flags uint32, boot uint64, name string) (fs.FileHandle, uint32, syscall.Errno) {
 	lf := fh.(*fs.LoopbackFile)
 	f := &file{LoopbackFile: lf, host: n.host, name: name, boot: boot, append: flags&syscall.O_APPEND != 0}
@@ -56,8 +56,10 @@ func (n *node) wrap(fh fs.FileHandle, flags uint32, boot uint64, name string) (f
 		}
 		f.in = in
 	}
+	// A file that appends must bypass the kernel's cache too, because the kernel may know an
+	// outdated end of the file.
 	if f.append || n.host.sim.tracks() || n.host.sim.opts.DirectIO {
-		fuseFlags = fuse.FOPEN_DIRECT_IO // also for appending files, because the kernel may know an old end
+		fuseFlags = fuse.FOPEN_DIRECT_IO
 	}
 	if f.append {
 		in := f.in
@@ -77,7 +79,8 @@ func (n *node) wrap(fh fs.FileHandle, flags uint32, boot uint64, name string) (f
 	return f, fuseFlags, fs.OK
 }
 
-// Release never fails, because its caller would not see the error.
+// Release closes the file. No fault applies to it, because the caller of close would not see the
+// error.
 func (f *file) Release(ctx context.Context) syscall.Errno {
 	f.host.mu.Lock()
 	delete(f.host.files, f)
@@ -126,8 +129,8 @@ func (f *file) Read(ctx context.Context, buf []byte, off int64) (res fuse.ReadRe
 	return fuse.ReadResultData(buf[:n]), fs.OK
 }
 
-// late returns a function that does the change later, when the caller and the open file may be
-// gone. So it holds a reference to the inode.
+// late returns a function that makes a change later, when the caller and the open file may be gone.
+// That function holds a reference to the inode until it runs.
 func (f *file) late(change func(in *inode) syscall.Errno) func() syscall.Errno {
 	fd, ok := f.PassthroughFd()
 	if !ok {
@@ -220,7 +223,7 @@ func (f *file) write(data []byte, off int64) syscall.Errno {
 		_, errno := f.in.write(f.host.number, data, off)
 		return errno
 	}
-	at := int64(-1)
+	at := int64(-1) // a negative offset means the real end of the file
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.host.sim.opts.LostAppend {
@@ -286,7 +289,8 @@ func (f *file) Allocate(ctx context.Context, off, size uint64, mode uint32) sysc
 }
 
 func (f *file) Setlk(ctx context.Context, owner uint64, lk *fuse.FileLock, flags uint32) syscall.Errno {
-	if lk.Typ == syscall.F_UNLCK { // a process that ends unlocks too, and must not wait
+	// No fault applies to an unlock, because a process that exits unlocks too, and must not wait.
+	if lk.Typ == syscall.F_UNLCK {
 		return f.LoopbackFile.Setlk(ctx, owner, lk, flags)
 	}
 	return f.host.run(ctx, f.boot, faultfs.OpLock, func() syscall.Errno {

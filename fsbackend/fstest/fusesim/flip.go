@@ -14,13 +14,16 @@ import (
 
 // flipped is the result of "flip".
 type flipped struct {
-	Offsets []int64 `json:"offsets"` // of the changed bytes
+	Offsets []int64 `json:"offsets"` // where the changed bytes are in the file
 }
 
 // flip damages bits of a file on disk, or of its copy in one store. Nobody gets an error.
 func (c *Cluster) flip(q Request) (flipped, error) {
 	var done flipped
-	if q.Name == "" || !fsbackend.ValidName(q.Name) || q.Bits <= 0 || q.Bits > 1<<20 || q.Off < 0 || q.Len < 0 {
+	validName := q.Name != "" && fsbackend.ValidName(q.Name)
+	validBits := q.Bits > 0 && q.Bits <= 1<<20
+	validRange := q.Off >= 0 && q.Len >= 0
+	if !validName || !validBits || !validRange {
 		return done, fault.New(fault.Invalid, "fusesim: flip needs a valid name and range, and 1 to 1048576 bits")
 	}
 	flags := os.O_RDWR | syscall.O_NOFOLLOW
@@ -33,6 +36,8 @@ func (c *Cluster) flip(q Request) (flipped, error) {
 	if err != nil {
 		return done, err
 	}
+
+	// With stores, the bytes are in the copy and not in the file of the source.
 	at := f
 	if len(c.sim.opts.Stores) > 0 {
 		stores, err := c.store(q.Store)
@@ -53,6 +58,8 @@ func (c *Cluster) flip(q Request) (flipped, error) {
 		return done, fault.New(fault.Invalid, "fusesim: %s has %d bytes, so there is nothing to flip at %d",
 			q.Name, st.Size, q.Off)
 	}
+
+	// Flip different bits, so that no flip undoes another.
 	rnd := rand.New(rand.NewPCG(q.Seed, 0x666c6970))
 	hit := make(map[int64]bool)
 	for int64(len(hit)) < min(int64(q.Bits), length*8) {

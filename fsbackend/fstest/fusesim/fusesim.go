@@ -12,14 +12,14 @@
 // Options make the mounts worse, and the control socket creates faults (PROTOCOL.md,
 // docs/reference/testing.md): power cuts that lose unsynced data, hosts that are cut off or frozen,
 // operations that fail, wait, do nothing or are done late, full disks, damaged bits and lost
-// copies. Options.Intercept is called before all of these.
+// copies. Options.Intercept sees each operation before any of these faults applies.
 //
 // # Power cuts
 //
-// Changes are made in the source directory at once. For each file, an inode keeps the data that was
-// replaced since the last sync (journal.go). names does the same for directories, and keeps links
-// to removed files (names.go). Cluster.Power undoes all changes, and then repeats those that
-// survive.
+// Changes are made in the source directory at once. For each file, the type inode keeps the data
+// that was replaced since the last sync (journal.go). The type names does the same for directories,
+// and keeps links to removed files (names.go). Cluster.Power undoes all changes, and then repeats
+// those that survive.
 //
 // # Goroutines and locks
 //
@@ -27,10 +27,10 @@
 // another mount namespace has a copy of the mount. A Control has one goroutine per connection, and
 // Close waits for them.
 //
-// Lock order: sim.gate, names.mu, inode.mu, stores.mu, then one of the others. simHost.enter
-// applies the faults to an operation, and may wait. It holds no lock. The operation then holds gate
-// shared while it changes the tree. Power cuts and Mend hold gate exclusively. I/O happens under
-// gate, names.mu and inode.mu, because these locks define the order of changes.
+// Lock order: sim.gate, names.mu, inode.mu, stores.mu, then any one of the remaining locks.
+// simHost.enter applies the faults to an operation, and may wait. It holds no lock. The operation
+// then holds gate shared while it changes the tree. Power cuts and Mend hold gate exclusively. I/O
+// happens under gate, names.mu and inode.mu, because these locks define the order of changes.
 //
 // A process should not serve a mount that it uses itself, because the kernel may then wait for
 // itself. The command ostor-fuse serves the mounts in a separate process.
@@ -187,6 +187,8 @@ func (o *Options) validate(source string) error {
 	return nil
 }
 
+// mount mounts the source for one host. It returns the FUSE server and the absolute path of the
+// mount point.
 func (s *sim) mount(h *simHost, at string) (*fuse.Server, string, error) {
 	source := s.root
 	point, err := directory(at)
@@ -204,7 +206,9 @@ func (s *sim) mount(h *simHost, at string) (*fuse.Server, string, error) {
 	root := &node{LoopbackNode: loop.(*fs.LoopbackNode), host: h}
 	root.RootData.RootNode = root
 
-	none := time.Duration(0) // so that changes of other mounts are visible at once
+	// The kernel caches no names or attributes, so that changes of other mounts are visible at
+	// once.
+	none := time.Duration(0)
 	asRoot := os.Geteuid() == 0
 	server, err := fs.Mount(point, root, &fs.Options{
 		EntryTimeout: &none, AttrTimeout: &none, NegativeTimeout: &none,
@@ -212,7 +216,7 @@ func (s *sim) mount(h *simHost, at string) (*fuse.Server, string, error) {
 			FsName: source, Name: "ostor", AllowOther: asRoot, DirectMountStrict: asRoot,
 			MaxWrite: maxWriteBytes, MaxBackground: 64, DisableSplice: s.opts.DirectIO || s.tracks(),
 			EnableLocks: !s.opts.LocalLocks, DisableXAttrs: len(s.opts.Stores) == 0,
-			DisabledCapabilities: fuse.CAP_PASSTHROUGH, // the kernel would bypass this server
+			DisabledCapabilities: fuse.CAP_PASSTHROUGH, // with passthrough, the kernel would bypass this server
 		},
 	})
 	if err != nil {
@@ -254,6 +258,7 @@ func (c *Cluster) Unmount() error {
 	return errors.Join(append(errs, c.sim.close())...)
 }
 
+// unmount ends one mount. It retries while the mount is busy, and detaches it after unmountTimeout.
 func unmount(s *fuse.Server, point string) error {
 	// Another mount namespace, such as a container or `ip netns exec`, may have a copy of the
 	// mount. Then the goroutines of the server continue after the unmount, and end with this
@@ -261,8 +266,10 @@ func unmount(s *fuse.Server, point string) error {
 	done := make(chan error, 1)
 	go func() {
 		err := s.Unmount()
-		for end := time.Now().Add(unmountTimeout); err != nil && time.Now().Before(end); err = s.Unmount() {
+		deadline := time.Now().Add(unmountTimeout)
+		for err != nil && time.Now().Before(deadline) {
 			time.Sleep(50 * time.Millisecond)
+			err = s.Unmount()
 		}
 		done <- err
 	}()

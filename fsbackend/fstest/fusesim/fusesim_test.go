@@ -37,6 +37,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// serve is the process that serves the mounts. dirs has the source, followed by the mount points.
 func serve(dirs []string) {
 	o := Options{Source: dirs[0], Mountpoints: dirs[1:], Intercept: intercept}
 	if more := os.Getenv("OSTOR_FUSESIM_OPTIONS"); more != "" {
@@ -65,8 +66,8 @@ func serve(dirs []string) {
 	}
 }
 
-// intercept returns an error for certain names: "fail-<kind>" fails on all hosts, and "only-0" on
-// host 1.
+// intercept makes operations fail by the name of their file. On a file "fail-<kind>", that kind of
+// operation fails on all hosts. On the file "only-0", all operations of host 1 fail.
 func intercept(host int, op faultfs.Op, name string) syscall.Errno {
 	base := path.Base(name)
 	if kind, ok := strings.CutPrefix(base, "fail-"); ok && opNames[kind]&op != 0 {
@@ -78,7 +79,8 @@ func intercept(host int, op faultfs.Op, name string) syscall.Errno {
 	return 0
 }
 
-// mount returns the file systems of n hosts on a new directory, and that directory.
+// mount starts a process that serves n hosts on a new source directory. It returns the file systems
+// of the hosts, and the source directory.
 func mount(t *testing.T, n int, opts ...Options) ([]fsbackend.FS, string) {
 	t.Helper()
 	needFUSE(t)
@@ -95,7 +97,8 @@ func mount(t *testing.T, n int, opts ...Options) ([]fsbackend.FS, string) {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), "OSTOR_FUSESIM_SERVE="+strings.Join(dirs, ":"))
 	for _, o := range opts {
-		o.Source, o.Mountpoints = dirs[0], dirs[1:]
+		o.Source = dirs[0]
+		o.Mountpoints = dirs[1:]
 		for i, name := range o.Stores {
 			o.Stores[i] = filepath.Join(root, name)
 			if err := os.Mkdir(o.Stores[i], 0o700); err != nil {
@@ -154,8 +157,8 @@ func closeFS(t *testing.T, f fsbackend.FS) {
 	})
 }
 
-// TestConformance runs the tests of fstest in every mode. Each one uses a directory of its own on
-// the same mount.
+// TestConformance runs the tests of fstest in every mode of the simulator. The tests of a mode
+// share one mount, and each has a directory of its own.
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	for name, o := range map[string]Options{
@@ -265,7 +268,7 @@ func TestTwoHosts(t *testing.T) {
 	if err := h.Close(); err != nil {
 		t.Fatal(err)
 	}
-	// the kernel may report a close after it has returned
+	// The kernel may report a close to the server only after the call has returned.
 	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() {
 		err = hb.Lock()
 		if err == nil || time.Now().After(deadline) {
@@ -302,7 +305,8 @@ func TestCreateRaceOfHosts(t *testing.T) {
 	}
 }
 
-// TestIntercept: Intercept must be called for every operation, and the caller must get its error.
+// TestIntercept checks that Options.Intercept is called for every kind of operation, and that the
+// caller gets its error.
 func TestIntercept(t *testing.T) {
 	hosts, source := mount(t, 2)
 	f := hosts[0]
@@ -385,8 +389,8 @@ func TestIntercept(t *testing.T) {
 	}
 }
 
-// TestUnmountWithCopies: a process with its own mount namespace has copies of the mounts. The
-// server must end all the same.
+// TestUnmountWithCopies checks that the server can end although a process with its own mount
+// namespace has copies of the mounts.
 func TestUnmountWithCopies(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root makes mount namespaces")
@@ -394,7 +398,8 @@ func TestUnmountWithCopies(t *testing.T) {
 	t.Parallel()
 	other := exec.Command("sleep", "600")
 	other.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
-	t.Cleanup(func() { // runs after the server has ended
+	// This cleanup is registered before the mounts, so it runs after the server has ended.
+	t.Cleanup(func() {
 		if other.Process != nil {
 			_ = other.Process.Kill()
 			_ = other.Wait()

@@ -25,19 +25,19 @@ type simHost struct {
 	sim       *sim
 	intercept func(host int, op faultfs.Op, name string) syscall.Errno
 
-	// boot is the number of power cuts. Files that were opened before the last one are stale. It
-	// changes only while sim.gate is held exclusively.
+	// boot is the number of power cuts. Files that were opened before the last power cut are stale.
+	// boot changes only while sim.gate is held exclusively.
 	boot    atomic.Uint64
-	off     atomic.Bool  // has no power
-	waiting atomic.Int32 // number of callers in wait
+	off     atomic.Bool  // the host has no power
+	waiting atomic.Int32 // number of callers that are blocked in the method wait
 
-	mu      sync.Mutex // protects the fields below
-	cut     syscall.Errno
-	frozen  chan struct{} // closed by heal; nil = not frozen
+	mu      sync.Mutex    // protects the fields below
+	cut     syscall.Errno // the error of all operations during a partition; 0 without a partition
+	frozen  chan struct{} // closed by heal; nil while the host is not frozen
 	delayed []delayedOp   // delayed operations, in order
-	wake    chan struct{} // closed by release. Operations that hang because of a rule wait for it
-	lost    bool          // release has dropped these operations
-	budget  *budget       // nil = no limit
+	wake    chan struct{} // operations that hang because of a rule wait until release closes this channel
+	lost    bool          // the last call of release has dropped the hanging operations, so they fail
+	budget  *budget       // nil if the host may write any amount
 	files   map[*file]struct{}
 }
 
@@ -52,7 +52,7 @@ type budget struct {
 	left int64
 }
 
-// take takes up to n bytes. It returns how many it got.
+// take takes up to n bytes from the budget, and returns how many it got. A nil budget has no limit.
 func (b *budget) take(n int64) int64 {
 	if b == nil {
 		return n
@@ -64,6 +64,7 @@ func (b *budget) take(n int64) int64 {
 	return n
 }
 
+// spend takes up to n bytes from the host's budget, and returns how many it got.
 func (h *simHost) spend(n int64) int64 {
 	h.mu.Lock()
 	b := h.budget
@@ -83,8 +84,9 @@ type verdict struct {
 func (v verdict) ended() bool { return v.errno != 0 && v.land != "whole" }
 
 // enter applies the faults of the host and the rules before an operation. It may wait. If it
-// returns an errno other than 0, the operation has ended. late may be nil. Otherwise it returns a
-// copy of the operation that can be done after the caller has gone.
+// returns an errno other than 0, the caller must return that errno without doing the operation. If
+// the operation is delayed, enter calls late, which returns a copy of the operation that can run
+// after the caller has gone. late may be nil.
 func (h *simHost) enter(
 	ctx context.Context, op faultfs.Op, late func() func() syscall.Errno, names ...string,
 ) (verdict, syscall.Errno) {
@@ -99,6 +101,8 @@ func (h *simHost) enter(
 	if h.sim.noFaults.Load() {
 		return verdict{}, fs.OK
 	}
+
+	// A partition fails the operation, and a freeze blocks it. Both come before the rules.
 	r := h.sim.fires(h.number, op, names)
 	h.mu.Lock()
 	cut := h.cut
@@ -112,6 +116,8 @@ func (h *simHost) enter(
 			return verdict{}, errno
 		}
 	}
+
+	// Apply the rule that has fired, if any.
 	if r == nil {
 		return verdict{}, fs.OK
 	}
@@ -138,7 +144,8 @@ func (h *simHost) enter(
 		return verdict{}, r.errno
 	}
 	v := verdict{errno: r.errno, land: r.Land, flip: r.Flip, lie: r.Lie}
-	if v.errno != 0 && (v.land == "" || v.land == "none") {
+	landsNothing := v.land == "" || v.land == "none"
+	if v.errno != 0 && landsNothing {
 		return verdict{}, v.errno
 	}
 	return v, fs.OK
@@ -159,7 +166,7 @@ func (h *simHost) wait(ctx context.Context, until chan struct{}, late func() fun
 			}
 			return fs.OK
 		case <-interrupted:
-			interrupted = nil // it is closed only once
+			interrupted = nil // the channel stays closed, so poll from now on
 		case <-again:
 		}
 		if caller, ok := fuse.FromContext(ctx); !ok || killed(caller.Pid) {
@@ -189,6 +196,8 @@ func killed(tid uint32) bool {
 	return true
 }
 
+// delay queues the delayed form of an operation for release or heal. With a nil late, the operation
+// is lost.
 func (h *simHost) delay(late func() func() syscall.Errno) {
 	if late == nil {
 		return
@@ -199,8 +208,8 @@ func (h *simHost) delay(late func() func() syscall.Errno) {
 	h.delayed = append(h.delayed, delayedOp{land})
 }
 
-// release does all delayed operations in the order in which they were issued, or forgets them. It
-// returns their number.
+// release does all delayed operations in the order in which they were issued, or discards them if
+// drop is set. It returns their number.
 func (h *simHost) release(drop bool) int {
 	h.mu.Lock()
 	delayed := h.delayed
@@ -211,7 +220,7 @@ func (h *simHost) release(drop bool) int {
 	h.mu.Unlock()
 	if !drop {
 		for _, op := range delayed {
-			_ = op.land() // the caller has gone
+			_ = op.land() // the caller has gone, so nobody gets the error
 		}
 	}
 	if wake != nil {
@@ -239,9 +248,9 @@ func (h *simHost) heal() int {
 	return len(delayed)
 }
 
-// run runs an operation that returns only an errno. boot is the boot in which it started. late
-// returns the function for a delayed operation, and may be nil. It must not use the memory of the
-// request.
+// run applies the faults to an operation that returns only an errno, and calls do to perform it.
+// The operation fails if the host has had a power cut since boot. late returns the delayed form of
+// the operation, and may be nil. That form must not use the memory of the request.
 func (h *simHost) run(
 	ctx context.Context, boot uint64, op faultfs.Op, do func() syscall.Errno,
 	late func() func() syscall.Errno, names ...string,
@@ -250,7 +259,9 @@ func (h *simHost) run(
 	switch {
 	case errno != fs.OK:
 		return errno
-	case v.lie && late != nil: // a lie rule cannot return a file that does not exist
+	case v.lie && late != nil:
+		// Only an operation with a delayed form can be skipped. The others, such as open, must
+		// return a real result.
 		return fs.OK
 	case v.ended():
 		return v.errno

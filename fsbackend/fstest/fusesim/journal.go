@@ -16,12 +16,11 @@ import (
 const sector = 512 // a disk writes a sector completely or not at all
 
 // maxJournalBytes limits the memory for the replaced data of all files. Above it, the oldest
-// changes count as durable. That is realistic, because a crash may keep them anyway.
+// changes count as durable. That is realistic, because a real crash may keep these changes too.
 const maxJournalBytes = 256 << 20
 
-// inode is a file that is open, or that has changes which a power cut would undo. Changes are
-// visible to all at once. The replaced data is kept until a sync, so that a power cut can restore
-// it.
+// inode is a file that is open, or that has changes which a power cut would undo. Changes are made
+// in the file at once. The replaced data is kept until a sync, so that a power cut can restore it.
 type inode struct {
 	sim  *sim
 	key  inodeKey
@@ -31,7 +30,7 @@ type inode struct {
 	mu      sync.Mutex // protects the fields below, and defines the order of changes
 	c       content
 	entries []entry // changes that are not durable yet, oldest first
-	seq     uint64
+	seq     uint64  // sequence number of the newest entry
 	recent  []entry // overwrites that are not visible on other hosts yet
 }
 
@@ -50,8 +49,8 @@ type entry struct {
 	seq  uint64
 	off  int64
 	end  int64  // for a truncation, the new size
-	mode uint32 // of an allocation
-	more int64  // length of an allocation
+	mode uint32 // for an allocation, the mode of fallocate
+	more int64  // for an allocation, its length
 	size int64  // size of the file before the change
 	old  []byte // replaced data at off
 	at   time.Time
@@ -70,7 +69,7 @@ func (in *inode) replacedData(off, end, size int64) ([]byte, error) {
 	return b, in.readFull(b, off)
 }
 
-// readFull fills p. After the end of the file, it returns zeros.
+// readFull fills p with the content at off, and with zeros beyond the end of the file.
 func (in *inode) readFull(p []byte, off int64) error {
 	n, err := in.c.ReadAt(p, off)
 	clear(p[n:])
@@ -92,13 +91,14 @@ func (in *inode) record(e entry) (entry, error) {
 	if !journal && !stale {
 		return e, nil
 	}
+	// A truncation replaces the bytes between the new size and the old size.
 	from, to := e.off, e.end
 	if e.kind == didTruncate {
 		from, to = e.end, e.size
 	}
 	e.off = from
 	e.old, err = in.replacedData(from, to, e.size)
-	if err == unix.EFBIG { // too much data to keep, so all changes count as durable
+	if err == unix.EFBIG { // the change replaces too much data to keep, so count all changes as durable
 		in.makeDurable(in.seq)
 		return e, nil
 	}
@@ -120,9 +120,11 @@ func (in *inode) record(e entry) (entry, error) {
 	return e, nil
 }
 
+// cost estimates the memory of an entry in bytes.
 func (e entry) cost() int64 { return int64(len(e.old)) + 100 }
 
-// makeDurable removes the entries up to seq. The caller holds in.mu.
+// makeDurable forgets the entries up to seq, so that no power cut undoes them. The caller holds
+// in.mu.
 func (in *inode) makeDurable(seq uint64) {
 	i := 0
 	for i < len(in.entries) && in.entries[i].seq <= seq {
@@ -164,7 +166,7 @@ func (in *inode) allocate(host int, mode uint32, off, length int64) syscall.Errn
 	defer in.mu.Unlock()
 	e := entry{kind: didAllocate, host: host, off: off, end: off + length, mode: mode, more: length}
 	if mode&^unix.FALLOC_FL_KEEP_SIZE == 0 {
-		e.end = off // existing bytes do not change
+		e.end = off // a plain allocation replaces no bytes
 	}
 	if _, err := in.record(e); err != nil {
 		return errnoFrom(err)
@@ -184,8 +186,11 @@ func (in *inode) read(host int, p []byte, off int64) (int, syscall.Errno) {
 	if len(in.recent) > 0 {
 		in.recent = slices.DeleteFunc(in.recent,
 			func(e entry) bool { return time.Since(e.at) > in.sim.opts.StaleOverwrite })
+		// Show the old bytes in place of each recent overwrite by another host.
 		for _, e := range slices.Backward(in.recent) {
-			if from, to := max(off, e.off), min(off+int64(n), e.off+int64(len(e.old))); e.host != host && from < to {
+			from := max(off, e.off)
+			to := min(off+int64(n), e.off+int64(len(e.old)))
+			if e.host != host && from < to {
 				copy(p[from-off:to-off], e.old[from-e.off:])
 			}
 		}
@@ -229,6 +234,8 @@ func (in *inode) revert(failed func(host int) bool, keep Keep, rnd *rand.Rand) (
 	if !slices.ContainsFunc(in.entries, func(e entry) bool { return failed(e.host) }) {
 		return 0, nil
 	}
+
+	// Undo all unsynced changes, newest first, and save the bytes of each write.
 	entries := slices.Clone(in.entries)
 	written := make([][]byte, len(in.entries))
 	for i, e := range slices.Backward(entries) {
@@ -244,6 +251,8 @@ func (in *inode) revert(failed func(host int) bool, keep Keep, rnd *rand.Rand) (
 	}
 	in.makeDurable(in.seq)
 	in.recent = nil
+
+	// Repeat the changes that survive, oldest first. Those of healthy hosts always do.
 	for i, e := range entries {
 		kept := true
 		torn := false
@@ -252,9 +261,10 @@ func (in *inode) revert(failed func(host int) bool, keep Keep, rnd *rand.Rand) (
 			case KeepNothing:
 				kept = false
 			case KeepSome:
+				const gone, inPart = 0, 2 // the third fate is to survive whole
 				fate := rnd.IntN(3)
-				kept = fate > 0
-				torn = fate == 2 && e.kind == didWrite
+				kept = fate != gone
+				torn = fate == inPart && e.kind == didWrite
 			}
 		}
 		if !kept || torn {
@@ -292,7 +302,7 @@ func (in *inode) undo(e entry) error {
 	return in.c.Truncate(e.size)
 }
 
-// redo repeats a change. Of a torn write, it writes only some sectors.
+// redo repeats a change. If torn is set, it writes only random sectors of a write.
 func (in *inode) redo(e entry, written []byte, torn bool, rnd *rand.Rand) error {
 	again := entry{kind: e.kind, host: e.host, off: e.off, end: e.end, mode: e.mode, more: e.more}
 	if _, err := in.record(again); err != nil {

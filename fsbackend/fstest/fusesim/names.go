@@ -20,9 +20,8 @@ import (
 // because a power cut can bring them back.
 const removedDir = ".ostor-fuse-removed"
 
-// names remembers the changes of names that are not durable yet, and how to undo them. Hard links,
-// symbolic links and renames of directories are durable at once, because ostor does not depend on
-// losing them.
+// names remembers the changes of names that are not durable yet, and how to undo them. Renames of
+// directories are durable at once, because ostor does not depend on losing them.
 type names struct {
 	sim *sim
 	dir string // absolute path of removedDir
@@ -31,14 +30,14 @@ type names struct {
 	ops       []nameOp   // changes that are not durable, oldest first
 	saved     map[inodeKey]*savedFile
 	lastSaved uint64
-	renamed   map[string]staleName // by path: files that other hosts still see there
+	renamed   map[string]staleName // replaced files that other hosts still see, by their paths
 }
 
 // target is the file or directory that a name refers to. The zero value means that the name does
 // not exist.
 type target struct {
-	file *savedFile  // for a file
-	mode os.FileMode // for a directory
+	file *savedFile  // set if the name refers to a file
+	mode os.FileMode // set if the name refers to a directory
 }
 
 // savedFile is an additional link to a file in removedDir. It is removed with its last reference.
@@ -77,7 +76,8 @@ func newNames(s *sim) (*names, error) {
 
 func (n *names) abs(name string) string { return filepath.Join(n.sim.root, name) }
 
-// lookup returns the current target of a name, with a reference. The caller holds n.mu.
+// lookup returns the current target of a name. The caller must release the target with unref, and
+// holds n.mu.
 func (n *names) lookup(name string) (target, error) {
 	var st syscall.Stat_t
 	err := syscall.Lstat(n.abs(name), &st)
@@ -145,18 +145,22 @@ func (n *names) change(host int, do func() syscall.Errno, touched ...string) sys
 		}
 		c.after = t
 	}
-	if len(touched) == 2 && n.sim.opts.StaleRename > 0 {
+	isRename := len(touched) == 2
+	if isRename && n.sim.opts.StaleRename > 0 {
 		n.showOld(host, op.changes[1])
 	}
-	dirMoved := len(touched) == 2 && op.changes[0].before.mode != 0
+
+	// Remember only the changes that a power cut can undo.
+	dirMoved := isRename && op.changes[0].before.mode != 0
 	op.changes = slices.DeleteFunc(op.changes, func(c nameChange) bool {
-		if same := c.before == c.after; same || dirMoved || !n.sim.opts.PowerCuts {
+		unchanged := c.before == c.after
+		if unchanged || dirMoved || !n.sim.opts.PowerCuts {
 			n.unref(c.before, c.after)
 			return true
 		}
 		return false
 	})
-	if dirMoved { // the changes of paths below it count as durable
+	if dirMoved { // all earlier changes below a renamed directory count as durable too
 		n.makeDurable(func(name string) bool { return inside(name, touched[0]) || inside(name, touched[1]) })
 	}
 	if len(op.changes) > 0 {
@@ -171,7 +175,8 @@ func (n *names) unrefOp(op nameOp) {
 	}
 }
 
-// makeDurable removes the changes of names that match. The caller holds n.mu.
+// makeDurable forgets the changes of the names that match, so that no power cut undoes them. The
+// caller holds n.mu.
 func (n *names) makeDurable(match func(name string) bool) {
 	for i := range n.ops {
 		n.ops[i].changes = slices.DeleteFunc(n.ops[i].changes, func(c nameChange) bool {
@@ -199,8 +204,8 @@ func parentOf(name string) string {
 	return ""
 }
 
-// showOld lets other hosts see the file that a rename has replaced for a while. The caller holds
-// n.mu.
+// showOld lets the other hosts see, for Options.StaleRename, the file that a rename has replaced.
+// The caller holds n.mu.
 func (n *names) showOld(host int, c nameChange) {
 	if c.before.file == nil {
 		return
@@ -237,10 +242,12 @@ func (n *names) oldFile(host int, name string) (at string, stale bool) {
 func (n *names) revert(failed func(host int) bool, keep Keep, rnd *rand.Rand) (lost int, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	want := make(map[string]target) // the new targets of all changed names
+
+	// Work out what each changed name refers to after the power cut.
+	want := make(map[string]target)
 	var rest []nameOp
 	for _, op := range n.ops {
-		kept := !failed(op.host) || keep == KeepEverything || keep == KeepSome && rnd.IntN(2) == 0
+		kept := !failed(op.host) || keep.keepsName(rnd)
 		if !kept {
 			lost++
 		}
@@ -256,11 +263,13 @@ func (n *names) revert(failed func(host int) bool, keep Keep, rnd *rand.Rand) (l
 			rest = append(rest, op)
 		}
 	}
+
+	// Restore the names, parents before their children.
 	sorted := make([]string, 0, len(want))
 	for name := range want {
 		sorted = append(sorted, name)
 	}
-	slices.SortFunc(sorted, func(a, b string) int { // parents first
+	slices.SortFunc(sorted, func(a, b string) int {
 		if d := strings.Count(a, "/") - strings.Count(b, "/"); d != 0 {
 			return d
 		}
@@ -278,6 +287,14 @@ func (n *names) revert(failed func(host int) bool, keep Keep, rnd *rand.Rand) (l
 	return lost, err
 }
 
+// keepsName decides whether an unsynced operation on names survives the power cut of its host.
+func (k Keep) keepsName(rnd *rand.Rand) bool {
+	if k == KeepSome {
+		return rnd.IntN(2) == 0
+	}
+	return k == KeepEverything
+}
+
 // restore makes a name refer to a target again. The caller holds n.mu.
 func (n *names) restore(name string, t target) error {
 	at := n.abs(name)
@@ -290,7 +307,8 @@ func (n *names) restore(name string, t target) error {
 		return err
 	}
 	defer n.unref(now)
-	if now == t || now.mode != 0 && t.mode != 0 {
+	bothDirectories := now.mode != 0 && t.mode != 0
+	if now == t || bothDirectories {
 		return nil
 	}
 	if now != (target{}) {

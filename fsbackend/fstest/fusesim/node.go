@@ -17,8 +17,8 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 )
 
-// node is a file or directory of a mount. It extends the loopback node of the library by faults,
-// and tracks changes.
+// node is a file or directory of a mount. It adds faults to the loopback node of go-fuse, and
+// tracks changes.
 type node struct {
 	*fs.LoopbackNode
 	host     *simHost
@@ -43,7 +43,7 @@ var (
 	_ fs.NodeSetattrer      = (*node)(nil)
 )
 
-// WrapChild turns a new node of the library into a node.
+// WrapChild turns a loopback node that go-fuse has created into a node of the simulator.
 func (n *node) WrapChild(_ context.Context, ops fs.InodeEmbedder) fs.InodeEmbedder {
 	if own, ok := ops.(*node); ok {
 		return own
@@ -63,21 +63,22 @@ func (n *node) abs(child ...string) string {
 	return filepath.Join(n.host.sim.root, n.name(child...))
 }
 
-// runNow runs an operation that is never done late.
+// runNow applies the faults to an operation that has no delayed form, and calls do to perform it.
 func (n *node) runNow(ctx context.Context, op faultfs.Op, do func() syscall.Errno, name string) syscall.Errno {
 	return n.host.run(ctx, n.host.boot.Load(), op, do, nil, name)
 }
 
-// change runs an operation that changes names. late does the same after the request has ended, so
-// it uses absolute names. Its error comes from package syscall.
+// change applies the faults to an operation that changes names, and calls do to perform it. If the
+// operation is delayed, late performs it instead, after the request has ended. So late must use
+// absolute names. Its error comes from package syscall.
 func (n *node) change(
 	ctx context.Context, op faultfs.Op, do func() syscall.Errno, late func() error, names ...string,
 ) syscall.Errno {
-	noted := func(do func() syscall.Errno) func() syscall.Errno {
+	tracked := func(do func() syscall.Errno) func() syscall.Errno {
 		return func() syscall.Errno { return n.host.sim.changeNames(n.host.number, do, names...) }
 	}
-	stuck := n.host.sim.later(noted(func() syscall.Errno { return fs.ToErrno(late()) }))
-	return n.host.run(ctx, n.host.boot.Load(), op, noted(do), stuck, names...)
+	delayed := n.host.sim.later(tracked(func() syscall.Errno { return fs.ToErrno(late()) }))
+	return n.host.run(ctx, n.host.boot.Load(), op, tracked(do), delayed, names...)
 }
 
 // changeNames does an operation on names, and tracks the changes if the options require it.
@@ -112,9 +113,12 @@ func (n *node) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (ino
 	return inode, fs.OK
 }
 
-// staleGen distinguishes the node of a replaced file from the node of the file under its own name.
+// staleGen is the FUSE generation number for the node of a file that a rename has replaced. It
+// keeps that node apart from the ordinary node with the same inode number.
 const staleGen = 1 << 62
 
+// lookupOld returns a node for a replaced file that this host still sees, and that is saved at the
+// path at.
 func (n *node) lookupOld(ctx context.Context, at string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	var st syscall.Stat_t
 	if err := syscall.Lstat(at, &st); err != nil {
@@ -133,13 +137,13 @@ func (n *node) Create(
 	}
 	full := n.name(name)
 	boot := n.host.boot.Load()
-	keep := flags
+	openFlags := flags
 	if n.host.sim.tracks() {
-		keep &^= syscall.O_TRUNC
+		openFlags &^= syscall.O_TRUNC // wrap truncates the file, so that a power cut can undo that
 	}
 	create := func() syscall.Errno {
 		return n.host.sim.changeNames(n.host.number, func() (errno syscall.Errno) {
-			inode, fh, _, errno = n.LoopbackNode.Create(ctx, name, keep, mode, out)
+			inode, fh, _, errno = n.LoopbackNode.Create(ctx, name, openFlags, mode, out)
 			return errno
 		}, full)
 	}
@@ -154,7 +158,8 @@ func (n *node) Create(
 		}, full)
 	}
 	errno = n.host.run(ctx, boot, faultfs.OpCreate, create, n.host.sim.later(late), full)
-	if errno == fs.OK && fh == nil { // a lie rule cannot return a file that does not exist
+	// A rule with Lie has skipped the creation, but the caller needs a real file.
+	if errno == fs.OK && fh == nil {
 		errno = create()
 	}
 	if errno == fs.OK {
@@ -172,20 +177,21 @@ func (n *node) Create(
 func (n *node) Open(ctx context.Context, flags uint32) (fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
 	boot := n.host.boot.Load()
 	full := n.name()
-	keep := flags
+	openFlags := flags
 	if n.host.sim.tracks() {
-		keep &^= syscall.O_TRUNC
+		openFlags &^= syscall.O_TRUNC // wrap truncates the file, so that a power cut can undo that
 	}
 	errno = n.runNow(ctx, faultfs.OpOpen, func() (errno syscall.Errno) {
 		if n.replaced != "" {
-			fd, err := syscall.Open(n.replaced, int(keep)&^(syscall.O_APPEND|fuse.FMODE_EXEC)|syscall.O_CLOEXEC, 0)
+			mode := (int(openFlags) &^ (syscall.O_APPEND | fuse.FMODE_EXEC)) | syscall.O_CLOEXEC
+			fd, err := syscall.Open(n.replaced, mode, 0)
 			if err != nil {
 				return fs.ToErrno(err)
 			}
 			fh = fs.NewLoopbackFile(fd)
 			return fs.OK
 		}
-		fh, _, errno = n.LoopbackNode.Open(ctx, keep)
+		fh, _, errno = n.LoopbackNode.Open(ctx, openFlags)
 		return errno
 	}, full)
 	if errno == fs.OK {
@@ -213,12 +219,13 @@ func (n *node) Mkdir(
 	return n.finishCreate(inode, errno, full)
 }
 
-// finishCreate ends an operation that has created a name.
+// finishCreate returns the result of an operation that creates a name, and gives the new file its
+// attributes.
 func (n *node) finishCreate(inode *fs.Inode, errno syscall.Errno, full string) (*fs.Inode, syscall.Errno) {
 	switch {
 	case errno != fs.OK:
 		return nil, errno
-	case inode == nil: // a lie rule cannot return an inode that does not exist
+	case inode == nil: // a rule with Lie has skipped the operation, so there is no inode to return
 		return nil, syscall.EIO
 	}
 	n.inheritAttrs(full)
@@ -365,7 +372,7 @@ func (n *node) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAttrIn
 	}, late, n.name())
 }
 
-// inode returns the shared state of the file with a reference. The file need not be open.
+// inode returns the shared state of the file, which need not be open. The caller must call drop.
 func (n *node) inode(fh fs.FileHandle) (*inode, syscall.Errno) {
 	if f, ok := fh.(*file); ok && f.in != nil {
 		n.host.sim.mu.Lock()
@@ -396,7 +403,7 @@ func (n *node) OpendirHandle(
 	return &dir{stream: fh.(dirStream), n: n, boot: boot}, fuseFlags, fs.OK
 }
 
-// dirStream has the methods of the library's directory handle.
+// dirStream has the methods of go-fuse's directory handle.
 type dirStream interface {
 	fs.FileReaddirenter
 	fs.FileSeekdirer

@@ -42,7 +42,7 @@ func (c *Cluster) Power(host int, keep Keep, seed uint64) (Lost, error) {
 	rnd := rand.New(rand.NewPCG(seed, 0x706f776572))
 
 	for _, h := range hosts {
-		h.off.Store(true) // operations that wait will not start
+		h.off.Store(true) // set before taking gate, so that waiting operations do not start
 	}
 	s.gate.Lock()
 	defer s.gate.Unlock()
@@ -78,6 +78,7 @@ func (c *Cluster) Boot(host int) error {
 	return err
 }
 
+// pick returns the host with a number, or all hosts for AllHosts.
 func (c *Cluster) pick(host int) ([]*simHost, error) {
 	switch {
 	case host == AllHosts:
@@ -88,7 +89,7 @@ func (c *Cluster) pick(host int) ([]*simHost, error) {
 	return c.sim.hosts[host : host+1], nil
 }
 
-// all returns all inodes with a reference to each, in the order of their first use.
+// all returns all inodes in the order of their first use. The caller must call drop on each.
 func (s *sim) all() []*inode {
 	s.mu.Lock()
 	defer s.mu.Unlock()

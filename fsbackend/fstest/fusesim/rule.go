@@ -26,20 +26,24 @@ type Rule struct {
 	// Name is a glob for the path below the source, or for its last part if the glob has no slash.
 	// "" matches any name.
 	Name  string  `json:"name,omitempty"`
-	Skip  int     `json:"skip,omitempty"`  // number of matching operations that are not affected at first
-	Count int     `json:"count,omitempty"` // number of operations after these that are affected; 0 = all
-	Prob  float64 `json:"prob,omitempty"`  // probability that one of these is affected; 0 = always
+	Skip  int     `json:"skip,omitempty"`  // this many matching operations pass before the rule affects any
+	Count int     `json:"count,omitempty"` // this many matching operations are affected after the skipped ones; 0 = all
+	Prob  float64 `json:"prob,omitempty"`  // probability that a selected operation is affected; 0 = always
 
 	// Errno is the returned error, such as "ENOSPC". The default is EIO, or none if another effect
 	// is set.
 	Errno string `json:"errno,omitempty"`
-	// Land says how much is done before the error: "none" (default) or "whole". Writes can also be
-	// "short" or "torn".
+
+	// Land says how much of the operation takes effect before the error: "none" (default) or
+	// "whole". Writes can also be "short" or "torn".
 	Land    string `json:"land,omitempty"`
-	DelayMS int64  `json:"delayMs,omitempty"` // wait first
+	DelayMS int64  `json:"delayMs,omitempty"` // milliseconds to wait before the operation
 	Flip    int    `json:"flip,omitempty"`    // number of random bits to flip in the result of a read
 	Lie     bool   `json:"lie,omitempty"`     // return success without doing anything
-	Stuck   string `json:"stuck,omitempty"`   // "error": fail now, and do it at release; "hang": wait for release
+
+	// Stuck delays the operation until the request "release". With "error" the caller gets an error
+	// at once. With "hang" the caller waits.
+	Stuck string `json:"stuck,omitempty"`
 }
 
 // opNames are the values of Rule.Ops: kinds of operations, and sets of them.
@@ -99,6 +103,7 @@ type active struct {
 	fired   int64
 }
 
+// compile checks a rule for a cluster with a number of hosts, and parses its fields.
 func (r Rule) compile(hosts int) (*active, error) {
 	a := &active{Rule: r}
 	var err error
@@ -109,12 +114,13 @@ func (r Rule) compile(hosts int) (*active, error) {
 	if _, err := path.Match(r.Name, ""); err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "fusesim: name %q", r.Name)
 	}
+	hasOtherEffect := r.DelayMS != 0 || r.Flip != 0 || r.Lie || r.Stuck == "hang"
 	if r.Errno != "" {
 		a.errno, err = errnoOf(r.Errno)
 		if err != nil {
 			return nil, err
 		}
-	} else if r.DelayMS == 0 && r.Flip == 0 && !r.Lie && r.Stuck != "hang" {
+	} else if !hasOtherEffect {
 		a.errno = syscall.EIO
 	}
 	switch {
@@ -131,8 +137,19 @@ func (r Rule) compile(hosts int) (*active, error) {
 	return a, nil
 }
 
+// selectsLatest reports whether Skip and Count select the operation that has just matched.
+func (a *active) selectsLatest() bool {
+	n := a.matched - a.Skip
+	if n <= 0 {
+		return false
+	}
+	return a.Count == 0 || n <= a.Count
+}
+
+// matches reports whether the rule is for this host, this kind of operation, and one of the names.
 func (a *active) matches(host int, op faultfs.Op, names []string) bool {
-	if a.ops&op == 0 || a.Host != AllHosts && a.Host != host {
+	rightHost := a.Host == AllHosts || a.Host == host
+	if a.ops&op == 0 || !rightHost {
 		return false
 	}
 	if a.Name == "" {

@@ -14,8 +14,7 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 )
 
-// sim is the state that all mounts share. Lock order: gate, names.mu, inode.mu, then one of the
-// others.
+// sim is the state that all mounts share. The package comment has the order of its locks.
 type sim struct {
 	opts  Options
 	root  string // absolute path of the source
@@ -33,7 +32,7 @@ type sim struct {
 	rules  []*active
 	lastID int
 	inodes map[inodeKey]*inode
-	opened uint64 // number of inodes so far
+	opened uint64 // number of inodes that were ever opened, for inode.id
 }
 
 func newSim(o Options, source string) (*sim, error) {
@@ -73,8 +72,7 @@ func (s *sim) fires(host int, op faultfs.Op, names []string) *active {
 			continue
 		}
 		r.matched++
-		if n := r.matched - r.Skip; fires == nil && n > 0 && (r.Count == 0 || n <= r.Count) &&
-			(r.Prob == 0 || s.rnd.Float64() < r.Prob) {
+		if fires == nil && r.selectsLatest() && s.happens(r.Prob) {
 			fires = r
 			r.fired++
 		}
@@ -82,13 +80,17 @@ func (s *sim) fires(host int, op faultfs.Op, names []string) *active {
 	return fires
 }
 
+// happens draws whether a rule with a probability fires. 0 means always. The caller holds s.mu.
+func (s *sim) happens(prob float64) bool { return prob == 0 || s.rnd.Float64() < prob }
+
+// intn returns a random number in [0, n).
 func (s *sim) intn(n int) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.rnd.IntN(n)
 }
 
-// updateNoFaults sets noFaults.
+// updateNoFaults works out again whether any rule, partition or freeze is active.
 func (s *sim) updateNoFaults() {
 	s.mu.Lock()
 	none := len(s.rules) == 0
@@ -112,7 +114,7 @@ func keyOf(fd int) (inodeKey, *syscall.Stat_t, error) {
 	return inodeKey{st.Dev, st.Ino}, &st, nil
 }
 
-// inode returns the shared state of an open file, with a reference. The caller must call drop.
+// inode returns the shared state of an open file. The caller must call drop.
 func (s *sim) inode(fd int) (*inode, error) {
 	key, _, err := keyOf(fd)
 	if err != nil {
@@ -162,10 +164,10 @@ func (in *inode) drop() {
 	in.sim.mu.Lock()
 	in.refs--
 	unused := in.refs == 0
-	many := len(in.sim.inodes) > maxInodes
+	tooMany := len(in.sim.inodes) > maxInodes
 	in.sim.mu.Unlock()
 	if unused {
-		in.closeUnused(many)
+		in.closeUnused(tooMany)
 	}
 }
 
@@ -179,7 +181,9 @@ func (in *inode) closeUnused(force bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if len(in.entries) > 0 && in.c != nil {
-		if links, err := in.c.Links(); !force && err == nil && links > 0 {
+		links, err := in.c.Links()
+		hasName := err == nil && links > 0
+		if hasName && !force {
 			return
 		}
 		in.makeDurable(in.seq)

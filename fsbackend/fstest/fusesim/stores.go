@@ -22,9 +22,10 @@ import (
 )
 
 // With Options.Stores, the source is like a metadata service: it contains names, sizes and
-// attributes. The attribute "replicas" says in how many stores the content of a file is. Each copy
-// is a file whose name is the inode number of the source file. A store simulates the disks of a
-// host. It can be lost and replaced by an empty one, which then gets copies from the other stores.
+// attributes. The attribute "replicas" says how many stores have a copy of a file's content. Each
+// copy is a file whose name is the inode number of the source file. A store simulates the disks of
+// a host. It can be lost and replaced by an empty one, which then gets copies from the other
+// stores.
 
 // stores are the directories with the copies.
 type stores struct {
@@ -32,7 +33,7 @@ type stores struct {
 	lost []atomic.Bool
 
 	repaired atomic.Int64 // sectors that a read has repaired from good copies
-	mu       sync.RWMutex // held exclusively while a store is lost, and shared by reads and changes of copies
+	mu       sync.RWMutex // Lose holds it exclusively; reads and changes of copies hold it shared
 }
 
 func newStores(dirs []string) *stores {
@@ -147,6 +148,8 @@ func (c *copies) each(do func(f *os.File) error) error {
 
 func (c *copies) Size() (int64, error) { return plain{c.src}.Size() }
 func (c *copies) Links() (int, error)  { return plain{c.src}.Links() }
+
+// grow extends the file of the source, which records the size, to at least size.
 func (c *copies) grow(size int64) error {
 	if now, err := c.Size(); err != nil || now >= size {
 		return err
@@ -178,9 +181,11 @@ func (c *copies) Truncate(size int64) error {
 func (c *copies) Allocate(mode uint32, off, length int64) error {
 	c.st.mu.RLock()
 	defer c.st.mu.RUnlock()
-	if err := c.each(func(f *os.File) error { return plain{f}.Allocate(mode, off, length) }); err != nil ||
-		mode&unix.FALLOC_FL_KEEP_SIZE != 0 {
+	if err := c.each(func(f *os.File) error { return plain{f}.Allocate(mode, off, length) }); err != nil {
 		return err
+	}
+	if mode&unix.FALLOC_FL_KEEP_SIZE != 0 {
+		return nil
 	}
 	return c.grow(off + length)
 }
@@ -230,11 +235,13 @@ func (c *copies) ReadAt(p []byte, off int64) (int, error) {
 	bufs := make([][]byte, len(files))
 	for i, f := range files {
 		bufs[i] = make([]byte, n)
-		// a copy may be shorter than the file; the rest is zeros
+		// A copy may be shorter than the file. The rest then reads as zeros.
 		if _, err := f.ReadAt(bufs[i], off); err != nil && err != io.EOF {
 			return 0, err
 		}
 	}
+
+	// Take each sector from the majority, and repair the copies that differ.
 	for at := 0; at < n; at += sector {
 		to := min(n, at+sector)
 		good := majority(bufs, at, to)
@@ -254,6 +261,7 @@ func (c *copies) ReadAt(p []byte, off int64) (int, error) {
 	return n, endOf(n, len(p))
 }
 
+// endOf returns io.EOF if a read has returned fewer bytes than were asked for.
 func endOf(n, asked int) error {
 	if n < asked {
 		return io.EOF
@@ -278,8 +286,8 @@ func majority(bufs [][]byte, from, to int) int {
 	return -1
 }
 
-// removeName removes a name with do. If it was the last name and the file is not open, its copies
-// are removed, too.
+// removeName calls do, which removes or replaces a name. If that was the file's last name and the
+// file is not open, its copies are removed, too.
 func (s *sim) removeName(name string, do func() syscall.Errno) syscall.Errno {
 	if s.stores == nil {
 		return do()
@@ -372,10 +380,12 @@ func (c *Cluster) Mend(n int) (mended, error) {
 	if err != nil {
 		return m, err
 	}
-	c.sim.gate.Lock() // so that nothing changes
+	c.sim.gate.Lock() // no file may change during the repair
 	defer c.sim.gate.Unlock()
 	st.lost[n].Store(false)
-	for _, in := range c.sim.all() { // close the descriptors of lost copies
+
+	// Close the descriptors of the lost copies.
+	for _, in := range c.sim.all() {
 		in.mu.Lock()
 		if cp, ok := in.c.(*copies); ok {
 			if f := cp.files[n]; f != nil {
@@ -386,6 +396,8 @@ func (c *Cluster) Mend(n int) (mended, error) {
 		in.mu.Unlock()
 		in.drop()
 	}
+
+	// Repair every file of the source.
 	seen := make(map[inodeKey]bool) // a file may have several names
 	err = filepath.WalkDir(c.sim.root, func(name string, d os.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {
@@ -410,7 +422,7 @@ func (c *Cluster) Mend(n int) (mended, error) {
 	return m, err
 }
 
-// mend creates the copies that a file lacks from an existing copy.
+// mend creates the missing copies of a file from its remaining copies, and counts the result in m.
 func (in *inode) mend(m *mended) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()

@@ -29,8 +29,8 @@ func setReplicas(t *testing.T, dir, value string) {
 	}
 }
 
-// storeWorld creates a directory "d" with the given replicas. It also returns a function that
-// counts all copies in the stores.
+// storeWorld returns a cluster with n hosts and n stores. Its directory "d" has the given value of
+// the attribute replicas. The returned function counts all copies in the stores.
 func storeWorld(t *testing.T, n int, replicas string) (*world, func() int) {
 	t.Helper()
 	o := Options{PowerCuts: true}
@@ -52,12 +52,12 @@ func TestThreeCopiesSurviveTheLossOfTwo(t *testing.T) {
 	t.Parallel()
 	w, count := storeWorld(t, 4, "3:1")
 	content := strings.Repeat("three copies ", 50)
-	must.Succeed(t, w.hosts[0].MkdirAll("d/sub")) // inherits the attribute
+	must.Succeed(t, w.hosts[0].MkdirAll("d/sub")) // the subdirectory inherits the attribute replicas
 	h := w.file(0, "d/sub/f", content)
 	if got := count(); got != 3 {
 		t.Fatalf("%d copies, want 3", got)
 	}
-	var holds []int
+	var holds []int // the stores that have a copy
 	for i := range 4 {
 		if m, _ := filepath.Glob(filepath.Join(w.root, fmt.Sprint("store", i), "*")); len(m) == 1 {
 			holds = append(holds, i)
@@ -76,7 +76,8 @@ func TestThreeCopiesSurviveTheLossOfTwo(t *testing.T) {
 
 	var m mended
 	must.Succeed(t, w.ctl.Do(Request{Do: "mend", Store: holds[0]}, &m))
-	if m.Copies != 2 || m.Lost != 0 { // one in the new store, and one in the store that had none
+	// Mend makes one copy in the replaced store, and one in the store that never had a copy.
+	if m.Copies != 2 || m.Lost != 0 {
 		t.Errorf("mended %+v, want 2 copies", m)
 	}
 	w.do(Request{Do: "lose", Store: holds[2]})
@@ -85,7 +86,8 @@ func TestThreeCopiesSurviveTheLossOfTwo(t *testing.T) {
 	w.want(0, "d/sub/f", "again"+content[5:])
 
 	must.Succeed(t, errors.Join(h.Close(), w.hosts[0].Remove("d/sub/f"), w.hosts[0].SyncDir("d/sub")))
-	for deadline := time.Now().Add(time.Minute); count() > 0; { // the kernel closes files a little later
+	// The kernel closes files a little later, so wait for the copies to go.
+	for deadline := time.Now().Add(time.Minute); count() > 0; {
 		if time.Now().After(deadline) {
 			t.Fatalf("%d copies of a removed file still exist", count())
 		}
@@ -96,7 +98,7 @@ func TestLossOfEveryCopyIsAnError(t *testing.T) {
 	t.Parallel()
 	w, _ := storeWorld(t, 3, "2:2")
 	h := w.file(0, "d/f", "x")
-	one := write(t, w.hosts[0], "single", "one copy") // the root has no attribute
+	one := write(t, w.hosts[0], "single", "one copy") // the root has no attribute, so this file has one copy
 	w.do(Request{Do: "lose", Store: 0})
 	w.do(Request{Do: "lose", Store: 1})
 	if _, err := h.WriteAt([]byte("y"), 0); !errors.Is(err, syscall.EIO) {
@@ -115,8 +117,8 @@ func TestLossOfEveryCopyIsAnError(t *testing.T) {
 	}
 }
 
-// TestReadRepairs: a read repairs a damaged copy from the other two. If there are only two copies
-// and they differ, it returns an error.
+// TestReadRepairs checks that a read repairs a damaged copy from the other two. If there are only
+// two copies and they differ, the read must return an error.
 func TestReadRepairs(t *testing.T) {
 	t.Parallel()
 	w, _ := storeWorld(t, 3, "3")
@@ -183,7 +185,7 @@ func TestAttributes(t *testing.T) {
 	}
 }
 
-// TestPowerCutWithStores: a power cut undoes unsynced changes in all copies.
+// TestPowerCutWithStores checks that a power cut undoes unsynced changes in all copies.
 func TestPowerCutWithStores(t *testing.T) {
 	t.Parallel()
 	w, _ := storeWorld(t, 3, "3")

@@ -20,7 +20,7 @@ const (
 	keepSome
 )
 
-// The two extremes: none of these changes survives, or all do.
+// With Nothing, no unsynced change survives a crash. With Everything, all of them do.
 var (
 	Nothing    = Keep{mode: keepNothing}
 	Everything = Keep{mode: keepEverything}
@@ -31,7 +31,7 @@ var (
 func Some(seed uint64) Keep { return Keep{mode: keepSome, seed: seed} }
 
 // maxSinceBytes limits the memory for the unsynced changes of a file. Above it, the oldest changes
-// count as durable. That is realistic, because a crash may keep them anyway.
+// count as durable. That is realistic, because a real crash may keep these changes too.
 const maxSinceBytes = 64 << 20
 
 type opKind uint8
@@ -46,8 +46,11 @@ const (
 // fileOp is a change of a file's content.
 type fileOp struct {
 	kind     opKind
-	off, end int64  // the range [off, end). For opTruncate, end is the new size
-	data     []byte // of opWrite; nil = zeroes. It never changes, because views use it as their pages
+	off, end int64 // the range [off, end). For opTruncate, end is the new size
+
+	// data has the bytes of an opWrite, or is nil if they are all zero. It must never change,
+	// because views use it as their pages.
+	data []byte
 }
 
 // written returns the size of a write, and 0 for other changes.
@@ -83,9 +86,10 @@ func (o fileOp) apply(v *view) {
 
 // applySome applies a random part of the change: nothing, everything, or random sectors of a write.
 func (o fileOp) applySome(v *view, r *rand.Rand) {
-	switch kept := r.IntN(3); {
-	case kept == 0:
-	case kept == 1 || o.kind != opWrite:
+	const lost, whole = 0, 1 // the third fate is to be torn
+	switch fate := r.IntN(3); {
+	case fate == lost:
+	case fate == whole || o.kind != opWrite:
 		o.apply(v)
 	default:
 		size := v.size
@@ -113,7 +117,7 @@ func (n *node) foldOldest() {
 	n.since = slices.Delete(n.since, 0, i)
 }
 
-// nameChange lets a name in a directory refer to a node. If the node is nil, it removes the name.
+// nameChange makes a name in a directory refer to the node to, or removes the name if to is nil.
 type nameChange struct {
 	dir  *node
 	name string
@@ -139,13 +143,16 @@ func set(names map[string]*node, c nameChange) {
 	}
 }
 
-// makeNamesDurable makes the pending changes of a directory durable. If which is not nil, it
-// selects the names. The caller holds f.mu.
+// makeNamesDurable makes the pending changes of a directory durable. The filter which, unless it is
+// nil, selects the names whose changes become durable. The caller holds f.mu.
 func (f *FS) makeNamesDurable(dir *node, which func(string) bool) {
 	rest := f.pending[:0]
 	for _, op := range f.pending {
 		op = slices.DeleteFunc(op, func(c nameChange) bool {
-			if c.dir != dir || which != nil && !which(c.name) {
+			if c.dir != dir {
+				return false
+			}
+			if which != nil && !which(c.name) {
 				return false
 			}
 			set(dir.kept, c)
@@ -170,7 +177,7 @@ func (f *FS) CrashClone(keep Keep) *FS {
 	c := crash{keep: keep, rnd: rand.New(rand.NewPCG(keep.seed, 0x6f73746f72)), names: make(map[*node]map[string]*node),
 		done: make(map[*node]*node)}
 	for _, op := range f.pending {
-		if keep.mode == keepEverything || keep.mode == keepSome && c.rnd.IntN(2) == 0 {
+		if c.keepsNameOp() {
 			for _, ch := range op {
 				set(c.namesOf(ch.dir), ch)
 			}
@@ -187,8 +194,16 @@ type crash struct {
 	keep  Keep
 	rnd   *rand.Rand
 	names map[*node]map[string]*node // the surviving names of directories with pending changes
-	done  map[*node]*node            // clones so far. If half of a rename survives, a file has two names
+	done  map[*node]*node            // the clone of each node so far; a file has two names if half of a rename survives
 	pages int64
+}
+
+// keepsNameOp decides whether an unsynced operation on names survives the crash.
+func (c *crash) keepsNameOp() bool {
+	if c.keep.mode == keepSome {
+		return c.rnd.IntN(2) == 0
+	}
+	return c.keep.mode == keepEverything
 }
 
 // namesOf returns the surviving names of a directory. The caller may change them.
@@ -204,6 +219,7 @@ func (c *crash) namesOf(dir *node) map[string]*node {
 	return m
 }
 
+// clone returns what survives of a file or directory.
 func (c *crash) clone(n *node) *node {
 	if g := c.done[n]; g != nil {
 		g.links++

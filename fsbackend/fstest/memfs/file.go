@@ -62,7 +62,8 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 		return 0, err
 	}
 	write := fileOp{kind: opWrite, off: off, end: off + int64(len(p))}
-	if !isZero(p) { // each server fills megabytes of log with zeroes
+	// Keep no copy of zeroes, because each server fills megabytes of log with them.
+	if !isZero(p) {
 		write.data = bytes.Clone(p)
 	}
 	return len(p), f.apply("write", write)
@@ -102,19 +103,22 @@ func (f *file) apply(op string, o fileOp) error {
 	n := f.n
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	var reserved int64
 	if o.kind == opWrite || o.kind == opAllocate {
-		more := n.now.missing(o.off, o.end-o.off)
-		if err := f.fs.reservePages(more); err != nil {
+		reserved = n.now.missing(o.off, o.end-o.off)
+		if err := f.fs.reservePages(reserved); err != nil {
 			return pathError(op, f.name, err)
 		}
-		defer func(before int64) { f.fs.used.Add(n.now.pages - before - more) }(n.now.pages)
-	} else {
-		defer func(before int64) { f.fs.used.Add(n.now.pages - before) }(n.now.pages)
 	}
+	pagesBefore := n.now.pages
 	o.apply(n.now)
 	n.since = append(n.since, o)
 	n.bytes += o.written()
 	n.foldOldest()
+
+	// Count the pages that the change has taken or freed, apart from those that are reserved
+	// already.
+	f.fs.used.Add(n.now.pages - pagesBefore - reserved)
 	return nil
 }
 
@@ -140,8 +144,8 @@ func (f *file) makeDurable() {
 	defer f.fs.gate.RUnlock()
 	f.n.mu.Lock()
 	defer f.n.mu.Unlock()
-	// Repeating the changes is cheaper than a snapshot, after which each small write to a log would
-	// copy a page and a chunk.
+	// Apply the changes to the durable view, too. That is cheaper than a snapshot of the current
+	// view, after which each small write to a log would copy a page and a chunk.
 	for _, o := range f.n.since {
 		o.apply(f.n.durable)
 	}

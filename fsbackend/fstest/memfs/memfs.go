@@ -36,7 +36,7 @@ type FS struct {
 	// operation completely or not at all.
 	gate sync.RWMutex
 
-	mu      sync.RWMutex // protects the names below
+	mu      sync.RWMutex // protects pending, and the names in all directories
 	root    *node
 	pending []nameOp // changes of names that are not durable yet, in order
 
@@ -50,7 +50,7 @@ type FS struct {
 
 // node is a file or a directory.
 type node struct {
-	names map[string]*node // of a directory, protected by FS.mu; nil for a file
+	names map[string]*node // the current names of a directory, protected by FS.mu; nil for a file
 	kept  map[string]*node // the durable names of a directory, protected by FS.mu
 
 	mu      sync.RWMutex
@@ -59,7 +59,7 @@ type node struct {
 	since   []fileOp // changes since the last sync, in order
 	bytes   int64    // size of the writes in since
 	lock    *file    // open file that has the advisory lock
-	dead    bool     // has no name and is not open, so used does not include its pages
+	dead    bool     // the file has no name and is not open, so FS.used does not include its pages
 	links   int      // number of names: 0 or 1, or 2 after a crash during a rename
 	opens   int      // number of open files
 }
@@ -93,7 +93,8 @@ func (f *FS) Used() int64 { return f.used.Load() * pageBytes }
 // of f except those that sync. nil removes the hook.
 func (f *FS) OnSync(fn func(op, name string)) { setHook(&f.onSync, fn) }
 
-// BeforeSync sets a hook like OnSync does, but it is called before the sync has any effect.
+// BeforeSync sets a hook that is like the hook of OnSync, but is called before the sync has any
+// effect.
 func (f *FS) BeforeSync(fn func(op, name string)) { setHook(&f.beforeSync, fn) }
 
 func setHook(at *atomic.Pointer[func(op, name string)], fn func(op, name string)) {
@@ -281,7 +282,7 @@ func (f *FS) Remove(name string) error {
 	return nil
 }
 
-// unlink counts one name less for a node. The caller holds f.mu.
+// unlink records that a node has lost one of its names. The caller holds f.mu.
 func (f *FS) unlink(n *node) {
 	if n.isDir() {
 		return
@@ -375,8 +376,8 @@ func (f *FS) SyncDir(dir string) error {
 	return nil
 }
 
-// SyncNames is like SyncDir, but makes only those names durable for which which returns true, and
-// calls no hooks. On some mounts, each client makes only its own changes durable.
+// SyncNames is like SyncDir, but takes a filter that selects the names to make durable, and calls
+// no hooks. It simulates mounts on which each client makes only its own changes durable.
 func (f *FS) SyncNames(dir string, which func(name string) bool) error { return f.syncDir(dir, which) }
 
 func (f *FS) syncDir(dir string, which func(string) bool) error {

@@ -22,7 +22,7 @@ func TestConformance(t *testing.T) {
 	fstest.Run(t, func(*testing.T) fsbackend.FS { return New() })
 }
 
-// TestConformanceClone runs all tests on the result of a crash.
+// TestConformanceClone runs the tests of fstest on a file system that CrashClone has returned.
 func TestConformanceClone(t *testing.T) {
 	t.Parallel()
 	fstest.Run(t, func(*testing.T) fsbackend.FS { return New().CrashClone(Some(1)) })
@@ -124,11 +124,12 @@ func TestCrashTearsAtSectors(t *testing.T) {
 	t.Parallel()
 	f := New()
 	h := create(t, f, "a")
-	old, new := strings.Repeat("o", 2048), strings.Repeat("n", 1536)
+	old := strings.Repeat("o", 2048)
+	new := strings.Repeat("n", 1536)
 	write(t, h, 0, old)
 	must.Succeed(t, h.Datasync())
 	must.Succeed(t, f.SyncDir(""))
-	write(t, h, 256, new) // parts of sectors 0 and 3, and all of 1 and 2
+	write(t, h, 256, new) // covers parts of sectors 0 and 3, and all of sectors 1 and 2
 	torn := 0
 	for got := range outcomes(t, f, "a") {
 		if len(got) != len(old) {
@@ -136,7 +137,11 @@ func TestCrashTearsAtSectors(t *testing.T) {
 		}
 		pieces := []string{got[:256], got[256:512], got[512:1024], got[1024:1536], got[1536:1792], got[1792:]}
 		for i, p := range pieces {
-			if p != strings.Repeat("o", len(p)) && (p != strings.Repeat("n", len(p)) || i == 0 || i == 5) {
+			isOld := p == strings.Repeat("o", len(p))
+			isNew := p == strings.Repeat("n", len(p))
+			wasWritten := i != 0 && i != 5
+			valid := isOld || (wasWritten && isNew)
+			if !valid {
 				t.Fatalf("piece %d is torn inside a sector, or changed outside the write: %.20q", i, p)
 			}
 		}
@@ -167,8 +172,8 @@ func TestCrashNames(t *testing.T) {
 	wantOutcomes(t, outcomes(t, f, "d/e/a"), "-")
 }
 
-// TestCrashRename: after a crash during a rename, the target has its old or its new content. It is
-// never missing.
+// TestCrashRename checks that after a crash during a rename, the target has its old or its new
+// content. The target is never missing.
 func TestCrashRename(t *testing.T) {
 	t.Parallel()
 	f := New()
@@ -296,8 +301,8 @@ func TestCapacity(t *testing.T) {
 	}
 }
 
-// TestFoldOldest: a file that is never synced uses limited memory for its changes, and reads return
-// all of them.
+// TestFoldOldest checks that a file which is never synced uses limited memory for its changes, and
+// still keeps all of them.
 func TestFoldOldest(t *testing.T) {
 	t.Parallel()
 	f := New()
@@ -315,7 +320,8 @@ func TestFoldOldest(t *testing.T) {
 	}
 }
 
-// TestUsedProperty: Used must match the number of pages after any operation.
+// TestUsedProperty checks after each of many random operations that Used matches the pages of all
+// files.
 func TestUsedProperty(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
@@ -330,7 +336,8 @@ func TestUsedProperty(t *testing.T) {
 			open[name] = create(t, f, name)
 			continue
 		}
-		off, n := r.Int64N(300<<10), 1+r.Int64N(64<<10)
+		off := r.Int64N(300 << 10)
+		n := 1 + r.Int64N(64<<10)
 		switch r.IntN(6) {
 		case 0, 1:
 			_, _ = h.WriteAt(make([]byte, n), off)

@@ -14,8 +14,8 @@ const (
 
 type page [pageBytes]byte
 
-// zeroPage stands for all space that was reserved or filled with zeroes. No view owns it, so a
-// write of other bytes copies it.
+// zeroPage is the shared page for all space that was reserved or filled with zeroes. No view owns
+// it, so a write of other bytes copies it.
 var zeroPage page
 
 func isZero(p []byte) bool {
@@ -41,12 +41,12 @@ type chunk struct {
 }
 
 // view is the content of a file at one time, as a sparse array of pages. Views share chunks and
-// pages. A view changes only those in place that carry its own token, and copies the others first.
-// So a snapshot copies only one pointer per MiB.
+// pages. A view changes a chunk or page in place only if it carries the view's own token, and
+// copies it first otherwise. So a snapshot copies only one pointer per MiB.
 type view struct {
 	own    *token
 	chunks map[int64]*chunk
-	size   int64 // bytes
+	size   int64 // size of the file in bytes
 	pages  int64 // pages that are not holes
 }
 
@@ -114,6 +114,7 @@ func (v *view) write(p []byte, off int64) {
 		case s.owner == v.own:
 			copy(s.p[in:], p[:n])
 		case n == pageBytes:
+			// Use the caller's bytes as the page. It has no owner, so the next write copies it.
 			*s = slot{p: (*page)(p)}
 		default:
 			*s = slot{owner: v.own, p: new(*s.p)}
@@ -154,10 +155,11 @@ func (v *view) punch(off, end int64) {
 	for off < end {
 		n := off / pageBytes
 		to := min(end, (n+1)*pageBytes)
-		switch whole := off%pageBytes == 0 && to%pageBytes == 0; {
-		case v.chunks[n/chunkPages] == nil:
+		whole := off%pageBytes == 0 && to%pageBytes == 0
+		switch {
+		case v.chunks[n/chunkPages] == nil: // the whole chunk is a hole already, so skip to its end
 			to = min(end, (n/chunkPages+1)*chunkPages*pageBytes)
-		case v.at(n) == nil:
+		case v.at(n) == nil: // the page is a hole already
 		case whole:
 			*v.slot(n) = slot{}
 			v.pages--

@@ -29,10 +29,10 @@ const pageBytes = 4096
 // its own FS. The zero value is an empty cache. It is safe for concurrent use.
 type Cache struct {
 	mu    sync.Mutex
-	files map[any]map[int64]*page // by identity of the file and number of the page; nil = dropped
-	stale int64
+	files map[any]map[int64]*page // by identity of the file and number of the page; nil for a dropped page
+	stale int64                   // number of old pages that reads have returned
 
-	earlier fsbackend.FS // the host has read all of this before; may be nil
+	earlier fsbackend.FS // the files as they were when the host read all of them (see Old); may be nil
 }
 
 // Old returns fsys as seen by a host that has read all files when they had the content of earlier.
@@ -43,7 +43,7 @@ func Old(fsys, earlier fsbackend.FS) fsbackend.FS {
 
 type page struct {
 	data   [pageBytes]byte
-	direct bool // old because of a direct write, so it cannot be dropped
+	direct bool // a direct write has made the page stale, so ReadUncachedAt cannot drop it
 }
 
 // StaleReads returns how many old pages were returned so far.
@@ -63,11 +63,14 @@ func (c *Cache) Clear() {
 // ReadAt reads from a file through the cache. id is the identity of the file.
 func (c *Cache) ReadAt(id any, file fsbackend.File, p []byte, off int64) (int, error) {
 	n, err := file.ReadAt(p, off)
-	if n == 0 || err != nil && !errors.Is(err, io.EOF) {
+	failed := err != nil && !errors.Is(err, io.EOF)
+	if n == 0 || failed {
 		return n, err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
+	// Replace the real bytes by the cached ones, page by page.
 	for at := off &^ (pageBytes - 1); at < off+int64(n); at += pageBytes {
 		pg, err := c.page(id, file, at)
 		if err != nil {
@@ -85,12 +88,12 @@ func (c *Cache) ReadAt(id any, file fsbackend.File, p []byte, off int64) (int, e
 // page returns the kept page at an offset. If there is none, it reads and keeps the page. The
 // caller holds mu.
 func (c *Cache) page(id any, file fsbackend.File, at int64) (*page, error) {
-	pg, known := c.files[id][at/pageBytes]
+	pg, wasDropped := c.files[id][at/pageBytes]
 	if pg != nil {
 		return pg, nil
 	}
 	pg = new(page)
-	if known || !c.readEarlier(pg, file.Name(), at) {
+	if wasDropped || !c.readEarlier(pg, file.Name(), at) {
 		if _, err := file.ReadAt(pg.data[:], at); err != nil && !errors.Is(err, io.EOF) {
 			return nil, err
 		}
@@ -109,8 +112,8 @@ func (c *Cache) keep(id any, n int64, pg *page) {
 	c.files[id][n] = pg
 }
 
-// readEarlier fills pg with the earlier content. It returns false if the file had no such page
-// then.
+// readEarlier fills pg with a page of the file as it is in c.earlier. It returns false if there is
+// no such page.
 func (c *Cache) readEarlier(pg *page, name string, at int64) bool {
 	if c.earlier == nil {
 		return false

@@ -8,7 +8,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 )
 
-// TestConformance: a single host that does no direct writes must not notice the cache.
+// TestConformance checks that a single host which does no direct writes does not notice the cache.
 func TestConformance(t *testing.T) {
 	fstest.Run(t, func(*testing.T) fsbackend.FS { return New(memfs.New(), new(Cache)) })
 }
@@ -62,7 +62,8 @@ func TestOldBytes(t *testing.T) {
 	see("A, after a reboot,", a, cached, "six")
 }
 
-// TestOld: a host that has read a file before sees the old content until it reads past its cache.
+// TestOld checks that a host which has read a file before sees the old content, until it reads past
+// its cache.
 func TestOld(t *testing.T) {
 	shared := memfs.New()
 	w, err := shared.Create("f")
