@@ -44,7 +44,7 @@ func (s *Store) checkLog(ctx context.Context) (lasting []error, err error) {
 	)
 	durable := s.redo.Durable()
 	for try := range tries {
-		found, err := s.lookAtLog(ctx, durable)
+		found, err := s.findLogDamage(ctx, durable)
 		if isDamage(err) {
 			found = append(found, err)
 		} else if err != nil {
@@ -69,7 +69,7 @@ func (s *Store) checkLog(ctx context.Context) (lasting []error, err error) {
 
 // findLogDamage reads the manifest and the log once. A log that ends before the record durable
 // counts as damage.
-func (s *Store) lookAtLog(ctx context.Context, durable uint64) (found []error, err error) {
+func (s *Store) findLogDamage(ctx context.Context, durable uint64) (found []error, err error) {
 	var in Inspected
 	in.Manifest, err = ReadManifest(s.opts.FS, s.opts.Dir, s.manifest)
 	if err != nil {

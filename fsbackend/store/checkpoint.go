@@ -113,7 +113,7 @@ func (c *checkpointer) wake() {
 // frozen, and then does a step of tidying up. It ends when the store is closed or fails.
 func (s *Store) checkpointLoop() {
 	defer s.ckpt.wg.Done()
-	s.ckpt.tidy.looked = time.Now()
+	s.ckpt.tidy.sampledAt = time.Now()
 	timer := time.NewTimer(tidyEvery)
 	defer timer.Stop()
 	retry := worker.Backoff{First: firstRetry, Max: lastRetry}

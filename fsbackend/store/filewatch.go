@@ -63,10 +63,10 @@ func (s *Store) WatchFiles() *FileWatch {
 
 // Look checks the files once. It returns fault.Corrupt if a file is damaged or missing. Other calls
 // of the store may run at the same time.
-func (w *FileWatch) Look(ctx context.Context) error { return w.lookAt(ctx, time.Now()) }
+func (w *FileWatch) Look(ctx context.Context) error { return w.checkAt(ctx, time.Now()) }
 
 // checkAt is Look at a given time, which decides whether the full reads are due.
-func (w *FileWatch) lookAt(ctx context.Context, now time.Time) error {
+func (w *FileWatch) checkAt(ctx context.Context, now time.Time) error {
 	s := w.s
 	if err := s.awaitCheckpoint(ctx); err != nil {
 		return err
@@ -75,7 +75,7 @@ func (w *FileWatch) lookAt(ctx context.Context, now time.Time) error {
 	err := s.View(func(sn *Snapshot) error {
 		root := sn.tree.snap.Root()
 		ringErr = btree.InspectRing(s.opts.FS, s.opts.Dir, s.home, root)
-		treeErr = w.lookAtTree(ctx, root, now)
+		treeErr = w.checkTree(ctx, root, now)
 		return nil
 	})
 	if err != nil {
@@ -90,14 +90,14 @@ func (w *FileWatch) lookAt(ctx context.Context, now time.Time) error {
 	if ringErr != nil {
 		return w.replaceRoot(ctx, ringErr)
 	}
-	logErr := w.lookAtLog(ctx, now)
+	logErr := w.checkLog(ctx, now)
 	if errors.Is(logErr, fault.Corrupt) {
 		return errors.Join(logErr, s.Checkpoint(ctx))
 	}
 	return logErr
 }
 
-func (w *FileWatch) lookAtTree(ctx context.Context, root btree.Root, now time.Time) error {
+func (w *FileWatch) checkTree(ctx context.Context, root btree.Root, now time.Time) error {
 	fsys := w.s.opts.FS
 	dir := w.s.opts.Dir
 	if err := btree.InspectFiles(fsys, dir, root); err != nil {
@@ -113,7 +113,7 @@ func (w *FileWatch) lookAtTree(ctx context.Context, root btree.Root, now time.Ti
 	})
 }
 
-func (w *FileWatch) lookAtLog(ctx context.Context, now time.Time) error {
+func (w *FileWatch) checkLog(ctx context.Context, now time.Time) error {
 	s := w.s
 	if err := s.redo.AwaitWrite(ctx); err != nil {
 		return err

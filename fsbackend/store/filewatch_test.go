@@ -101,11 +101,11 @@ func TestFileWatchFindsDamage(t *testing.T) {
 			s, want := watchedStore(t, fsys)
 			w := s.WatchFiles()
 			later := time.Now().Add(time.Hour)
-			if err := w.lookAt(t.Context(), later); err != nil {
+			if err := w.checkAt(t.Context(), later); err != nil {
 				t.Fatalf("before the damage: %v", err)
 			}
 			test.damage(t, fsys, s)
-			err := w.lookAt(t.Context(), later.Add(time.Hour))
+			err := w.checkAt(t.Context(), later.Add(time.Hour))
 			if !errors.Is(err, fault.Corrupt) || !strings.Contains(err.Error(), test.file) {
 				t.Fatalf("the look returns %v, want damage in %s", err, test.file)
 			}
@@ -128,7 +128,7 @@ func TestFileWatchBesideWrites(t *testing.T) {
 	checking.Go(func() {
 		w := s.WatchFiles()
 		for now := time.Now(); writing.Err() == nil; now = now.Add(time.Hour) {
-			if err := w.lookAt(t.Context(), now); errors.Is(err, fault.Corrupt) {
+			if err := w.checkAt(t.Context(), now); errors.Is(err, fault.Corrupt) {
 				t.Errorf("a false alarm: %v", err)
 				return
 			}
@@ -231,7 +231,7 @@ func TestFileWatchKeepsItsRate(t *testing.T) {
 	before := counters.ReadBytes.Load()
 	for range checks {
 		now = now.Add(every)
-		if err := w.lookAt(t.Context(), now); err != nil {
+		if err := w.checkAt(t.Context(), now); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -13,12 +13,12 @@ import (
 )
 
 // roomyFS is a file system that reports plenty of free space, and says that it is local or shared.
-type placedFS struct {
+type roomyFS struct {
 	fsbackend.FS
 	local bool
 }
 
-func (f placedFS) Space() (fsbackend.Space, bool) {
+func (f roomyFS) Space() (fsbackend.Space, bool) {
 	return fsbackend.Space{FreeBytes: 1 << 40, FreeFiles: 1 << 20, Local: f.local}, true
 }
 
@@ -45,7 +45,7 @@ func TestFirstSegment(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			fsys := placedFS{newFS(t), tc.local}
+			fsys := roomyFS{newFS(t), tc.local}
 			open := func(owner Owner) *Store {
 				opts := smallOptions(fsys, owner)
 				opts.SegmentBytes = whole

@@ -73,7 +73,7 @@ func (it *Iter) Next() bool {
 				it.position(&it.sources[i])
 			}
 		} else if it.current >= 0 {
-			it.pass(it.current)
+			it.skipKey(it.current)
 		}
 		if it.done || !it.choose() {
 			break
@@ -110,7 +110,7 @@ func (it *Iter) choose() bool {
 }
 
 // skipKey advances source i, and every other source that is at the same key.
-func (it *Iter) pass(i int) {
+func (it *Iter) skipKey(i int) {
 	key := it.sources[i].key
 	// Source i moves last. If it is the tree, key is valid only until the tree's cursor moves.
 	for j := len(it.sources) - 1; j >= 0; j-- {

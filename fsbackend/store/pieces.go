@@ -82,7 +82,7 @@ func (s *Store) applySome(ctx context.Context, t *memTree, wanted func(*entry) b
 		}
 		switch {
 		case err == nil:
-			s.usePiece()
+			s.useNewestRoot()
 			from = piece[len(piece)-1].Key
 			size = min(2*size, largestPiece)
 		case errors.Is(err, fault.NoSpace) && len(piece) > smallest:
@@ -126,7 +126,7 @@ func (s *Store) nextPiece(t *memTree, from []byte, size int, wanted func(*entry)
 
 // useNewestRoot switches readers and writers to the newest root of the tree, so that the pages of
 // the old root become free. Unlike useNewTree, it keeps the memtables.
-func (s *Store) usePiece() {
+func (s *Store) useNewestRoot() {
 	ref := s.newTreeRef()
 	s.mu.Lock()
 	old := s.live

@@ -41,10 +41,10 @@ type tidier struct {
 	finished chan struct{} // gets a token when all steps of tidy are done; capacity 1
 
 	// To find out whether the store is idle, tidy samples the active memtable every tidyEvery.
-	looked  time.Time // time of the last sample
-	epoch   uint64    // the memtable's epoch at the last sample
-	entries int       // the memtable's number of entries at the last sample
-	wasIdle bool      // the store was idle between the last two samples
+	sampledAt time.Time // time of the last sample
+	epoch     uint64    // the memtable's epoch at the last sample
+	entries   int       // the memtable's number of entries at the last sample
+	wasIdle   bool      // the store was idle between the last two samples
 
 	compacting bool  // a cleanup or compaction is under way, so tidy goes on without waiting for tidyEvery
 	treeFiles  int64 // the number of the tree's files when tidy last counted them
@@ -100,15 +100,15 @@ func (s *Store) tidy(ctx context.Context) (next time.Duration, err error) {
 
 	// The store is idle if it has had few changes since the last sample, and in the period before.
 	fewChanges := epoch == t.epoch && entries < t.entries+idleEntries
-	due := begin.Sub(t.looked) >= tidyEvery
+	due := begin.Sub(t.sampledAt) >= tidyEvery
 	if due {
-		t.looked = begin
+		t.sampledAt = begin
 		t.epoch = epoch
 		t.entries = entries
 		t.wasIdle = fewChanges
 	}
 	idle := fewChanges && t.wasIdle
-	next = tidyEvery - begin.Sub(t.looked)
+	next = tidyEvery - begin.Sub(t.sampledAt)
 
 	// 1. Punch holes, and remove the tree files that no snapshot needs any more.
 	if s.tree.Trim(idle) {
@@ -184,6 +184,6 @@ func (s *Store) compact(ctx context.Context, idle bool) (more bool, err error) {
 	if s.tree.Root().TxID == before {
 		return more, err
 	}
-	s.usePiece()
+	s.useNewestRoot()
 	return true, nil // another round must at least remove the emptied files
 }
