@@ -259,7 +259,7 @@ func (c *Cluster) isolate(q Request) error {
 	for _, h := range hosts {
 		h.mu.Lock()
 		if q.Do == "partition" {
-			h.cut = errno
+			h.partition = errno
 		} else if h.frozen == nil {
 			h.frozen = make(chan struct{})
 		}
@@ -343,8 +343,8 @@ func (c *Cluster) Status() Status {
 		if i < len(c.points) {
 			one.Mount = c.points[i]
 		}
-		if h.cut != 0 {
-			one.Partition = h.cut.Error()
+		if h.partition != 0 {
+			one.Partition = h.partition.Error()
 		}
 		if b := h.budget; b != nil {
 			b.mu.Lock()

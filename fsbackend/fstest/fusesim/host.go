@@ -31,14 +31,14 @@ type simHost struct {
 	off     atomic.Bool  // the host has no power
 	waiting atomic.Int32 // number of callers that are blocked in the method wait
 
-	mu      sync.Mutex    // protects the fields below
-	cut     syscall.Errno // the error of all operations during a partition; 0 without a partition
-	frozen  chan struct{} // closed by heal; nil while the host is not frozen
-	delayed []delayedOp   // delayed operations, in order
-	wake    chan struct{} // operations that hang because of a rule wait until release closes this channel
-	lost    bool          // the last call of release has dropped the hanging operations, so they fail
-	budget  *budget       // nil if the host may write any amount
-	files   map[*file]struct{}
+	mu        sync.Mutex    // protects the fields below
+	partition syscall.Errno // the error of all operations during a partition; 0 without a partition
+	frozen    chan struct{} // closed by heal; nil while the host is not frozen
+	delayed   []delayedOp   // delayed operations, in order
+	wake      chan struct{} // operations that hang because of a rule wait until release closes this channel
+	dropped   bool          // the last call of release has dropped the hanging operations, so they fail
+	budget    *budget       // nil if the host may write any amount
+	files     map[*file]struct{}
 }
 
 // delayedOp is an operation that is done later.
@@ -80,8 +80,8 @@ type verdict struct {
 	lie   bool
 }
 
-// ended reports whether the operation fails without any effect.
-func (v verdict) ended() bool { return v.errno != 0 && v.land != "whole" }
+// failsWithoutEffect reports whether the operation fails without any effect.
+func (v verdict) failsWithoutEffect() bool { return v.errno != 0 && v.land != "whole" }
 
 // enter applies the faults of the host and the rules before an operation. It may wait. If it
 // returns an errno other than 0, the caller must return that errno without doing the operation. If
@@ -105,7 +105,7 @@ func (h *simHost) enter(
 	// A partition fails the operation, and a freeze blocks it. Both come before the rules.
 	r := h.sim.fires(h.number, op, names)
 	h.mu.Lock()
-	cut := h.cut
+	cut := h.partition
 	frozen := h.frozen
 	h.mu.Unlock()
 	if cut != 0 {
@@ -134,7 +134,7 @@ func (h *simHost) enter(
 		h.mu.Unlock()
 		errno := h.wait(ctx, wake, late)
 		h.mu.Lock()
-		if errno == fs.OK && h.lost {
+		if errno == fs.OK && h.dropped {
 			errno = syscall.EIO
 		}
 		h.mu.Unlock()
@@ -216,7 +216,7 @@ func (h *simHost) release(drop bool) int {
 	wake := h.wake
 	h.delayed = nil
 	h.wake = nil
-	h.lost = drop
+	h.dropped = drop
 	h.mu.Unlock()
 	if !drop {
 		for _, op := range delayed {
@@ -237,7 +237,7 @@ func (h *simHost) heal() int {
 	frozen := h.frozen
 	h.delayed = nil
 	h.frozen = nil
-	h.cut = 0
+	h.partition = 0
 	h.mu.Unlock()
 	for _, op := range delayed {
 		_ = op.land()
@@ -263,7 +263,7 @@ func (h *simHost) run(
 		// Only an operation with a delayed form can be skipped. The others, such as open, must
 		// return a real result.
 		return fs.OK
-	case v.ended():
+	case v.failsWithoutEffect():
 		return v.errno
 	}
 	h.sim.gate.RLock()

@@ -44,16 +44,16 @@ const (
 
 // entry is a change of the content, with the data to undo it.
 type entry struct {
-	kind changeKind
-	host int
-	seq  uint64
-	off  int64
-	end  int64  // for a truncation, the new size
-	mode uint32 // for an allocation, the mode of fallocate
-	more int64  // for an allocation, its length
-	size int64  // size of the file before the change
-	old  []byte // replaced data at off
-	at   time.Time
+	kind   changeKind
+	host   int
+	seq    uint64
+	off    int64
+	end    int64  // for a truncation, the new size
+	mode   uint32 // for an allocation, the mode of fallocate
+	length int64  // for an allocation, its length
+	size   int64  // size of the file before the change
+	old    []byte // replaced data at off
+	at     time.Time
 }
 
 // replacedData reads the bytes that a change of [off, end) replaces. The caller holds in.mu.
@@ -164,7 +164,7 @@ func (in *inode) truncate(host int, size int64) syscall.Errno {
 func (in *inode) allocate(host int, mode uint32, off, length int64) syscall.Errno {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	e := entry{kind: didAllocate, host: host, off: off, end: off + length, mode: mode, more: length}
+	e := entry{kind: didAllocate, host: host, off: off, end: off + length, mode: mode, length: length}
 	if mode&^unix.FALLOC_FL_KEEP_SIZE == 0 {
 		e.end = off // a plain allocation replaces no bytes
 	}
@@ -304,7 +304,7 @@ func (in *inode) undo(e entry) error {
 
 // redo repeats a change. If torn is set, it writes only random sectors of a write.
 func (in *inode) redo(e entry, written []byte, torn bool, rnd *rand.Rand) error {
-	again := entry{kind: e.kind, host: e.host, off: e.off, end: e.end, mode: e.mode, more: e.more}
+	again := entry{kind: e.kind, host: e.host, off: e.off, end: e.end, mode: e.mode, length: e.length}
 	if _, err := in.record(again); err != nil {
 		return err
 	}
@@ -312,7 +312,7 @@ func (in *inode) redo(e entry, written []byte, torn bool, rnd *rand.Rand) error 
 	case e.kind == didTruncate:
 		return in.c.Truncate(e.end)
 	case e.kind == didAllocate:
-		return in.c.Allocate(e.mode, e.off, e.more)
+		return in.c.Allocate(e.mode, e.off, e.length)
 	case !torn:
 		_, err := in.c.WriteAt(written, e.off)
 		return err

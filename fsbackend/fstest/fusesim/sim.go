@@ -97,7 +97,7 @@ func (s *sim) updateNoFaults() {
 	s.mu.Unlock()
 	for _, h := range s.hosts {
 		h.mu.Lock()
-		none = none && h.cut == 0 && h.frozen == nil
+		none = none && h.partition == 0 && h.frozen == nil
 		h.mu.Unlock()
 	}
 	s.noFaults.Store(none)

@@ -57,17 +57,17 @@ func TestThreeCopiesSurviveTheLossOfTwo(t *testing.T) {
 	if got := count(); got != 3 {
 		t.Fatalf("%d copies, want 3", got)
 	}
-	var holds []int // the stores that have a copy
+	var withCopy []int // the stores that have a copy
 	for i := range 4 {
 		if m, _ := filepath.Glob(filepath.Join(w.root, fmt.Sprint("store", i), "*")); len(m) == 1 {
-			holds = append(holds, i)
+			withCopy = append(withCopy, i)
 		}
 	}
 	if b, err := os.ReadFile(filepath.Join(w.root, "source", "d/sub/f")); err != nil || bytes.ContainsRune(b, 't') {
 		t.Errorf("the source contains data of the file: %v", err)
 	}
-	w.do(Request{Do: "lose", Store: holds[0]})
-	w.do(Request{Do: "lose", Store: holds[1]})
+	w.do(Request{Do: "lose", Store: withCopy[0]})
+	w.do(Request{Do: "lose", Store: withCopy[1]})
 	w.want(1, "d/sub/f", content)
 	w.put(h, "THREE", 0)
 	must.Succeed(t, h.Datasync())
@@ -75,12 +75,12 @@ func TestThreeCopiesSurviveTheLossOfTwo(t *testing.T) {
 	w.want(2, "d/sub/f", content)
 
 	var m mended
-	must.Succeed(t, w.ctl.Do(Request{Do: "mend", Store: holds[0]}, &m))
+	must.Succeed(t, w.ctl.Do(Request{Do: "mend", Store: withCopy[0]}, &m))
 	// Mend makes one copy in the replaced store, and one in the store that never had a copy.
 	if m.Copies != 2 || m.Lost != 0 {
 		t.Errorf("mended %+v, want 2 copies", m)
 	}
-	w.do(Request{Do: "lose", Store: holds[2]})
+	w.do(Request{Do: "lose", Store: withCopy[2]})
 	w.want(3, "d/sub/f", content)
 	w.put(h, "again", 0) // open files continue to work
 	w.want(0, "d/sub/f", "again"+content[5:])
