@@ -8,8 +8,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// AddressGoneName is an empty file in the directory of a host's heartbeats. It says that the host
-// does not have the IP address at which the cluster knows it.
+// AddressGoneName is the name of an empty file in the directory of a host's heartbeats. The file
+// says that the host does not have the IP address at which the cluster knows it.
 const AddressGoneName = "address-gone"
 
 // PublishAddressGone tells the cluster whether a host has lost its address. The file is not synced,
@@ -29,8 +29,9 @@ func PublishAddressGone(fsys fsbackend.FS, h cluster.HostID, gone bool) error {
 	return f.Close()
 }
 
-// IsAddressGone reports whether the agent of a host has last said that it has lost its address.
+// IsAddressGone reports whether the agent of a host has published that the host has lost its
+// address. If the mount returns an error, the result is false.
 func IsAddressGone(fsys fsbackend.FS, h cluster.HostID) bool {
-	gone, _ := fsbackend.Exists(fsys, heartbeatDir(h)+"/"+AddressGoneName) // an error explains nothing
+	gone, _ := fsbackend.Exists(fsys, heartbeatDir(h)+"/"+AddressGoneName)
 	return gone
 }

@@ -11,13 +11,17 @@ import (
 )
 
 const (
-	heartbeatWait = 30 * time.Second // a living host publishes a heartbeat within this time
-	askedClocks   = 15               // hosts whose clocks are compared; more would cost reads and change little
+	// A living host publishes a heartbeat within heartbeatWait.
+	heartbeatWait = 30 * time.Second
+
+	// The clocks of at most askedClocks hosts are compared. More hosts would cost more reads, and
+	// hardly change the result.
+	askedClocks = 15
 )
 
-// AgreedTime returns the time of day on which most hosts agree. So one host with a wrong clock
-// can't delete objects before they expire. Of two different clocks, the slower one counts. Without
-// agents there is only the clock of this host.
+// AgreedTime returns the median of the clocks of the living hosts, so that one host with a wrong
+// clock can't delete objects before they expire. If the number of hosts is even, the earlier of the
+// two middle times counts. A store without agents has only the clock of this host.
 func (t *Topology) AgreedTime(ctx context.Context, clock func() time.Time) (time.Time, error) {
 	return agreedTime(ctx, t.opts.FS, clock)
 }
@@ -27,6 +31,8 @@ func agreedTime(ctx context.Context, fsys fsbackend.FS, clock func() time.Time) 
 	if err != nil || len(before) == 0 {
 		return clock(), err
 	}
+
+	// A host is alive if it publishes a new heartbeat while we wait.
 	if err := pause.For(ctx, heartbeatWait); err != nil {
 		return time.Time{}, err
 	}
@@ -34,16 +40,19 @@ func agreedTime(ctx context.Context, fsys fsbackend.FS, clock func() time.Time) 
 	if err != nil {
 		return time.Time{}, err
 	}
-	var living []Heartbeat // only Host and Seq
+	var living []Heartbeat // only Host and Seq are set
 	for h, s := range after {
 		if s.Seq > before[h].Seq {
 			living = append(living, Heartbeat{Host: h, Seq: s.Seq})
 		}
 	}
+
+	// Take the times from the heartbeats of a random sample of these hosts.
 	rand.Shuffle(len(living), func(i, j int) { living[i], living[j] = living[j], living[i] })
 	var times []time.Time
 	for _, l := range living[:min(len(living), askedClocks)] {
-		if h, err := ReadHeartbeat(fsys, l.Host, l.Seq); err == nil { // otherwise it was just replaced
+		// A heartbeat that cannot be read has just been replaced, and is skipped.
+		if h, err := ReadHeartbeat(fsys, l.Host, l.Seq); err == nil {
 			times = append(times, h.Wall)
 		}
 	}

@@ -9,14 +9,15 @@ import (
 	"ostor/internal/cluster"
 )
 
-// TestAgreedTime compares the clocks of living hosts. One that is wrong has no effect.
+// TestAgreedTime checks that the agreed time is the median of the clocks of the living hosts, so
+// that one wrong clock has no effect.
 func TestAgreedTime(t *testing.T) {
 	t.Parallel()
 	const year = 365 * 24 * time.Hour
 	for _, c := range []struct {
 		name   string
-		hosts  []time.Duration // how much each clock is ahead; the first one is this host
-		silent int             // hosts at the end of the list that publish nothing any more
+		hosts  []time.Duration // how far each host's clock is ahead; the first is this host
+		silent int             // this many hosts at the end of the list stop their heartbeats
 		want   time.Duration
 	}{
 		{"without agents", nil, 0, year},

@@ -14,8 +14,8 @@ import (
 
 const alarmsDir = "control/alarms"
 
-// A gateway raises its alarm again after RenewAlarm. An alarm counts for keptAlarm, so one
-// that a killed gateway has left behind loses its effect.
+// A gateway raises its alarm again every RenewAlarm. An alarm expires after keptAlarm, so that the
+// alarm of a killed gateway does not stay for ever.
 const (
 	RenewAlarm = time.Minute
 	keptAlarm  = 5 * time.Minute
@@ -45,21 +45,22 @@ func (p GatewayProblem) Target() string {
 	return ""
 }
 
-// Alarm says that a gateway has a problem (FORMAT.md). Its log has the details.
+// Alarm says that a gateway has a problem (FORMAT.md). The gateway's log has the details.
 type Alarm struct {
 	Host    cluster.HostID
 	Time    time.Time // by the clock of the host, in seconds
 	Problem GatewayProblem
 }
 
-// Current reports whether the alarm still counts.
+// Current reports whether the alarm has not expired yet.
 func (a Alarm) Current(now time.Time) bool { return now.Sub(a.Time).Abs() < keptAlarm }
 
 func (a Alarm) file() string {
 	return alarmsDir + "/" + numberedName(cluster.ServiceID(a.Host), uint64(a.Time.Unix())) + "." + string(a.Problem)
 }
 
-// Raise makes the file of the alarm. It is not synced, because a gateway that starts checks again.
+// Raise creates the file of the alarm. The file is not synced, because a gateway checks for its
+// problems again when it restarts.
 func (a Alarm) Raise(fsys fsbackend.FS) error {
 	if err := fsys.MkdirAll(alarmsDir); err != nil {
 		return err
@@ -79,7 +80,7 @@ func (a Alarm) End(fsys fsbackend.FS) error {
 	return fsbackend.RemoveIfExists(fsys, a.file())
 }
 
-// Alarms returns all alarms, also those that are not current, ascending by host.
+// Alarms returns all alarms, including expired ones, sorted by host.
 func Alarms(fsys fsbackend.FS) (alarms []Alarm, err error) {
 	names, err := fsbackend.ListIfExists(fsys, alarmsDir)
 	if err != nil {

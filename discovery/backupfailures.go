@@ -13,16 +13,23 @@ import (
 	"ostor/internal/health"
 )
 
-// BackupRunner is the process that has used a repository. Only that process knows how it is
-// started, so it leaves the commands that the advice of ostor status needs.
+// BackupRunner describes the process that has used a repository. Only that process knows how it is
+// started, so it records the commands that ostor status needs for its advice.
 type BackupRunner struct {
-	// Schedule is [ServerSchedule], or the unit or CronJob that starts it. "" = somebody by hand.
+	// Schedule is [ServerSchedule], or the systemd unit or CronJob that starts the process. It is
+	// "" if somebody has started the process by hand.
 	Schedule string `json:"schedule,omitempty"`
-	Every    int64  `json:"every,omitempty"`  // seconds between its backups; 0 = not known
-	Mounts   string `json:"mounts,omitempty"` // its mount namespace, in which a path has its meaning
-	Store    string `json:"store"`            // the ostor directory, quoted for a shell
-	Forget   string `json:"forget"`           // the command with which the store forgets the repository
-	Again    string `json:"again,omitempty"`  // the command that repeats the work; "" = it does so itself
+	// Every is the number of seconds between two backups, or 0 if that is not known.
+	Every int64 `json:"every,omitempty"`
+	// Mounts is the mount namespace of the process. A path can mean something else in another
+	// namespace.
+	Mounts string `json:"mounts,omitempty"`
+	// Store is the ostor directory, quoted for a shell.
+	Store string `json:"store"`
+	// Forget is the command that makes the store forget the repository.
+	Forget string `json:"forget"`
+	// Again is the command that repeats the work. It is "" if the process retries by itself.
+	Again string `json:"again,omitempty"`
 }
 
 const runnerPrefix = "maker."
@@ -40,26 +47,31 @@ func decodeBackupRunner(b []byte) (*BackupRunner, error) {
 	return &r, nil
 }
 
-// ServerSchedule is the BackupRunner.Schedule of the setting backup-every.
+// ServerSchedule is the BackupRunner.Schedule of a server that makes backups because backup-every
+// is set.
 const ServerSchedule = health.ServerSchedule
 
 // The schedules of Kubernetes.
 const (
 	PodSchedule     = "pod"      // a container that makes a backup in each interval
-	CronJobSchedule = "cronjob/" // before the name of a CronJob
+	CronJobSchedule = "cronjob/" // a prefix, which the name of the CronJob follows
 )
 
-// SharesSchedule reports whether one schedule has started both runners. The host does not count in
-// Kubernetes, where each pod of a CronJob or a Deployment has a new name.
+// SharesSchedule reports whether the same schedule has started both runners. The runners must also
+// be on the same host, except in Kubernetes, where each pod of a CronJob or a Deployment has a new
+// host name.
 func (r *BackupRunner) SharesSchedule(other *BackupRunner, sameHost bool) bool {
-	return r.Schedule != "" && r.Schedule == other.Schedule &&
-		(sameHost || r.Schedule == PodSchedule || strings.HasPrefix(r.Schedule, CronJobSchedule))
+	if r.Schedule == "" || r.Schedule != other.Schedule {
+		return false
+	}
+	inKubernetes := r.Schedule == PodSchedule || strings.HasPrefix(r.Schedule, CronJobSchedule)
+	return sameHost || inKubernetes
 }
 
-// BackupTask is something that is done with a repository.
+// BackupTask is a kind of work with a repository, such as a backup or a verification.
 type BackupTask = health.BackupTask
 
-// The tasks.
+// The values of BackupTask.
 const (
 	TaskBackup     = health.TaskBackup
 	TaskNameBackup = health.TaskNameBackup
@@ -70,7 +82,7 @@ const (
 // BackupCause is why a task has failed. Each cause has its own advice.
 type BackupCause = health.BackupCause
 
-// The causes.
+// The values of BackupCause.
 const (
 	CauseGone        = health.CauseGone
 	CausePassphrase  = health.CausePassphrase
@@ -99,22 +111,25 @@ var failureKind = control.Kind{Name: "backup-failure", Version: 1}
 
 func (f *BackupFailure) name() string { return failurePrefix + f.Backend + "." + string(f.Task) }
 
-// RecordBackupFailure replaces the record of a task in a backend.
+// RecordBackupFailure records that a task has failed. It replaces an earlier failure of the same
+// task in the same backend.
 func RecordBackupFailure(fsys fsbackend.FS, f BackupFailure) error {
 	if err := makeDir(fsys, BackupsDir); err != nil {
 		return fmt.Errorf("discovery: record the failure: %w", err)
 	}
-	// Several processes of one host may write it, so each has a temporary file of its own.
+	// Several processes of one host may write the record at the same time. A random id in place of
+	// the host's id gives each of them its own temporary file.
 	writer := cluster.HostID(cluster.RandomID())
 	err := replaceFile(fsys, BackupsDir, f.name(), writer, f.Append(nil))
 	if err != nil {
-		_ = fsbackend.RemoveIfExists(fsys, BackupsDir+"/"+f.name()+"."+writer.String()) // readers ignore it
+		// Remove the temporary file. If that fails too, readers ignore the file.
+		_ = fsbackend.RemoveIfExists(fsys, BackupsDir+"/"+f.name()+"."+writer.String())
 	}
 	return err
 }
 
-// ReadBackupFailures returns all failures. A damaged record counts as missing: the next attempt
-// replaces it.
+// ReadBackupFailures returns all recorded failures. It skips a damaged record, because the next
+// attempt of the task replaces that record.
 func ReadBackupFailures(fsys fsbackend.FS) (all []BackupFailure, _ error) {
 	names, err := fsbackend.ListIfExists(fsys, BackupsDir)
 	if err != nil {
@@ -150,7 +165,7 @@ func decodeBackupFailure(b []byte) (f BackupFailure, err error) {
 	return f, nil
 }
 
-// EndBackupFailures removes the failures for which ended is true.
+// EndBackupFailures removes the records of the failures for which ended returns true.
 func EndBackupFailures(fsys fsbackend.FS, ended func(BackupFailure) bool) error {
 	all, err := ReadBackupFailures(fsys)
 	if err != nil {
@@ -167,8 +182,9 @@ func EndBackupFailures(fsys fsbackend.FS, ended func(BackupFailure) bool) error 
 	return nil
 }
 
-// ForgetRepositories removes the catalogs for which gone is true, with the records of their damage
-// and verifications. The last good backup is then the newest one of the other catalogs.
+// ForgetRepositories removes the catalogs for which gone returns true, and the records of damage
+// and verifications of those repositories. The store's last good backup is then the newest good
+// snapshot in the remaining catalogs.
 func ForgetRepositories(fsys fsbackend.FS, gone func(Catalog) bool) error {
 	all, err := ReadCatalogs(fsys)
 	if err != nil || !slices.ContainsFunc(all, gone) {
@@ -178,6 +194,9 @@ func ForgetRepositories(fsys fsbackend.FS, gone func(Catalog) bool) error {
 	if err != nil {
 		return err
 	}
+
+	// All records of good backups are removed, because they do not name their repository. A new one
+	// is made at the end.
 	remove := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return !strings.HasPrefix(name, goodBackupPrefix)
 	})
@@ -190,11 +209,11 @@ func ForgetRepositories(fsys fsbackend.FS, gone func(Catalog) bool) error {
 			continue
 		}
 		for _, name := range names {
-			if of, _, ok := parseVerified(name); ok && of == c.Repository {
+			if repo, _, ok := parseVerified(name); ok && repo == c.Repository {
 				remove = append(remove, name)
 			}
 		}
-		// The catalog goes last, so that an interrupted call can be repeated.
+		// The catalog is removed last, so that an interrupted call can be repeated.
 		remove = append(remove, damagedBackupPrefix+c.Repository, runnerPrefix+c.Repository, catalogPrefix+c.Repository)
 	}
 	for _, name := range remove {

@@ -30,14 +30,19 @@ func DamagedBackupFile(repo string) string { return BackupsDir + "/" + damagedBa
 
 // Backups is what a store knows about its backups, apart from name backups.
 type Backups struct {
-	Last     time.Time     // the time of the newest good snapshot, in seconds; zero = none
-	Every    time.Duration // the interval, if a continuous backup made it
-	Damaged  []string      // the ids of the repositories in which a verification has found damage, ascending
-	Verified time.Time     // when any repository, or a sample of it, was last verified; zero = never
+	// Last is the time of the newest good snapshot, in whole seconds. It is zero if there is none.
+	Last time.Time
+	// Every is the interval of the continuous backup that has made that snapshot, or else 0.
+	Every time.Duration
+	// Damaged has the ids of the repositories in which a verification has found damage, ascending.
+	Damaged []string
+	// Verified is when any repository, or a sample of it, was last verified. Zero means never.
+	Verified time.Time
 }
 
-// MaxAge returns the age at which the last backup is overdue. Without an interval, one daily backup
-// may fail. The floor leaves time for a restart, and for a backup after many uploads.
+// MaxAge returns the age at which the last backup is overdue. If the interval is not known, it
+// allows for daily backups of which one fails. The minimum of one hour leaves time for a restart,
+// and for a long backup after many uploads.
 func (b Backups) MaxAge() time.Duration {
 	if b.Every == 0 {
 		return 48 * time.Hour
@@ -71,11 +76,12 @@ func ReadBackups(fsys fsbackend.FS) (Backups, error) {
 }
 
 // RecordBackup durably records a good backup, whose snapshot has the time at. every is the interval
-// of a continuous backup, or 0. It replaces older records, and records from the future: a clock
-// that was wrong once would otherwise hide that backups have stopped.
+// of a continuous backup, or 0. RecordBackup removes older records. It also removes records from
+// the future: otherwise a clock that was wrong once would hide that backups have stopped.
 func RecordBackup(fsys fsbackend.FS, at time.Time, every time.Duration) error {
 	own := goodBackupName(at, every)
-	// The listing comes first, so that two backups never remove each other's record.
+	// List the old records before creating the new one, so that two concurrent backups never remove
+	// each other's record.
 	names, err := fsbackend.ListIfExists(fsys, BackupsDir)
 	if err == nil {
 		err = createBackupRecord(fsys, own)
@@ -124,7 +130,8 @@ func RecordVerificationOf(fsys fsbackend.FS, repo string, at time.Time) error {
 	return recordVerification(fsys, repo, at)
 }
 
-// recordVerification replaces the records of a repository, and those without a repository.
+// recordVerification records a verification of a repository. It removes the other records of that
+// repository, and the records that name no repository.
 func recordVerification(fsys fsbackend.FS, repo string, at time.Time) error {
 	own := verifiedPrefix + strconv.FormatInt(at.Unix(), 10)
 	if repo != "" {
@@ -135,7 +142,9 @@ func recordVerification(fsys fsbackend.FS, repo string, at time.Time) error {
 		err = createBackupRecord(fsys, own)
 	}
 	for _, name := range names {
-		if of, _, ok := parseVerified(name); err == nil && ok && name != own && (of == repo || of == "") {
+		other, _, ok := parseVerified(name)
+		isReplaced := ok && name != own && (other == repo || other == "")
+		if err == nil && isReplaced {
 			err = fsbackend.RemoveIfExists(fsys, BackupsDir+"/"+name)
 		}
 	}
@@ -152,18 +161,20 @@ func LastVerification(fsys fsbackend.FS, repo string) (last time.Time, _ error) 
 		return last, fmt.Errorf("discovery: list %s: %w", BackupsDir, err)
 	}
 	for _, name := range names {
-		if of, at, ok := parseVerified(name); ok && of == repo && at.After(last) {
+		if other, at, ok := parseVerified(name); ok && other == repo && at.After(last) {
 			last = at
 		}
 	}
 	return last, nil
 }
 
+// parseVerified parses the name verified.<seconds>.<repository>. The repository may be missing.
 func parseVerified(name string) (repo string, at time.Time, ok bool) {
 	text, ok := strings.CutPrefix(name, verifiedPrefix)
 	text, repo, _ = strings.Cut(text, ".")
 	seconds, err := strconv.ParseUint(text, 10, 36)
-	return repo, time.Unix(int64(seconds), 0), ok && err == nil && (repo == "" || isRepositoryID(repo))
+	validRepo := repo == "" || isRepositoryID(repo)
+	return repo, time.Unix(int64(seconds), 0), ok && err == nil && validRepo
 }
 
 func createBackupRecord(fsys fsbackend.FS, name string) error {
@@ -172,7 +183,8 @@ func createBackupRecord(fsys fsbackend.FS, name string) error {
 	}
 	err := createFile(fsys, BackupsDir+"/"+name, nil)
 	if errors.Is(err, fs.ErrExist) {
-		return fsys.SyncDir(BackupsDir) // its creator may have been interrupted before
+		// The process that created the file may have been interrupted before its sync.
+		return fsys.SyncDir(BackupsDir)
 	}
 	return err
 }
@@ -187,15 +199,17 @@ func removeBackupRecord(fsys fsbackend.FS, name string) error {
 	return fsys.SyncDir(BackupsDir)
 }
 
-// goodBackupName rounds the interval up, because 0 means that there is none.
+// goodBackupName returns the file name for a good backup. It rounds the interval up to whole
+// seconds, because 0 means that there is no interval.
 func goodBackupName(at time.Time, every time.Duration) string {
 	return fmt.Sprintf("%s%010d.%010d", goodBackupPrefix, at.Unix(), (every+time.Second-1)/time.Second)
 }
 
 func parseGoodBackup(name string) (at time.Time, every time.Duration, ok bool) {
 	first, second, _ := strings.Cut(strings.TrimPrefix(name, goodBackupPrefix), ".")
-	seconds, errTime := strconv.ParseUint(first, 10, 36)    // JSON has no years above 9999
-	interval, errEvery := strconv.ParseUint(second, 10, 31) // MaxAge must not overflow
+	// 36 bits keep the year below 10000, which JSON needs. 31 bits keep MaxAge from overflowing.
+	seconds, errTime := strconv.ParseUint(first, 10, 36)
+	interval, errEvery := strconv.ParseUint(second, 10, 31)
 	at = time.Unix(int64(seconds), 0)
 	every = time.Duration(interval) * time.Second
 	return at, every, errTime == nil && errEvery == nil && goodBackupName(at, every) == name

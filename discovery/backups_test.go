@@ -11,6 +11,8 @@ import (
 	"ostor/internal/fault"
 )
 
+// TestBackupRecords records backups and damage step by step, and checks what ReadBackups returns.
+// Files with other names must be ignored and kept.
 func TestBackupRecords(t *testing.T) {
 	t.Parallel()
 	const place = "00000000000000ab"

@@ -10,12 +10,19 @@ import (
 
 // BackupState is what the backups of a store have recorded, with the verdict of package health.
 type BackupState struct {
-	Backups                   // Verified is about the repository of the last backup
-	Catalogs  []Catalog       // the newest first
-	Failing   int             // repositories that fail or are overdue, apart from Backups.Overdue
-	OnlyNames bool            // there are name backups, and none that can restore the store
-	Problems  []BackupProblem // all of these, and damage
-	Facts     health.Backups  // from which they follow
+	// Here, Backups.Verified refers only to the repository of the last backup.
+	Backups
+
+	// Catalogs has the catalogs of all repositories, the newest first.
+	Catalogs []Catalog
+	// Failing counts the repositories that fail or are overdue. Backups.Overdue is not counted.
+	Failing int
+	// OnlyNames says that there are name backups, but no backup that can restore the store.
+	OnlyNames bool
+	// Problems has all problems with the backups, including damaged repositories.
+	Problems []BackupProblem
+	// Facts is the input from which package health has derived the problems.
+	Facts health.Backups
 }
 
 // BackupProblem is something that an operator should do about the backups.
@@ -54,6 +61,7 @@ func ReadBackupState(fsys fsbackend.FS, now time.Time) (s BackupState, err error
 	return s, nil
 }
 
+// facts converts the records into the input for the checks of package health.
 func (s *BackupState) facts(failures []BackupFailure) health.Backups {
 	facts := health.Backups{Last: s.Last, MaxAge: s.MaxAge()}
 	for i, c := range s.Catalogs {
@@ -72,13 +80,15 @@ func (s *BackupState) facts(failures []BackupFailure) health.Backups {
 	return facts
 }
 
-// IsSupersededBy reports whether the schedule of c has moved on to another repository.
+// IsSupersededBy reports whether the schedule that made the backups of c has since made a backup
+// into the repository of other.
 func (c *Catalog) IsSupersededBy(other Catalog) bool {
 	return c.Maker != nil && other.Maker != nil && other.Time.After(c.Time) &&
 		c.Maker.SharesSchedule(other.Maker, other.Hostname == c.Hostname)
 }
 
-// backups returns the newest good snapshot, and the interval.
+// backups returns the time of the catalog's newest snapshot without losses, and the interval of its
+// backups.
 func (c *Catalog) backups() (b Backups) {
 	if i := slices.IndexFunc(c.Snapshots, func(s CatalogSnapshot) bool { return s.Lost == 0 }); i >= 0 {
 		b.Last = c.Snapshots[i].Time

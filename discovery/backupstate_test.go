@@ -18,7 +18,8 @@ func sampleFailure() BackupFailure {
 		Maker: *sampleRunner(), Cause: CauseFull, Error: "/backup is full"}
 }
 
-// TestOlderRepository has a repository whose last backup is two hours old, beside a good one.
+// TestOlderRepository checks for which runners a repository is overdue if its last backup is two
+// hours old, while another repository has a fresh backup.
 func TestOlderRepository(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -47,9 +48,14 @@ func TestOlderRepository(t *testing.T) {
 		publish("00000000000000ab", "/old", old, c.runner)
 		publish("00000000000000cd", "/new", now, BackupRunner{Schedule: ServerSchedule, Every: 60})
 		s, err := ReadBackupState(fsys, now)
-		if err != nil || (s.Failing == 1) != c.overdue || len(s.Problems) != s.Failing ||
-			c.overdue && !strings.Contains(s.Problems[0].What, "/old") {
-			t.Errorf("%s: %+v, %v", name, s.Problems, err)
+		if err != nil || len(s.Problems) != s.Failing {
+			t.Fatalf("%s: %d repositories fail: %+v, %v", name, s.Failing, s.Problems, err)
+		}
+		if overdue := s.Failing == 1; overdue != c.overdue {
+			t.Fatalf("%s: overdue is %t: %+v", name, overdue, s.Problems)
+		}
+		if c.overdue && !strings.Contains(s.Problems[0].What, "/old") {
+			t.Errorf("%s: the problem does not name the old repository: %+v", name, s.Problems)
 		}
 		if err := ForgetRepositories(fsys, func(c Catalog) bool { return c.Location == "/new" }); err != nil {
 			t.Fatal(err)
@@ -73,7 +79,8 @@ func TestScheduleMovesToAnotherHost(t *testing.T) {
 	}
 }
 
-// TestLookAfterForget has a look whose failure is recorded after its repository was forgotten.
+// TestLookAfterForget checks that a failed check of a repository is no problem if the repository
+// has no catalog. That happens when the check ends after the operator has forgotten the repository.
 func TestLookAfterForget(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()

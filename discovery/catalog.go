@@ -15,29 +15,30 @@ import (
 	"ostor/internal/fault"
 )
 
-// Catalog is what a repository had when the last backup into it ended. The backup leaves it in the
-// store, because gateways have neither the keys nor the passphrase of a repository, and its
-// directory may be on another host. No backup or restore depends on it.
+// Catalog describes a repository as it was at the end of its last backup. The backup writes the
+// catalog to the store, because gateways cannot open a repository: they have neither its keys nor
+// its passphrase, and its directory may be on another host. No backup or restore depends on a
+// catalog.
 type Catalog struct {
-	Repository string    `json:"repository"` // its id, as in [Backups].Damaged
+	Repository string    `json:"repository"` // the id of the repository, as in [Backups].Damaged
 	Location   string    `json:"location"`   // an absolute path, or s3://BUCKET/PREFIX
 	Hostname   string    `json:"hostname"`   // where the backup ran; "" = unknown
-	Time       time.Time `json:"time"`       // when it ended
-	Count      int       `json:"count"`      // of all snapshots
-	Oldest     time.Time `json:"oldest"`     // the time of the first one
+	Time       time.Time `json:"time"`       // when the backup ended
+	Count      int       `json:"count"`      // the number of snapshots in the repository
+	Oldest     time.Time `json:"oldest"`     // the time of the oldest snapshot
 
 	Snapshots []CatalogSnapshot `json:"snapshots"` // up to MaxCatalogSnapshots, the newest first
 
-	// Maker is the process that has made the last backup, nil if that is not known. It has a file
-	// of its own.
+	// Maker is the process that has made the last backup, or nil if that is not known. It is stored
+	// in a separate file.
 	Maker *BackupRunner `json:"-"`
 }
 
 // CatalogSnapshot is a snapshot in a [Catalog].
 type CatalogSnapshot struct {
 	Time    time.Time `json:"time"`
-	Bytes   int64     `json:"bytes"`          // on the object servers, about: no embedded objects
-	Written int64     `json:"written"`        // bytes that it added to the repository
+	Bytes   int64     `json:"bytes"`          // about the size on the object servers, without embedded objects
+	Written int64     `json:"written"`        // bytes that the snapshot added to the repository
 	Lost    int64     `json:"lost,omitempty"` // entries whose contents the store could not read
 }
 
@@ -48,9 +49,12 @@ const catalogPrefix = "catalog."
 
 var catalogKind = control.Kind{Name: "catalog", Version: 1}
 
-// PublishCatalog replaces the catalog of a repository. The caller has the lock of the repository.
-// It removes the catalog of another repository that was in the same location. A record of
-// that repository's damage stays: its files may be on a disk that comes back.
+// PublishCatalog replaces the catalog of a repository. The caller must hold the lock of the
+// repository.
+//
+// If another repository was in the same location before, PublishCatalog removes the catalog of that
+// repository. A record of that repository's damage stays, because its files may be on a disk that
+// comes back.
 func PublishCatalog(fsys fsbackend.FS, host cluster.HostID, c Catalog) error {
 	if err := makeDir(fsys, BackupsDir); err != nil {
 		return fmt.Errorf("discovery: publish the catalog: %w", err)
@@ -80,13 +84,18 @@ func PublishCatalog(fsys fsbackend.FS, host cluster.HostID, c Catalog) error {
 	return nil
 }
 
-// sharesLocation knows that one path can be another directory on each host.
+// sharesLocation reports whether two catalogs describe the same directory or bucket. Equal paths
+// count only on the same host, because a path can lead to a different directory on each host.
 func (c *Catalog) sharesLocation(other *Catalog) bool {
-	return c.Location == other.Location && (c.Hostname == other.Hostname || !strings.HasPrefix(c.Location, "/"))
+	if c.Location != other.Location {
+		return false
+	}
+	isPath := strings.HasPrefix(c.Location, "/")
+	return !isPath || c.Hostname == other.Hostname
 }
 
-// ReadCatalogs returns the catalogs of all repositories, the newest first. A damaged one counts as
-// missing: the next backup replaces it.
+// ReadCatalogs returns the catalogs of all repositories, the newest first. It skips a damaged
+// catalog, because the next backup replaces it.
 func ReadCatalogs(fsys fsbackend.FS) (all []Catalog, _ error) {
 	names, err := fsys.List(BackupsDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -94,13 +103,15 @@ func ReadCatalogs(fsys fsbackend.FS) (all []Catalog, _ error) {
 	}
 	for _, name := range names {
 		id, ok := strings.CutPrefix(name, catalogPrefix)
-		if !ok || strings.Contains(id, ".") { // a temporary file of replaceFile
+		// A name with a second dot is a temporary file of replaceFile.
+		if !ok || strings.Contains(id, ".") {
 			continue
 		}
 		switch c, err := readCatalog(fsys, name); {
 		case err == nil:
 			if b, err := readFile(fsys, BackupsDir+"/"+runnerPrefix+id); err == nil {
-				c.Maker, _ = decodeBackupRunner(b) // without it, the advice is general
+				// If the runner is unreadable, ostor status only gives less specific advice.
+				c.Maker, _ = decodeBackupRunner(b)
 			}
 			all = append(all, c)
 		case !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Corrupt):

@@ -14,6 +14,8 @@ func sampleCatalog() Catalog {
 		Oldest: at.Add(-time.Hour), Snapshots: []CatalogSnapshot{{at, 5000, 70, 1}, {at.Add(-time.Minute), 4000, 9, 0}}}
 }
 
+// TestCatalogs checks that catalogs are listed newest first, that invalid files are skipped, and
+// that a new repository replaces the former one in the same location.
 func TestCatalogs(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -26,7 +28,7 @@ func TestCatalogs(t *testing.T) {
 		{"a", "/mnt/backup", "node1", []string{"a"}},
 		{"b", "/mnt/backup", "node2", []string{"b", "a"}},
 		{"a", "/mnt/backup", "node1", []string{"a", "b"}},
-		{"c", "/mnt/backup", "node1", []string{"c", "b"}}, // it replaces a
+		{"c", "/mnt/backup", "node1", []string{"c", "b"}}, // c replaces a, which has the same path and host
 		{"d", "s3://safe", "node1", []string{"d", "c", "b"}},
 		{"e", "s3://safe", "node2", []string{"e", "c", "b"}},
 	} {

@@ -22,19 +22,26 @@ import (
 // The list is a hint. An entry is missing when its writer was interrupted. So the readers also
 // look at the files themselves from time to time.
 //
-// One watcher for each host would need a protocol and a fallback. Modification times of directories
-// are cached, and sequence numbers for the changes would make writers retry.
+// The alternatives are worse. One watcher for each host would need a protocol and a fallback.
+// Mounts cache the modification times of directories. Unique sequence numbers for the changes would
+// make concurrent writers retry.
 const changesDir = "control/changes"
 
 const (
-	keptChanges  = 32 // the list is this long; a reader that missed more looks at everything
-	keptOutdated = 12 // the same for an entry that a newer one with its id replaces
-	settingsID   = cluster.ServiceID(0)
-	// configurationID stands for the configuration of the cluster.
+	// keptChanges is the length of the list. A reader that has missed more changes than that reads
+	// all directories again.
+	keptChanges = 32
+	// An entry is removed after only keptOutdated further changes if a newer entry has the same id.
+	keptOutdated = 12
+
+	// settingsID stands for the settings in the list of changes.
+	settingsID = cluster.ServiceID(0)
+	// configurationID stands for the cluster's configuration in the list of changes.
 	configurationID = cluster.ServiceID(1)
 )
 
-// change says that something has a new number.
+// change says that a service has a new generation, or that a volume, the settings or the
+// configuration have a new epoch.
 type change struct {
 	id     cluster.ServiceID // of a service or a volume, or settingsID
 	number uint64
@@ -60,10 +67,12 @@ func announce(fsys fsbackend.FS, c change) {
 		return
 	}
 	_ = f.Close()
+
 	for _, n := range names {
 		at, old, ok := parseChange(n)
 		outdated := old.id == c.id && old.number < c.number && at+keptOutdated <= last+1
-		if ok && (outdated || at+keptChanges <= last+1) {
+		tooOld := at+keptChanges <= last+1
+		if ok && (outdated || tooOld) {
 			_ = fsys.Remove(changesDir + "/" + n)
 		}
 	}
@@ -77,13 +86,14 @@ func parseChange(name string) (position uint64, c change, ok bool) {
 	return position, c, ok && valid
 }
 
-// Changes reads the list of changes. One goroutine uses it.
+// Changes reads the list of changes. It is not safe for concurrent use.
 type Changes struct {
 	fs   fsbackend.FS
 	seen []string // the names in the list at the last call of next, sorted
 }
 
-// NewChanges returns a reader of the list of changes. Make it before you read what it watches.
+// NewChanges returns a reader of the list of changes. Create the reader before you first read the
+// files whose changes it should report.
 func NewChanges(fsys fsbackend.FS) *Changes { return &Changes{fs: fsys} }
 
 // next returns the changes since the last call. The first call returns the whole list. missed
@@ -104,7 +114,9 @@ func (c *Changes) next() (list []change, missed bool, err error) {
 			list = append(list, one)
 		}
 	}
-	if n := len(c.seen); n > 0 { // old entries are removed first
+	// Writers remove old entries first. So if even the newest entry of the last call is gone, later
+	// entries may have been removed unseen.
+	if n := len(c.seen); n > 0 {
 		_, found := slices.BinarySearch(valid, c.seen[n-1])
 		missed = !found
 	}

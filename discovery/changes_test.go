@@ -16,8 +16,8 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// peer is a name server at one address. It answers with its address, and counts its connections and
-// pings.
+// peer is a connection to a fake name server, which answers with its address. It counts pings, and
+// records whether it was closed.
 type peer struct {
 	*fakeName
 	pings  atomic.Int64
@@ -37,7 +37,7 @@ func (p *peer) Close() error {
 	return nil
 }
 
-// peers has all name servers that were connected to, in this order.
+// peers has all connections that a Topology has made, oldest first.
 type peers struct {
 	mu  sync.Mutex
 	all []*peer
@@ -70,6 +70,7 @@ func operations(c *fsbackend.Counters) int64 {
 	return c.Lists.Load() + c.Stats.Load() + c.Opens.Load() + c.Reads.Load() + c.Writes.Load()
 }
 
+// askWhere calls a fake name server, and returns the address of the server that has answered.
 func askWhere(t *testing.T, s cluster.NameServer) string {
 	t.Helper()
 	b, err := s.GetBucket(t.Context(), "")
@@ -79,8 +80,9 @@ func askWhere(t *testing.T, s cluster.NameServer) string {
 	return b.Location
 }
 
-// TestPollCost polls volumes with 40 and with 2,000 services. The operations on the mount and the
-// connections must be the same, for a process that is idle and for one that uses three servers.
+// TestPollCost checks that polling costs the same in a small and in a large volume. It counts
+// operations on the mount, connections and pings, first in an idle process and then in one that
+// uses three servers.
 func TestPollCost(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "runs many cases")
@@ -107,9 +109,10 @@ func TestPollCost(t *testing.T) {
 				synctest.Wait()
 				return operations(count) - before
 			}
-			time.Sleep(time.Millisecond) // the polls are between the seconds
+			time.Sleep(time.Millisecond) // so that no measurement begins at the very moment of a poll
 			during(5 * time.Second)
-			c.idle, c.idleMinute = during(time.Second), during(time.Minute)
+			c.idle = during(time.Second)
+			c.idleMinute = during(time.Minute)
 			if len(p.all) != 0 {
 				t.Errorf("%d connections, although no server was called", len(p.all))
 			}
@@ -117,7 +120,9 @@ func TestPollCost(t *testing.T) {
 			for _, s := range servers[:3] {
 				askWhere(t, s)
 			}
-			c.used, c.usedMinute, c.connections = during(time.Second), during(time.Minute), p.open()
+			c.used = during(time.Second)
+			c.usedMinute = during(time.Minute)
+			c.connections = p.open()
 			for _, s := range p.all {
 				c.pings += s.pings.Load()
 			}
@@ -126,23 +131,25 @@ func TestPollCost(t *testing.T) {
 		return c
 	}
 	many := longtest.Size(t, 200, 2000)
-	small, large := measure(40), measure(many)
+	small := measure(40)
+	large := measure(many)
 	if small != large {
 		t.Errorf("40 services cost %+v, %d services %+v", small, many, large)
 	}
 	// A poll is one listing. The sweep in each minute adds the volume, the settings and, if a
 	// server is in use, the services.
-	if want := (cost{1, 62, 1, 63, 3, 3 * pingFor}); large != want {
+	want := cost{idle: 1, idleMinute: 62, used: 1, usedMinute: 63, connections: 3, pings: 3 * pingFor}
+	if large != want {
 		t.Errorf("got %+v, want %+v", large, want)
 	}
 }
 
-// TestMoveIsNoticed gives a service new owners while the old ones still answer. Each must be found
-// by the next poll, or by a sweep when the list of changes does not show it.
+// TestMoveIsNoticed gives a service a new owner while the old owner still answers. The next poll
+// must find the new owner, or a sweep if the list of changes does not show the move.
 func TestMoveIsNoticed(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		hide    func(t *testing.T, fsys fsbackend.FS) // called after the move
+		hide    func(t *testing.T, fsys fsbackend.FS) // hides the move in the list of changes
 		relaxed bool
 		within  time.Duration
 		atLeast time.Duration
@@ -243,7 +250,8 @@ func TestUnusedConnection(t *testing.T) {
 	})
 }
 
-// TestPings uses many servers once. Each poll pings some of them, and after a minute none.
+// TestPings calls many servers once, and checks that each poll pings only maxPings of them. After a
+// minute the pings must stop.
 func TestPings(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -276,8 +284,8 @@ func TestPings(t *testing.T) {
 	})
 }
 
-// TestChanges writes the list from many hosts at the same time. It stays short, and a reader gets
-// every change, or learns that it missed some.
+// TestChanges writes to the list of changes from many hosts at the same time. The list must stay
+// short, and a reader must either get every change or learn that it has missed some.
 func TestChanges(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -304,6 +312,8 @@ func TestChanges(t *testing.T) {
 			t.Fatalf("round %d: got %d changes, %t, %v", round, len(list), missed, err)
 		}
 	}
+
+	// More changes than the list holds, first of different services and then of the same one.
 	for i := range uint64(2 * keptChanges) {
 		announce(fsys, change{os0 + cluster.ServiceID(i), 1})
 	}
@@ -320,6 +330,8 @@ func TestChanges(t *testing.T) {
 	if list, missed, err := r.next(); len(list) != 0 || missed || err != nil {
 		t.Errorf("nothing new: got %v, %t, %v", list, missed, err)
 	}
+
+	// Files with other names are ignored.
 	for _, junk := range []string{"x", "1.2.3", "9999999999", "9999999999." + ns0.String(), "zzz"} {
 		if err := createFile(fsys, changesDir+"/"+junk, nil); err != nil {
 			t.Fatal(err)

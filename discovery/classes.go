@@ -10,13 +10,17 @@ import (
 	"ostor/internal/fault"
 )
 
-// attributesName is a file in the directory of a service.
+// attributesName is the file in a service's directory that records the directory's attributes.
 const attributesName = "attributes"
 
-// Attributes are what the file system should know about the directories of services.
+// Attributes tell the file system how to store the directories of services, for example with how
+// many replicas.
 type Attributes struct {
-	Text string                 // as in package attributes
-	Set  func(dir string) error // called for each new directory before it has files; nil: there are none
+	// Text is the attributes in the syntax of package attributes.
+	Text string
+	// Set gives the attributes to a new directory, before it has files. It is nil if there are no
+	// attributes.
+	Set func(dir string) error
 }
 
 // apply gives the attributes to the new directory of a service.
@@ -35,8 +39,8 @@ func (a *Attributes) record(fsys fsbackend.FS, dir string) error {
 	return createFile(fsys, dir+"/"+attributesName, []byte(a.Text+"\n"))
 }
 
-// AttributesOf returns the text of the attributes that the directory of a service has got, or "". A
-// server that is added to the same class needs them too.
+// AttributesOf returns the text of the attributes of a service's directory, or "" if it has none. A
+// server that is added to the same storage class needs the same attributes.
 func AttributesOf(fsys fsbackend.FS, id cluster.ServiceID) (string, error) {
 	b, err := readFile(fsys, ServiceDir(id)+"/"+attributesName)
 	if errors.Is(err, fault.NotFound) {
@@ -55,7 +59,8 @@ func trimNewline(b []byte) []byte {
 	return b
 }
 
-// RecordAttributes replaces what [AttributesOf] returns. host is this host.
+// RecordAttributes replaces the text that [AttributesOf] returns. host is the id of the calling
+// host.
 func RecordAttributes(fsys fsbackend.FS, id cluster.ServiceID, host cluster.HostID, text string) error {
 	return replaceFile(fsys, ServiceDir(id), attributesName, host, []byte(text+"\n"))
 }

@@ -32,9 +32,13 @@ func TestAddClass(t *testing.T) {
 		}
 	}
 	v, err := LoadVolume(fsys, v.ID)
-	if err != nil || !slices.Equal(v.Class(3), []cluster.ServiceID{added0, added0 + 1}) ||
-		!slices.Equal(v.Class(1), []cluster.ServiceID{added0 + 2, added0 + 3}) || len(dirs) != 4 {
-		t.Fatalf("%+v, %v; directories %q", v.Classes, err, dirs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	class3OK := slices.Equal(v.Class(3), []cluster.ServiceID{added0, added0 + 1})
+	class1OK := slices.Equal(v.Class(1), []cluster.ServiceID{added0 + 2, added0 + 3})
+	if !class3OK || !class1OK || len(dirs) != 4 {
+		t.Fatalf("%+v; directories %q", v.Classes, dirs)
 	}
 	for id, want := range map[cluster.ServiceID]string{os0: "", added0: "replicas=2"} {
 		if got, err := AttributesOf(fsys, id); err != nil || got != want {
@@ -57,11 +61,14 @@ func TestAddClass(t *testing.T) {
 	for class := range uint8(4) {
 		for seed := range uint64(20) {
 			id, err := tp.PlaceObject(class, seed)
-			if has := class != 2; has != tp.HasClass(class) || has != (err == nil) ||
-				has && !slices.Contains(v.Class(class), id) {
-				t.Fatalf("class %d: placed on %s, %v", class, id, err)
+			exists := class != 2
+			if tp.HasClass(class) != exists || (err == nil) != exists {
+				t.Fatalf("class %d: HasClass is %t; placed on %s, %v", class, tp.HasClass(class), id, err)
 			}
-			// Gateways take fault.NotFound for lost bytes.
+			if exists && !slices.Contains(v.Class(class), id) {
+				t.Fatalf("class %d: placed on %s, which is in another class", class, id)
+			}
+			// The error must not be fault.NotFound, which gateways would take for lost data.
 			if err != nil && !errors.Is(err, fault.Unavailable) {
 				t.Fatalf("a class that is not known yet: %v", err)
 			}
@@ -69,7 +76,8 @@ func TestAddClass(t *testing.T) {
 	}
 }
 
-// TestAddClassFails checks that a failed attempt leaves no services, which agents would start.
+// TestAddClassFails checks that a failed AddClass leaves no services behind. Agents would start
+// such services.
 func TestAddClassFails(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -147,8 +155,8 @@ func TestAddClassTogether(t *testing.T) {
 	}
 }
 
-// TestAddClassKeepsForeignService checks that a failed attempt removes no service that a program
-// without reservations makes at the same time.
+// TestAddClassKeepsForeignService checks that a failed AddClass does not remove a service that an
+// older ostor, which does not reserve ids, creates at the same time.
 func TestAddClassKeepsForeignService(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()

@@ -13,18 +13,19 @@ import (
 )
 
 // configurationDir has the newest epochs of the cluster's configuration, as the configuration
-// service has published them. Hosts only need these files.
+// service has published them. Hosts read these files, and need not reach that service.
 const configurationDir = "control/configuration"
 
-const keptConfigurations = 3 // epochs that stay
+const keptConfigurations = 3 // so many of the newest epochs are kept
 
 // PublishConfiguration writes the configuration to a storage, without its secrets. It returns the
-// newest one that is there then. That is a later one when the caller is behind. It returns
+// newest configuration on the storage, which is later than s if the caller is behind. It returns
 // fault.Exists when the storage belongs to another cluster.
 func PublishConfiguration(fsys fsbackend.FS, s *configuration.State) (newest *configuration.State, err error) {
 	there, err := LoadConfiguration(fsys)
 	switch {
-	case errors.Is(err, fault.NotFound), errors.Is(err, fault.Corrupt): // the first one, or its writer was interrupted
+	case errors.Is(err, fault.NotFound), errors.Is(err, fault.Corrupt):
+		// There is no configuration yet, or its writer was interrupted.
 	case err != nil:
 		return nil, err
 	case there.Authority.Certificate != s.Authority.Certificate:
@@ -37,7 +38,8 @@ func PublishConfiguration(fsys fsbackend.FS, s *configuration.State) (newest *co
 		return nil, fmt.Errorf("discovery: configuration: %w", err)
 	}
 	name := configurationDir + "/" + epochName(s.Epoch)
-	if err := fsbackend.RemoveIfExists(fsys, name); err != nil { // a damaged one
+	// If this epoch has a file already, that file is damaged.
+	if err := fsbackend.RemoveIfExists(fsys, name); err != nil {
 		return nil, fmt.Errorf("discovery: configuration: %w", err)
 	}
 	err = createFile(fsys, name, s.Public().Append(nil))
@@ -51,7 +53,8 @@ func PublishConfiguration(fsys fsbackend.FS, s *configuration.State) (newest *co
 	return s, removeOldConfigurations(fsys, s.Epoch)
 }
 
-// RemoveConfiguration takes a storage away from a cluster that is lost.
+// RemoveConfiguration removes all epochs of the configuration from a storage whose cluster is lost,
+// so that another cluster can use the storage.
 func RemoveConfiguration(fsys fsbackend.FS) error {
 	epochs, err := configurationEpochs(fsys)
 	if err != nil {
@@ -65,6 +68,7 @@ func RemoveConfiguration(fsys fsbackend.FS) error {
 	return fsys.SyncDir(configurationDir)
 }
 
+// removeOldConfigurations removes old epochs, so that keptConfigurations remain up to newest.
 func removeOldConfigurations(fsys fsbackend.FS, newest cluster.Epoch) error {
 	epochs, err := configurationEpochs(fsys)
 	if err != nil {
@@ -80,37 +84,46 @@ func removeOldConfigurations(fsys fsbackend.FS, newest cluster.Epoch) error {
 }
 
 // LoadConfiguration returns the newest configuration on a storage. It skips damaged epochs, because
-// their writer may have been interrupted, but none that a newer ostor wrote. It returns
-// fault.NotFound when there is none: then the cluster has no configuration service.
+// their writer may have been interrupted. An epoch that a newer ostor wrote is an error. If the
+// cluster has no configuration service, there is no configuration, and the error is fault.NotFound.
 func LoadConfiguration(fsys fsbackend.FS) (*configuration.State, error) {
 	epochs, err := configurationEpochs(fsys)
 	if err != nil {
 		return nil, err
 	}
-	var first error
+	var firstErr error
 	for _, e := range slices.Backward(epochs) {
-		b, err := readFile(fsys, configurationDir+"/"+epochName(cluster.Epoch(e)))
+		s, err := readConfiguration(fsys, e)
 		if err == nil {
-			var s *configuration.State
-			s, err = configuration.Decode(b)
-			if err == nil && uint64(s.Epoch) == e {
-				return s, nil
-			} else if err == nil {
-				err = fault.New(fault.Corrupt, "it has epoch %d: was it copied?", s.Epoch)
-			}
+			return s, nil
 		}
 		err = fmt.Errorf("discovery: configuration %d: %w", e, err)
 		if fault.IsNewer(err) {
 			return nil, err
 		}
-		if first == nil {
-			first = err
+		if firstErr == nil {
+			firstErr = err
 		}
 	}
-	if first == nil {
-		first = fault.New(fault.NotFound, "discovery: there is no configuration")
+	if firstErr == nil {
+		firstErr = fault.New(fault.NotFound, "discovery: there is no configuration")
 	}
-	return nil, first
+	return nil, firstErr
+}
+
+func readConfiguration(fsys fsbackend.FS, epoch uint64) (*configuration.State, error) {
+	b, err := readFile(fsys, configurationDir+"/"+epochName(cluster.Epoch(epoch)))
+	if err != nil {
+		return nil, err
+	}
+	s, err := configuration.Decode(b)
+	if err != nil {
+		return nil, err
+	}
+	if uint64(s.Epoch) != epoch {
+		return nil, fault.New(fault.Corrupt, "it has epoch %d: was it copied?", s.Epoch)
+	}
+	return s, nil
 }
 
 func configurationEpochs(fsys fsbackend.FS) ([]uint64, error) {

@@ -22,12 +22,13 @@ type Connectivity uint8
 
 // The states of connectivity.
 const (
-	// Connected is the usual one: this process will find the service when it is back.
+	// Connected is the normal state. This process will find a service when that service is back.
 	Connected Connectivity = iota
-	// Stalled says that the file system stands still, and that no other host would do better.
-	// Either it stands still on all hosts, or CephFS waits for a lost client.
+	// Stalled says that the file system hangs, and that no other host would do better. Either the
+	// file system hangs on all hosts, or CephFS waits for a lost client.
 	Stalled
-	// CutOff says that this host has lost the mount or the network. Others can do better.
+	// CutOff says that this host has lost the mount or the network, so gateways on other hosts can
+	// serve requests better.
 	CutOff
 )
 
@@ -49,8 +50,8 @@ func (t *Topology) Connectivity() Connectivity { return Connectivity(t.connectiv
 // ConnectivityOptions are the options of MonitorConnectivity. All are required.
 type ConnectivityOptions struct {
 	Host cluster.HostID // of this process
-	// Dial connects to a server of either type, which should answer wire.OpMount with a MountProbe.
-	// An error has the *net.OpError of a TCP connection that could not be made.
+	// Dial connects to a name server or object server. The server should answer wire.OpMount with a
+	// MountProbe. If no TCP connection could be made, the error must wrap the *net.OpError.
 	Dial func(ctx context.Context, o Owner) (PeerConn, error)
 	// NoRoute reports that this host has no route to an address of an owner file, or that the
 	// interface of the route has no link.
@@ -63,8 +64,9 @@ type PeerConn interface {
 	Close() error
 }
 
-// MonitorConnectivity makes t find the connectivity until Close. Call it once. While the mount and
-// the servers answer, it costs a few reads when a service has moved, and nothing else.
+// MonitorConnectivity starts the connectivity monitor, which runs until Close. Call it once. While
+// the mount and the servers answer, the monitor costs only a few reads whenever a service has
+// moved.
 func (t *Topology) MonitorConnectivity(opts ConnectivityOptions) {
 	m := &connectivityMonitor{t: t, opts: opts, wake: make(chan struct{}, 1)}
 	if t.connectivity.monitor.CompareAndSwap(nil, m) {
@@ -72,24 +74,32 @@ func (t *Topology) MonitorConnectivity(opts ConnectivityOptions) {
 	}
 }
 
-// connectivityState is what a Topology has of the connectivity.
+// connectivityState holds the current Connectivity of a Topology, and the monitor that sets it.
 type connectivityState struct {
 	now     atomic.Uint32
 	monitor atomic.Pointer[connectivityMonitor] // nil before MonitorConnectivity
 }
 
 const (
-	checkEvery      = time.Second             // a round of the monitor; a read of the mount may take as long
-	dialPeerTimeout = 1500 * time.Millisecond // long enough to send a lost SYN again
-	// At the end of a stall the hosts get their mounts back one after the other.
+	// checkEvery is the length of one round of the monitor. The mount counts as hanging if a read
+	// takes longer.
+	checkEvery = time.Second
+
+	// dialPeerTimeout is long enough for TCP to resend a lost SYN.
+	dialPeerTimeout = 1500 * time.Millisecond
+
+	// When a stall ends, the mounts of the hosts recover one after the other. So for this long
+	// after a stall, a mount that still hangs does not make its host count as cut off.
 	afterStall = 15 * time.Second
-	// A host lives for so long after a new heartbeat: two of them in the slowest profile.
+
+	// A host counts as alive for this long after a new heartbeat. That is two heartbeat intervals
+	// of the slowest lease profile.
 	livesFor = 20 * time.Second
 )
 
-// connectivityMonitor finds the connectivity. It sleeps until a poll hangs or fails, or a server
-// does not answer. Then it makes a finding in each round, from a read of the mount and from calls
-// to peers.
+// connectivityMonitor determines the connectivity. It sleeps until a poll hangs or fails, or a
+// server does not answer. Then it works in rounds. Each round reads the mount, pings peers, and
+// ends with a finding.
 type connectivityMonitor struct {
 	t       *Topology
 	opts    ConnectivityOptions
@@ -99,9 +109,9 @@ type connectivityMonitor struct {
 	pollFails, callsFail atomic.Bool
 	wake                 chan struct{} // capacity 1
 
-	// Only run uses the rest.
-	suspected  Connectivity // by the last findings
-	rounds     int          // how many of them agree
+	// Only the goroutine of run uses the following fields.
+	suspected  Connectivity // what the latest finding says
+	rounds     int          // how many findings in a row have said the same
 	stalled    time.Time    // when the connectivity was last found to be Stalled
 	heartbeats map[cluster.HostID]lastHeartbeat
 }
@@ -109,14 +119,16 @@ type connectivityMonitor struct {
 // lastHeartbeat is the last heartbeat of a host that cannot be reached.
 type lastHeartbeat struct {
 	seq uint64
-	at  time.Time // when it appeared; zero if it was there from the beginning
+	at  time.Time // when the heartbeat appeared; zero if it was already there at the first check
 }
 
-// finding is the result of a round. The zero value says nothing.
+// finding is the result of one round of the monitor. The zero value means that the round was
+// inconclusive.
 type finding struct {
 	connectivity Connectivity
-	// rounds is how many findings in a row must agree. Rounds count and not seconds, because a
-	// pause of this process spoils only one round, however long it is.
+	// rounds is how many findings in a row must agree before the connectivity changes. The monitor
+	// counts rounds and not seconds, because a pause of this process spoils only one round, however
+	// long the pause is.
 	rounds int
 	reason string
 }
@@ -133,7 +145,7 @@ var (
 	noneReached = finding{CutOff, 2, "no other host can be reached"}
 )
 
-// note sets pollFails or callsFail.
+// note sets trouble, which is pollFails or callsFail. If there is trouble, it wakes the monitor.
 func (m *connectivityMonitor) note(trouble *atomic.Bool, has bool) {
 	trouble.Store(has)
 	if has {
@@ -141,6 +153,7 @@ func (m *connectivityMonitor) note(trouble *atomic.Bool, has bool) {
 	}
 }
 
+// run sleeps until there is trouble, and then checks the connectivity until all is well again.
 func (m *connectivityMonitor) run() {
 	for {
 		select {
@@ -164,11 +177,11 @@ func (m *connectivityMonitor) run() {
 type mountReading struct {
 	err    error
 	signs  map[cluster.HostID]Sign
-	report Unreachable // of this host's agent; empty if there is none
+	report Unreachable // the report of this host's agent; empty if there is none
 }
 
-// check reads the mount once. That is one round if the mount answers, and else as many as it
-// takes.
+// check reads the mount once, and updates the connectivity. If the mount answers in time, that is
+// one round. While the read hangs, each checkEvery is another round with its own finding.
 func (m *connectivityMonitor) check(ctx context.Context) {
 	seen := make(chan mountReading, 1)
 	m.t.work.Go(func() { seen <- m.readMount() })
@@ -202,6 +215,7 @@ func (m *connectivityMonitor) check(ctx context.Context) {
 	}
 }
 
+// readMount probes the mount, and reads which hosts are alive and what this host's agent reports.
 func (m *connectivityMonitor) readMount() (s mountReading) {
 	fsys := m.t.opts.FS
 	s.err = probeMount(fsys)
@@ -213,7 +227,7 @@ func (m *connectivityMonitor) readMount() (s mountReading) {
 		return s
 	}
 	if own := s.signs[m.opts.Host]; own.Unreachable != 0 {
-		// The agent may just replace its report. An unreadable one has no effect.
+		// The agent may be replacing its report at this moment, so an unreadable report is ignored.
 		if u, err := ReadUnreachable(fsys, m.opts.Host, own.Unreachable); err == nil && u.Current(own.Seq) {
 			s.report = u
 		}
@@ -234,17 +248,20 @@ func (m *connectivityMonitor) judgeHang(ctx context.Context) finding {
 	case pings.best == unreached && pings.hosts > 1: // a single silent host may be the one that is lost
 		return nothingLeft
 	case hasSession:
-		// A lost client may block a call here, and not the probe of another host. But the services
-		// of a lost host come back no sooner for the gateways there.
+		// CephFS answers, so the mount only waits for a lost client. Such a client may block a call
+		// here while the probe of another host succeeds. But the gateways on that host would get
+		// the lost services back no sooner, so this host is not cut off.
 		return isBlocked
 	case pings.best == mountWorks:
 		return mountHangs
 	case pings.best == mountStalls || pings.hosts == 0:
 		return standsStill
-	case pings.best == reached: // servers that have ended, or don't know the call
+	case pings.best == reached:
+		// The peers have exited, or do not know wire.OpMount. Nothing is known about their mounts.
 		return finding{}
 	case !m.pollFails.Load():
-		// The only other host is silent, and only writes hang. They may wait for that host.
+		// The only other host is silent, and only writes to the mount hang. These writes may be
+		// waiting for that host.
 		return standsStill
 	}
 	return nothingLeft
@@ -262,11 +279,12 @@ func (m *connectivityMonitor) hasSession(ctx context.Context) bool {
 	return err == nil
 }
 
-// judgeNetwork finds out whether this host has lost the network, while its mount works. If the
-// other hosts have died instead, their services will come here.
+// judgeNetwork finds out whether this host has lost the network while its mount works. If the other
+// hosts have died instead, this host is not cut off, because their services will move here.
 func (m *connectivityMonitor) judgeNetwork(ctx context.Context, s mountReading) finding {
 	pings := m.pingPeers(ctx, false)
-	if len(pings.lost) > 0 && (s.report.CutOff || s.report.NoLink) {
+	agentIsCutOff := s.report.CutOff || s.report.NoLink
+	if len(pings.lost) > 0 && agentIsCutOff {
 		return agentGaveUp
 	}
 	if pings.hosts == 0 || len(pings.lost) < pings.hosts {
@@ -276,29 +294,32 @@ func (m *connectivityMonitor) judgeNetwork(ctx context.Context, s mountReading) 
 	if pings.noRoute {
 		return noRoute
 	}
-	// Of two hosts with a broken link, the agents choose one.
+	// It takes two living hosts that cannot be reached. With only one, either side may be at fault,
+	// and the agents choose which side gives up.
 	if m.living(pings.lost, s.signs) >= 2 {
 		return noneReached
 	}
 	return allWell
 }
 
-// living returns how many of some hosts have written a heartbeat since they were lost. Without
-// agents all count, because nothing would take their services over.
+// living returns how many of the unreachable hosts are alive, that is, have recently written a new
+// heartbeat. In a store without agents all hosts count as alive, because nothing would take their
+// services over.
 func (m *connectivityMonitor) living(lost []cluster.HostID, signs map[cluster.HostID]Sign) (n int) {
 	if len(signs) == 0 {
 		return len(lost)
 	}
 	heartbeats := make(map[cluster.HostID]lastHeartbeat, len(lost))
 	for _, h := range lost {
-		p, known := m.heartbeats[h]
-		if seq := signs[h].Seq; !known {
-			p.seq = seq
-		} else if seq > p.seq {
-			p = lastHeartbeat{seq, time.Now()}
+		seq := signs[h].Seq
+		last, known := m.heartbeats[h]
+		if !known {
+			last.seq = seq
+		} else if seq > last.seq {
+			last = lastHeartbeat{seq, time.Now()}
 		}
-		heartbeats[h] = p
-		if time.Since(p.at) < livesFor {
+		heartbeats[h] = last
+		if time.Since(last.at) < livesFor {
 			n++
 		}
 	}
@@ -306,7 +327,7 @@ func (m *connectivityMonitor) living(lost []cluster.HostID, signs map[cluster.Ho
 	return n
 }
 
-// adopt changes the connectivity when enough findings agree.
+// adopt counts a finding, and changes the connectivity when enough findings in a row agree.
 func (m *connectivityMonitor) adopt(f finding) {
 	if f.rounds == 0 || m.t.ctx.Err() != nil {
 		return
@@ -322,10 +343,14 @@ func (m *connectivityMonitor) adopt(f finding) {
 	if f.connectivity == Stalled {
 		m.stalled = time.Now()
 	}
-	if (f == mountHangs || f == nothingLeft) && time.Since(m.stalled) < afterStall {
+	// Shortly after a stall, a mount that still hangs may only be slower to recover than others.
+	blamesOwnMount := f == mountHangs || f == nothingLeft
+	if blamesOwnMount && time.Since(m.stalled) < afterStall {
 		return
 	}
-	if Connectivity(m.t.connectivity.now.Swap(uint32(f.connectivity))) == f.connectivity {
+
+	before := Connectivity(m.t.connectivity.now.Swap(uint32(f.connectivity)))
+	if before == f.connectivity {
 		return
 	}
 	switch f.connectivity {
@@ -338,25 +363,25 @@ func (m *connectivityMonitor) adopt(f finding) {
 	}
 }
 
-// pingResult is what a call to a peer shows. A higher one says more.
+// pingResult is what a ping of a peer has shown. A higher value shows that more of the peer works.
 type pingResult uint8
 
 const (
-	unreached   pingResult = iota // no packet came back from its host
-	reached                       // nothing is known about its mount
-	mountStalls                   // its mount hangs or fails, or it is frozen
+	unreached   pingResult = iota // no packet came back from the peer's host
+	reached                       // the peer's host answers, but nothing is known about its mount
+	mountStalls                   // the peer's mount hangs or fails, or the peer is frozen
 	mountWorks
 )
 
 // pingSummary is what the calls of a round have shown.
 type pingSummary struct {
-	hosts   int              // that were called
-	lost    []cluster.HostID // those that were not reached
+	hosts   int              // the number of hosts that were pinged
+	lost    []cluster.HostID // the hosts that were not reached
 	best    pingResult
 	noRoute bool // hosts were called, and this host has a route to none of them
 }
 
-// pingPeers calls the peers, all at the same time.
+// pingPeers pings some peers in parallel. With askMount, it also asks them to probe their mounts.
 func (m *connectivityMonitor) pingPeers(ctx context.Context, askMount bool) pingSummary {
 	owners := m.peers.choose(m.opts.Host)
 	results := make([]pingResult, len(owners))
@@ -365,22 +390,25 @@ func (m *connectivityMonitor) pingPeers(ctx context.Context, askMount bool) ping
 		calls.Go(func() { results[i] = m.ping(ctx, o, askMount) })
 	}
 	calls.Wait()
+
+	// The result of a host is the best result of its peers.
 	hosts := map[cluster.HostID]pingResult{}
 	pings := pingSummary{noRoute: len(owners) > 0}
 	for i, o := range owners {
 		hosts[o.Host] = max(hosts[o.Host], results[i])
 		pings.noRoute = pings.noRoute && results[i] == unreached && m.opts.NoRoute(o.Addresses[0])
 	}
-	for h, t := range hosts {
+	for h, result := range hosts {
 		pings.hosts++
-		pings.best = max(pings.best, t)
-		if t == unreached {
+		pings.best = max(pings.best, result)
+		if result == unreached {
 			pings.lost = append(pings.lost, h)
 		}
 	}
 	return pings
 }
 
+// ping connects to a peer. With askMount, it also asks the peer to probe its mount.
 func (m *connectivityMonitor) ping(ctx context.Context, o Owner, askMount bool) pingResult {
 	dialing, cancel := context.WithTimeout(ctx, dialPeerTimeout)
 	defer cancel()
@@ -388,7 +416,9 @@ func (m *connectivityMonitor) ping(ctx context.Context, o Owner, askMount bool) 
 	if isUnreached(err) {
 		return unreached
 	}
-	if err != nil && dialing.Err() != nil { // it is frozen, and CephFS makes the others wait for its host
+	if err != nil && dialing.Err() != nil {
+		// The peer is frozen. That counts as a stall, because CephFS makes the other hosts wait for
+		// the peer's host.
 		return mountStalls
 	}
 	if err != nil {
@@ -400,17 +430,19 @@ func (m *connectivityMonitor) ping(ctx context.Context, o Owner, askMount bool) 
 	}
 	asking, cancel := context.WithTimeout(ctx, checkEvery)
 	defer cancel()
-	switch _, err := c.Call(asking, wire.OpMount, nil, nil); {
-	case err == nil:
+	_, err = c.Call(asking, wire.OpMount, nil, nil)
+	if err == nil {
 		return mountWorks
-	case asking.Err() != nil || fault.KindOf(err) == fault.Unavailable && !NotExecuted(err):
+	}
+	probeFailed := fault.KindOf(err) == fault.Unavailable && !NotExecuted(err)
+	if probeFailed || asking.Err() != nil {
 		return mountStalls
 	}
 	return reached
 }
 
-// isUnreached reports whether err says that a host does not answer. The kernel of a host answers
-// also for a server that has ended or is frozen.
+// isUnreached reports whether err says that a whole host does not answer. A server that has exited
+// or is frozen gives other errors, because the kernel of its host still answers.
 func isUnreached(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
 	if !ok || op.Op != "dial" || op.Net != "tcp" {

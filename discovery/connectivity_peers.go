@@ -10,22 +10,26 @@ import (
 	"ostor/internal/cluster"
 )
 
-// How many peers a round calls.
+// Each round of the connectivity monitor pings peersPerHost servers on each of about peerHosts
+// hosts.
 const (
 	peerHosts    = 5
 	peersPerHost = 2
 )
 
-// peerList remembers where some servers answer, because nobody can read owner files while the
-// mount hangs. It does not depend on the calls of the process, which may be idle. The poller reads
-// owner files until it knows servers on peerHosts other hosts, or all servers, and reads one
-// again when its service has moved.
+// peerList caches the addresses of some servers for the connectivity monitor, because nobody can
+// read owner files while the mount hangs. It cannot rely on the servers that this process calls,
+// because the process may be idle.
+//
+// The poller reads owner files until it knows servers on peerHosts other hosts, or knows all
+// servers. It reads an owner file again when the service has moved.
 type peerList struct {
-	known atomic.Pointer[[]Owner] // what the poller has published of owners
+	// known is the copy of owners that the poller has published for the monitor.
+	known atomic.Pointer[[]Owner]
 
-	// Only the poller uses the rest.
-	owners map[cluster.ServiceID]Owner // also those on this host
-	upTo   *view                       // the last update was for it; nil = another one is due
+	// Only the poller uses the following fields.
+	owners map[cluster.ServiceID]Owner // includes the servers on this host
+	upTo   *view                       // the view that the last update used; nil if another update is due
 	lacks  bool                        // the last update could not read an owner
 }
 
@@ -35,7 +39,8 @@ func (p *peerList) changed(id cluster.ServiceID) {
 	p.upTo = nil
 }
 
-// sweep is for a sweep of the poller. missed says that any service may have a new owner.
+// sweep is called at each sweep of the poller. It makes the next update retry the owners that were
+// unreadable. If changes were missed, any service may have a new owner, so it forgets all owners.
 func (p *peerList) sweep(missed bool) {
 	if missed {
 		p.owners = nil
@@ -45,7 +50,7 @@ func (p *peerList) sweep(missed bool) {
 	}
 }
 
-// update reads the owner files that are needed.
+// update reads owner files until the list has servers on enough hosts, and publishes the list.
 func (p *peerList) update(fsys fsbackend.FS, v *view, self cluster.HostID) {
 	if p.upTo == v {
 		return

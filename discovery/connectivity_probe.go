@@ -9,14 +9,15 @@ import (
 	"ostor/internal/fault"
 )
 
-// probeFile exists for a moment while a process probes the mount. Readers of its directory ignore
-// it.
+// probeFile exists for a moment while a process probes the mount. Readers of aliveDir ignore it.
 const probeFile = aliveDir + "/probe"
 
-// probeMount returns when the mount has answered. It also makes and removes a file, because CephFS
-// answers listings from its cache while the metadata server is away. All hosts use one directory,
-// so that a dead host's hold on it delays all alike. A write that fails has been answered too: the
-// disk may be full.
+// probeMount returns when the mount has answered. A listing is not enough, because CephFS answers
+// listings from its cache while the metadata server is unreachable. So probeMount also creates and
+// removes a file. All hosts do that in the same directory, so that a dead host's CephFS capability
+// on the directory delays them all alike.
+//
+// A write that fails counts as an answer too, because the disk may only be full.
 func probeMount(fsys fsbackend.FS) error {
 	if _, err := fsbackend.ListIfExists(fsys, changesDir); err != nil {
 		return err
@@ -42,20 +43,24 @@ func (m *MountProbe) Probe(ctx context.Context) error {
 	return m.shared.run(ctx, func() error { return probeMount(m.FS) })
 }
 
-// sharedProbe has at most one call to the mount under way, so that calls do not pile up in a stall.
+// sharedProbe lets concurrent callers share one call to the mount, so that calls do not pile up
+// during a stall.
 type sharedProbe struct {
 	mu      sync.Mutex
-	running *probing // nil = none
+	running *probing // nil if no call is running
 }
 
-// probing is a call of a sharedProbe. err and slow are set before done is closed.
+// probing is one call that a sharedProbe makes. err and slow are set before done is closed.
 type probing struct {
 	done chan struct{}
 	err  error
-	slow bool // a caller that joins near its end must not take the mount for quicker than its own
+	// slow says that the whole call took longer than checkEvery. A caller that joins near the end
+	// of the call would otherwise conclude that this mount is faster than its own.
+	slow bool
 }
 
-// run starts call, or joins the one that is under way. Its errors are those of MountProbe.Probe.
+// run starts call, or waits for the call that is already running. It returns the same errors as
+// MountProbe.Probe.
 func (s *sharedProbe) run(ctx context.Context, call func() error) error {
 	s.mu.Lock()
 	p := s.running

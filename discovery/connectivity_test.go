@@ -20,22 +20,29 @@ import (
 	"ostor/internal/rpc/wire"
 )
 
-// lookedAt is a host with its view of the mount.
+// simHost is a simulated host. It acts as the host's mount, and as a connection to the host's
+// servers. Tests switch its faults on and off.
 type lookedAt struct {
 	fsbackend.FS
 	probe MountProbe
 	ops   atomic.Int64
-	delay atomic.Int64 // of each operation
+	delay atomic.Int64 // added to each operation on the mount
 
-	hangs, writesHang, fails atomic.Bool // its mount
-	dead, unplugged, frozen  atomic.Bool // the host; its network; its servers
-	old, killed              atomic.Bool // its servers are of 0.3.0; have ended
+	// Faults of the mount.
+	hangs, writesHang, fails atomic.Bool
+
+	dead      atomic.Bool // the whole host is down
+	unplugged atomic.Bool // the host has no network
+	frozen    atomic.Bool // the host's servers are frozen
+	old       atomic.Bool // the host's servers are of release 0.3.0
+	killed    atomic.Bool // the host's servers have exited
 }
 
+// wait counts an operation on the mount, and applies the current faults to it.
 func (h *lookedAt) wait(write bool) error {
 	h.ops.Add(1)
 	time.Sleep(time.Duration(h.delay.Load()))
-	for h.hangs.Load() || write && h.writesHang.Load() {
+	for h.hangs.Load() || (write && h.writesHang.Load()) {
 		time.Sleep(10 * time.Millisecond)
 	}
 	if h.fails.Load() {
@@ -67,7 +74,7 @@ func (h *lookedAt) Call(ctx context.Context, op uint16, _, _ []byte) ([]byte, er
 
 func (h *lookedAt) Close() error { return nil }
 
-// cephClient is a mount of CephFS. Its metadata server answers while only its writes hang.
+// cephClient is a mount of CephFS. Its metadata server still answers if only the writes hang.
 type cephClient struct{ *lookedAt }
 
 func (c cephClient) ConfirmSession(string) error { return c.wait(false) }
@@ -77,7 +84,7 @@ type monitoredWorld struct {
 	t       *testing.T
 	fs      fsbackend.FS
 	volume  Volume
-	hosts   []*lookedAt // by id; 0 is not used
+	hosts   []*lookedAt // indexed by host id; element 0 is unused
 	gateway *Topology
 	dials   atomic.Int64
 	noRoute atomic.Bool
@@ -87,7 +94,8 @@ func newMonitoredWorld(t *testing.T, hosts int, agents bool) *monitoredWorld {
 	return newMonitoredWorldOn(t, hosts, agents, func(h *lookedAt) fsbackend.FS { return h })
 }
 
-// newMonitoredWorldOn is newMonitoredWorld with a function that returns the mount of the gateway.
+// newMonitoredWorldOn is like newMonitoredWorld. mountOf returns the gateway's mount, given its
+// host. With agents, each host that is not dead publishes heartbeats.
 func newMonitoredWorldOn(t *testing.T, hosts int, agents bool, mountOf func(*lookedAt) fsbackend.FS) *monitoredWorld {
 	c := &monitoredWorld{t: t, fs: memfs.New(), hosts: make([]*lookedAt, hosts+1)}
 	c.volume = mustCreate(t, c.fs, hosts, 1)
@@ -95,7 +103,8 @@ func newMonitoredWorldOn(t *testing.T, hosts int, agents bool, mountOf func(*loo
 	var beats sync.WaitGroup
 	for id := 1; id <= hosts; id++ {
 		h := &lookedAt{FS: c.fs}
-		h.probe.FS, c.hosts[id] = h, h
+		h.probe.FS = h
+		c.hosts[id] = h
 		c.move(c.volume.Names[id-1], 1, id)
 		beats.Go(func() {
 			for seq := uint64(1); agents && ctx.Err() == nil; seq++ {
@@ -122,6 +131,7 @@ func newMonitoredWorldOn(t *testing.T, hosts int, agents bool, mountOf func(*loo
 	return c
 }
 
+// move lets generation g of a service run on a host.
 func (c *monitoredWorld) move(id cluster.ServiceID, g uint64, host int) {
 	claim(c.t, c.fs, id, g)
 	o := Owner{Service: id, Host: cluster.HostID(host), Generation: cluster.Generation(g), Addresses: []string{"a"}}
@@ -154,7 +164,8 @@ func (c *monitoredWorld) dial(ctx context.Context, o Owner) (PeerConn, error) {
 	}
 }
 
-// failCall makes a call that fails. The gateway has no way to reach servers.
+// failCall makes a call that fails, which wakes the monitor. Every call fails, because the gateway
+// has no DialName.
 func (c *monitoredWorld) failCall() {
 	ctx := WithoutRetries(c.t.Context())
 	if _, err := c.gateway.view.Load().names[0].GetBucket(ctx, "b"); !errors.Is(err, fault.Unavailable) {
@@ -162,8 +173,8 @@ func (c *monitoredWorld) failCall() {
 	}
 }
 
-// becomes checks that the connectivity goes straight to want within some time, and stays so for
-// another.
+// becomes checks that the connectivity changes to want before the time within is over, with no
+// other state in between. The connectivity must then remain want for the time stays.
 func (c *monitoredWorld) becomes(want Connectivity, within, stays time.Duration) {
 	c.t.Helper()
 	begin := time.Now()
@@ -171,13 +182,17 @@ func (c *monitoredWorld) becomes(want Connectivity, within, stays time.Duration)
 	for time.Since(begin) < within+stays {
 		time.Sleep(50 * time.Millisecond)
 		got := c.gateway.Connectivity()
-		if got != want && (got != last || time.Since(begin) > within) {
+		changed := got != last
+		overdue := time.Since(begin) > within
+		if got != want && (changed || overdue) {
 			c.t.Fatalf("%s after %s, want %s within %s", got, time.Since(begin), want, within)
 		}
 		last = got
 	}
 }
 
+// TestConnectivity checks which connectivity the monitor finds for each fault, and that it returns
+// to Connected after the repair.
 func TestConnectivity(t *testing.T) {
 	t.Parallel()
 	stall := func(h *lookedAt) { h.hangs.Store(true) }
@@ -276,7 +291,8 @@ func TestConnectivity(t *testing.T) {
 	}
 }
 
-// On CephFS, a lost host can block a call of one host, while the same call of another host returns.
+// TestConnectivityOnCephFS checks that a gateway is not cut off while CephFS only waits for a lost
+// host. Such a host can block a call of one host, while the same call of another host returns.
 func TestConnectivityOnCephFS(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -315,6 +331,8 @@ func TestConnectivityOnCephFS(t *testing.T) {
 	}
 }
 
+// TestConnectivityAtTheEndOfAStall lets the mount of another host recover first. The gateway must
+// wait for afterStall before it counts as cut off.
 func TestConnectivityAtTheEndOfAStall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -327,8 +345,9 @@ func TestConnectivityAtTheEndOfAStall(t *testing.T) {
 	})
 }
 
-// With a broken link between two hosts, a gateway follows its agent. The agent waits long before it
-// takes services again, but the gateway can serve at once.
+// TestConnectivityFollowsTheAgent breaks the link between two hosts. The gateway counts as cut off
+// only when its agent reports that. After the repair the gateway must serve at once, although the
+// agent waits for a long time before it takes services again.
 func TestConnectivityFollowsTheAgent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -346,7 +365,8 @@ func TestConnectivityFollowsTheAgent(t *testing.T) {
 	})
 }
 
-// A mount that is slow but answers is not lost, whatever other hosts say.
+// TestConnectivityWithShortHangs checks that short hangs of the mount do not cut a gateway off,
+// although the mounts of other hosts work.
 func TestConnectivityWithShortHangs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -361,14 +381,16 @@ func TestConnectivityWithShortHangs(t *testing.T) {
 	})
 }
 
-// When the mount is equally slow on all hosts, no gateway can do better than another one.
+// TestConnectivityOnASlowMount checks that no gateway counts as cut off when the mount is equally
+// slow on all hosts.
 func TestConnectivityOnASlowMount(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newMonitoredWorld(t, 4, true)
 		c.all(func(h *lookedAt) { h.delay.Store(int64(1500 * time.Millisecond)) })
 		ctx, cancel := context.WithCancel(t.Context())
-		c.all(func(h *lookedAt) { // other gateways ask too, each at its own time
+		// Other gateways probe the hosts too, at staggered times.
+		c.all(func(h *lookedAt) {
 			go func() {
 				for ctx.Err() == nil {
 					_ = h.probe.Probe(ctx)
@@ -393,8 +415,8 @@ func TestConnectivityOnASlowMount(t *testing.T) {
 	})
 }
 
-// The list of changes is only a hint. A gateway must not stay cut off from a host that has no
-// services any more.
+// TestConnectivityAfterAMoveWithoutHint moves the last service away from an unreachable host,
+// without an entry in the list of changes. The gateway must not stay cut off because of that host.
 func TestConnectivityAfterAMoveWithoutHint(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -438,6 +460,8 @@ func TestPeersFollowMoves(t *testing.T) {
 	})
 }
 
+// TestMonitorIsFreeWhileAllIsWell checks that a gateway with a monitor makes no more operations on
+// the mount than one without, and pings nobody.
 func TestMonitorIsFreeWhileAllIsWell(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 var errNoCuts = fault.New(fault.NotSupported, "the name server takes no part in backups with contents")
 
-// Cutter returns a name server, for a backup.
+// Cutter returns the interface through which a backup takes a cut from a name server.
 func (t *Topology) Cutter(id cluster.ServiceID) (cluster.Cutter, error) {
 	s, err := t.nameServer(id)
 	if err != nil {

@@ -5,8 +5,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// These names are in the API of a release, so other programs may use them. ostor uses only
-// DamagePlace, where a released struct embeds it: the name of that field cannot change.
+// These names are in the API of a release, so other programs may use them. ostor itself uses only
+// DamagePlace: released structs embed that type, and the name of their field must not change.
 
 // Outlook is the former name of [Connectivity].
 //

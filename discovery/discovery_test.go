@@ -114,7 +114,7 @@ func TestCreateVolumeOnce(t *testing.T) {
 		hosts.Go(func() {
 			for {
 				v, err := CreateVolume(fsys, VolumeSpec{Names: 2, Objects: 2, Once: true})
-				if errors.Is(err, fault.Unavailable) { // another host has not finished it
+				if errors.Is(err, fault.Unavailable) { // another host is still creating the volume
 					continue
 				}
 				if err != nil || v.ID != 0x0100000000000001 {
@@ -132,6 +132,8 @@ func TestCreateVolumeOnce(t *testing.T) {
 	}
 }
 
+// TestNewestValidVolume checks that LoadVolume skips a newest descriptor that is incomplete or
+// damaged, but not one of a newer format.
 func TestNewestValidVolume(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -230,8 +232,8 @@ func TestOwner(t *testing.T) {
 	if err := PublishOwner(fsys, dir, want); !errors.Is(err, fault.Exists) {
 		t.Errorf("published twice: got %v", err)
 	}
-	// After a newer claim the older owner does not count any more, also when the number has more
-	// digits.
+	// After a newer claim, the older owner does not count any more. That also holds when the new
+	// generation's number has more digits.
 	claim(t, fsys, ns0, 10_000_000_000)
 	if _, err := ReadOwner(fsys, dir); !errors.Is(err, fault.Unavailable) {
 		t.Errorf("newer claim: got %v", err)
@@ -246,7 +248,7 @@ func TestOwner(t *testing.T) {
 	if g, err := highestClaim(fsys, dir); err != nil || g != 10_000_000_000 {
 		t.Errorf("got %v, %v", g, err)
 	}
-	// An owner file in the wrong place is refused.
+	// An owner file in the directory of another service is refused.
 	claim(t, fsys, ns0+1, 12)
 	gen := fsbackend.GenerationDir(ServiceDir(ns0+1), 12)
 	if err := fsys.MkdirAll(gen); err != nil {
@@ -289,7 +291,8 @@ func TestPlantedLinks(t *testing.T) {
 		"services"} {
 		t.Run(filepath.Base(plant), func(t *testing.T) {
 			t.Parallel()
-			outside, root := t.TempDir(), t.TempDir()
+			outside := t.TempDir()
+			root := t.TempDir()
 			for _, r := range []string{outside, root} {
 				fsys, err := fsbackend.NewOS(r)
 				if err != nil {
@@ -351,7 +354,8 @@ func TestPlacementIsFixed(t *testing.T) {
 	}
 }
 
-// TestPartnersStay adds a name server to a volume. The copies of records stay where they are.
+// TestPartnersStay checks that adding a name server to a volume does not change the partners of the
+// other name servers.
 func TestPartnersStay(t *testing.T) {
 	t.Parallel()
 	before, after := movedVolume(), grownVolume()

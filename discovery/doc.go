@@ -21,7 +21,7 @@
 //	services/<id>/gen/<g>/owner   where generation g answers: Owner
 //	control/hosts/<id>/<number>   heartbeats of a host's agent: Heartbeat
 //	control/hosts/<id>/fenced-*   other hosts have fenced the host: PublishFenced
-//	control/alive/*               which hosts live, and which of them have news: Alive
+//	control/alive/*               which hosts are alive, and whose heartbeats have changed: Alive
 //	control/maintenance/*         announced work on hosts: package internal/health/maintenance
 //	control/alarms/*              problems of gateways with keys and event targets: Alarm
 //	control/backups/*             the last whole-store backup, and damaged ones: Backups
@@ -46,8 +46,8 @@
 // ([NotExecuted]).
 //
 // The calls of a request that can be held (package hold) wait much longer, behind a gate for each
-// destination (gate.go). Their changes have tickets, with which they ask the next owner for an
-// unknown outcome (heldcall.go).
+// destination (gate.go). A call that changes something carries a ticket. If such a call gets no
+// answer, the caller uses the ticket to ask the next owner for the outcome (heldcall.go).
 //
 // A service can move while its old owner is frozen and does not refuse calls. So the Topology polls
 // the mount, because inotify does not report changes by other hosts. Whoever publishes a new owner,
@@ -61,18 +61,20 @@
 // Two name servers have the records of a slot, and the primary of the two answers (records.go).
 //
 // New objects are not placed on object servers that failed a short time ago. So writes continue
-// when one of several object servers is down. An upload that is under way leaves a silent server
-// (remoteobject_upload.go).
+// when one of several object servers is down. If a server stops responding during an upload, the
+// upload moves to another server (remoteobject_upload.go).
 //
-// A gateway also runs a connectivity monitor (connectivity.go). When a poll or a call fails, it
-// asks servers on other hosts, to tell its own loss of the mount or the network from a fault of all
-// gateways.
+// A gateway also runs a connectivity monitor (connectivity.go). When a poll or a call fails, the
+// monitor asks servers on other hosts. Their answers show whether only this host has lost the mount
+// or the network, or whether all gateways have the same problem.
 //
 // # Goroutines
 //
 // Topology.pollUntilClose is one goroutine. Each remote server has at most one goroutine that finds
 // the owner and connects, and one that pings. Close waits for all of them, unless the mount hangs.
-// The connectivity monitor is one more, with one that reads the mount and one for each server that
-// it asks. A gate has one that probes while calls wait. The lock order is Topology.mu, then
-// remote.mu. gate.mu is held with neither. No I/O is done under any of them.
+// The connectivity monitor is one goroutine, and starts one to read the mount and one for each
+// server that it pings. While calls wait at a gate, one goroutine probes the gate's destination.
+//
+// The lock order is Topology.mu, then remote.mu. gate.mu is never held together with these two. No
+// I/O is done under any of the three locks.
 package discovery

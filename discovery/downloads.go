@@ -16,8 +16,8 @@ func (t *Topology) KeeperOf(bucket cluster.BucketID, key string) cluster.Service
 	return v.Names[t.slots[v.BucketSlots.SlotOf(bucket, key)].serverIn(v)]
 }
 
-// KeepDownloads implements cluster.DownloadKeepers. It does not look for a server that the known
-// descriptor lacks, because the mount may hang.
+// KeepDownloads implements cluster.DownloadKeepers. If the cached descriptor lacks the server,
+// KeepDownloads does not read a newer descriptor, because the mount may hang.
 func (t *Topology) KeepDownloads(ctx context.Context, server cluster.ServiceID, l cluster.DownloadList) error {
 	v := t.view.Load()
 	if at, found := slices.BinarySearch(v.volume.Names, server); found {

@@ -14,11 +14,12 @@ import (
 // Each change is a new file, whose name is the number of the epoch.
 type epochs struct {
 	fs   fsbackend.FS
-	id   cluster.ServiceID // in the list of changes
+	id   cluster.ServiceID // identifies the record in the list of changes
 	dir  string
-	what string // for errors
-	// kept is how many epochs stay. Another host may have listed an older one and be about to read
-	// it.
+	what string // describes the record in error messages
+
+	// kept is how many epochs are kept. Old epochs stay for a while, because another host may have
+	// listed one and be about to read it.
 	kept uint64
 }
 
@@ -33,23 +34,25 @@ func (e *epochs) list() ([]uint64, error) {
 	return all, nil
 }
 
-// change publishes the next epoch durably. content reads the newest complete epoch and returns the
-// file of the next one. It may be called several times, because other hosts may change the record
-// at the same time. Then no change is lost.
+// change publishes the next epoch durably. The function content must read the newest complete
+// epoch, and return the file for the next epoch. If other hosts change the record at the same time,
+// content is called again, so that no change is lost.
 func (e *epochs) change(content func(next cluster.Epoch) ([]byte, error)) error {
 	for {
 		newer, err := e.tryChange(content)
-		if errors.Is(err, fs.ErrExist) || err == nil && newer {
-			continue
+		epochTaken := errors.Is(err, fs.ErrExist)
+		overtaken := err == nil && newer
+		if !epochTaken && !overtaken {
+			return err
 		}
-		return err
 	}
 }
 
-// tryChange makes one attempt. newer reports that a later epoch exists by then. Its writer may have
-// read the record before this epoch was complete, so the caller must repeat the change.
+// tryChange makes one attempt to publish the next epoch. newer reports that an even later epoch has
+// appeared meanwhile. The writer of that epoch may have read the record before our epoch was
+// complete, so the caller must repeat the change.
 func (e *epochs) tryChange(content func(next cluster.Epoch) ([]byte, error)) (newer bool, err error) {
-	// 1. Reserve the next epoch. Epochs of interrupted writers count too.
+	// 1. Reserve the epoch after the highest one, even if the writer of that one was interrupted.
 	all, err := e.list()
 	if err != nil {
 		return false, err
@@ -79,7 +82,8 @@ func (e *epochs) tryChange(content func(next cluster.Epoch) ([]byte, error)) (ne
 	for _, n := range all {
 		newer = newer || n > next
 		if n+e.kept <= next {
-			_ = e.fs.Remove(e.dir + "/" + epochName(cluster.Epoch(n))) // after an error the next change does it
+			// If the removal fails, the next change removes the epoch.
+			_ = e.fs.Remove(e.dir + "/" + epochName(cluster.Epoch(n)))
 		}
 	}
 	return newer, nil

@@ -63,8 +63,8 @@ func volumeOfFormat1(t *testing.T) *memfs.FS {
 	return fsys
 }
 
-// checkVolume checks that sampleVolume opens, and reports whether 0.1.0 refuses it. That release
-// takes the newest intact descriptor in its own format.
+// checkVolume checks that the volume still loads as sampleVolume, and reports whether ostor 0.1.0
+// would refuse it. That release uses the newest intact descriptor in its own format.
 func checkVolume(t *testing.T, fsys fsbackend.FS) (fenced bool) {
 	t.Helper()
 	got, err := LoadVolume(fsys, vol1)
@@ -117,11 +117,13 @@ func TestFenceIsMadeOnce(t *testing.T) {
 	}
 }
 
+// TestFenceWithPowerCuts cuts the power before and after each sync of a fence. The next start must
+// find the volume unchanged, and complete the fence.
 func TestFenceWithPowerCuts(t *testing.T) {
 	t.Parallel()
 	fsys := volumeOfFormat1(t)
 	var cuts []*memfs.FS
-	var mu sync.Mutex // directories are synced at the same time
+	var mu sync.Mutex // several goroutines sync directories at the same time
 	cut := func(string, string) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -169,7 +171,8 @@ func TestFenceOnFullStorage(t *testing.T) {
 	checkNextStart(t, fsys)
 }
 
-// TestFenceOfSeveralHosts starts services on several hosts while another one changes the volume.
+// TestFenceOfSeveralHosts starts services on several hosts while another host changes the volume.
+// Neither the fence nor the change may be lost.
 func TestFenceOfSeveralHosts(t *testing.T) {
 	t.Parallel()
 	for range 10 {

@@ -10,7 +10,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// These names in the directory of a host are made by other hosts.
+// These are prefixes of the files that other hosts create in the directory of a host.
 const (
 	fencedPrefix  = "fenced-"     // the number of the host's last heartbeat follows
 	touchedPrefix = "touched-by-" // the id of the other host follows
@@ -26,15 +26,16 @@ func PingMetadataServer(fsys fsbackend.FS) error {
 	return fsbackend.ConfirmSession(fsys, HostsDir)
 }
 
-// TouchHost changes the directory of a host, and leaves it as it was. On CephFS, that needs an
-// answer of each client that has a hold on the directory. by is the calling host.
+// TouchHost creates and removes a file in the directory of a host. On CephFS, that waits for each
+// client that has a capability on the directory. by is the calling host.
 func TouchHost(fsys fsbackend.FS, host, by cluster.HostID) error {
 	return fsbackend.Touch(fsys, heartbeatDir(host)+"/"+touchedPrefix+by.String())
 }
 
-// TouchClaims is TouchHost for the directory with the claims of a service, which may be missing.
-// The owner of the service lists that directory at each renewal, and avoids changes of it while it
-// serves. So its client has a hold on the directory.
+// TouchClaims is like TouchHost, but for the directory with the claims of a service. A missing
+// directory is not an error. The owner of the service lists that directory at each renewal, and
+// avoids changing it while it serves. So the owner's CephFS client has a capability on the
+// directory.
 func TouchClaims(fsys fsbackend.FS, service cluster.ServiceID, by cluster.HostID) error {
 	err := fsbackend.Touch(fsys, ServiceDir(service)+"/"+fsbackend.GenDir+"/"+touchedPrefix+by.String())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -61,8 +62,9 @@ func WasFenced(fsys fsbackend.FS, host cluster.HostID, seq uint64) (bool, error)
 	return fsbackend.Exists(fsys, fencedName(host, seq))
 }
 
-// forgetFences removes the records of fences, after the host has published a new heartbeat. names
-// is a listing of its directory. A record that stays has no effect.
+// forgetFences removes the records that a host was fenced. Call it after the host has published a
+// new heartbeat. names is a listing of the host's directory. Errors are ignored, because a record
+// about an older heartbeat has no effect.
 func forgetFences(fsys fsbackend.FS, host cluster.HostID, names []string) {
 	for _, name := range names {
 		if strings.HasPrefix(name, fencedPrefix) {

@@ -10,18 +10,21 @@ import (
 
 var fileIdentityKind = control.Kind{Name: "origin", Version: 1}
 
-// FileIdentity tells the files of a service from a copy of them. The service's volume file is
-// written once and never changed. A copy of it is another file, with another inode number and
+// FileIdentity distinguishes the files of a service from a copy of them. The service's volume file
+// is written once and never changed. A copy of it is another file, with another inode number and
 // change time.
 type FileIdentity struct {
-	Inode   uint64 `json:"inode"`   // of the volume file
-	Changed int64  `json:"changed"` // its change time in nanoseconds since 1970
-	Suspect bool   `json:"suspect"` // the files may have been copied while the service ran, and were not checked since
+	Inode   uint64 `json:"inode"`   // the inode number of the volume file
+	Changed int64  `json:"changed"` // the change time of the volume file, in nanoseconds since 1970
+
+	// Suspect says that the files may have been copied while the service ran, and that nobody has
+	// checked them since.
+	Suspect bool `json:"suspect"`
 }
 
 // IsCopyOf reports whether the file of o is a copy of the file of p. Both the inode number and the
-// change time must differ: a change of owner or mode keeps the inode number, and a mount that
-// renumbers its files keeps the time.
+// change time must differ: chown and chmod change only the time, and a mount that renumbers its
+// files changes only the inode number.
 func (o FileIdentity) IsCopyOf(p FileIdentity) bool {
 	return o.Inode != p.Inode && o.Changed != p.Changed
 }

@@ -111,7 +111,7 @@ func sampleVolume() Volume {
 	return v
 }
 
-// movedVolume is a volume in which keys have slots of their own.
+// movedVolume returns a volume with a separate slot table for keys.
 func movedVolume() Volume {
 	v := sampleVolume()
 	v.BucketSlots = bucketSlots
@@ -146,7 +146,8 @@ func TestGoldenFiles(t *testing.T) {
 	}
 }
 
-// TestReadersNameTheFile checks that an error names the damaged file and the remedy.
+// TestReadersNameTheFile checks that each reader reports a wrong checksum with the name of the
+// damaged file.
 func TestReadersNameTheFile(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -245,7 +246,7 @@ func BenchmarkHeartbeat(b *testing.B) {
 	})
 }
 
-// BenchmarkVolume decodes a descriptor, as each host does every second.
+// BenchmarkVolume decodes a descriptor, as each process does after a change of the volume.
 func BenchmarkVolume(b *testing.B) {
 	file := sampleVolume().Append(nil)
 	for b.Loop() {

@@ -22,7 +22,8 @@ func (u UnannouncedUser) name() string { return VolumeDir(u.Volume) + "/unannoun
 func (u UnannouncedUser) Set() error {
 	err := createFile(u.FS, u.name(), nil)
 	if errors.Is(err, fs.ErrExist) {
-		err = u.FS.SyncDir(VolumeDir(u.Volume)) // its creator may have been interrupted before
+		// The process that created the file may have been interrupted before its sync.
+		err = u.FS.SyncDir(VolumeDir(u.Volume))
 	}
 	return u.wrap(err)
 }

@@ -11,44 +11,48 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Pauses between two probes of a service for which calls wait. A handover ends within quickFor.
+// While calls wait for a service, the gate probes it every quickProbe. After quickFor, which is
+// long enough for a handover, the gate slows down to slowProbe.
 const (
 	quickProbe = 50 * time.Millisecond
 	slowProbe  = 250 * time.Millisecond
 	quickFor   = 3 * time.Second
 )
 
-// destination is what the calls behind a gate go to: a server, or the two that keep some records.
+// destination is what the calls behind a gate go to. It is either one server, or the pair of name
+// servers that keep the same records.
 type destination interface {
-	// probe starts to look whether the destination is back, which opens the gate. It reports
-	// whether one of the waiting calls should try, too.
+	// probe starts to check whether the destination is back, and does not wait for the result. A
+	// successful check opens the gate. probe reports whether one of the waiting calls should also
+	// be sent as a trial.
 	probe() (trial bool)
 }
 
-// gate is where the calls of held requests wait for a destination. They sleep, and one goroutine
-// probes for all of them. So their number costs nothing but memory.
+// gate is where the calls of held requests wait for a destination that does not answer. The calls
+// sleep, and one goroutine probes the destination for all of them. So many waiting calls cost
+// nothing but memory.
 type gate struct {
 	t       *Topology
 	service cluster.ServiceID
 	to      destination
 
-	// isShut says that the destination does not answer. New calls wait, and those that are under
-	// way count as held, too.
+	// isShut says that the destination does not answer. New calls wait, and the calls that are
+	// already in flight count as held too.
 	isShut atomic.Bool
 
 	mu       sync.Mutex
-	calls    []gateCall    // that are under way or sleep
-	free     []int         // indexes of calls without a request
-	sleepers int           // calls that sleep
-	probing  bool          // the goroutine runs
-	opened   chan struct{} // closed when the sleepers should look again; nil = there are none
+	calls    []gateCall    // the calls that are in flight or asleep
+	free     []int         // the indexes of the unused elements of calls
+	sleepers int           // the number of calls that sleep
+	probing  bool          // the goroutine of probeForSleepers runs
+	opened   chan struct{} // closed to wake all sleepers; nil if there are none
 	trial    chan struct{} // wakes one sleeper
 }
 
 // gateCall is a call of a request that can be held.
 type gateCall struct {
 	request hold.Request
-	held    bool // between its Begin and End
+	held    bool // request.Begin has succeeded, and request.End was not called yet
 }
 
 // enter adds a call, and returns its index for the other methods.
@@ -56,7 +60,8 @@ func (g *gate) enter(r hold.Request) (n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if last := len(g.free) - 1; last >= 0 {
-		n, g.free = g.free[last], g.free[:last]
+		n = g.free[last]
+		g.free = g.free[:last]
 	} else {
 		n = len(g.calls)
 		g.calls = append(g.calls, gateCall{})
@@ -76,7 +81,8 @@ func (g *gate) leave(n int) {
 	g.free = append(g.free, n)
 }
 
-// holdLocked reports whether a call may wait.
+// holdLocked marks the request of call n as held, unless it is held already. It returns false if
+// the request must not wait.
 func (g *gate) holdLocked(n int) bool {
 	c := &g.calls[n]
 	c.held = c.held || c.request.Begin(uint64(g.service))
@@ -90,8 +96,9 @@ func (g *gate) releaseLocked(n int) {
 	}
 }
 
-// shut is called when the destination has not answered. All calls give up their places at the
-// gateway. Otherwise those to a frozen server would keep them until they time out.
+// shut is called when the destination has not answered. It marks all calls as held, so that the
+// gateway stops counting their requests as running. Otherwise calls to a frozen server would use up
+// the gateway's capacity until they time out.
 func (g *gate) shut() {
 	if g.isShut.Load() {
 		return
@@ -101,7 +108,9 @@ func (g *gate) shut() {
 	g.holdAllLocked()
 	hasCalls := len(g.calls) > len(g.free)
 	g.mu.Unlock()
-	if hasCalls { // so that a call that fails for a reason of its own hardly delays the others
+	if hasCalls {
+		// Probe at once. If the call has failed for a reason of its own, the gate then opens again
+		// quickly, and the other calls are hardly delayed.
 		g.to.probe()
 	}
 }
@@ -114,8 +123,9 @@ func (g *gate) holdAllLocked() {
 	}
 }
 
-// holdCalls is called while the mount hangs. Servers answer pings then, but perhaps no calls. The
-// caller must call releaseTransfers when its operation on the mount has returned.
+// holdCalls marks the calls at all gates as held. It is called while the mount hangs: servers then
+// still answer pings, so no gate shuts, but they may not answer calls. The caller must call
+// releaseTransfers when its operation on the mount has returned.
 func (t *Topology) holdCalls() {
 	var gates []*gate
 	t.mu.Lock()
@@ -136,7 +146,8 @@ func (t *Topology) holdCalls() {
 	}
 }
 
-// releaseTransfers is called when the mount answers again, for the reason that open gives.
+// releaseTransfers ends the held state of the calls to object servers whose gates are open. It is
+// called when the mount answers again. A transfer can take too long to count as held until it ends.
 func (t *Topology) releaseTransfers() {
 	for _, s := range t.view.Load().objects {
 		if r, ok := s.(*remoteObject); ok {
@@ -155,15 +166,18 @@ func (g *gate) releaseAllLocked() {
 	}
 }
 
-// open is called when the destination has answered. Calls of name servers count as held until they
-// end, so that thousands of them do not crowd others out. Transfers can take too long for that.
+// open is called when the destination has answered, and wakes the sleeping calls.
+//
+// Calls to name servers count as held until they end, so that thousands of woken calls do not crowd
+// out other requests. Calls to object servers are released at once, because a transfer can take
+// very long.
 func (g *gate) open() {
 	if !g.isShut.Load() {
 		return
 	}
 	transfers := g.carriesTransfers()
 	if transfers {
-		defer g.t.wakeUploads() // without mu
+		defer g.t.wakeUploads() // runs after mu is unlocked
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -174,7 +188,7 @@ func (g *gate) open() {
 	g.wakeLocked()
 }
 
-// wake lets all sleepers look again.
+// wake wakes all sleeping calls, so that each checks whether it should go on waiting.
 func (g *gate) wake() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -188,7 +202,8 @@ func (g *gate) wakeLocked() {
 	}
 }
 
-// lieDown makes a call a sleeper until it calls getUp. It returns false if the call must not wait.
+// beginSleep registers call n as a sleeper until it calls endSleep, and returns the channels that
+// wake it. ok is false if the call must not wait.
 func (g *gate) lieDown(n int) (opened, trial <-chan struct{}, ok bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -209,8 +224,8 @@ func (g *gate) lieDown(n int) (opened, trial <-chan struct{}, ok bool) {
 	return g.opened, g.trial, true
 }
 
-// getUp ends the sleep of a call. The gate may have opened before the call lay down, so that
-// nobody else would release a transfer.
+// endSleep ends the sleep of call n. It also releases a transfer if the gate is open. The gate may
+// have opened before the call began to sleep, and then nobody else would release the transfer.
 func (g *gate) getUp(n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -222,14 +237,17 @@ func (g *gate) getUp(n int) {
 
 func (g *gate) carriesTransfers() bool { return g.service.Type() == cluster.TypeObject }
 
-// probeForSleepers probes the destination, and wakes the sleepers when the connectivity changes.
+// probeForSleepers probes the destination for as long as calls sleep. It also wakes the sleepers
+// when their time limit may have become shorter: this host is cut off, a stall has ended, or the
+// service has left the volume.
 func (g *gate) probeForSleepers() {
 	begin := time.Now()
 	before := Connected
 	left := false
 	for g.keepProbing() {
 		now := g.t.noteConnectivity()
-		if now == CutOff || before == Stalled && now != Stalled {
+		stallEnded := before == Stalled && now != Stalled
+		if now == CutOff || stallEnded {
 			g.wake()
 		}
 		if !left && g.hasLeft() {
@@ -251,7 +269,8 @@ func (g *gate) probeForSleepers() {
 	}
 }
 
-// hasLeft reports whether the volume has the service no more. Then nobody starts it again.
+// hasLeft reports whether the service was removed from the volume. Nobody will start such a service
+// again.
 func (g *gate) hasLeft() bool {
 	v := g.t.view.Load()
 	return v.objects[g.service] == nil && !slices.Contains(v.volume.Names, g.service)
@@ -264,14 +283,16 @@ func (g *gate) keepProbing() bool {
 	return g.probing
 }
 
-// stallPolls is how many polls must have been missed for a stall, or for a pause of this process.
+// When the mount has not been read for stallPolls poll intervals, either the mount has stalled or
+// this process was paused.
 const stallPolls = 10
 
-// noteConnectivity returns the connectivity, and remembers the last stall or pause.
+// noteConnectivity returns the connectivity. If the mount has stalled or this process was paused,
+// it also records the time in t.stalled.
 func (t *Topology) noteConnectivity() Connectivity {
-	o := t.Connectivity()
-	if o == Stalled || t.MountSilence() > stallPolls*t.opts.PollEvery {
+	c := t.Connectivity()
+	if c == Stalled || t.MountSilence() > stallPolls*t.opts.PollEvery {
 		t.stalled.Store(t.age())
 	}
-	return o
+	return c
 }

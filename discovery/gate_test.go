@@ -28,12 +28,13 @@ func (w *heldWorld) wantHeldAfter(d time.Duration, want int64) {
 	}
 }
 
-// TestTransferIsNotHeldAfterMountAnswers has a download that outlasts a short hang of the mount.
+// TestTransferIsNotHeldAfterMountAnswers checks that a long download counts as held during a short
+// hang of the mount, but not afterwards.
 func TestTransferIsNotHeldAfterMountAnswers(t *testing.T) {
 	t.Parallel()
 	for name, hangOf := range map[string]func(*lookedAt) *atomic.Bool{
-		"the poll and the watch notice it": func(mount *lookedAt) *atomic.Bool { return &mount.hangs },
-		"only the watch notices it":        func(mount *lookedAt) *atomic.Bool { return &mount.writesHang },
+		"the poll and the monitor notice it": func(mount *lookedAt) *atomic.Bool { return &mount.hangs },
+		"only the monitor notices it":        func(mount *lookedAt) *atomic.Bool { return &mount.writesHang },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -45,8 +46,9 @@ func TestTransferIsNotHeldAfterMountAnswers(t *testing.T) {
 				w.download(s, w.request)
 
 				hangOf(mount).Store(true)
-				watch := w.tp.connectivity.monitor.Load()
-				watch.note(&watch.callsFail, true) // as while another server moves
+				// Wake the monitor, as the move of another server would.
+				monitor := w.tp.connectivity.monitor.Load()
+				monitor.note(&monitor.callsFail, true)
 				w.wantHeldAfter(2500*time.Millisecond, 1)
 
 				hangOf(mount).Store(false)
@@ -56,8 +58,8 @@ func TestTransferIsNotHeldAfterMountAnswers(t *testing.T) {
 	}
 }
 
-// TestTransferIsNotHeldAfterServerAnswers has a download that fails, and whose server answers again
-// before the download has begun to wait.
+// TestTransferIsNotHeldAfterServerAnswers lets a download fail, and lets its server answer again
+// before the download has begun to sleep. The download must not stay held.
 func TestTransferIsNotHeldAfterServerAnswers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

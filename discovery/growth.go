@@ -15,22 +15,23 @@ type Growth struct {
 	Names   int   // name servers
 	Objects int   // object servers
 	Class   uint8 // the storage class of the object servers
-	// Attributes makes attributes for new directories from what [AttributesOf] returns for a server
-	// of the same class.
+	// Attributes returns the attributes for the new directories. text is what [AttributesOf]
+	// returns for an existing server of the same class.
 	Attributes func(text string) (Attributes, error)
-	// Allow gets the newest descriptor before it changes. An error of it ends the growth. nil: none
+	// Allow is called with the newest descriptor before the change. If it returns an error, no
+	// server is added. Allow may be nil.
 	Allow func(*Volume) error
 }
 
 // firstAdded returns the number of the first server that is added to a volume after its creation.
-// It contains the number of the volume. So hosts can add servers on several storages of a cluster
-// at the same time, and all ids differ.
+// That number contains the number of the volume. So hosts can add servers on several storages of a
+// cluster at the same time, and all ids still differ.
 func firstAdded(volume cluster.ServiceID) uint64 { return uint64(volume) << 32 }
 
 // AddServices adds servers to a volume and returns the new descriptor and their ids. The agents
 // start them. Gateways use them when they have read the descriptor and the servers answer. New name
-// servers have no names yet: see [Volume.PlanSlots]. They get the attributes of the other servers
-// of the class.
+// servers have no names yet: see [Volume.PlanSlots]. New servers get the same attributes as the
+// existing servers of their kind and class.
 //
 // An error leaves no servers. When the caller is interrupted before the new descriptor is durable,
 // the volume does not change, and some ids stay unused.
@@ -46,7 +47,8 @@ func AddServices(fsys fsbackend.FS, volume cluster.ServiceID, g Growth) (
 		}
 		return g.Allow(v)
 	}
-	if err := refuse(&v); err != nil { // before servers are made
+	// Check once in advance, so that a refusal creates no servers.
+	if err := refuse(&v); err != nil {
 		return v, nil, err
 	}
 	for _, part := range []struct {
@@ -84,7 +86,7 @@ func (g *Growth) check(v *Volume) error {
 	return nil
 }
 
-// reserveLike makes new services with the attributes of another one.
+// reserveLike creates n services, whose directories get the attributes of the service like.
 func reserveLike(fsys fsbackend.FS, volume cluster.ServiceID, t cluster.ServiceType, n int, like cluster.ServiceID,
 	attributes func(string) (Attributes, error)) ([]cluster.ServiceID, error) {
 	text, err := AttributesOf(fsys, like)
@@ -116,7 +118,8 @@ func AddClass(fsys fsbackend.FS, volume cluster.ServiceID, class uint8, n int, a
 		}
 		return nil
 	}
-	if err := refuse(&v); err != nil { // before servers are made
+	// Check once in advance, so that a refusal creates no servers.
+	if err := refuse(&v); err != nil {
 		return v, err
 	}
 	servers, err := reserveServices(fsys, volume, cluster.TypeObject, firstAdded(volume), n, nil, a)
@@ -127,13 +130,14 @@ func AddClass(fsys fsbackend.FS, volume cluster.ServiceID, class uint8, n int, a
 }
 
 // publishServers adds new servers to the descriptor of a volume. If refuse returns an error for the
-// newest descriptor, it removes the servers instead. After an error of the write, the new
-// descriptor may exist, and the servers stay.
+// newest descriptor, publishServers removes the servers instead. If the write fails, the servers
+// stay, because the new descriptor may exist in spite of the error.
 func publishServers(fsys fsbackend.FS, volume cluster.ServiceID, class uint8, servers []cluster.ServiceID,
 	refuse func(*Volume) error) (Volume, error) {
 	written := false
 	v, err := ChangeVolume(fsys, volume, func(v *Volume) error {
-		// When the change is repeated, gateways may have stored objects on the servers already.
+		// Only the first attempt may refuse. When ChangeVolume repeats the change, gateways may
+		// already have stored objects on the servers.
 		if !written {
 			if err := refuse(v); err != nil {
 				return err
@@ -159,7 +163,9 @@ func (v *Volume) add(class uint8, ids []cluster.ServiceID) {
 			objects = append(objects, id)
 		}
 	}
-	if len(names) > 0 && v.KeySlots == nil { // so that listings ask only name servers with slots
+	if len(names) > 0 && v.KeySlots == nil {
+		// Without a slot table for keys, listings would also ask the name servers that have no
+		// slots.
 		v.KeySlots = slices.Clone(v.Slots)
 	}
 	v.setNames(union(v.Names, names))

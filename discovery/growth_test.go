@@ -64,8 +64,9 @@ func TestAddServices(t *testing.T) {
 	}
 }
 
-// TestAddServicesTogether adds servers on two hosts at the same time. The second host changes the
-// volume after the first one has read it, or after it has written it.
+// TestAddServicesTogether checks that no server is lost when two hosts add servers at the same
+// time. The second host changes the volume during the first host's initial check, or during its
+// write.
 func TestAddServicesTogether(t *testing.T) {
 	t.Parallel()
 	for _, at := range []int{1, 2} {
@@ -94,8 +95,8 @@ func TestAddServicesTogether(t *testing.T) {
 	}
 }
 
-// TestPublishServersAgain checks that servers stay when the change must be repeated, because
-// another host has published a descriptor without them.
+// TestPublishServersAgain checks that new servers are kept when their change must be repeated,
+// because another host has published a descriptor without them.
 func TestPublishServersAgain(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -122,7 +123,7 @@ func TestPublishServersAgain(t *testing.T) {
 	}
 }
 
-// lateWriter calls write once, when a change of the volume has been written.
+// lateWriter calls write once, right after epoch 2 of the volume has been written.
 type lateWriter struct {
 	fsbackend.FS
 	write func()
@@ -130,7 +131,8 @@ type lateWriter struct {
 
 func (l *lateWriter) SyncDir(name string) error {
 	err := l.FS.SyncDir(name)
-	if _, missing := l.FS.Stat(name + "/" + epochName(2)); l.write != nil && missing == nil {
+	_, statErr := l.FS.Stat(name + "/" + epochName(2))
+	if l.write != nil && statErr == nil {
 		l.write()
 		l.write = nil
 	}
@@ -149,7 +151,8 @@ func TestSetNames(t *testing.T) {
 			}
 			return all
 		}
-		records, keys := owners(v.Slots), owners(v.KeySlots)
+		records := owners(v.Slots)
+		keys := owners(v.KeySlots)
 		kept := slices.DeleteFunc(slices.Clone(v.Names), func(id cluster.ServiceID) bool {
 			return !slices.Contains(records, id) && !slices.Contains(keys, id) && r.IntN(2) == 0
 		})
@@ -181,8 +184,9 @@ func randomVolume(r *rand.Rand, n int) *Volume {
 	return v
 }
 
-// TestNewServers adds servers while a gateway runs. The new object server gets no objects before it
-// serves. The new name server is asked about seals and orphans, but not for records.
+// TestNewServers adds servers while a gateway runs. The new object server must get no objects
+// before it serves. The new name server must be among those that are asked about seals and orphans,
+// but must not be asked for records.
 func TestNewServers(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -208,7 +212,7 @@ func TestNewServers(t *testing.T) {
 	if err := errors.Join(err, aerr, serr); err != nil || asked != 2 || len(all) != 2 || len(some) != 1 {
 		t.Fatalf("asked %d of %d name servers, %d of them for records: %v", asked, len(all), len(some), err)
 	}
-	placed := func() bool { // on the new server
+	placedOnNew := func() bool {
 		for seed := range uint64(50) {
 			if id, err := tp.PlaceObject(0, seed); err != nil || id == added0 {
 				return true
@@ -216,18 +220,19 @@ func TestNewServers(t *testing.T) {
 		}
 		return false
 	}
-	if placed() {
+	if placedOnNew() {
 		t.Fatal("an object goes to a server that does not run yet")
 	}
 	if err := PublishServed(fsys, v.ID, added0, 1); err != nil {
 		t.Fatal(err)
 	}
-	for !placed() { // the next sweep finds it
+	for !placedOnNew() { // until a sweep finds that the server has served
 		time.Sleep(time.Millisecond)
 	}
 }
 
-// TestGrowOldVolume adds a name server to a volume of 0.1.0. Listings must not need it.
+// TestGrowOldVolume adds a name server to a volume of ostor 0.1.0. Listings must not ask the new
+// server, which has no slots.
 func TestGrowOldVolume(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -270,7 +275,8 @@ func TestSendToNew(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// It does not run. The source of the move tries again after this error.
+	// The new server does not run, so the error is fault.Unavailable, after which a sender retries.
+	// A server that does not exist gives fault.Invalid.
 	if _, err := tp.SendSlots(t.Context(), added[0], cluster.SlotMessage{}); !errors.Is(err, fault.Unavailable) {
 		t.Error(err)
 	}
@@ -279,7 +285,8 @@ func TestSendToNew(t *testing.T) {
 	}
 }
 
-// TestRemoveName takes a name server out of the descriptor, and refuses that while it is needed.
+// TestRemoveName removes a name server from the descriptor, and checks that this is refused while
+// the server is still needed.
 func TestRemoveName(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -314,7 +321,8 @@ func TestRemoveName(t *testing.T) {
 	expect("mark", MarkName(fsys, v.ID, id), nil)
 	_, err = ChangeVolume(fsys, v.ID, func(v *Volume) error {
 		v.KeySlots = slices.Clone(v.KeySlots)
-		v.KeySlots[7], v.KeySlots[8] = 1, 2
+		v.KeySlots[7] = 1
+		v.KeySlots[8] = 2
 		return nil
 	})
 	expect("slots", err, nil)

@@ -27,8 +27,8 @@ const (
 	maxUptimeSeconds = 1 << 32
 )
 
-// keptHeartbeats is how many heartbeats of a host stay. Another host may have listed an older one
-// and be about to read it.
+// keptHeartbeats is how many heartbeats of a host are kept. Old ones stay for a while, because
+// another host may have listed one and be about to read it.
 const keptHeartbeats = 3
 
 var heartbeatKind = control.Kind{Name: "heartbeat", Version: 1}
@@ -36,11 +36,11 @@ var heartbeatKind = control.Kind{Name: "heartbeat", Version: 1}
 // Condition is the state of a service on its host.
 type Condition string
 
-// The conditions.
+// The conditions of a service.
 const (
-	Starting Condition = "starting" // it does not serve yet: its process runs or is about to be started again
-	Active   Condition = "active"   // it serves
-	Failed   Condition = "failed"   // the host has given it up for a while: another host should take it
+	Starting Condition = "starting" // the service does not serve yet; its process runs or is about to be restarted
+	Active   Condition = "active"   // the service serves
+	Failed   Condition = "failed"   // the host has given the service up for a while, so another host should take it
 )
 
 // Heartbeat shows that a host's agent is alive, and reports its services. It is a hint: ownership
@@ -48,19 +48,24 @@ const (
 type Heartbeat struct {
 	Host     cluster.HostID `json:"host"`
 	Boot     uint64         `json:"boot"`     // number of the host's boot
-	Seq      uint64         `json:"sequence"` // from 1, never used again by this host; the file's name
+	Seq      uint64         `json:"sequence"` // names the file; counts from 1, and the host never reuses a number
 	Wall     time.Time      `json:"time"`     // by the host's clock, in milliseconds; for people
-	Leaving  bool           `json:"leaving"`  // the agent has stopped its services and ends
+	Leaving  bool           `json:"leaving"`  // the agent has stopped its services and is about to exit
 	Hostname string         `json:"hostname"` // printable ASCII without spaces; "" = unknown
-	// where the agent answers pings, as in Owner; up to MaxAddresses
+
+	// Addresses are where the agent answers pings, in the same form as in Owner. There are at most
+	// MaxAddresses.
 	Addresses []string `json:"addresses,omitempty"`
-	// why the host cannot start services, printable ASCII; "" = it can
+	// Trouble says in printable ASCII why the host cannot start services. It is "" if the host can.
 	Trouble string    `json:"trouble,omitempty"`
 	Running []Running `json:"-"` // ascending by Service, unique, up to MaxRunning
-	// Since is the sequence of the first heartbeat that said the same as this one, apart from times
-	// and counts. It is not in the file: see Alive. 0 = not known
+
+	// Since is the sequence number of the first heartbeat that said the same as this one, apart
+	// from times and counts, or 0 if that is not known. It is published through [Alive], and not in
+	// the heartbeat's file.
 	Since uint64 `json:"-"`
-	// Unit is N of the host's lease profile. It is not in the file either: see Alive. 0 = not known
+	// Unit is the time unit N of the host's lease profile, or 0 if that is not known. It is
+	// published through [Alive], and not in the heartbeat's file.
 	Unit time.Duration `json:"-"`
 }
 
@@ -68,8 +73,8 @@ type Heartbeat struct {
 type Running struct {
 	Service   cluster.ServiceID `json:"service"`
 	Condition Condition         `json:"condition"`
-	Uptime    time.Duration     `json:"-"`                 // since it serves, in whole seconds; 0 unless active
-	Restarts  uint64            `json:"restarts"`          // since the agent runs it
+	Uptime    time.Duration     `json:"-"`                 // in whole seconds; 0 unless the service is active
+	Restarts  uint64            `json:"restarts"`          // counted since this agent began to run the service
 	Address   string            `json:"address,omitempty"` // "" = not known
 }
 
@@ -130,7 +135,9 @@ func LastCompleteHeartbeat(fsys fsbackend.FS, h cluster.HostID) (last Heartbeat,
 	}
 	all, begun := numbers(names, "")
 	slices.Sort(all)
-	var vanished error // that file may have been complete
+	// If a heartbeat vanishes before it is read, it may have been complete. So that error is
+	// returned if no other heartbeat is complete.
+	var vanished error
 	for _, seq := range slices.Backward(all) {
 		beat, err := ReadHeartbeat(fsys, h, seq)
 		switch {
@@ -146,13 +153,18 @@ func LastCompleteHeartbeat(fsys fsbackend.FS, h cluster.HostID) (last Heartbeat,
 
 // isIncomplete reports whether ReadHeartbeat has found a file that is empty or damaged.
 func isIncomplete(err error) bool {
-	return errors.Is(err, fault.Unavailable) || errors.Is(err, fault.Corrupt) && !fault.IsNewer(err)
+	if errors.Is(err, fault.Unavailable) {
+		return true
+	}
+	return errors.Is(err, fault.Corrupt) && !fault.IsNewer(err)
 }
 
-// ForgetHost removes the directory of a host, and its signs of life. Other hosts then list one host
-// less. The host may still exist: when it comes back, it makes its directory again, with the same
-// number for the same boot (package lease). Until then others have to wait longer before they take
-// a service whose last owner was killed on this host.
+// ForgetHost removes the directory of a host, and its entries in control/alive, so that other hosts
+// stop listing it.
+//
+// The host may still exist. When it comes back, it creates its directory again, with the same
+// number for the same boot (package lease). Until then, other hosts have to wait longer before they
+// take over a service whose last owner was killed on this host.
 func ForgetHost(fsys fsbackend.FS, h cluster.HostID) error {
 	for _, dir := range []string{aliveDir, heartbeatDir(h)} {
 		names, err := fsbackend.ListIfExists(fsys, dir)
@@ -168,23 +180,25 @@ func ForgetHost(fsys fsbackend.FS, h cluster.HostID) error {
 			}
 		}
 	}
-	// A host that comes back at this moment has new files here. Then this fails, and they stay.
+	// If the host comes back at this moment, its directory has new files. Then the removal fails,
+	// and the new files stay.
 	if err := fsbackend.RemoveIfExists(fsys, heartbeatDir(h)); err != nil {
 		return fmt.Errorf("discovery: forget host %s: %w", h, err)
 	}
 	return nil
 }
 
-// aliveDir has an empty file for each host. Its name has the name of the host's newest heartbeat
-// and the number of the first one that said the same: <host>.<sequence>.<since>. So one listing
-// shows which hosts live and which of them have news. An entry may be missing: then only the host's
-// directory shows its heartbeats.
+// aliveDir has an empty file for each host, named <host>.<sequence>.<since>. sequence is the number
+// of the host's newest heartbeat, and since is the number of the first heartbeat that said the
+// same. So one listing shows which hosts are alive, and whose heartbeats have changed.
+//
+// A host's file may be missing. Then only the host's own directory shows its heartbeats.
 const aliveDir = "control/alive"
 
-// Sign is an entry of Alive.
+// Sign is a host's sign of life: what the file names in control/alive say about the host.
 type Sign struct {
 	Seq   uint64 // of the host's newest heartbeat
-	Since uint64 // Heartbeat.Since
+	Since uint64 // as in Heartbeat.Since
 	// Unreachable is the number of the host's newest report of unreachable hosts, 0 = none.
 	Unreachable uint64
 	// Unit is Heartbeat.Unit. Agents up to 0.5.0 do not publish it.
@@ -218,8 +232,9 @@ func Alive(fsys fsbackend.FS) (map[cluster.HostID]Sign, error) {
 	return all, nil
 }
 
-// unitSuffix ends the name in aliveDir that has the unit of a host: <host>.<microseconds>.unit. A
-// field in the heartbeat would need a new version of that file, which older agents cannot read.
+// unitSuffix ends the file name in aliveDir that gives the unit of a host's lease profile:
+// <host>.<microseconds>.unit. The unit is not a field of the heartbeat, because that would need a
+// new version of the heartbeat file, which older agents cannot read.
 const unitSuffix = ".unit"
 
 func parseUnit(name string) (h cluster.HostID, unit time.Duration, ok bool) {
@@ -231,9 +246,9 @@ func parseUnit(name string) (h cluster.HostID, unit time.Duration, ok bool) {
 	return cluster.HostID(id), time.Duration(micros) * time.Microsecond, true
 }
 
-// publishUnit makes the name with the unit of a host, unless it is among the names of aliveDir, and
-// removes the host's other units. A host that leaves has none, because its next agent may be of a
-// release that knows no units.
+// publishUnit creates the file that gives the unit of a host's lease profile, and removes the
+// host's other such files. names is a listing of aliveDir. An agent that exits publishes no unit,
+// because the host's next agent may be of an older release that knows no units.
 func publishUnit(fsys fsbackend.FS, h Heartbeat, names []string) {
 	wanted := ""
 	if h.Unit > 0 && !h.Leaving {
@@ -293,11 +308,14 @@ func PublishHeartbeat(fsys fsbackend.FS, h Heartbeat) error {
 	name := dir + "/" + fsbackend.GenerationName(h.Seq)
 	if err := createWithDir(fsys, dir, name, h.Append(nil)); err != nil {
 		if !errors.Is(err, fs.ErrExist) {
-			_ = fsys.Remove(name) // on a full storage each attempt would leave an empty file
+			// On a full storage, each attempt would otherwise leave an empty file behind.
+			_ = fsys.Remove(name)
 		}
 		return fmt.Errorf("discovery: heartbeat %d of host %s: %w", h.Seq, h.Host, withKind(err))
 	}
-	names, _ := fsys.List(dir) // after an error the next heartbeat removes the old ones
+
+	// If the listing fails, the next heartbeat removes the old ones.
+	names, _ := fsys.List(dir)
 	all, _ := numbers(names, "")
 	for _, n := range all {
 		if n+keptHeartbeats <= h.Seq {
@@ -394,8 +412,9 @@ func (h *Heartbeat) validate() error {
 		}
 	}
 	for i, r := range h.Running {
+		outOfOrder := i > 0 && h.Running[i-1].Service >= r.Service
 		switch {
-		case r.Service == 0 || i > 0 && h.Running[i-1].Service >= r.Service:
+		case r.Service == 0 || outOfOrder:
 			return bad("services are not in ascending order")
 		case r.Condition != Starting && r.Condition != Active && r.Condition != Failed:
 			return bad("unknown condition of a service")

@@ -40,7 +40,7 @@ func TestPublishHeartbeat(t *testing.T) {
 	if err := makeDir(fsys, dir); err != nil {
 		t.Fatal(err)
 	}
-	if err := createFile(fsys, dir+"/boot-1.abc", nil); err != nil { // this file must stay
+	if err := createFile(fsys, dir+"/boot-1.abc", nil); err != nil { // the removal of old heartbeats must leave this file
 		t.Fatal(err)
 	}
 	for seq := uint64(1); seq <= 9; seq++ {
@@ -71,7 +71,7 @@ func TestPublishHeartbeat(t *testing.T) {
 	if _, err := ReadHeartbeat(after, h.Host, 1); !errors.Is(err, fault.NotFound) {
 		t.Errorf("a removed one: got %v", err)
 	}
-	// A heartbeat under the name of another one is refused.
+	// A heartbeat whose number differs from its file name is refused.
 	if err := createFile(fsys, dir+"/"+fsbackend.GenerationName(10), h.Append(nil)); err != nil {
 		t.Fatal(err)
 	}

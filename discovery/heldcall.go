@@ -19,17 +19,19 @@ type heldCall struct {
 	ctx     context.Context
 	request hold.Request
 	gate    *gate
-	index   int // in the gate
+	index   int // of this call in gate.calls
 	since   time.Time
 	retry   worker.Backoff
 	failed  bool // a try has failed
-	upload  bool // any server of the storage class will do
-	settles bool // it asks for the outcome of a try without an answer
-	// triesFirst lets the first try pass a shut gate, because it may succeed where others fail.
+	upload  bool // the call is an upload, which any server of the storage class can take
+	settles bool // the call asks for the outcome of an earlier try that got no answer
+
+	// triesFirst lets the first try pass even if the gate is shut. It is for calls that may succeed
+	// while other calls fail.
 	triesFirst bool
 }
 
-// heldRequest returns the request of ctx if its calls wait, otherwise nil.
+// heldRequest returns the request of ctx if its calls may wait for a service, and otherwise nil.
 func heldRequest(ctx context.Context) hold.Request {
 	if r := hold.Of(ctx); r != nil && ctx.Value(onceKey{}) == nil {
 		return r
@@ -37,7 +39,7 @@ func heldRequest(ctx context.Context) hold.Request {
 	return nil
 }
 
-// begin begins a call. The caller must call end.
+// begin registers a call at the gate. The caller must call end afterwards.
 func (g *gate) begin(ctx context.Context, r hold.Request) heldCall {
 	return heldCall{ctx: ctx, request: r, gate: g, index: g.enter(r), since: time.Now(),
 		retry: worker.Backoff{First: firstBackoff, Max: maxBackoff}}
@@ -45,8 +47,8 @@ func (g *gate) begin(ctx context.Context, r hold.Request) heldCall {
 
 func (h *heldCall) end() { h.gate.leave(h.index) }
 
-// repeat calls try until it returns false, and then returns nil. Otherwise it returns why the
-// request waits no longer.
+// repeat calls try until try returns false, and then returns nil. If the request must stop waiting
+// before that, repeat returns the reason.
 func (h *heldCall) repeat(try func() (again bool)) error {
 	for {
 		if err := h.await(); err != nil {
@@ -59,10 +61,11 @@ func (h *heldCall) repeat(try func() (again bool)) error {
 	}
 }
 
-// await waits until the next try is worth it.
+// await waits until the next try has a chance to succeed. It returns an error if the request must
+// not wait any longer.
 func (h *heldCall) await() error {
 	g := h.gate
-	if !h.failed && (h.triesFirst || !g.isShut.Load()) {
+	if !h.failed && (h.triesFirst || !g.isShut.Load()) { // the first try need not wait
 		return nil
 	}
 	if _, err := h.timeLeft(); err != nil {
@@ -73,18 +76,24 @@ func (h *heldCall) await() error {
 		return h.refusal("too many requests wait")
 	}
 	defer g.getUp(h.index)
+
+	// After a failure, back off even if the gate is open.
 	if h.failed {
 		if err := h.sleep(time.After(h.retry.Next()), nil, nil); err != nil {
 			return err
 		}
 	}
-	if !g.isShut.Load() || h.upload && g.t.hasAlternative(g.service) {
+	if !g.isShut.Load() {
+		return nil
+	}
+	if h.upload && g.t.hasAlternative(g.service) {
 		return nil
 	}
 	return h.sleep(nil, opened, trial)
 }
 
-// sleep waits for one of the channels, or returns why the call waits no longer.
+// sleep waits until one of the channels is ready. If the call must stop waiting, sleep returns the
+// reason.
 func (h *heldCall) sleep(timer <-chan time.Time, opened, trial <-chan struct{}) error {
 	for woken := false; ; {
 		left, err := h.timeLeft()
@@ -98,7 +107,8 @@ func (h *heldCall) sleep(timer <-chan time.Time, opened, trial <-chan struct{}) 
 			woken = true
 		case <-trial:
 			woken = true
-		case <-time.After(left): // a stall may have moved the limit
+		case <-time.After(left):
+			// Check the limit again, because a stall may have extended it.
 		case <-h.request.Gone():
 			return h.refusal("nobody waits for it")
 		case <-h.gate.t.ctx.Done():
@@ -120,7 +130,9 @@ func (h *heldCall) timeLeft() (time.Duration, error) {
 	if h.settles {
 		limit = hold.SettleLimit(h.request)
 	}
-	if stalled := t.stalled.Load(); stalled != 0 && t.age()-stalled <= int64(waited) {
+	lastStall := t.stalled.Load()
+	stalledWhileWaiting := lastStall != 0 && t.age()-lastStall <= int64(waited)
+	if stalledWhileWaiting {
 		limit *= hold.StallFactor
 	}
 	if h.gate.hasLeft() {
@@ -136,8 +148,8 @@ func (h *heldCall) refusal(why string) error {
 	return fault.New(fault.Unavailable, "service %s does not answer, and %s", h.gate.service, why)
 }
 
-// gaveUp returns the error of a call that waits no longer. last is the error of its last try, nil
-// if there was none.
+// gaveUp returns the error for a call that has stopped waiting. why is the reason. last is the
+// error of the call's last try, or nil if it was never sent.
 func gaveUp(why, last error) error {
 	if last == nil {
 		return notSent{why}
@@ -145,13 +157,14 @@ func gaveUp(why, last error) error {
 	return fault.Wrap(fault.Unavailable, last, "%v", why)
 }
 
-// route is the way to a name server, or to the primary of its records.
+// route sends calls to a name server, or to whichever server is the primary of its records.
 type route interface {
-	// send tries a call once. again says that it got no answer, and that another try is safe.
+	// send tries a call once. again reports that the call got no answer, and that another try is
+	// safe.
 	send(ctx context.Context, op uint16, request, reply []byte) (_ []byte, again bool, _ error)
 }
 
-// heldCaller sends the calls of one held call.
+// heldCaller is a wire.Caller whose calls wait and retry as part of one heldCall.
 type heldCaller struct {
 	*heldCall
 	to route
@@ -174,7 +187,9 @@ func (h *heldCall) call(to route, op uint16, request, reply []byte) ([]byte, err
 	return reply, err
 }
 
-// callOnce is call that also finds out an unknown outcome. So a change happens exactly once.
+// callOnce is like call, but a change happens exactly once. It sends the change with a ticket. If a
+// try gets no answer, callOnce asks for the ticket's receipt, and tries again only if the change
+// was not executed.
 func (h *heldCall) callOnce(to route, books *ticketBooks, op uint16, request, reply []byte) ([]byte, error) {
 	if !wire.Ticketed(op) || h.gate.t.age() < books.unusedUntil.Load() {
 		return h.call(to, op, request, reply)
@@ -187,6 +202,8 @@ func (h *heldCall) callOnce(to route, books *ticketBooks, op uint16, request, re
 		ticketedOp, ticketed := wire.WithTicket(op, request, ticket)
 		reply, err = h.call(to, ticketedOp, ticketed, reply)
 		if wire.RefusesTicket(op, err) {
+			// Send the change without a ticket. If that works and the disk was not full, the server
+			// knows no tickets.
 			refusal := fault.KindOf(err)
 			reply, err = h.call(to, op, request, reply)
 			if err == nil && refusal != fault.NoSpace {
@@ -213,32 +230,36 @@ func isUnknown(err error) bool {
 	return fault.KindOf(err) == fault.Unavailable && !NotExecuted(err) && !fault.IsNewer(err)
 }
 
-// settle returns the receipt of a try without an answer. It has a copy of the call, so that the
-// usual ones need no allocation.
+// settle asks for the receipt of a try that got no answer. It takes the heldCall by value, so that
+// ordinary calls need not allocate their heldCall on the heap.
 func settle(h heldCall, to route, op uint16, t cluster.Ticket) (cluster.Receipt, error) {
 	h.failed = true
 	h.settles = true
 	receipt, err := wire.Settle(h.ctx, heldCaller{&h, to}, op, t)
-	for fault.KindOf(err) == fault.NoSpace { // the try waits for room. Each call pauses first
+	// On a full disk the try is waiting for free space, so ask again. The loop does not spin,
+	// because h.failed makes each call back off first.
+	for fault.KindOf(err) == fault.NoSpace {
 		receipt, err = wire.Settle(h.ctx, heldCaller{&h, to}, op, t)
 	}
-	// This is by the time of day, because the other clock stands still while a machine sleeps.
+	// Receipts expire, so after a long time "not executed" proves nothing. Round(0) selects the
+	// wall clock, because the monotonic clock stops while a machine is suspended.
 	if err == nil && !receipt.Executed && time.Since(h.since.Round(0)) > cluster.ReceiptsLast/2 {
 		err = h.refusal("it may have forgotten the change")
 	}
 	return receipt, err
 }
 
-// withoutTickets is how long a name server that knows no tickets gets none.
+// After a name server has shown that it knows no tickets, calls to it carry none for this long.
 const withoutTickets = 5 * time.Second
 
-// ticketBooks are the books of the tickets for one destination. There are as many as changes have
-// run at the same time.
+// ticketBooks is a pool of ticket books (see cluster.Ticket) for one destination. A book serves one
+// call at a time, so the pool grows to the highest number of concurrent changes.
 type ticketBooks struct {
-	unusedUntil atomic.Int64 // see Topology.age
+	// Calls carry no tickets until this time, which is a value of Topology.age.
+	unusedUntil atomic.Int64
 
 	mu   sync.Mutex
-	free []cluster.Ticket // the last one of each book
+	free []cluster.Ticket // the last ticket of each book that no call is using
 }
 
 func (b *ticketBooks) take() cluster.Ticket {

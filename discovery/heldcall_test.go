@@ -42,7 +42,8 @@ type heldWorld struct {
 func newHeldWorld(t *testing.T, objects int) *heldWorld {
 	w := &heldWorld{t: t, fs: memfs.New(), name: &fakeName{name: "first"},
 		request: &holdtest.Request{For: holdFor, Left: make(chan struct{})}}
-	w.ctx, w.volume = hold.With(t.Context(), w.request), mustCreate(t, w.fs, 1, objects)
+	w.ctx = hold.With(t.Context(), w.request)
+	w.volume = mustCreate(t, w.fs, 1, objects)
 	w.network = &network{names: map[string]*fakeName{"first": w.name}, objs: map[string]*fakeObject{}}
 	start(t, w.fs, w.volume.Names[0], 1, "first")
 	for _, id := range w.volume.Objects() {
@@ -77,7 +78,8 @@ func (w *heldWorld) object(i int) (cluster.ObjectServer, *fakeObject) {
 	return s, w.objs[id.String()]
 }
 
-// TestHeldUntilSuccessor lets many calls wait. They must cost no more than one, and go on at once.
+// TestHeldUntilSuccessor lets many calls wait for a killed name server. Together they must dial no
+// more often than one call would, and they must continue as soon as a successor starts.
 func TestHeldUntilSuccessor(t *testing.T) {
 	t.Parallel()
 	for _, away := range []time.Duration{time.Second, 34 * time.Second} {
@@ -96,13 +98,19 @@ func TestHeldUntilSuccessor(t *testing.T) {
 			time.Sleep(time.Second / 2)
 			before := w.dials.Load()
 			time.Sleep(away - time.Second/2)
-			if held, dials := w.request.Calls.Load(), w.dials.Load()-before; held != calls || dials > 250 {
+			held := w.request.Calls.Load()
+			dials := w.dials.Load() - before
+			if held != calls || dials > 250 {
 				t.Errorf("%d calls are held, and have dialled %d times", held, dials)
 			}
 			w.startName()
 			back := time.Now()
 			all.Wait()
-			if late := time.Since(back); late > slowProbe || away < quickFor && late > quickProbe {
+			probeEvery := slowProbe
+			if away < quickFor {
+				probeEvery = quickProbe
+			}
+			if late := time.Since(back); late > probeEvery {
 				t.Errorf("after %v the calls ended %v after the successor's start", away, late)
 			}
 			if n := w.request.Calls.Load(); n != 0 {
@@ -112,7 +120,8 @@ func TestHeldUntilSuccessor(t *testing.T) {
 	}
 }
 
-// TestRemovedServiceIsNotAwaited: a reader must soon look where the bytes have moved.
+// TestRemovedServiceIsNotAwaited checks that a read stops waiting soon after its object server is
+// removed from the volume. The reader can then look up where the bytes have moved.
 func TestRemovedServiceIsNotAwaited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -139,6 +148,8 @@ func TestRemovedServiceIsNotAwaited(t *testing.T) {
 	})
 }
 
+// TestHoldEnds checks each reason for which a call stops waiting for a killed server: how long the
+// call waits, and what its error says.
 func TestHoldEnds(t *testing.T) {
 	t.Parallel()
 	connectivity := func(w *heldWorld, at time.Duration, o Connectivity) {
@@ -160,7 +171,7 @@ func TestHoldEnds(t *testing.T) {
 		"client left": {func(w *heldWorld) {
 			time.AfterFunc(7*time.Second, func() { close(w.request.Left) })
 		}, 7 * time.Second, "nobody waits"},
-		"pause": {func(w *heldWorld) { // after it, the last poll is long ago
+		"pause": {func(w *heldWorld) { // after a pause of the process, the last poll is long ago
 			time.AfterFunc(20500*time.Millisecond, func() { w.tp.read.Store(1) })
 		}, hold.StallFactor * holdFor, "has waited for 2m30s"},
 		"stall": {func(w *heldWorld) {
@@ -184,7 +195,8 @@ func TestHoldEnds(t *testing.T) {
 	}
 }
 
-// TestHeldWhileSlotsMove has slots that no name server answers for.
+// TestHeldWhileSlotsMove checks for how long a call retries when no name server answers for its
+// slot. A held request must wait until its own limit, and other calls for moveTime.
 func TestHeldWhileSlotsMove(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -200,7 +212,8 @@ func TestHeldWhileSlotsMove(t *testing.T) {
 	})
 }
 
-// sleepyName is a name server that can freeze, or whose storage can hang. Then calls time out.
+// sleepyName is a name server that can freeze, or whose storage can hang. In both cases its calls
+// time out. Its pings time out only while it is frozen.
 type sleepyName struct {
 	frozen, stalled atomic.Bool
 	calls           atomic.Int64
@@ -225,7 +238,8 @@ func (s *sleepyName) Call(ctx context.Context, op uint16, request, reply []byte)
 	return (&fakeName{}).Call(ctx, op, request, reply)
 }
 
-// TestHeldWhileSilent has a server that says nothing for 40 s, and then goes on.
+// TestHeldWhileSilent lets a name server hang for 40 s. The calls must be held without being resent
+// often, and must end soon after the server resumes.
 func TestHeldWhileSilent(t *testing.T) {
 	t.Parallel()
 	for _, frozen := range []bool{true, false} {
@@ -235,7 +249,7 @@ func TestHeldWhileSilent(t *testing.T) {
 			server := new(sleepyName)
 			o := w.options(w.fs)
 			if !frozen {
-				o.PollEvery = time.Hour // polls stand still with the mount
+				o.PollEvery = time.Hour // polling stops while the mount hangs
 			}
 			o.DialName = func(context.Context, Owner, cluster.ServiceID) (wire.Caller, error) { return server, nil }
 			ns, _ := open(t, o).NameServerOfBucket("b")
@@ -256,7 +270,9 @@ func TestHeldWhileSilent(t *testing.T) {
 				t.Errorf("%d calls to a frozen server have given up their places", w.request.Calls.Load())
 			}
 			time.Sleep(38 * time.Second)
-			if held, sent := w.request.Calls.Load(), server.calls.Load(); held != calls || sent > calls+100 {
+			held := w.request.Calls.Load()
+			sent := server.calls.Load()
+			if held != calls || sent > calls+100 {
 				t.Errorf("frozen %t: %d calls are held, and %d were sent", frozen, held, sent)
 			}
 			server.frozen.Store(false)
@@ -270,8 +286,9 @@ func TestHeldWhileSilent(t *testing.T) {
 	}
 }
 
-// TestGuardIsSentOnce: a second guard could revive bytes that are being deleted. A guard that was
-// certainly not executed waits like any call.
+// TestGuardIsSentOnce checks that a guard without an answer is not sent again, because a second
+// guard could revive bytes that are being deleted. A guard that was certainly not executed waits
+// like any other call.
 func TestGuardIsSentOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -296,7 +313,8 @@ func TestGuardIsSentOnce(t *testing.T) {
 	})
 }
 
-// fullName loses the answer to a change. Its storage is full until a time.
+// fullName is a name server whose storage is full until the time until. It loses the answer to
+// AbortUpload.
 type fullName struct {
 	fakeName
 	until time.Time
@@ -326,8 +344,8 @@ func (f *fullName) Settle(context.Context, cluster.Ticket) (cluster.Receipt, err
 	return cluster.Receipt{Executed: true}, nil
 }
 
-// TestJobSettles lets a job wait for the outcome of its change, but not for a service that has got
-// none.
+// TestJobSettles checks that a background job waits for the outcome of a change that it has sent.
+// It must not wait as long for a service that has not received its call.
 func TestJobSettles(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -350,7 +368,8 @@ func TestJobSettles(t *testing.T) {
 	})
 }
 
-// TestSettleOnFullStorage must report fault.NoSpace only if nothing has changed.
+// TestSettleOnFullStorage checks that a change on a full storage returns fault.NoSpace only if
+// nothing has changed.
 func TestSettleOnFullStorage(t *testing.T) {
 	t.Parallel()
 	for full, want := range map[time.Duration]error{10 * time.Second: nil, time.Hour: fault.Unavailable} {
@@ -462,6 +481,8 @@ func (*lostClone) StatObject(context.Context, cluster.ObjectID) (cluster.ObjectI
 	return cluster.ObjectInfo{Size: 5}, nil
 }
 
+// TestHeldCloneFindsItself checks that a clone whose reply was lost succeeds on the retry, although
+// its id exists by then. An id that existed before the call is still an error.
 func TestHeldCloneFindsItself(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -498,7 +519,8 @@ func (b *busyObject) Ping(context.Context) error {
 	return nil
 }
 
-// withBusyObject opens another topology, whose last object server is the returned one.
+// withBusyObject replaces w.tp by a topology whose last object server is a busyObject. It returns
+// the remote for that server, and the server itself.
 func (w *heldWorld) withBusyObject(fsys fsbackend.FS) (*remoteObject, *busyObject) {
 	o := w.options(fsys)
 	server := new(busyObject)
@@ -518,7 +540,7 @@ func (w *heldWorld) withBusyObject(fsys fsbackend.FS) (*remoteObject, *busyObjec
 	return s.(*remoteObject), server
 }
 
-// slowRequest is a request whose goroutine is delayed just before it lies down.
+// slowRequest is a request whose goroutine is delayed once, just before its call begins to sleep.
 type slowRequest struct {
 	*holdtest.Request
 	once  sync.Once
@@ -530,7 +552,8 @@ func (r *slowRequest) Waited(since time.Time) time.Duration {
 	return r.Request.Waited(since)
 }
 
-// TestUploadLeavesDeadServer has an upload that meets a dead server while the other one is late.
+// TestUploadLeavesDeadServer sends an upload to a dead server while the only other server is slow
+// to answer a ping. The upload must move as soon as the other server answers.
 func TestUploadLeavesDeadServer(t *testing.T) {
 	t.Parallel()
 	for _, delay := range []time.Duration{0, pingTimeout} {
@@ -545,7 +568,8 @@ func TestUploadLeavesDeadServer(t *testing.T) {
 			if !errors.Is(err, hold.ErrAgain) {
 				t.Fatal(err)
 			}
-			for server.busy.Store(true); !other.gate.isShut.Load(); {
+			server.busy.Store(true)
+			for !other.gate.isShut.Load() {
 				time.Sleep(quickProbe)
 			}
 			server.busy.Store(false)
@@ -559,7 +583,8 @@ func TestUploadLeavesDeadServer(t *testing.T) {
 	}
 }
 
-// TestNoProbeAfterClose: Close must not meet a new goroutine while it waits for the last one.
+// TestNoProbeAfterClose checks that a stopped remote starts no ping. Close must not meet a new
+// goroutine while it waits for the running ones.
 func TestNoProbeAfterClose(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

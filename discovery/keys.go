@@ -24,21 +24,24 @@ func (t *Topology) KeysFor(bucket cluster.BucketID, key string) (cluster.Keys, e
 // Shares implements cluster.Topology.
 func (t *Topology) Shares(bucket cluster.BucketID) (shares []cluster.Share, err error) {
 	v := t.view.Load()
-	// If no slot has ever moved, each name server has only its own names.
 	all := v.volume.BucketSlots.SlotsOf(bucket)
-	if len(v.names) == 1 || v.volume.KeySlots == nil && !t.anyTaken(&all) {
+	// If no slot has ever moved, each name server has only its own names, and needs no filter by
+	// slots.
+	unfiltered := len(v.names) == 1 || (v.volume.KeySlots == nil && !t.anyTaken(&all))
+	if unfiltered {
 		for _, s := range v.names {
 			shares = append(shares, cluster.Share{NameServer: s})
 		}
 		return shares, nil
 	}
-	at := map[uint16]int{}
+
+	shareOf := map[uint16]int{} // maps the index of a name server to its index in shares
 	for slot := range all.All() {
 		server := t.slots[slot].serverIn(&v.volume)
-		i, known := at[server]
+		i, known := shareOf[server]
 		if !known {
 			i = len(shares)
-			at[server] = i
+			shareOf[server] = i
 			shares = append(shares, cluster.Share{NameServer: v.names[server], Slots: new(cluster.SlotSet)})
 		}
 		shares[i].Slots.Add(slot)
@@ -50,7 +53,7 @@ const (
 	firstMovePause = 5 * time.Millisecond
 	lastMovePause  = 200 * time.Millisecond
 	moveAttempts   = 40
-	moveTime       = 7 * time.Second // that they take
+	moveTime       = 7 * time.Second // about how long moveAttempts attempts take together
 )
 
 // RetryMoved implements cluster.Topology.
@@ -58,7 +61,9 @@ func (t *Topology) RetryMoved(ctx context.Context, attempt int, err error) bool 
 	if fault.KindOf(err) != fault.Elsewhere {
 		return false
 	}
-	if attempt >= moveAttempts { // a name server has failed in the middle of the move
+	if attempt >= moveAttempts {
+		// The move takes so long that a name server must have failed in the middle of it. Only a
+		// held request goes on waiting.
 		request := heldRequest(ctx)
 		if request == nil || t.Connectivity() == CutOff || !request.Begin(uint64(t.opts.Volume)) {
 			return false
@@ -73,14 +78,15 @@ func (t *Topology) RetryMoved(ctx context.Context, attempt int, err error) bool 
 		t.askForTakers()
 	}
 	// In most cases the new descriptor exists already. The first attempts are close together,
-	// because the pause between the two name servers is short.
+	// because a move leaves the slot without a name server only for a short time.
 	retry := worker.Backoff{First: firstMovePause, Max: lastMovePause}
 	if attempt > 0 && !sleep(ctx, retry.After(attempt+1), time.Now().Add(time.Hour)) {
 		return false
 	}
 	read := t.refresh.DoChan("", func() (any, error) { return nil, t.pollVolume() })
 	select {
-	case <-read: // after an error the next attempt reads it again
+	// An error is ignored, because the next attempt reads the descriptor again.
+	case <-read:
 		return true
 	case <-ctx.Done():
 		return false
@@ -120,7 +126,7 @@ func (k *slotKeys) do(ctx context.Context, fn func(cluster.Keys) error) error {
 	}
 }
 
-// get is do for a call with a result.
+// get is like slotKeys.do, for a call that returns a result.
 func get[R any](ctx context.Context, k *slotKeys, fn func(cluster.Keys) (R, error)) (R, error) {
 	var n int
 	for {
@@ -299,8 +305,8 @@ func (t *Topology) Feeds() (map[cluster.ServiceID]cluster.Feed, error) {
 	return all, nil
 }
 
-// nameServer returns a name server of the volume. If the known descriptor does not have it, it may
-// be new, so nameServer reads the newest one.
+// nameServer returns a name server of the volume. If the cached descriptor lacks the server,
+// nameServer reads the newest descriptor, because the server may be new.
 func (t *Topology) nameServer(id cluster.ServiceID) (cluster.NameServer, error) {
 	v := t.view.Load()
 	at, found := slices.BinarySearch(v.volume.Names, id)

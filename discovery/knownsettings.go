@@ -13,7 +13,7 @@ const (
 	SettingMaxCount     = "OS.max_count"             // a class with so many object servers does not grow by itself
 	SettingMaxSize      = "OS.max_size"              // average size of the object servers of a class, in GB
 	SettingGrow         = "cfg.autosplit.enabled"    // storage classes get new object servers by themselves
-	SettingGrowAtOnce   = "cfg.autosplit.max_active" // how many of them at a time
+	SettingGrowAtOnce   = "cfg.autosplit.max_active" // how many servers are added at a time
 	SettingBalance      = "ostor.balance.enabled"    // large name servers move names to smaller ones
 	SettingBlockPublic  = "ostor.block_public_access.enabled"
 	SettingAnyClass     = "ostor.any_storage_class.enabled"
@@ -23,18 +23,20 @@ const (
 	SettingSigV2        = "ostor.sigv2.enabled"       // signature version 2 is accepted
 	SettingLogEvery     = "ostor.bucket_logs.seconds" // time between two deliveries of the access logs of buckets
 	SettingEncryption   = "ostor.encryption.enabled"  // new objects are encrypted without being asked
-	SettingMaxEvents    = "ostor.events.max_waiting"  // events that a name server keeps for targets that are away
-	// Signature version 2 is accepted for ?ostor-..., although it does not sign the parameters.
+	SettingMaxEvents    = "ostor.events.max_waiting"  // events that a name server queues for unreachable targets
+	// Signature version 2 is accepted for requests with ?ostor-..., although such a signature does
+	// not cover the query parameters.
 	SettingUnsigned  = "ostor.unsigned_management.enabled"
 	SettingUsage     = "ostor.usage.enabled" // requests and bytes of users and buckets are counted
-	SettingUsageDays = "ostor.usage.days"    // how long these counts are kept
+	SettingUsageDays = "ostor.usage.days"    // how many days the usage counts are kept
 
 	SettingSelfService  = "ostor.self_service.enabled"
 	SettingMaxUsers     = "ostor.self_service.max_users"
 	SettingMaxPolicies  = "ostor.self_service.max_policies"
 	SettingLocalIssuers = "ostor.local_issuers.enabled"
 
-	// An unfinished upload is aborted when it has got no part for so long. 0 means never.
+	// An unfinished upload is aborted when it has received no part for this many seconds. 0 means
+	// never.
 	SettingAbandonedUploads = "ostor.abandoned_uploads.seconds"
 )
 
@@ -49,8 +51,8 @@ type KnownSetting struct {
 	Meaning           string // for people: one line
 }
 
-// KnownSettings are the settings that only the whole cluster has, ascending by key. They follow
-// from the table in internal/settings.
+// KnownSettings are the settings that exist only for the whole cluster, sorted by key. They are
+// derived from the table in internal/settings.
 var KnownSettings = knownSettings()
 
 func knownSettings() (known []KnownSetting) {

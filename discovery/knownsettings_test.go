@@ -21,8 +21,13 @@ func TestSpellingOfSettings(t *testing.T) {
 		{SettingUsageDays, "36h", ""}, {SettingLifecycleDay, "1d", "86400"}, {SettingLifecycleDay, "-1", ""},
 	} {
 		got, err := Setting{tc.key, tc.typed}.stored()
-		if tc.stored != "" && (err != nil || got != tc.stored) ||
-			tc.stored == "" && (!errors.Is(err, fault.Invalid) || !strings.HasPrefix(err.Error(), tc.key)) {
+		if tc.stored == "" {
+			if !errors.Is(err, fault.Invalid) || !strings.HasPrefix(err.Error(), tc.key) {
+				t.Errorf("%s=%s: got %q, %v; want an error that names the key", tc.key, tc.typed, got, err)
+			}
+			continue
+		}
+		if err != nil || got != tc.stored {
 			t.Errorf("%s=%s: got %q, %v; want %q", tc.key, tc.typed, got, err, tc.stored)
 		}
 	}

@@ -45,9 +45,9 @@ func TestUnreadableHeartbeats(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		fsys    fsbackend.FS
-		seq     uint64           // of the last complete heartbeat
-		isError func(error) bool // nil = it is found without an error
-		address string           // of the member
+		seq     uint64           // the number of the last complete heartbeat
+		isError func(error) bool // accepts the expected error; nil if none is expected
+		address string           // the address that ReadMember must return
 	}{
 		{
 			name: "the newest is empty",

@@ -9,7 +9,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// TestFailedRenameLandsLate checks that a former owner does not replace the file of the next one.
+// TestFailedRenameLandsLate checks that a former owner's failed rename, which takes effect late,
+// does not replace the file of the next owner.
 func TestFailedRenameLandsLate(t *testing.T) {
 	t.Parallel()
 	stuck := new(faultfs.Stuck)

@@ -58,8 +58,8 @@ func PublishHost(fsys fsbackend.FS, dir string, host cluster.HostID) error {
 	return replaceFile(fsys, dir, hostName, host, []byte(host.String()+"\n"))
 }
 
-// replaceFile replaces a small file of the service in dir, unless it has the content already. host
-// is this host. It makes the name of the temporary file unique.
+// replaceFile replaces the small file dir/base by a rename, unless the file has that content
+// already. host is the id of the calling host, and makes the name of the temporary file unique.
 func replaceFile(fsys fsbackend.FS, dir, base string, host cluster.HostID, content []byte) error {
 	name := dir + "/" + base
 	if b, err := readFile(fsys, name); err == nil && string(b) == string(content) {
@@ -73,14 +73,15 @@ func replaceFile(fsys fsbackend.FS, dir, base string, host cluster.HostID, conte
 		return fmt.Errorf("discovery: publish %s: %w", base, err)
 	}
 	if err := fsys.Rename(tmp, name); err != nil {
-		// Without its source, the rename cannot happen later and replace the next owner's file.
+		// On a shared mount a failed rename may still happen later, and replace the next owner's
+		// file. Removing the source prevents that.
 		_ = fsys.Remove(tmp)
 		return fmt.Errorf("discovery: publish %s: %w", base, err)
 	}
 	return fsys.SyncDir(dir)
 }
 
-// createWithDir is createFile for a name in dir, which it makes if it is missing.
+// createWithDir is like createFile, but first creates the file's directory dir if that is missing.
 func createWithDir(fsys fsbackend.FS, dir, name string, b []byte) error {
 	if err := createFile(fsys, name, b); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -91,7 +92,8 @@ func createWithDir(fsys fsbackend.FS, dir, name string, b []byte) error {
 	return createFile(fsys, name, b)
 }
 
-// listOrMake lists a directory to which the caller will add a file, and makes it if it is missing.
+// listOrMake lists a directory to which the caller will add a file. It creates the directory if
+// that is missing.
 func listOrMake(fsys fsbackend.FS, dir string) ([]string, error) {
 	names, err := fsys.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -116,8 +118,8 @@ func listIDs(fsys fsbackend.FS, dir string) ([]cluster.ServiceID, error) {
 	return ids, nil
 }
 
-// numbers returns the numbers of the names that are a number in decimal and the suffix. It also
-// returns the highest of them, 0 when there is none.
+// numbers parses the names that consist of a decimal number and the suffix. It returns these
+// numbers and the highest of them, which is 0 if no name matches.
 func numbers(names []string, suffix string) (list []uint64, highest uint64) {
 	for _, n := range names {
 		digits, ok := strings.CutSuffix(n, suffix)
@@ -132,8 +134,8 @@ func numbers(names []string, suffix string) (list []uint64, highest uint64) {
 	return list, highest
 }
 
-// parseNumber returns the number of a name that GenerationName made. Other names do not count:
-// otherwise "+1" or "01" would be a second name for 1.
+// parseNumber parses a name that fsbackend.GenerationName has made. It refuses other spellings,
+// because otherwise "+1" or "01" would be a second name for 1.
 func parseNumber(digits string) (v uint64, ok bool) {
 	v, err := strconv.ParseUint(digits, 10, 64)
 	return v, err == nil && v != 0 && fsbackend.GenerationName(v) == digits
@@ -154,8 +156,8 @@ func parseNumbered(name string) (id cluster.ServiceID, n uint64, ok bool) {
 	return id, n, ok && err == nil && id.String() == service
 }
 
-// numbersOf returns the numbers of a service's names, which numberedName made, and the highest of
-// them, 0 when there is none.
+// numbersOf parses the names that numberedName has made for one service. It returns their numbers
+// and the highest of them, which is 0 if no name matches.
 func numbersOf(names []string, id cluster.ServiceID) (list []uint64, highest uint64) {
 	prefix := id.String() + "."
 	var own []string
@@ -172,7 +174,8 @@ func numbersOf(names []string, id cluster.ServiceID) (list []uint64, highest uin
 func readFile(fsys fsbackend.FS, name string) ([]byte, error) {
 	b, err := fsbackend.ReadFile(fsys, name, control.MaxBytes)
 	if err != nil {
-		if err := refuseLinks(fsys, name); err != nil { // an FS follows no link, but does not say why
+		// An FS refuses to follow a symbolic link, but its error does not name that reason.
+		if err := refuseLinks(fsys, name); err != nil {
 			return nil, err
 		}
 		return nil, withKind(err)
@@ -228,7 +231,8 @@ func writeNewFile(fsys fsbackend.FS, f fsbackend.File, dir string, content []byt
 	return err
 }
 
-// makeDir makes a directory and those above it durable. dir is at least two levels below the root.
+// makeDir durably creates a directory and its parents. dir must be at least two levels below the
+// root.
 func makeDir(fsys fsbackend.FS, dir string) error {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return err
@@ -236,7 +240,7 @@ func makeDir(fsys fsbackend.FS, dir string) error {
 	return syncAbove(fsys, dir)
 }
 
-// syncAbove makes the names of a directory and of those above it durable.
+// syncAbove syncs all parents of a directory, so that the path to the directory is durable.
 func syncAbove(fsys fsbackend.FS, dir string) error {
 	above := []string{""}
 	for d := path.Dir(dir); d != "."; d = path.Dir(d) {
@@ -256,7 +260,8 @@ func withKind(err error) error {
 	return err
 }
 
-// misplaced returns the error for a valid file that belongs in another place.
+// misplaced returns the error for a valid file whose content belongs to another path. is describes
+// that content.
 func misplaced(name, is string) error {
 	return fault.New(fault.Corrupt, "discovery: %s is the %s: it was copied or moved here from another place", name, is)
 }

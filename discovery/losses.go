@@ -10,13 +10,14 @@ import (
 	"ostor/internal/ops/loss"
 )
 
-// lossWait is how long a request waits until its loss is recorded. The mount may hang.
+// lossWait is how long a request waits at most for its loss record to be written, because the mount
+// may hang.
 const lossWait = time.Second
 
 var _ cluster.LossRecorder = (*Topology)(nil)
 
-// RecordLoss implements cluster.LossRecorder. One goroutine at a time writes a record. Close does
-// not wait for it: it ends when the mount answers, or with the process.
+// RecordLoss implements cluster.LossRecorder. Only one goroutine at a time writes a record. Close
+// does not wait for that goroutine, which ends when the mount answers or the process exits.
 func (t *Topology) RecordLoss(l cluster.Link, cause error) {
 	var record loss.Record
 	switch fault.KindOf(cause) {
@@ -30,7 +31,9 @@ func (t *Topology) RecordLoss(l cluster.Link, cause error) {
 	ctx, cancel := context.WithTimeout(t.ctx, lossWait)
 	defer cancel()
 	if !t.marking.CompareAndSwap(false, true) {
-		return // the status has the loss that is being recorded, and the next read records this one
+		// Another loss is being recorded, so ostor status will show a problem anyway. The next read
+		// of this object records its loss.
+		return
 	}
 	go func() {
 		defer cancel()

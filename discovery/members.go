@@ -26,17 +26,17 @@ const (
 // Member is a host of the cluster, whether it runs or not.
 type Member struct {
 	ID         cluster.HostID
-	Name       string    // its id if it has no name
-	Address    string    // without a port; "" if its agent has only a unix socket
-	Configured bool      // it is in the configuration of the cluster
-	Last       Heartbeat // its Seq is 0 if the host has no readable heartbeat
-	Metrics    string    // where its last agent served metrics; "" = nowhere, or not known
-	StartError string    // why its agent has not come back from ostor cluster restart
+	Name       string    // the host's id if the host has no name
+	Address    string    // without a port; "" if the agent has only a unix socket
+	Configured bool      // the host is in the configuration of the cluster
+	Last       Heartbeat // the newest readable heartbeat; Last.Seq is 0 if there is none
+	Metrics    string    // where the last agent served metrics; "" = nowhere, or not known
+	StartError string    // why the agent has not come back from ostor cluster restart
 }
 
-// Members returns the hosts of the configuration, and the other hosts that have heartbeats, sorted
-// by name. It leaves out a host that was removed, and a host outside of the configuration whose
-// name a later host has taken, as the next pod of a StatefulSet does.
+// Members returns the hosts of the configuration, and all other hosts that have heartbeats, sorted
+// by name. It leaves out removed hosts. It also leaves out an unconfigured host if a later host has
+// taken its name, as the next pod of a StatefulSet does.
 func Members(fsys fsbackend.FS) ([]Member, error) {
 	plan, err := LoadConfiguration(fsys)
 	if errors.Is(err, fault.NotFound) {
@@ -63,7 +63,9 @@ func Members(fsys fsbackend.FS) ([]Member, error) {
 			m.Name = h.Name
 			m.Address = cmp.Or(m.Address, hostOfAddress(h.Address))
 		}
-		if m.Configured || m.Last.Seq != 0 && !slices.Contains(plan.Removed, id) {
+		hasHeartbeat := m.Last.Seq != 0
+		wasRemoved := slices.Contains(plan.Removed, id)
+		if m.Configured || (hasHeartbeat && !wasRemoved) {
 			all = append(all, m)
 		}
 	}
@@ -73,9 +75,9 @@ func Members(fsys fsbackend.FS) ([]Member, error) {
 	return members, nil
 }
 
-// isReplacedBy reports whether another host has begun to use the name of this one. Agents that run
-// on one machine share a name too, so the heartbeats must be further apart than those of two living
-// hosts can be.
+// isReplacedBy reports whether other has taken over the host name of m. Agents that run on the same
+// machine share a host name too. So the last heartbeat of m must be older than the last heartbeat
+// of other by more than is possible for two living hosts.
 func (m Member) isReplacedBy(other Member) bool {
 	return !m.Configured && m.Last.Hostname != "" && m.Last.Hostname == other.Last.Hostname &&
 		other.Last.Wall.Sub(m.Last.Wall) > heartbeatWait
@@ -91,7 +93,7 @@ func ReadMember(fsys fsbackend.FS, id cluster.HostID) (Member, error) {
 	beats, _ := numbers(names, "")
 	slices.Sort(beats)
 	for _, seq := range slices.Backward(beats) {
-		// Each heartbeat has the name and the address, so an unreadable one is skipped.
+		// Skip an unreadable heartbeat, because older ones have the name and the address too.
 		if beat, err := ReadHeartbeat(fsys, id, seq); err == nil {
 			m.Last = beat
 			break
@@ -103,7 +105,7 @@ func ReadMember(fsys fsbackend.FS, id cluster.HostID) (Member, error) {
 	}
 	for _, name := range names {
 		if escaped, found := strings.CutPrefix(name, metricsPrefix); found {
-			m.Metrics, _ = url.QueryUnescape(escaped) // a broken name counts as none
+			m.Metrics, _ = url.QueryUnescape(escaped) // an invalid escape gives ""
 		}
 	}
 	if slices.Contains(names, startErrorName) {
@@ -141,7 +143,8 @@ func PublishMetricsAddress(fsys fsbackend.FS, id cluster.HostID, address string)
 	return nil
 }
 
-// PublishStartError leaves a text that says why the agent of a host could not start. "" removes it.
+// PublishStartError records why the agent of a host could not start. An empty text removes the
+// record.
 func PublishStartError(fsys fsbackend.FS, id cluster.HostID, text string) error {
 	name := heartbeatDir(id) + "/" + startErrorName
 	if err := fsbackend.RemoveIfExists(fsys, name); err != nil || text == "" {

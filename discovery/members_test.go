@@ -15,7 +15,7 @@ func TestMembers(t *testing.T) {
 	fsys := memfs.New()
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, h := range []Heartbeat{
-		{Host: 1, Hostname: "pod", Wall: now.Add(-time.Hour)}, // host 2 has replaced it
+		{Host: 1, Hostname: "pod", Wall: now.Add(-time.Hour)}, // host 2 has taken over this name
 		{Host: 2, Hostname: "pod", Wall: now, Addresses: []string{"tcp:10.0.0.2:2530"}},
 		{Host: 3, Hostname: "down", Wall: now.Add(-time.Hour), Addresses: []string{"tcp:[fd00::3]:2530"}},
 		{Host: 4, Hostname: "stopped", Wall: now, Leaving: true, Addresses: []string{"unix:/run/agent"}},
@@ -43,7 +43,8 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-// TestUnitInAlive also fixes the name of the file, which other releases read.
+// TestUnitInAlive checks that Alive returns the unit of a host's lease profile. It also checks the
+// exact name of the file, because other releases read it.
 func TestUnitInAlive(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -64,7 +65,8 @@ func TestUnitInAlive(t *testing.T) {
 		must.Succeed(t, err)
 		names, err := fsys.List(aliveDir)
 		must.Succeed(t, err)
-		if signs[1].Unit != step.want || step.name != "" && !slices.Contains(names, step.name) {
+		fileMissing := step.name != "" && !slices.Contains(names, step.name)
+		if signs[1].Unit != step.want || fileMissing {
 			t.Errorf("heartbeat %d: the unit is %v, want %v; the names are %q", i+1, signs[1].Unit, step.want, names)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 // A neighbour is an object server in another process of this host. The bytes of an upload reach it
 // without the network. This file knows which servers are neighbours, and chooses among them.
 
-// silentMountPolls is for how many polls the mount may be silent before uploads stop preferring the
-// neighbours, which use the same mount.
+// When the mount has not answered for silentMountPolls poll intervals, uploads stop preferring the
+// neighbours, because those servers use the same mount.
 const silentMountPolls = 3
 
 var _ cluster.NearPlacer = (*Topology)(nil)

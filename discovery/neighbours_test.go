@@ -93,7 +93,8 @@ func TestFailedNeighbourIsAvoided(t *testing.T) {
 	})
 }
 
-// TestSocketOfKilledServer lists a server that another host has taken over.
+// TestSocketOfKilledServer lets Options.Neighbours list a server that another host has taken over.
+// PlaceNear must not choose that server.
 func TestSocketOfKilledServer(t *testing.T) {
 	inNeighbourhood(t, func(h *neighbourhood) {
 		h.listed.Store(new(h.ids[1:]))

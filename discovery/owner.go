@@ -32,9 +32,9 @@ type Owner struct {
 	Addresses []string `json:"addresses"`
 }
 
-// PublishOwner writes the owner file of a generation. When it is durable, others send their
-// requests to o.Addresses. dir is the service's directory, and o.Generation must hold the claim. It
-// returns fault.Exists when that generation has published an owner before.
+// PublishOwner writes the owner file of a generation. Once the file is durable, other processes
+// send their requests to o.Addresses. dir is the service's directory, and o.Generation must hold
+// the claim. PublishOwner returns fault.Exists when that generation has published an owner before.
 func PublishOwner(fsys fsbackend.FS, dir string, o Owner) error {
 	if err := o.validate(); err != nil {
 		return err
@@ -52,9 +52,10 @@ func PublishOwner(fsys fsbackend.FS, dir string, o Owner) error {
 	return nil
 }
 
-// ReplaceOwner is PublishOwner for a generation that may have a file already: a full storage has
-// refused its content, or the generation was resumed (package lease). It overwrites that file in
-// place, which needs no space. A reader that finds it torn gets an error, and tries again.
+// ReplaceOwner is like PublishOwner, but the generation may have an owner file already. That
+// happens if a full storage has refused the file's content, or if the generation was resumed
+// (package lease). ReplaceOwner overwrites the file in place, which needs no free space. A reader
+// that finds the file torn gets an error, and tries again.
 func ReplaceOwner(fsys fsbackend.FS, dir string, o Owner) error {
 	gen := fsbackend.GenerationDir(dir, uint64(o.Generation))
 	name := gen + "/" + fsbackend.OwnerName
@@ -116,7 +117,7 @@ func readOwnerOf(fsys fsbackend.FS, dir string, g cluster.Generation) (Owner, er
 		return Owner{}, fmt.Errorf("discovery: owner of %s: %w", dir, err)
 	}
 	o, err := DecodeOwner(b)
-	if errors.Is(err, control.ErrEmpty) { // or there is no file
+	if errors.Is(err, control.ErrEmpty) { // the file is empty or missing
 		return Owner{}, fault.New(fault.Unavailable, "discovery: generation %s of %s does not answer yet", g, dir)
 	}
 	if err != nil {

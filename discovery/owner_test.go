@@ -10,8 +10,9 @@ import (
 	"ostor/internal/cluster"
 )
 
-// TestReplaceOwnerAfterFailedTruncate checks that nothing is written then. A shorter owner would
-// leave the end of the old one in the file, and nobody could read either.
+// TestReplaceOwnerAfterFailedTruncate checks that ReplaceOwner writes nothing if the truncation
+// fails. Shorter new content would leave the end of the old content in the file, and make the file
+// unreadable.
 func TestReplaceOwnerAfterFailedTruncate(t *testing.T) {
 	t.Parallel()
 	o := Owner{Service: cluster.NewServiceID(cluster.TypeObject, 1), Generation: 1, Addresses: []string{"unix:/long"}}

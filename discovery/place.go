@@ -25,8 +25,8 @@ func Directory(key string) string { return key[:strings.LastIndexByte(key, '/')+
 // KeyPlacement says which slots the keys of a bucket have. It is Volume.BucketSlots.
 type KeyPlacement int
 
-// SlotOf returns the slot of a key. If a bucket uses n slots, they are n slots in a row, modulo
-// [Slots]. The first one is SlotOfKey(bucket, ""). The position of the key's slot among them is
+// SlotOf returns the slot of a key. A bucket that uses n slots has n consecutive slots, modulo
+// [Slots], beginning with SlotOfKey(bucket, ""). The position of the key's slot among these n is
 // XXH64(bucket id in 8 bytes, directory) modulo n.
 func (p KeyPlacement) SlotOf(bucket cluster.BucketID, key string) int {
 	if p == 0 {
@@ -79,4 +79,4 @@ func hash(space uint64, name string) uint64 {
 	return d.Sum64()
 }
 
-const _ = uint(Slots-1<<12) + uint(1<<12-Slots) // a slot has 12 bits
+const _ = uint(Slots-1<<12) + uint(1<<12-Slots) // compiles only if Slots is 1<<12, as the function slot assumes

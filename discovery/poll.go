@@ -11,7 +11,7 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// follow makes the polls look at a server.
+// follow adds a server to those that each poll checks.
 func (t *Topology) follow(id cluster.ServiceID, r followed) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -20,8 +20,8 @@ func (t *Topology) follow(id cluster.ServiceID, r followed) {
 
 const (
 	relaxedPause = 5  // time between two polls with Options.Relaxed, in units of PollEvery
-	sweepPolls   = 60 // one poll in so many is a sweep
-	maxPings     = 32 // of each poll
+	sweepPolls   = 60 // every sweepPolls-th poll is a sweep: see poller
+	maxPings     = 32 // one poll pings at most this many servers
 )
 
 // pollUntilClose polls the mount and the servers in use.
@@ -48,25 +48,29 @@ func (t *Topology) pollUntilClose() {
 // poller is the state of the goroutine that polls.
 //
 // A poll reads one small directory, the list of changes. It reads other directories only when the
-// list says that they changed. Every sweepPolls polls, and after a gap in the list, it reads them
-// all: that is a sweep. It finds changes that are not in the list, and costs one listing each for
-// the volume, the settings and all services together.
+// list says that they have changed. Every sweepPolls polls, and after a gap in the list, the poller
+// reads all of them. This is called a sweep. A sweep finds the changes that are missing from the
+// list, and costs three listings: the volume, the settings, and the generations of all services.
 type poller struct {
 	t       *Topology
 	changes *Changes
-	reads   int // of the list of changes
+	reads   int // how often the list of changes was read
 
-	volume, settings, services bool // what must be read; stays true after an error
+	// These flags say what must be read again. Each stays true until that read has succeeded.
+	volume, settings, services bool
 }
 
-// poll reads the mount and polls the servers, as pollServers does. It wakes the watch when either
-// does not answer.
+// poll reads the mount, and then polls the servers with pollServers. If the mount or a server does
+// not answer, poll wakes the connectivity monitor.
 func (p *poller) poll(last int64) (moving bool) {
-	t, m := p.t, p.t.connectivity.monitor.Load()
+	t := p.t
+	m := t.connectivity.monitor.Load()
 	if m == nil {
 		p.readMount(new(peerList))
 		return t.pollServers(last)
 	}
+
+	// If the read hangs, a timer tells the monitor, and marks the running calls as held.
 	var holding sync.WaitGroup
 	holding.Add(1)
 	hangs := time.AfterFunc(checkEvery, func() {
@@ -78,7 +82,7 @@ func (p *poller) poll(last int64) (moving bool) {
 	if ok {
 		m.peers.update(t.opts.FS, t.view.Load(), m.opts.Host)
 	}
-	if !hangs.Stop() {
+	if !hangs.Stop() { // the timer has fired
 		holding.Wait()
 		t.releaseTransfers()
 	}
@@ -88,7 +92,8 @@ func (p *poller) poll(last int64) (moving bool) {
 	return moving
 }
 
-// readMount reads the list of changes, and what has changed. It reports whether it got the list.
+// readMount reads the list of changes, and then the files that have changed. It reports whether it
+// could read the list.
 func (p *poller) readMount(known *peerList) bool {
 	t := p.t
 	list, missed, err := p.changes.next()
@@ -96,14 +101,17 @@ func (p *poller) readMount(known *peerList) bool {
 		t.log.Warn("cannot read the list of changes; the known servers stay in use", logkey.Error, err)
 		return false
 	}
-	t.noteConnectivity() // before the silence is forgotten
+	// noteConnectivity must see the old time of the last read, to notice a stall.
+	t.noteConnectivity()
 	t.read.Store(t.age())
 	p.reads++
 	if missed || p.reads%sweepPolls == 0 {
 		p.volume = true
 		p.settings = true
 		p.services = true
-		known.sweep(missed || t.Connectivity() == CutOff) // a lost hint must not keep it so
+		// A host that counts as cut off reads all peers again. The list may have lost the move of a
+		// peer, and the stale address would keep the host cut off for ever.
+		known.sweep(missed || t.Connectivity() == CutOff)
 	}
 	for _, c := range list {
 		switch c.id {
@@ -140,7 +148,8 @@ func (p *poller) readMount(known *peerList) bool {
 	return true
 }
 
-// ownerChanged tells a server in use that it has a new owner.
+// ownerChanged tells the remote of a service, if that is in use, that generation g owns the
+// service.
 func (t *Topology) ownerChanged(id cluster.ServiceID, g cluster.Generation) {
 	t.mu.Lock()
 	r := t.followed[id]
@@ -165,8 +174,8 @@ func (t *Topology) sweepOwners() error {
 	return err
 }
 
-// pollServers polls the servers in use. last is the time of the poll before this one. It reports
-// whether one of them may have a new owner.
+// pollServers polls the servers in use. last is the time of the previous poll, in the units of
+// Topology.polls. pollServers reports whether any server may have a new owner.
 func (t *Topology) pollServers(last int64) (moving bool) {
 	t.mu.Lock()
 	all := maps.Clone(t.followed)
@@ -179,7 +188,8 @@ func (t *Topology) pollServers(last int64) (moving bool) {
 			continue
 		}
 		t.mu.Lock()
-		if r.unused(last) { // else a call has just begun to use it again
+		// Check again under the lock, because a call may just have begun to use the server.
+		if r.unused(last) {
 			delete(t.followed, id)
 		}
 		t.mu.Unlock()
@@ -211,7 +221,7 @@ func (t *Topology) pollVolume() error {
 	if err != nil {
 		return err
 	}
-	if v.Epoch <= known.Epoch { // the newer one is incomplete
+	if v.Epoch <= known.Epoch { // the newer descriptor is incomplete
 		return nil
 	}
 	t.mu.Lock()
@@ -223,7 +233,8 @@ func (t *Topology) pollVolume() error {
 	t.mu.Unlock()
 	t.log.Info("volume changed", "epoch", uint64(v.Epoch), logkey.Count, len(v.Names)+len(v.Objects()))
 	if added {
-		_ = t.sweepOwners() // they may serve already; after an error the next sweep finds them
+		// The new servers may be serving already. After an error, the next sweep finds them.
+		_ = t.sweepOwners()
 	}
 	return nil
 }
@@ -242,7 +253,7 @@ func (t *Topology) pollSettings() error {
 	if err != nil {
 		return err
 	}
-	if s.Epoch <= known.Epoch { // the newer ones are incomplete
+	if s.Epoch <= known.Epoch { // the newer settings file is incomplete
 		return nil
 	}
 	t.set.Store(&s)

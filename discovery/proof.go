@@ -8,10 +8,11 @@ import (
 )
 
 // proofPrefix begins the names of the empty files by which a host shows the configuration service
-// that it may write to the store. A file that a killed command has left is of no use to anybody.
+// that it may write to the store. A file that a killed command has left behind admits nobody.
 const proofPrefix = "control/proof."
 
-// CreateProof creates a proof. It need not be durable.
+// CreateProof creates the file by which a joining host proves that it can write to the store. The
+// file need not be durable.
 func CreateProof(fsys fsbackend.FS, name string) (remove func(), err error) {
 	f, err := fsys.Create(proofPrefix + name)
 	if err != nil {
@@ -23,7 +24,7 @@ func CreateProof(fsys fsbackend.FS, name string) (remove func(), err error) {
 	return func() { _ = fsys.Remove(proofPrefix + name) }, nil
 }
 
-// HasProof reports whether a store has a proof, and belongs to the cluster of s.
+// HasProof reports whether a store has the file of [CreateProof], and belongs to the cluster of s.
 func HasProof(fsys fsbackend.FS, s *configuration.State, name string) bool {
 	if found, err := fsbackend.Exists(fsys, proofPrefix+name); err != nil || !found {
 		return false

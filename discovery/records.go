@@ -20,14 +20,15 @@ import (
 const (
 	// If a read has no answer after this time, it is also sent to the other server.
 	secondAfter = 300 * time.Millisecond
-	// A server that is not the primary is asked again after this time, while the other is silent.
+	// While one server is silent, the other is asked again after this time if it said that it is
+	// not the primary.
 	askAgainAfter = 100 * time.Millisecond
 	// How long calls wait for a new primary, counted from the first call without an answer.
 	changeOver = 10 * time.Second
 )
 
-// Partners returns the name server that has a copy of the records of id (next), and the one whose
-// copy id has (previous). ok is false if id has no records, or if no other name server has any.
+// Partners returns two name servers. next keeps a copy of the records of id, and id keeps a copy of
+// the records of previous. ok is false if id has no records, or if no other name server has any.
 func (v Volume) Partners(id cluster.ServiceID) (next, previous cluster.ServiceID, ok bool) {
 	return partnersIn(v.recordServers(), id)
 }
@@ -54,8 +55,8 @@ type itself struct{ cluster.NameServer }
 
 var _ cluster.NameServer = replicatedName{}
 
-// withPartnersLocked returns the name servers of a volume, with their records at the primaries. mu
-// must be held.
+// withPartnersLocked wraps each of the name servers that has a partner, so that calls about its
+// records go to the primary. t.mu must be held.
 func (t *Topology) withPartnersLocked(v Volume, names []cluster.NameServer) []cluster.NameServer {
 	all := slices.Clone(names)
 	records := v.recordServers()
@@ -83,7 +84,8 @@ func (t *Topology) withPartnersLocked(v Volume, names []cluster.NameServer) []cl
 	return all
 }
 
-// callerLocked returns the way to a name server. mu must be held.
+// callerLocked returns a wire.Caller for a name server in this or another process. t.mu must be
+// held.
 func (t *Topology) callerLocked(id cluster.ServiceID) wire.Caller {
 	if s, ok := t.localNames[id]; ok {
 		return localName{s}
@@ -93,8 +95,11 @@ func (t *Topology) callerLocked(id cluster.ServiceID) wire.Caller {
 
 // primary is the last known primary of the records of one name server.
 type primary struct {
-	isPartner atomic.Bool  // which server answered last: the partner or the assigned server
-	failing   atomic.Int64 // since when neither answers, in nanoseconds since 1970; 0: one of them does
+	// isPartner says that the partner gave the last answer, and not the assigned server.
+	isPartner atomic.Bool
+	// failing is the time since which neither server answers, in nanoseconds since 1970. It is 0
+	// while one of them answers.
+	failing atomic.Int64
 
 	gate  gate // for the calls of held requests
 	books ticketBooks
@@ -102,11 +107,14 @@ type primary struct {
 
 func newPrimary(t *Topology, home cluster.ServiceID) *primary {
 	p := new(primary)
-	p.gate.t, p.gate.service, p.gate.to = t, home, p
+	p.gate.t = t
+	p.gate.service = home
+	p.gate.to = p
 	return p
 }
 
-// probe implements destination. Only a call finds out whether one of the servers is the primary.
+// probe implements destination. It always asks for a trial, because only a real call shows whether
+// one of the two servers is the primary.
 func (*primary) probe() (trial bool) { return true }
 
 // primaryCaller sends calls about the records of name server home to their primary.
@@ -125,8 +133,8 @@ type answer struct {
 	fromPartner bool
 }
 
-// final reports whether the answer is the result of the call. Otherwise the other server may be the
-// primary.
+// final reports whether the caller should get this answer. If not, the other server should be
+// asked, because it may be the primary.
 func (a *answer) final(idempotent bool) bool {
 	switch fault.KindOf(a.err) {
 	case fault.Elsewhere:
@@ -140,9 +148,12 @@ func (a *answer) final(idempotent bool) bool {
 // Call implements wire.Caller. It waits while the primary changes.
 func (c primaryCaller) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
 	if held := heldRequest(ctx); held != nil && !c.local {
-		h := c.primary.gate.begin(WithoutRetries(ctx), held) // neither server is worth a wait by itself
+		// The call waits at the gate of the pair. It must not wait for one server, because the
+		// other may take over.
+		h := c.primary.gate.begin(WithoutRetries(ctx), held)
 		defer h.end()
-		h.triesFirst = wire.Idempotent(op, request) // the backup may answer reads while changes wait
+		// The server that is not the primary may answer reads even while changes wait at the gate.
+		h.triesFirst = wire.Idempotent(op, request)
 		return h.callOnce(c, &c.primary.books, op, request, reply)
 	}
 	retry := worker.Backoff{First: firstBackoff, Max: maxBackoff}
@@ -159,7 +170,8 @@ func (c primaryCaller) send(ctx context.Context, op uint16, request, reply []byt
 	idempotent := wire.Idempotent(op, request)
 	var a answer
 	if idempotent {
-		// The slower of two servers may still read the request when send has returned.
+		// Clone the request, because the slower server may still be reading it after send has
+		// returned.
 		a = c.askBoth(ctx, op, slices.Clone(request))
 	} else {
 		a = c.askInTurn(ctx, op, request)
@@ -202,9 +214,9 @@ func (c primaryCaller) askInTurn(ctx context.Context, op uint16, request []byte)
 	return c.ask(ctx, !first, op, request)
 }
 
-// askBoth is askInTurn for idempotent calls. It asks the second server also if the first does not
-// answer soon, because a frozen server returns no error. While one server is silent, it keeps
-// asking the other, which will soon answer in its place.
+// askBoth is like askInTurn, for idempotent calls. It also asks the second server if the first one
+// does not answer soon, because a frozen server returns no error. While one server is silent,
+// askBoth keeps asking the other one, which will soon become the primary.
 func (c primaryCaller) askBoth(ctx context.Context, op uint16, request []byte) answer {
 	first := c.primary.isPartner.Load()
 	ctx, cancel := context.WithCancel(ctx)
@@ -213,7 +225,7 @@ func (c primaryCaller) askBoth(ctx context.Context, op uint16, request []byte) a
 	running := 0
 	begin := func(partner bool) {
 		running++
-		go func() { answers <- c.ask(ctx, partner, op, request) }() // ends with ctx, or before
+		go func() { answers <- c.ask(ctx, partner, op, request) }() // ends at the latest when ctx is cancelled
 	}
 	begin(first)
 	next := !first // the server that is asked when the timer fires
@@ -226,7 +238,8 @@ func (c primaryCaller) askBoth(ctx context.Context, op uint16, request []byte) a
 			begin(next)
 		case a := <-answers:
 			running--
-			if a.final(true) || askedBoth && running == 0 {
+			bothFailed := askedBoth && running == 0
+			if a.final(true) || bothFailed {
 				return a
 			}
 			timer.Stop()
@@ -242,7 +255,7 @@ func (c primaryCaller) askBoth(ctx context.Context, op uint16, request []byte) a
 	}
 }
 
-// Replicate sends a message to a name server of the volume from its partner.
+// Replicate sends a message of a name server to its partner, whose id is to.
 func (t *Topology) Replicate(ctx context.Context, to cluster.ServiceID, m cluster.ReplicaMessage) (
 	cluster.ReplicaReply, error) {
 	v := t.view.Load()

@@ -16,7 +16,8 @@ func (f callerFunc) Call(ctx context.Context, _ uint16, _, reply []byte) ([]byte
 	return reply, f(ctx)
 }
 
-// TestBackupIsAskedAgain has a silent primary, and a backup that answers only after a while.
+// TestBackupIsAskedAgain lets the primary be silent, and lets the other server refuse calls for a
+// while. askBoth must keep asking that server, and return its first real answer.
 func TestBackupIsAskedAgain(t *testing.T) {
 	t.Parallel()
 	const answersFrom = 1250 * time.Millisecond

@@ -19,36 +19,38 @@ import (
 )
 
 const (
-	resolveTimeout = 10 * time.Second // for reading the owner record and connecting
+	resolveTimeout = 10 * time.Second // limits the time to read the owner file and connect
 	pingTimeout    = 2 * time.Second
-	// If a ping takes longer, and no call is answered meanwhile, requests are held.
+	// If a ping takes longer than slowPing, and the server answers no call meanwhile, requests to
+	// the server are held.
 	slowPing = 500 * time.Millisecond
 
 	// Pauses between two attempts of one call.
 	firstBackoff = 10 * time.Millisecond
 	maxBackoff   = 250 * time.Millisecond
 
-	// A call that timed out earlier than this says nothing about the server: its caller had set a
-	// short deadline.
+	// A call that times out in less than minSilence says nothing about the server, because its
+	// caller must have set a short deadline.
 	minSilence = time.Second
-	// How exactly the time of the last answer is known.
+	// answerStep is the precision of remote.answered, the time of the last answer.
 	answerStep = 100 * time.Millisecond
-	// The pause between two trials of a silent server.
+	// A trial is a call that tests whether a silent server is back. trialPause is the pause between
+	// two trials.
 	trialPause = 500 * time.Millisecond
-	// How long other calls wait for the result of a trial.
+	// trialWait is how long other calls wait for the result of a trial.
 	trialWait = 100 * time.Millisecond
 
-	// How long the mount must show an older owner before we believe it. Usually an older owner
-	// means that the mount is late. But if the files of a service were lost, its generations begin
-	// anew.
+	// If the mount shows an older owner than we have seen, that owner is accepted only after
+	// backwardsFor. Usually the mount just lags behind. But if the files of a service were lost,
+	// its generations really start again.
 	backwardsFor = 30 * time.Second
 
-	// When a cluster starts, its processes come up in any order. For so long after its own start, a
-	// process does not warn about a service that it has never reached.
+	// When a cluster starts, its processes come up in any order. So for startGrace after its own
+	// start, a process does not warn about a service that it has never reached.
 	startGrace = 30 * time.Second
 
-	// How long after its last call a service is pinged, and how long the connection stays open; in
-	// units of Options.PollEvery.
+	// After its last call, a service is pinged for pingFor, and its connection stays open for
+	// idleLimit. Both are in units of Options.PollEvery.
 	pingFor   = 60
 	idleLimit = 300
 )
@@ -70,7 +72,7 @@ type notSent struct{ error }
 
 func (e notSent) Unwrap() error { return e.error }
 
-// NotExecuted is for the function of the same name.
+// NotExecuted makes the function [NotExecuted] return true for this error.
 func (notSent) NotExecuted() bool { return true }
 
 // remote is a service in another process. The first call finds the owner of the service and
@@ -81,29 +83,31 @@ type remote[S any] struct {
 	id   cluster.ServiceID
 	dial func(context.Context, Owner, cluster.ServiceID) (S, error)
 
-	// When the service stopped answering, and when a call failed last. See Topology.age; 0 means
-	// that the last call was answered.
+	// failingSince is when the service stopped answering, or 0 if it has answered the last call.
+	// failedLast is when the latest call failed. Both are values of Topology.age.
 	failingSince atomic.Int64
 	failedLast   atomic.Int64
-	warned       atomic.Bool // the log says that the service does not answer
+	warned       atomic.Bool // the warning that the service does not answer was logged
 
-	// A server is silent when its last call timed out. Then one call at a time tries it again, and
-	// the others don't wait for a timeout too: see admit.
+	// A server is silent if its last call timed out. Then only one call at a time, the trial, is
+	// sent to it. The other calls fail quickly instead of waiting for a timeout too: see admit.
 	silent atomic.Bool
-	trial  atomic.Pointer[chan struct{}] // closed when that call has ended; nil: none runs
+	trial  atomic.Pointer[chan struct{}] // closed when the trial has ended; nil if no trial runs
 
 	used atomic.Int64 // time of the last call, rounded down to a poll (Topology.polls)
-	// answered is the time of the last answer: see Topology.age. It is up to answerStep too early.
-	// Polls cannot measure it, because they stand still with the mount.
+	// answered is the time of the last answer, as a value of Topology.age. It can be up to
+	// answerStep too early. It is not counted in polls, because polling stops while the mount
+	// hangs.
 	answered atomic.Int64
-	// downloads counts the reads of objects that run. They can last longer than idleLimit.
+	// downloads counts the running reads of objects. They keep the connection open, because a
+	// download can last longer than idleLimit.
 	downloads atomic.Int32
 
-	// The service was added to the volume a short time ago, and has never served. It gets no new
-	// objects until it serves.
+	// isNew says that the service was added to the volume recently, and has never served. It gets
+	// no new objects until it serves.
 	isNew atomic.Bool
 
-	current  atomic.Pointer[session[S]] // nil: not connected. Written under mu
+	current  atomic.Pointer[session[S]] // nil if not connected; written under mu
 	outdated atomic.Bool                // current leads to an owner that was replaced
 	pinging  atomic.Bool
 	deaf     atomic.Bool  // the last ping has failed
@@ -111,23 +115,25 @@ type remote[S any] struct {
 	replies  atomic.Int64 // counts the answered pings and the new sessions
 
 	gate      gate         // for the calls of held requests
-	lastTrial atomic.Int64 // when one of them was asked to try
+	lastTrial atomic.Int64 // when a sleeping call was last asked to make a trial
 
 	mu        sync.Mutex
 	highest   cluster.Generation // the newest generation that we were connected to
-	backwards int64              // since when the mount shows an older owner; 0: it does not
-	pending   *attempt[S]        // nil: nobody is looking for the owner
+	backwards int64              // since when the mount shows an older owner than highest, or 0
+	pending   *attempt[S]        // the running search for the owner, or nil
 	closed    bool
 }
 
-// init must be called first. mu of t is held.
+// init must be called before any other method. The caller holds t.mu.
 func (r *remote[S]) init(t *Topology, id cluster.ServiceID,
 	dial func(context.Context, Owner, cluster.ServiceID) (S, error)) {
 	r.t = t
 	r.id = id
 	r.dial = dial
 	r.closed = t.closed
-	r.gate.t, r.gate.service, r.gate.to = t, id, r
+	r.gate.t = t
+	r.gate.service = id
+	r.gate.to = r
 }
 
 // session is a connection to one generation of the service.
@@ -144,10 +150,11 @@ type attempt[S any] struct {
 	err     error
 }
 
-// call runs f with a connection to the owner of the service. After a failure it runs f again, until
-// ctx ends or the service has not answered for Options.RetryFor, or for as long as the request of
-// ctx is held. If the call is not idempotent, it runs f again only when the first call was
-// certainly not executed.
+// call runs f with a connection to the owner of the service, and retries after a failure. If ctx
+// belongs to a request that can be held, call retries for as long as that request may wait.
+// Otherwise it retries until ctx ends, or until the service has not answered for Options.RetryFor.
+//
+// A call that is not idempotent is retried only if the failed try was certainly not executed.
 func call[S, T any](ctx context.Context, r *remote[S], idempotent bool, f func(S) (T, error)) (T, error) {
 	if request := heldRequest(ctx); request != nil {
 		return callHeld(ctx, r, request, idempotent, f)
@@ -155,20 +162,24 @@ func call[S, T any](ctx context.Context, r *remote[S], idempotent bool, f func(S
 	return callBriefly(ctx, r, idempotent, f)
 }
 
+// callHeld implements call for a request that can be held. Between tries it waits at the gate.
 func callHeld[S, T any](ctx context.Context, r *remote[S], request hold.Request, idempotent bool,
 	f func(S) (T, error)) (v T, err error) {
 	h := r.gate.begin(ctx, request)
 	defer h.end()
-	if why := h.repeat(func() bool {
-		var until time.Time
-		v, until, err = try(ctx, r, idempotent, f)
-		return !until.IsZero() && !fault.IsNewer(err)
-	}); why != nil {
+	why := h.repeat(func() (again bool) {
+		var retryUntil time.Time
+		v, retryUntil, err = try(ctx, r, idempotent, f)
+		return !retryUntil.IsZero() && !fault.IsNewer(err)
+	})
+	if why != nil {
 		return v, gaveUp(why, err)
 	}
 	return v, err
 }
 
+// callBriefly implements call for a caller that cannot be held. It retries for at most
+// Options.RetryFor.
 func callBriefly[S, T any](ctx context.Context, r *remote[S], idempotent bool, f func(S) (T, error)) (T, error) {
 	var zero T
 	retry := worker.Backoff{First: firstBackoff, Max: maxBackoff}
@@ -177,9 +188,13 @@ func callBriefly[S, T any](ctx context.Context, r *remote[S], idempotent bool, f
 		if err != nil {
 			return zero, notSent{err}
 		}
-		v, until, err := try(ctx, r, idempotent, f)
+		v, retryUntil, err := try(ctx, r, idempotent, f)
 		end()
-		if err == nil || until.IsZero() || ctx.Value(onceKey{}) != nil || !sleep(ctx, delay, until) {
+		if err == nil {
+			return v, nil
+		}
+		mayRetry := !retryUntil.IsZero() && ctx.Value(onceKey{}) == nil
+		if !mayRetry || !sleep(ctx, delay, retryUntil) {
 			return v, err
 		}
 	}
@@ -193,64 +208,76 @@ func WithoutRetries(ctx context.Context) context.Context {
 	return context.WithValue(ctx, onceKey{}, true)
 }
 
-// try runs f once. After an error, until says how long it makes sense to try again; zero means that
-// it does not.
+// try runs f once, and records what the result says about the health of the service. After an
+// error, retryUntil is the time until which retries make sense. It is zero if the call must not be
+// retried.
 func try[S, T any](ctx context.Context, r *remote[S], idempotent bool, f func(S) (T, error)) (
-	v T, until time.Time, err error) {
+	v T, retryUntil time.Time, err error) {
 	begin := time.Now()
-	if now := r.t.polls.Load(); r.used.Load() != now { // most calls need not write
-		r.used.Store(now) // before connect: see disconnect
+	// Record the use before connect, so that disconnect cannot close the session of this call. Most
+	// calls find the value up to date, and avoid a write to shared memory.
+	if now := r.t.polls.Load(); r.used.Load() != now {
+		r.used.Store(now)
 	}
+
 	s, err := r.connect(ctx)
-	again := true
+	mayRetry := true
 	if err != nil {
 		err = notSent{err}
 	} else {
 		v, err = f(s.server)
 		if err == nil {
-			if now := r.t.age(); now-r.answered.Load() > int64(answerStep) { // most calls need not write
+			// Update the time only once in each answerStep, so that most calls avoid a write.
+			if now := r.t.age(); now-r.answered.Load() > int64(answerStep) {
 				r.answered.Store(now)
 			}
 			r.succeeded()
-			return v, until, nil
+			return v, retryUntil, nil
 		}
 		if own, ok := errors.AsType[callerFailed](err); ok {
-			return v, until, own.error
+			return v, retryUntil, own.error
 		}
 		refused := NotExecuted(err)
-		again = idempotent || refused
-		if isAnswer(err, again) {
+		mayRetry = idempotent || refused
+		if isAnswer(err, mayRetry) {
 			r.succeeded()
-			return v, until, err
+			return v, retryUntil, err
 		}
-		if ctx.Err() == nil && (refused || fault.KindOf(err) == fault.Stale) {
+		ownerMayBeGone := refused || fault.KindOf(err) == fault.Stale
+		if ownerMayBeGone && ctx.Err() == nil {
 			r.drop(s)
 		}
 	}
+
+	// The call got no answer. Decide whether that counts against the service.
 	if errors.Is(ctx.Err(), context.Canceled) { // the caller gave up, which says nothing about the server
-		return v, until, err
+		return v, retryUntil, err
 	}
-	if now := r.current.Load(); s != nil && now != nil && now != s {
-		// The service has a new owner by now. The failure of the old one must not count against it.
-		if again {
-			until = time.Now().Add(r.t.opts.RetryFor)
+	if current := r.current.Load(); s != nil && current != nil && current != s {
+		// The service has a new owner by now. A failure of the old owner must not count against the
+		// new one.
+		if mayRetry {
+			retryUntil = time.Now().Add(r.t.opts.RetryFor)
 		}
-		return v, until, err
+		return v, retryUntil, err
 	}
-	// While others get answers, the server is only busy, perhaps with many calls of the same user.
+	// A timeout marks the server as silent only if no other call got an answer either. Otherwise
+	// the server is only busy, perhaps with many calls of the same user.
 	if timedOut(err, time.Since(begin)) && r.quietFor() > minSilence {
 		r.silent.Store(true)
 	}
-	if end := r.failed(); again {
-		until = end
+	end := r.failed()
+	if mayRetry {
+		retryUntil = end
 	}
-	return v, until, err
+	return v, retryUntil, err
 }
 
-// callerFailed marks an error of the caller's own, which says nothing about the server.
+// callerFailed marks an error that arose on the caller's side, such as a failed read of the body.
+// It says nothing about the server.
 type callerFailed struct{ error }
 
-// quietFor returns for how long no call was answered, at least.
+// quietFor returns a lower bound for the time since the service last answered a call.
 func (r *remote[S]) quietFor() time.Duration {
 	if last := r.answered.Load(); last != 0 {
 		return time.Duration(r.t.age()-last) - answerStep
@@ -259,25 +286,28 @@ func (r *remote[S]) quietFor() time.Duration {
 }
 
 // isAnswer reports whether err is the result of an executed call, and not a failure to reach the
-// service. fault.Stale can be either: the server is no longer the owner, or a record has changed.
-// It is taken as an answer when the call cannot be sent again.
-func isAnswer(err error, again bool) bool {
+// service. fault.Stale can be either: the server has lost its service, or a record has changed. It
+// counts as an answer if the call cannot be retried.
+func isAnswer(err error, mayRetry bool) bool {
 	switch fault.KindOf(err) {
 	case fault.Unavailable:
 		return false
 	case fault.Stale:
-		return !again
+		return !mayRetry
 	}
 	return true
 }
 
-// timedOut reports whether err is the timeout of a call that waited for long enough.
+// timedOut reports whether err is the timeout of a call that has waited for at least minSilence.
 func timedOut(err error, waited time.Duration) bool {
-	return waited >= minSilence && (errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded))
+	if waited < minSilence {
+		return false
+	}
+	return errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// sleep waits for d. It returns false, without waiting to the end, if ctx or until ends before. For
-// d = 0 only the end of ctx counts.
+// sleep waits for d, and returns true. It returns false early if ctx ends, or if the wait would
+// last beyond until or the deadline of ctx. For d = 0 it only checks whether ctx has ended.
 func sleep(ctx context.Context, d time.Duration, until time.Time) bool {
 	if ctx.Err() != nil {
 		return false
@@ -286,15 +316,20 @@ func sleep(ctx context.Context, d time.Duration, until time.Time) bool {
 		return true
 	}
 	end := time.Now().Add(d)
-	if deadline, ok := ctx.Deadline(); end.After(until) || ok && end.After(deadline) {
+	if end.After(until) {
+		return false
+	}
+	if deadline, ok := ctx.Deadline(); ok && end.After(deadline) {
 		return false
 	}
 	return pause.For(ctx, d) == nil
 }
 
-// admit returns an error if the server is silent. One call at a time may try it again. The others
-// wait a moment for the result, because the server may have recovered long ago. The caller must
-// call end after its call.
+// admit decides whether a call may be sent. While the server is silent, it admits only one call at
+// a time as a trial, and returns an error for the others. These wait a moment for the result of the
+// trial first, because the server may have recovered long ago.
+//
+// An admitted caller must call end after its call.
 func (r *remote[S]) admit(ctx context.Context) (end func(), err error) {
 	if !r.silent.Load() {
 		return func() {}, nil
@@ -345,7 +380,8 @@ func (r *remote[S]) connect(ctx context.Context) (*session[S], error) {
 	}
 }
 
-// resolve starts to look for the owner, or joins a search that is running.
+// resolve starts to look for the owner and to connect to it, or returns the search that is running
+// already.
 func (r *remote[S]) resolve() (*attempt[S], error) {
 	r.t.follow(r.id, r)
 	r.mu.Lock()
@@ -358,12 +394,14 @@ func (r *remote[S]) resolve() (*attempt[S], error) {
 	}
 	a := &attempt[S]{done: make(chan struct{})}
 	r.pending = a
-	// This runs without mu and in its own goroutine, because the mount and the network may hang and
-	// the deadlines of the callers must hold.
+	// The search runs in its own goroutine and without mu. The mount and the network may hang, and
+	// the callers must still meet their deadlines.
 	r.t.work.Go(func() {
 		ctx, cancel := context.WithTimeout(r.t.ctx, resolveTimeout)
 		defer cancel()
-		outdated := r.outdated.Swap(false) // a change from now on needs another search
+		// Clear the flag before the search, so that a change of owner during the search causes
+		// another one.
+		outdated := r.outdated.Swap(false)
 		a.session, a.err = r.find(ctx)
 		r.mu.Lock()
 		r.pending = nil
@@ -438,11 +476,11 @@ func closeSession[S any](s *session[S]) {
 		return
 	}
 	if c, ok := any(s.server).(io.Closer); ok {
-		_ = c.Close() // an error cannot lose anything
+		_ = c.Close() // no data depends on the result
 	}
 }
 
-// stop prevents further searches.
+// stop prevents further searches for the owner, and further pings.
 func (r *remote[S]) stop() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -461,21 +499,27 @@ func (r *remote[S]) changed(g cluster.Generation) {
 	}
 }
 
-// poll looks for a new owner when there is one, and pings a server that was used a short time ago.
-// So a server that is killed or freezes is known before the next call. last is the time of the poll
-// before this one. pings is how many servers this poll may still ping. poll reports whether the
-// service is still in use, and whether it may have a new owner that should be found soon.
+// poll connects to the new owner if the service has one. Otherwise it pings the server if that was
+// used recently, so that a killed or frozen server is noticed before the next call.
+//
+// last is the time of the previous poll. pings is how many servers the current poll may still ping.
+// poll reports whether the service is still in use, and whether it may have a new owner that should
+// be found soon.
 func (r *remote[S]) poll(last int64, pings *int) (inUse, moving bool) {
 	if r.unused(last) {
 		return !r.disconnect(last), false
 	}
 	s := r.current.Load()
 	failing := r.failingSince.Load() != 0
+	idle := last-r.used.Load() >= pingFor
 	switch {
 	case s != nil && r.outdated.Load():
 		_, _ = r.resolve()
 		return true, true
-	case *pings == 0 || !failing && last-r.used.Load() >= pingFor:
+	case *pings == 0:
+		// This poll has used up its pings.
+	case idle && !failing:
+		// An idle server is pinged only while it fails.
 	case s != nil:
 		*pings--
 		r.ping(s)
@@ -486,7 +530,8 @@ func (r *remote[S]) poll(last int64, pings *int) (inUse, moving bool) {
 	return true, failing
 }
 
-// unused reports whether there was no call for a while.
+// unused reports whether the service has had no call for idleLimit, so that its connection can be
+// closed.
 func (r *remote[S]) unused(last int64) bool {
 	return !r.isNew.Load() && r.downloads.Load() == 0 && last-r.used.Load() >= idleLimit
 }
@@ -517,7 +562,7 @@ func (r *remote[S]) ping(s *session[S]) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.closed { // Topology.Close may be waiting for work
+	if r.closed { // Topology.Close may already wait for t.work, so start no goroutine
 		return
 	}
 	r.t.work.Go(func() {
@@ -533,12 +578,16 @@ func (r *remote[S]) ping(s *session[S]) {
 		err := p.Ping(ctx)
 		late.Stop()
 		switch {
-		case r.current.Load() != s: // it says nothing about the successor
+		case r.current.Load() != s:
+			// The session was replaced, and the result says nothing about the new owner.
 		case err == nil:
 			r.overdue.Store(false)
 			r.replies.Add(1)
-			// A server answers pings also while its storage hangs, but not while it is frozen.
-			if thawed := r.deaf.Swap(false); thawed || !r.silent.Load() {
+			// A ping does not clear a silence that calls have found, because a server answers pings
+			// even while its storage hangs. But if the previous ping failed too, the server was
+			// frozen, and has resumed.
+			wasFrozen := r.deaf.Swap(false)
+			if wasFrozen || !r.silent.Load() {
 				r.succeeded()
 			}
 		case r.t.ctx.Err() == nil:
@@ -561,7 +610,8 @@ func (r *remote[S]) probe() (trial bool) {
 		return false
 	}
 	r.ping(s)
-	if r.overdue.Load() { // a call would hang too, and miss the start of a successor
+	// While a ping hangs, a trial would hang too, and would miss the start of a new owner.
+	if r.overdue.Load() {
 		return false
 	}
 	now := r.t.age()
@@ -572,7 +622,8 @@ func (r *remote[S]) probe() (trial bool) {
 	return true
 }
 
-// failed records that the service did not answer. It returns until when calls should try again.
+// failed records that the service did not answer, and shuts the gate. It returns the time until
+// which calls should retry.
 func (r *remote[S]) failed() time.Time {
 	now := r.t.age()
 	r.failedLast.Store(now)
@@ -585,28 +636,38 @@ func (r *remote[S]) failed() time.Time {
 	return r.t.began.Add(time.Duration(r.failingSince.Load()) + r.t.opts.RetryFor)
 }
 
+// succeeded records that the service has answered, and opens the gate. It loads most fields before
+// it stores them, so that ordinary calls avoid those writes to shared memory.
 func (r *remote[S]) succeeded() {
 	r.silent.Store(false)
 	if r.overdue.Load() {
 		r.overdue.Store(false)
 	}
-	if r.warned.Load() && r.warned.CompareAndSwap(true, false) { // most calls need not write
+	if r.warned.Load() && r.warned.CompareAndSwap(true, false) {
 		r.t.log.Info("service answers again", logkey.Service, r.id.String())
 	}
 	if r.failingSince.Load() != 0 {
 		r.failingSince.Store(0)
-		if r.id.Type() == cluster.TypeObject && !r.gate.isShut.Load() { // otherwise open does that
+		// If the gate is shut, gate.open wakes the uploads.
+		if r.id.Type() == cluster.TypeObject && !r.gate.isShut.Load() {
 			r.t.wakeUploads()
 		}
 	}
 	r.gate.open()
 }
 
-// healthy reports whether new objects may be placed on the service: it has served, and it answered
-// the last call, or its last failure is longer ago than Options.SkipFor.
+// healthy reports whether new objects may be placed on the service. A service that has never served
+// is not healthy. A service whose last call failed gets another chance after Options.SkipFor,
+// unless a trial is running.
 func (r *remote[S]) healthy() bool {
-	return !r.isNew.Load() && (r.failingSince.Load() == 0 ||
-		r.t.age()-r.failedLast.Load() > int64(r.t.opts.SkipFor) && r.trial.Load() == nil)
+	if r.isNew.Load() {
+		return false
+	}
+	if r.failingSince.Load() == 0 {
+		return true
+	}
+	sinceFailure := time.Duration(r.t.age() - r.failedLast.Load())
+	return sinceFailure > r.t.opts.SkipFor && r.trial.Load() == nil
 }
 
 // age returns the nanoseconds since New. It is at least 1, so that 0 can mean "never".

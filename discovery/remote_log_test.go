@@ -11,15 +11,16 @@ import (
 	"ostor/internal/fault"
 )
 
-// The log has one line when a service stops answering, and one when it returns. It has none for a
-// service that only starts a little later than this process.
+// TestOutageInTheLog checks that the log has one line when a service stops answering, and one when
+// it returns. There must be no line for a service that only starts a little later than this
+// process.
 func TestOutageInTheLog(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name       string
-		wasReached bool // the service has answered before it is missed
+		wasReached bool // the service has answered before its outage
 		missedFor  time.Duration
-		want       int // lines of each kind
+		want       int // how often each of the two messages is logged
 	}{
 		{"a server starts a little later", false, startGrace / 2, 0},
 		{"a server starts much later", false, 2 * startGrace, 1},

@@ -27,7 +27,8 @@ func (r *remoteName) Call(ctx context.Context, op uint16, request, reply []byte)
 		h := r.gate.begin(ctx, held)
 		defer h.end()
 		reply, err := h.callOnce(r, &r.books, op, request, reply)
-		if err != nil && wire.Losable(op) && isUnknown(err) && ctx.Err() == nil {
+		mayCountAsSuccess := err != nil && wire.Losable(op) && isUnknown(err)
+		if mayCountAsSuccess && ctx.Err() == nil {
 			return reply[:0], nil
 		}
 		return reply, err
@@ -42,7 +43,8 @@ func (r *remoteName) send(ctx context.Context, op uint16, request, reply []byte)
 	reply, until, err := try(ctx, &r.remote, wire.Idempotent(op, request), func(s wire.Caller) ([]byte, error) {
 		return s.Call(ctx, op, request, reply)
 	})
-	again := !until.IsZero() || wire.Repeatable(op) && fault.KindOf(err) == fault.Unavailable
+	harmlessRepeat := wire.Repeatable(op) && fault.KindOf(err) == fault.Unavailable
+	again := !until.IsZero() || harmlessRepeat
 	return reply, again && !fault.IsNewer(err), err
 }
 

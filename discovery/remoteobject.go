@@ -27,8 +27,8 @@ func newRemoteObject(t *Topology, id cluster.ServiceID) *remoteObject {
 // IsRemote implements cluster.Remote.
 func (*remoteObject) IsRemote() {}
 
-// CreateObject implements cluster.ObjectServer. It tries again only as long as nothing was read
-// from body. If the request is held, it leaves that to its caller: see hold.ErrAgain.
+// CreateObject implements cluster.ObjectServer. It retries only as long as nothing was read from
+// body. For a request that can be held, it leaves retries to its caller: see hold.ErrAgain.
 func (r *remoteObject) CreateObject(ctx context.Context, id cluster.ObjectID, size int64, body io.Reader) (
 	cluster.ObjectInfo, error) {
 	if request := heldRequest(ctx); request != nil {
@@ -50,8 +50,8 @@ func (r *remoteObject) CreateObject(ctx context.Context, id cluster.ObjectID, si
 	return info, err
 }
 
-// createHeld tries once to create an object. It waits for its server only if no other one can take
-// the bytes.
+// createHeld tries once to create an object. It waits for this server only if no other server can
+// take the object.
 func (r *remoteObject) createHeld(ctx context.Context, request hold.Request, id cluster.ObjectID, size int64,
 	body io.Reader) (info cluster.ObjectInfo, err error) {
 	h := r.gate.begin(ctx, request)
@@ -63,7 +63,7 @@ func (r *remoteObject) createHeld(ctx context.Context, request hold.Request, id 
 		}
 	}
 	if r.gate.isShut.Load() && r.t.hasAlternative(r.id) {
-		r.failed() // so that PlaceObject goes on avoiding it
+		r.failed() // so that PlaceObject goes on avoiding this server
 		err = notSent{fault.New(fault.Unavailable, "service %s does not answer", r.id)}
 	} else {
 		var again bool
@@ -81,20 +81,27 @@ func (r *remoteObject) createHeld(ctx context.Context, request hold.Request, id 
 // uploadPause is the time between two tries of an upload.
 const uploadPause = 20 * time.Millisecond
 
-// hasAlternative reports whether another server of the storage class of an object server answers.
+// hasAlternative reports whether another object server in the storage class of id answers.
 func (t *Topology) hasAlternative(id cluster.ServiceID) bool {
 	v := t.view.Load()
 	for _, class := range v.volume.Classes {
 		if slices.Contains(class.Servers, id) {
 			return slices.ContainsFunc(v.candidates[class.Class], func(c candidate) bool {
-				return c.id != id && (c.remote == nil || c.remote.healthy() && !c.remote.gate.isShut.Load())
+				if c.id == id {
+					return false
+				}
+				if c.remote == nil { // the server runs in this process
+					return true
+				}
+				return c.remote.healthy() && !c.remote.gate.isShut.Load()
 			})
 		}
 	}
 	return false
 }
 
-// wakeUploads is called when an object server is back. Uploads that wait for others can go there.
+// wakeUploads wakes the calls that wait for any object server. It is called when one object server
+// is back, so that waiting uploads can go to that server.
 func (t *Topology) wakeUploads() {
 	for _, s := range t.view.Load().objects {
 		if r, ok := s.(*remoteObject); ok {
@@ -103,14 +110,17 @@ func (t *Topology) wakeUploads() {
 	}
 }
 
-// CloneObject implements cluster.ObjectServer. A request that is held repeats it: only its own
-// earlier try can have taken the id.
+// CloneObject implements cluster.ObjectServer. A request that can be held retries the call,
+// although it is not idempotent. If the id exists by then, only the request's own earlier try can
+// have created it.
 func (r *remoteObject) CloneObject(ctx context.Context, id, from cluster.ObjectID, offset, length int64) (
 	cluster.ObjectInfo, error) {
 	tried := false
 	return call(ctx, &r.remote, heldRequest(ctx) != nil, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
 		info, err := s.CloneObject(ctx, id, from, offset, length)
-		if kind := fault.KindOf(err); tried && (kind == fault.Exists || kind == fault.NotFound) {
+		kind := fault.KindOf(err)
+		mayBeCloned := kind == fault.Exists || kind == fault.NotFound
+		if tried && mayBeCloned {
 			return s.StatObject(ctx, id)
 		}
 		tried = tried || !NotExecuted(err)
@@ -125,7 +135,8 @@ type bodyUsed struct{ error }
 func (e bodyUsed) Unwrap() error     { return e.error }
 func (e bodyUsed) NotExecuted() bool { return false }
 
-// watchedReader records whether it was read, and whether that has failed.
+// watchedReader wraps the body of an upload. It records whether the body was read, and whether the
+// last read has failed.
 type watchedReader struct {
 	r            io.Reader
 	used, failed bool
@@ -160,8 +171,8 @@ func (w *watchedReader) Delivered(unread int) {
 	}
 }
 
-// ReadObject implements cluster.ObjectServer. After a failure it continues where it stopped,
-// because the bytes of an object never change.
+// ReadObject implements cluster.ObjectServer. After a failure it resumes at the byte where it
+// stopped. That is safe, because the bytes of an object never change.
 func (r *remoteObject) ReadObject(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer) error {
 	r.downloads.Add(1)
 	defer r.downloads.Add(-1)

@@ -11,14 +11,14 @@ import (
 	"ostor/internal/fault"
 )
 
-// A host that has lost its power refuses nothing, so an upload to it would wait for a timeout of
-// several seconds. But any other object server can take the bytes. So each upload that lasts for a
-// while pings its server, and goes elsewhere if the server is silent.
+// A host that has lost its power does not reset its connections, so an upload to it would wait for
+// a timeout of several seconds. But any other object server can take the bytes. So each upload that
+// lasts for a while pings its server, and moves to another server if there is no answer.
 
 const (
 	uploadWatchEvery = 250 * time.Millisecond
-	// uploadSilentFor is the number of looks in a row without any sign of life, after which an
-	// upload leaves its server. Looks count and not seconds, because this process may have paused.
+	// An upload leaves its server after uploadSilentFor checks in a row without any sign of life.
+	// It counts checks and not seconds, because this process may have been paused.
 	uploadSilentFor = 5
 )
 
@@ -61,7 +61,7 @@ type uploadWatch struct {
 	mu      sync.Mutex
 	timer   *time.Timer // nil after stop
 	last    signsOfLife
-	silence int // looks in a row that have found last again
+	silence int // how many checks in a row have found the signs in last
 }
 
 // signsOfLife change while a server answers, or takes the bytes of an upload.
@@ -82,6 +82,8 @@ func (w *uploadWatch) stop() {
 	w.timer = nil
 }
 
+// check runs every uploadWatchEvery. It pings the server if the upload makes no progress, and
+// cancels the upload if the server is silent and another one can take the bytes.
 func (w *uploadWatch) look() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -105,17 +107,20 @@ func (w *uploadWatch) look() {
 	w.timer.Reset(uploadWatchEvery)
 }
 
-// serverIsSilentLocked reports whether the upload has waited for long enough. mu is held.
+// serverIsSilentLocked reports whether the server has shown no sign of life for so long that the
+// upload should leave it. The caller holds mu.
 //
-// A new upload also counts a ping from before its start. Its request may already have waited for a
-// name server on the same host, and sending it again costs little.
+// If the server has answered no ping since the upload began, an overdue ping from before the upload
+// is enough. The request may already have waited for a name server on the same host, and sending
+// such a young upload again costs little.
 func (w *uploadWatch) serverIsSilentLocked() bool {
 	if w.silence >= uploadSilentFor {
 		return true
 	}
-	isNew := w.last.replies == w.repliesAtStart
-	return isNew && w.nothingMovedLocked() && w.server.overdue.Load()
+	noPingAnswered := w.last.replies == w.repliesAtStart
+	return noPingAnswered && w.nothingMovedLocked() && w.server.overdue.Load()
 }
 
-// nothingMovedLocked reports whether the last two looks have found the same signs. mu is held.
+// nothingMovedLocked reports whether the last two checks have found the same signs of life. The
+// caller holds mu.
 func (w *uploadWatch) nothingMovedLocked() bool { return w.silence > 1 }

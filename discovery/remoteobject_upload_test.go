@@ -42,7 +42,7 @@ func (s slowObjects) CreateObject(ctx context.Context, _ cluster.ObjectID, size 
 	return cluster.ObjectInfo{Size: size}, pause.For(ctx, answerWithin)
 }
 
-// keptBody says whether it could be sent again.
+// keptBody is the body of an upload. hasCopy says whether it could be sent again.
 type keptBody struct {
 	io.Reader
 	hasCopy bool
@@ -80,7 +80,8 @@ func TestUploadLeavesOnlyASilentServer(t *testing.T) {
 			begin := time.Now()
 			_, err := server.CreateObject(ctx, cluster.ObjectID{1}, 1, keptBody{strings.NewReader("x"), test.hasCopy})
 			took := time.Since(begin)
-			if test.leaves && (!errors.Is(err, hold.ErrAgain) || took > 1500*time.Millisecond) {
+			leftInTime := errors.Is(err, hold.ErrAgain) && took <= 1500*time.Millisecond
+			if test.leaves && !leftInTime {
 				t.Errorf("%s: got %v after %v, want hold.ErrAgain within 1.5 s", test.name, err, took)
 			}
 			if !test.leaves && err != nil {
@@ -90,8 +91,8 @@ func TestUploadLeavesOnlyASilentServer(t *testing.T) {
 	}
 }
 
-// A request may wait for the name server of a lost host first, and then begin an upload to the same
-// host. The two waits must not add up.
+// TestUploadCountsTheSilenceBeforeItsStart models a request that first waits for the name server of
+// a lost host, and then begins an upload to the same host. The two waits must not add up.
 func TestUploadCountsTheSilenceBeforeItsStart(t *testing.T) {
 	t.Parallel()
 	const readsWaitFor = 1350 * time.Millisecond

@@ -36,8 +36,9 @@ func MarkRemoved(fsys fsbackend.FS, id cluster.ServiceID) error {
 	return nil
 }
 
-// leftDir has an empty file for each service that was removed from the volume. A descriptor without
-// the service is no proof: a newer one can be damaged. The files stay for ever.
+// leftDir has an empty file for each service that was removed from the volume. The files stay for
+// ever. A descriptor that lacks the service does not prove its removal, because a newer descriptor
+// may list the service and be damaged.
 const leftDir = "left"
 
 func leftName(volume, id cluster.ServiceID) string {
@@ -53,8 +54,8 @@ func HasLeft(fsys fsbackend.FS, volume, id cluster.ServiceID) (bool, error) {
 	return left, nil
 }
 
-// MarkLeft records that a service was removed from a volume. The caller has proved that nobody
-// needs it. Its process stops, and nobody starts it again.
+// MarkLeft records that a service was removed from a volume. The caller must have proved that
+// nobody needs the service. The service's process then stops, and nobody starts it again.
 func MarkLeft(fsys fsbackend.FS, volume, id cluster.ServiceID) error {
 	err := makeDir(fsys, VolumeDir(volume)+"/"+leftDir)
 	if err == nil {
@@ -119,5 +120,6 @@ func (s removedObjects) StatObject(_ context.Context, id cluster.ObjectID) (clus
 	return cluster.ObjectInfo{}, s.lost(id)
 }
 
-// DeleteObjects lets the collectors of the name servers forget the objects.
+// DeleteObjects does nothing and succeeds, so that the garbage collectors of the name servers can
+// forget the objects.
 func (s removedObjects) DeleteObjects(context.Context, []cluster.ObjectID) error { return nil }

@@ -36,7 +36,7 @@ func (v *Volume) checkRemovable(id cluster.ServiceID) error {
 	return nil
 }
 
-// KeepName ends the removal of a name server. It gets slots again.
+// KeepName cancels the removal of a name server, so that the server can get slots again.
 func KeepName(fsys fsbackend.FS, volume, id cluster.ServiceID) error {
 	_, err := ChangeVolume(fsys, volume, func(v *Volume) error {
 		if !slices.Contains(v.Names, id) {
@@ -48,9 +48,10 @@ func KeepName(fsys fsbackend.FS, volume, id cluster.ServiceID) error {
 	return err
 }
 
-// DropName removes a name server without slots from the descriptor. The caller has found it empty
-// while the descriptor had the epoch checked. DropName returns fault.Busy when there is a later
-// one: somebody may have cancelled the removal, and the server may have got slots.
+// DropName removes a name server without slots from the descriptor. checked is the epoch of the
+// descriptor at the time when the caller found the server empty. DropName returns fault.Busy if
+// there is a later epoch, because somebody may have cancelled the removal, and the server may have
+// got slots.
 func DropName(fsys fsbackend.FS, volume, id cluster.ServiceID, checked cluster.Epoch) error {
 	_, err := ChangeVolume(fsys, volume, func(v *Volume) error {
 		slots := v.KeySlotsOf(id)
@@ -67,7 +68,7 @@ func DropName(fsys fsbackend.FS, volume, id cluster.ServiceID, checked cluster.E
 	return err
 }
 
-// SetLeaving marks a server as leaving, or takes the mark back.
+// SetLeaving adds a server to v.Leaving, or removes it from there.
 func (v *Volume) SetLeaving(id cluster.ServiceID, leaving bool) {
 	if leaving {
 		v.Leaving = union(v.Leaving, []cluster.ServiceID{id})

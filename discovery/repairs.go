@@ -28,16 +28,16 @@ const (
 type RepairRecord struct {
 	Service  cluster.ServiceID `json:"service"`
 	Volume   cluster.ServiceID `json:"volume"`
-	Repaired int64             `json:"repaired"` // objects, since Files was last empty
+	Repaired int64             `json:"repaired"` // objects repaired since Files was last empty
 
 	Files      []RepairedFile     `json:"files"`      // the newest first
 	Unrepaired []UnrepairedObject `json:"unrepaired"` // the newest first
 }
 
-// DamageLocation says where damage was found, and when last.
+// DamageLocation says where damage was found, and when it was last found there.
 type DamageLocation struct {
-	File     string         `json:"file"` // in the ostor directory
-	Host     cluster.HostID `json:"host"` // that has run the object server
+	File     string         `json:"file"` // relative to the ostor directory
+	Host     cluster.HostID `json:"host"` // the host that ran the object server
 	Hostname string         `json:"hostname"`
 	Time     time.Time      `json:"time"`
 }
@@ -45,25 +45,25 @@ type DamageLocation struct {
 // HostName returns the name of the host for people.
 func (p DamageLocation) HostName() string { return cmp.Or(p.Hostname, p.Host.String()) }
 
-// RepairedFile is a file out of which objects were repaired.
+// RepairedFile is a file in which damaged objects were found and repaired.
 type RepairedFile struct {
 	DamagePlace
 	Objects int64  `json:"objects"`
-	Last    string `json:"last"` // the name of the last one; "" = it had none
+	Last    string `json:"last"` // the name of the last repaired object; "" if it had no name
 }
 
-// UnrepairedObject is an object whose repair has failed. It counts while it has a mark of package
-// loss.
+// UnrepairedObject is an object whose repair has failed. It is reported for as long as it has a
+// loss record (package loss).
 type UnrepairedObject struct {
 	DamagePlace
-	Object string `json:"object"` // its id
+	Object string `json:"object"` // the id of the object
 	Name   string `json:"name"`
 	Reason string `json:"reason"`
 }
 
 var repairsKind = control.Kind{Name: "repairs", Version: 1}
 
-// AddRepaired counts an object that had damage in some places.
+// AddRepaired counts a repaired object, and records the locations of its damage.
 func (r *RepairRecord) AddRepaired(name string, locations ...DamageLocation) {
 	r.Repaired++
 	for _, p := range locations {
@@ -77,7 +77,8 @@ func (r *RepairRecord) AddRepaired(name string, locations ...DamageLocation) {
 	}
 }
 
-// AddUnrepaired adds an object, or replaces it.
+// AddUnrepaired records an object whose repair has failed. It replaces an earlier entry for the
+// same object.
 func (r *RepairRecord) AddUnrepaired(o UnrepairedObject) {
 	r.RemoveUnrepaired(o.Object)
 	r.Unrepaired = slices.Insert(r.Unrepaired[:min(len(r.Unrepaired), maxRepairRows-1)], 0, o)
@@ -106,7 +107,8 @@ func decodeRepairRecord(b []byte) (r RepairRecord, err error) {
 	return r, nil
 }
 
-// ReadRepairRecord returns an empty record if the file is missing or damaged.
+// ReadRepairRecord returns the repairs of an object server. The record is empty if its file is
+// missing or damaged.
 func ReadRepairRecord(fsys fsbackend.FS, service cluster.ServiceID, now time.Time) (r RepairRecord, _ error) {
 	b, err := readFile(fsys, RepairsDir+"/"+service.String())
 	if err == nil {
@@ -132,12 +134,12 @@ func (r RepairRecord) Publish(fsys fsbackend.FS, host cluster.HostID) error {
 
 // Repairs is the sum of the records of several object servers.
 type Repairs struct {
-	Repaired   int64              `json:"repaired"`   // objects, in about 30 days
+	Repaired   int64              `json:"repaired"`   // objects repaired in about the last 30 days
 	Files      []RepairedFile     `json:"files"`      // the newest 100, the newest first
-	Unrepaired []UnrepairedObject `json:"unrepaired"` // the same
+	Unrepaired []UnrepairedObject `json:"unrepaired"` // the newest 100, the newest first
 }
 
-// ReadRepairs returns the repairs of a volume, or with 0 of all.
+// ReadRepairs returns the repairs of a volume, or of all volumes if volume is 0.
 func ReadRepairs(fsys fsbackend.FS, volume cluster.ServiceID, now time.Time) (Repairs, error) {
 	all := Repairs{Files: []RepairedFile{}, Unrepaired: []UnrepairedObject{}}
 	names, err := fsbackend.ListIfExists(fsys, RepairsDir)
@@ -170,7 +172,8 @@ func ReadRepairs(fsys fsbackend.FS, volume cluster.ServiceID, now time.Time) (Re
 	return all, nil
 }
 
-// dropUnmarked drops the objects that were deleted or uploaded again.
+// dropWithoutLoss drops the unrepaired objects that have no loss record any more, because they were
+// deleted or uploaded again.
 func (r *RepairRecord) dropUnmarked(fsys fsbackend.FS) error {
 	if len(r.Unrepaired) == 0 {
 		return nil

@@ -13,14 +13,16 @@ import (
 var damagedObject = cluster.ObjectID{1, 2, 3}
 
 func sampleRepairs() RepairRecord {
-	place := DamageLocation{"services/1000000000000000/gen/00000000000000000001/pool-08.000001", 7, "node1",
+	location := DamageLocation{"services/1000000000000000/gen/00000000000000000001/pool-08.000001", 7, "node1",
 		epochTime().UTC()}
 	return RepairRecord{Service: 0x1000000000000000, Volume: 0x0100000000000001, Repaired: 2,
-		Files: []RepairedFile{{place, 2, "photos/cat.jpg"}},
-		Unrepaired: []UnrepairedObject{{place, damagedObject.String(), "photos/new.jpg",
+		Files: []RepairedFile{{location, 2, "photos/cat.jpg"}},
+		Unrepaired: []UnrepairedObject{{location, damagedObject.String(), "photos/new.jpg",
 			"the backup does not have it"}}}
 }
 
+// TestRepairs checks what ReadRepairs reports. Invalid files are ignored, an unrepaired object
+// counts only with a loss record, old repairs expire, and the lists are bounded.
 func TestRepairs(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -29,7 +31,7 @@ func TestRepairs(t *testing.T) {
 	lossDir := loss.In(fsys, VolumeDir(record.Volume))
 	mark := loss.Record{Kind: loss.Damaged, Service: record.Service, Object: damagedObject}
 	plant(t, fsys, RepairsDir, "1000000000000001", []byte("damaged"))
-	plant(t, fsys, RepairsDir, "1000000000000002", record.Append(nil)) // misplaced
+	plant(t, fsys, RepairsDir, "1000000000000002", record.Append(nil)) // the record of another service
 	expect := func(volume cluster.ServiceID, after time.Duration, want string) {
 		t.Helper()
 		r, err := ReadRepairs(fsys, volume, place.Time.Add(after))

@@ -12,18 +12,20 @@ import (
 	"ostor/internal/fault"
 )
 
-// A process that finds one of its start files damaged saves the right content in rescuedDir.
+// A process that finds one of its start files ([StartFile]) damaged saves a copy of the right
+// content in rescuedDir.
 //
-//  1. The process never writes to the file itself. Only a command of the operator does.
+//  1. The process never writes to the damaged file. Only a command of the operator does.
 //
-//     Why: a cluster key has no checksum, so a process cannot tell damage from a change on purpose.
+//     Why: a cluster key has no checksum, so a process cannot tell damage from a deliberate change.
 //
-//  2. The copy is on the mount, and says by its name which file it is.
+//  2. The copy is on the mount, and its name says to which file it belongs.
 //
-//     Why: it must outlast the process, and ostor status must find it although the damage may keep
-//     the status from calling any process.
+//     Why: the copy must outlast the process. And ostor status must find the copy even if the
+//     damage keeps it from calling any process.
 //
-//  3. A copy counts only while [StartFile.Damage] says so. Any process may remove it afterwards.
+//  3. A copy is needed only while [StartFile.Damage] reports damage. Afterwards any process may
+//     remove the copy.
 
 const rescuedDir = "control/rescued"
 
@@ -33,7 +35,7 @@ const RestoreFilesCommand = "ostor ctl restore-files DIR"
 // Rescued is a start file of which there is a copy.
 type Rescued struct {
 	StartFile
-	Damage string // as of StartFile.Damage
+	Damage string // the result of StartFile.Damage
 }
 
 // String describes the damage.
@@ -43,8 +45,9 @@ func (r Rescued) String() string {
 
 func (f StartFile) copyBase() string { return strings.ReplaceAll(f.Name, "/", "+") }
 
-// Rescue saves the content durably. host is this host. It refuses a directory from which the whole
-// store was removed, because a restore needs that directory empty.
+// Rescue durably saves a copy of the file's right content. host is the id of the calling host.
+// Rescue refuses to write into a directory from which the whole store was removed, because a
+// restore needs that directory empty.
 func (f StartFile) Rescue(fsys fsbackend.FS, host cluster.HostID) error {
 	services, err := Services(fsys)
 	if err != nil {
@@ -85,7 +88,8 @@ func RemoveNeedlessCopies(fsys fsbackend.FS) error {
 		if r.Damage != "" {
 			continue
 		}
-		// The operator may have put the file back a moment ago, and without a sync.
+		// Sync the file before its copy is removed. The operator may have put the file back a
+		// moment ago, without a sync.
 		if err := syncIfExists(fsys, r.Name); err != nil {
 			return fmt.Errorf("discovery: sync %s: %w", r.Name, err)
 		}
@@ -137,9 +141,10 @@ func readCopies(fsys fsbackend.FS) (all []Rescued, _ error) {
 	return all, nil
 }
 
-// Restore writes the content to the file, durably. It keeps the bytes that it overwrites beside the
-// copy, and returns the name of that file, or "". It writes in place, because the lease and the
-// origin of a service know their files by the inode. After an error, call it again.
+// Restore durably writes the right content to the file. It saves the overwritten bytes beside the
+// copy, and returns the name of that new file, or "" if the file was missing. Restore writes in
+// place, because the lease and the file identity of a service recognise their files by the inode.
+// After an error, call it again.
 func (r Rescued) Restore(fsys fsbackend.FS) (replaced string, err error) {
 	defer func() {
 		if err != nil {
@@ -167,7 +172,8 @@ func (r Rescued) Restore(fsys fsbackend.FS) (replaced string, err error) {
 	return replaced, writeNewFile(fsys, f, path.Dir(r.Name), r.Content)
 }
 
-// create makes no directory of a service, which may only be unmounted.
+// create writes the missing file. It creates missing directories too, but not those of a service,
+// because a service's directory may only be unmounted.
 func (r Rescued) create(fsys fsbackend.FS) error {
 	if strings.HasPrefix(r.Name, servicesDir+"/") {
 		return createFile(fsys, r.Name, r.Content)

@@ -74,8 +74,9 @@ func run(t *testing.T, fsys fsbackend.FS, id cluster.ServiceID, g uint64, addr, 
 	}
 }
 
-// A gateway must continue while its name server is killed and started again. The test uses real
-// sockets: another address, the same address, and TCP.
+// TestRestartOverRPC checks that a gateway's calls continue while its name server is killed and
+// restarted. It uses real sockets, and restarts the server at another address, at the same address,
+// and on TCP.
 func TestRestartOverRPC(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -132,8 +133,8 @@ func TestRestartOverRPC(t *testing.T) {
 	if b, err := ns.CreateBucket(t.Context(), cluster.Bucket{}); err != nil || b.Location != "back" {
 		t.Errorf("got %+v, %v", b, err)
 	}
-	// The owner record names a server that runs another generation. It refuses the call, which ends
-	// as unavailable.
+	// A server of another generation refuses the connection, with an error that says that nothing
+	// was executed.
 	if _, err := namerpc.Dial(t.Context(),
 		rpc.ClientOptions{Address: shared, Service: uint64(id), Generation: 2}); !errors.Is(err, fault.Stale) ||
 		!discovery.NotExecuted(err) {

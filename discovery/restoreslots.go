@@ -37,8 +37,8 @@ func (v *Volume) CanRestoreSlots(old *Volume) error {
 }
 
 // RestoreSlots gives one name server the slots that it had when the descriptor old was the newest
-// one. The name server must be stopped, and have its names of that time. When this was done for all
-// name servers of old, the volume has the slot table of that time.
+// one. The name server must be stopped, and must have been restored to that time. Once this is done
+// for all name servers of old, the volume has the slot table of that time.
 func RestoreSlots(fsys fsbackend.FS, old *Volume, id cluster.ServiceID) error {
 	v, err := LoadVolume(fsys, old.ID)
 	if err != nil {
@@ -58,8 +58,9 @@ func RestoreSlots(fsys fsbackend.FS, old *Volume, id cluster.ServiceID) error {
 	return err
 }
 
-// withSlotsOf returns the slot table for keys in which a name server has the slots that it had in
-// old. changed reports whether the volume is different now.
+// withSlotsOf returns a copy of the slot table for keys, in which the name server id has the slots
+// that it had in old. changed reports whether that table, or the BucketSlots of old, differs from
+// what v has.
 func (v *Volume) withSlotsOf(old *Volume, id cluster.ServiceID) (table []uint16, changed bool) {
 	table = slices.Clone(v.keySlots())
 	changed = v.BucketSlots != old.BucketSlots

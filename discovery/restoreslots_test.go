@@ -9,8 +9,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestRestoreSlots returns slots to one name server after the other. It also looks whether a time
-// is possible from which a name server is missing.
+// TestRestoreSlots restores the slots of one name server after the other. It also checks that a
+// restore is refused if a name server that had slots was removed since.
 func TestRestoreSlots(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()

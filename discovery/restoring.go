@@ -15,25 +15,26 @@ import (
 )
 
 // restoringPrefix begins the name of an empty file in the directory of a volume. The file exists
-// while the name servers of the volume return to an earlier time. The rest of the name is that
-// time. No service of the volume starts meanwhile: some name servers have names of then, others of
-// now.
+// while the name servers of the volume are being restored to an earlier time, and the rest of its
+// name is that time. No service of the volume starts meanwhile, because some name servers have the
+// restored names, and others still have the current ones.
 const restoringPrefix = "restoring."
 
-// UnfinishedRestore is a file in a directory into which a whole store is being restored. It is
-// there before any volume, and no service starts until it is gone.
+// UnfinishedRestore is the name of a file that exists while a whole store is being restored into a
+// directory. The file is created before any volume, and no service starts until it is gone.
 const UnfinishedRestore = "unfinished-restore"
 
 const restoringLayout = "2006-01-02T15-04-05Z" // some file systems allow no colons
 
-// BeginRestore durably records that all name servers of a volume return to a time. Call it before
-// the first of them changes, and EndRestore when all have their names of then. It replaces the
-// records of restores that were not finished, because the new one restores everything again.
+// BeginRestore durably records that all name servers of a volume are being restored to an earlier
+// time. Call it before the first name server changes, and call EndRestore when all are restored. It
+// replaces the records of unfinished restores, because the new restore repeats all their work.
 func BeginRestore(fsys fsbackend.FS, volume cluster.ServiceID, to time.Time) error {
 	name := restoringPrefix + to.UTC().Format(restoringLayout)
 	err := createFile(fsys, VolumeDir(volume)+"/"+name, nil)
 	if errors.Is(err, fs.ErrExist) {
-		err = fsys.SyncDir(VolumeDir(volume)) // its creator may have been interrupted before
+		// The process that created the file may have been interrupted before its sync.
+		err = fsys.SyncDir(VolumeDir(volume))
 	}
 	if err != nil {
 		return fmt.Errorf("discovery: record the restore of volume %s: %w", volume, withKind(err))
@@ -64,14 +65,16 @@ func removeRestoring(fsys fsbackend.FS, volume cluster.ServiceID, except string)
 
 // restoring returns the names of the files that BeginRestore has made.
 func restoring(fsys fsbackend.FS, volume cluster.ServiceID) ([]string, error) {
-	names, err := fsys.List(VolumeDir(volume)) // other hosts may see a new name late in Stat
+	// Use a listing, because Stat may see a file that another host has created only after a delay.
+	names, err := fsys.List(VolumeDir(volume))
 	if err != nil {
 		return nil, fmt.Errorf("discovery: volume %s: %w", volume, withKind(err))
 	}
 	return slices.DeleteFunc(names, func(n string) bool { return !strings.HasPrefix(n, restoringPrefix) }), nil
 }
 
-// CheckRestoredOf is CheckRestored for the volume of a service, whose files may be damaged.
+// CheckRestoredOf is like CheckRestored, for the volume of a service. The service's own files may
+// be damaged.
 func CheckRestoredOf(fsys fsbackend.FS, service cluster.ServiceID) error {
 	past, err := CheckFiles(fsys, service)
 	if past.Volume == 0 {
@@ -83,16 +86,18 @@ func CheckRestoredOf(fsys fsbackend.FS, service cluster.ServiceID) error {
 // CheckRestored returns fault.Precondition while a restore of all name servers of a volume is not
 // finished. The error says how to finish it.
 func CheckRestored(fsys fsbackend.FS, volume cluster.ServiceID) error {
-	if _, err := fsys.Stat(UnfinishedRestore); err == nil {
+	_, err := fsys.Stat(UnfinishedRestore)
+	if err == nil {
 		return fault.Wrap(fault.Unavailable, &RestoreError{}, "")
-	} else if !errors.Is(err, fs.ErrNotExist) {
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("discovery: %w", withKind(err))
 	}
 	names, err := restoring(fsys, volume)
 	if err != nil || len(names) == 0 {
 		return err
 	}
-	to, _ := time.Parse(restoringLayout, strings.TrimPrefix(names[0], restoringPrefix)) // zero = not known
+	to, _ := time.Parse(restoringLayout, strings.TrimPrefix(names[0], restoringPrefix)) // zero if the name is invalid
 	return fault.Wrap(fault.Precondition, &RestoreError{health.UnfinishedRestore{Volume: volume, To: to}}, "")
 }
 

@@ -19,10 +19,12 @@ const (
 // The file is not empty, because CephFS and MooseFS make empty files on a full quota.
 func TryRoom(fsys fsbackend.FS, dir string, host cluster.HostID) error {
 	name := dir + "/" + roomName + "." + host.String()
-	err := fsbackend.RemoveIfExists(fsys, name) // left by a killed process
+	err := fsbackend.RemoveIfExists(fsys, name) // a killed process may have left the file behind
 	if err == nil {
 		content := make([]byte, roomBytes)
-		rand.Read(content) // never fails; random, because a file system may compress zeros to nothing
+		// The content is random, because a file system may compress zeros to nothing. rand.Read
+		// never fails.
+		rand.Read(content)
 		err = createFile(fsys, name, content)
 		if rerr := fsbackend.RemoveIfExists(fsys, name); err == nil {
 			err = rerr

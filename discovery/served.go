@@ -16,21 +16,21 @@ import (
 // file says which generation of the service has served last, and is made before that generation
 // answers.
 //
-// It lies outside of the service's own directory, so that a start notices when that directory is
+// servedDir lies outside of the service's own directory. So a start notices when that directory is
 // not mounted, or was restored only in part or from an older copy. Without this check a name server
 // would start without names, and all its objects would look like orphans.
 const servedDir = "served"
 
-// Past is a volume's record of one of its services.
+// Past is what a volume has recorded about the history of one of its services.
 type Past struct {
 	Volume     cluster.ServiceID
-	Generation cluster.Generation // the last one that has served; 0 = none
+	Generation cluster.Generation // the last generation that has served; 0 if none has
 }
 
-// CheckService returns the past of a service that is about to start. It returns the errors of
-// CheckFiles, and the past together with fault.Precondition when a restore of the volume is not
-// finished. Call CheckRestored again when the service has its owner: the restore could have begun
-// in between.
+// CheckService checks that a service may start, and returns its past. It returns the errors of
+// CheckFiles. While a restore of the volume is unfinished, it returns the past together with
+// fault.Precondition. Call CheckRestored again once the process owns the service, because a restore
+// could have begun in between.
 func CheckService(fsys fsbackend.FS, id cluster.ServiceID) (Past, error) {
 	p, err := CheckFiles(fsys, id)
 	if p.Volume == 0 {
@@ -39,9 +39,10 @@ func CheckService(fsys fsbackend.FS, id cluster.ServiceID) (Past, error) {
 	return p, cmp.Or(CheckRestored(fsys, p.Volume), err)
 }
 
-// CheckFiles returns the past of a service. It returns fault.NotFound when no volume has this
-// service. It returns the past together with fault.Precondition when the service's directory cannot
-// be the one that it served from. That error names the remedy.
+// CheckFiles checks the directory of a service against its past, and returns that past. It returns
+// fault.NotFound when no volume has this service. If the directory cannot be the one from which the
+// service has served, CheckFiles returns the past together with fault.Precondition. That error
+// names the remedy.
 func CheckFiles(fsys fsbackend.FS, id cluster.ServiceID) (Past, error) {
 	v, err := VolumeOf(fsys, id)
 	noVolumeFile := errors.Is(err, fault.NotFound)
@@ -55,9 +56,11 @@ func CheckFiles(fsys fsbackend.FS, id cluster.ServiceID) (Past, error) {
 	if err != nil {
 		return p, err
 	}
-	if left, err := HasLeft(fsys, v, id); err != nil {
+	left, err := HasLeft(fsys, v, id)
+	if err != nil {
 		return p, err
-	} else if left {
+	}
+	if left {
 		return p, fault.New(fault.Precondition, "service %s was removed from volume %s", id, v)
 	}
 	if noVolumeFile {
@@ -70,7 +73,7 @@ func CheckFiles(fsys fsbackend.FS, id cluster.ServiceID) (Past, error) {
 	switch {
 	case errors.Is(err, fault.NotFound):
 		return p, lostError(id, fmt.Sprintf("it has served in generation %d, and no generation is there", p.Generation))
-	case err == nil && newest < p.Generation: // claims are never removed
+	case err == nil && newest < p.Generation: // the highest claim is never removed
 		return p, lostError(id, fmt.Sprintf("it has served in generation %d, and the newest one there is %d",
 			p.Generation, newest))
 	}
@@ -133,7 +136,8 @@ func PublishServed(fsys fsbackend.FS, volume, id cluster.ServiceID, g cluster.Ge
 	if err := createWithDir(fsys, dir, name, nil); err != nil {
 		return fmt.Errorf("discovery: record that service %s serves: %w", id, withKind(err))
 	}
-	names, _ := fsys.List(dir) // after an error the next generation removes the old ones
+	// Remove the records of older generations. After an error, the next generation does that.
+	names, _ := fsys.List(dir)
 	all, _ := numbersOf(names, id)
 	for _, n := range all {
 		if n < uint64(g) {

@@ -22,7 +22,7 @@ func begin(t *testing.T, fsys fsbackend.FS, id cluster.ServiceID, g cluster.Gene
 	}
 }
 
-// clear removes the files of a service's directory except some.
+// clear removes the files of a service's directory, except those in keep.
 func clear(t *testing.T, fsys fsbackend.FS, id cluster.ServiceID, keep ...string) {
 	t.Helper()
 	for _, dir := range []string{ServiceDir(id) + "/" + fsbackend.GenDir, ServiceDir(id)} {
@@ -49,9 +49,15 @@ func TestCheckService(t *testing.T) {
 	check := func(what string, want Past, kind error) {
 		t.Helper()
 		p, err := CheckService(fsys, ns0)
-		if kind == nil && (err != nil || p != want) || kind != nil && (!errors.Is(err, kind) ||
-			!strings.Contains(err.Error(), "accept-loss DIR --service "+ns0.String())) {
-			t.Errorf("%s: %+v, %v", what, p, err)
+		if kind == nil {
+			if err != nil || p != want {
+				t.Errorf("%s: got %+v, %v; want %+v", what, p, err, want)
+			}
+			return
+		}
+		remedy := "accept-loss DIR --service " + ns0.String()
+		if !errors.Is(err, kind) || !strings.Contains(err.Error(), remedy) {
+			t.Errorf("%s: got %+v, %v; want %v with the remedy", what, p, err, kind)
 		}
 	}
 	check("it never served", Past{Volume: v.ID}, nil)
@@ -63,7 +69,7 @@ func TestCheckService(t *testing.T) {
 	}
 	fsys = fsys.CrashClone(memfs.Nothing)
 	check("it has served", Past{Volume: v.ID, Generation: 3}, nil)
-	// A crash may have undone the last removal.
+	// Only one record for each service stays, plus one whose removal the crash may have undone.
 	if names, err := fsys.List(VolumeDir(v.ID) + "/" + servedDir); err != nil || len(names) > 3 {
 		t.Errorf("of earlier generations: %q, %v", names, err)
 	}
@@ -94,8 +100,8 @@ func TestCheckService(t *testing.T) {
 	}
 }
 
-// TestCheckServiceOfOldVolume checks a volume without any record of served generations. Its
-// services start, except one without its volume file.
+// TestCheckServiceOfOldVolume checks a volume without any record of served generations. A service
+// of such a volume may start, unless its volume file is missing.
 func TestCheckServiceOfOldVolume(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()

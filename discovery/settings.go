@@ -23,31 +23,31 @@ const settingsDir = "control/settings"
 const (
 	maxSettings     = 256
 	maxSettingBytes = 256 // of a key, and of a value
-	keptSettings    = 3   // epochs that stay
+	keptSettings    = 3   // so many of the newest epochs are kept
 )
 
 var settingsKind = control.Kind{Name: "settings", Version: 1}
 
-// Settings are the settings that an administrator makes for the whole cluster. A value never
-// changes: [PutSettings] publishes a new epoch, and every [Topology] adopts it.
+// Settings are the settings that an administrator makes for the whole cluster. A Settings value is
+// immutable: [PutSettings] publishes a new epoch, and every [Topology] adopts that epoch.
 type Settings struct {
 	Epoch  cluster.Epoch     // counts from 1; 0 = nothing was ever set
-	values map[string]string // also settings that only a newer program knows
+	values map[string]string // may include settings that only a newer ostor knows
 }
 
 // File returns the name of the file with these settings.
 func (s Settings) File() string { return settingsDir + "/" + epochName(s.Epoch) }
 
-// Setting is one of the settings.
+// Setting is the key and the value of one setting.
 type Setting struct{ Key, Value string }
 
-// On reports whether a setting of this program is on.
+// On reports whether a known setting is switched on.
 func (s Settings) On(key string) bool { return s.value(key) == "1" }
 
-// Number returns the value of a setting of this program.
+// Number returns the value of a known setting.
 func (s Settings) Number(key string) int {
 	n, err := strconv.Atoi(s.value(key))
-	if err != nil { // a newer program may allow other values
+	if err != nil { // a newer ostor may have stored a value that is not a number
 		k, _ := knownSetting(key)
 		return k.Default
 	}
@@ -59,12 +59,12 @@ func (s Settings) LifecycleDay() time.Duration {
 	return time.Duration(s.Number(SettingLifecycleDay)) * time.Second
 }
 
-// UploadExpiry returns for how long an unfinished upload may get no part before it is aborted, or 0
-// if it stays for ever. A shorter [Settings.LifecycleDay] shortens this time in proportion.
+// UploadExpiry returns the time without a new part after which an unfinished upload is aborted, or
+// 0 if uploads stay for ever. A shorter [Settings.LifecycleDay] shortens this time in proportion.
 func (s Settings) UploadExpiry() time.Duration {
-	secondOfDay := s.LifecycleDay().Seconds() / (24 * time.Hour).Seconds()
-	return time.Duration(float64(s.Number(SettingAbandonedUploads)) * secondOfDay * float64(time.Second)).
-		Round(time.Microsecond)
+	scale := s.LifecycleDay().Seconds() / (24 * time.Hour).Seconds()
+	seconds := float64(s.Number(SettingAbandonedUploads)) * scale
+	return time.Duration(seconds * float64(time.Second)).Round(time.Microsecond)
 }
 
 // IsSet reports whether somebody has given a setting a value, even if that is its default.
@@ -83,8 +83,8 @@ func (s Settings) value(key string) string {
 	return ""
 }
 
-// All returns all settings, ascending by key. Those that were never set have their defaults. The
-// values for the settings of hosts are not among them: see [Settings.ForHosts].
+// All returns all settings, sorted by key. A setting that was never set has its default. The result
+// leaves out the cluster-wide values for host settings: see [Settings.ForHosts].
 func (s Settings) All() []Setting {
 	keys := map[string]string{}
 	for _, k := range KnownSettings {
@@ -137,7 +137,8 @@ func readSettings(fsys fsbackend.FS, epoch uint64) (Settings, error) {
 	return s, nil
 }
 
-// isUnfinished reports whether a control file has no end because its writer was interrupted.
+// isUnfinished reports whether err says that a control file is empty or truncated, as it is when
+// its writer was interrupted.
 func isUnfinished(err error) bool {
 	return errors.Is(err, control.ErrEmpty) || errors.Is(err, control.ErrCut)
 }

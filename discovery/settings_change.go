@@ -13,11 +13,12 @@ import (
 	"ostor/internal/settings"
 )
 
-// hostPrefix begins the key of a value that the cluster has for a setting of its hosts. Releases
-// that do not know such keys keep them. They refuse long values, so a long value has several keys.
+// hostPrefix begins the key under which the cluster stores its value for a host setting. Older
+// releases do not know such keys, but preserve them. They refuse long values, so a long value is
+// split into pieces, each with its own key.
 const hostPrefix = "host/"
 
-// pieceKey returns the key of a piece of such a value. Pieces count from 1.
+// pieceKey returns the key for one piece of the value of a host setting. Pieces count from 1.
 func pieceKey(name string, piece int) string {
 	if piece == 1 {
 		return hostPrefix + name
@@ -54,7 +55,8 @@ func (c SettingsChange) Publish(fsys fsbackend.FS) (Settings, error) {
 	if err := makeDir(fsys, settingsDir); err != nil {
 		return Settings{}, fmt.Errorf("discovery: settings: %w", err)
 	}
-	// A change that fails below leaves an empty file, so it is tried once before.
+	// Try the change in advance, because a change that fails in record.change leaves an empty file
+	// behind.
 	if _, err := c.applyToNewest(fsys); err != nil {
 		return Settings{}, err
 	}
@@ -84,7 +86,7 @@ func (c SettingsChange) applyToNewest(fsys fsbackend.FS) (Settings, error) {
 	return after, nil
 }
 
-// Apply returns some settings with the change, and stores nothing.
+// Apply returns a copy of before with the change applied. It stores nothing.
 func (c SettingsChange) Apply(before Settings) Settings {
 	after := Settings{Epoch: before.Epoch, values: map[string]string{}}
 	maps.Copy(after.values, before.values)
@@ -105,6 +107,7 @@ func (s Settings) remove(name string) {
 	}
 }
 
+// add stores a value. The value of a host setting is split into pieces, between UTF-8 characters.
 func (s Settings) add(name, value string) {
 	if row := settings.Find(name); row == nil || !row.OfHost() {
 		s.values[name] = value

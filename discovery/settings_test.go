@@ -83,8 +83,8 @@ func TestUploadExpiry(t *testing.T) {
 	}
 }
 
-// TestSettingsOfNewerProgram checks that a setting that only a newer program knows survives a
-// change by this one.
+// TestSettingsOfNewerProgram checks that a change of the settings preserves a setting that only a
+// newer ostor knows.
 func TestSettingsOfNewerProgram(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -130,7 +130,8 @@ func TestDamagedSettings(t *testing.T) {
 			t.Fatalf("put after one cut to %d bytes: %+v, %v", n, s, err)
 		}
 	}
-	// A complete epoch that is damaged may have forbidden something, so no older one is used.
+	// A complete epoch that is damaged may have forbidden something, so readers must not fall back
+	// to an older epoch.
 	bad := slices.Clone(good)
 	bad[len(bad)/2] ^= 1
 	fsys := write(bad)

@@ -19,15 +19,15 @@ import (
 	"ostor/internal/rpc/wire"
 )
 
-// stopped is a server that can be frozen. Then its calls fail after five seconds, as calls of
-// package rpc do. It counts the calls.
+// freezable is a server that can be frozen. Its calls then fail after five seconds, as calls of
+// package rpc do. It counts its calls.
 type stopped struct {
 	cluster.NameServer
 	cluster.ObjectServer
 	frozen atomic.Bool
 	calls  atomic.Int64
 	now    atomic.Int64 // running calls
-	most   atomic.Int64
+	most   atomic.Int64 // the highest number of calls that ran at the same time
 }
 
 const answerWithin = 5 * time.Second
@@ -36,7 +36,11 @@ func (s *stopped) answer() error {
 	s.calls.Add(1)
 	n := s.now.Add(1)
 	defer s.now.Add(-1)
-	for m := s.most.Load(); n > m && !s.most.CompareAndSwap(m, n); m = s.most.Load() {
+	for { // raise most to n
+		most := s.most.Load()
+		if n <= most || s.most.CompareAndSwap(most, n) {
+			break
+		}
 	}
 	if s.frozen.Load() {
 		time.Sleep(answerWithin)
@@ -45,7 +49,8 @@ func (s *stopped) answer() error {
 	return nil
 }
 
-func (s *stopped) Ping(context.Context) error { return nil } // the storage of the server hangs, but not its process
+// Ping always succeeds, because only the storage of the server hangs, and not its process.
+func (s *stopped) Ping(context.Context) error { return nil }
 
 func (s *stopped) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
 	return wire.ServeName(ctx, s, op, request, reply[:0])
@@ -105,6 +110,8 @@ func TestSilentServer(t *testing.T) {
 	}
 }
 
+// silentServer is the body of TestSilentServer. Its calls are changes if write is true, and
+// otherwise reads.
 func silentServer(t *testing.T, write bool) {
 	inSilence(t, func(t *testing.T, tp *Topology, fsys fsbackend.FS, servers map[cluster.ServiceID]*stopped) {
 		id := tp.Volume().Names[0]
@@ -125,6 +132,8 @@ func silentServer(t *testing.T, write bool) {
 		if _, err := ask(); err != nil {
 			t.Fatal(err)
 		}
+
+		// The calls that are in flight when the server freezes wait for their timeout.
 		server.frozen.Store(true)
 		var wg sync.WaitGroup
 		for range 20 {
@@ -135,10 +144,13 @@ func silentServer(t *testing.T, write bool) {
 			})
 		}
 		wg.Wait()
+
+		// For the next 60 s, only one trial at a time reaches the server. All other calls fail
+		// quickly.
 		before := server.calls.Load()
 		server.most.Store(0)
 		var quick atomic.Int64
-		for range 50 { // 60 s
+		for range 50 {
 			for range 20 {
 				wg.Go(func() {
 					took, err := ask()
@@ -153,18 +165,21 @@ func silentServer(t *testing.T, write bool) {
 			time.Sleep(1200 * time.Millisecond)
 		}
 		wg.Wait()
-		if n := server.calls.Load() - before; n > 12 || n < 8 || server.most.Load() != 1 || quick.Load() != 1000-n {
-			t.Errorf(
-				"in 60 s %d calls reached the server, %d at a time, and %d of 1000 failed soon: "+
-					"want about one every 6 s, and all others",
-				n,
-				server.most.Load(),
-				quick.Load(),
-			)
+		trials := server.calls.Load() - before
+		if trials < 8 || trials > 12 {
+			t.Errorf("in 60 s %d calls reached the server, want about one every 6 s", trials)
 		}
+		if most := server.most.Load(); most != 1 {
+			t.Errorf("%d calls reached the server at the same time, want 1", most)
+		}
+		if got := quick.Load(); got != 1000-trials {
+			t.Errorf("%d of 1000 calls failed soon, want all but the %d trials", got, trials)
+		}
+
+		// When the server resumes, concurrent calls all succeed at once.
 		server.frozen.Store(false)
 		time.Sleep(trialPause)
-		for range 10 { // all at the same time
+		for range 10 {
 			wg.Go(func() {
 				if took, err := ask(); err != nil || took != 0 {
 					t.Errorf("after it woke up: %v after %v", err, took)
@@ -183,11 +198,18 @@ func silentServer(t *testing.T, write bool) {
 		if took, err := ask(); err != nil || took != 0 {
 			t.Errorf("after the takeover: %v after %v", err, took)
 		}
-		// Now a call to the old owner fails. It must not count against the new owner.
+
+		// A call to the old owner fails after another takeover. That must not count against the new
+		// owner.
 		time.Sleep(trialPause)
 		servers[id].frozen.Store(true)
 		wg.Go(func() {
-			if took, err := ask(); write && err == nil || !write && (err != nil || took != answerWithin) {
+			took, err := ask()
+			if write && err == nil {
+				t.Errorf("a change with an unknown outcome has succeeded after %v", took)
+			}
+			readWasRetried := err == nil && took == answerWithin
+			if !write && !readWasRetried {
 				t.Errorf("on its way during the takeover: %v after %v", err, took)
 			}
 		})
@@ -202,7 +224,8 @@ func silentServer(t *testing.T, write bool) {
 	})
 }
 
-// TestBusyServer: when a call times out while the server answers others, the next calls don't fail.
+// TestBusyServer lets one call time out while the server answers other calls. The server must not
+// count as silent, so the next call must succeed.
 func TestBusyServer(t *testing.T) {
 	inSilence(t, func(t *testing.T, tp *Topology, _ fsbackend.FS, servers map[cluster.ServiceID]*stopped) {
 		server := servers[tp.Volume().Names[0]]
@@ -252,7 +275,7 @@ func TestSilentObjectServer(t *testing.T) {
 		servers[ids[1]].frozen.Store(true)
 		failed := 0
 		slow := 0
-		for i := range 600 { // a minute
+		for i := range 600 { // the pauses add up to a minute
 			id, took, err := put(i)
 			if err != nil {
 				failed++
@@ -286,8 +309,9 @@ func TestSilentObjectServer(t *testing.T) {
 	})
 }
 
-// TestServiceMadeAnew loses the directory of an object server, so its generations begin again at 1.
-// The new owner must be accepted after half a minute. Before that, the mount may only be late.
+// TestServiceMadeAnew simulates the loss of an object server's directory, after which its
+// generations start again at 1. The lower generation must be accepted, but only after backwardsFor,
+// because until then the mount may just lag behind.
 func TestServiceMadeAnew(t *testing.T) {
 	inSilence(t, func(t *testing.T, tp *Topology, fsys fsbackend.FS, servers map[cluster.ServiceID]*stopped) {
 		id := tp.Volume().Objects()[0]
@@ -311,7 +335,7 @@ func TestServiceMadeAnew(t *testing.T) {
 			}
 		}
 		r := tp.remoteObjectLocked(id)
-		r.drop(r.current.Load()) // as if its process had ended
+		r.drop(r.current.Load()) // as if the server's process had exited
 		time.Sleep(backwardsFor / 2)
 		if err := put(); fault.KindOf(err) != fault.Unavailable {
 			t.Errorf("soon after: %v", err)

@@ -8,16 +8,16 @@ import (
 	"ostor/internal/fault"
 )
 
-// SlotOwners says which name server really has the names of each slot. The slot table is behind
-// while a move is not published, and can be ahead after a restore.
+// SlotOwners says which name server really has the names of each slot. That can differ from the
+// slot table, which lags behind until a move is published, and can be ahead after a restore.
 type SlotOwners struct {
 	Of [Slots]cluster.ServiceID
-	// Incomplete has the slots of which no name server is known to have all names.
+	// Incomplete has the slots for which no name server is known to have all the names.
 	Incomplete cluster.SlotSet
 }
 
-// Owners compares the slot table with what the name servers report. The table is right about a name
-// server without a report.
+// Owners compares the slot table with what the name servers report. For a name server without a
+// report, it trusts the table.
 func (v *Volume) Owners(reports map[cluster.ServiceID]*cluster.SlotReport) *SlotOwners {
 	ids := slices.Sorted(maps.Keys(reports))
 	var o SlotOwners
@@ -32,9 +32,11 @@ func (v *Volume) Owners(reports map[cluster.ServiceID]*cluster.SlotReport) *Slot
 	return &o
 }
 
-// ownerOf returns the name server with the best names of a slot that the table gives to listed.
+// ownerOf returns the name server that has the best copy of a slot's names, and whether that copy
+// is complete. listed is the server that the slot table names. ids are the sorted keys of reports.
 func ownerOf(slot int, listed cluster.ServiceID, ids []cluster.ServiceID,
 	reports map[cluster.ServiceID]*cluster.SlotReport) (owner cluster.ServiceID, complete bool) {
+	// A server that has taken the slot, and is about to publish that, comes before the table.
 	for _, id := range ids {
 		if reports[id].Unpublished.Has(slot) {
 			return id, true
@@ -44,6 +46,8 @@ func ownerOf(slot int, listed cluster.ServiceID, ids []cluster.ServiceID,
 	if own == nil || !own.Lacks.Has(slot) {
 		return listed, true
 	}
+
+	// The listed server lacks names. Prefer a server that has them all, and then one that has some.
 	for _, id := range ids {
 		if reports[id].Has.Has(slot) {
 			return id, true
@@ -67,8 +71,8 @@ func (o *SlotOwners) SlotsOf(id cluster.ServiceID) (slots cluster.SlotSet) {
 	return slots
 }
 
-// SetOwners gives each slot to its owner. It returns fault.Invalid, and changes nothing, when the
-// volume does not have one of them.
+// SetOwners changes the slot table so that each slot belongs to its owner in o. If an owner is not
+// a name server of the volume, SetOwners returns fault.Invalid and changes nothing.
 func (v *Volume) SetOwners(o *SlotOwners) error {
 	table := make([]uint16, Slots)
 	for slot, id := range o.Of {

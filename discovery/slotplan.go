@@ -13,13 +13,14 @@ type SlotMove struct {
 	Slots    cluster.SlotSet
 }
 
-// balanced is how unequal name servers may be. The largest and the smallest one may differ by a
-// sixteenth of their share. A move costs as much for one slot as for a hundred.
+// Name servers count as balanced if the largest and the smallest differ by at most
+// 1/balanceTolerance of their fair share. Smaller corrections are not worthwhile, because a move
+// costs as much for one slot as for a hundred.
 const balanced = 16
 
-// PlanSlots returns the moves after which all name servers have the same number of slots, or one
-// more. Those that leave have none then. No plan could move fewer slots. It returns nil when the
-// name servers are about equal.
+// PlanSlots returns the moves after which the name servers differ by at most one slot, and leaving
+// servers have no slots. No other plan could move fewer slots. PlanSlots returns nil if the name
+// servers are nearly balanced already.
 func (v *Volume) PlanSlots() (moves []SlotMove) {
 	type server struct {
 		id         cluster.ServiceID
@@ -40,18 +41,20 @@ func (v *Volume) PlanSlots() (moves []SlotMove) {
 	for slot, at := range v.keySlots() {
 		servers[at].slots = append(servers[at].slots, slot)
 	}
-	// The servers with the most slots keep one more when the slots can't be divided equally.
+
+	// Decide how many slots each server should have. If the slots can't be divided equally, the
+	// servers with the most slots keep one more.
 	slices.SortStableFunc(servers, func(a, b server) int { return cmp.Compare(len(b.slots), len(a.slots)) })
 	share := Slots / stay
 	more := Slots % stay
 	least := Slots
 	most := 0
-	leaves := false
+	leaverHasSlots := false
 	for i := range servers {
 		s := &servers[i]
 		s.have = len(s.slots)
 		if v.IsLeaving(s.id) {
-			leaves = leaves || s.have > 0
+			leaverHasSlots = leaverHasSlots || s.have > 0
 			continue
 		}
 		least = min(least, s.have)
@@ -62,29 +65,31 @@ func (v *Volume) PlanSlots() (moves []SlotMove) {
 			more--
 		}
 	}
-	if !leaves && most-least <= max(1, share/balanced) {
+	isBalanced := most-least <= max(1, share/balanced)
+	if isBalanced && !leaverHasSlots {
 		return nil
 	}
-	// The server that has the most too many gives to the one that lacks the most.
+
+	// The server with the largest surplus gives slots to the server with the largest deficit.
 	slices.SortStableFunc(servers, func(a, b server) int { return cmp.Compare(b.have-b.want, a.have-a.want) })
 	for from, to := 0, len(servers)-1; from < to; {
-		f := &servers[from]
-		t := &servers[to]
-		n := min(f.have-f.want, t.want-t.have)
+		giver := &servers[from]
+		receiver := &servers[to]
+		n := min(giver.have-giver.want, receiver.want-receiver.have)
 		if n > 0 {
-			m := SlotMove{From: f.id, To: t.id}
-			// The last slots: the slots of a bucket are next to each other.
-			for _, slot := range f.slots[f.have-n : f.have] {
+			m := SlotMove{From: giver.id, To: receiver.id}
+			// Give away the highest slots together, because the slots of a bucket are adjacent.
+			for _, slot := range giver.slots[giver.have-n : giver.have] {
 				m.Slots.Add(slot)
 			}
 			moves = append(moves, m)
-			f.have -= n
-			t.have += n
+			giver.have -= n
+			receiver.have += n
 		}
-		if f.have <= f.want {
+		if giver.have <= giver.want {
 			from++
 		}
-		if t.have >= t.want {
+		if receiver.have >= receiver.want {
 			to--
 		}
 	}

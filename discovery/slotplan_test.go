@@ -9,8 +9,8 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// TestPlanSlots makes the planned moves in random volumes. Then all name servers that stay have
-// about the same number of slots, and no slot has moved that could stay.
+// TestPlanSlots applies the planned moves to random volumes. Afterwards the remaining name servers
+// must have about the same number of slots, and no slot may have moved needlessly.
 func TestPlanSlots(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
@@ -26,7 +26,8 @@ func TestPlanSlots(t *testing.T) {
 			v.Leaving = nil
 			stay = len(v.Names)
 		}
-		count := func() (counts []int) { // of those that stay, descending
+		// count returns the numbers of slots of the servers that stay, descending.
+		count := func() (counts []int) {
 			for _, id := range v.Names {
 				slots := v.KeySlotsOf(id)
 				if !v.IsLeaving(id) {
@@ -38,7 +39,7 @@ func TestPlanSlots(t *testing.T) {
 		}
 		before := count()
 		moves := v.PlanSlots()
-		needed, moved := 0, 0 // slots
+		needed := 0 // the least number of slots that must move
 		for i, have := range before {
 			want := Slots / stay
 			if i < Slots%stay {
@@ -46,6 +47,7 @@ func TestPlanSlots(t *testing.T) {
 			}
 			needed += max(0, want-have)
 		}
+		moved := 0
 		for _, m := range moves {
 			from := v.KeySlotsOf(m.From)
 			to, _ := slices.BinarySearch(v.Names, m.To)
@@ -64,8 +66,11 @@ func TestPlanSlots(t *testing.T) {
 		if spread := after[0] - after[stay-1]; spread > max(1, Slots/stay/balanced) {
 			t.Fatalf("%d slots more on the largest of %v", spread, after)
 		}
-		if len(moves) > 0 && (moved != needed || len(moves) >= len(v.Names)) {
+		if len(moves) > 0 && moved != needed {
 			t.Fatalf("%d moves of %d slots, want %d slots", len(moves), moved, needed)
+		}
+		if len(moves) >= len(v.Names) {
+			t.Fatalf("%d moves between only %d name servers", len(moves), len(v.Names))
 		}
 		for _, id := range v.Leaving {
 			if slots := v.KeySlotsOf(id); !slots.Empty() {

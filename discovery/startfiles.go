@@ -13,9 +13,9 @@ import (
 	"ostor/internal/fault"
 )
 
-// StartFile is a small file on the mount that the next start reads, with its right content. Such a
-// file is written once. A running process does not read it again, so it has the last copy if the
-// file is damaged: see [StartFile.Rescue].
+// StartFile is the name and the right content of a small file that a process must read when it
+// starts. Such a file is written once, and a running process does not read it again. So if the file
+// is damaged, the running process has the last good copy: see [StartFile.Rescue].
 type StartFile struct {
 	Name    string
 	Content []byte
@@ -26,11 +26,12 @@ func VolumeStartFile(v Volume) StartFile {
 	return StartFile{descriptorName(v.ID, uint64(v.Epoch)), v.Append(nil)}
 }
 
-// SettingsStartFile returns the file of settings whose epoch is not 0.
+// SettingsStartFile returns the file that holds s. The epoch of s must not be 0.
 func SettingsStartFile(s Settings) StartFile { return StartFile{s.File(), s.Append(nil)} }
 
 // ServiceStartFiles reads the start files of a service that has just begun to serve in generation
-// g. If it has resumed g, some of them belong to the generation that has served before.
+// g. If the process has resumed g, some of the files belong to the generation that has served
+// before.
 func ServiceStartFiles(fsys fsbackend.FS, id cluster.ServiceID, past Past, g cluster.Generation) (
 	files []StartFile, _ error) {
 	genDir := func(g cluster.Generation) string { return fsbackend.GenerationDir(ServiceDir(id), uint64(g)) }
@@ -38,6 +39,7 @@ func ServiceStartFiles(fsys fsbackend.FS, id cluster.ServiceID, past Past, g clu
 		return VolumeDir(past.Volume) + "/" + servedDir + "/" + numberedName(id, uint64(g))
 	}
 	manifest := "/" + fsbackend.ManifestName
+	// Each row lists the possible names of one file. The first name that exists counts.
 	for _, choices := range [][]string{
 		{VolumeFile(id)},
 		{genDir(g) + claimSuffix},
@@ -77,7 +79,8 @@ func (f StartFile) Damage(fsys fsbackend.FS) (string, error) {
 	case err != nil && !errors.Is(err, fault.Corrupt):
 		return "", fmt.Errorf("discovery: %s: %w", f.Name, err)
 	}
-	// The file is read first, because ostor removes a file only after it has written the next one.
+	// Look for a replacement only after the file was read. ostor writes the replacement before it
+	// removes a file, so in this order a regular removal never looks like damage.
 	replaced, err := isReplaced(fsys)
 	if err != nil || replaced {
 		return "", err
@@ -87,14 +90,16 @@ func (f StartFile) Damage(fsys fsbackend.FS) (string, error) {
 
 const idPattern = "([0-9a-f]{16})"
 
-// startFileKinds has the names of all start files. isReplaced gets the groups of the pattern, and
-// reports whether a start can do without the remembered content.
+// startFileKinds has a pattern for the name of each kind of start file. isReplaced gets the
+// pattern's submatches. It reports whether the file has become obsolete, so that a start does not
+// need its content.
 var startFileKinds = []struct {
 	name       *regexp.Regexp
 	isReplaced func(fsys fsbackend.FS, groups []string) (bool, error)
 }{
+	// A cluster key never becomes obsolete, because old objects need old keys.
 	{regexp.MustCompile(`^control/cluster\.key(-\d+(\.ready)?)?$`),
-		func(fsbackend.FS, []string) (bool, error) { return false, nil }}, // Old objects need old keys.
+		func(fsbackend.FS, []string) (bool, error) { return false, nil }},
 	{regexp.MustCompile(`^` + settingsDir + `/(\d+)$`), hasSettings},
 	{regexp.MustCompile(`^` + volumesDir + `/` + idPattern + `/(\d+)$`), hasDescriptor},
 	{regexp.MustCompile(`^` + volumesDir + `/[0-9a-f]{16}/` + servedDir + `/` + idPattern + `\.(\d+)$`), hasSuccessor},
@@ -103,6 +108,8 @@ var startFileKinds = []struct {
 	{regexp.MustCompile(`^` + servicesDir + `/` + idPattern + `/gen/(\d+)/` + fsbackend.OwnerName + `$`), hasOwner},
 }
 
+// replacementRule returns the function that reports whether a start file has become obsolete. known
+// is false if name is not a start file.
 func replacementRule(name string) (isReplaced func(fsbackend.FS) (bool, error), known bool) {
 	for _, kind := range startFileKinds {
 		if match := kind.name.FindStringSubmatch(name); match != nil {
@@ -112,12 +119,14 @@ func replacementRule(name string) (isReplaced func(fsbackend.FS) (bool, error), 
 	return nil, false
 }
 
-// idOf and numberOf convert groups of a pattern. A number that is too large becomes the largest.
+// idOf converts a submatch of startFileKinds to an id.
 func idOf(group string) cluster.ServiceID {
 	id, _ := cluster.ParseID(group)
 	return cluster.ServiceID(id)
 }
 
+// numberOf converts a submatch of startFileKinds to a number. A number that overflows becomes the
+// largest uint64.
 func numberOf(group string) uint64 {
 	n, _ := strconv.ParseUint(group, 10, 64)
 	return n
@@ -196,8 +205,8 @@ func hasSuccessor(fsys fsbackend.FS, groups []string) (bool, error) {
 	return isGivenUp(fsys, groups)
 }
 
-// hasOwner is hasSuccessor for the owner file, which a process that resumes the generation
-// overwrites.
+// hasOwner is like hasSuccessor, for an owner file. Any valid content is good enough, because a
+// process that resumes the generation overwrites that file.
 func hasOwner(fsys fsbackend.FS, groups []string) (bool, error) {
 	_, err := readOwnerOf(fsys, ServiceDir(idOf(groups[0])), cluster.Generation(numberOf(groups[1])))
 	if err == nil {

@@ -7,20 +7,23 @@ import (
 	"ostor/internal/cluster"
 )
 
-// A name server that has taken slots publishes them in the descriptor. While it cannot, for example
-// on a full disk, the descriptor leads to a name server that refuses them. Then callers ask all
-// name servers who has them.
+// A name server that has taken slots publishes that in the descriptor. If it cannot, for example
+// because the disk is full, the descriptor still leads to the former name server, which refuses
+// calls for these slots. Callers then ask all name servers which of them has the slots.
 
 const (
-	askAtAttempt = 4 // of RetryMoved. Most moves are published earlier
+	// RetryMoved asks the name servers from this attempt on. Most moves are published earlier.
+	askAtAttempt = 4
 	askTimeout   = 2 * time.Second
-	takenFor     = 10 * time.Second // then the answer is asked for again
+
+	// A name server's answer that it has taken a slot is cached for this long.
+	takenFor = 10 * time.Second
 )
 
 // taker is a name server that answers for a slot, although the descriptor does not say so.
 type taker struct {
-	epoch  cluster.Epoch // of that descriptor
-	server uint16        // index in its name servers
+	epoch  cluster.Epoch // the epoch of the descriptor that lacks the move
+	server uint16        // the server's index in Volume.Names of that descriptor
 	until  time.Time
 }
 
@@ -32,8 +35,9 @@ func (k *slotKeys) serverIn(v *Volume) uint16 {
 	return v.keySlots()[k.slot]
 }
 
-// askForTakers asks each name server for its unpublished slots. It does not wait, so that one that
-// is down delays nobody: the next attempt uses the answers that have arrived.
+// askForTakers asks each name server for the slots that it has taken but not published. It does not
+// wait for the answers, so that a server that is down delays nobody. The caller's next attempt uses
+// the answers that have arrived by then.
 func (t *Topology) askForTakers() {
 	v := t.view.Load()
 	for i, id := range v.volume.Names {
@@ -41,11 +45,12 @@ func (t *Topology) askForTakers() {
 		if !ok {
 			continue
 		}
-		t.refresh.DoChan(id.String(), func() (any, error) { // one call at a time; it ends with Close
+		// At most one such call runs for each server. Close cancels it.
+		t.refresh.DoChan(id.String(), func() (any, error) {
 			ctx, cancel := context.WithTimeout(t.ctx, askTimeout)
 			defer cancel()
 			slots, err := s.TakenSlots(ctx)
-			if err != nil { // it is down, or runs 0.2.0
+			if err != nil { // the server is down, or is of release 0.2.0, which lacks this call
 				return nil, err
 			}
 			found := &taker{v.volume.Epoch, uint16(i), time.Now().Add(takenFor)}

@@ -24,7 +24,8 @@ func (n *takingName) Lookup(_ context.Context, r cluster.LookupRequest) (cluster
 	return cluster.Entry{Key: r.Key}, nil
 }
 
-// TestUnpublishedSlots reaches keys whose move is not in the descriptor.
+// TestUnpublishedSlots checks that lookups and listings reach the name server that has taken a
+// slot, although the descriptor does not show the move.
 func TestUnpublishedSlots(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()

@@ -18,11 +18,14 @@ const orphansDir = "orphans"
 
 var orphansKind = control.Kind{Name: "orphans", Version: 1}
 
-// Tally is the count of one object server.
+// Tally is the number of orphans that one object server has counted.
 type Tally struct {
-	Server              cluster.ServiceID
-	Wall                time.Time // when it was counted, by the clock of its host, in milliseconds
-	cluster.OrphanCount           // the objects that name servers were asked about, and those that none knew
+	Server cluster.ServiceID
+	Wall   time.Time // when the server counted, by its host's clock, in milliseconds
+
+	// OrphanCount says about how many objects the server asked the name servers, and how many of
+	// these objects no name server knew.
+	cluster.OrphanCount
 }
 
 // TallyOrphans publishes the count of an object server and returns the sum over all object servers
@@ -42,7 +45,8 @@ func TallyOrphans(fsys fsbackend.FS, volume cluster.ServiceID, own Tally,
 	if err != nil {
 		return sum, fmt.Errorf("discovery: counts of orphans: %w", err)
 	}
-	byServer := map[string][]string{} // so that the names are read once and not for each server
+	// Group the names by server, so that each server's lookup does not scan all names.
+	byServer := map[string][]string{}
 	for _, name := range names {
 		server, _, _ := strings.Cut(name, ".")
 		byServer[server] = append(byServer[server], name)
@@ -77,7 +81,8 @@ func publishTally(fsys fsbackend.FS, volume cluster.ServiceID, t Tally) error {
 		return err
 	}
 	for _, n := range all {
-		if n < last { // the last one stays: another host may be about to read it
+		// The previous count stays, because another host may be about to read it.
+		if n < last {
 			_ = fsys.Remove(dir + "/" + numberedName(t.Server, n))
 		}
 	}
@@ -99,7 +104,7 @@ func readTally(fsys fsbackend.FS, volume, id cluster.ServiceID, names []string) 
 	if err == nil && t.Server != id {
 		err = misplaced(name, fmt.Sprintf("count of object server %s", t.Server))
 	}
-	if err != nil { // it is damaged or being written: the server will write a new one
+	if err != nil { // the file is damaged or incomplete, and the server will write a new one
 		return Tally{}, fault.Wrap(fault.Unavailable, err, "discovery: count of orphans %s", name)
 	}
 	return t, nil

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// Options of New. FS and Volume are required.
+// Options configures [New]. FS and Volume are required.
 type Options struct {
 	FS     fsbackend.FS
 	Volume cluster.ServiceID
@@ -27,8 +27,8 @@ type Options struct {
 	// DialName and DialObject connect to the server at the addresses of an owner file. They should
 	// fail when the server there belongs to another service or generation. A server that implements
 	// io.Closer is closed when another one replaces it, or when it was not used for five minutes. A
-	// server that implements Pinger is pinged at each poll for a minute after a call. When they are
-	// nil, remote servers cannot be reached.
+	// server that implements Pinger is pinged at each poll for a minute after a call. If the two
+	// functions are nil, remote servers cannot be reached.
 	DialName   func(ctx context.Context, o Owner, id cluster.ServiceID) (wire.Caller, error)
 	DialObject func(ctx context.Context, o Owner, id cluster.ServiceID) (cluster.ObjectServer, error)
 
@@ -43,9 +43,9 @@ type Options struct {
 	Host       cluster.HostID
 
 	PollEvery time.Duration // time between two polls of the list of changes; default 1 s
-	// Relaxed makes the time between two polls five times longer while all servers answer. It is
-	// for name servers and object servers: they can wait for a new owner, and there are many of
-	// them.
+	// Relaxed makes the time between two polls five times longer while all servers answer. Name
+	// servers and object servers set it, because there are many of them, and they can afford to
+	// find a new owner later.
 	Relaxed bool
 	// RetryFor is how long a call waits for a service that just became unavailable. The caller's
 	// deadline still holds. Default 3 s.
@@ -80,39 +80,39 @@ func (o *Options) EnsureDefaults() {
 type Topology struct {
 	opts         Options
 	log          *slog.Logger
-	ctx          context.Context // ends with Close; for the goroutines, not for calls
+	ctx          context.Context // cancelled by Close; for background goroutines, not for calls
 	cancel       context.CancelFunc
-	work         sync.WaitGroup // poll, and the goroutines of remote servers
+	work         sync.WaitGroup // waits for the poller and the goroutines of remote servers
 	began        time.Time
 	polls        atomic.Int64 // time of the last poll in units of PollEvery; begins with 1
-	read         atomic.Int64 // when the mount was last read: see age
+	read         atomic.Int64 // when the mount was last read, as a value of age
 	view         atomic.Pointer[view]
 	set          atomic.Pointer[Settings]
 	removed      atomic.Bool // the volume was removed
-	marking      atomic.Bool // RecordLoss writes a mark
+	marking      atomic.Bool // RecordLoss is writing a loss record
 	connectivity connectivityState
-	stalled      atomic.Int64 // when a stall or pause was last noted: see age
+	stalled      atomic.Int64 // when a stall or a pause was last noticed, as a value of age
 
 	mu           sync.Mutex
 	closed       bool
-	changed      chan struct{} // closed when another descriptor is in use
+	changed      chan struct{} // closed and replaced whenever view is replaced
 	localNames   map[cluster.ServiceID]cluster.NameServer
 	localObjects map[cluster.ServiceID]cluster.ObjectServer
-	// All remote servers that were ever used. They stay until Close, because links may lead to
-	// servers that left the volume.
+	// These maps have all remote servers that were ever used. Entries stay until Close, because
+	// links may lead to servers that have left the volume.
 	names     map[cluster.ServiceID]*remoteName
 	objects   map[cluster.ServiceID]*remoteObject
 	primaries map[cluster.ServiceID]*primary
-	// The remote servers that are in use. Polls look only at these.
+	// followed has the remote servers that are in use. Polls check only these servers.
 	followed map[cluster.ServiceID]followed
-	// The last result of Options.Neighbours, ascending.
+	// neighbours is the last result of Options.Neighbours, sorted.
 	neighbours []cluster.ServiceID
 
 	slots   [Slots]slotKeys
-	refresh singleflight.Group // of the descriptor, after slots have moved
+	refresh singleflight.Group // shares the reads of the descriptor after slots have moved
 }
 
-// followed is a *remote of any type.
+// followed is what the poller needs of a *remote, whatever its type parameter is.
 type followed interface {
 	changed(g cluster.Generation)
 	poll(last int64, pings *int) (inUse, moving bool)
@@ -125,13 +125,14 @@ var _ cluster.Topology = (*Topology)(nil)
 type view struct {
 	volume      Volume
 	names       []cluster.NameServer // by index in volume.Names
-	records     []cluster.NameServer // the same, but calls about records go to the primary: see replicatedName
-	withRecords []cluster.NameServer // the elements of records whose servers have records
+	records     []cluster.NameServer // like names, but calls about records go to the primary
+	withRecords []cluster.NameServer // the elements of records for the servers that store records
 	objects     map[cluster.ServiceID]cluster.ObjectServer
 	candidates  map[uint8][]candidate     // object servers by storage class
-	neighbours  map[uint8][]*remoteObject // those of them that seem to run on this host
+	neighbours  map[uint8][]*remoteObject // the candidates that seem to run on this host
 }
 
+// candidate is an object server on which new objects can be placed.
 type candidate struct {
 	id     cluster.ServiceID
 	remote *remoteObject // nil = a server in this process, which counts as healthy
@@ -152,13 +153,16 @@ func New(opts Options) (*Topology, error) {
 		return nil, err
 	}
 	t := &Topology{
-		changed: make(chan struct{}),
-		opts:    opts, began: time.Now(), log: opts.Logger.With("component", "discovery", logkey.Volume,
-			opts.Volume.String()),
+		opts:         opts,
+		log:          opts.Logger.With("component", "discovery", logkey.Volume, opts.Volume.String()),
+		began:        time.Now(),
+		changed:      make(chan struct{}),
 		localNames:   map[cluster.ServiceID]cluster.NameServer{},
 		localObjects: map[cluster.ServiceID]cluster.ObjectServer{},
-		names:        map[cluster.ServiceID]*remoteName{}, objects: map[cluster.ServiceID]*remoteObject{},
-		primaries: map[cluster.ServiceID]*primary{}, followed: map[cluster.ServiceID]followed{},
+		names:        map[cluster.ServiceID]*remoteName{},
+		objects:      map[cluster.ServiceID]*remoteObject{},
+		primaries:    map[cluster.ServiceID]*primary{},
+		followed:     map[cluster.ServiceID]followed{},
 	}
 	for i := range t.slots {
 		t.slots[i] = slotKeys{t: t, slot: i}
@@ -224,8 +228,8 @@ func (t *Topology) Volume() Volume { return t.view.Load().volume }
 // Settings returns the settings in use. They are at most one poll old while the mount can be read.
 func (t *Topology) Settings() Settings { return *t.set.Load() }
 
-// MountSilence returns how long ago the mount could be read. Services that have moved since then
-// can't be found.
+// MountSilence returns the time since the last successful read of the mount. Services that have
+// moved since then can't be found.
 func (t *Topology) MountSilence() time.Duration { return time.Duration(t.age() - t.read.Load()) }
 
 // SetLocalName makes s, a server in this process, the name server of id. With nil, id is a remote
@@ -261,8 +265,8 @@ func (t *Topology) SetLocalObject(id cluster.ServiceID, s cluster.ObjectServer) 
 	t.replaceLocked(t.view.Load().volume)
 }
 
-// replaceLocked builds and stores the view of a descriptor. It reports whether that has new object
-// servers in other processes.
+// replaceLocked builds the view of a descriptor, and makes it the current view. It reports whether
+// the view has new object servers in other processes.
 func (t *Topology) replaceLocked(v Volume) (added bool) {
 	n := &view{volume: v, objects: map[cluster.ServiceID]cluster.ObjectServer{}, candidates: map[uint8][]candidate{}}
 	for _, id := range v.Names {
@@ -295,6 +299,8 @@ func (t *Topology) replaceLocked(v Volume) (added bool) {
 			added = true
 		}
 	}
+
+	// All object servers that are not leaving can take new objects.
 	for _, class := range v.Classes {
 		for _, id := range class.Servers {
 			if v.IsLeaving(id) {
@@ -314,10 +320,12 @@ func (t *Topology) replaceLocked(v Volume) (added bool) {
 	return added
 }
 
-// leftPause is how often a service that the descriptor does not have looks whether it was removed.
+// While the descriptor lacks a service, UntilRemoved checks every leftPause whether the service was
+// removed.
 const leftPause = 2 * time.Second
 
-// UntilRemoved returns a context that also ends when the volume does not have a server any more.
+// UntilRemoved returns a child of ctx that is cancelled when the server id, or its whole volume, is
+// removed.
 func (t *Topology) UntilRemoved(ctx context.Context, id cluster.ServiceID) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	t.work.Go(func() {
@@ -327,11 +335,12 @@ func (t *Topology) UntilRemoved(ctx context.Context, id cluster.ServiceID) (cont
 			t.mu.Unlock()
 			v := t.Volume()
 			_, isName := slices.BinarySearch(v.Names, id)
+			unlisted := !isName && !slices.Contains(v.Objects(), id)
 			var again <-chan time.Time
-			if !isName && !slices.Contains(v.Objects(), id) {
+			if unlisted {
 				again = time.After(leftPause)
 			}
-			if t.removed.Load() || again != nil && t.wasRemoved(id) {
+			if t.removed.Load() || (unlisted && t.wasRemoved(id)) {
 				t.log.Info("the service was removed from its volume", logkey.Service, id.String())
 				cancel()
 				return
@@ -376,6 +385,7 @@ func (t *Topology) RecordServers() ([]cluster.NameServer, error) {
 // EachNameServer implements cluster.Topology.
 func (t *Topology) EachNameServer(f func(cluster.NameServer) error) error {
 	called := map[cluster.ServiceID]bool{}
+	// Repeat until a pass finds no new server, because servers may be added while f runs.
 	for more := true; more; {
 		more = false
 		v, err := t.newest()
@@ -396,8 +406,9 @@ func (t *Topology) EachNameServer(f func(cluster.NameServer) error) error {
 	return nil
 }
 
-// NameServers returns the name servers that the volume has now. A search for orphans that does not
-// know a new name server would take its objects for orphans. The slice must not be modified.
+// NameServers returns the name servers of the newest descriptor. A cached descriptor would not do:
+// a search for orphans that misses a new name server would take that server's objects for orphans.
+// The slice must not be modified.
 func (t *Topology) NameServers() ([]cluster.NameServer, error) {
 	v, err := t.newest()
 	if err != nil {
@@ -460,8 +471,8 @@ func (t *Topology) Refresh() error {
 	return err
 }
 
-// HasObjects reports whether the volume has an object server. If the known descriptor does not have
-// it, HasObjects reads the newest one.
+// HasObjects reports whether id is an object server of the volume. If the cached descriptor lacks
+// the server, HasObjects reads the newest descriptor.
 func (t *Topology) HasObjects(id cluster.ServiceID) bool {
 	if _, ok := t.view.Load().objects[id]; ok {
 		return true
@@ -475,7 +486,7 @@ func (t *Topology) HasObjects(id cluster.ServiceID) bool {
 
 // PlaceObject implements cluster.Topology. It chooses among the healthy object servers of the
 // class, or among all of them when none is healthy. It returns fault.Unavailable for a class that
-// the volume does not have. The class can be new, so that only a later poll finds it.
+// the volume does not have, because the class may be so new that only a later poll finds it.
 func (t *Topology) PlaceObject(class uint8, seed uint64) (cluster.ServiceID, error) {
 	candidates := t.view.Load().candidates[class]
 	if len(candidates) == 0 {
@@ -483,12 +494,14 @@ func (t *Topology) PlaceObject(class uint8, seed uint64) (cluster.ServiceID, err
 	}
 	random := rand.NewPCG(seed, 0)
 	n := uint64(len(candidates))
-	for range 16 {
+	const randomTries = 16
+	for range randomTries {
 		if c := &candidates[random.Uint64()%n]; c.healthy() {
 			return c.id, nil
 		}
 	}
-	for i := range candidates { // few servers are healthy
+	// Few servers are healthy, so check them all.
+	for i := range candidates {
 		if c := &candidates[i]; c.healthy() {
 			return c.id, nil
 		}

@@ -26,7 +26,7 @@ type refused struct{ error }
 func (r refused) Unwrap() error   { return r.error }
 func (refused) NotExecuted() bool { return true }
 
-// network connects addresses with fake servers.
+// network maps addresses to fake servers, and counts the dials.
 type network struct {
 	mu    sync.Mutex
 	names map[string]*fakeName
@@ -85,13 +85,13 @@ func (f *fakeName) Guard(ctx context.Context, _ cluster.Guard) error {
 	return err
 }
 
-// fakeObject is an object server that stores nothing. It reads bodies, and sends bytes until it
-// fails.
+// fakeObject is an object server that stores nothing. It discards uploads, and makes up the bytes
+// of downloads. Its calls fail while err is set.
 type fakeObject struct {
 	cluster.ObjectServer
 	err       atomic.Pointer[error]
-	sendAtMax int64 // bytes sent before err
-	readBody  bool
+	sendAtMax int64 // how many bytes a download sends before it returns err
+	readBody  bool  // an upload reads its body before it returns err
 }
 
 func (f *fakeObject) Ping(context.Context) error {
@@ -130,6 +130,7 @@ func (f *fakeObject) ReadObject(_ context.Context, _ cluster.ObjectID, offset, l
 
 func fail(p *atomic.Pointer[error], err error) { p.Store(&err) }
 
+// start claims generation g of a service, and publishes addr as the address of its owner.
 func start(t *testing.T, fsys fsbackend.FS, id cluster.ServiceID, g uint64, addr string) {
 	t.Helper()
 	claim(t, fsys, id, g)
@@ -149,7 +150,9 @@ func open(t *testing.T, o Options) *Topology {
 	return tp
 }
 
-func TestLocalServers(t *testing.T) { // not parallel, because it counts allocations
+// TestLocalServers checks how keys and objects are resolved to servers in this process. It is not
+// parallel, because it counts allocations.
+func TestLocalServers(t *testing.T) {
 	fsys := memfs.New()
 	v := mustCreate(t, fsys, 2, 2)
 	local := map[cluster.ServiceID]cluster.NameServer{v.Names[0]: &fakeName{name: "a"},
@@ -322,6 +325,7 @@ func TestRepetition(t *testing.T) {
 	})
 }
 
+// TestPoll checks that polls find a new owner, and a new epoch of the volume.
 func TestPoll(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -366,7 +370,8 @@ func TestPoll(t *testing.T) {
 	})
 }
 
-// TestMountSilence checks that a topology knows for how long the mount hangs, or returns errors.
+// TestMountSilence checks that a topology knows for how long the mount has been hanging or
+// returning errors.
 func TestMountSilence(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]faultfs.Rule{
@@ -420,6 +425,7 @@ func TestCloseOnHangingMount(t *testing.T) {
 	})
 }
 
+// allSlotsOn returns a slot table in which one server has all slots.
 func bytes2slots(server uint16) []uint16 {
 	s := make([]uint16, Slots)
 	for i := range s {
@@ -489,7 +495,8 @@ func TestPlacement(t *testing.T) {
 			t.Errorf("up again: %v, before %v", m, before)
 		}
 		// When all servers are down, one of them is chosen anyway.
-		for _, id := range v.Objects() { // pings notice only the end of servers that are in use
+		// Use each server first, because only servers in use are pinged.
+		for _, id := range v.Objects() {
 			s, _ := tp.ObjectServer(id)
 			if _, err := s.CreateObject(t.Context(), cluster.ObjectID{2}, 1, bytes.NewReader([]byte("x"))); err != nil {
 				t.Fatal(err)
@@ -506,6 +513,7 @@ func TestPlacement(t *testing.T) {
 	})
 }
 
+// TestObjectRepetition checks which calls to an object server are retried after a failure.
 func TestObjectRepetition(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -541,7 +549,7 @@ func TestObjectRepetition(t *testing.T) {
 		if w.Len() != 100 {
 			t.Errorf("%d bytes", w.Len())
 		}
-		// An error of the writer ends the read. Its kind does not matter.
+		// An error of the writer ends the read, even if it has a kind that would be retried.
 		own := fault.New(fault.Unavailable, "the client hung up")
 		if err := s.ReadObject(t.Context(), cluster.ObjectID{1}, 0, 100, failWriter{own}); !errors.Is(err, own) {
 			t.Errorf("got %v", err)

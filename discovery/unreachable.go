@@ -15,12 +15,12 @@ import (
 // MaxUnreachable is how many hosts an Unreachable can have.
 const MaxUnreachable = 4096
 
-// unreachableSuffix ends the names of these files. They are beside the signs of life, so that
-// readers need no other listing.
+// unreachableSuffix ends the name of the file of an Unreachable. These files are in aliveDir,
+// beside the signs of life, so that readers need no second listing.
 const unreachableSuffix = ".unreachable"
 
-// An Unreachable counts for keptUnreachable heartbeats of its host. Its host writes it again after
-// renewUnreachable heartbeats. So a file that its host has left behind loses its effect.
+// A host writes its Unreachable again after renewUnreachable heartbeats. The report expires after
+// keptUnreachable heartbeats, so that a file that was left behind loses its effect.
 const (
 	renewUnreachable = 16
 	keptUnreachable  = 48
@@ -28,16 +28,22 @@ const (
 
 var unreachableKind = control.Kind{Name: "unreachable", Version: 1}
 
-// Unreachable says which living hosts a host can't reach over the network. It has no file while it
-// is empty. An agent needs no other file to know which hosts are cut off.
+// Unreachable is a host's report of the living hosts that it can't reach over the network. An empty
+// report has no file. An agent needs only these reports to know which hosts are cut off.
 type Unreachable struct {
-	Host   cluster.HostID   `json:"host"`
-	Seq    uint64           `json:"sequence"` // of the host's heartbeat before it; the number in the file's name
-	NoLink bool             `json:"no_link"`  // the network interface of this host has no link or lost its address
-	Hosts  []cluster.HostID `json:"hosts"`    // answered before and don't now; ascending, up to MaxUnreachable
+	Host cluster.HostID `json:"host"`
+	// Seq is the number of the host's last heartbeat before this report. It is also in the file's
+	// name.
+	Seq uint64 `json:"sequence"`
+	// NoLink says that the network interface of this host has no link, or has lost its address.
+	NoLink bool `json:"no_link"`
+	// Hosts has the hosts that have stopped answering. It is sorted, and has at most MaxUnreachable
+	// elements.
+	Hosts []cluster.HostID `json:"hosts"`
 	// CutOff says that this host hands its services over, until other hosts reach it again.
 	CutOff bool `json:"cut_off,omitempty"`
-	// Never has the hosts that have not answered since this agent began, like Hosts.
+	// Never has the hosts that have not answered at all since this agent started. It is sorted and
+	// limited as Hosts is.
 	Never []cluster.HostID `json:"never_answered,omitempty"`
 }
 
@@ -61,7 +67,7 @@ func parseUnreachable(name string) (host cluster.HostID, seq uint64, ok bool) {
 	return cluster.HostID(id), seq, ok && valid
 }
 
-// PublishUnreachable replaces the file of a host. When u is empty, it only removes the old one.
+// PublishUnreachable replaces the report of a host. If u is empty, it only removes the old report.
 func PublishUnreachable(fsys fsbackend.FS, u Unreachable) error {
 	if err := u.validate(); err != nil {
 		return err
@@ -89,12 +95,13 @@ func PublishUnreachable(fsys fsbackend.FS, u Unreachable) error {
 	if err != nil || !hadFile || !u.IsEmpty() {
 		return err
 	}
-	// No newer file hides the removed one. If a power cut brought it back, the dead host would seem
-	// to live behind a broken link.
+	// Make the removal durable, because no newer report overrides the removed one. If a power cut
+	// brought the old report back, a dead host would seem to be alive behind a broken link.
 	return fsys.SyncDir(aliveDir)
 }
 
-// ReadUnreachable returns the file with a number that Alive has shown.
+// ReadUnreachable reads the report of a host. seq is the Sign.Unreachable that Alive has returned
+// for the host.
 func ReadUnreachable(fsys fsbackend.FS, host cluster.HostID, seq uint64) (Unreachable, error) {
 	name := unreachableFile(host, seq)
 	b, err := readFile(fsys, name)
@@ -114,7 +121,7 @@ func ReadUnreachable(fsys fsbackend.FS, host cluster.HostID, seq uint64) (Unreac
 // Append adds the file (internal/control/FORMAT.md, "unreachable") to b.
 func (u Unreachable) Append(b []byte) []byte {
 	if u.Hosts == nil {
-		u.Hosts = []cluster.HostID{} // not null
+		u.Hosts = []cluster.HostID{} // so that the JSON has [] and not null
 	}
 	return control.Append(b, unreachableKind, &u)
 }
@@ -132,15 +139,26 @@ func DecodeUnreachable(b []byte) (u Unreachable, err error) {
 }
 
 func (u *Unreachable) validate() error {
-	bad := u.Host == 0 || u.Seq == 0
-	for _, hosts := range [][]cluster.HostID{u.Hosts, u.Never} {
-		bad = bad || len(hosts) > MaxUnreachable
-		for i, h := range hosts {
-			bad = bad || h == 0 || h == u.Host || i > 0 && hosts[i-1] >= h
-		}
-	}
-	if bad {
+	identified := u.Host != 0 && u.Seq != 0
+	if !identified || !u.isValidList(u.Hosts) || !u.isValidList(u.Never) {
 		return fault.New(fault.Invalid, "unreachable hosts: an id is missing, or the hosts are not in ascending order")
 	}
 	return nil
+}
+
+// isValidList reports whether hosts has at most MaxUnreachable ids of other hosts, in ascending
+// order.
+func (u *Unreachable) isValidList(hosts []cluster.HostID) bool {
+	if len(hosts) > MaxUnreachable {
+		return false
+	}
+	for i, h := range hosts {
+		if h == 0 || h == u.Host {
+			return false
+		}
+		if i > 0 && hosts[i-1] >= h {
+			return false
+		}
+	}
+	return true
 }

@@ -8,7 +8,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestWithdrawnReportStaysAway cuts the power of a host that has just reached another one again.
+// TestWithdrawnReportStaysAway cuts the power of a host right after it has withdrawn its report of
+// unreachable hosts. The report must not come back.
 func TestWithdrawnReportStaysAway(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()

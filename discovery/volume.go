@@ -24,30 +24,32 @@ const (
 	StandardClass     = cluster.StandardClass
 )
 
-// A descriptor has the lowest version that has all its fields: see version.
+// volumeKinds has the versions of the descriptor's format. A descriptor is written in the lowest
+// version that can express it: see Volume.version.
 var volumeKinds = [...]control.Kind{
 	{Name: "volume", Version: 1},
 	{Name: "volume", Version: 2},
 	{Name: "volume", Version: 3},
 }
 
-// Volume describes a set of name servers and object servers that share one namespace. A value never
-// changes: a descriptor with a newer epoch replaces it.
+// Volume describes a set of name servers and object servers that share one namespace. A published
+// descriptor never changes: a descriptor with a newer epoch replaces it.
 type Volume struct {
 	ID      cluster.ServiceID   `json:"volume"`
 	Epoch   cluster.Epoch       `json:"epoch"`           // counts from 1
-	Created time.Time           `json:"created"`         // of this epoch; UTC, in milliseconds; for people
+	Created time.Time           `json:"created"`         // when this epoch was written; UTC, in milliseconds
 	Names   []cluster.ServiceID `json:"name_servers"`    // ascending, unique, 1 to MaxServers
 	Classes []ObjectClass       `json:"storage_classes"` // ascending, unique; the first is StandardClass
-	// Slots has for each slot the index in Names of the name server that has its records. KeySlots
-	// has the same for keys, which can move to other name servers. nil: as Slots.
+	// Slots maps each slot to the name server that has its records, as an index into Names.
+	// KeySlots does the same for keys, which can move to other name servers. If KeySlots is nil,
+	// Slots applies to keys too.
 	Slots    []uint16 `json:"-"`
 	KeySlots []uint16 `json:"-"`
-	// BucketSlots is the number of slots over which the keys of one bucket are spread. 0: all
+	// BucketSlots is the number of slots over which the keys of one bucket are spread. 0 means all
 	// slots.
 	BucketSlots KeyPlacement `json:"bucket_slots,omitempty"`
-	// Leaving has the servers that are being removed: ascending, unique. They get no new objects
-	// and no slots, and what they have moves to others.
+	// Leaving has the servers that are being removed, ascending and unique. They get no new objects
+	// and no new slots, and their data moves to other servers.
 	Leaving []cluster.ServiceID `json:"leaving,omitempty"`
 }
 
@@ -60,8 +62,8 @@ func (v *Volume) IsLeaving(id cluster.ServiceID) bool {
 // HasAddedNames reports whether the volume got name servers after it was made.
 func (v *Volume) HasAddedNames() bool { return len(v.recordServers()) < len(v.Names) }
 
-// recordServers returns the name servers that have records of buckets and users, ascending. Those
-// that were added to the volume later have none.
+// recordServers returns the name servers that have records of buckets and users, ascending. Name
+// servers that were added after the volume's creation have no records.
 func (v *Volume) recordServers() []cluster.ServiceID {
 	has := make([]bool, len(v.Names))
 	for _, s := range v.Slots {
@@ -105,16 +107,16 @@ type VolumeSpec struct {
 	Names   int                 // name servers: 1 to MaxServers
 	Objects int                 // object servers of class STANDARD: 1 to MaxServers
 	Taken   []cluster.ServiceID // ids that other volumes of the cluster have, also on other storages
-	// Once returns the volume that exists, or that another host makes at the same time, instead of
-	// a second one.
+	// With Once, CreateVolume makes no second volume. If a volume exists, or another host is
+	// creating one, it returns that volume.
 	Once bool
 	// Attributes are for the directories of all servers.
 	Attributes Attributes
 	Now        func() time.Time
 }
 
-// bucketSlots is Volume.BucketSlots of new volumes. So many name servers can share the keys of one
-// bucket.
+// bucketSlots is the Volume.BucketSlots of new volumes. Up to this many name servers can share the
+// keys of one bucket.
 const bucketSlots = 64
 
 // CreateVolume makes a volume with new name servers and object servers. It assigns the slots of
@@ -167,7 +169,8 @@ func CreateVolume(fsys fsbackend.FS, spec VolumeSpec) (Volume, error) {
 			v.KeySlots[i] = uint16(i * spec.Names / Slots)
 		}
 		err = PublishVolume(fsys, v)
-		if errors.Is(err, fault.Exists) { // another host took this volume id: try the next one, with new services
+		if errors.Is(err, fault.Exists) {
+			// Another host has taken this volume id. Try the next id, with new services.
 			dropServices(fsys, slices.Concat(v.Names, objects))
 			continue
 		}
@@ -194,9 +197,11 @@ func volumeMade(fsys fsbackend.FS, n uint64) (Volume, error) {
 	return v, err
 }
 
-// reserveServices makes the directories of n new services of a type and returns their ids, which
-// are the lowest free ones from the first number on. Agents start a service when its file "volume"
-// exists, so all directories get their attributes before. An error leaves no services.
+// reserveServices creates the directories of n new services of a type, and returns their ids. These
+// are the lowest free ids whose number is at least first. An error leaves no services behind.
+//
+// Agents start a service as soon as its file "volume" exists. So all directories get their
+// attributes before the first such file is created.
 func reserveServices(fsys fsbackend.FS, volume cluster.ServiceID, t cluster.ServiceType, first uint64, n int,
 	taken []cluster.ServiceID, a Attributes,
 ) (ids []cluster.ServiceID, err error) {
@@ -209,7 +214,7 @@ func reserveServices(fsys fsbackend.FS, volume cluster.ServiceID, t cluster.Serv
 	if err := makeDir(fsys, reservedDir); err != nil {
 		return nil, err
 	}
-	complete := 0 // so many ids have their files
+	complete := 0 // ids[:complete] have their file "volume"
 	defer func() {
 		if err != nil {
 			dropServices(fsys, ids[:complete])
@@ -250,8 +255,9 @@ func reserveServices(fsys fsbackend.FS, volume cluster.ServiceID, t cluster.Serv
 	return ids, nil
 }
 
-// reserveID returns fs.ErrExist when another host has reserved the id. The file need not survive a
-// crash, because then the directory of the service shows that the id is in use.
+// reserveID creates the file that reserves the id of a service. It returns fs.ErrExist when another
+// host has reserved the id. The file need not survive a crash, because by then the directory of the
+// service shows that the id is in use.
 func reserveID(fsys fsbackend.FS, id cluster.ServiceID) error {
 	f, err := fsys.Create(reservedDir + "/" + id.String())
 	if err != nil {
@@ -260,8 +266,8 @@ func reserveID(fsys fsbackend.FS, id cluster.ServiceID) error {
 	return f.Close()
 }
 
-// KeepReserved makes sure that the id of a removed service is never used again. Volumes of 0.1.0
-// have no reservations.
+// KeepReserved makes sure that the id of a removed service is never used again. That is needed
+// because ostor 0.1.0 created services without reserving their ids.
 func KeepReserved(fsys fsbackend.FS, id cluster.ServiceID) error {
 	err := makeDir(fsys, reservedDir)
 	if err == nil {
@@ -280,7 +286,7 @@ func KeepReserved(fsys fsbackend.FS, id cluster.ServiceID) error {
 }
 
 // dropServices removes services that reserveServices has made, and that no descriptor names. It
-// leaves a service that has more files, because an agent has started it.
+// keeps a service whose directory has further files, because an agent has started that service.
 func dropServices(fsys fsbackend.FS, ids []cluster.ServiceID) {
 	for _, id := range ids {
 		dir := ServiceDir(id)
@@ -323,7 +329,7 @@ func PublishVolume(fsys fsbackend.FS, v Volume) error {
 	return nil
 }
 
-// keptDescriptors is how many epochs of a volume stay.
+// keptDescriptors is how many epochs of a volume are kept.
 const keptDescriptors = 16
 
 // volumeRecord returns the directory of a volume.
@@ -331,15 +337,17 @@ func volumeRecord(fsys fsbackend.FS, id cluster.ServiceID) epochs {
 	return epochs{fs: fsys, id: id, dir: VolumeDir(id), what: "volume " + id.String(), kept: keptDescriptors}
 }
 
-// ChangeVolume publishes a changed descriptor as the next epoch, and returns it. edit gets a copy
-// of the newest one, whose slices it must not modify. It may be called several times, because other
-// hosts may change the volume at the same time. Then no change is lost.
+// ChangeVolume publishes a changed descriptor as the next epoch, and returns it. edit gets a
+// shallow copy of the newest descriptor, so it must not modify the slices in place. If other hosts
+// change the volume at the same time, edit is called again, so that no change is lost.
 func ChangeVolume(fsys fsbackend.FS, id cluster.ServiceID, edit func(*Volume) error) (Volume, error) {
-	v, err := LoadVolume(fsys, id) // before an epoch is reserved in a volume that does not exist
+	// Load the volume first, so that no epoch is reserved in a volume that does not exist.
+	v, err := LoadVolume(fsys, id)
 	if err != nil {
 		return v, err
 	}
-	if err := fence(fsys, id); err != nil { // 0.1.0 would skip the new epoch, and use the one before
+	// Without the fence, ostor 0.1.0 would skip the new epoch, and use the previous one.
+	if err := fence(fsys, id); err != nil {
 		return v, err
 	}
 	r := volumeRecord(fsys, id)
@@ -385,7 +393,8 @@ func Servers(fsys fsbackend.FS) (names, objects []cluster.ServiceID, err error) 
 		if err != nil {
 			return nil, nil, err
 		}
-		names, objects = append(names, v.Names...), append(objects, v.Objects()...)
+		names = append(names, v.Names...)
+		objects = append(objects, v.Objects()...)
 	}
 	return names, objects, nil
 }
@@ -408,13 +417,14 @@ func LoadVolume(fsys fsbackend.FS, id cluster.ServiceID) (Volume, error) {
 	return LastDescriptor(fsys, id)
 }
 
-// LastDescriptor is LoadVolume that also returns the descriptor of a volume that is being removed.
+// LastDescriptor is like LoadVolume, but also returns the descriptor of a volume that is being
+// removed.
 func LastDescriptor(fsys fsbackend.FS, id cluster.ServiceID) (Volume, error) {
 	v, _, err := newestDescriptor(fsys, id)
 	return v, err
 }
 
-// newestDescriptor is LastDescriptor that also returns the bytes of the file.
+// newestDescriptor is like LastDescriptor, but also returns the bytes of the file.
 func newestDescriptor(fsys fsbackend.FS, id cluster.ServiceID) (Volume, []byte, error) {
 	epochs, err := volumeEpochs(fsys, id)
 	if err != nil {
@@ -436,8 +446,9 @@ func newestDescriptor(fsys fsbackend.FS, id cluster.ServiceID) (Volume, []byte, 
 		}
 	}
 	if damaged == nil && unfinished != nil {
-		// The descriptor is complete before a service serves. When one has served, the descriptor
-		// was cut later, and callers must not create another volume in its place.
+		// No service serves before the descriptor is complete. So if one has served, the descriptor
+		// was truncated later. That is damage, and callers must not create another volume in its
+		// place.
 		served, err := fsbackend.ListIfExists(fsys, VolumeDir(id)+"/"+servedDir)
 		if err != nil {
 			return Volume{}, nil, fmt.Errorf("discovery: volume %s: %w", id, err)
@@ -497,8 +508,9 @@ func (v Volume) Append(b []byte) []byte {
 		&volumeFile{v, encodeSlots(v.Slots), encodeSlots(v.KeySlots)})
 }
 
-// version returns the version of the descriptor. Programs that only know version 2 would look for
-// records on the wrong servers if some name servers have none.
+// version returns the lowest format version that can express the descriptor. A volume with added
+// name servers needs version 3: those servers have no records, and programs that know only version
+// 2 would look for records on them.
 func (v *Volume) version() int {
 	switch {
 	case len(v.Leaving) > 0 || v.HasAddedNames():
@@ -570,6 +582,7 @@ func DecodeVolume(b []byte) (Volume, error) {
 
 func (v Volume) validate() error {
 	bad := func(what string) error { return fault.New(fault.Invalid, "volume descriptor: %s", what) }
+	wrongKeySlots := v.KeySlots != nil && len(v.KeySlots) != Slots
 	switch {
 	case v.ID.Type() != cluster.TypeVolume:
 		return bad("its id is not a volume id")
@@ -577,7 +590,7 @@ func (v Volume) validate() error {
 		return bad("it has no epoch")
 	case !validServers(v.Names, cluster.TypeName):
 		return bad("invalid list of name servers")
-	case len(v.Slots) != Slots || v.KeySlots != nil && len(v.KeySlots) != Slots:
+	case len(v.Slots) != Slots || wrongKeySlots:
 		return bad("wrong number of slots")
 	case v.BucketSlots < 0 || v.BucketSlots > Slots:
 		return bad("impossible number of slots of a bucket")
@@ -594,7 +607,8 @@ func (v Volume) validate() error {
 		}
 	}
 	for i, c := range v.Classes {
-		if i > 0 && v.Classes[i-1].Class >= c.Class || !validServers(c.Servers, cluster.TypeObject) {
+		outOfOrder := i > 0 && v.Classes[i-1].Class >= c.Class
+		if outOfOrder || !validServers(c.Servers, cluster.TypeObject) {
 			return bad("invalid storage class")
 		}
 	}
@@ -616,8 +630,8 @@ func validServers(ids []cluster.ServiceID, t cluster.ServiceType) bool {
 
 // ascendingIDs reports whether ids are ascending and unique.
 func ascendingIDs(ids []cluster.ServiceID) bool {
-	for i := range ids[min(1, len(ids)):] {
-		if ids[i] >= ids[i+1] {
+	for i := 1; i < len(ids); i++ {
+		if ids[i-1] >= ids[i] {
 			return false
 		}
 	}

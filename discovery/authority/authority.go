@@ -21,15 +21,15 @@ import (
 	"ostor/internal/rpc/role"
 )
 
-// Certificates are valid for this long. There is no renewal, because an expired certificate would
-// stop a cluster that nobody looks at.
+// Certificates are valid for this long. They are never renewed. A short validity would stop an
+// unattended cluster when its certificates expire.
 const validity = 30 * 365 * 24 * time.Hour
 
 // allowedSkew is how far the clock of another host may be behind.
 const allowedSkew = 24 * time.Hour
 
-// New returns a new certificate authority and its private key in PEM. password seals the key in the
-// authority.
+// New returns a new certificate authority, and its private key in PEM. The authority also contains
+// that key, encrypted with password.
 func New(password string, now time.Time) (a configuration.Authority, private string, err error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -71,8 +71,9 @@ func NewKey() (private string, public []byte, err error) {
 	return private, public, err
 }
 
-// Issue returns a certificate in PEM for the owner of a public key. id is the id of its host, and
-// names are the addresses and host names at which others reach it. The state needs its secrets.
+// Issue returns a certificate in PEM for the owner of a public key. id is the id of the owner's
+// host, and names are the addresses and host names at which others reach that host. s must include
+// its secrets.
 func Issue(s *configuration.State, public []byte, r role.Role, id string, names []string, now time.Time) (
 	string, error) {
 	pair, err := tls.X509KeyPair([]byte(s.Authority.Certificate), []byte(s.Secrets.AuthorityKey))

@@ -12,7 +12,8 @@ import (
 	"ostor/internal/rpc/role"
 )
 
-// TestIssue makes a certificate with a key that was sealed.
+// TestIssue unseals the key of an authority, issues a certificate with it, and checks for which
+// names the certificate is valid.
 func TestIssue(t *testing.T) {
 	t.Parallel()
 	now := time.Now()

@@ -11,8 +11,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// A sealed key is a salt of 16 bytes, and AES-256-GCM with a random nonce of the private key. The
-// key for that comes from the password (PBKDF2 with SHA-256).
+// A sealed key is a salt of saltBytes, followed by the private key, encrypted with AES-256-GCM and
+// a random nonce. The AES key is derived from the password by PBKDF2 with SHA-256.
 const saltBytes = 16
 
 func seal(password, private string) ([]byte, error) {
@@ -42,8 +42,9 @@ func Unseal(password string, sealed []byte) (private string, err error) {
 	if len(sealed) < saltBytes {
 		return "", fault.New(fault.Corrupt, "the sealed key of the certificate authority is too short")
 	}
-	// A released ostor-ctl sealed with the byte order mark of a password file. Logins ignore the
-	// mark (SASLprep), so nobody knows that their password has one.
+	// Also try the password with a leading byte order mark. A released ostor-ctl did not strip that
+	// mark from a password file before it sealed the key. Logins ignore the mark (SASLprep), so
+	// nobody knows that their password has one.
 	for _, bom := range []string{"", "\ufeff"} {
 		box, err := sealer(bom+password, sealed[:saltBytes])
 		if err != nil {

@@ -7,25 +7,27 @@
 //
 // # The files of a replica
 //
-//	replica.json    its host and address, and how often the service was rebuilt
-//	replica.pem     its certificate and private key
+//	replica.json    the replica's host and address, and how often the service was rebuilt
+//	replica.pem     the replica's certificate and private key
 //	ca.crt          the certificate authority of the cluster
 //	password        the password of the cluster, unless a person has chosen it
 //	data-N/log/     log and votes (package raftlog). N: how often the service was rebuilt
 //	data-N/snapshots/
 //
-// The log and the snapshots have the secrets of the cluster. What is published has none: the key of
-// the certificate authority is sealed with the password there.
+// The log and the snapshots contain the secrets of the cluster. The published configuration
+// contains no readable secret: there, the key of the certificate authority is sealed with the
+// password.
 //
 // # Connections
 //
-// A replica has one port, which only speaks TLS 1.3. ALPN tells replicas ("ostor-raft/1.N") from
-// clients ("ostor-configuration/1"). Replicas and hosts of the cluster have certificates. A new
-// host has none, and does not know the cluster's authority either. It logs in with the password
-// (SCRAM-SHA-256-PLUS): both sides prove that they know the password or its hash, and that they are
-// the two ends of one TLS connection. So nobody in the middle can use the login, and the password
-// itself is never sent for it. A host that mounts the store finds the authority there, and can log
-// in by creating a file instead (proof.go).
+// A replica has one port, which only speaks TLS 1.3. ALPN distinguishes replicas ("ostor-raft/1.N")
+// from clients ("ostor-configuration/1"). Replicas and hosts of the cluster have certificates.
+//
+// A new host has no certificate, and does not know the cluster's authority either. It logs in with
+// the password (SCRAM-SHA-256-PLUS): both sides prove that they know the password or its hash, and
+// that they are the two ends of one TLS connection. So a man in the middle cannot use the login,
+// and the login never sends the password itself. A host that mounts the store finds the authority
+// there, and can log in by creating a file instead (proof.go).
 //
 // # Goroutines
 //
