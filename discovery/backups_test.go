@@ -15,7 +15,7 @@ import (
 // Files with other names must be ignored and kept.
 func TestBackupRecords(t *testing.T) {
 	t.Parallel()
-	const place = "00000000000000ab"
+	const repo = "00000000000000ab"
 	fsys := memfs.New()
 	at := time.Unix(1700000000, 0)
 	check := func(step string, err error, want Backups) {
@@ -25,8 +25,8 @@ func TestBackupRecords(t *testing.T) {
 			t.Fatalf("%s: got %+v, %v; want %+v", step, got, err, want)
 		}
 	}
-	check("no records", RecordBackupDamage(fsys, place, false), Backups{})
-	foreign := []string{"damaged.x", "good.1.2", "store." + place}
+	check("no records", RecordBackupDamage(fsys, repo, false), Backups{})
+	foreign := []string{"damaged.x", "good.1.2", "store." + repo}
 	for _, name := range foreign {
 		check(name, createBackupRecord(fsys, name), Backups{})
 	}
@@ -34,8 +34,8 @@ func TestBackupRecords(t *testing.T) {
 	check("wrong clock", RecordBackup(fsys, future, 0), Backups{Last: future})
 	for range 2 {
 		check("right clock", RecordBackup(fsys, at, 0), Backups{Last: at})
-		check("damage", RecordBackupDamage(fsys, place, true), Backups{Last: at, Damaged: []string{place}})
-		check("healed", RecordBackupDamage(fsys, place, false), Backups{Last: at})
+		check("damage", RecordBackupDamage(fsys, repo, true), Backups{Last: at, Damaged: []string{repo}})
+		check("healed", RecordBackupDamage(fsys, repo, false), Backups{Last: at})
 	}
 	check("slow backup to another repository", RecordBackup(fsys, at.Add(-time.Hour), 0), Backups{Last: at})
 	check("continuous", RecordBackup(fsys, at, time.Millisecond), Backups{Last: at, Every: time.Second})

@@ -134,15 +134,15 @@ type finding struct {
 }
 
 var (
-	allWell     = finding{Connected, 1, ""}
-	standsStill = finding{Stalled, 2, "the mount hangs, and no other host does better"}
-	isBlocked   = finding{Stalled, 2, "the mount hangs, but CephFS answers: it waits for another client"}
-	mountFails  = finding{CutOff, 3, "the mount returns errors"}
-	mountHangs  = finding{CutOff, 3, "the mount hangs, but works on another host"}
-	nothingLeft = finding{CutOff, 2, "the mount hangs, and no other host can be reached"}
-	noRoute     = finding{CutOff, 1, "this host has no link or no route to the others"}
-	agentGaveUp = finding{CutOff, 1, "the agent of this host reports that it has lost the network"}
-	noneReached = finding{CutOff, 2, "no other host can be reached"}
+	allWell           = finding{Connected, 1, ""}
+	hangsEverywhere   = finding{Stalled, 2, "the mount hangs, and no other host does better"}
+	isBlocked         = finding{Stalled, 2, "the mount hangs, but CephFS answers: it waits for another client"}
+	mountFails        = finding{CutOff, 3, "the mount returns errors"}
+	mountHangs        = finding{CutOff, 3, "the mount hangs, but works on another host"}
+	hangsWithoutPeers = finding{CutOff, 2, "the mount hangs, and no other host can be reached"}
+	noRoute           = finding{CutOff, 1, "this host has no link or no route to the others"}
+	agentGaveUp       = finding{CutOff, 1, "the agent of this host reports that it has lost the network"}
+	noneReached       = finding{CutOff, 2, "no other host can be reached"}
 )
 
 // note sets trouble, which is pollFails or callsFail. If there is trouble, it wakes the monitor.
@@ -246,7 +246,7 @@ func (m *connectivityMonitor) judgeHang(ctx context.Context) finding {
 	case pings.noRoute:
 		return noRoute
 	case pings.best == unreached && pings.hosts > 1: // a single silent host may be the one that is lost
-		return nothingLeft
+		return hangsWithoutPeers
 	case hasSession:
 		// CephFS answers, so the mount only waits for a lost client. Such a client may block a call
 		// here while the probe of another host succeeds. But the gateways on that host would get
@@ -255,16 +255,16 @@ func (m *connectivityMonitor) judgeHang(ctx context.Context) finding {
 	case pings.best == mountWorks:
 		return mountHangs
 	case pings.best == mountStalls || pings.hosts == 0:
-		return standsStill
+		return hangsEverywhere
 	case pings.best == reached:
 		// The peers have exited, or do not know wire.OpMount. Nothing is known about their mounts.
 		return finding{}
 	case !m.pollFails.Load():
 		// The only other host is silent, and only writes to the mount hang. These writes may be
 		// waiting for that host.
-		return standsStill
+		return hangsEverywhere
 	}
-	return nothingLeft
+	return hangsWithoutPeers
 }
 
 // hasSession reports whether the mount is CephFS, and its metadata server answers at once.
@@ -344,7 +344,7 @@ func (m *connectivityMonitor) adopt(f finding) {
 		m.stalled = time.Now()
 	}
 	// Shortly after a stall, a mount that still hangs may only be slower to recover than others.
-	blamesOwnMount := f == mountHangs || f == nothingLeft
+	blamesOwnMount := f == mountHangs || f == hangsWithoutPeers
 	if blamesOwnMount && time.Since(m.stalled) < afterStall {
 		return
 	}

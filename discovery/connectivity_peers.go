@@ -28,15 +28,15 @@ type peerList struct {
 	known atomic.Pointer[[]Owner]
 
 	// Only the poller uses the following fields.
-	owners map[cluster.ServiceID]Owner // includes the servers on this host
-	upTo   *view                       // the view that the last update used; nil if another update is due
-	lacks  bool                        // the last update could not read an owner
+	owners     map[cluster.ServiceID]Owner // includes the servers on this host
+	updatedFor *view                       // the view that the last update used; nil if another update is due
+	incomplete bool                        // the last update could not read an owner
 }
 
 // changed notes that a service has a new owner.
 func (p *peerList) changed(id cluster.ServiceID) {
 	delete(p.owners, id)
-	p.upTo = nil
+	p.updatedFor = nil
 }
 
 // sweep is called at each sweep of the poller. It makes the next update retry the owners that were
@@ -45,14 +45,14 @@ func (p *peerList) sweep(missed bool) {
 	if missed {
 		p.owners = nil
 	}
-	if missed || p.lacks {
-		p.upTo = nil
+	if missed || p.incomplete {
+		p.updatedFor = nil
 	}
 }
 
 // update reads owner files until the list has servers on enough hosts, and publishes the list.
 func (p *peerList) update(fsys fsbackend.FS, v *view, self cluster.HostID) {
-	if p.upTo == v {
+	if p.updatedFor == v {
 		return
 	}
 	owners := map[cluster.ServiceID]Owner{}
@@ -67,8 +67,8 @@ func (p *peerList) update(fsys fsbackend.FS, v *view, self cluster.HostID) {
 		}
 	}
 	p.owners = owners
-	p.upTo = v
-	p.lacks = false
+	p.updatedFor = v
+	p.incomplete = false
 	for _, i := range rand.Perm(len(unknown)) {
 		if len(hosts) > peerHosts {
 			break
@@ -77,7 +77,7 @@ func (p *peerList) update(fsys fsbackend.FS, v *view, self cluster.HostID) {
 			owners[unknown[i]] = o
 			hosts[o.Host] = true
 		} else {
-			p.lacks = true
+			p.incomplete = true
 		}
 	}
 	p.known.Store(new(slices.Collect(maps.Values(owners))))

@@ -22,7 +22,7 @@ import (
 
 // simHost is a simulated host. It acts as the host's mount, and as a connection to the host's
 // servers. Tests switch its faults on and off.
-type lookedAt struct {
+type simHost struct {
 	fsbackend.FS
 	probe MountProbe
 	ops   atomic.Int64
@@ -39,7 +39,7 @@ type lookedAt struct {
 }
 
 // wait counts an operation on the mount, and applies the current faults to it.
-func (h *lookedAt) wait(write bool) error {
+func (h *simHost) wait(write bool) error {
 	h.ops.Add(1)
 	time.Sleep(time.Duration(h.delay.Load()))
 	for h.hangs.Load() || (write && h.writesHang.Load()) {
@@ -51,31 +51,31 @@ func (h *lookedAt) wait(write bool) error {
 	return nil
 }
 
-func (h *lookedAt) List(dir string) ([]string, error) {
+func (h *simHost) List(dir string) ([]string, error) {
 	if err := h.wait(false); err != nil {
 		return nil, err
 	}
 	return h.FS.List(dir)
 }
 
-func (h *lookedAt) Create(name string) (fsbackend.File, error) {
+func (h *simHost) Create(name string) (fsbackend.File, error) {
 	if err := h.wait(true); err != nil {
 		return nil, err
 	}
 	return h.FS.Create(name)
 }
 
-func (h *lookedAt) Call(ctx context.Context, op uint16, _, _ []byte) ([]byte, error) {
+func (h *simHost) Call(ctx context.Context, op uint16, _, _ []byte) ([]byte, error) {
 	if op != wire.OpMount || h.old.Load() {
 		return nil, fault.NotSupported
 	}
 	return nil, h.probe.Probe(ctx)
 }
 
-func (h *lookedAt) Close() error { return nil }
+func (h *simHost) Close() error { return nil }
 
 // cephClient is a mount of CephFS. Its metadata server still answers if only the writes hang.
-type cephClient struct{ *lookedAt }
+type cephClient struct{ *simHost }
 
 func (c cephClient) ConfirmSession(string) error { return c.wait(false) }
 
@@ -84,25 +84,25 @@ type monitoredWorld struct {
 	t       *testing.T
 	fs      fsbackend.FS
 	volume  Volume
-	hosts   []*lookedAt // indexed by host id; element 0 is unused
+	hosts   []*simHost // indexed by host id; element 0 is unused
 	gateway *Topology
 	dials   atomic.Int64
 	noRoute atomic.Bool
 }
 
 func newMonitoredWorld(t *testing.T, hosts int, agents bool) *monitoredWorld {
-	return newMonitoredWorldOn(t, hosts, agents, func(h *lookedAt) fsbackend.FS { return h })
+	return newMonitoredWorldOn(t, hosts, agents, func(h *simHost) fsbackend.FS { return h })
 }
 
 // newMonitoredWorldOn is like newMonitoredWorld. mountOf returns the gateway's mount, given its
 // host. With agents, each host that is not dead publishes heartbeats.
-func newMonitoredWorldOn(t *testing.T, hosts int, agents bool, mountOf func(*lookedAt) fsbackend.FS) *monitoredWorld {
-	c := &monitoredWorld{t: t, fs: memfs.New(), hosts: make([]*lookedAt, hosts+1)}
+func newMonitoredWorldOn(t *testing.T, hosts int, agents bool, mountOf func(*simHost) fsbackend.FS) *monitoredWorld {
+	c := &monitoredWorld{t: t, fs: memfs.New(), hosts: make([]*simHost, hosts+1)}
 	c.volume = mustCreate(t, c.fs, hosts, 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	var beats sync.WaitGroup
 	for id := 1; id <= hosts; id++ {
-		h := &lookedAt{FS: c.fs}
+		h := &simHost{FS: c.fs}
 		h.probe.FS = h
 		c.hosts[id] = h
 		c.move(c.volume.Names[id-1], 1, id)
@@ -119,7 +119,7 @@ func newMonitoredWorldOn(t *testing.T, hosts int, agents bool, mountOf func(*loo
 	c.gateway.MonitorConnectivity(ConnectivityOptions{Host: 1, Dial: c.dial,
 		NoRoute: func(string) bool { return c.noRoute.Load() }})
 	t.Cleanup(func() {
-		c.all(func(h *lookedAt) {
+		c.all(func(h *simHost) {
 			h.hangs.Store(false)
 			h.writesHang.Store(false)
 		})
@@ -140,7 +140,7 @@ func (c *monitoredWorld) move(id cluster.ServiceID, g uint64, host int) {
 	}
 }
 
-func (c *monitoredWorld) all(f func(*lookedAt)) {
+func (c *monitoredWorld) all(f func(*simHost)) {
 	for _, h := range c.hosts[1:] {
 		f(h)
 	}
@@ -195,7 +195,7 @@ func (c *monitoredWorld) becomes(want Connectivity, within, stays time.Duration)
 // to Connected after the repair.
 func TestConnectivity(t *testing.T) {
 	t.Parallel()
-	stall := func(h *lookedAt) { h.hangs.Store(true) }
+	stall := func(h *simHost) { h.hangs.Store(true) }
 	for _, tc := range []struct {
 		name     string
 		hosts    int
@@ -227,7 +227,7 @@ func TestConnectivity(t *testing.T) {
 				c.hosts[3].dead.Store(true)
 			}},
 		{name: "all mounts answer only from their caches", hosts: 3, want: Stalled, seconds: 5,
-			fault: func(c *monitoredWorld) { c.all(func(h *lookedAt) { h.writesHang.Store(true) }) }},
+			fault: func(c *monitoredWorld) { c.all(func(h *simHost) { h.writesHang.Store(true) }) }},
 		{name: "writes wait for the other host, which is dead", hosts: 2, want: Stalled, seconds: 5,
 			fault: func(c *monitoredWorld) {
 				c.hosts[1].writesHang.Store(true)
@@ -242,15 +242,15 @@ func TestConnectivity(t *testing.T) {
 			fault: func(c *monitoredWorld) { c.all(stall) }},
 		{name: "all mounts hang, and the servers are old", hosts: 3, want: Connected,
 			fault: func(c *monitoredWorld) {
-				c.all(func(h *lookedAt) {
+				c.all(func(h *simHost) {
 					stall(h)
 					h.old.Store(true)
 				})
 			}},
 		{name: "all servers are killed", hosts: 3, want: Connected,
-			fault: func(c *monitoredWorld) { c.all(func(h *lookedAt) { h.killed.Store(true) }) }},
+			fault: func(c *monitoredWorld) { c.all(func(h *simHost) { h.killed.Store(true) }) }},
 		{name: "all servers are frozen", hosts: 3, want: Connected,
-			fault: func(c *monitoredWorld) { c.all(func(h *lookedAt) { h.frozen.Store(true) }) }},
+			fault: func(c *monitoredWorld) { c.all(func(h *simHost) { h.frozen.Store(true) }) }},
 		{name: "the other host is dead", hosts: 2, want: Connected,
 			fault: func(c *monitoredWorld) { c.hosts[2].dead.Store(true) }},
 		{name: "all other hosts are dead", hosts: 3, want: Connected,
@@ -277,7 +277,7 @@ func TestConnectivity(t *testing.T) {
 				}
 				c.becomes(tc.want, tc.seconds*time.Second, time.Minute)
 				c.noRoute.Store(false)
-				c.all(func(h *lookedAt) {
+				c.all(func(h *simHost) {
 					for _, b := range []*atomic.Bool{&h.hangs, &h.writesHang, &h.fails, &h.unplugged} {
 						b.Store(false)
 					}
@@ -297,24 +297,24 @@ func TestConnectivityOnCephFS(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name  string
-		fault func(own, other *lookedAt)
+		fault func(own, other *simHost)
 		want  Connectivity
 	}{
-		{"a dead host blocks only this one", func(own, other *lookedAt) {
+		{"a dead host blocks only this one", func(own, other *simHost) {
 			own.writesHang.Store(true)
 			other.dead.Store(true)
 		}, Stalled},
-		{"a host without servers blocks only this one", func(own, _ *lookedAt) {
+		{"a host without servers blocks only this one", func(own, _ *simHost) {
 			own.writesHang.Store(true)
 		}, Stalled},
-		{"own client hangs", func(own, _ *lookedAt) {
+		{"own client hangs", func(own, _ *simHost) {
 			own.hangs.Store(true)
 		}, CutOff},
-		{"own client hangs, and a host is dead", func(own, other *lookedAt) {
+		{"own client hangs, and a host is dead", func(own, other *simHost) {
 			own.hangs.Store(true)
 			other.dead.Store(true)
 		}, CutOff},
-		{"writes hang, and only the network to Ceph works", func(own, _ *lookedAt) {
+		{"writes hang, and only the network to Ceph works", func(own, _ *simHost) {
 			own.writesHang.Store(true)
 			own.unplugged.Store(true)
 		}, CutOff},
@@ -322,7 +322,7 @@ func TestConnectivityOnCephFS(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				c := newMonitoredWorldOn(t, 3, true, func(h *lookedAt) fsbackend.FS { return cephClient{h} })
+				c := newMonitoredWorldOn(t, 3, true, func(h *simHost) fsbackend.FS { return cephClient{h} })
 				tc.fault(c.hosts[1], c.hosts[2])
 				c.failCall()
 				c.becomes(tc.want, 7*time.Second, time.Minute)
@@ -337,7 +337,7 @@ func TestConnectivityAtTheEndOfAStall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newMonitoredWorld(t, 3, true)
-		c.all(func(h *lookedAt) { h.hangs.Store(true) })
+		c.all(func(h *simHost) { h.hangs.Store(true) })
 		c.becomes(Stalled, 5*time.Second, 30*time.Second)
 		c.hosts[2].hangs.Store(false)
 		c.becomes(Stalled, 0, 13*time.Second)
@@ -387,10 +387,10 @@ func TestConnectivityOnASlowMount(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newMonitoredWorld(t, 4, true)
-		c.all(func(h *lookedAt) { h.delay.Store(int64(1500 * time.Millisecond)) })
+		c.all(func(h *simHost) { h.delay.Store(int64(1500 * time.Millisecond)) })
 		ctx, cancel := context.WithCancel(t.Context())
 		// Other gateways probe the hosts too, at staggered times.
-		c.all(func(h *lookedAt) {
+		c.all(func(h *simHost) {
 			go func() {
 				for ctx.Err() == nil {
 					_ = h.probe.Probe(ctx)
@@ -406,10 +406,10 @@ func TestConnectivityOnASlowMount(t *testing.T) {
 			}
 		}
 		if cutOff > 0 {
-			t.Errorf("the gateway was cut off in %d of 1200 looks", cutOff)
+			t.Errorf("the gateway was cut off in %d of 1200 checks", cutOff)
 		}
 		cancel()
-		c.all(func(h *lookedAt) { h.delay.Store(0) })
+		c.all(func(h *simHost) { h.delay.Store(0) })
 		time.Sleep(5 * time.Second)
 		c.becomes(Connected, 0, 10*time.Second)
 	})
@@ -467,7 +467,7 @@ func TestMonitorIsFreeWhileAllIsWell(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMonitoredWorld(t, 20, true)
 		c.move(c.volume.Objects()[0], 1, 2)
-		plain := &lookedAt{FS: c.fs}
+		plain := &simHost{FS: c.fs}
 		open(t, Options{FS: plain, Volume: c.volume.ID})
 		time.Sleep(2250 * time.Millisecond)
 		with := c.hosts[1].ops.Load()

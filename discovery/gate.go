@@ -204,7 +204,7 @@ func (g *gate) wakeLocked() {
 
 // beginSleep registers call n as a sleeper until it calls endSleep, and returns the channels that
 // wake it. ok is false if the call must not wait.
-func (g *gate) lieDown(n int) (opened, trial <-chan struct{}, ok bool) {
+func (g *gate) beginSleep(n int) (opened, trial <-chan struct{}, ok bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !g.holdLocked(n) {
@@ -226,7 +226,7 @@ func (g *gate) lieDown(n int) (opened, trial <-chan struct{}, ok bool) {
 
 // endSleep ends the sleep of call n. It also releases a transfer if the gate is open. The gate may
 // have opened before the call began to sleep, and then nobody else would release the transfer.
-func (g *gate) getUp(n int) {
+func (g *gate) endSleep(n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.sleepers--

@@ -32,15 +32,15 @@ func (w *heldWorld) wantHeldAfter(d time.Duration, want int64) {
 // hang of the mount, but not afterwards.
 func TestTransferIsNotHeldAfterMountAnswers(t *testing.T) {
 	t.Parallel()
-	for name, hangOf := range map[string]func(*lookedAt) *atomic.Bool{
-		"the poll and the monitor notice it": func(mount *lookedAt) *atomic.Bool { return &mount.hangs },
-		"only the monitor notices it":        func(mount *lookedAt) *atomic.Bool { return &mount.writesHang },
+	for name, hangOf := range map[string]func(*simHost) *atomic.Bool{
+		"the poll and the monitor notice it": func(mount *simHost) *atomic.Bool { return &mount.hangs },
+		"only the monitor notices it":        func(mount *simHost) *atomic.Bool { return &mount.writesHang },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				w := newHeldWorld(t, 1)
-				mount := &lookedAt{FS: w.fs}
+				mount := &simHost{FS: w.fs}
 				s, _ := w.withBusyObject(mount)
 				w.tp.MonitorConnectivity(ConnectivityOptions{Host: 1, NoRoute: func(string) bool { return false }})
 				w.download(s, w.request)

@@ -40,7 +40,8 @@ func TestPublishHeartbeat(t *testing.T) {
 	if err := makeDir(fsys, dir); err != nil {
 		t.Fatal(err)
 	}
-	if err := createFile(fsys, dir+"/boot-1.abc", nil); err != nil { // the removal of old heartbeats must leave this file
+	// The removal of old heartbeats must leave this file alone.
+	if err := createFile(fsys, dir+"/boot-1.abc", nil); err != nil {
 		t.Fatal(err)
 	}
 	for seq := uint64(1); seq <= 9; seq++ {

@@ -71,11 +71,11 @@ func (h *heldCall) await() error {
 	if _, err := h.timeLeft(); err != nil {
 		return err
 	}
-	opened, trial, ok := g.lieDown(h.index)
+	opened, trial, ok := g.beginSleep(h.index)
 	if !ok {
 		return h.refusal("too many requests wait")
 	}
-	defer g.getUp(h.index)
+	defer g.endSleep(h.index)
 
 	// After a failure, back off even if the gate is open.
 	if h.failed {

@@ -172,7 +172,7 @@ func TestHoldEnds(t *testing.T) {
 			time.AfterFunc(7*time.Second, func() { close(w.request.Left) })
 		}, 7 * time.Second, "nobody waits"},
 		"pause": {func(w *heldWorld) { // after a pause of the process, the last poll is long ago
-			time.AfterFunc(20500*time.Millisecond, func() { w.tp.read.Store(1) })
+			time.AfterFunc(20500*time.Millisecond, func() { w.tp.lastRead.Store(1) })
 		}, hold.StallFactor * holdFor, "has waited for 2m30s"},
 		"stall": {func(w *heldWorld) {
 			connectivity(w, 4*time.Second, Stalled)
@@ -267,7 +267,7 @@ func TestHeldWhileSilent(t *testing.T) {
 			}
 			time.Sleep(2 * time.Second)
 			if frozen && w.request.Calls.Load() != calls {
-				t.Errorf("%d calls to a frozen server have given up their places", w.request.Calls.Load())
+				t.Errorf("%d calls to a frozen server are held", w.request.Calls.Load())
 			}
 			time.Sleep(38 * time.Second)
 			held := w.request.Calls.Load()

@@ -30,14 +30,14 @@ func (t *Topology) RecordLoss(l cluster.Link, cause error) {
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, lossWait)
 	defer cancel()
-	if !t.marking.CompareAndSwap(false, true) {
+	if !t.recordingLoss.CompareAndSwap(false, true) {
 		// Another loss is being recorded, so ostor status will show a problem anyway. The next read
 		// of this object records its loss.
 		return
 	}
 	go func() {
 		defer cancel()
-		defer t.marking.Store(false)
+		defer t.recordingLoss.Store(false)
 		if err := loss.In(t.opts.FS, VolumeDir(t.opts.Volume)).Add(record); err != nil {
 			t.log.Warn("cannot record a lost object for ostor status", logkey.Error, err)
 		}

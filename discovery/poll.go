@@ -103,7 +103,7 @@ func (p *poller) readMount(known *peerList) bool {
 	}
 	// noteConnectivity must see the old time of the last read, to notice a stall.
 	t.noteConnectivity()
-	t.read.Store(t.age())
+	t.lastRead.Store(t.age())
 	p.reads++
 	if missed || p.reads%sweepPolls == 0 {
 		p.volume = true
@@ -256,7 +256,7 @@ func (t *Topology) pollSettings() error {
 	if s.Epoch <= known.Epoch { // the newer settings file is incomplete
 		return nil
 	}
-	t.set.Store(&s)
+	t.settings.Store(&s)
 	t.log.Info("settings changed", "epoch", uint64(s.Epoch))
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 
 const (
 	// If a read has no answer after this time, it is also sent to the other server.
-	secondAfter = 300 * time.Millisecond
+	askSecondAfter = 300 * time.Millisecond
 	// While one server is silent, the other is asked again after this time if it said that it is
 	// not the primary.
 	askAgainAfter = 100 * time.Millisecond
@@ -229,7 +229,7 @@ func (c primaryCaller) askBoth(ctx context.Context, op uint16, request []byte) a
 	}
 	begin(first)
 	next := !first // the server that is asked when the timer fires
-	timer := time.NewTimer(secondAfter)
+	timer := time.NewTimer(askSecondAfter)
 	defer timer.Stop()
 	for askedBoth := false; ; {
 		select {

@@ -107,12 +107,12 @@ type remote[S any] struct {
 	// no new objects until it serves.
 	isNew atomic.Bool
 
-	current  atomic.Pointer[session[S]] // nil if not connected; written under mu
-	outdated atomic.Bool                // current leads to an owner that was replaced
-	pinging  atomic.Bool
-	deaf     atomic.Bool  // the last ping has failed
-	overdue  atomic.Bool  // a ping has taken longer than slowPing, and none has succeeded since
-	replies  atomic.Int64 // counts the answered pings and the new sessions
+	current    atomic.Pointer[session[S]] // nil if not connected; written under mu
+	outdated   atomic.Bool                // current leads to an owner that was replaced
+	pinging    atomic.Bool
+	pingFailed atomic.Bool  // the last ping has failed
+	overdue    atomic.Bool  // a ping has taken longer than slowPing, and none has succeeded since
+	replies    atomic.Int64 // counts the answered pings and the new sessions
 
 	gate      gate         // for the calls of held requests
 	lastTrial atomic.Int64 // when a sleeping call was last asked to make a trial
@@ -586,12 +586,12 @@ func (r *remote[S]) ping(s *session[S]) {
 			// A ping does not clear a silence that calls have found, because a server answers pings
 			// even while its storage hangs. But if the previous ping failed too, the server was
 			// frozen, and has resumed.
-			wasFrozen := r.deaf.Swap(false)
+			wasFrozen := r.pingFailed.Swap(false)
 			if wasFrozen || !r.silent.Load() {
 				r.succeeded()
 			}
 		case r.t.ctx.Err() == nil:
-			r.deaf.Store(true)
+			r.pingFailed.Store(true)
 			r.failed()
 			if NotExecuted(err) {
 				r.drop(s)

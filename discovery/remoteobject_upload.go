@@ -71,7 +71,7 @@ func (r *remoteObject) watchUpload(body *watchedReader, leave context.CancelCaus
 	w := &uploadWatch{server: r, body: body, leave: leave, repliesAtStart: r.replies.Load()}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.timer = time.AfterFunc(uploadWatchEvery, w.look)
+	w.timer = time.AfterFunc(uploadWatchEvery, w.check)
 	return w
 }
 
@@ -84,7 +84,7 @@ func (w *uploadWatch) stop() {
 
 // check runs every uploadWatchEvery. It pings the server if the upload makes no progress, and
 // cancels the upload if the server is silent and another one can take the bytes.
-func (w *uploadWatch) look() {
+func (w *uploadWatch) check() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.timer == nil {

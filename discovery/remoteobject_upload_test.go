@@ -22,11 +22,11 @@ import (
 // slowObjects is an object server whose uploads take answerWithin.
 type slowObjects struct {
 	cluster.ObjectServer
-	deaf *atomic.Bool // pings get no answer
+	ignoresPings *atomic.Bool // pings get no answer
 }
 
 func (s slowObjects) Ping(ctx context.Context) error {
-	if !s.deaf.Load() {
+	if !s.ignoresPings.Load() {
 		return nil
 	}
 	<-ctx.Done()
@@ -53,26 +53,26 @@ func (b keptBody) HasCopy() bool { return b.hasCopy }
 func TestUploadLeavesOnlyASilentServer(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
-		name          string
-		servers       int
-		deaf, hasCopy bool
-		leaves        bool
+		name                  string
+		servers               int
+		ignoresPings, hasCopy bool
+		leaves                bool
 	}{
-		{name: "the server is silent", servers: 2, deaf: true, hasCopy: true, leaves: true},
+		{name: "the server is silent", servers: 2, ignoresPings: true, hasCopy: true, leaves: true},
 		{name: "the server is only slow", servers: 2, hasCopy: true},
-		{name: "the bytes have no copy", servers: 2, deaf: true},
-		{name: "there is no other server", servers: 1, deaf: true, hasCopy: true},
+		{name: "the bytes have no copy", servers: 2, ignoresPings: true},
+		{name: "there is no other server", servers: 1, ignoresPings: true, hasCopy: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			fsys := memfs.New()
 			v := mustCreate(t, fsys, 1, test.servers)
 			id := v.Objects()[0]
 			start(t, fsys, id, 1, "first")
-			var deaf atomic.Bool
-			deaf.Store(test.deaf)
+			var ignoresPings atomic.Bool
+			ignoresPings.Store(test.ignoresPings)
 			topology := open(t, Options{FS: fsys, Volume: v.ID,
 				DialObject: func(context.Context, Owner, cluster.ServiceID) (cluster.ObjectServer, error) {
-					return slowObjects{deaf: &deaf}, nil
+					return slowObjects{ignoresPings: &ignoresPings}, nil
 				}})
 			server, _ := topology.ObjectServer(id)
 			ctx := hold.With(t.Context(), &holdtest.Request{For: holdFor})
@@ -102,10 +102,10 @@ func TestUploadCountsTheSilenceBeforeItsStart(t *testing.T) {
 			v := mustCreate(t, fsys, 1, 2)
 			id := v.Objects()[0]
 			start(t, fsys, id, 1, "first")
-			var deaf atomic.Bool
+			var ignoresPings atomic.Bool
 			topology := open(t, Options{FS: fsys, Volume: v.ID,
 				DialObject: func(context.Context, Owner, cluster.ServiceID) (cluster.ObjectServer, error) {
-					return slowObjects{deaf: &deaf}, nil
+					return slowObjects{ignoresPings: &ignoresPings}, nil
 				}})
 			server, _ := topology.ObjectServer(id)
 			upload := func() error {
@@ -116,7 +116,7 @@ func TestUploadCountsTheSilenceBeforeItsStart(t *testing.T) {
 			must.Succeed(t, upload())
 			time.Sleep(sincePoll)
 
-			deaf.Store(true)
+			ignoresPings.Store(true)
 			lost := time.Now()
 			time.Sleep(readsWaitFor)
 			err := upload()

@@ -158,7 +158,7 @@ func ReadRepairs(fsys fsbackend.FS, volume cluster.ServiceID, now time.Time) (Re
 		if volume != 0 && r.Volume != volume {
 			continue
 		}
-		if err := r.dropUnmarked(fsys); err != nil {
+		if err := r.dropWithoutLoss(fsys); err != nil {
 			return all, err
 		}
 		all.Repaired += r.Repaired
@@ -174,7 +174,7 @@ func ReadRepairs(fsys fsbackend.FS, volume cluster.ServiceID, now time.Time) (Re
 
 // dropWithoutLoss drops the unrepaired objects that have no loss record any more, because they were
 // deleted or uploaded again.
-func (r *RepairRecord) dropUnmarked(fsys fsbackend.FS) error {
+func (r *RepairRecord) dropWithoutLoss(fsys fsbackend.FS) error {
 	if len(r.Unrepaired) == 0 {
 		return nil
 	}

@@ -27,21 +27,21 @@ func TestRepairs(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
 	record := sampleRepairs()
-	place := record.Files[0].DamagePlace
+	location := record.Files[0].DamagePlace
 	lossDir := loss.In(fsys, VolumeDir(record.Volume))
-	mark := loss.Record{Kind: loss.Damaged, Service: record.Service, Object: damagedObject}
+	lossRecord := loss.Record{Kind: loss.Damaged, Service: record.Service, Object: damagedObject}
 	plant(t, fsys, RepairsDir, "1000000000000001", []byte("damaged"))
 	plant(t, fsys, RepairsDir, "1000000000000002", record.Append(nil)) // the record of another service
 	expect := func(volume cluster.ServiceID, after time.Duration, want string) {
 		t.Helper()
-		r, err := ReadRepairs(fsys, volume, place.Time.Add(after))
+		r, err := ReadRepairs(fsys, volume, location.Time.Add(after))
 		if got := fmt.Sprint(r.Repaired, len(r.Files), len(r.Unrepaired), err); got != want {
 			t.Errorf("objects, files, unrepaired objects and error: %s, want %s", got, want)
 		}
 	}
-	other := place
+	other := location
 	other.Host++
-	record.AddRepaired("photos/dog.jpg", place, other)
+	record.AddRepaired("photos/dog.jpg", location, other)
 	if f := record.Files[1]; f.Objects != 3 || f.Last != "photos/dog.jpg" {
 		t.Errorf("the row of the first host is %+v", f)
 	}
@@ -49,7 +49,7 @@ func TestRepairs(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(0, 0, "3 2 0 <nil>")
-	if err := lossDir.Add(mark); err != nil {
+	if err := lossDir.Add(lossRecord); err != nil {
 		t.Fatal(err)
 	}
 	expect(record.Volume, 0, "3 2 1 <nil>")

@@ -21,7 +21,7 @@ import (
 
 // freezable is a server that can be frozen. Its calls then fail after five seconds, as calls of
 // package rpc do. It counts its calls.
-type stopped struct {
+type freezable struct {
 	cluster.NameServer
 	cluster.ObjectServer
 	frozen atomic.Bool
@@ -32,7 +32,7 @@ type stopped struct {
 
 const answerWithin = 5 * time.Second
 
-func (s *stopped) answer() error {
+func (s *freezable) answer() error {
 	s.calls.Add(1)
 	n := s.now.Add(1)
 	defer s.now.Add(-1)
@@ -50,21 +50,21 @@ func (s *stopped) answer() error {
 }
 
 // Ping always succeeds, because only the storage of the server hangs, and not its process.
-func (s *stopped) Ping(context.Context) error { return nil }
+func (s *freezable) Ping(context.Context) error { return nil }
 
-func (s *stopped) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
+func (s *freezable) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
 	return wire.ServeName(ctx, s, op, request, reply[:0])
 }
 
-func (s *stopped) GetBucket(context.Context, string) (cluster.Bucket, error) {
+func (s *freezable) GetBucket(context.Context, string) (cluster.Bucket, error) {
 	return cluster.Bucket{}, s.answer()
 }
 
-func (s *stopped) CreateBucket(context.Context, cluster.Bucket) (cluster.Bucket, error) {
+func (s *freezable) CreateBucket(context.Context, cluster.Bucket) (cluster.Bucket, error) {
 	return cluster.Bucket{}, s.answer()
 }
 
-func (s *stopped) CreateObject(_ context.Context, _ cluster.ObjectID, size int64,
+func (s *freezable) CreateObject(_ context.Context, _ cluster.ObjectID, size int64,
 	body io.Reader) (cluster.ObjectInfo, error) {
 	if _, err := io.Copy(io.Discard, body); err != nil {
 		return cluster.ObjectInfo{}, err
@@ -72,17 +72,17 @@ func (s *stopped) CreateObject(_ context.Context, _ cluster.ObjectID, size int64
 	return cluster.ObjectInfo{Size: size}, s.answer()
 }
 
-// inSilence runs a test in a synctest bubble, with a volume of one name server and three object
-// servers. All of them can be frozen.
-func inSilence(t *testing.T,
-	run func(t *testing.T, tp *Topology, fsys fsbackend.FS, servers map[cluster.ServiceID]*stopped)) {
+// withFreezable runs a test in a synctest bubble, with a volume of one name server and three
+// object servers. All of them can be frozen.
+func withFreezable(t *testing.T,
+	run func(t *testing.T, tp *Topology, fsys fsbackend.FS, servers map[cluster.ServiceID]*freezable)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()
 		v := mustCreate(t, fsys, 1, 3)
-		servers := map[cluster.ServiceID]*stopped{}
+		servers := map[cluster.ServiceID]*freezable{}
 		for _, id := range append(v.Objects(), v.Names...) {
-			servers[id] = &stopped{}
+			servers[id] = &freezable{}
 			start(t, fsys, id, 1, "tcp:"+id.String())
 		}
 		tp, err := New(Options{FS: fsys, Volume: v.ID,
@@ -113,7 +113,7 @@ func TestSilentServer(t *testing.T) {
 // silentServer is the body of TestSilentServer. Its calls are changes if write is true, and
 // otherwise reads.
 func silentServer(t *testing.T, write bool) {
-	inSilence(t, func(t *testing.T, tp *Topology, fsys fsbackend.FS, servers map[cluster.ServiceID]*stopped) {
+	withFreezable(t, func(t *testing.T, tp *Topology, fsys fsbackend.FS, servers map[cluster.ServiceID]*freezable) {
 		id := tp.Volume().Names[0]
 		server := servers[id]
 		ask := func() (time.Duration, error) {
@@ -192,7 +192,7 @@ func silentServer(t *testing.T, write bool) {
 		if _, err := ask(); err == nil {
 			t.Fatal("not frozen")
 		}
-		servers[id] = &stopped{}
+		servers[id] = &freezable{}
 		start(t, fsys, id, 2, "tcp:elsewhere")
 		time.Sleep(1100 * time.Millisecond)
 		if took, err := ask(); err != nil || took != 0 {
@@ -214,7 +214,7 @@ func silentServer(t *testing.T, write bool) {
 			}
 		})
 		synctest.Wait()
-		servers[id] = &stopped{}
+		servers[id] = &freezable{}
 		start(t, fsys, id, 3, "tcp:third")
 		time.Sleep(answerWithin + trialPause/5)
 		if took, err := ask(); err != nil || took != 0 {
@@ -227,7 +227,7 @@ func silentServer(t *testing.T, write bool) {
 // TestBusyServer lets one call time out while the server answers other calls. The server must not
 // count as silent, so the next call must succeed.
 func TestBusyServer(t *testing.T) {
-	inSilence(t, func(t *testing.T, tp *Topology, _ fsbackend.FS, servers map[cluster.ServiceID]*stopped) {
+	withFreezable(t, func(t *testing.T, tp *Topology, _ fsbackend.FS, servers map[cluster.ServiceID]*freezable) {
 		server := servers[tp.Volume().Names[0]]
 		ns, err := tp.NameServerOfBucket("b")
 		if err != nil {
@@ -257,7 +257,7 @@ func TestBusyServer(t *testing.T) {
 // TestSilentObjectServer freezes one of three object servers. Its process still answers pings.
 // Writes must go to the others, and only one write tries the frozen server from time to time.
 func TestSilentObjectServer(t *testing.T) {
-	inSilence(t, func(t *testing.T, tp *Topology, _ fsbackend.FS, servers map[cluster.ServiceID]*stopped) {
+	withFreezable(t, func(t *testing.T, tp *Topology, _ fsbackend.FS, servers map[cluster.ServiceID]*freezable) {
 		ids := tp.Volume().Objects()
 		put := func(seed int) (cluster.ServiceID, time.Duration, error) {
 			id, err := tp.PlaceObject(0, uint64(seed))
@@ -313,7 +313,7 @@ func TestSilentObjectServer(t *testing.T) {
 // generations start again at 1. The lower generation must be accepted, but only after backwardsFor,
 // because until then the mount may just lag behind.
 func TestServiceMadeAnew(t *testing.T) {
-	inSilence(t, func(t *testing.T, tp *Topology, fsys fsbackend.FS, servers map[cluster.ServiceID]*stopped) {
+	withFreezable(t, func(t *testing.T, tp *Topology, fsys fsbackend.FS, servers map[cluster.ServiceID]*freezable) {
 		id := tp.Volume().Objects()[0]
 		start(t, fsys, id, 7, "tcp:newer")
 		put := func() error {

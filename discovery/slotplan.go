@@ -16,7 +16,7 @@ type SlotMove struct {
 // Name servers count as balanced if the largest and the smallest differ by at most
 // 1/balanceTolerance of their fair share. Smaller corrections are not worthwhile, because a move
 // costs as much for one slot as for a hundred.
-const balanced = 16
+const balanceTolerance = 16
 
 // PlanSlots returns the moves after which the name servers differ by at most one slot, and leaving
 // servers have no slots. No other plan could move fewer slots. PlanSlots returns nil if the name
@@ -65,7 +65,7 @@ func (v *Volume) PlanSlots() (moves []SlotMove) {
 			more--
 		}
 	}
-	isBalanced := most-least <= max(1, share/balanced)
+	isBalanced := most-least <= max(1, share/balanceTolerance)
 	if isBalanced && !leaverHasSlots {
 		return nil
 	}

@@ -63,7 +63,7 @@ func TestPlanSlots(t *testing.T) {
 			}
 		}
 		after := count()
-		if spread := after[0] - after[stay-1]; spread > max(1, Slots/stay/balanced) {
+		if spread := after[0] - after[stay-1]; spread > max(1, Slots/stay/balanceTolerance) {
 			t.Fatalf("%d slots more on the largest of %v", spread, after)
 		}
 		if len(moves) > 0 && moved != needed {

@@ -103,7 +103,7 @@ var startFileKinds = []struct {
 	{regexp.MustCompile(`^` + settingsDir + `/(\d+)$`), hasSettings},
 	{regexp.MustCompile(`^` + volumesDir + `/` + idPattern + `/(\d+)$`), hasDescriptor},
 	{regexp.MustCompile(`^` + volumesDir + `/[0-9a-f]{16}/` + servedDir + `/` + idPattern + `\.(\d+)$`), hasSuccessor},
-	{regexp.MustCompile(`^` + servicesDir + `/` + idPattern + `/` + volumeName + `$`), isGivenUp},
+	{regexp.MustCompile(`^` + servicesDir + `/` + idPattern + `/` + volumeName + `$`), isServiceRemoved},
 	{regexp.MustCompile(`^` + servicesDir + `/` + idPattern + `/gen/(\d+)(\.claim|/manifest)$`), hasSuccessor},
 	{regexp.MustCompile(`^` + servicesDir + `/` + idPattern + `/gen/(\d+)/` + fsbackend.OwnerName + `$`), hasOwner},
 }
@@ -157,8 +157,8 @@ func hasDescriptor(fsys fsbackend.FS, groups []string) (bool, error) {
 	return err == nil && uint64(v.Epoch) >= numberOf(groups[1]), unlessLost(err)
 }
 
-// isGivenUp reports whether a service was removed, alone or with its volume.
-func isGivenUp(fsys fsbackend.FS, groups []string) (bool, error) {
+// isServiceRemoved reports whether a service was removed, alone or with its volume.
+func isServiceRemoved(fsys fsbackend.FS, groups []string) (bool, error) {
 	volumes, err := listIDs(fsys, volumesDir)
 	if err != nil {
 		return false, err
@@ -202,7 +202,7 @@ func hasSuccessor(fsys fsbackend.FS, groups []string) (bool, error) {
 			return true, nil
 		}
 	}
-	return isGivenUp(fsys, groups)
+	return isServiceRemoved(fsys, groups)
 }
 
 // hasOwner is like hasSuccessor, for an owner file. Any valid content is good enough, because a

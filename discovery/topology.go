@@ -78,20 +78,20 @@ func (o *Options) EnsureDefaults() {
 // Topology resolves keys to the servers of one volume. It follows changes of the volume, of the
 // owners of services and of the settings. It is safe for concurrent use.
 type Topology struct {
-	opts         Options
-	log          *slog.Logger
-	ctx          context.Context // cancelled by Close; for background goroutines, not for calls
-	cancel       context.CancelFunc
-	work         sync.WaitGroup // waits for the poller and the goroutines of remote servers
-	began        time.Time
-	polls        atomic.Int64 // time of the last poll in units of PollEvery; begins with 1
-	read         atomic.Int64 // when the mount was last read, as a value of age
-	view         atomic.Pointer[view]
-	set          atomic.Pointer[Settings]
-	removed      atomic.Bool // the volume was removed
-	marking      atomic.Bool // RecordLoss is writing a loss record
-	connectivity connectivityState
-	stalled      atomic.Int64 // when a stall or a pause was last noticed, as a value of age
+	opts          Options
+	log           *slog.Logger
+	ctx           context.Context // cancelled by Close; for background goroutines, not for calls
+	cancel        context.CancelFunc
+	work          sync.WaitGroup // waits for the poller and the goroutines of remote servers
+	began         time.Time
+	polls         atomic.Int64 // time of the last poll in units of PollEvery; begins with 1
+	lastRead      atomic.Int64 // when the mount was last read, as a value of age
+	view          atomic.Pointer[view]
+	settings      atomic.Pointer[Settings]
+	removed       atomic.Bool // the volume was removed
+	recordingLoss atomic.Bool // RecordLoss is writing a loss record
+	connectivity  connectivityState
+	stalled       atomic.Int64 // when a stall or a pause was last noticed, as a value of age
 
 	mu           sync.Mutex
 	closed       bool
@@ -168,14 +168,14 @@ func New(opts Options) (*Topology, error) {
 		t.slots[i] = slotKeys{t: t, slot: i}
 	}
 	t.polls.Store(1)
-	t.read.Store(t.age())
+	t.lastRead.Store(t.age())
 	for id, s := range opts.LocalNames {
 		t.localNames[id] = s
 	}
 	for id, s := range opts.LocalObjects {
 		t.localObjects[id] = s
 	}
-	t.set.Store(&settings)
+	t.settings.Store(&settings)
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.mu.Lock()
 	t.replaceLocked(v)
@@ -226,11 +226,11 @@ func (t *Topology) Close() error {
 func (t *Topology) Volume() Volume { return t.view.Load().volume }
 
 // Settings returns the settings in use. They are at most one poll old while the mount can be read.
-func (t *Topology) Settings() Settings { return *t.set.Load() }
+func (t *Topology) Settings() Settings { return *t.settings.Load() }
 
 // MountSilence returns the time since the last successful read of the mount. Services that have
 // moved since then can't be found.
-func (t *Topology) MountSilence() time.Duration { return time.Duration(t.age() - t.read.Load()) }
+func (t *Topology) MountSilence() time.Duration { return time.Duration(t.age() - t.lastRead.Load()) }
 
 // SetLocalName makes s, a server in this process, the name server of id. With nil, id is a remote
 // server again.

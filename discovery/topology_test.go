@@ -353,7 +353,7 @@ func TestPoll(t *testing.T) {
 		next := v
 		next.Epoch = 2
 		next.Names = append(next.Names[:1:1], ns0+1)
-		next.Slots = bytes2slots(1)
+		next.Slots = allSlotsOn(1)
 		if err := PublishVolume(fsys, next); err != nil {
 			t.Fatal(err)
 		}
@@ -426,7 +426,7 @@ func TestCloseOnHangingMount(t *testing.T) {
 }
 
 // allSlotsOn returns a slot table in which one server has all slots.
-func bytes2slots(server uint16) []uint16 {
+func allSlotsOn(server uint16) []uint16 {
 	s := make([]uint16, Slots)
 	for i := range s {
 		s[i] = server
