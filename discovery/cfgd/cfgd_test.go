@@ -34,10 +34,10 @@ type group struct {
 	mount    fsbackend.FS
 }
 
-// ownLoopback returns an address for one group. On a shared one, another test could get the port of
-// a replica that does not run, and would answer in its place.
+// ownLoopback returns a random loopback address for one group. On a shared address, another test
+// could get the port of a stopped replica, and would answer in its place.
 func ownLoopback() string {
-	if runtime.GOOS != "linux" { // other systems have only one
+	if runtime.GOOS != "linux" { // other systems have only one loopback address
 		return "127.0.0.1"
 	}
 	b := make([]byte, 3)
@@ -64,7 +64,8 @@ func newGroup(t *testing.T, n int) *group {
 		g.stop = append(g.stop, nil)
 		ports = append(ports, l)
 	}
-	for _, l := range ports { // now they are different
+	// All ports were open at the same time, so they differ. Free them for the replicas.
+	for _, l := range ports {
 		_ = l.Close()
 	}
 	if err := Create(g.dirs[0], g.replicas[0], password); err != nil {
@@ -191,8 +192,8 @@ func storage(name string) configuration.Change {
 	return configuration.Change{AddStorage: &configuration.Storage{URI: "test://" + name + "/ostor"}}
 }
 
-// TestOneReplicaDown changes the configuration while one of three replicas is down, also the
-// leader.
+// TestOneReplicaDown checks that the configuration can be changed while any one of three replicas
+// is down, including the leader.
 func TestOneReplicaDown(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "waits for elections")
@@ -240,8 +241,9 @@ func (g *group) awaitPublished(n int) *configuration.State {
 	}
 }
 
-// TestMajorityLost loses two of three replicas while the last one is behind. The service is made
-// again from what the last one knows and what is published. Then the lost replicas return.
+// TestMajorityLost loses two of three replicas while the third is behind. A rebuild from the third
+// replica and the published configuration must keep all changes. When the lost replicas return,
+// they must stop.
 func TestMajorityLost(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "waits for elections")
@@ -281,7 +283,8 @@ func TestMajorityLost(t *testing.T) {
 	g.awaitPublished(3)
 }
 
-// TestRestore makes the service again from its published configuration, without any replica.
+// TestRestore rebuilds the service from its published configuration and the password, without any
+// replica.
 func TestRestore(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "waits for elections")
@@ -307,7 +310,8 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// TestDiskLost lets a replica join again that has lost its disk. It must lose its vote.
+// TestDiskLost lets a replica that has lost its disk join again. The replica must have no vote
+// until it runs.
 func TestDiskLost(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "waits for elections")
@@ -326,7 +330,8 @@ func TestDiskLost(t *testing.T) {
 	g.awaitVoters(3)
 }
 
-// TestSameAddress lets another host join with the address of the leader. It must not replace it.
+// TestSameAddress checks that a host cannot replace the leader by joining with the leader's
+// address.
 func TestSameAddress(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, 1)
@@ -336,7 +341,8 @@ func TestSameAddress(t *testing.T) {
 	}
 }
 
-// TestLeave removes replicas. While one is down, a healthy one must stay.
+// TestLeave checks that, while one of three replicas is down, that replica can be removed, but a
+// healthy one cannot.
 func TestLeave(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "waits for elections")
@@ -354,7 +360,8 @@ func TestLeave(t *testing.T) {
 	g.awaitVoters(2)
 }
 
-// TestStrangers lets silent connections take all places.
+// TestStrangers checks that idle unauthenticated connections cannot keep a client out, even if
+// there are more than maxUnauthenticated of them.
 func TestStrangers(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, 1)
@@ -391,7 +398,8 @@ func TestPassword(t *testing.T) {
 	}
 }
 
-// addHost adds the first host. The client has that host's certificate, and no password.
+// addHost adds the first host. It returns the host, and a client that has the host's certificate
+// but no password.
 func addHost(t *testing.T, g *group) (configuration.Host, *Client) {
 	t.Helper()
 	g.change(storage("a"))
@@ -408,8 +416,9 @@ func addHost(t *testing.T, g *group) (configuration.Host, *Client) {
 	return h, &Client{Addresses: []string{g.replicas[0].Address}, Security: security}
 }
 
-// TestSlowTyping: a host learns from the replica that it needs the password, and the replica closes
-// that connection before the user has typed it. Here a restart closes it, and not idleTimeout.
+// TestSlowTyping checks that a request succeeds although the replica closes the connection while
+// the user types the password. The test closes the connection by a restart, instead of waiting for
+// idleTimeout.
 func TestSlowTyping(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "waits for elections")
@@ -430,7 +439,8 @@ func TestSlowTyping(t *testing.T) {
 	}
 }
 
-// TestManInTheMiddle passes a login from one TLS connection on to another.
+// TestManInTheMiddle checks that a login fails if a proxy relays it from one TLS connection to
+// another.
 func TestManInTheMiddle(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, 1)
@@ -468,7 +478,8 @@ func TestManInTheMiddle(t *testing.T) {
 	}
 }
 
-// TestHostCertificate lets a host with a certificate change its own configuration, but add no host.
+// TestHostCertificate checks that a host's certificate permits changes of that host, but not adding
+// a host, and nothing after the host was removed.
 func TestHostCertificate(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "waits for elections")

@@ -19,17 +19,18 @@ import (
 
 // Client sends requests to the configuration service. It is not safe for concurrent use.
 type Client struct {
-	// Addresses of replicas. The client asks them in turn until one answers.
+	// Addresses has the addresses of replicas. The client asks them in turn until one answers.
 	Addresses []string
-	// Security is the certificate of this host or replica, nil if it has none. Then the client logs
-	// in with the password.
+	// Security has the certificate of this host or replica. If it is nil, the client logs in with
+	// the password.
 	Security *tls.Config
-	// Password is called when the service wants the password. Its result is used again.
+	// Password is called when the service wants the password. The client caches the result.
 	Password func() (string, error)
-	// Prove creates a file in the store. If it is set, it takes the place of the password, and
-	// Security needs only the cluster's authority.
+	// Prove creates a file in the store, to prove write access. If Prove is set, the client uses it
+	// instead of the password, and Security needs to contain only the cluster's authority.
 	Prove func(name string) (remove func(), err error)
-	// MaxReplicas makes Join fail with fault.TooLarge if other hosts have so many. 0 = no limit.
+	// MaxReplicas makes Join fail with fault.TooLarge if other hosts already have this many
+	// replicas. 0 means no limit.
 	MaxReplicas int
 
 	password string
@@ -37,7 +38,7 @@ type Client struct {
 
 const dialTimeout = 5 * time.Second
 
-// State returns the configuration. It can be some moments old.
+// State returns the configuration. The result can be slightly stale.
 func (c *Client) State(ctx context.Context) (*configuration.State, error) {
 	a, err := c.do(ctx, &request{Op: opState})
 	return a.State, err
@@ -50,7 +51,8 @@ func (c *Client) Voters(ctx context.Context) (int, error) {
 	return a.Voters, err
 }
 
-// Ping returns an error unless the replica at an address answers. It need not know a leader.
+// Ping returns an error unless the replica at an address answers. The replica need not know a
+// leader.
 func Ping(ctx context.Context, address string, security *tls.Config) error {
 	c := Client{Security: security}
 	if _, err := c.send(ctx, address, &request{Op: opState}, false); !errors.Is(err, fault.Elsewhere) {
@@ -74,7 +76,8 @@ func (c *Client) Join(ctx context.Context, dir string, self configuration.Replic
 	if err := CheckFree(dir); err != nil {
 		return nil, err
 	}
-	if err := prepareDir(dir, member{}); err != nil { // fails before anything has changed
+	// Try the directory first, so that an unusable one fails before the cluster has changed.
+	if err := prepareDir(dir, member{}); err != nil {
 		return nil, err
 	}
 	private, public, err := authority.NewKey()
@@ -115,7 +118,8 @@ func (k HostKey) TLS() (*tls.Config, error) {
 		ClientAuth: tls.RequireAndVerifyClientCert, MinVersion: tls.VersionTLS13}, err
 }
 
-// AddHost adds a host to the cluster, or changes it, and returns its new identity.
+// AddHost adds a host to the cluster, or updates a known host. It returns a new certificate and key
+// for the host.
 func (c *Client) AddHost(ctx context.Context, h configuration.Host) (k HostKey, s *configuration.State, err error) {
 	private, public, err := authority.NewKey()
 	if err != nil {
@@ -133,7 +137,8 @@ const leaderWait = 20 * time.Second
 
 // do sends a request to the replicas until one accepts it.
 func (c *Client) do(ctx context.Context, q *request) (*answer, error) {
-	if c.Security == nil { // before the wait for a leader begins
+	// Ask for the password first, so that the time for typing does not count toward leaderWait.
+	if c.Security == nil {
 		if err := c.readPassword(); err != nil {
 			return &answer{}, err
 		}
@@ -153,8 +158,8 @@ func (c *Client) do(ctx context.Context, q *request) (*answer, error) {
 	}
 }
 
-// try sends a request once to each replica, until one accepts it. It returns fault.Elsewhere when a
-// replica answers, but knows no leader.
+// try sends a request at most once to each replica, until one accepts it. It follows redirects to
+// the leader. It returns fault.Elsewhere if replicas answer, but no leader was reached.
 func (c *Client) try(ctx context.Context, q *request) (*answer, error) {
 	ask := slices.Clone(c.Addresses)
 	var errs []error
@@ -190,7 +195,8 @@ func (c *Client) try(ctx context.Context, q *request) (*answer, error) {
 func (c *Client) ask(ctx context.Context, address string, q *request) (*answer, error) {
 	if c.Security != nil && c.password == "" {
 		a, err := c.send(ctx, address, q, false)
-		if !errors.Is(err, fault.Denied) || c.Password == nil && c.Prove == nil {
+		canLogIn := c.Password != nil || c.Prove != nil
+		if !errors.Is(err, fault.Denied) || !canLogIn {
 			return a, err
 		}
 	}
@@ -200,8 +206,8 @@ func (c *Client) ask(ctx context.Context, address string, q *request) (*answer, 
 	return c.send(ctx, address, q, true)
 }
 
-// readPassword gets the password unless it is known. No connection may be open meanwhile, because
-// typing takes longer than a replica waits.
+// readPassword asks for the password, unless it is cached or not needed. The caller must have no
+// connection open, because typing can take longer than a replica keeps an idle connection.
 func (c *Client) readPassword() (err error) {
 	if c.password == "" && c.Password != nil && c.Prove == nil {
 		c.password, err = c.Password()
@@ -261,8 +267,8 @@ func (c *Client) logIn(ctx context.Context, conn *clientConn) error {
 // clientConn is a connection to a replica.
 type clientConn struct{ link *link }
 
-// dial connects to a replica. Without a certificate nothing proves who the other side is, before
-// logIn has succeeded.
+// dial connects to a replica. If security is nil, the replica is not authenticated until logIn has
+// succeeded.
 func dial(ctx context.Context, address string, security *tls.Config) (*clientConn, error) {
 	d := tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: toReplica(security, clientProtocol)}
 	conn, err := d.DialContext(ctx, "tcp", address)
@@ -272,8 +278,9 @@ func dial(ctx context.Context, address string, security *tls.Config) (*clientCon
 	return &clientConn{newLink(conn.(*tls.Conn))}, nil
 }
 
-// toReplica returns the settings for a connection to a replica. The other side must have a
-// certificate of a replica. Its address does not matter, because control/name can have any name.
+// toReplica returns the TLS settings for a connection to a replica. The other side must have a
+// replica's certificate. The host name in the certificate is not checked, because the file
+// control/name can give any name for the replica.
 func toReplica(security *tls.Config, protocol string) *tls.Config {
 	c := &tls.Config{MinVersion: tls.VersionTLS13}
 	if security != nil {
@@ -285,7 +292,7 @@ func toReplica(security *tls.Config, protocol string) *tls.Config {
 			return role.Check(s.PeerCertificates[0], role.Replica)
 		}
 	}
-	c.InsecureSkipVerify = true // VerifyConnection or logIn does it
+	c.InsecureSkipVerify = true // VerifyConnection or logIn authenticates the replica instead
 	c.NextProtos = []string{protocol}
 	return c
 }

@@ -40,7 +40,7 @@ const (
 	replicaFile   = "replica.json"
 	identityFile  = "replica.pem"
 	authorityFile = "ca.crt"
-	dataPrefix    = "data-" // and how often the service was rebuilt
+	dataPrefix    = "data-" // followed by the number of rebuilds of the service
 	logDir        = "log"   // in the data directory
 	keptSnapshots = 2
 )
@@ -61,7 +61,7 @@ func Create(dir string, self configuration.Replica, password string) error {
 	return create(dir, self, password, "")
 }
 
-// create is Create. saved becomes the result of SavedPassword.
+// create implements Create. saved is the password that the replica keeps for SavedPassword, or "".
 func create(dir string, self configuration.Replica, password, saved string) error {
 	if err := CheckFree(dir); err != nil {
 		return err
@@ -97,21 +97,25 @@ func CheckFree(dir string) error {
 	return err
 }
 
-// Published is what the mounts of a host show.
+// Published is the configuration that a host finds on its mounts.
 type Published struct {
-	State      *configuration.State // the newest one, nil for none
-	Storages   []string             // URIs of the storages that were read
-	Incomplete bool                 // continue although others can have a newer one
+	State    *configuration.State // the newest published configuration; nil if there is none
+	Storages []string             // URIs of the storages that were read
+
+	// Incomplete lets Rebuild continue although a storage that was not read may have a newer
+	// configuration.
+	Incomplete bool
 }
 
-// Rebuild makes the service again after most of its replicas were lost. The new service has one
-// replica, in dir. It continues with the newest of two configurations: the configuration of the
-// replica in dir, and the published one. Each of them can be missing. self is only needed without a
-// replica in dir, or to give that replica a new address. The password is only needed without a
-// readable replica. Rebuild returns the new configuration.
+// Rebuild recreates the service after most of its replicas were lost, and returns the new
+// configuration. The new service has one replica, in dir. It continues from the newer of two
+// configurations: the one of the replica in dir, and the published one. Either may be missing.
 //
-// The replica must not run. Lost replicas that return stop when they see what the new service has
-// published, and it does not listen to them.
+// self is only needed if dir has no replica, or to give that replica a new address. The password is
+// only needed if dir has no readable replica.
+//
+// The replica in dir must not be running. If lost replicas return, the new service ignores them,
+// and they stop when they see what it has published.
 func Rebuild(dir string, self configuration.Replica, p Published, password func() (string, error)) (
 	*configuration.State, error,
 ) {
@@ -126,6 +130,8 @@ func Rebuild(dir string, self configuration.Replica, p Published, password func(
 		}
 		own, err = lastState(m.data(dir))
 	}
+
+	// Choose the newest configuration. err says that dir has no readable replica.
 	var newest *configuration.State
 	switch {
 	case err != nil && p.State == nil:
@@ -163,7 +169,8 @@ func isRunning(address string) bool {
 	return len(Unreachable(context.Background(), []string{address})) == 0
 }
 
-// withSecrets returns a published configuration with its secrets, which the password makes again.
+// withSecrets returns a published configuration with its secrets, which it recovers with the
+// password.
 func withSecrets(published *configuration.State, password func() (string, error)) (*configuration.State, error) {
 	text, err := password()
 	if err != nil {
@@ -187,7 +194,9 @@ func ReadState(dir, scratch string) (*configuration.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	withoutLinks := struct{ fs.FS }{os.DirFS(m.data(dir))} // root must not write through one
+	// The wrapper hides the methods for symbolic links, so that CopyFS refuses links. Otherwise
+	// root could later write through a copied link.
+	withoutLinks := struct{ fs.FS }{os.DirFS(m.data(dir))}
 	if err := os.CopyFS(scratch, withoutLinks); err != nil {
 		return nil, err
 	}
@@ -198,8 +207,8 @@ func ReadState(dir, scratch string) (*configuration.State, error) {
 	return s.Public(), nil
 }
 
-// lastState returns the newest state of a replica that does not run. It includes changes that have
-// perhaps no majority.
+// lastState returns the newest state of a replica that is not running. That includes changes that a
+// majority may not have accepted.
 func lastState(data string) (*configuration.State, error) {
 	store, err := raftlog.Open(filepath.Join(data, logDir), false)
 	if err != nil {
@@ -222,8 +231,9 @@ func lastState(data string) (*configuration.State, error) {
 	return m.last, err
 }
 
-// makeFirst makes a replica whose log has one change. The file replicaFile comes last. It names the
-// data directory, so after an interruption the replica is as before.
+// makeFirst creates the first replica of a service, whose log has only the change c. It writes
+// replicaFile last. That file names the data directory, so an interruption leaves any former
+// replica in effect.
 func makeFirst(dir string, self configuration.Replica, c *configuration.Change) error {
 	c.Version = configuration.ChangeVersion
 	c.Time = time.Now()
@@ -258,7 +268,8 @@ func prepareDir(dir string, m member) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fault.Wrap(fault.Invalid, err, "make the directory of the configuration")
 	}
-	if err := os.Chmod(dir, 0o700); err != nil { // it may exist already; the snapshots have secrets
+	// The directory may have existed with a wider mode, and the snapshots contain secrets.
+	if err := os.Chmod(dir, 0o700); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(m.data(dir)); err != nil {
@@ -286,11 +297,12 @@ func firstEntries(dir string, store *raftlog.Store, self configuration.Replica, 
 	if err != nil {
 		return err
 	}
-	store.NoteCommitted(last + 1) // there is no other replica
+	store.NoteCommitted(last + 1) // the only replica is a majority by itself
 	return store.StoreLog(&raft.Log{Index: last + 1, Term: 1, Type: raft.LogCommand, Data: b, AppendedAt: time.Now()})
 }
 
-// emptyLog makes the log of a replica that gets everything from the others.
+// emptyLog creates an empty log for a joining replica, which gets all entries from the other
+// replicas.
 func emptyLog(data string) error {
 	store, err := raftlog.Open(filepath.Join(data, logDir), true)
 	if err != nil {
@@ -307,7 +319,7 @@ func serverOf(r configuration.Replica, s raft.ServerSuffrage) raft.Server {
 	return raft.Server{Suffrage: s, ID: raft.ServerID(r.Host.String()), Address: raft.ServerAddress(r.Address)}
 }
 
-// namesOf returns the host part of an address, for a certificate.
+// namesOf returns the host parts of addresses, for use in a certificate.
 func namesOf(addresses ...string) (names []string) {
 	for _, a := range addresses {
 		if host, _, err := net.SplitHostPort(a); err == nil {

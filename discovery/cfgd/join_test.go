@@ -10,8 +10,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestJoinBeforeElection asks a replica that is not the leader to replace itself. It must refuse at
-// once, because it may win an election before it changes the members.
+// TestJoinBeforeElection asks a follower to admit a replica with the follower's own id or address.
+// The follower must refuse at once, because it may win an election before it changes the members.
 func TestJoinBeforeElection(t *testing.T) {
 	t.Parallel()
 	self := configuration.Replica{Host: 1, Address: "127.0.0.1:1"}

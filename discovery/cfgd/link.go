@@ -31,24 +31,24 @@ const (
 type request struct {
 	Op          string                 `json:"op"`
 	Login       string                 `json:"login,omitempty"`        // a step of SCRAM
-	Change      *configuration.Change  `json:"change,omitempty"`       //
-	Replica     *configuration.Replica `json:"replica,omitempty"`      // to add
-	Host        *configuration.Host    `json:"host,omitempty"`         // to add
-	PublicKey   []byte                 `json:"public_key,omitempty"`   // of the new replica or host, in DER
-	Addresses   []string               `json:"addresses,omitempty"`    // to probe
-	MaxReplicas int                    `json:"max_replicas,omitempty"` // see Client
+	Change      *configuration.Change  `json:"change,omitempty"`       // the change to make
+	Replica     *configuration.Replica `json:"replica,omitempty"`      // the replica to add
+	Host        *configuration.Host    `json:"host,omitempty"`         // the host to add
+	PublicKey   []byte                 `json:"public_key,omitempty"`   // the key of the new replica or host, in DER
+	Addresses   []string               `json:"addresses,omitempty"`    // the addresses to probe
+	MaxReplicas int                    `json:"max_replicas,omitempty"` // see Client.MaxReplicas
 }
 
 // answer is the reply to a request.
 type answer struct {
 	Error       string               `json:"error,omitempty"`
 	Kind        fault.Kind           `json:"kind,omitempty"`
-	Leader      string               `json:"leader,omitempty"` // ask this replica instead
+	Leader      string               `json:"leader,omitempty"` // the address of the replica to ask instead
 	Login       string               `json:"login,omitempty"`
 	State       *configuration.State `json:"state,omitempty"`
-	Voters      int                  `json:"voters,omitempty"` // replicas with a vote
+	Voters      int                  `json:"voters,omitempty"` // the number of replicas with a vote
 	Certificate string               `json:"certificate,omitempty"`
-	Password    string               `json:"password,omitempty"` // see SavedPassword; for a new replica
+	Password    string               `json:"password,omitempty"` // the SavedPassword, sent to a new replica
 	Unreachable []string             `json:"unreachable,omitempty"`
 	Time        time.Time            `json:"time,omitzero"`
 }
@@ -59,10 +59,11 @@ const (
 	idleTimeout = time.Minute
 )
 
-// link is a connection with messages: the length as 4 bytes, big-endian, and JSON.
+// link is a connection that carries messages. Each message is its length in 4 big-endian bytes,
+// followed by JSON.
 type link struct {
 	conn  *tls.Conn
-	login *scram.ServerConversation // of a server; nil = no login has begun
+	login *scram.ServerConversation // the server's side of a login; nil if none has begun
 }
 
 func newLink(c *tls.Conn) *link { return &link{conn: c} }

@@ -11,13 +11,13 @@ import (
 	"ostor/internal/fault"
 )
 
-// user is the name for all logins: a cluster has one password.
+// user is the user name in all logins, because a cluster has only one password.
 const user = "ostor"
 
-// minPassword is the length of the shortest password.
+// minPassword is the minimum length of a password.
 const minPassword = 8
 
-// newPassword returns what verifies a password.
+// newPassword returns the SCRAM verifier for a password.
 func newPassword(password string) (p configuration.Password, err error) {
 	if len(password) < minPassword {
 		return p, fault.New(fault.Invalid, "the password is too short: want %d characters or more", minPassword)

@@ -16,14 +16,17 @@ import (
 
 // machine applies the changes that the replicas have agreed on.
 type machine struct {
-	store   *raftlog.Store
-	changed [2]chan struct{} // capacity 1: the state is new
-	fail    func(error)      // called when this replica cannot follow the others
+	store *raftlog.Store
+	fail  func(error) // called when this replica cannot follow the others
+
+	// changed signals a new state, with one channel for maintain and one for publishAlways. Each
+	// has the capacity 1.
+	changed [2]chan struct{}
 
 	mu    sync.Mutex
 	state *configuration.State // nil before the first change
-	// last is the state before the last stop. Raft tells a replica again what it has, but only when
-	// there is a leader.
+	// last is the state from before the replica's last stop. Raft replays the log after a start,
+	// but only once there is a leader. Until then, last stands in.
 	last *configuration.State
 }
 
@@ -37,15 +40,18 @@ func newMachine(store *raftlog.Store, fail func(error)) *machine {
 func (m *machine) State() *configuration.State {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.last != nil && (m.state == nil || m.state.Epoch < m.last.Epoch) {
+	if m.last == nil {
+		return m.state
+	}
+	if m.state == nil || m.state.Epoch < m.last.Epoch {
 		return m.last
 	}
 	return m.state
 }
 
-// preview reads the state before the last stop: the newest snapshot, and all later changes up to an
-// index. Raft's option RestoreCommittedLogs is meant for this, but in 1.8.0 it makes a restarted
-// replica forget the other replicas.
+// loadLast sets m.last to the state from before the last stop: the newest snapshot, and all later
+// changes up to the index last. Raft's option RestoreCommittedLogs is meant for this, but in
+// version 1.8.0 it makes a restarted replica forget the other replicas.
 func (m *machine) preview(snapshots raft.SnapshotStore, last uint64) error {
 	past := newMachine(m.store, m.fail)
 	at, err := past.readSnapshot(snapshots)
@@ -58,9 +64,11 @@ func (m *machine) preview(snapshots raft.SnapshotStore, last uint64) error {
 	}
 	for at = max(at+1, first); at > 0 && at <= last; at++ {
 		var l raft.Log
-		if err := m.store.GetLog(at, &l); errors.Is(err, raft.ErrLogNotFound) {
+		err := m.store.GetLog(at, &l)
+		if errors.Is(err, raft.ErrLogNotFound) {
 			break
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 		if l.Type == raft.LogCommand {
@@ -105,13 +113,16 @@ func (m *machine) Apply(l *raft.Log) any {
 	return m.adopt(l)
 }
 
+// adopt applies the change in a log entry to the state.
 func (m *machine) adopt(l *raft.Log) outcome {
 	c, err := configuration.DecodeChange(l.Data)
-	if err != nil { // the other replicas know the change, so this one would differ from them
+	if err != nil {
+		// Stop this replica. Other replicas can apply the change, so its state would diverge from
+		// theirs.
 		m.fail(err)
 		return outcome{err: err}
 	}
-	after, err := configuration.Apply(m.state, c) // only this goroutine changes it
+	after, err := configuration.Apply(m.state, c) // needs no lock: only this goroutine writes m.state
 	if err == nil {
 		m.set(after)
 	}

@@ -13,7 +13,7 @@ func TestMain(m *testing.M) {
 	passwordcost.Iterations = 1000
 	passwordcost.Least = 1000
 	flag.Parse()
-	if err := flag.Set("test.parallel", "8"); err != nil { // they wait most of the time
+	if err := flag.Set("test.parallel", "8"); err != nil { // the tests wait most of the time
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}

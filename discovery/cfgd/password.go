@@ -13,8 +13,9 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// passwordFile has the password of a cluster if no person has chosen it. Each replica keeps a copy.
-// That reveals nothing: the log beside it has the key that the password protects.
+// passwordFile has the password of a cluster if that was generated, and not chosen by a person.
+// Each replica keeps a copy. That adds no risk, because the log beside it contains the key that the
+// password protects.
 const passwordFile = "password"
 
 // CreateUnattended is Create with a random password, which [SavedPassword] returns.
@@ -23,7 +24,8 @@ func CreateUnattended(dir string, self configuration.Replica) error {
 	return create(dir, self, password, password)
 }
 
-// SavedPassword returns the password that the replica in dir keeps, or "" if a person has it.
+// SavedPassword returns the password that the replica in dir keeps. It returns "" if a person has
+// chosen the password.
 func SavedPassword(dir string) (string, error) {
 	b, err := parse.ReadFile(filepath.Join(dir, passwordFile), parse.StateLimit)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -35,7 +37,7 @@ func SavedPassword(dir string) (string, error) {
 // savePassword sets the result of SavedPassword.
 func savePassword(dir, password string) error {
 	name := filepath.Join(dir, passwordFile)
-	if password == "" { // an interrupted attempt may have left one
+	if password == "" { // an interrupted attempt may have left a file
 		return os.RemoveAll(name)
 	}
 	return atomicfile.Replace(name, []byte(password+"\n"), 0o600)

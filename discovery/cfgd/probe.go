@@ -13,13 +13,13 @@ import (
 // maxProbed is how many addresses one request may name.
 const maxProbed = 8
 
-// Probe is how a replica sees a host that wants to join.
+// Probe is what a replica has found out about a host that wants to join.
 type Probe struct {
 	Unreachable []string      // the addresses to which the replica cannot connect
-	Skew        time.Duration // the two clocks differ by this much or more
+	Skew        time.Duration // a lower bound for the difference between the two clocks
 }
 
-// Probe lets the replica at an address connect to some addresses of this host.
+// Probe asks a replica to connect to some addresses of this host, and compares the two clocks.
 func (c *Client) Probe(ctx context.Context, replica string, addresses []string) (Probe, error) {
 	begin := time.Now()
 	a, err := c.ask(ctx, replica, &request{Op: opProbe, Addresses: addresses})

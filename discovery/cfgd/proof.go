@@ -9,8 +9,9 @@ import (
 )
 
 // A client can log in by proving that it may write to the store. It creates a file whose name both
-// ends derive from the keys of their TLS connection, and the replica looks for that file. Whoever
-// only reads the store learns the name, but no other connection can have it.
+// ends derive from the keys of their TLS connection, and the replica looks for that file. Somebody
+// who can only read the store sees the name, but cannot use it, because each connection has another
+// name.
 
 // proofName returns the name of the proof for this connection.
 func (l *link) proofName() (string, error) {
@@ -19,8 +20,8 @@ func (l *link) proofName() (string, error) {
 	return hex.EncodeToString(b), err
 }
 
-// prove logs in with a proof. It needs Client.Security, because the proof says nothing about the
-// replica.
+// prove logs in with a proof of write access. It needs Client.Security, because the proof does not
+// authenticate the replica.
 func (c *Client) prove(ctx context.Context, conn *clientConn) error {
 	if c.Security == nil {
 		return fault.New(fault.Invalid, "a proof needs the certificate authority of the cluster")
@@ -36,15 +37,16 @@ func (c *Client) prove(ctx context.Context, conn *clientConn) error {
 	defer remove()
 	_, err = conn.call(ctx, &request{Op: opProve})
 	if errors.Is(err, fault.Denied) {
-		// That is what older replicas say to all requests of strangers.
+		// Older replicas do not know proofs, and deny every request of a client that is not logged
+		// in.
 		return fault.New(fault.Unavailable, "the replica at %s needs a password: upgrade ostor there, "+
 			"or use ostor ctl add-host", conn.link.conn.RemoteAddr())
 	}
 	return err
 }
 
-// checkProof logs the client in if its proof is in the store. The error makes the client ask
-// another replica, because this one may lack its mount.
+// checkProof logs the client in if its proof is in the store. Otherwise it returns
+// fault.Unavailable, so that the client asks another replica: this replica may have lost its mount.
 func (s *session) checkProof(ctx context.Context) (*answer, error) {
 	name, err := s.link.proofName()
 	if err != nil {

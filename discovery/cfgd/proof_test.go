@@ -13,7 +13,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestProof admits a host that can write to the store, and none that only reads it.
+// TestProof checks that a host that can write to the store is admitted, and that a host that can
+// only read it is not.
 func TestProof(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, 1)

@@ -10,8 +10,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestWhichFailedPublicationWarns has a replica that cannot write the configuration. It tries again
-// in any case, but another writer of the same file is no reason for a warning.
+// TestWhichFailedPublicationWarns lets a replica fail to publish the configuration. It must always
+// retry, and must warn unless another process is writing the same file.
 func TestWhichFailedPublicationWarns(t *testing.T) {
 	for failure, wantWarning := range map[error]bool{
 		fault.New(fault.Busy, "another host publishes it"):        false,

@@ -23,17 +23,18 @@ import (
 	"ostor/internal/rpc/unauthenticated"
 )
 
-// Options of Run.
+// Options configures [Run].
 type Options struct {
-	Dir    string // of the replica
+	Dir    string // the directory of the replica
 	Logger *slog.Logger
-	// Publish writes the configuration to the storages that this host mounts. It returns the newest
-	// one that is there then. It must end when the context ends, also when a mount hangs. It is
-	// called again later after an error.
+	// Publish writes the configuration to the storages that this host mounts, and returns the
+	// newest configuration that they have afterwards. It must return when the context ends, even if
+	// a mount hangs. After an error it is called again later.
 	Publish func(context.Context, *configuration.State) (newest *configuration.State, err error)
 	Ready   func(address string) // called when the replica knows the configuration
 	// HasProof reports whether the store of this cluster has the file that Client.Prove makes for a
-	// name. It must end with the context. nil = only the password lets clients log in.
+	// name. It must return when the context ends. If it is nil, clients can log in only with the
+	// password.
 	HasProof func(ctx context.Context, s *configuration.State, name string) bool
 }
 
@@ -47,23 +48,28 @@ type Replica struct {
 	raft            *raft.Raft
 	layer           *raftLayer
 	work            sync.WaitGroup
-	broken          chan error // capacity 1
+	broken          chan error // receives the error that ends Run; capacity 1
 	unauthenticated *unauthenticated.List
-	members         sync.Mutex // held while the members of raft and the replicas in the configuration differ
-	readTerm        uint64     // the term in which this leader has applied all changes; under members
+
+	// members is held during a change of membership, while Raft's members may differ from the
+	// replicas in the configuration.
+	members sync.Mutex
+	// readTerm is the last term in which this replica, as the leader, has applied all earlier
+	// changes. It is guarded by members.
+	readTerm uint64
 }
 
 const (
-	raftProtocol   = "ostor-raft/1." // and how often the service was rebuilt
+	raftProtocol   = "ostor-raft/1." // followed by the number of rebuilds of the service
 	clientProtocol = "ostor-configuration/1"
 
 	handshakeTimeout = 10 * time.Second
 	raftTimeout      = 10 * time.Second // for a message between replicas
 	changeTimeout    = 10 * time.Second // until a change has a majority
 	careEvery        = 5 * time.Second
-	publishEvery     = time.Minute // also without a change: a storage may be mounted later
+	publishEvery     = time.Minute // even without a change, because a storage may be mounted later
 	publishTimeout   = 20 * time.Second
-	followerDelay    = 10 * time.Second // the leader publishes first
+	followerDelay    = 10 * time.Second // followers wait this long, so that the leader publishes first
 
 	maxUnauthenticated = 32
 	loginTime          = 30 * time.Second // for the handshake and the login together
@@ -111,8 +117,8 @@ func Run(ctx context.Context, o Options) (err error) {
 	return errors.Join(err, r.raft.Shutdown().Error())
 }
 
-// protocol returns the name of the protocol between replicas. Replicas of a service that was given
-// up speak another one.
+// protocol returns the ALPN name of the protocol between replicas. It contains the number of
+// rebuilds, so that replicas from before a rebuild cannot connect.
 func (m member) protocol() string { return raftProtocol + strconv.Itoa(int(m.Rebuilds)) }
 
 // fail ends Run with an error.
@@ -147,7 +153,8 @@ func (r *Replica) startRaft(store *raftlog.Store) error {
 	return nil
 }
 
-// raftConfig returns the settings of a replica. Busy hosts and slow disks must not cause elections.
+// raftConfig returns the Raft settings of a replica. The timeouts are long, so that busy hosts and
+// slow disks cause no elections.
 func raftConfig(self configuration.Replica, logger hclog.Logger) *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(self.Host.String())
@@ -162,8 +169,8 @@ func raftConfig(self configuration.Replica, logger hclog.Logger) *raft.Config {
 	return c
 }
 
-// logWriter passes the lines of a library to the log. The library repeats a line many times a
-// second while a replica is down, so each line comes once a minute.
+// logWriter passes the lines of the Raft library to the log. The library repeats a line many times
+// a second while a replica is down, so logWriter passes each line only once a minute.
 type logWriter struct {
 	*slog.Logger
 
@@ -217,8 +224,8 @@ func (l *raftLayer) Close() error {
 
 func (l *raftLayer) Addr() net.Addr { return l.address }
 
-// takeCare makes this replica a full member when it has all changes. The leader removes replicas
-// that are not members any more.
+// maintain calls Options.Ready once the replica knows the configuration. From then on it reconciles
+// the members after each change, and every reconcileEvery.
 func (r *Replica) takeCare(ctx context.Context) {
 	tick := time.NewTicker(careEvery)
 	defer tick.Stop()
@@ -268,8 +275,9 @@ func (r *Replica) publishAlways(ctx context.Context) {
 	}
 }
 
-// checkLost returns an error if the service was made again without this replica. Without this look,
-// lost replicas that return could accept changes until they publish them.
+// checkLost returns an error if the service was rebuilt without this replica. It runs before Raft
+// starts. Otherwise lost replicas that return could accept changes until their first attempt to
+// publish.
 func (r *Replica) checkLost() error {
 	s := r.machine.State()
 	if s == nil || r.opts.Publish == nil {
@@ -281,7 +289,8 @@ func (r *Replica) checkLost() error {
 	return r.lostTo(newest)
 }
 
-// lostTo returns an error if a published configuration comes from a later service.
+// lostTo returns an error if the published configuration newest comes from a later rebuild of the
+// service.
 func (r *Replica) lostTo(newest *configuration.State) error {
 	if newest == nil || newest.Rebuilds() <= r.self.Rebuilds {
 		return nil
@@ -290,16 +299,18 @@ func (r *Replica) lostTo(newest *configuration.State) error {
 		"replicas %v: run ostor cluster join here, or remove %s and use ostor ctl join", newest.Replicas, r.opts.Dir)
 }
 
-// publish writes the configuration to the mounts. It ends the replica when the service was rebuilt
-// without it.
+// publish writes the configuration to the mounts, and reports whether that has succeeded. It stops
+// the replica if the service was rebuilt without it.
 func (r *Replica) publish(ctx context.Context, s *configuration.State) (done bool) {
 	limited, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 	newest, err := r.opts.Publish(limited, s)
+	mountIsAhead := newest != nil && newest.Epoch > s.Epoch
 	switch {
 	case r.lostTo(newest) != nil:
 		r.fail(r.lostTo(newest))
-	case newest != nil && newest.Epoch > s.Epoch && r.raft.State() == raft.Leader && r.machine.State() == s:
+	case mountIsAhead && r.raft.State() == raft.Leader && r.machine.State() == s:
+		// A follower can lag behind the mount, but the leader's current state never should.
 		r.log.Error("this service has lost changes that are published: stop all replicas, and run ostor ctl "+
 			"rebuild-config", "epoch", uint64(s.Epoch), "published", uint64(newest.Epoch))
 	case errors.Is(err, fault.Busy): // the command that has made the change publishes it too
@@ -310,7 +321,9 @@ func (r *Replica) publish(ctx context.Context, s *configuration.State) (done boo
 	return err == nil
 }
 
-// careForMembers compares the members of raft with the replicas in the configuration.
+// reconcileMembers brings Raft's members in line with the replicas in the configuration. A follower
+// without a vote asks for one. The leader removes at most one surplus replica or member for each
+// call.
 func (r *Replica) careForMembers(ctx context.Context) error {
 	r.members.Lock()
 	defer r.members.Unlock()
@@ -329,7 +342,10 @@ func (r *Replica) careForMembers(ctx context.Context) error {
 		}
 		return nil
 	}
-	if term := r.raft.CurrentTerm(); term != r.readTerm { // after a restart, the state can be an old one
+
+	// After a restart the state can be stale. So in each new term, wait until all earlier changes
+	// are applied.
+	if term := r.raft.CurrentTerm(); term != r.readTerm {
 		if err := r.explain(r.raft.Barrier(changeTimeout).Error()); err != nil {
 			return err
 		}
@@ -338,20 +354,24 @@ func (r *Replica) careForMembers(ctx context.Context) error {
 	}
 	for _, other := range s.Replicas {
 		id := raft.ServerID(other.Host.String())
-		if _, found := members[id]; !found { // this replica was told to continue without the others
+		if _, found := members[id]; !found {
+			// Raft was told to continue without that replica, so drop it from the configuration
+			// too.
 			_, err := r.change(&configuration.Change{RemoveReplica: &other.Host})
 			return err
 		}
 		delete(members, id)
 	}
-	for id := range members { // an administrator has removed it
+	// The remaining members are not in the configuration, because an administrator has removed
+	// them.
+	for id := range members {
 		return r.explain(r.raft.RemoveServer(id, 0, changeTimeout).Error())
 	}
 	return nil
 }
 
-// askForVote asks the leader to make this replica a full member. A new replica has no vote until it
-// runs, because the others could not reach a majority without it.
+// askForVote asks the leader to make this replica a voter. A new replica gets its vote only once it
+// runs, because otherwise it would count toward the majority without being able to answer.
 func (r *Replica) askForVote(ctx context.Context) error {
 	leader, _ := r.raft.LeaderWithID()
 	if leader == "" {
@@ -383,7 +403,7 @@ func (r *Replica) change(c *configuration.Change) (*configuration.State, error) 
 	return o.state, o.err
 }
 
-// explain gives the errors of raft their kinds.
+// withKind gives an error of Raft its fault kind, and a message for the operator.
 func (r *Replica) explain(err error) error {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):

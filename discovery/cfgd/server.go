@@ -41,7 +41,8 @@ func (r *Replica) accept(ctx context.Context, l net.Listener) {
 	}
 }
 
-// serve serves one connection. It calls leave when the client has shown who it is.
+// serve serves one connection. It calls leave once the client is authenticated, to remove the
+// connection from the list of unauthenticated ones.
 func (r *Replica) serve(ctx context.Context, c *tls.Conn, leave func()) {
 	defer leave()
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
@@ -66,7 +67,7 @@ func (r *Replica) serve(ctx context.Context, c *tls.Conn, leave func()) {
 		}
 		return
 	case state.NegotiatedProtocol == clientProtocol:
-		s := &session{r, newLink(c), who, host, false}
+		s := &session{replica: r, link: newLink(c), role: who, host: host}
 		if who != "" {
 			leave()
 		}
@@ -77,29 +78,33 @@ func (r *Replica) serve(ctx context.Context, c *tls.Conn, leave func()) {
 	_ = c.Close()
 }
 
-// knows reports whether the owner of a certificate still belongs to the cluster.
+// isKnownHost reports whether the owner of a certificate still belongs to the cluster.
 func knows(s *configuration.State, r role.Role, host string) bool {
 	id, err := cluster.ParseID(host)
 	if err != nil {
 		return false
 	}
-	_, found := s.Host(cluster.HostID(id))
-	return found || r == role.Replica &&
-		slices.ContainsFunc(s.Replicas, func(m configuration.Replica) bool { return m.Host == cluster.HostID(id) })
+	if _, found := s.Host(cluster.HostID(id)); found {
+		return true
+	}
+	hasReplica := slices.ContainsFunc(s.Replicas, func(m configuration.Replica) bool {
+		return m.Host == cluster.HostID(id)
+	})
+	return r == role.Replica && hasReplica
 }
 
 // session is the connection of a client.
 type session struct {
 	replica  *Replica
 	link     *link
-	role     role.Role // of its certificate; "" = it has none
-	host     string    // id of the host of its certificate
-	loggedIn bool      // with the password, or with a proof
+	role     role.Role // the role in the client's certificate; "" without a certificate
+	host     string    // the host id in the client's certificate
+	loggedIn bool      // the client has logged in with the password or with a proof
 }
 
-// serve answers requests until the client closes the connection. member is called when the client
-// is no stranger any more.
-func (s *session) serve(ctx context.Context, member func()) error {
+// serve answers requests until the client closes the connection. It calls onLogin when the client
+// is logged in.
+func (s *session) serve(ctx context.Context, onLogin func()) error {
 	for {
 		q := &request{}
 		limit := maxMessage
@@ -121,7 +126,7 @@ func (s *session) serve(ctx context.Context, member func()) error {
 			}
 		}
 		if s.loggedIn {
-			member()
+			onLogin()
 		}
 		if err := s.link.send(a); err != nil {
 			return err
@@ -137,6 +142,8 @@ func (s *session) answer(ctx context.Context, q *request) (*answer, error) {
 	case opProve:
 		return s.checkProof(ctx)
 	}
+
+	// All other operations need a login, or the certificate of a host that is still in the cluster.
 	r := s.replica
 	state := r.machine.State()
 	switch {
@@ -146,7 +153,7 @@ func (s *session) answer(ctx context.Context, q *request) (*answer, error) {
 		return nil, fault.New(fault.Unavailable,
 			"this replica has no configuration yet: try again soon, or ask another one")
 	case s.loggedIn || knows(state, s.role, s.host):
-	case r.raft.State() != raft.Leader: // this replica may be behind
+	case r.raft.State() != raft.Leader: // a follower may not know a new host yet
 		return nil, fault.New(fault.Elsewhere, "this replica does not know host %s", s.host)
 	default:
 		return nil, fault.New(fault.Denied, "host %s was removed from the cluster", s.host)
@@ -214,14 +221,15 @@ func (s *session) login(q *request) (*answer, error) {
 	text, err := s.link.login.Step(q.Login)
 	if err != nil {
 		s.link.login = nil
-		time.Sleep(time.Second) // limits the guesses of one connection
+		time.Sleep(time.Second) // limits how fast one connection can guess passwords
 		return nil, fault.New(fault.Denied, "wrong password")
 	}
 	s.loggedIn = s.link.login.Valid()
 	return &answer{Login: text}, nil
 }
 
-// mayChange refuses changes that need the password. A host with a certificate may make all others.
+// mayChange returns an error if the client may not make a change. Adding a storage or a new host
+// needs a login. For most other changes a host's certificate is enough.
 func (s *session) mayChange(state *configuration.State, c *configuration.Change) error {
 	switch {
 	case c == nil:
@@ -243,14 +251,14 @@ func (s *session) mayChange(state *configuration.State, c *configuration.Change)
 // errPassword makes the client ask for the password.
 var errPassword = fault.New(fault.Denied, "this needs the password of the cluster")
 
-// mayLeave refuses to remove a replica when no majority of the others answers. They could not even
-// agree on the removal.
+// mayLeave refuses to remove a replica unless a majority of the remaining replicas answers. Without
+// that majority, they could not even agree on the removal.
 func (r *Replica) mayLeave(s *configuration.State, leaving cluster.HostID) error {
 	if r.raft.State() != raft.Leader {
 		return fault.New(fault.Elsewhere, "this replica is not the leader")
 	}
 	stay := 0
-	answer := 0
+	reachable := 0
 	for _, other := range s.Replicas {
 		if other.Host == leaving {
 			continue
@@ -258,14 +266,15 @@ func (r *Replica) mayLeave(s *configuration.State, leaving cluster.HostID) error
 		stay++
 		ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
 		if c, err := dial(ctx, other.Address, r.security); err == nil {
-			answer++
+			reachable++
 			_ = c.Close()
 		}
 		cancel()
 	}
-	if 2*answer <= stay && stay > 0 {
+	hasMajority := 2*reachable > stay
+	if stay > 0 && !hasMajority {
 		return fault.New(fault.Precondition, "only %d of the %d other replicas answer: start the others first, or run "+
-			"ostor ctl rebuild-config if they are lost", answer, stay)
+			"ostor ctl rebuild-config if they are lost", reachable, stay)
 	}
 	return nil
 }
@@ -282,7 +291,8 @@ func (s *session) join(q *request) (*answer, error) {
 	r.members.Lock()
 	defer r.members.Unlock()
 	server := serverOf(*q.Replica, raft.Nonvoter)
-	// A follower refuses too: it can become the leader at any moment, and would then remove itself.
+	// Refuse to replace this replica, even if it is a follower. It can become the leader at any
+	// moment, and would then remove itself.
 	switch {
 	case q.Replica.Host == r.self.Host:
 		return nil, fault.New(fault.Exists, "the replica of this host runs already")
@@ -291,8 +301,10 @@ func (s *session) join(q *request) (*answer, error) {
 	case q.MaxReplicas > 0 && r.hasEnough(q.Replica.Host, q.MaxReplicas):
 		return nil, fault.New(fault.TooLarge, "the configuration has %d replicas already", q.MaxReplicas)
 	}
-	// A replica that has lost its disk must not keep its vote: it has forgotten what it agreed to.
-	// The host can have a new id since then.
+
+	// Remove a former member with the same id or address. A replica that has lost its disk must not
+	// keep its vote, because it has forgotten what it agreed to. Its host may have got a new id
+	// since.
 	members := r.raft.GetConfiguration()
 	if err := r.explain(members.Error()); err != nil {
 		return nil, err
@@ -321,7 +333,8 @@ func (s *session) join(q *request) (*answer, error) {
 	return &answer{State: state.Public(), Certificate: cert, Password: password}, err
 }
 
-// hasEnough reports whether a replica on a host would exceed a limit. Only the leader knows that.
+// hasEnough reports whether a new replica on a host would exceed a limit. Only the leader knows the
+// current number, so a follower always reports false.
 func (r *Replica) hasEnough(host cluster.HostID, limit int) bool {
 	s := r.machine.State()
 	_, replaces := s.Replica(host)
@@ -346,7 +359,7 @@ func (s *session) addHost(q *request) (*answer, error) {
 	return &answer{State: state.Public(), Certificate: cert}, err
 }
 
-// vote makes the replica at the other end a full member.
+// vote makes the replica that has sent the request a voter.
 func (s *session) vote(state *configuration.State) (*answer, error) {
 	id, err := cluster.ParseID(s.host)
 	if err != nil || s.role != role.Replica {

@@ -18,23 +18,23 @@ import (
 // its encoding.
 type Change struct {
 	Version int       `json:"version"` // ChangeVersion; a new kind of change needs a new version
-	Time    time.Time `json:"time"`    // of the replica that proposed it
-	ID      string    `json:"id"`      // random; a change with the id of a recent one does nothing
+	Time    time.Time `json:"time"`    // by the clock of the replica that proposed the change
+	ID      string    `json:"id"`      // random; a change that repeats a recent id does nothing
 
-	Create        *Create            `json:"create,omitempty"`         // the first change of a cluster
-	Restore       *Restore           `json:"restore,omitempty"`        // the first change of a lost service
-	AddReplica    *Replica           `json:"add_replica,omitempty"`    // or change its address
-	RemoveReplica *cluster.HostID    `json:"remove_replica,omitempty"` //
-	AddStorage    *Storage           `json:"add_storage,omitempty"`    //
-	AddHost       *Host              `json:"add_host,omitempty"`       // or change it; it stays drained
-	Drain         *Drain             `json:"drain,omitempty"`          //
-	RemoveHost    *cluster.HostID    `json:"remove_host,omitempty"`    // with its gateways and bindings
-	AddVolume     *Volume            `json:"add_volume,omitempty"`     // or change it, on the same storage
-	ExtendVolume  *Extension         `json:"extend_volume,omitempty"`  // keeps what others change meanwhile
-	RemoveVolume  *cluster.ServiceID `json:"remove_volume,omitempty"`  //
-	AddGateway    *Gateway           `json:"add_gateway,omitempty"`    // Apply chooses its id
-	RemoveGateway *cluster.ServiceID `json:"remove_gateway,omitempty"` //
-	Bind          *Bind              `json:"bind,omitempty"`           //
+	Create        *Create            `json:"create,omitempty"`      // the first change of a cluster
+	Restore       *Restore           `json:"restore,omitempty"`     // the first change of a rebuilt service
+	AddReplica    *Replica           `json:"add_replica,omitempty"` // adds a replica, or changes its address
+	RemoveReplica *cluster.HostID    `json:"remove_replica,omitempty"`
+	AddStorage    *Storage           `json:"add_storage,omitempty"`
+	AddHost       *Host              `json:"add_host,omitempty"` // adds or updates a host, but keeps its Drained
+	Drain         *Drain             `json:"drain,omitempty"`
+	RemoveHost    *cluster.HostID    `json:"remove_host,omitempty"`   // also removes the host's gateways and bindings
+	AddVolume     *Volume            `json:"add_volume,omitempty"`    // adds a volume, or updates it on its storage
+	ExtendVolume  *Extension         `json:"extend_volume,omitempty"` // unlike AddVolume, keeps concurrent changes
+	RemoveVolume  *cluster.ServiceID `json:"remove_volume,omitempty"`
+	AddGateway    *Gateway           `json:"add_gateway,omitempty"` // Apply chooses the id of the gateway
+	RemoveGateway *cluster.ServiceID `json:"remove_gateway,omitempty"`
+	Bind          *Bind              `json:"bind,omitempty"`
 }
 
 // ChangeVersion is the newest version of changes that this program knows.
@@ -47,9 +47,10 @@ type Create struct {
 	Replica   Replica   `json:"replica"`
 }
 
-// Restore describes a cluster whose configuration service was lost. The new one has one replica.
+// Restore describes a cluster whose configuration service was lost. The rebuilt service has one
+// replica.
 type Restore struct {
-	State   State   `json:"state"` // with secrets
+	State   State   `json:"state"` // includes the secrets
 	Replica Replica `json:"replica"`
 }
 
@@ -57,7 +58,7 @@ type Restore struct {
 type Extension struct {
 	Volume     cluster.ServiceID   `json:"volume"`
 	Services   []cluster.ServiceID `json:"services,omitempty"`
-	Attributes string              `json:"attributes,omitempty"` // "" = they stay
+	Attributes string              `json:"attributes,omitempty"` // "" keeps the current attributes
 }
 
 // Drain says whether a host should have no services, for maintenance.
@@ -66,7 +67,7 @@ type Drain struct {
 	Drained bool           `json:"drained"`
 }
 
-// Bind binds services to a host, or ends their bindings if Host is 0.
+// Bind binds services to a host. If Host is 0, it removes the bindings of the services.
 type Bind struct {
 	Host     cluster.HostID      `json:"host"`
 	Services []cluster.ServiceID `json:"services"`
@@ -79,7 +80,9 @@ func (c *Change) Encode() ([]byte, error) { return json.Marshal(c) }
 // newer program.
 func DecodeChange(b []byte) (*Change, error) {
 	c := &Change{}
-	if err := json.Unmarshal(b, c); err != nil && c.Version <= ChangeVersion { // a later one may have other types
+	// A later version may use other types for its fields. That must be reported as an unknown
+	// version, and not as damage.
+	if err := json.Unmarshal(b, c); err != nil && c.Version <= ChangeVersion {
 		return nil, fault.Wrap(fault.Corrupt, err, "configuration: malformed change")
 	}
 	if c.Version < 1 || c.Version > ChangeVersion {
@@ -88,8 +91,8 @@ func DecodeChange(b []byte) (*Change, error) {
 	return c, nil
 }
 
-// Apply returns the state after a change. before is nil for the first one, and does not change. An
-// error says why the change is not possible. The state stays as it is then.
+// Apply returns the state after a change, or an error that says why the change is not possible.
+// before is nil for the first change of a cluster. Apply never modifies before.
 func Apply(before *State, c *Change) (*State, error) {
 	first := c.Create != nil || c.Restore != nil
 	switch {
@@ -116,7 +119,7 @@ func Apply(before *State, c *Change) (*State, error) {
 	return &after, nil
 }
 
-// remember adds a change to the recent ones.
+// remember adds the id of a change to Secrets.Recent, and drops the oldest ids beyond maxRecent.
 func (s *State) remember(id string) {
 	if s.Secrets == nil || id == "" {
 		return
@@ -126,7 +129,8 @@ func (s *State) remember(id string) {
 	s.Secrets = &secrets
 }
 
-// apply makes a change in s, a copy whose lists belong to another state.
+// apply makes a change in s. s is a shallow copy of another state, so its slices must not be
+// modified in place.
 func (s *State) apply(c *Change) error {
 	switch {
 	case c.Create != nil:
@@ -194,8 +198,8 @@ func (s *State) addHost(h Host) {
 	s.Removed = without(s.Removed, func(id cluster.HostID) bool { return id == h.ID })
 }
 
-// addVolume adds a volume or changes it. Another storage can have a volume or services with the
-// same ids, when it was made before it belonged to this cluster.
+// addVolume adds or updates a volume. It refuses ids that another volume uses. Such a clash is
+// possible if a storage was created before it belonged to this cluster.
 func (s *State) addVolume(v Volume) error {
 	for _, other := range s.Volumes {
 		if other.ID == v.ID && other.Storage != v.Storage {
@@ -334,14 +338,16 @@ func (x *Secrets) validate() error {
 		return nil
 	}
 	p := x.Password
-	if p.Iterations < passwordcost.Least || len(p.Salt) == 0 || len(p.StoredKey) == 0 || len(p.ServerKey) == 0 ||
-		x.AuthorityKey == "" || len(x.Recent) > maxRecent {
+	hasVerifier := len(p.Salt) > 0 && len(p.StoredKey) > 0 && len(p.ServerKey) > 0
+	tooWeak := p.Iterations < passwordcost.Least
+	if !hasVerifier || tooWeak || x.AuthorityKey == "" || len(x.Recent) > maxRecent {
 		return fault.New(fault.Invalid, "the secrets of the configuration are incomplete")
 	}
 	return nil
 }
 
-// MinIterations is the lowest cost of guessing a password that clients accept.
+// MinIterations is the lowest iteration count of the password hash that clients accept. A lower
+// count would make guessing the password too cheap.
 const MinIterations = passwordcost.DefaultLeast
 
 func (s *State) checkReplicas() error {
@@ -481,8 +487,9 @@ func ascending[E any, K interface{ ~uint64 | ~string }](list []E, keyOf func(E) 
 // checkAddress refuses addresses that other hosts could not use.
 func checkAddress(a string) error {
 	host, port, err := net.SplitHostPort(a)
-	n, perr := strconv.Atoi(port)
-	if err != nil || perr != nil || n < 1 || n > 65535 || !printable(host) {
+	n, portErr := strconv.Atoi(port)
+	validPort := portErr == nil && n >= 1 && n <= 65535
+	if err != nil || !validPort || !printable(host) {
 		return fault.New(fault.Invalid, "%.50q is no address: want HOST:PORT", a)
 	}
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {

@@ -52,7 +52,7 @@ func apply(t *testing.T, s *State, changes ...Change) *State {
 	return s
 }
 
-// sample has two storages with two hosts each.
+// sample returns a configuration with two storages, three hosts, one volume and two gateways.
 func sample(t *testing.T) *State {
 	t.Helper()
 	return apply(
@@ -104,7 +104,8 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// TestApply makes changes that are possible, and checks what they leave.
+// TestApply makes valid changes, and checks the resulting states. The original state must not be
+// modified.
 func TestApply(t *testing.T) {
 	t.Parallel()
 	s := sample(t)
@@ -151,7 +152,7 @@ func manyServices(n int) (all []cluster.ServiceID) {
 	return all
 }
 
-// TestRefused makes changes that are not possible.
+// TestRefused checks the kind of error for each impossible change.
 func TestRefused(t *testing.T) {
 	t.Parallel()
 	s := sample(t)
@@ -212,7 +213,8 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// TestExtendVolume makes changes of two commands that began with the same state. Both must count.
+// TestExtendVolume applies extensions from commands that have all read the same state. No extension
+// may be lost.
 func TestExtendVolume(t *testing.T) {
 	t.Parallel()
 	s := sample(t)

@@ -10,12 +10,12 @@ import (
 	"ostor/internal/fault"
 )
 
-// State is the configuration of a cluster. A value never changes: [Apply] returns a new one. All
-// lists but Removed are ascending by their first field, which is unique.
+// State is the configuration of a cluster. A State is immutable: [Apply] returns a new one. All
+// lists except Removed are sorted by their first field, which is unique.
 type State struct {
 	Epoch     cluster.Epoch `json:"epoch"`             // counts from 1; each change adds one, see Rebuilds
 	Changed   time.Time     `json:"changed"`           // UTC, in milliseconds; for people
-	Secrets   *Secrets      `json:"secrets,omitempty"` // only replicas have them
+	Secrets   *Secrets      `json:"secrets,omitempty"` // nil except in the replicas
 	Authority Authority     `json:"authority"`
 	Replicas  []Replica     `json:"replicas"`
 	Storages  []Storage     `json:"storages"`
@@ -35,7 +35,8 @@ type State struct {
 type Secrets struct {
 	Password     Password `json:"password"`
 	AuthorityKey string   `json:"authority_key"` // the private key of Authority, in PEM
-	// Recent has the ids of the last changes. A client that got no answer sends a change again.
+	// Recent has the ids of the last changes, so that a change is not applied twice when a client
+	// resends it after a lost answer.
 	Recent []string `json:"recent"`
 }
 
@@ -55,7 +56,7 @@ func (*Secrets) String() string { return "***" }
 type Authority struct {
 	Certificate string `json:"certificate"` // in PEM
 	// SealedKey is the private key, encrypted with the password of the cluster (package authority).
-	// With it the service can be made again from a published configuration.
+	// It lets an operator rebuild the service from a published configuration.
 	SealedKey []byte `json:"sealed_key"`
 }
 
@@ -66,9 +67,9 @@ func (s *State) Public() *State {
 	return &public
 }
 
-// Rebuilds returns how often the service was made again after its replicas were lost. It is the
-// upper half of the epoch. So all epochs of a new service are higher than the epochs of the lost
-// replicas, which may return.
+// Rebuilds returns how often the service was rebuilt after its replicas were lost. This number is
+// the upper 32 bits of the epoch. So all epochs of a rebuilt service are higher than those of the
+// lost replicas, which may return.
 func (s *State) Rebuilds() uint32 { return uint32(s.Epoch >> 32) }
 
 // Replica is a copy of the configuration service.
@@ -86,10 +87,10 @@ type Storage struct {
 type Host struct {
 	ID      cluster.HostID `json:"id"`
 	Name    string         `json:"name"`
-	Address string         `json:"address"`           // of its agent: host:port
-	Storage string         `json:"storage,omitempty"` // URI of the storage that it mounts; "" = none
-	Roles   []string       `json:"roles,omitempty"`   // RoleObject: it runs name servers and object servers
-	Drained bool           `json:"drained,omitempty"` // it should have no services, for maintenance
+	Address string         `json:"address"`           // host:port of the host's agent
+	Storage string         `json:"storage,omitempty"` // URI of the storage that the host mounts; "" = none
+	Roles   []string       `json:"roles,omitempty"`   // the only role is RoleObject
+	Drained bool           `json:"drained,omitempty"` // the host should run no services, for maintenance
 }
 
 // RoleObject is the role of hosts that run name servers and object servers.
@@ -102,7 +103,7 @@ func (h *Host) Runs() bool { return !h.Drained && slices.Contains(h.Roles, RoleO
 type Volume struct {
 	ID         cluster.ServiceID   `json:"id"`
 	Storage    string              `json:"storage"`              // URI
-	Attributes string              `json:"attributes,omitempty"` // for the file system, as typed
+	Attributes string              `json:"attributes,omitempty"` // for the file system, as the operator typed them
 	Services   []cluster.ServiceID `json:"services"`             // name servers and object servers, ascending
 }
 
@@ -110,11 +111,11 @@ type Volume struct {
 type Gateway struct {
 	ID      cluster.ServiceID `json:"id"`
 	Host    cluster.HostID    `json:"host"`
-	Address string            `json:"address"` // on which it listens: host:port
+	Address string            `json:"address"` // host:port on which the gateway listens
 	Volume  cluster.ServiceID `json:"volume"`
 }
 
-// Binding says which host should run a service while it can.
+// Binding says which host should run a service, for as long as that host is able to.
 type Binding struct {
 	Service cluster.ServiceID `json:"service"`
 	Host    cluster.HostID    `json:"host"`
@@ -122,7 +123,7 @@ type Binding struct {
 
 // Limits of a configuration.
 const (
-	maxBytes     = 1 << 20 // encoded; less than control.MaxBytes
+	maxBytes     = 1 << 20 // the size of an encoded configuration; less than control.MaxBytes
 	maxRoles     = 8
 	maxRecent    = 64
 	MaxHosts     = 1024
@@ -142,9 +143,9 @@ func (s *State) Replica(id cluster.HostID) (Replica, bool) {
 	return find(s.Replicas, id, func(r Replica) cluster.HostID { return r.Host })
 }
 
-// Wants reports whether a host should run name servers and object servers. A host that the
-// configuration does not know should: it belongs to a cluster that was made before its
-// configuration service, and nobody has added it yet.
+// Wants reports whether a host should run name servers and object servers. That is also true for a
+// host that the configuration has never known. Such a host belongs to a cluster that is older than
+// its configuration service, and nobody has added it yet.
 func (s *State) Wants(id cluster.HostID) bool {
 	if h, found := s.Host(id); found {
 		return h.Runs()
@@ -178,7 +179,7 @@ func (s *State) BoundTo(service cluster.ServiceID) cluster.HostID {
 	return b.Host
 }
 
-// find returns the entry of an ascending list with a key.
+// find returns the entry with a key from a list that is sorted by keys.
 func find[E any, K cmp.Ordered](list []E, key K, keyOf func(E) K) (e E, found bool) {
 	at, found := slices.BinarySearchFunc(list, key, func(e E, k K) int { return cmp.Compare(keyOf(e), k) })
 	if !found {
@@ -187,7 +188,8 @@ func find[E any, K cmp.Ordered](list []E, key K, keyOf func(E) K) (e E, found bo
 	return list[at], true
 }
 
-// put returns the list with e in place of the entry with the same key, or with e added.
+// put returns a copy of a sorted list in which e replaces the entry with the same key, or is
+// inserted.
 func put[E any, K cmp.Ordered](list []E, e E, keyOf func(E) K) []E {
 	list = slices.Clone(list)
 	at, found := slices.BinarySearchFunc(list, keyOf(e), func(e E, k K) int { return cmp.Compare(keyOf(e), k) })
@@ -198,7 +200,7 @@ func put[E any, K cmp.Ordered](list []E, e E, keyOf func(E) K) []E {
 	return slices.Insert(list, at, e)
 }
 
-// without returns the list without some entries.
+// without returns a copy of the list without the entries for which remove returns true.
 func without[E any](list []E, remove func(E) bool) []E {
 	return slices.DeleteFunc(slices.Clone(list), remove)
 }

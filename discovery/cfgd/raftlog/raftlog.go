@@ -23,7 +23,7 @@ import (
 // Store is the log and the stable store of a replica. It is safe for concurrent use.
 type Store struct {
 	db     *badger.DB
-	commit atomic.Uint64 // to be stored with the next entries
+	commit atomic.Uint64 // the commit index, which is stored with the next entries
 }
 
 var (
@@ -31,18 +31,20 @@ var (
 	_ raft.StableStore = (*Store)(nil)
 )
 
-// memtableBytes bounds the memory, and the file that badger preallocates. A configuration changes
-// rarely.
+// memtableBytes bounds badger's memory, and the file that it preallocates. A small size is enough,
+// because a configuration rarely changes.
 const memtableBytes = 4 << 20
 
-// largeValue is the size from which badger keeps a value in a file of its own kind. Only the first
-// entry after Restore is so large, so these files need no garbage collection.
+// largeValue is the size from which badger keeps a value in its value log. Only the first entry
+// after a Restore is that large, so the value log needs no garbage collection.
 const largeValue = 64 << 10
 
-// Open opens the store in a directory, or makes one if create is set. It returns fault.Exists while
-// another process uses it.
+// Open opens the store in a directory. With create, it makes the store if that is missing. It
+// returns fault.Unavailable while another process uses the store.
 func Open(dir string, create bool) (*Store, error) {
-	if _, err := os.Stat(dir); err != nil && (!create || !errors.Is(err, fs.ErrNotExist)) {
+	_, err := os.Stat(dir)
+	willCreate := create && errors.Is(err, fs.ErrNotExist)
+	if err != nil && !willCreate {
 		return nil, fault.Wrap(fault.NotFound, err, "raftlog")
 	}
 	o := badger.DefaultOptions(dir).WithSyncWrites(true).WithLogger(nil).WithMetricsEnabled(false).
@@ -69,8 +71,8 @@ func (s *Store) Close() error {
 
 // The first byte of a key says what the value is.
 const (
-	tagEntry  = 'e' // and the index
-	tagStable = 's' // and the name
+	tagEntry  = 'e' // followed by the index of the log entry
+	tagStable = 's' // followed by the name of the value
 )
 
 func entryKey(index uint64) []byte { return binary.BigEndian.AppendUint64([]byte{tagEntry}, index) }
@@ -129,7 +131,8 @@ func (s *Store) StoreLogs(list []*raft.Log) error {
 			return err
 		}
 	}
-	if n := s.commit.Load(); n > 0 { // last, so that it is never ahead of the entries
+	// Write the commit index last, so that it is never ahead of the stored entries.
+	if n := s.commit.Load(); n > 0 {
 		if err := w.Set(append([]byte{tagStable}, commitName...), binary.BigEndian.AppendUint64(nil, n)); err != nil {
 			return err
 		}
@@ -137,18 +140,24 @@ func (s *Store) StoreLogs(list []*raft.Log) error {
 	return w.Flush()
 }
 
-// commitName is the name of the number of the last entry that has a majority.
+// commitName is the key of the commit index, which is the index of the last entry that a majority
+// has.
 const commitName = "commit"
 
-// NoteCommitted notes that the entries up to n have a majority. This is stored with the next
-// entries, and by Close. With it, a replica knows the configuration after a start, also when there
-// is no majority then.
+// NoteCommitted records that a majority has the entries up to n. The commit index is stored with
+// the next entries, and by Close. With it, a replica knows the configuration after a start, even if
+// there is no majority then.
 func (s *Store) NoteCommitted(n uint64) {
-	for old := s.commit.Load(); n > old && !s.commit.CompareAndSwap(old, n); old = s.commit.Load() {
+	for {
+		old := s.commit.Load()
+		if n <= old || s.commit.CompareAndSwap(old, n) {
+			return
+		}
 	}
 }
 
-// Committed returns the last entry that is known to have a majority, 0 for none.
+// Committed returns the index of the last entry that is known to have a majority, or 0 if there is
+// none.
 func (s *Store) Committed() (uint64, error) { return s.GetUint64([]byte(commitName)) }
 
 // DeleteRange implements raft.LogStore.
@@ -205,7 +214,7 @@ func (s *Store) get(key []byte) (value []byte, err error) {
 
 const (
 	entryFormat = 1
-	headBytes   = 1 + 1 + 3*8 + 4 // before the extensions
+	headBytes   = 1 + 1 + 3*8 + 4 // format, type, index, term, time, and length of the extensions
 	sumBytes    = 4
 )
 

@@ -38,7 +38,7 @@ func TestLog(t *testing.T) {
 	if first, err := s.FirstIndex(); first != 0 || err != nil {
 		t.Errorf("an empty log begins with %d, %v", first, err)
 	}
-	for i := uint64(1); i <= 300; i++ { // more than one byte of the index
+	for i := uint64(1); i <= 300; i++ { // enough entries to use two bytes of the index
 		if err := s.StoreLog(entry(i)); err != nil {
 			t.Fatal(err)
 		}
@@ -91,7 +91,8 @@ func TestStable(t *testing.T) {
 	}
 }
 
-// TestDamagedEntry changes each byte of an entry, and cuts it at each length.
+// TestDamagedEntry checks that decoding fails if any byte of an entry is changed, or if the entry
+// is truncated.
 func TestDamagedEntry(t *testing.T) {
 	t.Parallel()
 	good := encodeEntry(entry(5))

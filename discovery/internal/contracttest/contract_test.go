@@ -22,8 +22,8 @@ import (
 	"ostor/objserver/objrpc"
 )
 
-// volume is a volume whose services are reached as separate processes reach them: each call looks
-// up the owner of the service on the mount and goes through a socket.
+// volume is a test volume whose services are reached as if they ran in other processes: each call
+// looks up the owner of the service on the mount, and goes through a socket.
 type volume struct {
 	*testcluster.Cluster
 	t       *testing.T

@@ -1,4 +1,4 @@
 // Package contracttest runs the contracts of name servers and object servers through a topology and
-// sockets. It has only tests. Among the tests of package discovery, they would make Go compile both
-// servers a second time, because the servers import that package.
+// sockets. It has only tests. They are not in package discovery, because the servers import that
+// package, so Go would have to compile both servers a second time.
 package contracttest
