@@ -21,8 +21,8 @@ type BalanceOptions struct {
 	Class    uint8 // the storage class
 	// Used returns how many bytes of objects an object server has.
 	Used    func(context.Context, cluster.ServiceID) (int64, error)
-	Workers int           // objects that are copied at the same time. 0 = 16
-	Pause   time.Duration // between two reports. 0 = 5 s
+	Workers int           // how many objects are copied at the same time; 0 means 16
+	Pause   time.Duration // the time between two reports; 0 means 5 s
 	Report  func(Progress)
 }
 
@@ -30,8 +30,8 @@ type BalanceOptions struct {
 // while clients read and write. In the end all have about the same number of bytes. Damaged objects
 // stay where they are.
 //
-// It asks the servers for their sizes once, at the beginning. An interrupted call leaves objects
-// that are complete, on one server or the other. The next call works out new shares.
+// Balance asks the servers for their sizes once, at the beginning. If it is interrupted, each
+// object is complete on either its old or its new server. The next call starts from the new sizes.
 func Balance(ctx context.Context, o BalanceOptions) (p Progress, err error) {
 	o.Workers = cmp.Or(o.Workers, defaultWorkers)
 	o.Pause = cmp.Or(o.Pause, 5*time.Second)
@@ -48,14 +48,18 @@ func Balance(ctx context.Context, o BalanceOptions) (p Progress, err error) {
 	}
 	s := newShares(sizes)
 	var mu sync.Mutex
-	before, now := Progress{}, &mover{} // guarded by mu
+
+	// The progress is the sum of the finished movers and the current one. mu guards both variables.
+	var before Progress
+	now := &mover{}
 	progress := func() Progress {
 		mu.Lock()
 		defer mu.Unlock()
 		return before.add(now.progress())
 	}
 	if o.Report != nil {
-		defer pause.Every(o.Pause, func() { o.Report(progress()) })()
+		stopReports := pause.Every(o.Pause, func() { o.Report(progress()) })
+		defer stopReports()
 	}
 	for _, from := range s.givers() {
 		m := &mover{names: o.Topology, server: from, workers: o.Workers,
@@ -83,7 +87,7 @@ func (p Progress) add(q Progress) Progress {
 	return p
 }
 
-// some moves objects until enough reports true.
+// moveUntil moves objects until enough returns true.
 func (m *mover) some(ctx context.Context, enough func() bool) error {
 	done := errors.New("enough objects have moved")
 	all, err := m.names.NameServers()
@@ -107,14 +111,15 @@ func (m *mover) some(ctx context.Context, enough func() bool) error {
 	return nil
 }
 
-// shares says how many bytes each object server has more than the average.
+// shares tracks by how many bytes each object server is above or below the average.
 type shares struct {
 	mu   sync.Mutex
-	more map[cluster.ServiceID]int64 // negative if it has less
-	rest int64                       // a server with so little more than the average keeps it
+	more map[cluster.ServiceID]int64 // bytes above the average; negative for a server below it
+	rest int64                       // a server may keep a surplus up to this size
 }
 
-// even is how unequal servers may be: by one part in so many of their average size.
+// A server counts as balanced if it exceeds the average size by at most 1/balanceTolerance of that
+// average.
 const even = 20
 
 func newShares(sizes map[cluster.ServiceID]int64) *shares {
@@ -131,7 +136,7 @@ func newShares(sizes map[cluster.ServiceID]int64) *shares {
 	return s
 }
 
-// givers returns the servers that have too much, the fullest one first.
+// givers returns the servers whose surplus is too large, the fullest first.
 func (s *shares) givers() (all []cluster.ServiceID) {
 	for id := range s.more {
 		if !s.isDone(id) {
@@ -150,14 +155,16 @@ func (s *shares) isDone(id cluster.ServiceID) bool {
 	return s.more[id] <= s.rest
 }
 
-// place returns the emptiest server, and counts an object as moved there. It returns a goneError if
-// the object should stay, because the move would not make the two servers more equal.
+// place returns the emptiest server, and counts an object of the server from as moved there. If the
+// move would not make the two servers more equal, place returns a goneError, so that the mover
+// skips the object.
 func (s *shares) place(from cluster.ServiceID, size int64) (cluster.ServiceID, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	to := from
 	for id, n := range s.more {
-		if n < s.more[to] || n == s.more[to] && id < to {
+		winsTie := n == s.more[to] && id < to
+		if n < s.more[to] || winsTie {
 			to = id
 		}
 	}

@@ -19,17 +19,18 @@ import (
 
 // Stopping says how to find out that a server has stopped.
 type Stopping struct {
-	// Answers reports whether the server still answers. nil = it does not.
+	// Answers reports whether the server still answers. If it is nil, the server counts as silent.
 	Answers func(context.Context) bool
-	// Dead is how long a server must not answer until its lease has certainly run out. If the
-	// server only pauses, it ends when it finds that its claim is gone.
+	// Dead is for how long a server must be silent until its lease has certainly expired. A server
+	// that was only paused exits when it finds that its claim is gone.
 	Dead time.Duration
 	// Profile is the lease profile for which Dead is enough. A server whose claim has a slower
 	// profile gets more time in proportion. The zero value means that Dead is enough for all.
 	Profile lease.Profile
 }
 
-// deadAfter returns Dead for the owner of a claim.
+// deadAfter returns Dead, extended in proportion if the owner of the claim has a slower lease
+// profile.
 func (o Stopping) deadAfter(claim lease.Status) time.Duration {
 	if o.Profile.N == 0 {
 		return o.Dead
@@ -41,23 +42,28 @@ func (o Stopping) deadAfter(claim lease.Status) time.Duration {
 	return time.Duration(float64(o.Dead) * max(1, float64(unit)/float64(o.Profile.N)))
 }
 
-// DeleteFiles deletes the files of a name server or object server that its volume has no more.
-// First it waits until the server has stopped, or is dead. Call it again after an error, also when
+// DeleteFiles deletes the files of a name server or object server that was removed from its volume.
+// First it waits until the server has stopped, or is dead. Call it again after an error, even if
 // the files are partly deleted.
 func DeleteFiles(ctx context.Context, fsys fsbackend.FS, volume, id cluster.ServiceID, s Stopping) error {
 	if err := checkLeft(fsys, volume, id); err != nil {
 		return err
 	}
-	if err := discovery.KeepReserved(fsys, id); err != nil { // invariant 5
+	// The id must never be used again (invariant 5 in doc.go).
+	if err := discovery.KeepReserved(fsys, id); err != nil {
 		return err
 	}
-	if err := s.Await(ctx, fsys, id); err != nil { // invariant 4
+	// The last owner must have stopped or lost its lease (invariant 4 in doc.go).
+	if err := s.Await(ctx, fsys, id); err != nil {
 		return err
 	}
-	if err := checkLeft(fsys, volume, id); err != nil { // that can have taken long
+	// Check again, because the wait can have been long.
+	if err := checkLeft(fsys, volume, id); err != nil {
 		return err
 	}
-	// The file "volume" goes first: without it, a deletion has begun (Deleting).
+
+	// Delete the file "volume" first, because Deleting takes its absence as the sign that a
+	// deletion has begun.
 	for _, d := range [...]string{discovery.VolumeFile(id), discovery.ServiceDir(id),
 		"control/replicas/" + id.String()} {
 		if err := fsbackend.RemoveAll(ctx, fsys, d); err != nil {
@@ -99,20 +105,26 @@ func checkLeft(fsys fsbackend.FS, volume, id cluster.ServiceID) error {
 
 const stopPoll = 500 * time.Millisecond
 
-// Await waits until the newest owner of a service has released it. The claim of a killed owner
-// stays without a release.
+// Await waits until the newest owner of a service has released it. A killed owner never releases
+// its claim, so Await also returns when the owner has been silent for long enough to be dead.
 func (o *Stopping) Await(ctx context.Context, fsys fsbackend.FS, id cluster.ServiceID) error {
 	var last lease.Status
 	since := time.Now()
 	for {
 		s, err := lease.ReadStatus(fsys, discovery.ServiceDir(id), last)
-		if errors.Is(err, fault.NotFound) || err == nil && (s.Generation == 0 || s.Released) {
+		if errors.Is(err, fault.NotFound) {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		if s.Generation != last.Generation || o.Answers != nil && o.Answers(ctx) {
+		if s.Generation == 0 || s.Released {
+			return nil
+		}
+
+		// Each sign of life restarts the wait.
+		hasNewOwner := s.Generation != last.Generation
+		if hasNewOwner || (o.Answers != nil && o.Answers(ctx)) {
 			since = time.Now()
 		}
 		last = s

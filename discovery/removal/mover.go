@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	defaultWorkers = 16 // objects that are copied at the same time
-	maxExamples    = 20 // objects that Progress names
+	defaultWorkers = 16 // how many objects are copied at the same time
+	maxExamples    = 20 // how many damaged objects a Progress names
 )
 
 // mover copies the objects of one server to others. Its memory depends on the number of workers,
@@ -29,18 +29,18 @@ type mover struct {
 	server  cluster.ServiceID
 	place   func(size int64) (cluster.ServiceID, error) // chooses the server for an object
 	workers int
-	lost    bool // the server is gone: only count its objects
+	lost    bool // the server is gone, so its objects are only counted
 
 	mu    sync.Mutex
-	done  Progress // of all passes; Lost and Examples describe the last pass
-	last  error    // why an object could not be moved, although it may work later
-	fatal error    // an error that does not pass
+	done  Progress // the sum of all passes, but Lost and Examples describe the last pass
+	last  error    // why the last object that may move later could not be moved
+	fatal error    // an error that a retry cannot fix
 	busy  int64    // objects of this pass that could not be moved yet
 }
 
-// pass moves all objects that names refer to when it begins. Objects that the link index has
-// without a name are garbage, which the name server collects. pass returns how many objects were
-// not moved, and can be moved later.
+// pass moves all objects that names refer to at its beginning. It skips objects that are in the
+// link index but have no name: these are garbage, which the name server collects. pass returns how
+// many objects could not be moved now, but may be moved later.
 func (m *mover) pass(ctx context.Context) (busy int64, err error) {
 	m.mu.Lock()
 	m.done.Lost = 0
@@ -53,6 +53,8 @@ func (m *mover) pass(ctx context.Context) (busy int64, err error) {
 	if err != nil {
 		return 0, err
 	}
+
+	// Count the objects first, for the progress report. Then move them.
 	left := int64(0)
 	for _, ns := range all {
 		err := m.eachPage(ctx, ns, func(ids []cluster.ObjectID) error {
@@ -86,7 +88,8 @@ func (m *mover) setLeft(n int64) {
 	m.done.Left = max(0, n)
 }
 
-// eachPage calls fn with all objects of the server that a name server lists, some at a time.
+// eachPage calls fn, in batches, with all objects of the server that a name server's link index
+// lists.
 func (m *mover) eachPage(ctx context.Context, ns cluster.NameServer, fn func([]cluster.ObjectID) error) error {
 	var after, last cluster.ObjectID
 	for i := range last {
@@ -109,7 +112,7 @@ func (m *mover) eachPage(ctx context.Context, ns cluster.NameServer, fn func([]c
 	}
 }
 
-// moveAll moves the objects that have names.
+// moveAll moves those of the objects that have a name, with several workers.
 func (m *mover) moveAll(ctx context.Context, ns cluster.NameServer, ids []cluster.ObjectID) error {
 	referrers, err := ns.FindLinks(ctx, m.server, ids)
 	if err != nil {
@@ -117,7 +120,8 @@ func (m *mover) moveAll(ctx context.Context, ns cluster.NameServer, ids []cluste
 	}
 	var copies errgroup.Group
 	copies.SetLimit(m.workers)
-	seen := make(map[cluster.ObjectID]bool, len(referrers)) // a part can be in two tables
+	// An object can have several referrers, because a part can be in two tables of parts.
+	seen := make(map[cluster.ObjectID]bool, len(referrers))
 	for _, h := range referrers {
 		if seen[h.Object] {
 			continue
@@ -146,7 +150,7 @@ func (m *mover) moveAll(ctx context.Context, ns cluster.NameServer, ids []cluste
 
 var errLost = &relocate.LossError{Err: fault.New(fault.NotFound, "the object server is lost")}
 
-// count adds the result for one object.
+// count adds the result for one object to the progress.
 func (m *mover) count(h cluster.Referrer, size int64, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -155,7 +159,7 @@ func (m *mover) count(h cluster.Referrer, size int64, err error) {
 	case err == nil:
 		m.done.Moved++
 		m.done.Bytes += size
-	case errors.As(err, &gone): // replaced or deleted meanwhile
+	case errors.As(err, &gone): // the object was replaced or deleted meanwhile, or should stay
 	case isLoss(err):
 		m.done.Lost++
 		if len(m.done.Examples) < maxExamples {
@@ -171,8 +175,8 @@ func (m *mover) count(h cluster.Referrer, size int64, err error) {
 	}
 }
 
-// confirm returns the error of an object that could not be read, or a goneError if the object has
-// lost its name meanwhile.
+// confirm checks that an unreadable object is really a loss. It returns cause if the object still
+// has a name, and a goneError if it has lost its name meanwhile.
 func (m *mover) confirm(ctx context.Context, ns cluster.NameServer, h cluster.Referrer, cause error) error {
 	still, err := ns.FindLinks(ctx, m.server, []cluster.ObjectID{h.Object})
 	if err != nil {
@@ -189,7 +193,8 @@ func isLoss(err error) bool {
 	return ok
 }
 
-// placeIn returns a function that places objects like new ones.
+// placeIn returns a function that chooses a server in a storage class, in the same way as for a new
+// object.
 func placeIn(t *discovery.Topology, class uint8, leaving cluster.ServiceID) func(int64) (cluster.ServiceID, error) {
 	return func(int64) (cluster.ServiceID, error) {
 		to, err := t.PlaceObject(class, rand.Uint64())
@@ -200,12 +205,13 @@ func placeIn(t *discovery.Topology, class uint8, leaving cluster.ServiceID) func
 	}
 }
 
-// goneError says that the name no longer refers to the object.
+// goneError says that an object need not be moved, usually because its name does not refer to it
+// any more.
 type goneError struct{ error }
 
 func (e *goneError) Unwrap() error { return e.error }
 
-// move copies an object to another server, and gives the copy to its name.
+// move copies an object to another server, and points the object's name at the copy.
 func (m *mover) move(ctx context.Context, h cluster.Referrer) (size int64, err error) {
 	ns, err := m.names.KeysFor(h.Bucket, h.Key)
 	if err != nil {
@@ -226,10 +232,13 @@ func (m *mover) move(ctx context.Context, h cluster.Referrer) (size int64, err e
 	if err == nil {
 		return info.Size, nil
 	}
-	switch kind := fault.KindOf(err); {
+	kind := fault.KindOf(err)
+	// FindLinks returns a referrer without version and part when it cannot read the version or the
+	// parts.
+	unreadableReferrer := h.Version.IsZero() && h.Part == 0
+	switch {
 	case isLoss(err):
-	case h.Version.IsZero() && h.Part == 0 && (kind == fault.NotFound || kind == fault.Corrupt):
-		// FindLinks returns such a referrer when it cannot read the version or the parts.
+	case unreadableReferrer && (kind == fault.NotFound || kind == fault.Corrupt):
 		err = &relocate.LossError{Err: fault.Wrap(fault.Corrupt, err, "the name server cannot read its entry")}
 	case kind == fault.NotFound || kind == fault.NoBucket:
 		err = &goneError{err}

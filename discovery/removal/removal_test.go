@@ -67,6 +67,7 @@ func (s *site) stop(t *testing.T) {
 	must.Succeed(t, s.servers.Stop())
 }
 
+// body returns the content of test object n. Its length and its bytes depend on n.
 func body(n int) []byte { return bytes.Repeat([]byte{byte(n), byte(n >> 8), 3}, 1+n*n*7%60_000) }
 
 // write stores an object on a server, under a guard.
@@ -83,6 +84,7 @@ func (s *site) write(t *testing.T, key string, n int, server cluster.ServiceID) 
 	return l
 }
 
+// name creates the entry that gives test object n, which is stored at l, a key.
 func (s *site) name(ctx context.Context, key string, n int, l cluster.Link) error {
 	ns, _ := s.KeysFor(bucket, key)
 	_, err := ns.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: bucket, Versioning: cluster.VersioningEnabled,
@@ -90,7 +92,7 @@ func (s *site) name(ctx context.Context, key string, n int, l cluster.Link) erro
 	return err
 }
 
-// fill makes n objects on all servers.
+// fill creates n objects, spread over all object servers.
 func (s *site) fill(t *testing.T, n int) {
 	t.Helper()
 	v := s.Volume()
@@ -102,7 +104,7 @@ func (s *site) fill(t *testing.T, n int) {
 	}
 }
 
-// check reads the objects of fill.
+// check verifies the first n objects that fill has created.
 func (s *site) check(t *testing.T, n int) {
 	t.Helper()
 	for i := range n {
@@ -183,7 +185,9 @@ func TestCrash(t *testing.T) {
 	}
 }
 
-// TestFrozenGateway begins writes before a removal, and continues them after it.
+// TestFrozenGateway begins writes before a removal, and continues them late. A write with a guard
+// must delay the removal until WritesFor is over, and a guard that comes after the removal must be
+// refused.
 func TestFrozenGateway(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -206,7 +210,8 @@ func TestFrozenGateway(t *testing.T) {
 		removed <- err
 	}()
 	<-waits
-	if err := s.name(t.Context(), "guarded", 1, guarded); err != nil { // its guard holds the server
+	// The removal waits for the guard of this write, so the write can finish.
+	if err := s.name(t.Context(), "guarded", 1, guarded); err != nil {
 		t.Error(err)
 	}
 	if err := <-removed; err != nil {
@@ -220,7 +225,8 @@ func TestFrozenGateway(t *testing.T) {
 	if err := ns.Guard(t.Context(), g); !errors.Is(err, fault.GuardGone) {
 		t.Errorf("a late guard: %v", err)
 	}
-	// With WritesFor, running writes end.
+
+	// When WritesFor is over, the removal makes running writes fail.
 	id = s.Volume().Objects()[0]
 	guarded = s.write(t, "second", 1, id)
 	o = s.options(id)
@@ -234,7 +240,8 @@ func TestFrozenGateway(t *testing.T) {
 	s.check(t, 6)
 }
 
-// TestDamaged removes a server that lacks the bytes of an object.
+// TestDamaged removes a server that lacks the bytes of an object. The removal must fail, must be
+// cancellable, and must succeed with AcceptLoss.
 func TestDamaged(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -255,7 +262,7 @@ func TestDamaged(t *testing.T) {
 	if p.Moved != 10 {
 		t.Errorf("moved %d objects, want 10", p.Moved)
 	}
-	// The server can stay: it gets objects again.
+	// After a cancellation, the server takes new objects again.
 	if err := removal.Cancel(t.Context(), s.fs, s.Topology, id); err != nil {
 		t.Fatal(err)
 	}
@@ -277,14 +284,14 @@ func TestDamaged(t *testing.T) {
 	}
 }
 
-// TestChanges cancels a removal and begins it again while another one runs, and removes the same
-// server twice at once.
+// TestChanges cancels a running removal, which must return fault.Stale. Then it runs two removals
+// of the same server at once, which must lose nothing.
 func TestChanges(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.fill(t, 30)
 	id := s.Volume().Objects()[0]
-	s.write(t, "running", 1, id) // holds the server
+	s.write(t, "running", 1, id) // the guard of this write keeps the removal waiting
 	removed := make(chan error, 2)
 	remove := func(writesFor time.Duration) {
 		o := s.options(id)
@@ -386,7 +393,8 @@ func TestVolume(t *testing.T) {
 		}
 		for _, dir := range []string{"services", discovery.VolumeDir(v.ID)} {
 			left, err := fs.List(dir)
-			if err != nil || len(left) > 1 || len(left) == 1 && left[0] != "removed" {
+			onlyMarkerLeft := len(left) == 0 || slices.Equal(left, []string{"removed"})
+			if err != nil || !onlyMarkerLeft {
 				t.Errorf("%s has %v, %v", dir, left, err)
 			}
 		}
@@ -402,11 +410,12 @@ func TestVolume(t *testing.T) {
 	}
 }
 
-// away is an object server that cannot be reached for a while. Its error has a cause of another
-// kind, like the error of a missing directory.
+// unreachable is an object server that cannot be reached for a while. Its error wraps a
+// fault.NotFound, as the error for a missing directory does. That must not be mistaken for a
+// missing object.
 type away struct {
 	cluster.ObjectServer
-	calls atomic.Int32 // that fail
+	calls atomic.Int32 // how many more calls fail
 }
 
 func (a *away) StatObject(ctx context.Context, id cluster.ObjectID) (cluster.ObjectInfo, error) {
@@ -431,7 +440,7 @@ func TestAway(t *testing.T) {
 	if p, err := removal.Server(t.Context(), o); fault.KindOf(err) != fault.Unavailable || p.Lost != 10 {
 		t.Errorf("a server that does not answer: %+v, %v", p, err)
 	}
-	for _, calls := range []int32{1, 5} { // it is away at first, and then during a pass
+	for _, calls := range []int32{1, 5} { // first only the initial check fails, then calls during a pass fail too
 		server.calls.Store(calls)
 		o.AcceptLoss = true
 		o.MaxLoss = 1000
@@ -444,8 +453,9 @@ func TestAway(t *testing.T) {
 				}
 			}
 		}
-		if p, err := removal.Server(ctx, o); p.Lost != 0 || err != nil && !errors.Is(err, context.Canceled) &&
-			fault.KindOf(err) != fault.NotFound {
+		p, err := removal.Server(ctx, o)
+		expected := err == nil || errors.Is(err, context.Canceled) || fault.KindOf(err) == fault.NotFound
+		if p.Lost != 0 || !expected {
 			t.Errorf("after %d calls: %+v, %v", calls, p, err)
 		}
 		cancel()
@@ -463,7 +473,8 @@ func (damaged) CreateObject(context.Context, cluster.ObjectID, int64, io.Reader)
 	return cluster.ObjectInfo{}, fault.New(fault.Corrupt, "a damaged page")
 }
 
-// TestDamagedTarget moves objects while one of the two other servers is damaged. That is no loss.
+// TestDamagedTarget moves objects while one of the two target servers is damaged. Its errors must
+// not count as lost objects.
 func TestDamagedTarget(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -477,7 +488,7 @@ func TestDamagedTarget(t *testing.T) {
 }
 
 // TestMissingInDescriptor takes a server out of the descriptor, as a damaged file can do. The
-// server must go on, and its files must stay.
+// server must keep running, and its files must stay.
 func TestMissingInDescriptor(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -500,7 +511,8 @@ func TestMissingInDescriptor(t *testing.T) {
 	change([]discovery.ObjectClass{{Servers: v.Objects()[:2]}})
 	for _, acceptLoss := range []bool{false, true} {
 		o := s.options(id)
-		o.AcceptLoss, o.MaxLoss = acceptLoss, 2 // it has more objects
+		o.AcceptLoss = acceptLoss
+		o.MaxLoss = 2 // the server has more objects than that
 		if _, err := removal.Server(t.Context(), o); !errors.Is(err, fault.Precondition) {
 			t.Errorf("remove a server that is missing in the descriptor, accept loss %t: %v", acceptLoss, err)
 		}
@@ -513,7 +525,9 @@ func TestMissingInDescriptor(t *testing.T) {
 	if serving.Err() != nil {
 		t.Error("the server has stopped")
 	}
-	// An interrupted removal has left the same state, but nothing refers to the server.
+
+	// An interrupted removal also leaves a server that is missing from the descriptor. But nothing
+	// refers to that server, so the next call must complete the removal.
 	change(before)
 	if _, err := removal.Server(t.Context(), s.options(id)); err != nil {
 		t.Fatal(err)
@@ -567,10 +581,14 @@ func TestBalance(t *testing.T) {
 		}
 	}
 	s.check(t, objects)
-	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) { // the old copies are garbage
-		if n, err := used(t.Context(), v.Objects()[0]); err != nil || time.Now().After(end) {
+
+	// Wait until garbage collection has freed the old copies.
+	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		n, err := used(t.Context(), v.Objects()[0])
+		if err != nil || time.Now().After(end) {
 			t.Fatalf("the first server still has %d bytes, %v", n, err)
-		} else if n == total-p.Bytes {
+		}
+		if n == total-p.Bytes {
 			break
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"ostor/internal/ops/loss"
 )
 
-// Options of Server. FS, Topology and Server are required.
+// Options configures [Server]. FS, Topology and Server are required.
 type Options struct {
 	FS       fsbackend.FS
 	Topology *discovery.Topology
@@ -27,33 +27,35 @@ type Options struct {
 	// are at most MaxLoss of them.
 	AcceptLoss bool
 	MaxLoss    int64
-	Workers    int // objects that are copied at the same time. 0 = 16
+	Workers    int // how many objects are copied at the same time; 0 means 16
+
 	// WritesFor is how long running writes may go on after all other objects were moved. Then they
-	// fail, and clients repeat them. 0 = 1 hour, negative = not at all
+	// fail, and clients repeat them. 0 means 1 hour, and a negative value means no wait.
 	WritesFor time.Duration
-	// Notice is how long gateways have time to read that the server is leaving. Until then guards
-	// are not refused, because an upload whose guard is refused fails. 0 = 10 s, negative = not at
-	// all
+	// Notice is the time that gateways get to learn that the server is leaving. Until then guards
+	// are not refused, because an upload fails if its guard is refused. 0 means 10 s, and a
+	// negative value means no wait.
 	Notice time.Duration
-	// LostAfter is how long a server must not answer before AcceptLoss gives up all its objects.
-	// Its agent, or another one, may be starting it again. 0 = 5 minutes, negative = not at all
+	// LostAfter is how long a server must be silent before AcceptLoss gives up all its objects. An
+	// agent may be restarting the server meanwhile. 0 means 5 minutes, and a negative value means
+	// no wait.
 	LostAfter time.Duration
-	Pause     time.Duration // between two passes. 0 = 5 s
-	// Report is called at each pause, by another goroutine.
+	Pause     time.Duration // the time between two passes; 0 means 5 s
+	// Report is called every Pause, by another goroutine.
 	Report func(Progress)
 }
 
 // Progress says what a removal has done, and what is left.
 type Progress struct {
 	Moved    int64     `json:"moved"` // objects that this call has moved
-	Bytes    int64     `json:"bytes"` // of these objects
+	Bytes    int64     `json:"bytes"` // the size of the moved objects
 	Left     int64     `json:"left"`  // objects that the name servers listed and that this pass has not examined
 	Lost     int64     `json:"lost"`  // objects with a name that are damaged or missing, in the last pass
 	Examples []Damaged `json:"damaged,omitempty"`
-	Waiting  string    `json:"waiting,omitempty"` // for what
+	Waiting  string    `json:"waiting,omitempty"` // what the removal is waiting for
 }
 
-// Damaged is an object with a name that cannot be moved.
+// Damaged is an object that has a name, but cannot be moved because it is damaged or missing.
 type Damaged struct {
 	cluster.LinkHolder //nolint:staticcheck // a cluster.Referrer; the name of the field is released
 
@@ -111,24 +113,25 @@ func (o *Options) reach(ctx context.Context) error {
 	if err == nil {
 		_, err = s.StatObject(ctx, cluster.ObjectID{1})
 	}
-	if kind := fault.KindOf(err); kind == fault.NotFound || kind == fault.Corrupt { // it has looked
+	// The object is made up. These two errors show that the server has looked for it.
+	if kind := fault.KindOf(err); kind == fault.NotFound || kind == fault.Corrupt {
 		return nil
 	}
 	return err
 }
 
-// run does passes until the descriptor has lost the server.
+// run makes passes over the server's objects until the server is removed from the descriptor.
 func (o *Options) run(ctx context.Context, m *mover) error {
 	p := proof{o: o}
 	begun := time.Now()
-	before := int64(0)
-	rest := worker.Backoff{First: o.Pause, Max: 6 * o.Pause}
+	movedBefore := int64(0)
+	backoff := worker.Backoff{First: o.Pause, Max: 6 * o.Pause}
 	fruitless := 0 // passes in a row that have moved nothing
 	for {
 		if err := o.checkLeaving(); err != nil {
 			return err
 		}
-		if m.lost && o.reach(ctx) == nil { // it has returned
+		if m.lost && o.reach(ctx) == nil { // the server has come back
 			m.lost = false
 			p = proof{o: o}
 		}
@@ -136,13 +139,20 @@ func (o *Options) run(ctx context.Context, m *mover) error {
 		if err != nil && !passing(err) {
 			return err
 		}
+
+		// Finish the removal, or say what it is waiting for.
 		var waiting string
-		switch lost := m.progress().Lost; {
+		lost := m.progress().Lost
+		tolerated := int64(0)
+		if o.AcceptLoss {
+			tolerated = o.MaxLoss
+		}
+		switch {
 		case err != nil:
 			waiting = err.Error()
 		case busy > 0:
 			waiting = fmt.Sprintf("%d objects could not be moved yet: %v", busy, m.last)
-		case lost > 0 && !o.AcceptLoss || lost > o.MaxLoss && o.AcceptLoss:
+		case lost > tolerated:
 			return fault.New(fault.Precondition, "%d objects of server %s have a name, but their bytes are damaged or "+
 				"missing. Replace them, or give them up with --accept-loss %[1]d", lost, o.Server)
 		case m.lost && time.Since(begun) < o.LostAfter:
@@ -157,13 +167,16 @@ func (o *Options) run(ctx context.Context, m *mover) error {
 			}
 		}
 		m.wait(waiting)
-		if moved := m.progress().Moved; moved > before { // otherwise it waits for others, and passes cost much
-			before = moved
+
+		// Back off while nothing moves. The removal is then waiting for others, and passes are
+		// expensive.
+		if moved := m.progress().Moved; moved > movedBefore {
+			movedBefore = moved
 			fruitless = 0
 		} else {
 			fruitless++
 		}
-		if err := pause.For(ctx, rest.After(fruitless+1)); err != nil {
+		if err := pause.For(ctx, backoff.After(fruitless+1)); err != nil {
 			return err
 		}
 	}
@@ -184,28 +197,30 @@ func (o *Options) checkLeaving() error {
 	return fault.New(fault.Exists, "object server %s was removed by another command", o.Server)
 }
 
-// passing reports whether a later attempt may succeed.
+// isTransient reports whether a later attempt may succeed after err.
 func passing(err error) bool {
 	kind := fault.KindOf(err)
 	return kind == fault.Unavailable || kind == fault.Busy || kind == fault.Elsewhere
 }
 
-// proof finds out that nothing refers to the server any more (invariant 2).
+// proof establishes that nothing refers to the server any more (invariant 2 in doc.go).
 type proof struct {
 	o        *Options
 	refusing time.Time // since when guards are refused
-	// These are only used when objects are given up: see finish. unguarded is the epoch in which no
-	// name server had a guard for the server. passes counts the passes since then.
+
+	// These two fields matter only when objects are given up: see finish. unguarded is the epoch in
+	// which no name server had a guard for the server. passes counts the passes since then.
 	unguarded cluster.Epoch
 	passes    int
 }
 
-// finish is called after a pass that has left nothing to move. It lets the name servers refuse
-// guards. If nothing refers to the server, the descriptor loses it. Otherwise waiting says what is
-// left.
+// finish is called after a pass that has left nothing to move. It tells the name servers to refuse
+// guards for the server. If nothing refers to the server, finish removes it from the descriptor.
+// Otherwise waiting says what is left.
 //
-// With lost, names still refer to objects that cannot be read. Then finish cannot tell whether a
-// running write has added another name. So it first ends all guards, and waits for two more passes.
+// lost says that names still refer to objects that cannot be read. Then finish cannot tell whether
+// a running write has added another name. So it first cancels all guards, and waits for two more
+// passes.
 func (p *proof) finish(ctx context.Context, lost bool) (done bool, waiting string, err error) {
 	o := p.o
 	v := o.Topology.Volume()
@@ -256,8 +271,8 @@ func (p *proof) finish(ctx context.Context, lost bool) (done bool, waiting strin
 	}
 	changed := fault.New(fault.Busy, "the volume has changed meanwhile")
 	_, err = discovery.ChangeVolume(o.FS, v.ID, func(now *discovery.Volume) error {
-		// ChangeVolume repeats a change that another one may have missed. Then the server is gone
-		// already, and must stay so.
+		// ChangeVolume repeats an edit that a concurrent change may have missed. If the server is
+		// gone already, the new epoch is no obstacle, and the server must stay removed.
 		if now.Epoch != v.Epoch && slices.Contains(now.Objects(), o.Server) {
 			return changed
 		}
@@ -276,8 +291,9 @@ func (p *proof) finish(ctx context.Context, lost bool) (done bool, waiting strin
 	return true, "", o.Topology.Refresh()
 }
 
-// confirmLeft completes a removal that was interrupted after the descriptor had lost the server. A
-// damaged descriptor can lack a server that is in use. So it asks all name servers again.
+// confirmLeft completes a removal that was interrupted after the server had been dropped from the
+// descriptor. It asks all name servers again, because after damage to a descriptor a server can be
+// missing although it is in use.
 func (o *Options) confirmLeft(ctx context.Context) error {
 	v := o.Topology.Volume()
 	if left, err := discovery.HasLeft(o.FS, v.ID, o.Server); left || err != nil {
@@ -292,8 +308,12 @@ func (o *Options) confirmLeft(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	inUse := use&cluster.UsedByGuards != 0 || use != cluster.Unused && !o.AcceptLoss
-	if use != cluster.Unused && !inUse { // the administrator gives up at most MaxLoss objects
+
+	hasGuards := use&cluster.UsedByGuards != 0
+	isReferenced := use != cluster.Unused
+	inUse := hasGuards || (isReferenced && !o.AcceptLoss)
+	if isReferenced && !inUse {
+		// The administrator accepts a loss, but only of MaxLoss objects. Count them.
 		m := &mover{names: o.Topology, server: o.Server, workers: o.Workers, lost: true}
 		if _, err := m.pass(ctx); err != nil {
 			return err
@@ -347,11 +367,12 @@ func classOf(v *discovery.Volume, server cluster.ServiceID) (uint8, error) {
 	return class, nil
 }
 
-// Cancel ends the removal of an object server. The server gets new objects again, and keeps those
-// that it still has. Call it again after an error.
+// Cancel cancels the removal of an object server. The server gets new objects again, and keeps the
+// objects that it still has. Call Cancel again after an error.
 func Cancel(ctx context.Context, fsys fsbackend.FS, t *discovery.Topology, server cluster.ServiceID) error {
-	// While name servers refuse the server, it must stay marked: otherwise gateways would use it.
-	// So the first change only ends running proofs.
+	// Change the descriptor twice. While name servers refuse guards for the server, it must stay
+	// marked as leaving, or gateways would use it. So the first change only raises the epoch, which
+	// invalidates the proofs of running removals. The second one clears the mark.
 	for _, leaving := range [...]bool{true, false} {
 		v, err := discovery.ChangeVolume(fsys, t.Volume().ID, func(v *discovery.Volume) error {
 			if !slices.Contains(v.Objects(), server) {
@@ -397,7 +418,7 @@ func (m *mover) progress() Progress {
 	return p
 }
 
-// wait sets for what the removal waits.
+// setWaiting records for the progress report what the removal is waiting for.
 func (m *mover) wait(what string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

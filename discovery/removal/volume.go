@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// deleting is how many services Volume deletes at the same time. Most of the time it waits until
-// they have stopped.
+// parallelDeletes is how many services Volume deletes at the same time. It is high, because most of
+// the time is spent waiting for the services to stop.
 const deleting = 64
 
 // Volume removes a volume with everything in it. stopping says how to find out that a service has
@@ -23,7 +23,7 @@ const deleting = 64
 // undone. Call it again after an error.
 //
 //  1. The volume is marked as removed. Its services stop, and nobody starts them again.
-//  2. The files of each service are deleted when it has stopped.
+//  2. The files of each service are deleted when that service has stopped.
 //  3. The descriptors are deleted. Until then they say which services the volume had.
 func Volume(ctx context.Context, fsys fsbackend.FS, id cluster.ServiceID,
 	stopping func(cluster.ServiceID) Stopping) error {
@@ -65,9 +65,11 @@ func Volume(ctx context.Context, fsys fsbackend.FS, id cluster.ServiceID,
 // belong to it.
 func servicesOf(fsys fsbackend.FS, volume cluster.ServiceID) (services []cluster.ServiceID, err error) {
 	v, err := discovery.LastDescriptor(fsys, volume)
-	removed, rerr := discovery.IsRemoved(fsys, volume)
-	if err != nil && !(removed && errors.Is(err, fault.NotFound)) || rerr != nil {
-		return nil, errors.Join(err, rerr)
+	removed, removedErr := discovery.IsRemoved(fsys, volume)
+	// An earlier call may have deleted the descriptors already.
+	descriptorsDeleted := removed && errors.Is(err, fault.NotFound)
+	if removedErr != nil || (err != nil && !descriptorsDeleted) {
+		return nil, errors.Join(err, removedErr)
 	}
 	services = slices.Concat(v.Names, v.Objects())
 	all, err := discovery.Services(fsys)
