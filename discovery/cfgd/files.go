@@ -222,7 +222,7 @@ func lastState(data string) (*configuration.State, error) {
 	m := newMachine(store, func(err error) { failed = err })
 	last, err := store.LastIndex()
 	if err == nil {
-		err = m.preview(snapshots, last)
+		err = m.loadLast(snapshots, last)
 	}
 	err = errors.Join(err, failed, store.Close())
 	if err == nil && m.last == nil {

@@ -52,7 +52,7 @@ func (m *machine) State() *configuration.State {
 // loadLast sets m.last to the state from before the last stop: the newest snapshot, and all later
 // changes up to the index last. Raft's option RestoreCommittedLogs is meant for this, but in
 // version 1.8.0 it makes a restarted replica forget the other replicas.
-func (m *machine) preview(snapshots raft.SnapshotStore, last uint64) error {
+func (m *machine) loadLast(snapshots raft.SnapshotStore, last uint64) error {
 	past := newMachine(m.store, m.fail)
 	at, err := past.readSnapshot(snapshots)
 	if err != nil {

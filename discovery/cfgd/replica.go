@@ -66,7 +66,7 @@ const (
 	handshakeTimeout = 10 * time.Second
 	raftTimeout      = 10 * time.Second // for a message between replicas
 	changeTimeout    = 10 * time.Second // until a change has a majority
-	careEvery        = 5 * time.Second
+	reconcileEvery   = 5 * time.Second
 	publishEvery     = time.Minute // even without a change, because a storage may be mounted later
 	publishTimeout   = 20 * time.Second
 	followerDelay    = 10 * time.Second // followers wait this long, so that the leader publishes first
@@ -105,7 +105,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	r.work.Go(func() { r.accept(running, listener) })
-	r.work.Go(func() { r.takeCare(running) })
+	r.work.Go(func() { r.maintain(running) })
 	r.work.Go(func() { r.publishAlways(running) })
 	select {
 	case <-ctx.Done():
@@ -137,7 +137,7 @@ func (r *Replica) startRaft(store *raftlog.Store) error {
 	}
 	committed, err := store.Committed()
 	if err == nil {
-		err = r.machine.preview(snapshots, committed)
+		err = r.machine.loadLast(snapshots, committed)
 	}
 	if err != nil {
 		return err
@@ -226,8 +226,8 @@ func (l *raftLayer) Addr() net.Addr { return l.address }
 
 // maintain calls Options.Ready once the replica knows the configuration. From then on it reconciles
 // the members after each change, and every reconcileEvery.
-func (r *Replica) takeCare(ctx context.Context) {
-	tick := time.NewTicker(careEvery)
+func (r *Replica) maintain(ctx context.Context) {
+	tick := time.NewTicker(reconcileEvery)
 	defer tick.Stop()
 	ready := false
 	for ctx.Err() == nil {
@@ -236,7 +236,7 @@ func (r *Replica) takeCare(ctx context.Context) {
 				r.opts.Ready(r.self.Address)
 			}
 			ready = true
-			if err := r.careForMembers(ctx); err != nil {
+			if err := r.reconcileMembers(ctx); err != nil {
 				r.log.Debug("cannot change the members yet", logkey.Error, err)
 			}
 		}
@@ -253,7 +253,7 @@ func (r *Replica) publishAlways(ctx context.Context) {
 	if r.opts.Publish == nil {
 		return
 	}
-	delay := careEvery
+	delay := reconcileEvery
 	for {
 		select {
 		case <-ctx.Done():
@@ -270,7 +270,7 @@ func (r *Replica) publishAlways(ctx context.Context) {
 		}
 		delay = publishEvery
 		if !r.publish(ctx, s) {
-			delay = careEvery
+			delay = reconcileEvery
 		}
 	}
 }
@@ -324,7 +324,7 @@ func (r *Replica) publish(ctx context.Context, s *configuration.State) (done boo
 // reconcileMembers brings Raft's members in line with the replicas in the configuration. A follower
 // without a vote asks for one. The leader removes at most one surplus replica or member for each
 // call.
-func (r *Replica) careForMembers(ctx context.Context) error {
+func (r *Replica) reconcileMembers(ctx context.Context) error {
 	r.members.Lock()
 	defer r.members.Unlock()
 	s := r.machine.State()
@@ -346,7 +346,7 @@ func (r *Replica) careForMembers(ctx context.Context) error {
 	// After a restart the state can be stale. So in each new term, wait until all earlier changes
 	// are applied.
 	if term := r.raft.CurrentTerm(); term != r.readTerm {
-		if err := r.explain(r.raft.Barrier(changeTimeout).Error()); err != nil {
+		if err := r.withKind(r.raft.Barrier(changeTimeout).Error()); err != nil {
 			return err
 		}
 		s = r.machine.State()
@@ -365,7 +365,7 @@ func (r *Replica) careForMembers(ctx context.Context) error {
 	// The remaining members are not in the configuration, because an administrator has removed
 	// them.
 	for id := range members {
-		return r.explain(r.raft.RemoveServer(id, 0, changeTimeout).Error())
+		return r.withKind(r.raft.RemoveServer(id, 0, changeTimeout).Error())
 	}
 	return nil
 }
@@ -397,14 +397,14 @@ func (r *Replica) change(c *configuration.Change) (*configuration.State, error) 
 	}
 	f := r.raft.Apply(b, changeTimeout)
 	if err := f.Error(); err != nil {
-		return nil, r.explain(err)
+		return nil, r.withKind(err)
 	}
 	o := f.Response().(outcome)
 	return o.state, o.err
 }
 
 // withKind gives an error of Raft its fault kind, and a message for the operator.
-func (r *Replica) explain(err error) error {
+func (r *Replica) withKind(err error) error {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return fault.Wrap(fault.Elsewhere, err, "this replica is not the leader")

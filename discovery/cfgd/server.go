@@ -79,7 +79,7 @@ func (r *Replica) serve(ctx context.Context, c *tls.Conn, leave func()) {
 }
 
 // isKnownHost reports whether the owner of a certificate still belongs to the cluster.
-func knows(s *configuration.State, r role.Role, host string) bool {
+func isKnownHost(s *configuration.State, r role.Role, host string) bool {
 	id, err := cluster.ParseID(host)
 	if err != nil {
 		return false
@@ -152,7 +152,7 @@ func (s *session) answer(ctx context.Context, q *request) (*answer, error) {
 	case state == nil:
 		return nil, fault.New(fault.Unavailable,
 			"this replica has no configuration yet: try again soon, or ask another one")
-	case s.loggedIn || knows(state, s.role, s.host):
+	case s.loggedIn || isKnownHost(state, s.role, s.host):
 	case r.raft.State() != raft.Leader: // a follower may not know a new host yet
 		return nil, fault.New(fault.Elsewhere, "this replica does not know host %s", s.host)
 	default:
@@ -306,18 +306,18 @@ func (s *session) join(q *request) (*answer, error) {
 	// keep its vote, because it has forgotten what it agreed to. Its host may have got a new id
 	// since.
 	members := r.raft.GetConfiguration()
-	if err := r.explain(members.Error()); err != nil {
+	if err := r.withKind(members.Error()); err != nil {
 		return nil, err
 	}
 	for _, m := range members.Configuration().Servers {
 		if m.ID != server.ID && m.Address != server.Address {
 			continue
 		}
-		if err := r.explain(r.raft.RemoveServer(m.ID, 0, changeTimeout).Error()); err != nil {
+		if err := r.withKind(r.raft.RemoveServer(m.ID, 0, changeTimeout).Error()); err != nil {
 			return nil, err
 		}
 	}
-	if err := r.explain(r.raft.AddNonvoter(server.ID, server.Address, 0, changeTimeout).Error()); err != nil {
+	if err := r.withKind(r.raft.AddNonvoter(server.ID, server.Address, 0, changeTimeout).Error()); err != nil {
 		return nil, err
 	}
 	state, err := r.change(&configuration.Change{AddReplica: q.Replica})
@@ -368,7 +368,7 @@ func (s *session) vote(state *configuration.State) (*answer, error) {
 	for _, other := range state.Replicas {
 		if other.Host == cluster.HostID(id) {
 			m := serverOf(other, raft.Voter)
-			return &answer{}, s.replica.explain(s.replica.raft.AddVoter(m.ID, m.Address, 0, changeTimeout).Error())
+			return &answer{}, s.replica.withKind(s.replica.raft.AddVoter(m.ID, m.Address, 0, changeTimeout).Error())
 		}
 	}
 	return nil, fault.New(fault.NotFound, "host %s has no replica", s.host)

@@ -62,17 +62,17 @@ func Balance(ctx context.Context, o BalanceOptions) (p Progress, err error) {
 		defer stopReports()
 	}
 	for _, from := range s.givers() {
-		m := &mover{names: o.Topology, server: from, workers: o.Workers,
+		m := &mover{topology: o.Topology, server: from, workers: o.Workers,
 			place: func(size int64) (cluster.ServiceID, error) { return s.place(from, size) }}
 		mu.Lock()
 		before = before.add(now.progress())
 		now = m
 		mu.Unlock()
-		if err := m.some(ctx, func() bool { return s.isDone(from) }); err != nil {
+		if err := m.moveUntil(ctx, func() bool { return s.isDone(from) }); err != nil {
 			return progress(), err
 		}
-		if m.last != nil {
-			err = fault.Wrap(fault.Unavailable, m.last, "%d objects could not be moved: try again later", m.busy)
+		if m.lastErr != nil {
+			err = fault.Wrap(fault.Unavailable, m.lastErr, "%d objects could not be moved: try again later", m.busy)
 		}
 	}
 	return progress(), err
@@ -88,9 +88,9 @@ func (p Progress) add(q Progress) Progress {
 }
 
 // moveUntil moves objects until enough returns true.
-func (m *mover) some(ctx context.Context, enough func() bool) error {
+func (m *mover) moveUntil(ctx context.Context, enough func() bool) error {
 	done := errors.New("enough objects have moved")
-	all, err := m.names.NameServers()
+	all, err := m.topology.NameServers()
 	if err != nil {
 		return err
 	}
@@ -113,38 +113,38 @@ func (m *mover) some(ctx context.Context, enough func() bool) error {
 
 // shares tracks by how many bytes each object server is above or below the average.
 type shares struct {
-	mu   sync.Mutex
-	more map[cluster.ServiceID]int64 // bytes above the average; negative for a server below it
-	rest int64                       // a server may keep a surplus up to this size
+	mu        sync.Mutex
+	surplus   map[cluster.ServiceID]int64 // bytes above the average; negative for a server below it
+	tolerance int64                       // a server may keep a surplus up to this size
 }
 
 // A server counts as balanced if it exceeds the average size by at most 1/balanceTolerance of that
 // average.
-const even = 20
+const balanceTolerance = 20
 
 func newShares(sizes map[cluster.ServiceID]int64) *shares {
-	s := &shares{more: map[cluster.ServiceID]int64{}}
+	s := &shares{surplus: map[cluster.ServiceID]int64{}}
 	total := int64(0)
 	for _, n := range sizes {
 		total += n
 	}
 	average := total / max(1, int64(len(sizes)))
 	for id, n := range sizes {
-		s.more[id] = n - average
+		s.surplus[id] = n - average
 	}
-	s.rest = average / even
+	s.tolerance = average / balanceTolerance
 	return s
 }
 
 // givers returns the servers whose surplus is too large, the fullest first.
 func (s *shares) givers() (all []cluster.ServiceID) {
-	for id := range s.more {
+	for id := range s.surplus {
 		if !s.isDone(id) {
 			all = append(all, id)
 		}
 	}
 	slices.SortFunc(all, func(a, b cluster.ServiceID) int {
-		return cmp.Or(cmp.Compare(s.more[b], s.more[a]), cmp.Compare(a, b))
+		return cmp.Or(cmp.Compare(s.surplus[b], s.surplus[a]), cmp.Compare(a, b))
 	})
 	return all
 }
@@ -152,7 +152,7 @@ func (s *shares) givers() (all []cluster.ServiceID) {
 func (s *shares) isDone(id cluster.ServiceID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.more[id] <= s.rest
+	return s.surplus[id] <= s.tolerance
 }
 
 // place returns the emptiest server, and counts an object of the server from as moved there. If the
@@ -162,16 +162,16 @@ func (s *shares) place(from cluster.ServiceID, size int64) (cluster.ServiceID, e
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	to := from
-	for id, n := range s.more {
-		winsTie := n == s.more[to] && id < to
-		if n < s.more[to] || winsTie {
+	for id, n := range s.surplus {
+		winsTie := n == s.surplus[to] && id < to
+		if n < s.surplus[to] || winsTie {
 			to = id
 		}
 	}
-	if s.more[from] <= s.rest || s.more[to]+size >= s.more[from] {
+	if s.surplus[from] <= s.tolerance || s.surplus[to]+size >= s.surplus[from] {
 		return 0, &goneError{errors.New("the object stays")}
 	}
-	s.more[from] -= size
-	s.more[to] += size
+	s.surplus[from] -= size
+	s.surplus[to] += size
 	return to, nil
 }

@@ -25,17 +25,17 @@ const (
 // mover copies the objects of one server to others. Its memory depends on the number of workers,
 // and not on the number of objects.
 type mover struct {
-	names   *discovery.Topology
-	server  cluster.ServiceID
-	place   func(size int64) (cluster.ServiceID, error) // chooses the server for an object
-	workers int
-	lost    bool // the server is gone, so its objects are only counted
+	topology *discovery.Topology
+	server   cluster.ServiceID
+	place    func(size int64) (cluster.ServiceID, error) // chooses the server for an object
+	workers  int
+	lost     bool // the server is gone, so its objects are only counted
 
-	mu    sync.Mutex
-	done  Progress // the sum of all passes, but Lost and Examples describe the last pass
-	last  error    // why the last object that may move later could not be moved
-	fatal error    // an error that a retry cannot fix
-	busy  int64    // objects of this pass that could not be moved yet
+	mu      sync.Mutex
+	done    Progress // the sum of all passes, but Lost and Examples describe the last pass
+	lastErr error    // why the last object that may move later could not be moved
+	fatal   error    // an error that a retry cannot fix
+	busy    int64    // objects of this pass that could not be moved yet
 }
 
 // pass moves all objects that names refer to at its beginning. It skips objects that are in the
@@ -47,9 +47,9 @@ func (m *mover) pass(ctx context.Context) (busy int64, err error) {
 	m.done.Examples = nil
 	m.done.Waiting = ""
 	m.busy = 0
-	m.last = nil
+	m.lastErr = nil
 	m.mu.Unlock()
-	all, err := m.names.NameServers()
+	all, err := m.topology.NameServers()
 	if err != nil {
 		return 0, err
 	}
@@ -122,23 +122,23 @@ func (m *mover) moveAll(ctx context.Context, ns cluster.NameServer, ids []cluste
 	copies.SetLimit(m.workers)
 	// An object can have several referrers, because a part can be in two tables of parts.
 	seen := make(map[cluster.ObjectID]bool, len(referrers))
-	for _, h := range referrers {
-		if seen[h.Object] {
+	for _, referrer := range referrers {
+		if seen[referrer.Object] {
 			continue
 		}
-		seen[h.Object] = true
+		seen[referrer.Object] = true
 		copies.Go(func() error {
 			var size int64
 			var err error
 			if m.lost {
 				err = errLost
 			} else {
-				size, err = m.move(ctx, h)
+				size, err = m.move(ctx, referrer)
 				if isLoss(err) {
-					err = m.confirm(ctx, ns, h, err)
+					err = m.confirm(ctx, ns, referrer, err)
 				}
 			}
-			m.count(h, size, err)
+			m.count(referrer, size, err)
 			return ctx.Err()
 		})
 	}
@@ -151,7 +151,7 @@ func (m *mover) moveAll(ctx context.Context, ns cluster.NameServer, ids []cluste
 var errLost = &relocate.LossError{Err: fault.New(fault.NotFound, "the object server is lost")}
 
 // count adds the result for one object to the progress.
-func (m *mover) count(h cluster.Referrer, size int64, err error) {
+func (m *mover) count(referrer cluster.Referrer, size int64, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var gone *goneError
@@ -163,22 +163,22 @@ func (m *mover) count(h cluster.Referrer, size int64, err error) {
 	case isLoss(err):
 		m.done.Lost++
 		if len(m.done.Examples) < maxExamples {
-			m.done.Examples = append(m.done.Examples, Damaged{h, err.Error()})
+			m.done.Examples = append(m.done.Examples, Damaged{referrer, err.Error()})
 		}
 	default:
 		m.busy++
-		m.last = fmt.Errorf("%q in bucket %s: %w", h.Key, h.Bucket, err)
+		m.lastErr = fmt.Errorf("%q in bucket %s: %w", referrer.Key, referrer.Bucket, err)
 		switch fault.KindOf(err) {
 		case fault.NotSupported, fault.Invalid, fault.Internal: // another attempt would fail too
-			m.fatal = m.last
+			m.fatal = m.lastErr
 		}
 	}
 }
 
 // confirm checks that an unreadable object is really a loss. It returns cause if the object still
 // has a name, and a goneError if it has lost its name meanwhile.
-func (m *mover) confirm(ctx context.Context, ns cluster.NameServer, h cluster.Referrer, cause error) error {
-	still, err := ns.FindLinks(ctx, m.server, []cluster.ObjectID{h.Object})
+func (m *mover) confirm(ctx context.Context, ns cluster.NameServer, referrer cluster.Referrer, cause error) error {
+	still, err := ns.FindLinks(ctx, m.server, []cluster.ObjectID{referrer.Object})
 	if err != nil {
 		return err
 	}
@@ -212,13 +212,13 @@ type goneError struct{ error }
 func (e *goneError) Unwrap() error { return e.error }
 
 // move copies an object to another server, and points the object's name at the copy.
-func (m *mover) move(ctx context.Context, h cluster.Referrer) (size int64, err error) {
-	ns, err := m.names.KeysFor(h.Bucket, h.Key)
+func (m *mover) move(ctx context.Context, referrer cluster.Referrer) (size int64, err error) {
+	ns, err := m.topology.KeysFor(referrer.Bucket, referrer.Key)
 	if err != nil {
 		return 0, err
 	}
-	old := cluster.Link{Server: m.server, Object: h.Object}
-	info, err := relocate.Stat(ctx, m.names, old)
+	old := cluster.Link{Server: m.server, Object: referrer.Object}
+	info, err := relocate.Stat(ctx, m.topology, old)
 	if err != nil {
 		return 0, err
 	}
@@ -226,16 +226,16 @@ func (m *mover) move(ctx context.Context, h cluster.Referrer) (size int64, err e
 	if err != nil {
 		return 0, err
 	}
-	r := cluster.ReplaceLinkRequest{Bucket: h.Bucket, Key: h.Key, Version: h.Version,
-		Old: old, New: cluster.Link{Server: to, Object: relocate.Successor(h.Object)}}
-	err = relocate.Move(ctx, ns, m.names, r, info)
+	r := cluster.ReplaceLinkRequest{Bucket: referrer.Bucket, Key: referrer.Key, Version: referrer.Version,
+		Old: old, New: cluster.Link{Server: to, Object: relocate.Successor(referrer.Object)}}
+	err = relocate.Move(ctx, ns, m.topology, r, info)
 	if err == nil {
 		return info.Size, nil
 	}
 	kind := fault.KindOf(err)
 	// FindLinks returns a referrer without version and part when it cannot read the version or the
 	// parts.
-	unreadableReferrer := h.Version.IsZero() && h.Part == 0
+	unreadableReferrer := referrer.Version.IsZero() && referrer.Part == 0
 	switch {
 	case isLoss(err):
 	case unreadableReferrer && (kind == fault.NotFound || kind == fault.Corrupt):

@@ -413,12 +413,12 @@ func TestVolume(t *testing.T) {
 // unreachable is an object server that cannot be reached for a while. Its error wraps a
 // fault.NotFound, as the error for a missing directory does. That must not be mistaken for a
 // missing object.
-type away struct {
+type unreachable struct {
 	cluster.ObjectServer
 	calls atomic.Int32 // how many more calls fail
 }
 
-func (a *away) StatObject(ctx context.Context, id cluster.ObjectID) (cluster.ObjectInfo, error) {
+func (a *unreachable) StatObject(ctx context.Context, id cluster.ObjectID) (cluster.ObjectInfo, error) {
 	if a.calls.Add(-1) >= 0 {
 		return cluster.ObjectInfo{}, fault.Wrap(fault.Unavailable, fault.New(fault.NotFound, "no claims"),
 			"find service")
@@ -433,7 +433,7 @@ func TestAway(t *testing.T) {
 	s := newSite(t)
 	s.fill(t, 30)
 	id := s.Volume().Objects()[0]
-	server := &away{ObjectServer: s.servers.Object(id)}
+	server := &unreachable{ObjectServer: s.servers.Object(id)}
 	s.SetLocalObject(id, server)
 	o := s.options(id)
 	server.calls.Store(1000)

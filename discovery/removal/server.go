@@ -89,7 +89,7 @@ func Server(ctx context.Context, o Options) (Progress, error) {
 	if err := o.Topology.Refresh(); err != nil {
 		return Progress{}, err
 	}
-	m := &mover{names: o.Topology, server: o.Server, place: placeIn(o.Topology, class, o.Server), workers: o.Workers}
+	m := &mover{topology: o.Topology, server: o.Server, place: placeIn(o.Topology, class, o.Server), workers: o.Workers}
 	stop := pause.Every(o.Pause, func() { o.Report(m.progress()) })
 	defer stop()
 	if err := o.reach(ctx); err != nil {
@@ -136,7 +136,7 @@ func (o *Options) run(ctx context.Context, m *mover) error {
 			p = proof{o: o}
 		}
 		busy, err := m.pass(ctx)
-		if err != nil && !passing(err) {
+		if err != nil && !isTransient(err) {
 			return err
 		}
 
@@ -151,7 +151,7 @@ func (o *Options) run(ctx context.Context, m *mover) error {
 		case err != nil:
 			waiting = err.Error()
 		case busy > 0:
-			waiting = fmt.Sprintf("%d objects could not be moved yet: %v", busy, m.last)
+			waiting = fmt.Sprintf("%d objects could not be moved yet: %v", busy, m.lastErr)
 		case lost > tolerated:
 			return fault.New(fault.Precondition, "%d objects of server %s have a name, but their bytes are damaged or "+
 				"missing. Replace them, or give them up with --accept-loss %[1]d", lost, o.Server)
@@ -166,7 +166,7 @@ func (o *Options) run(ctx context.Context, m *mover) error {
 				return err
 			}
 		}
-		m.wait(waiting)
+		m.setWaiting(waiting)
 
 		// Back off while nothing moves. The removal is then waiting for others, and passes are
 		// expensive.
@@ -198,7 +198,7 @@ func (o *Options) checkLeaving() error {
 }
 
 // isTransient reports whether a later attempt may succeed after err.
-func passing(err error) bool {
+func isTransient(err error) bool {
 	kind := fault.KindOf(err)
 	return kind == fault.Unavailable || kind == fault.Busy || kind == fault.Elsewhere
 }
@@ -241,7 +241,7 @@ func (p *proof) finish(ctx context.Context, lost bool) (done bool, waiting strin
 	var use cluster.ServerUse
 	for i, ns := range names {
 		here, err := ns.RefuseGuards(ctx, o.Server, v.Epoch, order)
-		if errors.Is(err, fault.Stale) || passing(err) {
+		if errors.Is(err, fault.Stale) || isTransient(err) {
 			return false, fmt.Sprintf("name server %s: %v", v.Names[i], err), nil
 		}
 		if err != nil {
@@ -314,7 +314,7 @@ func (o *Options) confirmLeft(ctx context.Context) error {
 	inUse := hasGuards || (isReferenced && !o.AcceptLoss)
 	if isReferenced && !inUse {
 		// The administrator accepts a loss, but only of MaxLoss objects. Count them.
-		m := &mover{names: o.Topology, server: o.Server, workers: o.Workers, lost: true}
+		m := &mover{topology: o.Topology, server: o.Server, workers: o.Workers, lost: true}
 		if _, err := m.pass(ctx); err != nil {
 			return err
 		}
@@ -419,7 +419,7 @@ func (m *mover) progress() Progress {
 }
 
 // setWaiting records for the progress report what the removal is waiting for.
-func (m *mover) wait(what string) {
+func (m *mover) setWaiting(what string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.done.Waiting = what

@@ -16,7 +16,7 @@ import (
 
 // parallelDeletes is how many services Volume deletes at the same time. It is high, because most of
 // the time is spent waiting for the services to stop.
-const deleting = 64
+const parallelDeletes = 64
 
 // Volume removes a volume with everything in it. stopping says how to find out that a service has
 // stopped. The caller has made sure that nobody needs the volume any more: the first step cannot be
@@ -38,7 +38,7 @@ func Volume(ctx context.Context, fsys fsbackend.FS, id cluster.ServiceID,
 		return err
 	}
 	all, ctx := errgroup.WithContext(ctx)
-	all.SetLimit(deleting)
+	all.SetLimit(parallelDeletes)
 	for _, s := range services {
 		all.Go(func() error { return DeleteFiles(ctx, fsys, id, s, stopping(s)) })
 	}
