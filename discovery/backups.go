@@ -143,7 +143,8 @@ func recordVerification(fsys fsbackend.FS, repo string, at time.Time) error {
 	}
 	for _, name := range names {
 		other, _, ok := parseVerified(name)
-		isReplaced := ok && name != own && (other == repo || other == "")
+		inScope := other == repo || other == ""
+		isReplaced := ok && inScope && name != own
 		if err == nil && isReplaced {
 			err = fsbackend.RemoveIfExists(fsys, BackupsDir+"/"+name)
 		}

@@ -43,7 +43,7 @@ const (
 // change says that a service has a new generation, or that a volume, the settings or the
 // configuration have a new epoch.
 type change struct {
-	id     cluster.ServiceID // of a service or a volume, or settingsID
+	id     cluster.ServiceID // the id of a service or a volume, or settingsID or configurationID
 	number uint64
 }
 

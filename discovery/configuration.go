@@ -16,7 +16,7 @@ import (
 // service has published them. Hosts read these files, and need not reach that service.
 const configurationDir = "control/configuration"
 
-const keptConfigurations = 3 // so many of the newest epochs are kept
+const keptConfigurations = 3 // how many epochs of the configuration are kept
 
 // PublishConfiguration writes the configuration to a storage, without its secrets. It returns the
 // newest configuration on the storage, which is later than s if the caller is behind. It returns

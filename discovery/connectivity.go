@@ -49,7 +49,7 @@ func (t *Topology) Connectivity() Connectivity { return Connectivity(t.connectiv
 
 // ConnectivityOptions are the options of MonitorConnectivity. All are required.
 type ConnectivityOptions struct {
-	Host cluster.HostID // of this process
+	Host cluster.HostID // the host of this process
 	// Dial connects to a name server or object server. The server should answer wire.OpMount with a
 	// MountProbe. If no TCP connection could be made, the error must wrap the *net.OpError.
 	Dial func(ctx context.Context, o Owner) (PeerConn, error)

@@ -22,7 +22,7 @@ const HostsDir = "control/hosts"
 // Limits of a heartbeat.
 const (
 	MaxRunning       = 4096
-	MaxHostBytes     = 255 // of a host's name
+	MaxHostBytes     = 255 // the maximum length of a host's name
 	MaxTroubleBytes  = 255
 	maxUptimeSeconds = 1 << 32
 )
@@ -189,7 +189,7 @@ func ForgetHost(fsys fsbackend.FS, h cluster.HostID) error {
 }
 
 // aliveDir has an empty file for each host, named <host>.<sequence>.<since>. sequence is the number
-// of the host's newest heartbeat, and since is the number of the first heartbeat that said the
+// the number of the host's newest heartbeat, and since is the number of the first heartbeat that said the
 // same. So one listing shows which hosts are alive, and whose heartbeats have changed.
 //
 // A host's file may be missing. Then only the host's own directory shows its heartbeats.
@@ -197,7 +197,7 @@ const aliveDir = "control/alive"
 
 // Sign is a host's sign of life: what the file names in control/alive say about the host.
 type Sign struct {
-	Seq   uint64 // of the host's newest heartbeat
+	Seq   uint64 // the number of the host's newest heartbeat
 	Since uint64 // as in Heartbeat.Since
 	// Unreachable is the number of the host's newest report of unreachable hosts, 0 = none.
 	Unreachable uint64

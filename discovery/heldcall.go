@@ -19,7 +19,7 @@ type heldCall struct {
 	ctx     context.Context
 	request hold.Request
 	gate    *gate
-	index   int // of this call in gate.calls
+	index   int // the position of this call in gate.calls
 	since   time.Time
 	retry   worker.Backoff
 	failed  bool // a try has failed
@@ -65,7 +65,8 @@ func (h *heldCall) repeat(try func() (again bool)) error {
 // not wait any longer.
 func (h *heldCall) await() error {
 	g := h.gate
-	if !h.failed && (h.triesFirst || !g.isShut.Load()) { // the first try need not wait
+	// The first try waits only at a shut gate, and with triesFirst not even there.
+	if !h.failed && (h.triesFirst || !g.isShut.Load()) {
 		return nil
 	}
 	if _, err := h.timeLeft(); err != nil {

@@ -48,7 +48,7 @@ const MaxAbandonedUploads = 3650 * parse.Day
 type KnownSetting struct {
 	Key               string
 	Min, Max, Default int
-	Meaning           string // for people: one line
+	Meaning           string // one line of help for people
 }
 
 // KnownSettings are the settings that exist only for the whole cluster, sorted by key. They are

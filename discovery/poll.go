@@ -181,7 +181,7 @@ func (t *Topology) pollServers(last int64) (moving bool) {
 	all := maps.Clone(t.followed)
 	t.mu.Unlock()
 	pings := maxPings
-	for id, r := range all { // in random order
+	for id, r := range all { // the random order of a map shares the limited pings fairly
 		inUse, moves := r.poll(last, &pings)
 		moving = moving || moves
 		if inUse {

@@ -101,7 +101,7 @@ type primary struct {
 	// while one of them answers.
 	failing atomic.Int64
 
-	gate  gate // for the calls of held requests
+	gate  gate // the calls of held requests wait here
 	books ticketBooks
 }
 

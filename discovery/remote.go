@@ -114,7 +114,7 @@ type remote[S any] struct {
 	overdue    atomic.Bool  // a ping has taken longer than slowPing, and none has succeeded since
 	replies    atomic.Int64 // counts the answered pings and the new sessions
 
-	gate      gate         // for the calls of held requests
+	gate      gate         // the calls of held requests wait here
 	lastTrial atomic.Int64 // when a sleeping call was last asked to make a trial
 
 	mu        sync.Mutex
@@ -584,7 +584,7 @@ func (r *remote[S]) ping(s *session[S]) {
 			r.overdue.Store(false)
 			r.replies.Add(1)
 			// A ping does not clear a silence that calls have found, because a server answers pings
-			// even while its storage hangs. But if the previous ping failed too, the server was
+			// even while its storage hangs. But if the previous ping had failed, the server was
 			// frozen, and has resumed.
 			wasFrozen := r.pingFailed.Swap(false)
 			if wasFrozen || !r.silent.Load() {

@@ -22,8 +22,8 @@ const settingsDir = "control/settings"
 // Limits of the settings.
 const (
 	maxSettings     = 256
-	maxSettingBytes = 256 // of a key, and of a value
-	keptSettings    = 3   // so many of the newest epochs are kept
+	maxSettingBytes = 256 // the maximum length of a key, and of a value
+	keptSettings    = 3   // how many epochs of the settings are kept
 )
 
 var settingsKind = control.Kind{Name: "settings", Version: 1}

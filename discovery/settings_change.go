@@ -45,7 +45,7 @@ func (s Settings) ForHosts() map[string]string {
 // SettingsChange changes some settings of the cluster. Its values are stored without a check, so
 // most callers want [PutSettings].
 type SettingsChange struct {
-	Set   map[string]string // by name
+	Set   map[string]string // maps the names of settings to their new values
 	Unset []string
 }
 

@@ -124,7 +124,7 @@ var _ cluster.Topology = (*Topology)(nil)
 // view is a descriptor of the volume with its servers. It never changes.
 type view struct {
 	volume      Volume
-	names       []cluster.NameServer // by index in volume.Names
+	names       []cluster.NameServer // the name servers, in the order of volume.Names
 	records     []cluster.NameServer // like names, but calls about records go to the primary
 	withRecords []cluster.NameServer // the elements of records for the servers that store records
 	objects     map[cluster.ServiceID]cluster.ObjectServer

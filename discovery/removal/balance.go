@@ -155,8 +155,8 @@ func (s *shares) isDone(id cluster.ServiceID) bool {
 	return s.surplus[id] <= s.tolerance
 }
 
-// place returns the emptiest server, and counts an object of the server from as moved there. If the
-// move would not make the two servers more equal, place returns a goneError, so that the mover
+// place returns the emptiest server, and counts size bytes as moved there from the given server. If
+// the move would not make the two servers more equal, place returns a goneError, so that the mover
 // skips the object.
 func (s *shares) place(from cluster.ServiceID, size int64) (cluster.ServiceID, error) {
 	s.mu.Lock()
