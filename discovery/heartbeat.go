@@ -189,7 +189,7 @@ func ForgetHost(fsys fsbackend.FS, h cluster.HostID) error {
 }
 
 // aliveDir has an empty file for each host, named <host>.<sequence>.<since>. sequence is the number
-// the number of the host's newest heartbeat, and since is the number of the first heartbeat that said the
+// of the host's newest heartbeat, and since is the number of the first heartbeat that said the
 // same. So one listing shows which hosts are alive, and whose heartbeats have changed.
 //
 // A host's file may be missing. Then only the host's own directory shows its heartbeats.
