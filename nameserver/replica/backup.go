@@ -26,7 +26,8 @@ func (m *Member) Handle(ctx context.Context, msg cluster.ReplicaMessage) (r clus
 	case cluster.ReplicaLeave:
 		return m.notePartnerLeaves(&msg), nil
 	}
-	// Refuse without busy: the partner may wait for this member too.
+	// A member that answers requests refuses these messages without locking busy. It may hold that
+	// lock while it waits for the sender, so locking it here could deadlock.
 	if m.currentState().role.answers() && msg.Kind != cluster.ReplicaCopy {
 		return m.currentState().reply(false), nil
 	}
@@ -57,6 +58,7 @@ func (m *Member) checkMessage(msg *cluster.ReplicaMessage) error {
 	if msg.Kind != cluster.ReplicaCompare && msg.Kind != cluster.ReplicaFill {
 		return nil
 	}
+	// To may be the end of From's table at most.
 	if !isRecord(msg.From) || bytes.Compare(msg.From, msg.To) >= 0 ||
 		bytes.Compare(msg.To, []byte{msg.From[0] + 1}) > 0 {
 		return fault.New(fault.Invalid, "replica: the range is not in one table of records")
@@ -64,7 +66,8 @@ func (m *Member) checkMessage(msg *cluster.ReplicaMessage) error {
 	return nil
 }
 
-// answerQuestion says whether this member is the sender's backup.
+// answerQuestion tells the sender whether this member is still its backup. If so, the question
+// counts as a sign of life from the primary.
 func (m *Member) answerQuestion(msg *cluster.ReplicaMessage) cluster.ReplicaReply {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -73,7 +76,7 @@ func (m *Member) answerQuestion(msg *cluster.ReplicaMessage) cluster.ReplicaRepl
 		m.unheard = false
 		m.lastContact = time.Now()
 	}
-	if ok && msg.Seq == m.state.seq {
+	if ok && msg.Seq == m.state.seq { // the primary has stored the last change too, so it is not in doubt
 		m.readable = readable{state: m.state}
 	}
 	return m.state.reply(ok)
@@ -87,7 +90,7 @@ func (s state) follows(msg *cluster.ReplicaMessage) bool {
 	switch msg.Kind {
 	case cluster.ReplicaFollow: // a change may be on its way, so the backup may be ahead
 		return true
-	case cluster.ReplicaResume: // if the backup is ahead now, the primary has lost a change
+	case cluster.ReplicaResume: // the primary has just started: if the backup is ahead, it has lost a change
 		return s.seq == msg.Seq
 	}
 	return false
@@ -110,12 +113,13 @@ func (m *Member) changeLocked(ctx context.Context, msg *cluster.ReplicaMessage) 
 	if s.role != backup || s.term != msg.Term || msg.Copy != 0 || ending {
 		return false, nil
 	}
-	if s.seq == msg.Seq && s.nonce == msg.Nonce {
+	if s.seq == msg.Seq && s.nonce == msg.Nonce { // a repeat of the last change
 		return true, nil
 	}
-	if s.seq+1 != msg.Seq {
+	if s.seq+1 != msg.Seq { // not the next change
 		return false, nil
 	}
+
 	s.seq = msg.Seq
 	s.nonce = msg.Nonce
 	err = m.opts.Update(context.WithoutCancel(ctx), func(tx *store.Tx) error {
@@ -144,8 +148,8 @@ func (m *Member) write(ctx context.Context, entries []cluster.ReplicaEntry) erro
 	})
 }
 
-// leadLocked makes this member the primary of the next term, because its partner hands back the
-// records. It asks its backup before it answers any request, as after a start.
+// leadLocked makes the home the primary of the next term, when its partner hands back that role. As
+// after a start, the new primary asks its backup before it answers any request.
 func (m *Member) leadLocked(msg *cluster.ReplicaMessage) (ok bool, err error) {
 	if s := m.currentState(); s.role != backup || s.term+1 != msg.Term || !m.isHome() {
 		return false, nil
@@ -156,7 +160,8 @@ func (m *Member) leadLocked(msg *cluster.ReplicaMessage) (ok bool, err error) {
 	return true, m.setState(state{role: primary, term: msg.Term})
 }
 
-// beginCopyLocked invalidates this member's records (invariant 5), and expects a new copy.
+// beginCopyLocked prepares this member to receive a new copy of the records. It takes the role
+// none, so that the incomplete copy is not used.
 func (m *Member) beginCopyLocked(msg *cluster.ReplicaMessage) (ok bool, err error) {
 	s := m.currentState()
 	if s.role.answers() || s.term >= msg.Term || msg.Copy == 0 {
@@ -181,7 +186,9 @@ func (m *Member) copyLocked(ctx context.Context, msg *cluster.ReplicaMessage) (o
 	}
 	switch msg.Kind {
 	case cluster.ReplicaCompare:
-		have, end, err := m.entries(msg.From, msg.To, 2*pageBytes) // the partner's range is not larger
+		// The sender's range has about pageBytes. If this member has twice as much, the ranges
+		// differ.
+		have, end, err := m.entries(msg.From, msg.To, 2*pageBytes)
 		return err == nil && bytes.Equal(end, msg.To) && bytes.Equal(digest(have), msg.Digest), err
 	case cluster.ReplicaFill:
 		return true, m.fill(ctx, msg)
@@ -197,7 +204,8 @@ func (m *Member) copyLocked(ctx context.Context, msg *cluster.ReplicaMessage) (o
 	return false, fault.New(fault.NotSupported, "replica: unknown message %d", msg.Kind)
 }
 
-// entries reads the records in [lo, hi), up to about limit bytes. end is where it has stopped.
+// entries reads the records in [lo, hi), up to about limit bytes. end is the key at which it has
+// stopped, or hi.
 func (m *Member) entries(lo, hi []byte, limit int) (list []cluster.ReplicaEntry, end []byte, err error) {
 	err = m.opts.View(func(sn *store.Snapshot) (err error) {
 		list, end, err = m.viewOf(sn).entries(lo, hi, limit)
@@ -206,7 +214,8 @@ func (m *Member) entries(lo, hi []byte, limit int) (list []cluster.ReplicaEntry,
 	return list, end, err
 }
 
-// fill replaces the records in a range. It may need several transactions. That is safe, because an
+// fill replaces the records in a range by the entries of a message. It removes the old records page
+// by page, and adds the new ones with the last page. Using several transactions is safe, because an
 // incomplete copy is not used.
 func (m *Member) fill(ctx context.Context, msg *cluster.ReplicaMessage) error {
 	for at := msg.From; !bytes.Equal(at, msg.To); {

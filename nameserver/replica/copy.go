@@ -18,9 +18,9 @@ import (
 // pageBytes is how much of the records is compared or copied at a time. Changes wait meanwhile.
 const pageBytes = 256 << 10
 
-// copier decides when a member that is alone copies its records to the partner. It asks a partner
-// that is down again after Patience. A copy reads all records, so after each one the pause doubles,
-// up to 32 times Patience. It is short again when the last copy was long ago.
+// copier decides when a member that is alone copies its records to the partner. If the partner is
+// down, it tries again after the failover timeout. A copy reads all records, so after each copy the
+// pause doubles, up to 32 failover timeouts. The pause is reset when the last copy was long ago.
 type copier struct {
 	due, last time.Time
 	pauses    worker.Backoff
@@ -55,8 +55,8 @@ func (c *copier) copyIfDue(m *Member, now time.Time) error {
 }
 
 // copyAll copies all records to the partner, range by range, and begins a term. Changes that are
-// made meanwhile are sent to the partner too. For a range that is equal already only a digest is
-// sent.
+// made meanwhile are sent to the partner too. For a range that the partner has already, only a
+// digest is sent.
 func (m *Member) copyAll(id uint64) error {
 	m.setSendingCopy(id)
 	defer m.setSendingCopy(0)
@@ -114,8 +114,8 @@ func (m *Member) checkCopyLocked(id uint64) error {
 	return nil
 }
 
-// replicateToCopyLocked sends a change to the partner if that is receiving a copy. When this fails,
-// the copy is given up, and the change continues.
+// replicateToCopyLocked sends a change to the partner if the partner is receiving a copy. If that
+// fails, the copy is given up, but the change still succeeds.
 func (m *Member) replicateToCopyLocked(b *batch) {
 	m.mu.Lock()
 	id := m.sendingCopy
@@ -141,8 +141,9 @@ func (m *Member) callOK(msg cluster.ReplicaMessage) error {
 	return err
 }
 
-// startTerm begins a term after the partner has received all records. If the partner does not
-// confirm that, it may follow all the same. So the term is then ended like any other.
+// startTerm begins a term after the partner has received all records. If the partner's confirmation
+// does not arrive, the partner may have become the backup all the same. So the term is then ended
+// in the regular way, on the mount.
 func (m *Member) startTerm(id uint64) error {
 	m.busy <- struct{}{}
 	defer func() { <-m.busy }()
@@ -169,12 +170,13 @@ func (m *Member) startTerm(id uint64) error {
 }
 
 // enterTermLocked stores this member's role in a new term, of which the partner does not know yet.
-// Then it marks the term on the mount. In this order, a member never finds the mark of a term that
-// it has begun itself and forgotten, which would make its own files look old (invariant 4).
+// Then it creates the term's file on the mount. In the other order, a crash could leave a file for
+// a term that this member has forgotten, and its records would look out of date (invariant 4 in
+// doc.go).
 //
-// If the mark fails, this member continues alone. The partner will never hear of the term, so no
-// file has to decide that. A disk that has refused the mark would refuse that file too, and neither
-// member could answer.
+// If the file cannot be created, this member continues alone without ending the term on the mount.
+// That is safe, because the partner will never hear of the term. It is also needed: a disk that has
+// refused the first file would refuse the file for the end too, and neither member could answer.
 func (m *Member) enterTermLocked(next state) error {
 	if err := m.setState(next); err != nil {
 		return err
@@ -191,9 +193,9 @@ func (m *Member) setStartingTerm(starting bool) {
 	m.startingTerm = starting
 }
 
-// handBack makes the home the primary again, because clients ask it first. Both members have all
-// records before and after it. They exchange their roles and begin the next term. If the home does
-// not get the message, this member ends that term and continues alone.
+// handBack makes the home the primary again, because clients ask the home first. Both members have
+// all records, so they only exchange their roles and begin the next term. If the home does not get
+// the message, this member ends the new term and continues alone.
 func (m *Member) handBack(term uint64) error {
 	err := m.becomeBackup(term)
 	if err == nil {
@@ -205,8 +207,8 @@ func (m *Member) handBack(term uint64) error {
 	return err
 }
 
-// becomeBackup makes this member the backup of the next term. It ends the current term first, so
-// that the home cannot do that.
+// becomeBackup makes this member the backup of the next term. It first ends the current term on the
+// mount, so that the home cannot end it and continue alone.
 func (m *Member) becomeBackup(term uint64) error {
 	m.busy <- struct{}{}
 	defer func() { <-m.busy }()

@@ -23,32 +23,32 @@
 // request, without a timeout. If no request comes before the member is back, the term goes on. So a
 // cluster that stops as a whole keeps both copies (leave.go).
 //
-// A process that has lost its name server to another one can still end a term for it, but it cannot
-// store that. So members look for the file of their term after a start, and now and then. If the
-// backup has a change that the primary misses after a start, the primary ends the term for the
-// backup.
+// A former process of a member, which has lost the name server to a new process, can still end a
+// term on the mount. It cannot store that it has done so. So members look for the file that ends
+// their term after a start, and now and then. If a primary finds after a start that its backup has
+// a change that it lacks itself, it ends the term in favour of the backup.
 //
 // # Invariants
 //
 //  1. An acknowledged change is durable at the primary, and during a term at the backup too.
-//  2. For each read, a primary first reads the records. Then it asks the backup whether it still
-//     follows. It replies only if the backup agrees, after it has ended the term, or under
+//  2. For each read, a primary first reads the records, and then asks the backup whether it still
+//     follows. It replies only if the backup agrees, if it has ended the term itself, or under
 //     invariant 6. A backup that takes over stops agreeing before it changes any record. So a
 //     primary that was frozen for a while does not reply with old records. This does not depend on
 //     clocks.
 //  3. A member is alone only after it has ended the last term of which its partner may know, or if
-//     there was none. There is one exception: a home that was restored from a backup, or that has
-//     old files, is alone when its partner has no valid copy. A member stores that it is alone
-//     before it answers requests.
+//     there was no such term. There is one exception: a home that was restored from a backup, or
+//     that has old files, is alone when its partner has no valid copy. A member stores that it is
+//     alone before it answers requests.
 //  4. The file that marks the beginning of a term is durable before a backup follows the primary.
 //     If the files of a member are replaced by an old copy, the member finds a later term on the
-//     mount. It does not use its records then, with the exception above.
+//     mount. It then does not use its records, with the exception in invariant 3.
 //  5. A member with an incomplete copy has the role none, so the copy is not used.
 //  6. While its partner is silent, a member may answer a read if the mount shows afterwards that
-//     the term has not ended. No change is acknowledged without this member before that. A backup
-//     shows the keys of the last change only if the primary has confirmed that it has stored that
-//     change too. Otherwise the primary could end the term without a change that a client has read
-//     (silent.go, doubt.go).
+//     the term has not ended. That is safe because no change is acknowledged without this member
+//     until the term ends. A backup shows the keys of the last change only if the primary has
+//     confirmed that it has stored that change too. Otherwise the primary could end the term
+//     without a change that a client has read (silent.go, doubt.go).
 //  7. A primary sends no question to its backup while its lease waits for a renewal. Otherwise a
 //     process whose mount hangs would answer no request, and still keep the backup from taking
 //     over.
@@ -58,9 +58,10 @@
 //
 // # Goroutines
 //
-// Member.maintenanceJob checks four times per Options.Patience whether something has to be done.
-// Member.ask asks the backup whether it follows, once for all readers that wait. Member.termJob
-// and, on CephFS, Member.capabilityJob look at the mount now and then. Close waits for all of them.
+// Member.maintenanceJob checks whether something has to be done, four times per failover timeout
+// (Options.Patience). Member.ask asks the backup whether it follows, once for all readers that
+// wait. Member.termJob and, on CephFS, Member.capabilityJob poll the mount now and then. Close
+// waits for all of them.
 //
 // # Locks
 //

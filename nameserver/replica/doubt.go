@@ -9,10 +9,11 @@ import (
 
 // A backup stores each change before the primary does. Until the primary says that it has the
 // change too, the change is in doubt: a lost primary may have acknowledged it, or may come back
-// without it. So the backup can show neither the old nor the new values of its keys. All other
-// records are the same in both cases, because a primary has only one change under way.
+// without it. So the backup can show neither the old nor the new values of the change's keys. All
+// other records are the same in both cases, because a primary has only one change under way.
 
-// readable is the last state of a backup that equals its primary's, apart from a change in doubt.
+// readable is the last state in which a backup is known to have the same records as its primary,
+// apart from a change in doubt.
 type readable struct {
 	state       state
 	keysInDoubt [][]byte // sorted; nil once the primary has said that it has the last change too
@@ -20,8 +21,8 @@ type readable struct {
 
 // doubt finds out whether one read depends on the change in doubt.
 type doubt struct {
-	keys    [][]byte // of the change, sorted
-	touched bool     // the read has asked for one of them
+	keys    [][]byte // the keys of the change in doubt, sorted
+	touched bool     // the read has asked for one of these keys
 }
 
 // sortedKeys returns copies of the keys of a change, in ascending order.

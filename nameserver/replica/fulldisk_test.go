@@ -9,8 +9,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestLateStartOnFullDisk starts the two sides one long after the other, on a disk without room for
-// the file that ends a term. Then the term must go on.
+// TestLateStartOnFullDisk starts one side long after the other, on a disk without room for the file
+// that ends a term. The term must go on, so that the records are available once both sides run.
 func TestLateStartOnFullDisk(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pair) {
 		want := p.add()
@@ -30,8 +30,9 @@ func TestLateStartOnFullDisk(t *testing.T) {
 	})
 }
 
-// TestReturnOnFullDisk brings a side back while the disk has few inodes or none. A term that cannot
-// begin must not stop the side that has answered alone. With new inodes, both get the records.
+// TestReturnOnFullDisk restarts a side while the disk has few inodes or none. If the new term
+// cannot begin, the side that was alone must go on answering. Once there are inodes again, both
+// sides must have the records.
 func TestReturnOnFullDisk(t *testing.T) {
 	for down := range 2 {
 		for inodes := range 4 {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// hangMount lets the checks of the lease wait for some time, as a mount that hangs does. The
-// process goes on running, and still reaches its partner.
+// hangMount makes the checks of the lease wait for some time, as a hanging mount does. The process
+// goes on running, and still reaches its partner.
 func (p *process) hangMount(d time.Duration) {
 	p.leaseWaitsUntil.Store(new(time.Now().Add(d)))
 }
@@ -65,7 +65,7 @@ func TestTermOutlastsStall(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pair) {
 		p.add()
 		p.settle()
-		time.Sleep(failoverTimeout + failoverTimeout/8) // between two messages
+		time.Sleep(failoverTimeout + failoverTimeout/8) // the stall begins between two regular messages
 		home := p.sides[0].process.Load()
 		term := home.currentState().term
 

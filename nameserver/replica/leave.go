@@ -9,19 +9,20 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// A planned stop. The message changes only when the partner ends the term, not how. So the
-// invariants hold whenever it arrives, and also if the sender does not stop after all.
+// Before a planned stop, a member sends its partner the message Leave. The message changes only
+// when the partner ends the term, not how. So the invariants hold whenever it arrives, and also if
+// the sender does not stop after all.
 
-// Parts of Patience.
+// The failover timeout (Options.Patience), divided by each of these numbers, gives a time.
 const (
-	leaveWithin = 8  // for the partner's answer to Leave
-	stayFor     = 40 // after that answer, for the messages that the partner has sent before it
-	goneAfter   = 4  // later messages are from the next process
+	leaveWithin = 8  // Leave waits so long for the partner's answer
+	stayFor     = 40 // after the answer, Leave waits so long for messages that are still on their way
+	goneAfter   = 4  // a message that comes later than this after Leave is from the member's next process
 )
 
 // Leave tells the partner that this member is about to stop, so that requests need not wait for a
-// timeout there. Call it while messages still reach this member. A partner that does not get or
-// know the message waits as for a member that has failed.
+// timeout there. Call it while messages still reach this member. A partner that does not get the
+// message, or is too old to know it, waits for the timeout as after a failure.
 func (m *Member) Leave(ctx context.Context) {
 	s := m.currentState()
 	if s.role != primary && s.role != backup {
@@ -38,25 +39,28 @@ func (m *Member) Leave(ctx context.Context) {
 }
 
 // notePartnerLeaves answers the partner's Leave. It refuses unless this member is known to have all
-// changes: its files may be an old copy.
+// changes, because this member's files may be an old copy.
 func (m *Member) notePartnerLeaves(msg *cluster.ReplicaMessage) cluster.ReplicaReply {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.state
-	ok := s.term == msg.Term && (s.role == primary && m.confirmed || s.role == backup && s.seq >= msg.Seq)
+	confirmedPrimary := s.role == primary && m.confirmed
+	completeBackup := s.role == backup && s.seq >= msg.Seq
+	ok := s.term == msg.Term && (confirmedPrimary || completeBackup)
 	if ok {
 		m.partnerLeft = time.Now()
 	}
 	return s.reply(ok)
 }
 
-// partnerIsAwayLocked reports whether the partner has left, and is not back. mu is held.
+// partnerIsAwayLocked reports whether the partner has announced its stop, and has not come back. mu
+// is held.
 func (m *Member) partnerIsAwayLocked() bool {
 	return !m.partnerLeft.IsZero() && m.lastContact.Sub(m.partnerLeft) < m.opts.Patience/goneAfter
 }
 
-// continueAlone ends the term for a request if the partner is away. After a failure the request
-// goes its usual way.
+// continueAlone is called before a request. If the partner has announced its stop, it ends the term
+// at once. If that fails, the request goes on as if there had been no announcement.
 func (m *Member) continueAlone() {
 	m.mu.Lock()
 	away := m.partnerIsAwayLocked()

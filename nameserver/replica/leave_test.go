@@ -16,17 +16,18 @@ func (s *side) leave() {
 	s.kill()
 }
 
-// atOnce checks that a request returns want, and waits for no timeout.
+// atOnce checks that a request returns want without waiting for any timeout.
 func (p *pair) atOnce(q *process, request func(*process, context.Context) (uint64, error), want uint64) {
 	p.t.Helper()
 	began := time.Now()
-	if n, err := request(q, p.t.Context()); err != nil || n != want || time.Since(began) > failoverTimeout/20 {
+	n, err := request(q, p.t.Context())
+	if err != nil || n != want || time.Since(began) > failoverTimeout/20 {
 		p.t.Errorf("got %d, %v after %s; want %d at once", n, err, time.Since(began), want)
 	}
 }
 
-// TestLeave stops each member in turn. The first request at its partner does not wait, whenever it
-// comes.
+// TestLeave stops each member in a planned way. The first request at its partner must not wait for
+// a timeout, whenever that request comes.
 func TestLeave(t *testing.T) {
 	for _, leaves := range []int{0, 1} {
 		for _, after := range []time.Duration{0, failoverTimeout / 3, failoverTimeout} {
@@ -51,8 +52,8 @@ func TestLeave(t *testing.T) {
 	}
 }
 
-// TestReturnDelaysNobody sends changes while a member that has left gets its copy, and while the
-// home becomes the primary again.
+// TestReturnDelaysNobody checks that changes are not delayed while the home comes back from a
+// planned stop, gets its copy, and becomes the primary again.
 func TestReturnDelaysNobody(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pair) {
 		p.settle()
@@ -73,7 +74,8 @@ func TestReturnDelaysNobody(t *testing.T) {
 	})
 }
 
-// TestLeaveKeepsTerm stops members while no request comes. Both copies stay valid.
+// TestLeaveKeepsTerm stops and restarts members while no request comes. The term must go on, so
+// that both copies stay valid.
 func TestLeaveKeepsTerm(t *testing.T) {
 	for _, order := range [][]int{{0}, {1}, {0, 1}, {1, 0}} {
 		t.Run(fmt.Sprint(order), func(t *testing.T) {
@@ -100,8 +102,8 @@ func TestLeaveKeepsTerm(t *testing.T) {
 	}
 }
 
-// TestLeaveToOldFiles tells a member whose files are an old copy that its partner stops. It must
-// not take that for a reason to answer with its records.
+// TestLeaveToOldFiles tells a member whose files are an old copy that its partner stops. The member
+// must refuse that message, and must not answer with its old records.
 func TestLeaveToOldFiles(t *testing.T) {
 	for _, stays := range []int{0, 1} {
 		inBubble(t, func(t *testing.T, p *pair) {

@@ -26,40 +26,55 @@ type Member struct {
 	run   context.Context // ends when Close begins
 	stop  context.CancelFunc
 	jobs  worker.Group
-	work  sync.WaitGroup // questions to the backup
+	work  sync.WaitGroup // counts the goroutines that send questions to the backup
 
 	busy     chan struct{} // lock, capacity 1: see the package comment
-	unstored *batch        // the backup has it, but the store here had no room; guarded by busy
+	unstored *batch        // a change that the backup has, but that could not be stored here; guarded by busy
 	asking   chan struct{} // lock, capacity 1: held while a question to the backup is sent
 
 	stateChanged chan struct{} // wakes capabilityJob; capacity 1
 
-	mu            sync.Mutex
-	state         state     // durable
-	startingTerm  bool      // the partner does not follow yet
-	closed        bool      // no more questions to the backup
-	sendingCopy   uint64    // id of the copy that is being sent, so changes go to the partner too; 0 = none
-	receivingCopy uint64    // id of the copy that is being received; 0 = none
-	lastContact   time.Time // a backup: last message from the primary; a primary: last agreement of the backup
-	readable      readable  // a backup: what it may show while its primary is silent
-	partnerLeft   time.Time // when the partner said that it stops; zero = it has not, in this role and term
-	awaitedSince  time.Time // when awaitDirectory began to wait; zero = it does not
-	roleSince     time.Time
-	demotions     uint64    // how often this member has stopped answering requests
-	confirmed     bool      // a primary: the backup has agreed since this process has this role
-	unheard       bool      // the role is from the store, and the partner has not agreed to it yet
-	missing       uint64    // a primary that starts: number of changes that only the backup has
-	ending        bool      // the end of the term may be on the mount, but is not in state yet
-	next          *question // not sent yet; nil = none
-	waiting       []*change
-	uncopied      error // why the last copy to the partner has failed; nil = it has not
+	mu     sync.Mutex
+	state  state // as it is stored
+	closed bool  // Close has begun, so no more questions go to the backup
+
+	roleSince time.Time // when this member got its role
+	demotions uint64    // how often this member has stopped answering requests
+
+	// unheard is set while the role is only known from the store, and the partner has not agreed to
+	// it yet.
+	unheard bool
+	// confirmed is set in a primary once its backup has agreed to follow this process in this role.
+	confirmed bool
+	// missing is the number of changes that a starting primary lacks and its backup has.
+	missing uint64
+
+	startingTerm bool // this member has begun a term, and the partner does not follow yet
+	ending       bool // the term's end may be on the mount, but is not in state yet
+
+	// lastContact is when a backup has last heard from the primary, or when a primary has last got
+	// its backup's agreement.
+	lastContact time.Time
+	// partnerLeft is when the partner announced its stop. It is zero if the partner has not done so
+	// since the last change of role or term.
+	partnerLeft time.Time
+	// awaitedSince is when the running call of awaitDirectory began, or zero.
+	awaitedSince time.Time
+
+	sendingCopy   uint64 // id of the copy that is being sent, or 0; changes go to the partner meanwhile
+	receivingCopy uint64 // id of the copy that is being received, or 0
+	uncopied      error  // the error of the last copy to the partner, or nil
+
+	readable readable  // what a backup may show while its primary is silent
+	next     *question // the question to the backup that has not been sent yet, or nil
+	waiting  []*change // the calls of Update that wait for a batch
 }
 
 // DefaultFailoverTimeout is how long a backup waits for a message from the primary before it takes
 // over.
 const DefaultFailoverTimeout = 2 * time.Second
 
-// Partner sends a message to the other name server, at most once.
+// Partner sends a message to the other name server. It does not retry.
 type Partner func(ctx context.Context, m cluster.ReplicaMessage) (cluster.ReplicaReply, error)
 
 // Options of Open.
@@ -69,7 +84,7 @@ type Options struct {
 	Update func(ctx context.Context, fn func(*store.Tx) error) error
 
 	Tables []byte // first bytes of the keys of records, ascending
-	Prefix []byte // of the keys in the store; nil for the home's own records
+	Prefix []byte // comes before each key in the store; nil for the home's own records
 	State  []byte // store key of the member's state
 
 	Home    cluster.ServiceID // name server to which the records belong
@@ -81,8 +96,8 @@ type Options struct {
 	Patience time.Duration
 	Logger   *slog.Logger
 
-	// FreshNames says that the mount is known to show the new names of other hosts at once. Then
-	// reads go on while the partner is silent (invariant 6).
+	// FreshNames says that the mount is known to show at once the files that other hosts create.
+	// Only then can reads go on while the partner is silent (invariant 6 in doc.go).
 	FreshNames bool
 }
 
@@ -130,8 +145,9 @@ func (m *Member) load() error {
 	if err != nil {
 		return err
 	}
-	if m.isHome() && !hadPartner && (!found || m.state.role == restored) {
-		return m.setState(state{role: alone}) // the first start with a partner
+	firstStartWithPartner := m.isHome() && !hadPartner
+	if firstStartWithPartner && (!found || m.state.role == restored) {
+		return m.setState(state{role: alone}) // no other copy can exist yet
 	}
 	if !found {
 		if m.isHome() {
@@ -139,7 +155,8 @@ func (m *Member) load() error {
 		}
 		return nil
 	}
-	if newest > m.state.term && m.state.role != none { // invariant 4
+	// If the mount has a later term, this member's files are an old copy, and must not be used.
+	if newest > m.state.term && m.state.role != none {
 		m.log.Warn("the bucket and user records here are out of date", "term", m.state.term, "newest", newest)
 		m.state.role = none
 		if m.isHome() {
@@ -164,7 +181,7 @@ func (m *Member) Close() {
 // Jobs describes the background jobs.
 func (m *Member) Jobs() []worker.Status { return m.jobs.Status() }
 
-// jobName tells the jobs of the two members on a name server apart.
+// jobName returns the name of a job. The two members on one name server get different names.
 func (m *Member) jobName(what string) string {
 	if m.isHome() {
 		return "records-" + what
@@ -172,7 +189,7 @@ func (m *Member) jobName(what string) string {
 	return "partner-records-" + what
 }
 
-// setState makes a state durable. Then the member acts on it.
+// setState makes a state durable, and only then makes it this member's current state.
 func (m *Member) setState(s state) error {
 	err := m.opts.Update(context.WithoutCancel(m.run), func(tx *store.Tx) error {
 		tx.Frees()
@@ -191,7 +208,7 @@ func (m *Member) setState(s state) error {
 		m.roleSince = time.Now()
 		level := slog.LevelInfo
 		if s.term <= 1 {
-			level = slog.LevelDebug // a new volume
+			level = slog.LevelDebug // the first roles in a new volume are not worth a message
 		}
 		m.log.Log(m.run, level, "role changed", "role", s.role.String(), "before", m.state.role.String(),
 			"term", s.term)
@@ -246,10 +263,13 @@ func (m *Member) View(ctx context.Context, fn func(View) error) error {
 	}
 	return m.opts.View(func(sn *store.Snapshot) error {
 		err := fn(m.viewOf(sn))
-		if e := m.confirmRead(ctx); e != nil { // invariant 2: after the read
+		// Confirm the role only after the read. Then the records were still current when they were
+		// read (invariant 2 in doc.go).
+		if e := m.confirmRead(ctx); e != nil {
 			return e
 		}
-		// The partner may have answered requests, and changed records, since the read.
+		// If this member was demoted since the read, the partner may have changed records, even if
+		// this member answers again now.
 		if now, _ := m.demotionCount(); now != before {
 			return m.errElsewhere()
 		}
@@ -266,11 +286,11 @@ func (m *Member) demotionCount() (n uint64, answers bool) {
 }
 
 // Update calls fn and makes its changes durable, all of them or none. No other change runs at the
-// same time. When fn returns an error, nothing changes, and Update returns that error. Update
-// returns fault.Elsewhere when the partner answers requests, or while a lost host keeps the term
-// from ending. After fault.Unavailable the result is unknown.
+// same time. If fn returns an error, nothing changes, and Update returns that error. Update returns
+// fault.Elsewhere if the partner answers requests, or while the term cannot end because of a lost
+// host. After fault.Unavailable the result is unknown.
 //
-// Changes that arrive while others are written are written together.
+// Calls that arrive while another batch is being written are written together, in the next batch.
 func (m *Member) Update(ctx context.Context, fn func(Editor) error) error {
 	if m.opts.Partner == nil {
 		return m.opts.Update(ctx, func(tx *store.Tx) error { return fn(tx) })
@@ -313,11 +333,13 @@ func (m *Member) writeBatchLocked() {
 	all := m.waiting
 	m.waiting = nil
 	m.mu.Unlock()
+
+	// Run the calls, and collect their changes in one batch.
 	b := &batch{nonce: rand.Uint64()}
-	n := 0 // calls in the batch
+	n := 0 // number of calls in the batch
 	err := m.storeUnstoredLocked()
 	if err == nil {
-		// Records change only under busy, so this is their newest state.
+		// Records change only while busy is held, so the snapshot has their newest state.
 		err = m.opts.View(func(sn *store.Snapshot) error {
 			for ; n < len(all) && b.size < maxBatchBytes; n++ {
 				d := &draft{view: m.viewOf(sn), before: &b.changes}
@@ -332,6 +354,9 @@ func (m *Member) writeBatchLocked() {
 	if err == nil {
 		err = m.commitLocked(b)
 	}
+
+	// An error fails all waiting calls. Otherwise the calls that did not fit wait for the next
+	// batch.
 	if err != nil {
 		n = len(all)
 	}
@@ -387,7 +412,9 @@ func (m *Member) storeLocked(b *batch) error {
 	defer m.mu.Unlock()
 	m.state = s
 	if m.opts.FreshNames && !m.closed {
-		m.nextQuestionLocked() // it tells the backup that the change is stored here too (invariant 6)
+		// The next question tells the backup that the change is stored here too, and so is not in
+		// doubt any more.
+		m.nextQuestionLocked()
 	}
 	return nil
 }
@@ -398,8 +425,7 @@ func (m *Member) storeUnstoredLocked() error {
 	b := m.unstored
 	m.unstored = nil
 	if b == nil || s.role != primary || b.seq != s.seq+1 {
-		// If the term has ended, the change is dropped. Its caller knows that the result is
-		// unknown.
+		// If the term has ended, drop the change. Its caller was told that the result is unknown.
 		return nil
 	}
 	return m.storeLocked(b)
@@ -417,14 +443,15 @@ func (m *Member) put(tx *store.Tx, entries []cluster.ReplicaEntry) {
 	}
 }
 
-// steadyFor is how long a role must last before the home takes over again or reports a loss, in
-// units of Patience.
+// steadyFor is how long a role must have lasted before the partner hands the records back to the
+// home, or before the home reports their loss. It is in units of the failover timeout.
 const steadyFor = 4
 
-// lookEvery is how often members look for an end of their term on the mount, in units of Patience.
+// lookEvery is how often a member checks the mount for an end of its term, in units of the failover
+// timeout.
 const lookEvery = 30
 
-// maintenanceJob does the regular work of the role.
+// maintenanceJob does the periodic work that the member's role needs: see maintainOnce.
 func (m *Member) maintenanceJob() worker.Job {
 	step := m.opts.Patience / 4
 	last := time.Now()
@@ -444,16 +471,17 @@ func (m *Member) maintenanceJob() worker.Job {
 		}}
 }
 
-// excuseSilence keeps a pause of this member from counting as a silence of its partner. A frozen
-// process could not hear the partner. And if the mount has stalled, it has probably stalled for the
-// partner too.
+// excuseSilence is called after this member was stalled for gap. That time does not count as
+// silence of the partner, because a frozen process could not hear the partner. And if the mount has
+// stalled, it has probably stalled for the partner too.
 func (m *Member) excuseSilence(gap time.Duration, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.lastContact = m.lastContact.Add(min(gap, now.Sub(m.lastContact)))
 }
 
-// report tells whether the records lack their second copy.
+// report returns the status of maintenanceJob, which has a trouble if the records lack their second
+// copy.
 func (m *Member) report() (r worker.Report) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -463,8 +491,8 @@ func (m *Member) report() (r worker.Report) {
 	return r
 }
 
-// logFailure logs and returns an error of the regular work, which is repeated. A change of roles is
-// no failure.
+// logFailure logs and returns an error of the periodic work, which will be retried. It returns nil
+// if the error comes only from Close or from a change of roles.
 func (m *Member) logFailure(err error) error {
 	if err == nil || m.run.Err() != nil || fault.KindOf(err) == fault.Elsewhere {
 		return nil //nolint:nilerr // neither a stop nor a change of roles is a failure
@@ -474,9 +502,9 @@ func (m *Member) logFailure(err error) error {
 }
 
 // untilMultiple returns the time from now to the next multiple of step on the system clock. All
-// members use the same moments. So a name server wakes up once for its own two members and for the
-// message of its partner. The wake-ups cost far more than the work. If the clock is set back, the
-// result is still at most step.
+// members thus work at the same moments, so a name server wakes up only once for its own two
+// members and for its partner's message. That matters because the wake-ups cost far more than the
+// work. If the clock is set back, the result is still at most step.
 func untilMultiple(now time.Time, step time.Duration) time.Duration {
 	return step - time.Duration(now.UnixNano()%int64(step))
 }
@@ -484,7 +512,10 @@ func untilMultiple(now time.Time, step time.Duration) time.Duration {
 // maintainOnce does the step that is due now, if there is one.
 func (m *Member) maintainOnce(c *copier, now time.Time) error {
 	m.mu.Lock()
-	s, silence, confirmed, ending := m.state, now.Sub(m.lastContact), m.confirmed, m.ending
+	s := m.state
+	silence := now.Sub(m.lastContact)
+	confirmed := m.confirmed
+	ending := m.ending
 	steady := now.Sub(m.roleSince) > steadyFor*m.opts.Patience && !m.partnerIsAwayLocked()
 	m.mu.Unlock()
 	switch {
@@ -505,10 +536,12 @@ func (m *Member) maintainOnce(c *copier, now time.Time) error {
 	return nil
 }
 
-// termJob looks on the mount for an end of the term. A former process of this member can make one
-// at any time: when it has lost the name server to this process, but does not know that yet. The
-// partner could not take over then. This is no part of maintenanceJob, because a slow mount must
-// not delay the messages to the partner.
+// termJob checks on the mount whether the term has ended. A former process of this member can end
+// it at any time, if that process has lost the name server to this one and does not know it yet.
+// The partner could then never take over, because it could not end the term itself.
+//
+// This is not part of maintenanceJob, because a slow mount must not delay the messages to the
+// partner.
 func (m *Member) termJob() worker.Job {
 	return worker.Job{Name: m.jobName("term"), First: m.opts.Patience,
 		Run: func(context.Context) (time.Duration, error) {
@@ -520,13 +553,14 @@ func (m *Member) termJob() worker.Job {
 		}}
 }
 
-// lookForEnd ends the term here if it has an end on the mount. It reports whether it could look.
+// lookForEnd ends the term in this member if the mount shows that it has ended. looked is false if
+// the member is in no confirmed term, or if the mount could not be read.
 func (m *Member) lookForEnd() (looked bool, err error) {
 	m.mu.Lock()
 	s := m.state
-	follows := m.state.role == backup || m.state.role == primary && m.confirmed
+	inTerm := s.role == backup || (s.role == primary && m.confirmed)
 	m.mu.Unlock()
-	if !follows {
+	if !inTerm {
 		return false, nil
 	}
 	ended, err := m.terms.ended(s.term)

@@ -30,7 +30,8 @@ var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 = from the cl
 
 const failoverTimeout = time.Second
 
-// pair is two name servers on one mount. They keep the records of the first one.
+// pair is two name servers on one mount. Both keep the records of the first one, which is their
+// home.
 type pair struct {
 	t      *testing.T
 	fs     fsbackend.FS
@@ -44,12 +45,12 @@ type pair struct {
 	mounts     []fsbackend.FS // the mount of each side; nil = both have fs
 }
 
-// side is one name server. It survives its processes.
+// side is one name server of a pair. It outlives the processes that run it.
 type side struct {
 	pair       *pair
-	at         int
+	at         int // index in pair.sides
 	generation uint64
-	process    atomic.Pointer[process] // nil: it is down
+	process    atomic.Pointer[process] // nil while the side is down
 }
 
 // process is one process of a name server. While it is frozen it does nothing.
@@ -61,9 +62,10 @@ type process struct {
 
 	mu     sync.Mutex
 	frozen chan struct{} // closed when the process continues; nil = it is not frozen
-	cut    bool          // it cannot reach its partner
+	cut    bool          // the process cannot reach its partner
 
-	leaseWaitsUntil atomic.Pointer[time.Time] // each check of the lease waits until then; nil = none waits
+	// If leaseWaitsUntil is set, each check of the lease waits until that time.
+	leaseWaitsUntil atomic.Pointer[time.Time]
 }
 
 // pause waits while the process is frozen.
@@ -143,20 +145,26 @@ func (f frozenFS) Stat(name string) (info fsbackend.Info, err error) {
 	return info, err
 }
 
-// do calls work. If the mount is faulty, it sometimes fails, before or after that.
+// do calls work. While the mount is faulty, one call in ten fails before work, and one in ten fails
+// although work has succeeded.
 func (f frozenFS) do(work func() error) error {
 	f.p.pause()
-	fate := 9
-	if f.p.side.pair.faulty.Load() {
-		fate = f.p.side.pair.random(10)
+	var failsBefore, failsAfter bool
+	if pair := f.p.side.pair; pair.faulty.Load() {
+		n := pair.random(10)
+		failsBefore = n == 0
+		failsAfter = n == 1
 	}
-	if fate == 0 {
+	if failsBefore {
 		return syscall.EIO
 	}
-	if err := work(); err != nil || fate > 1 {
+	if err := work(); err != nil {
 		return err
 	}
-	return syscall.EIO
+	if failsAfter {
+		return syscall.EIO
+	}
+	return nil
 }
 
 // start starts the next process of a side.
@@ -195,7 +203,12 @@ func (s *side) start() *process {
 	if s.at == 1 {
 		o.Prefix = []byte("cHOME")
 	}
-	for p.Member, err = Open(o); err != nil; p.Member, err = Open(o) { // as an agent starts it again
+	// Retry after an injected I/O error, as an agent would start the server again.
+	for {
+		p.Member, err = Open(o)
+		if err == nil {
+			break
+		}
 		if !errors.Is(err, syscall.EIO) {
 			s.pair.t.Fatalf("open member: %v", err)
 		}
@@ -257,7 +270,7 @@ func (l link) Replicate(ctx context.Context, m cluster.ReplicaMessage) (r cluste
 		err error
 	}
 	done := make(chan answer, 1)
-	go func() { // it continues after the caller has given up
+	go func() { // the partner goes on handling the message after the caller has given up
 		to.pause()
 		r, err := to.Handle(context.Background(), m)
 		to.pause()
@@ -336,12 +349,15 @@ func (p *pair) get() uint64 {
 func (p *pair) settle() {
 	p.t.Helper()
 	for range 1200 {
-		// Let a side finish handing the records back, because only one copy is valid meanwhile.
+		// Wait until a running hand-back of the records is over, because only one copy is valid
+		// during it.
 		synctest.Wait()
 		a, b := p.sides[0].process.Load(), p.sides[1].process.Load()
 		if a != nil && b != nil {
 			x, y := a.currentState(), b.currentState()
-			if x.term == y.term && (x.role == primary && y.role == backup || x.role == backup && y.role == primary) {
+			aLeads := x.role == primary && y.role == backup
+			bLeads := x.role == backup && y.role == primary
+			if x.term == y.term && (aLeads || bLeads) {
 				return
 			}
 		}
@@ -403,7 +419,7 @@ func TestOneDown(t *testing.T) {
 		for _, first := range []int{0, 1} {
 			t.Run(fmt.Sprintf("%s %d", how, first), func(t *testing.T) {
 				inBubble(t, func(t *testing.T, p *pair) {
-					p.add() // before there is a backup
+					p.add() // this change comes before the partner has a copy
 					want := uint64(1)
 					for i := range 4 {
 						p.settle()
@@ -441,8 +457,8 @@ func TestOneDown(t *testing.T) {
 	}
 }
 
-// TestCopyCountsOnceItIsValid looks at the home between its own start of a term and its partner's.
-// The partner could not take over then.
+// TestCopyCountsOnceItIsValid checks that the home reports only one copy while it has begun a term
+// and its partner does not follow yet. The partner could not take over at that moment.
 func TestCopyCountsOnceItIsValid(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pair) {
 		p.settle()
@@ -464,8 +480,8 @@ func TestCopyCountsOnceItIsValid(t *testing.T) {
 	})
 }
 
-// TestStoredRoleProvesNoCopy starts one member while its partner is down. The role in its store
-// says nothing about the other copy.
+// TestStoredRoleProvesNoCopy starts one member while its partner is down. The member must report
+// only one copy, because the role in its store says nothing about the partner's copy.
 func TestStoredRoleProvesNoCopy(t *testing.T) {
 	for first := range 2 {
 		inBubble(t, func(t *testing.T, p *pair) {
@@ -475,7 +491,8 @@ func TestStoredRoleProvesNoCopy(t *testing.T) {
 			p.sides[1].kill()
 			q := p.sides[first].start()
 			stored := q.currentState()
-			if stored.role != primary && stored.role != backup || q.Copies() != 1 {
+			inTerm := stored.role == primary || stored.role == backup
+			if !inTerm || q.Copies() != 1 {
 				t.Errorf("a %s without its partner reports %d copies", stored.role, q.Copies())
 			}
 			partner := p.sides[1-first].start()
@@ -511,8 +528,8 @@ func TestHomeBecomesPrimaryAgain(t *testing.T) {
 	})
 }
 
-// TestReadDuringHandBack has a read whose question to the backup is still in line when the members
-// exchange their roles. That question must not end the new term.
+// TestReadDuringHandBack starts a read whose question to the backup is still queued when the
+// members exchange their roles. That question must not end the new term.
 func TestReadDuringHandBack(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pair) {
 		p.add()
@@ -601,8 +618,8 @@ func TestOldFiles(t *testing.T) {
 	})
 }
 
-// TestTermOfFormerProcess ends a term on the mount as a former process of a member can do it, which
-// cannot store that. The records must stay available, and be on both sides again.
+// TestTermOfFormerProcess ends a term on the mount without storing that in any member, as a former
+// process of a member can. The records must stay available, and must be on both sides again.
 func TestTermOfFormerProcess(t *testing.T) {
 	for _, side := range []int{0, 1} {
 		for _, when := range []string{"after a change", "before the start", "late"} {
@@ -613,7 +630,7 @@ func TestTermOfFormerProcess(t *testing.T) {
 					home := p.sides[0].process.Load()
 					before := home.currentState()
 					p.sides[0].kill()
-					if when == "after a change" { // which only the backup has
+					if when == "after a change" { // only the backup gets this change
 						msg := cluster.ReplicaMessage{Kind: cluster.ReplicaChange, Home: p.sides[0].id(),
 							Term: before.term, Seq: before.seq + 1, Nonce: 1,
 							Entries: []cluster.ReplicaEntry{{Key: []byte("r/other")}}}
@@ -670,8 +687,9 @@ func TestSlowLook(t *testing.T) {
 	})
 }
 
-// TestNoHandBackBeforeAgreement starts a primary that is not the home, and misses a change of its
-// backup. It must not hand the records back before it knows that both sides have the same.
+// TestNoHandBackBeforeAgreement restarts a primary that is not the home, and that lacks a change
+// which its backup has. It must not hand the records back before it knows that both sides have the
+// same records.
 func TestNoHandBackBeforeAgreement(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pair) {
 		p.add()
@@ -692,7 +710,9 @@ func TestNoHandBackBeforeAgreement(t *testing.T) {
 			t.Fatalf("the backup refuses a change: %v, %v", r, err)
 		}
 		other := p.sides[1].start()
-		other.Member.mu.Lock() // as if it could not end its term for so long
+		// Make the role look old enough for a hand-back, as if the member had long been unable to
+		// end its term.
+		other.Member.mu.Lock()
 		other.roleSince = time.Now().Add(-2 * steadyFor * failoverTimeout)
 		other.Member.mu.Unlock()
 		time.Sleep(steadyFor * failoverTimeout)
@@ -765,7 +785,8 @@ func TestHistory(t *testing.T) {
 			break
 		}
 		t.Run(fmt.Sprint(seed+i), func(t *testing.T) {
-			inBubbleWith(t, (seed+i)%3 != 0, func(t *testing.T, p *pair) {
+			freshNames := (seed+i)%3 != 0
+			inBubbleWith(t, freshNames, func(t *testing.T, p *pair) {
 				a, r := p.history(rand.New(rand.NewPCG(seed+i, 1)))
 				total.Add(int64(a))
 				reads.Add(int64(r))
@@ -778,125 +799,175 @@ func TestHistory(t *testing.T) {
 	}
 }
 
+// history runs six clients against the pair while it injects twelve random faults. It returns how
+// many changes and reads have succeeded.
 func (p *pair) history(rnd *rand.Rand) (changes, reads int) {
 	var mu sync.Mutex
-	random := func(n int) int {
+	p.random = func(n int) int {
 		mu.Lock()
 		defer mu.Unlock()
 		return rnd.IntN(n)
 	}
-	p.random = random
 	p.faulty.Store(true)
-	acked := map[uint64]bool{}
-	highest := uint64(0)
+	seen := &observations{t: p.t, acked: map[uint64]bool{}}
 	var work sync.WaitGroup
 	var over atomic.Bool
-	defer func() { // also if a failure ends the test
+	defer func() { // stop the clients even if a failure ends the test early
 		over.Store(true)
 		work.Wait()
 	}()
+
 	for range 6 {
 		work.Go(func() {
 			for !over.Load() {
-				time.Sleep(time.Duration(random(int(failoverTimeout))))
-				q := p.sides[random(2)].process.Load()
-				if q == nil {
-					continue
+				time.Sleep(p.randomDuration(failoverTimeout))
+				if q := p.sides[p.random(2)].process.Load(); q != nil {
+					p.sendRandomRequest(q, seen)
 				}
-				ctx, cancel := context.WithTimeout(context.Background(), 10*failoverTimeout)
-				mu.Lock()
-				before := highest
-				mu.Unlock()
-				if random(2) == 0 {
-					n, err := q.add(ctx)
-					q.pause() // a frozen process sends no reply
-					if e := q.owner.Check(); err == nil && e == nil {
-						mu.Lock()
-						if acked[n] {
-							p.t.Errorf("the counter was set to %d twice", n)
-						}
-						if n <= before {
-							p.t.Errorf("the counter was set to %d, after %d", n, before)
-						}
-						acked[n] = true
-						highest = max(highest, n)
-						changes++
-						mu.Unlock()
-					}
-				} else if n, err := q.get(ctx); err == nil {
-					mu.Lock()
-					if n < before {
-						p.t.Errorf("read %d, after %d was acknowledged", n, before)
-					}
-					highest = max(highest, n) // a value that was read must stay
-					reads++
-					mu.Unlock()
-				}
-				cancel()
 			}
 		})
 	}
 	for range 12 {
-		time.Sleep(time.Duration(random(int(8 * failoverTimeout))))
-		s := p.sides[random(2)]
-		q := s.process.Load()
-		pause := time.Duration(random(int(6 * failoverTimeout)))
-		if random(3) == 0 { // the message must do no harm, whatever follows it
-			q.Leave(context.Background())
-		}
-		switch random(6) {
-		case 0:
-			s.kill()
-			time.Sleep(pause)
-			s.start()
-		case 1:
-			q.freeze()
-			time.Sleep(pause)
-			q.thaw()
-		case 2:
-			q.mu.Lock()
-			q.cut = true
-			q.mu.Unlock()
-			time.Sleep(pause)
-			q.mu.Lock()
-			q.cut = false
-			q.mu.Unlock()
-		case 3: // freeze both, one after the other
-			q.freeze()
-			time.Sleep(pause)
-			s.other().process.Load().freeze()
-			q.thaw()
-			time.Sleep(pause)
-			s.other().process.Load().thaw()
-		case 4: // destroy a side while the other one has all records
-			p.faulty.Store(false)
-			for p.settle(); p.sides[0].process.Load().currentState().role != primary; p.settle() {
-				time.Sleep(failoverTimeout) // while records are handed back, only one side can use its copy
-			}
-			s.destroy()
-			time.Sleep(pause)
-			s.start()
-			p.faulty.Store(true)
-		case 5: // replace a frozen process, which does not know that when it continues
-			q.freeze()
-			time.Sleep(pause)
-			q.owner.Lose()
-			s.start()
-			time.Sleep(time.Duration(random(int(2 * failoverTimeout))))
-			q.thaw()
-			work.Go(func() {
-				time.Sleep(failoverTimeout)
-				q.Close()
-				_ = q.store.Close(context.Background())
-			})
-		}
+		time.Sleep(p.randomDuration(8 * failoverTimeout))
+		p.injectRandomFault(&work)
 	}
 	over.Store(true)
 	work.Wait()
+
 	p.faulty.Store(false)
 	p.compare()
-	if n := p.get(); n < highest {
-		p.t.Errorf("at the end the counter is %d, but %d was acknowledged", n, highest)
+	if n := p.get(); n < seen.highest {
+		p.t.Errorf("at the end the counter is %d, but %d was acknowledged", n, seen.highest)
 	}
-	return changes, reads
+	return seen.changes, seen.reads
+}
+
+func (p *pair) randomDuration(limit time.Duration) time.Duration {
+	return time.Duration(p.random(int(limit)))
+}
+
+// sendRandomRequest increments or reads the counter at one process, and checks a successful result.
+func (p *pair) sendRandomRequest(q *process, seen *observations) {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*failoverTimeout)
+	defer cancel()
+	before := seen.highestSoFar()
+	if p.random(2) != 0 {
+		if n, err := q.get(ctx); err == nil {
+			seen.addRead(n, before)
+		}
+		return
+	}
+	n, err := q.add(ctx)
+	q.pause() // a frozen process sends no reply
+	leaseErr := q.owner.Check()
+	if err == nil && leaseErr == nil {
+		seen.addChange(n, before)
+	}
+}
+
+// observations has the values of the counter that the clients of TestHistory have seen.
+type observations struct {
+	t *testing.T
+
+	mu             sync.Mutex
+	acked          map[uint64]bool // the values that a change has returned
+	highest        uint64          // the highest value that a change or a read has returned
+	changes, reads int
+}
+
+func (o *observations) highestSoFar() uint64 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.highest
+}
+
+// addChange checks that a change has set the counter to a new value n. before is the highest value
+// that any client had seen when the change began.
+func (o *observations) addChange(n, before uint64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.acked[n] {
+		o.t.Errorf("the counter was set to %d twice", n)
+	}
+	if n <= before {
+		o.t.Errorf("the counter was set to %d, after %d", n, before)
+	}
+	o.acked[n] = true
+	o.highest = max(o.highest, n)
+	o.changes++
+}
+
+// addRead checks that a read has returned no stale value. before is the highest value that any
+// client had seen when the read began.
+func (o *observations) addRead(n, before uint64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if n < before {
+		o.t.Errorf("read %d, after %d was acknowledged", n, before)
+	}
+	o.highest = max(o.highest, n) // a value that was read must never be lost
+	o.reads++
+}
+
+// injectRandomFault makes one side fail for some time, and brings it back. It adds to work the
+// cleanup that is still running when it returns.
+func (p *pair) injectRandomFault(work *sync.WaitGroup) {
+	s := p.sides[p.random(2)]
+	q := s.process.Load()
+	pause := p.randomDuration(6 * failoverTimeout)
+	if p.random(3) == 0 { // the message Leave must do no harm, whatever follows it
+		q.Leave(context.Background())
+	}
+	switch p.random(6) {
+	case 0:
+		s.kill()
+		time.Sleep(pause)
+		s.start()
+	case 1:
+		q.freeze()
+		time.Sleep(pause)
+		q.thaw()
+	case 2:
+		q.setCut(true)
+		time.Sleep(pause)
+		q.setCut(false)
+	case 3: // freeze both, one after the other
+		q.freeze()
+		time.Sleep(pause)
+		s.other().process.Load().freeze()
+		q.thaw()
+		time.Sleep(pause)
+		s.other().process.Load().thaw()
+	case 4: // destroy a side while the other one has all records
+		p.faulty.Store(false)
+		// Wait until the home is the primary. During a hand-back, only one side can use its copy.
+		p.settle()
+		for p.sides[0].process.Load().currentState().role != primary {
+			time.Sleep(failoverTimeout)
+			p.settle()
+		}
+		s.destroy()
+		time.Sleep(pause)
+		s.start()
+		p.faulty.Store(true)
+	case 5: // replace a frozen process, which then continues without knowing that
+		q.freeze()
+		time.Sleep(pause)
+		q.owner.Lose()
+		s.start()
+		time.Sleep(p.randomDuration(2 * failoverTimeout))
+		q.thaw()
+		work.Go(func() {
+			time.Sleep(failoverTimeout)
+			q.Close()
+			_ = q.store.Close(context.Background())
+		})
+	}
+}
+
+// setCut cuts the process off from its partner, or connects it again.
+func (p *process) setCut(cut bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.cut = cut
 }

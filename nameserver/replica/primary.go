@@ -13,8 +13,8 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// confirm returns nil when this member was the one that answers requests at some moment during the
-// call (invariant 2). A primary asks its backup for that.
+// confirm returns nil if this member had the right to answer requests at some moment during the
+// call. A primary finds that out by asking its backup (invariant 2 in doc.go).
 func (m *Member) confirm(ctx context.Context) error {
 	m.mu.Lock()
 	switch {
@@ -38,7 +38,8 @@ func (m *Member) confirm(ctx context.Context) error {
 	}
 }
 
-// nextQuestionLocked returns a question that has not been sent yet, and will be. mu is held.
+// nextQuestionLocked returns the next question that will be sent to the backup, and creates it if
+// there is none yet. mu is held.
 func (m *Member) nextQuestionLocked() *question {
 	if m.next == nil {
 		q := &question{done: make(chan struct{})}
@@ -57,7 +58,8 @@ type question struct {
 	err  error // set before done is closed
 }
 
-// ask sends a question. Readers that arrive from then on need another one.
+// ask sends a question to the backup, and ends the term if the backup does not follow. Readers that
+// arrive once the question is on its way need the next question.
 func (m *Member) ask(q *question) {
 	m.asking <- struct{}{}
 	defer func() { <-m.asking }()
@@ -73,14 +75,14 @@ func (m *Member) ask(q *question) {
 	s := m.currentState()
 	switch {
 	case s.role == alone:
-	case s.role != primary: // it may have handed the records back since the question was put
+	case s.role != primary: // this member may have handed back its role while the question waited
 		q.err = m.errElsewhere()
 	case !m.backupFollows(s):
 		q.err = m.endTerm(s.term)
 	}
 }
 
-// confirmLocked is confirm for callers that hold busy.
+// confirmLocked does the same as confirm, for callers that hold busy.
 func (m *Member) confirmLocked() error {
 	s := m.currentState()
 	switch {
@@ -97,8 +99,8 @@ func (m *Member) confirmLocked() error {
 // backupFollows asks the backup whether it still follows. The first question of a process waits
 // longer, because the backup may be starting too.
 //
-// Each question also tells the backup that it need not take over. So a primary asks only while it
-// could answer requests itself (invariant 7).
+// Each question also tells the backup that it need not take over. So a primary asks only while its
+// lease is valid, and it could answer requests itself (invariant 7 in doc.go).
 func (m *Member) backupFollows(s state) bool {
 	if m.checkLease() != nil {
 		return false
@@ -116,6 +118,7 @@ func (m *Member) backupFollows(s state) bool {
 	if err != nil || !r.OK {
 		m.log.Info("the backup does not follow", "term", s.term, "its_role", role(r.Role).String(), logkey.Error, err)
 	}
+
 	m.mu.Lock()
 	if err == nil && r.OK && !m.ending {
 		m.confirmed = true
@@ -125,12 +128,15 @@ func (m *Member) backupFollows(s state) bool {
 		m.mu.Unlock()
 		return true
 	}
-	if !confirmed && m.confirmed { // another question was faster, and a change has followed it
+	// Another question has got the first agreement meanwhile, and a change may have followed it.
+	// This question was then out of date, so ask again.
+	if !confirmed && m.confirmed {
 		s = m.state
 		m.mu.Unlock()
 		return s.role == primary && m.backupFollows(s)
 	}
-	if !confirmed && err == nil && role(r.Role) == backup && r.Term == s.term && r.Seq > s.seq && m.state == s {
+	backupIsAhead := err == nil && role(r.Role) == backup && r.Term == s.term && r.Seq > s.seq
+	if !confirmed && backupIsAhead && m.state == s {
 		m.missing = r.Seq - s.seq
 	}
 	m.mu.Unlock()
@@ -146,11 +152,14 @@ func (m *Member) endTerm(term uint64) error {
 }
 
 func (m *Member) endTermLocked(term uint64) error {
-	if m.run.Err() != nil { // Close has ended the question, so the lack of an answer says nothing
+	// Close cancels the question to the backup. The missing answer is then no reason to end the
+	// term.
+	if m.run.Err() != nil {
 		return errClosed
 	}
 	s := m.currentState()
-	if s.role != primary && s.role != backup || s.term != term {
+	inTerm := s.role == primary || s.role == backup
+	if !inTerm || s.term != term { // the term has ended already
 		if s.role.answers() {
 			return nil
 		}
@@ -181,16 +190,17 @@ func (m *Member) endTermLocked(term uint64) error {
 	return nil
 }
 
-// decide makes the mount decide which member has ended a term, and reports whether it was this one.
+// decide tries to end a term on the mount, where only one member can succeed. It reports whether
+// this member has won, and may continue alone.
 func (m *Member) decide(term uint64) (won bool, err error) {
 	m.mu.Lock()
 	missing := m.missing
 	wasEnding := m.ending
-	m.ending = true // until the result is stored; after an error it may be on the mount too
+	m.ending = true // stays set until the result is stored, because even a failed call may take effect
 	m.mu.Unlock()
 	defer func() {
-		// A full disk has certainly refused the name. The term goes on if the partner comes back,
-		// because the partner can't end it either.
+		// If the disk is full and the file does not exist, the term has certainly not ended. The
+		// partner cannot end it either, so the term can go on when the partner comes back.
 		if errors.Is(err, fault.NoSpace) && errors.Is(err, fs.ErrNotExist) {
 			m.mu.Lock()
 			m.ending = wasEnding
@@ -200,15 +210,15 @@ func (m *Member) decide(term uint64) (won bool, err error) {
 	if missing == 0 {
 		return m.terms.end(term, m.isHome())
 	}
-	// This process was killed before it stored the last change, or its files are an old copy. So
-	// the partner has to continue.
+	// The backup has changes that this member lacks: it was killed before it stored the last
+	// change, or its files are an old copy. So end the term in favour of the partner.
 	partnerWon, err := m.terms.end(term, !m.isHome())
 	if err != nil || partnerWon {
 		return false, err
 	}
-	// A former process of this member has ended the term already, but it could not store that.
-	// Unless the files were replaced, there is at most one missing change. It was not acknowledged,
-	// because a primary stores each change first.
+	// A former process of this member has won already, but could not store that. Unless the files
+	// were replaced, only one change is missing. It can be dropped, because a primary acknowledges
+	// a change only after it has stored it.
 	if missing > 1 {
 		m.log.Error("the bucket and user records here are an old copy, and the partner's records are not valid",
 			"term", term, "missing", missing)
@@ -216,7 +226,8 @@ func (m *Member) decide(term uint64) (won bool, err error) {
 	return missing == 1, nil
 }
 
-// replicateLocked makes a batch durable at the partner, if that has a copy. busy is held.
+// replicateLocked makes a batch durable at the partner, if the partner has a copy. If the backup
+// does not take the batch, it ends the term. busy is held.
 func (m *Member) replicateLocked(b *batch) error {
 	m.mu.Lock()
 	ready := m.state.role == primary && m.confirmed && !m.ending
@@ -249,13 +260,15 @@ func (m *Member) replicateLocked(b *batch) error {
 	return nil
 }
 
-// slowFor is how long a backup may take to make a change durable, in units of Patience.
+// slowFor is how long a backup may take to make a change durable, in units of the failover timeout.
 const slowFor = 5
 
-// sendChange sends a change until the backup has made it durable. When the mount is slow, this
-// member does not end the term. It waits as long as the backup says that it follows.
+// sendChange sends a change until the backup has made it durable. A slow mount is no reason to end
+// the term, so it keeps trying while the backup says that it follows, for up to slowFor failover
+// timeouts.
 func (m *Member) sendChange(s state, msg cluster.ReplicaMessage) (r cluster.ReplicaReply, err error) {
-	for end := time.Now().Add(slowFor * m.opts.Patience); ; {
+	end := time.Now().Add(slowFor * m.opts.Patience)
+	for {
 		r, err = m.callUntilAnswered(msg, m.opts.Patience/2)
 		slow := fault.KindOf(err) == fault.Unavailable || fault.KindOf(err) == fault.Busy
 		if !slow || time.Now().After(end) || !m.backupFollows(s) {
@@ -292,7 +305,7 @@ func (m *Member) call(ctx context.Context, msg cluster.ReplicaMessage) (cluster.
 func (m *Member) reportLoss() error {
 	r, err := m.askRole()
 	m.mu.Lock()
-	m.roleSince = time.Now() // so that it is reported again later
+	m.roleSince = time.Now() // so that the next report comes only after steadyFor
 	m.mu.Unlock()
 	if err == nil && r == none {
 		m.log.Error("the buckets and users of this name server are lost on both name servers that kept them: " +

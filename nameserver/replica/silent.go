@@ -13,12 +13,13 @@ import (
 )
 
 // Nearly every request reads a bucket and an account. If these reads waited for the end of the
-// term, the loss of one host would stop most requests of the cluster: for Patience on any file
-// system, and on CephFS until the session of the lost host has ended. So while its partner is
-// silent, a member lets the mount confirm its reads (invariant 6). Changes still wait for the end
-// of the term.
+// term, the loss of one host would stop most requests of the cluster: for the failover timeout on
+// any file system, and on CephFS until the session of the lost host has ended. So while its partner
+// is silent, a member confirms its reads by checking on the mount that the term goes on (invariant
+// 6 in doc.go). Changes still wait for the end of the term.
 
-// Parts of Patience, in eighths. A primary sends a message at least every half of Patience.
+// These times are in eighths of the failover timeout. A primary sends a message at least every four
+// eighths.
 const (
 	answerWithin = 2 // a primary waits so long for its backup before it asks the mount
 	silentAfter  = 5 // a partner that has sent nothing for so long is silent
@@ -33,7 +34,8 @@ func (m *Member) partnerIsSilent() bool {
 	return time.Since(m.lastContact) > m.eighths(silentAfter)
 }
 
-// confirmRead is confirm for a read. It does not wait long for a silent backup.
+// confirmRead does the same as confirm, for a read. If the backup is silent, it checks the mount
+// and does not wait for the term to end.
 func (m *Member) confirmRead(ctx context.Context) error {
 	m.mu.Lock()
 	s := m.state
@@ -56,8 +58,9 @@ func (m *Member) confirmRead(ctx context.Context) error {
 	return m.confirm(ctx)
 }
 
-// viewAsBackup is View for a member that does not answer requests. If it is the backup of a silent
-// primary, it answers all reads that do not depend on a change in doubt.
+// viewAsBackup does the work of View in a member that does not answer requests. If the member is
+// the backup of a silent primary, it still answers all reads that do not depend on a change in
+// doubt.
 func (m *Member) viewAsBackup(fn func(View) error) error {
 	m.mu.Lock()
 	readable := m.readable
@@ -81,8 +84,8 @@ func (m *Member) viewAsBackup(fn func(View) error) error {
 		if inDoubt.touched {
 			return m.errElsewhere()
 		}
-		// A primary that is alive may have made a change since the snapshot. But it has not
-		// acknowledged that change before this call began, so the read can come first.
+		// A primary that is still alive may have made a change since the snapshot. That change was
+		// not acknowledged before this call began, so the read may count as the earlier of the two.
 		if !m.termGoesOn(s.term) {
 			return m.errElsewhere()
 		}
@@ -96,9 +99,10 @@ func (m *Member) termGoesOn(term uint64) bool {
 	return err == nil && goesOn
 }
 
-// awaitDirectory returns when the end of a term will not have to wait for a lost host. On CephFS,
-// a creation that waits also stops all look-ups in its directory, and so the reads of this file. So
-// the member waits in another directory, on which both members keep a hold.
+// awaitDirectory blocks until the file that ends a term can be created without waiting for a lost
+// host. On CephFS, a creation that waits also blocks all look-ups in its directory, and reads need
+// these look-ups. So the member waits by touching a file in another directory, the waiting room,
+// for which both members keep a capability.
 func (m *Member) awaitDirectory() error {
 	if !fsbackend.OnCephFS(m.opts.FS) {
 		return nil
@@ -106,7 +110,8 @@ func (m *Member) awaitDirectory() error {
 	m.setAwaitedSince(time.Now())
 	defer m.setAwaitedSince(time.Time{})
 	return m.unlessClosed(func() error {
-		_ = fsbackend.Touch(m.opts.FS, m.terms.waitingRoom()+"/"+m.opts.Self.String()) // only its duration matters
+		// Ignore the error: the call is made only in order to wait.
+		_ = fsbackend.Touch(m.opts.FS, m.terms.waitingRoom()+"/"+m.opts.Self.String())
 		return nil
 	})
 }
@@ -118,8 +123,8 @@ func (m *Member) setAwaitedSince(t time.Time) {
 }
 
 // isBlocked reports whether the end of the term is waiting for a lost host. Changes are refused
-// meanwhile. If they waited here, their calls would time out, and gateways would take the whole
-// name server for silent.
+// meanwhile. If they waited here, their calls would time out, and gateways would consider the whole
+// name server unreachable.
 func (m *Member) isBlocked() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -153,12 +158,13 @@ func (m *Member) capabilityJob() worker.Job {
 	return worker.Job{Name: m.jobName("hold"), Wake: m.stateChanged, Run: renew}
 }
 
+// listWaitingRoom lists the waiting room, which gives this host the capability for it.
 func (m *Member) listWaitingRoom() error {
 	_, err := m.opts.FS.List(m.terms.waitingRoom())
 	if errors.Is(err, fs.ErrNotExist) {
 		err = m.createWaitingRoom()
 	}
-	if errors.Is(err, fault.NoSpace) { // other checks report a full disk
+	if errors.Is(err, fault.NoSpace) { // a full disk is reported elsewhere
 		return nil
 	}
 	return err
@@ -173,5 +179,5 @@ func (m *Member) createWaitingRoom() error {
 	return err
 }
 
-// capabilityEvery is the pause of capabilityJob, in units of Patience.
+// capabilityEvery is the pause of capabilityJob, in units of the failover timeout.
 const capabilityEvery = 2

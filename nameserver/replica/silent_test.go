@@ -14,7 +14,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// onCephFS runs a test with a settled pair whose counter is 1. The side 0 is the primary.
+// onCephFS runs a test on a simulated CephFS. Both sides have the records, the counter is 1, and
+// side 0 is the primary.
 func onCephFS(t *testing.T, run func(t *testing.T, p *pair, mounts [2]*cephlike.Mount)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -36,7 +37,7 @@ func onCephFS(t *testing.T, run func(t *testing.T, p *pair, mounts [2]*cephlike.
 	})
 }
 
-// TestReadsGoOnWhileALostHostBlocks loses each side with its mount. The term cannot end before the
+// TestReadsGoOnWhileALostHostBlocks loses the host of each side. The term cannot end before the
 // file system evicts that host. A change waits meanwhile, and must not stop the reads.
 func TestReadsGoOnWhileALostHostBlocks(t *testing.T) {
 	t.Parallel()
@@ -80,8 +81,8 @@ func TestReadsGoOnWhileALostHostBlocks(t *testing.T) {
 	}
 }
 
-// TestReadsGoOnRightAfterANewTerm loses each side when a term has just begun. The end of the former
-// term has taken all holds on the waiting room away.
+// TestReadsGoOnRightAfterANewTerm loses each side when a term has just begun. Reads must go on,
+// although the end of the former term has revoked all capabilities for the waiting room.
 func TestReadsGoOnRightAfterANewTerm(t *testing.T) {
 	t.Parallel()
 	for lost, name := range []string{"home", "partner"} {
@@ -94,7 +95,8 @@ func TestReadsGoOnRightAfterANewTerm(t *testing.T) {
 					must.Succeed(t, victim.endTerm(victim.currentState().term))
 					p.settle()
 					p.get()
-					_, err := victim.terms.ended(victim.currentState().term) // for a hold on that directory
+					// This look-up gives the victim a capability for the directory of the terms.
+					_, err := victim.terms.ended(victim.currentState().term)
 					must.Succeed(t, err)
 					victim.freeze()
 					mounts[lost].Lose()
@@ -117,7 +119,8 @@ func TestReadsGoOnRightAfterANewTerm(t *testing.T) {
 	}
 }
 
-// losePrimaryDuring loses the primary after it has sent a change, and returns the backup.
+// losePrimaryDuring loses the primary after it has sent a change, but before it has confirmed that
+// change. It returns the backup.
 func losePrimaryDuring(p *pair, primaryMount *cephlike.Mount, entries ...cluster.ReplicaEntry) *process {
 	p.sides[0].process.Load().freeze()
 	primaryMount.Lose()
@@ -188,7 +191,8 @@ func TestBackupShowsTheRecordsBesideAChangeInDoubt(t *testing.T) {
 	})
 }
 
-// TestFrozenMemberFindsTheEndOfItsTerm wakes each side after the other has gone on alone.
+// TestFrozenMemberFindsTheEndOfItsTerm thaws each side after the other side has gone on alone.
+// Although the two cannot reach each other, the thawed side must not answer with its old records.
 func TestFrozenMemberFindsTheEndOfItsTerm(t *testing.T) {
 	t.Parallel()
 	for frozen, name := range []string{"primary", "backup"} {
@@ -196,11 +200,8 @@ func TestFrozenMemberFindsTheEndOfItsTerm(t *testing.T) {
 			onCephFS(t, func(t *testing.T, p *pair, _ [2]*cephlike.Mount) {
 				sleeper := p.sides[frozen].process.Load()
 				other := p.sides[1-frozen].process.Load()
-				for _, q := range []*process{sleeper, other} {
-					q.mu.Lock()
-					q.cut = true
-					q.mu.Unlock()
-				}
+				sleeper.setCut(true)
+				other.setCut(true)
 				sleeper.freeze()
 				time.Sleep(3 * failoverTimeout)
 				if n, err := other.add(t.Context()); n != 2 || err != nil {

@@ -7,7 +7,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// role is the current task of a member. The numbers are stored and sent: append only.
+// role is the current task of a member. The numbers are stored and sent, so existing ones must not
+// change.
 type role uint8
 
 const (
@@ -30,7 +31,7 @@ type state struct {
 	role  role
 	term  uint64 // the current term, or the last one
 	seq   uint64 // number of the last change in the term
-	nonce uint64 // random number of that change
+	nonce uint64 // random number of the last change, by which a backup recognizes a repeat
 }
 
 const (
@@ -75,7 +76,8 @@ func DescribeState(b []byte) (string, error) {
 // RestoredState returns the encoded state that a restore sets for a name server's own records.
 func RestoredState() []byte { return state{role: restored}.encode() }
 
-// AnsweredIn reports whether the member answered requests in a state of its store.
+// AnsweredIn reports whether the member had a role that answers requests in a snapshot of its
+// store.
 func (m *Member) AnsweredIn(sn *store.Snapshot) (bool, error) {
 	if m.opts.Partner == nil {
 		return true, nil

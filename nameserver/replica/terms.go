@@ -11,8 +11,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Dir has one directory for each name server that has had a partner. The names in it are never
-// removed or used again:
+// Dir has one directory for each name server that has had a partner. The names in these directories
+// are never removed or used again:
 //
 //	control/replicas/<home>/<term>.begun  a file: the term has begun
 //	control/replicas/<home>/<term>.ended  a directory: the home has ended the term
@@ -42,7 +42,7 @@ func (t termFiles) exist() (bool, error) {
 	return fsbackend.Exists(t.fs, t.dir)
 }
 
-// createDir creates the directory.
+// createDir creates the home's directory durably.
 func (t termFiles) createDir() error {
 	if err := t.fs.MkdirAll(t.dir); err != nil {
 		return err
@@ -89,15 +89,16 @@ func (t termFiles) ended(term uint64) (bool, error) {
 	return fsbackend.Exists(t.fs, t.dir+"/"+endedName(term))
 }
 
-// goesOn reports whether a term had neither an end nor a successor when the call began. That needs
-// a mount that shows the new names of other hosts at once.
+// goesOn reports whether, when the call began, the term had not ended and the next term had not
+// begun. That needs a mount that shows at once the files that other hosts create.
 func (t termFiles) goesOn(term uint64) (bool, error) {
 	later := []string{endedName(term), begunName(term + 1)}
 	if !fsbackend.OnCephFS(t.fs) {
 		names, err := t.fs.List(t.dir)
 		return !slices.Contains(names, later[0]) && !slices.Contains(names, later[1]), err
 	}
-	// A listing would wait if the lost host has changed the directory last. A look-up does not.
+	// On CephFS, a listing would wait if the lost host was the last to change the directory. A
+	// look-up of one name does not wait.
 	if err := fsbackend.ConfirmSession(t.fs, t.dir); err != nil {
 		return false, err
 	}
@@ -113,8 +114,9 @@ func (t termFiles) goesOn(term uint64) (bool, error) {
 // waitingRoom returns the directory in which members wait for a lost host.
 func (t termFiles) waitingRoom() string { return t.dir + "/waiting" }
 
-// end tries to end a term, for the home or for its partner. It reports whether that member has
-// ended it, now or earlier. After an error the result is unknown, and the caller has to try again.
+// end tries to end a term on behalf of the home, or of its partner if home is false. It reports
+// whether that member has won, now or earlier. After an error the result is unknown, and the caller
+// has to try again.
 func (t termFiles) end(term uint64, home bool) (won bool, err error) {
 	name := t.dir + "/" + endedName(term)
 	if home {
@@ -126,12 +128,15 @@ func (t termFiles) end(term uint64, home bool) (won bool, err error) {
 			err = f.Close()
 		}
 	}
-	if serr := t.fs.SyncDir(t.dir); serr != nil {
-		return false, errors.Join(err, serr)
+
+	// The creation fails if the name exists, so the type of the entry decides, and not err. Read
+	// the type only after the sync, so that the result is durable.
+	if syncErr := t.fs.SyncDir(t.dir); syncErr != nil {
+		return false, errors.Join(err, syncErr)
 	}
-	info, serr := t.fs.Stat(name) // after the sync, so that the result is durable
-	if serr != nil {
-		return false, errors.Join(err, serr)
+	info, statErr := t.fs.Stat(name)
+	if statErr != nil {
+		return false, errors.Join(err, statErr)
 	}
 	return info.Dir == home, nil
 }

@@ -56,7 +56,7 @@ func join(prefix, key []byte) []byte {
 	return append(prefix[:len(prefix):len(prefix)], key...)
 }
 
-// changes are entries to write. Each key is in it once.
+// changes is a set of entries to write, with at most one entry for each key.
 type changes struct {
 	list []cluster.ReplicaEntry
 	at   map[string]int // key -> index in list
@@ -111,8 +111,8 @@ func (d *draft) Put(key, value []byte) {
 
 func (d *draft) Delete(key []byte) { d.own.add([]cluster.ReplicaEntry{{Key: key}}) }
 
-// entries reads the records in [lo, hi), a range of one table, up to about limit bytes. end is
-// where it has stopped: hi, or earlier.
+// entries reads the records in [lo, hi), a range of one table, up to about limit bytes. end is the
+// key at which it has stopped, or hi.
 func (v View) entries(lo, hi []byte, limit int) (list []cluster.ReplicaEntry, end []byte, err error) {
 	it := v.Iter(lo, hi)
 	defer it.Close()
