@@ -75,7 +75,7 @@ func TestConformance(t *testing.T) {
 	})
 }
 
-// fixed answers LOOKUP, LIST and CREATE_BUCKET with its fields.
+// fixed is a name server that answers LOOKUP, LIST and CREATE_BUCKET with the values in its fields.
 type fixed struct {
 	cluster.NameServer
 	entry  cluster.Entry
@@ -94,6 +94,7 @@ func (f *fixed) CreateBucket(context.Context, cluster.Bucket) (cluster.Bucket, e
 	return f.bucket, f.err
 }
 
+// TestErrors checks that errors reach the client with their kind and text.
 func TestErrors(t *testing.T) {
 	t.Parallel()
 	f := &fixed{
@@ -161,11 +162,12 @@ func BenchmarkLookup(b *testing.B) {
 	}
 }
 
-// counting writes numbered records until it is stopped. Each writer waits until its record i-1 is
-// acknowledged before it writes record i. It also waits for record i of the writer before it.
+// counting has three writers that write numbered records until they are stopped. A writer writes
+// its record i only after its own record i-1, and record i of the writer before it, are
+// acknowledged.
 type counting struct {
 	ns    cluster.NameServer
-	acked [3]atomic.Int64 // records that are acknowledged
+	acked [3]atomic.Int64 // number of acknowledged records of each writer
 }
 
 func (c *counting) run(t *testing.T, w int, stop <-chan struct{}) {
@@ -209,8 +211,10 @@ func TestLiveBackup(t *testing.T) {
 	for w := range work.acked {
 		wg.Go(func() { work.run(t, w, stop) })
 	}
+
+	// Take four backups.
 	type taken struct {
-		before, after [3]int64
+		before, after [3]int64 // acknowledged records of each writer when the backup began and ended
 		bytes         []byte
 	}
 	var backups []taken
@@ -238,7 +242,9 @@ func TestLiveBackup(t *testing.T) {
 	if _, err := rc.Call(ctx, wire.OpBackup, []byte("x"), nil); !errors.Is(err, fault.Invalid) {
 		t.Errorf("a request that is not empty: %v", err)
 	}
-	options.Generation = 2 // a restore needs a later one than the backup has
+
+	// Restore each backup, and count the records of each writer.
+	options.Generation = 2 // a restore needs a later generation than the backup has
 	for n, b := range backups {
 		elsewhere := testcluster.New(t, options)
 		opts, err := elsewhere.NameOptions(ctx, 0)

@@ -14,8 +14,8 @@ import (
 )
 
 // Handler returns a handler that answers the calls of a [Client] with srv. While the processors are
-// busy, the users of all gateways take turns. Calls of the cluster itself start at once, because
-// others may wait for them.
+// busy, the calls of S3 users wait in a fair queue. The cluster's own calls start at once, because
+// other work may wait for them.
 func Handler(srv cluster.NameServer) rpc.Handler {
 	queue := fair.New(math.MaxInt, math.MaxInt64) // rpc.Server bounds the number of calls
 	queue.WatchNetwork()
@@ -30,9 +30,11 @@ func handler(srv cluster.NameServer, queue *fair.Queue) rpc.Handler {
 				kind = fair.Reads
 			}
 			var permit fair.Permit
-			if err := permit.Enter(ctx, queue, fair.Sender{User: c.User}, kind); errors.Is(err, fair.ErrBusy) {
+			err := permit.Enter(ctx, queue, fair.Sender{User: c.User}, kind)
+			if errors.Is(err, fair.ErrBusy) {
 				return fault.Wrap(fault.Busy, err, "%s", wire.OpName(c.Op))
-			} else if err != nil {
+			}
+			if err != nil {
 				return err
 			}
 			defer permit.Leave()

@@ -13,7 +13,8 @@ import (
 	"ostor/internal/rpc/wire"
 )
 
-// worker is a name server that works on the calls of a user until done gets a value.
+// worker is a name server whose GetBucket blocks until done gets a value or is closed. It counts
+// the calls that are running.
 type worker struct {
 	cluster.NameServer
 	running atomic.Int64
@@ -39,8 +40,8 @@ func (c caller) Call(ctx context.Context, op uint16, request, _ []byte) ([]byte,
 	return call.Reply, err
 }
 
-// TestTurns: a busy name server works next for the user with the fewest running calls. Calls of
-// the cluster itself never wait for the calls of users.
+// TestTurns checks that a busy name server serves next the user with the fewest running calls. The
+// cluster's own calls, which have user 0, never wait for the calls of users.
 func TestTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

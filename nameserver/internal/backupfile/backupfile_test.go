@@ -52,7 +52,8 @@ func read(b []byte) (items []string, err error) {
 	return items, err
 }
 
-// TestEveryDamageIsFound changes each byte of a backup, and cuts it at each byte.
+// TestEveryDamageIsFound checks that a reader notices each changed byte, each truncation and an
+// extra byte, and that it returns only correct entries before the error.
 func TestEveryDamageIsFound(t *testing.T) {
 	t.Parallel()
 	h := Header{Service: 1, Generation: 2, CreatedMs: 3, ID: ID{4}, Base: ID{5}}
@@ -80,6 +81,8 @@ func TestEveryDamageIsFound(t *testing.T) {
 	}
 }
 
+// TestMerge checks that Merge applies an incremental backup to its base, and refuses one that does
+// not fit that base.
 func TestMerge(t *testing.T) {
 	t.Parallel()
 	base := write(t, Header{ID: ID{1}}, "a=1", "b=2", "c=3", "d=4")

@@ -22,10 +22,10 @@ import (
 // Header says which name server a backup is from.
 type Header struct {
 	Service    cluster.ServiceID
-	Generation uint64 // of the owner that wrote it
-	CreatedMs  int64  // Unix time
+	Generation uint64 // of the owner that wrote the backup
+	CreatedMs  int64  // Unix time in milliseconds
 	ID         ID     // zero: no backup can continue this one
-	Base       ID     // the backup that this one continues; zero: it has everything
+	Base       ID     // the backup that this one continues; zero for a full backup
 }
 
 // ID is the random name of a backup that others can continue.
@@ -33,10 +33,10 @@ type ID = [16]byte
 
 // Versions and sizes of a backup.
 const (
-	wholeVersion    = 1 // everything
-	partVersion     = 2 // a part of a chain
+	wholeVersion    = 1 // a full backup that has no id
+	partVersion     = 2 // a backup with an id, which can be part of a chain
 	HeaderBytes     = 48
-	partHeaderBytes = 40       // of version 2, after the other header
+	partHeaderBytes = 40       // what version 2 adds to the header
 	frameHeadBytes  = 8        // length and checksum, before the entries of each frame
 	endBytes        = 20       // payload of the last frame
 	flushBytes      = 64 << 10 // a frame is written when its entries have this size
@@ -46,7 +46,7 @@ const (
 // lastFrame is a bit in the length of the last frame.
 const lastFrame = 1 << 31
 
-// endMagic is the last bytes of a backup.
+// endMagic has the last bytes of every complete backup.
 const endMagic = "end."
 
 var magic = [8]byte{'o', 's', 't', 'o', 'r', 'B', 'A', 'K'}
@@ -77,11 +77,12 @@ func (h Header) encode() []byte {
 	return b
 }
 
-// readHeader also returns the checksum that the first frame's checksum continues, and the length of
-// the header.
+// readHeader reads and verifies the header. It also returns the checksum that the first frame's
+// checksum continues, and the length of the header.
 func readHeader(r io.Reader) (h Header, sum uint32, length int64, err error) {
 	b := make([]byte, HeaderBytes+partHeaderBytes)
-	head, part := b[:HeaderBytes], b[HeaderBytes:]
+	head := b[:HeaderBytes]
+	part := b[HeaderBytes:]
 	if _, err := io.ReadFull(r, head); err != nil {
 		return h, 0, 0, torn(0, err)
 	}
@@ -93,6 +94,8 @@ func readHeader(r io.Reader) (h Header, sum uint32, length int64, err error) {
 	if le.Uint16(b[8:]) == wholeVersion {
 		return h, checksum.CRC32C(head), HeaderBytes, nil
 	}
+
+	// Version 2 adds the id (16 bytes), the base (16), zeros (4) and another checksum (4).
 	if _, err := io.ReadFull(r, part); err != nil {
 		return h, 0, 0, torn(HeaderBytes, err)
 	}
@@ -109,6 +112,8 @@ func readHeader(r io.Reader) (h Header, sum uint32, length int64, err error) {
 
 var errFlags = fault.Wrap(fault.NotSupported, fault.ErrNewer, "the backup has unknown flags")
 
+// decodeHeader decodes the part of the header that both versions have (nameserver/FORMAT.md,
+// "Backup").
 func decodeHeader(b []byte) (h Header, err error) {
 	le := binary.LittleEndian
 	if len(b) != HeaderBytes || [8]byte(b) != magic {

@@ -7,8 +7,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// Merge reads a backup that has everything, and then the backups that continue it. It writes a
-// backup that has everything as of the last one.
+// Merge reads a full backup, and then the backups that continue it. It writes a full backup with
+// the state of the last one.
 func Merge(w io.Writer, chain []io.Reader) error {
 	var all entries
 	var h Header
@@ -17,7 +17,11 @@ func Merge(w io.Writer, chain []io.Reader) error {
 		if err != nil {
 			return err
 		}
-		if d.Header.Base != h.ID || i > 0 && (h.ID == ID{} || d.Header.Service != h.Service) {
+		fits := d.Header.Base == ID{} // the chain begins with a full backup
+		if i > 0 {
+			fits = d.Header.continues(h)
+		}
+		if !fits {
 			return fault.New(fault.Corrupt, "a part of the backup does not continue the one before it")
 		}
 		h = d.Header
@@ -47,11 +51,17 @@ func Merge(w io.Writer, chain []io.Reader) error {
 	}
 }
 
-// entries returns the next entry, in ascending order of keys. k is nil after the last one. The
-// slices are valid until the next call.
+// continues reports whether h is the header of a backup that continues the backup with the header
+// base.
+func (h Header) continues(base Header) bool {
+	return base.ID != ID{} && h.Base == base.ID && h.Service == base.Service
+}
+
+// entries is an iterator: each call returns the next entry, in ascending order of keys. k is nil
+// after the last entry. The slices are valid until the next call.
 type entries func() (k, v []byte, err error)
 
-// entry is the entries of a backup that has everything.
+// entry returns the next entry of a full backup. It is an iterator of the type entries.
 func (d *Reader) entry() (k, v []byte, err error) {
 	more, err := d.Next()
 	if err != nil || !more {
@@ -60,18 +70,24 @@ func (d *Reader) entry() (k, v []byte, err error) {
 	return d.Key, d.Value, nil
 }
 
-// over returns the entries of a backup that continues base.
+// over applies the incremental backup that d reads to the entries of its base. The result yields
+// d's own entries, and the base's entries in the ranges that d keeps.
 func (d *Reader) over(base entries) entries {
-	var k, v []byte // of the base; nil before its first entry
-	inside := false // k is in the range that d keeps, and was returned
+	var k, v []byte // the base's current entry; nil before its first entry
+	inside := false // k is in a range that d keeps, and has been returned
 	return func() (_, _ []byte, err error) {
+		// Inside a kept range, return the base's entries up to the range's last key.
 		if inside && !bytes.Equal(k, d.Last) {
 			k, v, err = base()
-			if err == nil && (k == nil || bytes.Compare(k, d.Last) > 0) {
-				err = d.unfit()
+			if err != nil {
+				return k, v, err
 			}
-			return k, v, err
+			if k == nil || bytes.Compare(k, d.Last) > 0 {
+				return k, v, d.unfit()
+			}
+			return k, v, nil
 		}
+
 		inside = false
 		more, err := d.Next()
 		if err != nil || !more {
@@ -80,6 +96,8 @@ func (d *Reader) over(base entries) entries {
 		if !d.Kept {
 			return d.Key, d.Value, nil
 		}
+
+		// A kept range begins. Advance the base to its first key.
 		for k == nil || bytes.Compare(k, d.Key) < 0 {
 			k, v, err = base()
 			if err != nil {

@@ -12,25 +12,26 @@ import (
 // Reader reads a backup entry by entry.
 type Reader struct {
 	r     io.Reader
-	sum   uint32
-	at    int64 // offset of the frame
+	sum   uint32 // running checksum of the header and the frames that were read
+	at    int64  // offset of the next frame in the file
 	buf   []byte
 	frame []byte // entries of the frame that were not read yet
 	ended bool
 
 	Header Header
 
-	// The entry, valid until Next. When Kept is set, it stands for all entries of the base from Key
-	// to Last. Otherwise Last equals Key.
+	// Key and Value are the current entry, valid until the next call of Next. If Kept is set, they
+	// are no entry but a range, which stands for all entries of the base from Key to Last.
+	// Otherwise Last equals Key.
 	Key, Value []byte
 	Kept       bool
 	Last       []byte
 
-	Entries uint64 // entries and ranges so far
-	Bytes   uint64 // of their keys and values
+	Entries uint64 // number of entries and ranges that were read
+	Bytes   uint64 // total size of their keys and values
 }
 
-// NewReader reads the header.
+// NewReader reads the header of a backup, and returns a reader for its entries.
 func NewReader(r io.Reader) (*Reader, error) {
 	h, sum, length, err := readHeader(r)
 	if err != nil {
@@ -39,7 +40,8 @@ func NewReader(r io.Reader) (*Reader, error) {
 	return &Reader{r: r, Header: h, sum: sum, at: length, buf: make([]byte, maxFrame)}, nil
 }
 
-// Next moves to the next entry. more is false after the last one, when the whole backup is valid.
+// Next moves to the next entry. If more is false and err is nil, all entries were read and the
+// whole backup is valid.
 func (d *Reader) Next() (more bool, err error) {
 	for len(d.frame) == 0 {
 		if d.ended {
@@ -49,12 +51,12 @@ func (d *Reader) Next() (more bool, err error) {
 			return false, err
 		}
 	}
-	k, rest, ok := CutBytes(d.frame)
-	if ok && len(k) == 0 && d.Header.Base != (ID{}) {
+	k, rest, keyOK := CutBytes(d.frame)
+	if keyOK && len(k) == 0 && d.Header.Base != (ID{}) { // an empty key introduces a range
 		return true, d.readKept(rest)
 	}
-	v, rest, ok2 := CutBytes(rest)
-	if !ok || !ok2 || len(k) == 0 || d.Entries > 0 && string(k) <= string(d.Last) {
+	v, rest, valueOK := CutBytes(rest)
+	if !keyOK || !valueOK || !d.mayFollow(k) {
 		return false, d.damaged("malformed entry")
 	}
 	d.frame = rest
@@ -67,9 +69,18 @@ func (d *Reader) Next() (more bool, err error) {
 	return true, nil
 }
 
-// readKept reads a range of keys that the base has.
+// mayFollow reports whether k can be the next key: it must not be empty, and keys must ascend.
+func (d *Reader) mayFollow(k []byte) bool {
+	if len(k) == 0 {
+		return false
+	}
+	return d.Entries == 0 || string(k) > string(d.Last)
+}
+
+// readKept reads a range of keys whose entries are the same as in the base. Each of its two keys is
+// encoded as the number of bytes that it shares with the key before it, and the rest.
 func (d *Reader) readKept(b []byte) error {
-	var keys [2][]byte
+	var keys [2][]byte // the first and the last key of the range
 	before := d.Last
 	for i := range keys {
 		shared, w := binary.Uvarint(b)
@@ -84,7 +95,7 @@ func (d *Reader) readKept(b []byte) error {
 		b = rest
 		before = keys[i]
 	}
-	if len(keys[0]) == 0 || d.Entries > 0 && string(keys[0]) <= string(d.Last) || string(keys[1]) < string(keys[0]) {
+	if !d.mayFollow(keys[0]) || string(keys[1]) < string(keys[0]) {
 		return d.damaged("malformed range")
 	}
 	d.frame = b
@@ -108,7 +119,11 @@ func (d *Reader) readFrame() error {
 	last := n&lastFrame != 0
 	sum := checksum.Update(d.sum, head[:4])
 	n &^= lastFrame
-	if n == 0 || n > maxFrame || last && n != endBytes {
+	validLength := n > 0 && n <= maxFrame
+	if last {
+		validLength = n == endBytes
+	}
+	if !validLength {
 		return d.damaged("impossible length")
 	}
 	b := d.buf[:n]
@@ -147,8 +162,8 @@ func (d *Reader) damaged(what string) error {
 	return fault.New(fault.Corrupt, "the backup is damaged in the frame at byte %d: %s", d.at, what)
 }
 
-// torn returns the error for a read at an offset that has failed. At the end of the file the
-// backup is torn.
+// torn converts the error of a failed read at an offset. If the read has hit the end of the file,
+// the backup is incomplete, and the result is fault.Corrupt.
 func torn(at int64, err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return fault.New(fault.Corrupt, "the backup is incomplete: it ends at byte %d or soon after", at)
@@ -156,7 +171,8 @@ func torn(at int64, err error) error {
 	return err
 }
 
-// CutBytes reads a length and that many bytes.
+// CutBytes reads a uvarint length and that many bytes from the beginning of b. rest is what
+// follows.
 func CutBytes(b []byte) (p, rest []byte, ok bool) {
 	n, w := binary.Uvarint(b)
 	if w <= 0 || n > uint64(len(b)-w) {
@@ -165,7 +181,7 @@ func CutBytes(b []byte) (p, rest []byte, ok bool) {
 	return b[w : w+int(n)], b[w+int(n):], true
 }
 
-// HasEnd reports whether the last bytes of a file of some size end a backup.
+// HasEnd reports whether a file of the given size ends as a complete backup does.
 func HasEnd(r io.ReaderAt, size int64) bool {
 	b := make([]byte, len(endMagic))
 	_, err := r.ReadAt(b, size-int64(len(b)))

@@ -8,17 +8,18 @@ import (
 )
 
 // Writer writes a backup. The checksum of each frame continues the previous checksum, so that a
-// reader notices when one is missing or out of order.
+// reader notices when a frame is missing or out of order.
 type Writer struct {
 	w       io.Writer
-	frame   []byte // its head, then entries
+	frame   []byte // the frame that is being filled: room for its head, and then entries
 	sum     uint32
-	Entries uint64 // entries and ranges so far
-	Bytes   uint64 // of keys and values
-	last    []byte // the last key, for Keep
+	Entries uint64 // number of entries and ranges that were written
+	Bytes   uint64 // total size of their keys and values
+	last    []byte // the last key, with which Keep shares a prefix
 }
 
-// NewWriter writes the header. The backup is complete after Close.
+// NewWriter writes the header of a backup, and returns a writer for its entries. The backup is
+// complete after Close.
 func NewWriter(w io.Writer, h Header) (*Writer, error) {
 	b := h.encode()
 	if _, err := w.Write(b); err != nil {
@@ -35,9 +36,10 @@ func (w *Writer) Add(k, v []byte) error {
 	return w.added(len(k) + len(v))
 }
 
-// Keep writes that the base has the same entries from the key first to the key last.
+// Keep writes a range, which says that the entries from the key first to the key last are the same
+// as in the base.
 func (w *Writer) Keep(first, last []byte) error {
-	w.frame = append(w.frame, 0) // no entry has an empty key
+	w.frame = append(w.frame, 0) // a key of length 0 introduces a range, because no entry has an empty key
 	for _, k := range [...][]byte{first, last} {
 		shared := 0
 		for shared < min(len(k), len(w.last)) && k[shared] == w.last[shared] {

@@ -61,7 +61,8 @@ func DecodeOwned(b []byte, name string) (cluster.OwnedBucket, error) {
 	return out, nil
 }
 
-// Seal is the value of TagSeal. It is the last seal of a bucket, or says that it was taken back.
+// Seal is the value of TagSeal. It says whether a bucket is closed or sealed for its deletion, or
+// that such a seal was taken back.
 type Seal struct {
 	State SealState
 	// Epoch is the epoch of the bucket's record that the seal is for. If the seal was taken back,
@@ -69,14 +70,14 @@ type Seal struct {
 	Epoch cluster.Epoch
 }
 
-// SealState is stored: append only.
+// SealState is the state of a Seal. The numbers are stored, so existing ones must not change.
 type SealState uint8
 
 const (
 	SealedEmpty  SealState = 0 // the bucket was empty
 	SealedForced SealState = 1 // the content of the bucket is garbage
 	Unsealed     SealState = 2 // the seal was taken back
-	Closed       SealState = 3 // closed until the deletion is decided; nothing is removed
+	Closed       SealState = 3 // requests are refused until the deletion is decided, but nothing is removed
 	NeverSealed  SealState = 255
 )
 
@@ -93,11 +94,16 @@ func (v Seal) Encode() []byte {
 
 // DecodeSeal decodes a value of TagSeal, of any format.
 func DecodeSeal(b []byte) (Seal, error) {
-	switch {
-	case len(b) == 2 && b[0] == 1 && b[1] <= byte(SealedForced): // format 1 has no epoch, which counts as 0
+	if len(b) == 2 && b[0] == 1 && b[1] <= byte(SealedForced) { // format 1 has no epoch, which counts as 0
 		return Seal{State: SealState(b[1])}, nil
-	case len(b) == 10 && (b[0] == formatSeal && b[1] <= byte(Unsealed) || b[0] == formatHold && b[1] == byte(Closed)):
-		return Seal{SealState(b[1]), cluster.Epoch(binary.LittleEndian.Uint64(b[2:]))}, nil
+	}
+	if len(b) == 10 {
+		state := SealState(b[1])
+		isSeal := b[0] == formatSeal && state <= Unsealed
+		isClosed := b[0] == formatHold && state == Closed
+		if isSeal || isClosed {
+			return Seal{state, cluster.Epoch(binary.LittleEndian.Uint64(b[2:]))}, nil
+		}
 	}
 	return Seal{}, fault.Undecodable("the seal", b, formatHold)
 }

@@ -32,8 +32,11 @@ func (d *Decoder) Rest() []byte { return d.b[d.off:] }
 
 // intern lets all strings that are decoded from now on share one allocation.
 func (d *Decoder) intern() {
-	if !d.bad && len(d.b)-d.off > 3 {
-		d.b, d.s, d.off = d.b[d.off:], string(d.b[d.off:]), 0
+	const emptyLists = 3 // bytes that remain of an entry without headers, user metadata and attributes
+	if !d.bad && len(d.b)-d.off > emptyLists {
+		d.b = d.b[d.off:]
+		d.s = string(d.b)
+		d.off = 0
 	}
 }
 
@@ -108,7 +111,7 @@ func (d *Decoder) uvarint() uint64 {
 	return v
 }
 
-// Number reads a number of any size.
+// Number reads a uvarint that is no count or length, and so may have any value.
 func (d *Decoder) Number() uint64 {
 	v, n := binary.Uvarint(d.b[d.off:])
 	if d.bad || n <= 0 {
@@ -137,6 +140,7 @@ func (d *Decoder) bytes() []byte {
 	return append(make([]byte, 0, len(p)), p...)
 }
 
+// etag reads an ETag that is stored in the given form, and returns it as text.
 func (d *Decoder) etag(form byte) string {
 	if form == etagRaw {
 		return d.Text()
@@ -145,7 +149,7 @@ func (d *Decoder) etag(form byte) string {
 	if p == nil {
 		return ""
 	}
-	var out [38]byte
+	var out [38]byte // 32 hex digits, "-", and up to 5 decimal digits
 	hex.Encode(out[:], p)
 	if form == etagMD5 {
 		return string(out[:32])
@@ -174,8 +178,11 @@ func (d *Decoder) checksum(detail Detail) (c cluster.Checksum) {
 
 func (d *Decoder) headers() []cluster.Header {
 	n := d.uvarint()
-	if n == 0 || 2*n > uint64(len(d.b)-d.off) { // each header has at least two length bytes
-		d.bad = d.bad || n != 0
+	if n == 0 {
+		return nil
+	}
+	if 2*n > uint64(len(d.b)-d.off) { // each header has at least two length bytes
+		d.bad = true
 		return nil
 	}
 	hs := make([]cluster.Header, n)
@@ -191,10 +198,16 @@ func (d *Decoder) skipHeaders() {
 	}
 }
 
+// attrs reads a list of attributes, whose ids must ascend. Unless detail is DetailAll, it returns
+// only the attributes that listings show.
 func (d *Decoder) attrs(detail Detail) []cluster.Attribute {
 	n := d.uvarint()
-	if n == 0 || 3*n > uint64(len(d.b)-d.off) || n > math.MaxUint16+1 {
-		d.bad = d.bad || n != 0
+	if n == 0 {
+		return nil
+	}
+	// Each attribute has at least three bytes, and an id of its own with 16 bits.
+	if 3*n > uint64(len(d.b)-d.off) || n > math.MaxUint16+1 {
+		d.bad = true
 		return nil
 	}
 	var as []cluster.Attribute

@@ -24,7 +24,9 @@ const (
 	entryObjectOffset   = 56
 	entryFixedBytes     = 72
 
-	HeadPrefixBytes = 1 + 16 // format, version of the noncurrent null version
+	// HeadPrefixBytes is the length of what a head has before its entry: the format, and the id of
+	// the noncurrent null version.
+	HeadPrefixBytes = 1 + 16
 )
 
 // Flags of an entry.
@@ -32,14 +34,14 @@ const (
 	flagNull         = 1 << 0
 	flagDeleteMarker = 1 << 1
 	flagParts        = 1 << 2 // the object id is the id of a part table
-	flagEmbedded     = 1 << 3 // table d has the bytes under the object id
-	flagEncrypted    = 1 << 4 // the stored content is longer: cluster.StoredBytes
+	flagEmbedded     = 1 << 3 // the bytes are in TagData, under the object id
+	flagEncrypted    = 1 << 4 // the stored content is longer than the size: see cluster.StoredBytes
 	knownEntryFlags  = flagNull | flagDeleteMarker | flagParts | flagEmbedded | flagEncrypted
 )
 
 // Forms in which an ETag is stored.
 const (
-	etagRaw      = 0 // length, bytes
+	etagRaw      = 0 // a length, and the bytes of the ETag
 	etagMD5      = 1 // 16 bytes, for 32 lower-case hex digits
 	etagMD5Parts = 2 // 16 bytes and a uint16, for 32 lower-case hex digits, "-" and a decimal number
 )
@@ -103,8 +105,8 @@ func EntryBytes(e *cluster.Entry) int {
 	return n
 }
 
-// RawEntry is an encoded entry. RawEntryOf has checked its fixed part, so its methods need no
-// checks.
+// RawEntry is an encoded entry. Its methods do not check the bytes, because RawEntryOf has checked
+// the entry's fixed part.
 type RawEntry []byte
 
 // RawEntryOf checks the fixed part of an encoded entry. The result shares memory with b.
@@ -116,8 +118,8 @@ func RawEntryOf(b []byte) (RawEntry, error) {
 	return b, nil
 }
 
-// undecodableEntry returns the error for an entry that RawEntryOf refuses. A new kind of object
-// gets a flag, and no new format.
+// undecodableEntry returns the error for an entry that RawEntryOf refuses. Unknown flags mean that
+// a newer ostor wrote the entry, because a new kind of object gets a flag and not a new format.
 func undecodableEntry(b []byte) error {
 	if len(b) >= entryFixedBytes && b[0] == formatEntry && b[entryFlagsOffset]&^knownEntryFlags != 0 {
 		return fault.Wrap(fault.NotSupported, fault.ErrNewer, "the entry has the flags %#x", b[entryFlagsOffset])
@@ -152,8 +154,8 @@ func (r RawEntry) Version() cluster.VersionID {
 		Sequence: binary.LittleEndian.Uint64(r[entryVersionOffset+8:])}
 }
 
-// Content returns the link to the bytes. It is zero for an object of parts, a delete marker and an
-// empty object. See [cluster.Link.Embedded], too.
+// Content returns the link to the bytes. It is zero for a multipart object, a delete marker and an
+// empty object. For an embedded object, see [cluster.Link.Embedded].
 func (r RawEntry) Content() (l cluster.Link) {
 	if !r.HasParts() {
 		l.Server = cluster.ServiceID(binary.LittleEndian.Uint64(r[entryServerOffset:]))
@@ -202,7 +204,8 @@ type Detail bool
 
 const (
 	DetailAll Detail = true
-	// without Encrypted, Headers, UserMeta, the value of Checksum, and Attrs that are not listed
+	// DetailListing leaves out Encrypted, Headers, UserMeta, the value of Checksum, and the Attrs
+	// that listings do not show.
 	DetailListing Detail = false
 )
 
@@ -224,7 +227,8 @@ func DecodeEntry(b []byte, key string, detail Detail) (e cluster.Entry, err erro
 	e.Content = r.Content()
 	e.Table = r.Table()
 	e.Encrypted = r.Encrypted() && detail == DetailAll
-	if e.Size < 0 || e.PartCount < 0 || e.PartCount > 0 != r.HasParts() || e.Content.Embedded() != r.Embedded() {
+	partsMatch := e.PartCount >= 0 && r.HasParts() == (e.PartCount > 0)
+	if e.Size < 0 || !partsMatch || e.Content.Embedded() != r.Embedded() {
 		return cluster.Entry{}, fault.New(fault.Corrupt, "the size, part count and flags of an entry do not match")
 	}
 	d := Decoder{b: b[entryFixedBytes:]}
@@ -245,8 +249,9 @@ func DecodeEntry(b []byte, key string, detail Detail) (e cluster.Entry, err erro
 	return e, nil
 }
 
-// packETag returns the shortest form in which an ETag can be stored.
+// packETag returns the shortest form in which an ETag can be stored and reproduced exactly.
 func packETag(s string) (md5 [16]byte, suffix uint16, form byte) {
+	// The short forms have 32 hex digits, optionally followed by "-" and 1 to 5 decimal digits.
 	if len(s) < 32 || len(s) > 38 || len(s) == 33 {
 		return md5, 0, etagRaw
 	}

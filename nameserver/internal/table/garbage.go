@@ -33,24 +33,26 @@ func DecodeGuard(b []byte) (Guard, error) {
 	}, nil
 }
 
-// GarbageKind is the kind of an entry in the garbage queue. The numbers are stored: append only.
+// GarbageKind is the kind of an entry in the garbage queue. The numbers are stored, so existing
+// ones must not change.
 type GarbageKind uint8
 
 const (
-	GarbageLink   GarbageKind = 1 // one object of the server in the entry's key
+	GarbageLink   GarbageKind = 1 // one object, on the object server that the store key names
 	GarbageTable  GarbageKind = 2 // all parts of a part table
 	GarbageUpload GarbageKind = 3 // the parts of an ended upload that its completed object does not have
 	GarbageBucket GarbageKind = 4 // all content of a sealed bucket
 )
 
-// GarbageSource is the place of the former reference to the link. The collector looks there for
-// references that still exist. The numbers are stored: append only.
+// GarbageSource says what used to refer to a queued link. Before it deletes the object, the
+// collector checks there for references that still exist. The numbers are stored, so existing ones
+// must not change.
 type GarbageSource uint8
 
 const (
 	FromVersion GarbageSource = 1 // a version of the key
-	// FromGuard is a guard. A guard may arrive again after the create that ended it. So any
-	// version or part of the key may refer to the link.
+	// FromGuard is a guard that has ended. A repeated Guard call may arrive after the write that
+	// ended the first guard. So any version or part of the key may refer to the link.
 	FromGuard GarbageSource = 2
 	FromPart  GarbageSource = 3 // a part of an upload of the key
 )
@@ -59,11 +61,11 @@ const (
 type Garbage struct {
 	Kind    GarbageKind
 	Source  GarbageSource
-	Due     int64             // milliseconds since 1970: the collector does not look at it earlier
-	Bucket  cluster.BucketID  // bucket that had it
-	ID      [16]byte          // object, table or upload
-	Version cluster.VersionID // version that had it; zero for other sources
-	Key     string            // key that had it; empty for GarbageBucket
+	Due     int64             // the collector waits until this time, in milliseconds since 1970
+	Bucket  cluster.BucketID  // the bucket to which the garbage belonged
+	ID      [16]byte          // id of the object, the part table or the upload
+	Version cluster.VersionID // the version to which the garbage belonged; zero for other sources
+	Key     string            // the key to which the garbage belonged; empty for GarbageBucket
 }
 
 const garbageFixedBytes = 51

@@ -9,7 +9,8 @@ import (
 
 // Head is the value of TagHead: the current version of a key.
 type Head struct {
-	Null  cluster.VersionID // the noncurrent null version; zero if there is none, or if the current version is it
+	// Null is the id of the key's null version if that is noncurrent. Otherwise it is zero.
+	Null  cluster.VersionID
 	Entry RawEntry
 }
 
@@ -20,7 +21,8 @@ func EncodeHead(e *cluster.Entry) []byte {
 	return AppendEntry(b, e)
 }
 
-// SetHeadNull sets head.null in an encoded head. It is called only before the head is stored.
+// SetHeadNull sets the field Head.Null in an encoded head. It is called only before the head is
+// stored.
 func SetHeadNull(b []byte, null cluster.VersionID) {
 	binary.LittleEndian.PutUint64(b[1:], null.Generation)
 	binary.LittleEndian.PutUint64(b[9:], null.Sequence)

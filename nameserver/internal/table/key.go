@@ -8,35 +8,36 @@ import (
 	"ostor/internal/cluster"
 )
 
-// The first byte of a store key names its table (FORMAT.md, "Tables").
+// The first byte of a store key names its table (FORMAT.md, "Tables"). Each comment below has the
+// form "rest of the key -> value".
 const (
 	TagUsage        = 'a' // bucket, slot -> what the names in this slot use
 	TagUsageState   = 'A' // nothing -> how much of TagUsage exists
 	TagBucket       = 'b' // name -> bucket
 	TagOwner        = 'B' // owner, name -> what listings of buckets show: index of TagBucket
-	TagCopy         = 'c' // home, key of TagBucket, TagOwner or TagRecord -> its value: copy of a partner's records
-	TagReplica      = 'C' // nothing, or home -> role for the own records, or for the copy of home; see package replica
+	TagCopy         = 'c' // home, key of a record -> its value: the copy of another name server's records
+	TagReplica      = 'C' // nothing, or home -> role for the own records, or for the copy of home's; see replica
 	TagData         = 'd' // object id -> bytes of an embedded object
 	TagGuard        = 'g' // link -> guard
 	TagBackups      = 'K' // nothing -> backups that others can continue
 	TagCompleteness = 'k' // nothing -> whether names may be missing
-	TagChange       = 'h' // bucket, key, queue, id -> change that somebody must hear of
-	TagWaiting      = 'H' // queue -> how many entries of TagChange it has
-	TagReceipt      = 'j' // book -> receipt of its last ticket
+	TagChange       = 'h' // bucket, key, queue, id -> change that waits for event targets or replication
+	TagWaiting      = 'H' // queue -> number of its entries in TagChange
+	TagReceipt      = 'j' // book of tickets -> receipt for its last ticket
 	TagLink         = 'l' // link -> name: the link index
 	TagIndexState   = 'L' // nothing -> state of the link index
-	TagLifecycle    = 'e' // nothing -> how far the pass for lifecycle rules is
+	TagLifecycle    = 'e' // nothing -> progress of the daily lifecycle pass
 	TagHead         = 'o' // bucket, key -> current version
 	TagSlots        = 'm' // nothing -> state of slots that have moved
 	TagPart         = 'p' // bucket, key, upload, number -> part of a running upload, or of an ended one that is queued
 	TagGarbage      = 'q' // server, generation, sequence -> garbage entry
 	TagRecord       = 'r' // name -> record of the service bucket
-	TagRestore      = 'R' // nothing -> mark of an unfinished restore by 0.1.0
+	TagRestore      = 'R' // nothing -> flag that release 0.1.0 has left a restore unfinished
 	TagSeal         = 's' // bucket -> seal
 	TagTable        = 't' // bucket, key, table, end, index -> chunk of the parts of a completed object
 	TagUpload       = 'u' // bucket, key, upload -> running upload
 	TagVersion      = 'v' // bucket, key, ^version -> noncurrent version, newest first
-	TagRefused      = 'x' // object server -> order about its guards
+	TagRefused      = 'x' // object server -> whether guards for it are refused
 )
 
 // Keys of the values that a name server has only once. They must not be modified.
@@ -78,18 +79,18 @@ func appendEscaped(b []byte, key string) []byte {
 }
 
 // AppendNamePrefix appends the common prefix of all store keys in a table whose object keys begin
-// with prefix. No other store key begins with it.
+// with prefix. The store keys of other object keys never begin with these bytes.
 func AppendNamePrefix(b []byte, tag byte, bucket cluster.BucketID, prefix string) []byte {
 	return appendEscaped(AppendBucketPrefix(b, tag, bucket), prefix)
 }
 
-// AppendName appends the store key of an object key. For TagHead it is complete. In other tables
-// several store keys begin with it.
+// AppendName appends the tag, the bucket and the escaped object key. In TagHead that is the whole
+// store key. In other tables it is the common prefix of the object key's entries.
 func AppendName(b []byte, tag byte, bucket cluster.BucketID, key string) []byte {
 	return append(AppendNamePrefix(b, tag, bucket, key), escapeByte, escapedEnd)
 }
 
-// NameKey is AppendName to a new slice, which has room for extra bytes.
+// NameKey returns the result of AppendName in a new slice, which has room for extra more bytes.
 func NameKey(tag byte, bucket cluster.BucketID, key string, extra int) []byte {
 	return AppendName(make([]byte, 0, BucketPrefixBytes+len(key)+2+extra), tag, bucket, key)
 }
@@ -133,7 +134,8 @@ func TablePrefix(bucket cluster.BucketID, key string, table cluster.ObjectID) []
 	return append(NameKey(TagTable, bucket, key, 16), table[:]...)
 }
 
-// IsFirstOfGroup reports whether a store key names the first chunk of a part table, or a part.
+// IsFirstOfGroup takes a store key of TagTable or TagPart. It reports whether that names the first
+// chunk of a part table, or any part of an upload.
 func IsFirstOfGroup(k []byte) bool {
 	return k[0] == TagPart || binary.BigEndian.Uint32(k[len(k)-4:]) == 0
 }
@@ -185,7 +187,7 @@ func LinkKey(l cluster.Link) []byte {
 
 // LinkOfKey returns the link of a store key of TagGuard or TagLink.
 func LinkOfKey(k []byte) (l cluster.Link, ok bool) {
-	if len(k) != LinkKeyBytes || k[0] != TagGuard && k[0] != TagLink {
+	if len(k) != LinkKeyBytes || (k[0] != TagGuard && k[0] != TagLink) {
 		return l, false
 	}
 	l.Server = cluster.ServiceID(binary.BigEndian.Uint64(k[1:]))
@@ -203,8 +205,8 @@ func GarbageKey(server cluster.ServiceID, seq cluster.VersionID) []byte {
 	return binary.BigEndian.AppendUint64(b, seq.Sequence)
 }
 
-// GarbageKeyBytes is the length of a key of TagGarbage. Entries that came from another name server
-// also have its id at their end.
+// GarbageKeyBytes is the length of a key of TagGarbage. An entry that came from another name server
+// has 8 more bytes, with that server's id.
 const GarbageKeyBytes = 1 + 8 + 16
 
 // AppendServiceID appends the id of a service to a store key.
@@ -214,7 +216,8 @@ func AppendServiceID(k []byte, id cluster.ServiceID) []byte {
 
 // ServerOfGarbageKey returns the object server in a key of TagGarbage.
 func ServerOfGarbageKey(k []byte) (cluster.ServiceID, bool) {
-	if len(k) != GarbageKeyBytes && len(k) != GarbageKeyBytes+8 || k[0] != TagGarbage {
+	validLength := len(k) == GarbageKeyBytes || len(k) == GarbageKeyBytes+8
+	if !validLength || k[0] != TagGarbage {
 		return 0, false
 	}
 	return cluster.ServiceID(binary.BigEndian.Uint64(k[1:])), true
@@ -319,8 +322,8 @@ func unescape(b []byte) (key string, rest []byte, ok bool) {
 	}
 }
 
-// Successor returns the smallest string that is greater than all strings with prefix b. There
-// always is one, because every store key begins with a tag below 0xff.
+// Successor returns the smallest string that is greater than all strings with the prefix b. Such a
+// string always exists, because every store key begins with a tag below 0xff.
 func Successor(b []byte) []byte {
 	n := len(b)
 	for n > 0 && b[n-1] == 0xff {

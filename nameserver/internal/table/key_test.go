@@ -20,6 +20,8 @@ func randomKey(r *rand.Rand, maxBytes int) string {
 	return string(b)
 }
 
+// TestNameKeysKeepOrder checks with random object keys that their store keys have the same order
+// and the same prefixes, and can be split again.
 func TestNameKeysKeepOrder(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
@@ -50,6 +52,7 @@ func TestNameKeysKeepOrder(t *testing.T) {
 	}
 }
 
+// TestVersionKeysAreNewestFirst checks that store keys sort in the reverse order of version ids.
 func TestVersionKeysAreNewestFirst(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
@@ -76,6 +79,8 @@ func TestLongestKeysFit(t *testing.T) {
 	}
 }
 
+// FuzzSplitName checks that each store key that SplitName accepts can be built again from its
+// parts.
 func FuzzSplitName(f *testing.F) {
 	f.Add(NameKey(TagHead, 1, "a\x00b", 0))
 	f.Add(VersionKey(1, "\xff", cluster.VersionID{Generation: 1}))

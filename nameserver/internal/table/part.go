@@ -7,10 +7,12 @@ import (
 	"ostor/internal/fault"
 )
 
-// hasPieces is set in the form of the ETag when pieces follow a part.
+// hasPieces is a flag in the byte of a part that has the form of its ETag. It says that a list of
+// pieces follows the part.
 const hasPieces = 0x80
 
-// appendPart encodes the body of a part. It is the same in TagPart and in the chunks of TagTable.
+// appendPart encodes the body of a part, which is the same in TagPart and in the chunks of
+// TagTable.
 func appendPart(b []byte, p *cluster.Part) []byte {
 	md5, suffix, form := packETag(p.ETag)
 	b = binary.LittleEndian.AppendUint32(b, uint32(p.Number))
@@ -76,7 +78,7 @@ func (d *Decoder) pieces(size int64) []cluster.Piece {
 		pieces[i].Content.Object = d.ID()
 		size -= pieces[i].Size
 	}
-	if size != 0 { // a read would leave out bytes
+	if size != 0 { // the pieces must add up to the part, or a read would return the wrong bytes
 		d.bad = true
 	}
 	return pieces
@@ -112,9 +114,9 @@ func DecodePart(b []byte) (cluster.Part, error) {
 	return p, nil
 }
 
-// A chunk has ChunkParts parts, so that a range read decodes little. With the longest checksums
-// that are about 9 KiB. It has fewer parts when they have pieces: it ends with the part that gives
-// it chunkObjects objects. So it stays below store.MaxValueBytes.
+// A chunk of a part table has at most ChunkParts parts, so that a range read decodes little. With
+// the longest checksums, that makes about 9 KiB. If the parts have pieces, the chunk ends early,
+// with the part that brings it to chunkObjects objects. So it stays below store.MaxValueBytes.
 const (
 	ChunkParts   = 64
 	chunkObjects = 256
@@ -132,7 +134,8 @@ func ChunkLen(ps []cluster.Part) int {
 	return len(ps)
 }
 
-// EncodeChunk encodes a chunk of parts that are not encrypted. For others, SetEncrypted follows.
+// EncodeChunk encodes a chunk of parts. If the parts are encrypted, call SetEncrypted on the
+// result.
 func EncodeChunk(ps []cluster.Part) []byte {
 	b := append(make([]byte, 0, 3+96*len(ps)), formatChunk)
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(ps)))
@@ -142,7 +145,8 @@ func EncodeChunk(ps []cluster.Part) []byte {
 	return b
 }
 
-// SetEncrypted marks a new chunk: the stored content of its parts is longer than their sizes.
+// SetEncrypted marks a new chunk as having encrypted parts, whose stored content is longer than
+// their sizes.
 func SetEncrypted(chunk []byte) { chunk[0] = formatEncryptedChunk }
 
 // IsEncrypted reports whether SetEncrypted has marked a chunk.

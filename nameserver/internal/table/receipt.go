@@ -20,20 +20,21 @@ const (
 	receiptNull
 )
 
-// ReceiptKey returns the key of a book's receipt.
+// ReceiptKey returns the store key of the receipt for a book of tickets (cluster.Ticket).
 func ReceiptKey(book uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(make([]byte, 0, 9), TagReceipt), book)
 }
 
-// ReceiptRecords is what the keys of the records that are receipts begin with.
+// ReceiptRecords is the common prefix of the store keys of the records that hold receipts.
 var ReceiptRecords = StringKey(TagRecord, "/receipts/")
 
-// ReceiptRecordKey returns the key of the record with a book's receipt.
+// ReceiptRecordKey returns the store key of the record that holds the receipt for a book of
+// tickets.
 func ReceiptRecordKey(book uint64) []byte {
 	return fmt.Appendf(bytes.Clone(ReceiptRecords), "%016x", book)
 }
 
-// EncodeReceipt encodes the receipt of a ticket with a number.
+// EncodeReceipt encodes the receipt for the ticket with the given number.
 func EncodeReceipt(number uint64, r *cluster.Receipt) []byte {
 	var flags byte
 	for i, set := range [...]bool{r.Executed, r.Found, r.DeleteMarker, r.Null} {
@@ -53,7 +54,8 @@ func EncodeReceipt(number uint64, r *cluster.Receipt) []byte {
 
 // NumberOfReceipt returns the number of the ticket that an encoded receipt is for.
 func NumberOfReceipt(b []byte) (uint64, error) {
-	if len(b) < receiptBytes || b[0] != formatReceipt || b[1] >= receiptNull<<1 {
+	const knownFlags = receiptExecuted | receiptFound | receiptDeleteMarker | receiptNull
+	if len(b) < receiptBytes || b[0] != formatReceipt || b[1]&^knownFlags != 0 {
 		return 0, fault.Undecodable("a receipt", b, formatReceipt)
 	}
 	return binary.LittleEndian.Uint64(b[2:]), nil

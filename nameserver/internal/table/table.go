@@ -26,10 +26,10 @@ const (
 	formatChunk        = 1
 	formatUpload       = 1
 	formatBucket       = 1
-	FormatOwned        = 2 // 1 had no fields
+	FormatOwned        = 2 // format 1 had no fields
 	formatGuard        = 1
-	formatSeal         = 2 // 1 had no epoch
-	formatHold         = 3 // a seal in state held
+	formatSeal         = 2 // format 1 had no epoch
+	formatHold         = 3 // a seal in the state Closed
 	formatGarbage      = 1
 	formatRecord       = 1
 	formatReceipt      = 1
@@ -48,7 +48,8 @@ const (
 // ErrMalformed is the error for a value whose fields cannot be read.
 var ErrMalformed = fault.New(fault.Corrupt, "a stored value is malformed")
 
-// Millis returns a time as it is stored. The caller has made sure that it fits.
+// Millis returns a time as it is stored, in milliseconds since 1970. The caller has made sure that
+// the time is in range.
 func Millis(t time.Time) int64 { return t.UnixMilli() }
 
 // FromMillis is the inverse of Millis.
