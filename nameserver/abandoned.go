@@ -14,38 +14,39 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// An upload is abandoned when it has got no part for Lifecycle.UploadExpiry. Each name server
+// An upload is abandoned when it has received no part for Lifecycle.UploadExpiry. Each name server
 // aborts its own abandoned uploads, by these rules:
 //
-//  1. The time counts from the last part, and the transaction that aborts looks at the parts again.
+//  1. The time counts from the last part, and the aborting transaction reads the parts again.
 //     Otherwise a slow upload would lose parts that were acknowledged a moment ago.
-//  2. A body that began to arrive for the key before the upload expired keeps the upload. It may be
-//     a part that takes longer than the expiry. Later bodies do not count, or a client that starts
-//     over again and again would keep all its failed attempts.
+//  2. An upload is kept while a write to its key is running that began before the upload expired.
+//     That write may be a part that takes longer than the expiry. Later writes do not count, or a
+//     client that starts over again and again would keep all its failed attempts.
 //  3. An upload to which a lifecycle rule of its bucket applies is left to that rule. The bucket's
-//     owner has chosen that time, and replies have announced it.
+//     owner has chosen the rule's time, and replies have announced that time to clients.
 //
 // An upload is completed in one transaction, so it is either completed or aborted as a whole.
 
 const (
-	// abandonedRounds is the number of rounds in the time of one expiry. So the job reads each
-	// upload only a few times, however long the expiry is.
+	// abandonedRounds is how often the job runs during one expiry period. So it reads each upload
+	// only a few times, however long the expiry is.
 	abandonedRounds = 4
 	// abandonedGrace is the longest wait for the first round after a start. Clients that could not
-	// send parts while the server was away get this time to continue.
+	// send parts while the server was down get this time to continue.
 	abandonedGrace = 15 * time.Minute
 	// abandonedPause is the shortest time between two rounds.
 	abandonedPause = 100 * time.Millisecond
 )
 
-// abandonedSchedule says when the next round is due.
+// abandonedSchedule says when the next search for abandoned uploads is due.
 type abandonedSchedule struct {
 	started time.Time     // when the server started
 	last    time.Time     // when the last complete round began
-	expiry  time.Duration // that the last round has applied
+	expiry  time.Duration // the setting that the last round has applied
 }
 
-// wait returns the time until the next round. A changed expiry need not wait for its turn.
+// wait returns the time until the next round. If the expiry differs from the last round's, the next
+// round is due as soon as the grace period after the server's start is over.
 func (a *abandonedSchedule) wait(expiry time.Duration, now time.Time) time.Duration {
 	every := max(expiry/abandonedRounds, abandonedPause)
 	if expiry != a.expiry {
@@ -54,7 +55,7 @@ func (a *abandonedSchedule) wait(expiry time.Duration, now time.Time) time.Durat
 	return a.last.Add(every).Sub(now)
 }
 
-// abandonedJob aborts abandoned uploads. While the setting is off, it reads nothing.
+// abandonedJob aborts abandoned uploads. While no upload expiry is set, it reads nothing.
 func (s *Server) abandonedJob() worker.Job {
 	var aborted atomic.Int64
 	schedule := abandonedSchedule{started: time.Now()}
@@ -79,7 +80,7 @@ func (s *Server) abandonedJob() worker.Job {
 		Report: func() worker.Report { return worker.Count(aborted.Load(), "uploads") }}
 }
 
-// uploadExpiry returns 0 if abandoned uploads stay.
+// uploadExpiry returns for how long an upload may be idle, or 0 if idle uploads are never aborted.
 func (s *Server) uploadExpiry() time.Duration {
 	if l := s.opts.Lifecycle; l != nil && l.UploadExpiry != nil {
 		return l.UploadExpiry()
@@ -87,15 +88,16 @@ func (s *Server) uploadExpiry() time.Duration {
 	return 0
 }
 
-// abortAbandoned makes one round over all uploads of this server, and counts those that it aborts.
-// It reads the setting before each step, so that an operator can stop a round.
+// abortAbandoned makes one round over all uploads of this server, and counts the aborted ones in
+// aborted. It reads the upload expiry before each step, so that an operator can stop a round by
+// turning the setting off.
 func (s *Server) abortAbandoned(ctx context.Context, aborted *atomic.Int64) error {
-	none := false
+	noUploads := false
 	err := s.view(func(snap *store.Snapshot) (err error) {
-		none, err = isEmpty(snap, []byte{table.TagUpload})
+		noUploads, err = isEmpty(snap, []byte{table.TagUpload})
 		return err
 	})
-	if err != nil || none {
+	if err != nil || noUploads {
 		return err
 	}
 	start, err := s.opts.Lifecycle.Now(ctx)
@@ -139,7 +141,7 @@ func (s *Server) abortAbandoned(ctx context.Context, aborted *atomic.Int64) erro
 	return nil
 }
 
-// abortIfIdle aborts an upload, unless it has got a part since the search found it.
+// abortIfIdle aborts an upload, unless it has received a part since the search found it.
 func (s *Server) abortIfIdle(ctx context.Context, u idleUpload, notes []cluster.Note) (ended bool, err error) {
 	err = s.store.Update(ctx, func(tx *store.Tx) error {
 		parts, err := readActivity(tx, u.bucket, u.key, u.id)
@@ -157,8 +159,8 @@ func (s *Server) abortIfIdle(ctx context.Context, u idleUpload, notes []cluster.
 
 var _ cluster.AbandonedCounter = (*Server)(nil)
 
-// CountAbandoned implements [cluster.AbandonedCounter]. The count decides nothing, so the clock of
-// this host is good enough.
+// CountAbandoned implements [cluster.AbandonedCounter]. The count is only reported, and nothing is
+// deleted because of it, so this host's own clock is good enough.
 func (s *Server) CountAbandoned(ctx context.Context) (n cluster.AbandonedUploads, err error) {
 	if s.opts.Lifecycle == nil || s.uploadExpiry() > 0 {
 		return n, nil

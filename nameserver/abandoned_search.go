@@ -13,7 +13,7 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// abandonedRecordsAge is for how long a search uses the records of buckets that it has read.
+// abandonedRecordsAge is for how long a search caches the records of buckets.
 const abandonedRecordsAge = 10 * time.Second
 
 // abandonedSearch reads the uploads of a server in steps, and finds the abandoned ones. It leaves
@@ -21,13 +21,13 @@ const abandonedRecordsAge = 10 * time.Second
 type abandonedSearch struct {
 	s    *Server
 	next []byte // store key with which the next step begins; nil: the search has ended
-	rows int    // uploads and parts that all steps have read
+	rows int    // number of uploads and parts that all steps have read
 
-	buckets map[cluster.BucketID]uploadBucket // read when the first idle upload is found
+	buckets map[cluster.BucketID]uploadBucket // filled when the first idle upload is found
 	readAt  time.Time                         // when buckets was read
 }
 
-// idleUpload is an upload that has got no part for some time.
+// idleUpload is an upload that has received no part for some time.
 type idleUpload struct {
 	bucket cluster.BucketID
 	key    string
@@ -35,7 +35,7 @@ type idleUpload struct {
 	activity
 }
 
-// activity is what an upload has got.
+// activity sums up the parts that an upload has received.
 type activity struct {
 	last    time.Time // when the newest part arrived
 	parts   int
@@ -43,7 +43,7 @@ type activity struct {
 	damaged bool // a part cannot be read, so its time is unknown
 }
 
-// uploadBucket is what a search needs of the record of a bucket.
+// uploadBucket has the settings of a bucket that the search for abandoned uploads needs.
 type uploadBucket struct {
 	rules *lifecycle.Configuration
 	notes []cluster.Note
@@ -55,7 +55,8 @@ func (s *Server) searchAbandoned() *abandonedSearch {
 
 func (a *abandonedSearch) done() bool { return a.next == nil }
 
-// step returns some uploads that have been idle for the time of expiry, and have no rule.
+// step reads the next uploads. It returns the ones that have been idle for expiry, and to which no
+// lifecycle rule applies.
 func (a *abandonedSearch) step(ctx context.Context, now time.Time, expiry time.Duration) (
 	found []idleUpload, err error) {
 	err = a.s.view(func(snap *store.Snapshot) error {
@@ -73,7 +74,7 @@ func (a *abandonedSearch) step(ctx context.Context, now time.Time, expiry time.D
 	return slices.DeleteFunc(found, a.isLeftToBucket), nil
 }
 
-// readIdle reads the next uploads, and returns those that have got nothing after a time.
+// readIdle reads the next uploads, and returns the ones without any activity after since.
 func (a *abandonedSearch) readIdle(snap *store.Snapshot, since time.Time) (found []idleUpload, err error) {
 	it := snap.Iter(a.next, []byte{table.TagUpload + 1})
 	defer it.Close()
@@ -106,7 +107,7 @@ func (a *abandonedSearch) readIdle(snap *store.Snapshot, since time.Time) (found
 	return found, it.Err()
 }
 
-// readActivity reads the parts of an upload.
+// readActivity reads the parts of an upload, and sums them up.
 func readActivity(r reader, bucket cluster.BucketID, key string, id cluster.UploadID) (got activity, err error) {
 	err = scan(r, table.PartsPrefix(bucket, key, id), func(_, v []byte) error {
 		p, err := table.DecodePart(v)
@@ -121,15 +122,17 @@ func readActivity(r reader, bucket cluster.BucketID, key string, id cluster.Uplo
 	return got, err
 }
 
-// withoutArriving removes the uploads that a running write keeps (rule 2 of abandoned.go). The
-// guard of a write names its key, but not its upload.
+// withoutArriving filters out the uploads for which a part may still be arriving (rule 2 of
+// abandoned.go). The guard of a write names its key but not its upload, so any write to the key
+// counts.
 func (s *Server) withoutArriving(ctx context.Context, uploads []idleUpload, expiry time.Duration) (
 	[]idleUpload, error) {
 	if len(uploads) == 0 {
 		return nil, nil
 	}
 	var oldest map[linkName]time.Time
-	// A snapshot would lack the guards that are not durable yet, and nothing hurries to sync them.
+	// Read the guards in a transaction. A snapshot would lack the guards that are not durable yet,
+	// and guards are synced lazily.
 	err := s.store.Update(ctx, func(tx *store.Tx) (err error) {
 		oldest, err = oldestWrites(tx)
 		return err
@@ -165,8 +168,8 @@ func oldestWrites(r reader) (map[linkName]time.Time, error) {
 	return oldest, err
 }
 
-// isLeftToBucket reports whether a rule applies to an upload. It is also true if the bucket is
-// gone, or if its rules cannot be read.
+// isLeftToBucket reports whether the search must skip an upload because a lifecycle rule of its
+// bucket applies to it. It is also true if the bucket is gone, or if its rules cannot be read.
 func (a *abandonedSearch) isLeftToBucket(u idleUpload) bool {
 	b, ok := a.buckets[u.bucket]
 	if !ok {
@@ -176,8 +179,8 @@ func (a *abandonedSearch) isLeftToBucket(u idleUpload) bool {
 	return !at.IsZero()
 }
 
-// readBuckets reads the records of the buckets that have uploads here. Records are found only by
-// name, so it lists buckets until it has seen all of these.
+// readBuckets reads the records of the buckets that have uploads on this server. A record cannot be
+// looked up by the bucket's id, so it lists buckets until it has seen all the wanted ones.
 func (a *abandonedSearch) readBuckets(ctx context.Context) error {
 	wanted, err := a.s.bucketsWithUploads()
 	if err != nil {
@@ -195,7 +198,7 @@ func (a *abandonedSearch) readBuckets(ctx context.Context) error {
 		if !wanted[b.ID] {
 			continue
 		}
-		// The pass of the lifecycle rules reports rules that cannot be read.
+		// Skip a bucket whose rules cannot be read. The daily lifecycle pass reports that error.
 		if rules, err := a.abortRulesOf(ctx, b); err == nil {
 			a.buckets[b.ID] = uploadBucket{rules: rules, notes: notesFor(b)}
 		}
@@ -232,7 +235,8 @@ func (a *abandonedSearch) abortRulesOf(ctx context.Context, b *cluster.Bucket) (
 	return aborting, nil
 }
 
-// bucketsWithUploads reads one upload of each bucket.
+// bucketsWithUploads returns the buckets that have uploads on this server. It reads only one upload
+// of each bucket.
 func (s *Server) bucketsWithUploads() (map[cluster.BucketID]bool, error) {
 	found := map[cluster.BucketID]bool{}
 	err := s.view(func(snap *store.Snapshot) error {

@@ -18,7 +18,7 @@ import (
 type BackupReport struct {
 	BackupHeader
 	Entries int64
-	Bytes   int64 // of keys and values
+	Bytes   int64 // total size of the keys and values
 }
 
 // Backup writes all tables to w, except the link index and the counters of usage.go, as of one
@@ -63,7 +63,8 @@ func addTables(ctx context.Context, w *backupfile.Writer, it *store.Iter) error 
 		if err := canceled.err(); err != nil {
 			return err
 		}
-		if tag := it.Key()[0]; isDerived(tag) { // a restored server makes it anew
+		// Skip the derived tables, because a restored server builds them again.
+		if tag := it.Key()[0]; isDerived(tag) {
 			it.Seek([]byte{tag + 1})
 			continue
 		}
@@ -74,8 +75,8 @@ func addTables(ctx context.Context, w *backupfile.Writer, it *store.Iter) error 
 	return it.Err()
 }
 
-// derivedTables follow from the others, are made anew, or matter only for a while. They ascend, and
-// come before table.TagSlots.
+// derivedTables are left out of backups, because they can be rebuilt from the other tables or
+// matter only for a short time. Their tags ascend, and are all less than table.TagSlots.
 var derivedTables = [...]byte{table.TagUsageState, table.TagBackups, table.TagIndexState, table.TagUsage,
 	table.TagLifecycle, table.TagReceipt, table.TagLink}
 
@@ -87,7 +88,7 @@ func isDerived(tag byte) bool { return bytes.IndexByte(derivedTables[:], tag) >=
 // anything. The owner's generation must be later than the backup's, because versions are ordered by
 // it.
 //
-// The partner may have newer bucket and service records than the backup. Then the newer ones are
+// If the partner has newer bucket and service records than the backup, the partner's records are
 // used: see package replica.
 //
 // After a crash during a restore, Open returns an error until the server is restored again. Names
@@ -102,8 +103,8 @@ func Restore(ctx context.Context, opts Options, service cluster.ServiceID, open 
 // RestoreReport describes a restored name server.
 type RestoreReport struct {
 	BackupReport
-	// Lacks has slots whose names it does not have, or not all of them. Names are missing if the
-	// slot table gives it one of these.
+	// Lacks has the slots of which the restored server has no names, or not all of them. If the
+	// slot table gives it one of these slots, names are missing.
 	Lacks cluster.SlotSet
 }
 
@@ -166,7 +167,7 @@ func restore(ctx context.Context, opts *Options, service cluster.ServiceID, open
 	return err
 }
 
-// openBackup opens a backup and reads all of it: see ReadBackup.
+// openBackup opens a backup, and calls fn for each of its entries: see ReadBackup.
 func openBackup(open func() (io.ReadCloser, error), fn func(k, v []byte) error) (BackupHeader, error) {
 	f, err := open()
 	if err != nil {
@@ -176,7 +177,7 @@ func openBackup(open func() (io.ReadCloser, error), fn func(k, v []byte) error) 
 	return ReadBackup(f, fn)
 }
 
-// Sizes at which putAll commits a batch.
+// applyBackup commits a batch when it reaches one of these sizes.
 const (
 	restoreBatchBytes   = 512 << 10
 	restoreBatchEntries = 1000
@@ -188,14 +189,14 @@ func applyBackup(ctx context.Context, st *store.Store, open func() (io.ReadClose
 	var keys, values [][]byte
 	size := 0
 	commit := func() error {
-		ks := keys
-		vs := values
+		batchKeys := keys
+		batchValues := values
 		keys = nil
 		values = nil
 		size = 0
 		return st.Update(ctx, func(tx *store.Tx) error {
-			for i := range ks {
-				if err := fn(tx, ks[i], vs[i]); err != nil {
+			for i := range batchKeys {
+				if err := fn(tx, batchKeys[i], batchValues[i]); err != nil {
 					return err
 				}
 			}
@@ -217,14 +218,16 @@ func applyBackup(ctx context.Context, st *store.Store, open func() (io.ReadClose
 	return commit()
 }
 
-// putAll writes a backup to an empty store, and returns the slots that the store lacks. c replaces
-// the completeness in the backup.
+// putAll writes a backup to an empty store, and returns the slots that the store lacks. The store
+// gets the completeness c in place of the one in the backup.
 func putAll(ctx context.Context, st *store.Store, open func() (io.ReadCloser, error), moved *MovedSlots,
 	c completeness) (lacks cluster.SlotSet, err error) {
 	var stored []byte // value of table.TagSlots
 	borrowed := moved.borrowed()
 	err = applyBackup(ctx, st, open, func(tx *store.Tx, k, v []byte) error {
-		if _, ok := isInSlots(moved.Placement, &borrowed, k, v); ok { // of a move that had not ended
+		// The names of borrowed slots come from other backups. What this backup has of them is left
+		// over from a move that had not ended.
+		if _, ok := isInSlots(moved.Placement, &borrowed, k, v); ok {
 			return dropEntry(tx, k, v)
 		}
 		if k[0] == table.TagSlots {
@@ -243,7 +246,8 @@ func putAll(ctx context.Context, st *store.Store, open func() (io.ReadCloser, er
 		if err != nil {
 			return lacks, err
 		}
-		slots.versions = max(slots.versions, newest) // invariant 3 of slots.go
+		// New versions must sort after all borrowed ones (invariant 3 of slots.go).
+		slots.versions = max(slots.versions, newest)
 	}
 	return slots.away, st.Update(ctx, func(tx *store.Tx) error {
 		tx.Put(table.CompletenessKey, c.encode())
@@ -253,22 +257,21 @@ func putAll(ctx context.Context, st *store.Store, open func() (io.ReadCloser, er
 	})
 }
 
-// isRestored reports whether an entry of a backup returns to the store.
+// isRestored reports whether a restore copies an entry of the backup into the new store.
 func isRestored(k, v []byte) bool {
 	switch k[0] {
 	case table.TagCopy, table.TagReplica: // the state that was shared with the partner is out of date
 		return false
-	case table.TagRefused: // who removes an object server repeats the order
+	case table.TagRefused: // whoever removes an object server sends the order to refuse guards again
 		return false
-	case table.TagSeal: // the deletion that holds a bucket may have ended since
-		end, err := table.DecodeSeal(v)
-		return err != nil || end.State != table.Closed
+	case table.TagSeal: // a closed bucket opens again, because the attempt to delete it may have ended since
+		seal, err := table.DecodeSeal(v)
+		return err != nil || seal.State != table.Closed
 	}
-	return !isDerived(k[0]) // the server makes them anew
+	return !isDerived(k[0]) // the server rebuilds the derived tables
 }
 
-// checkRestored returns fault.Unavailable when 0.1.0 began a restore and did
-// not finish it.
+// checkRestored returns fault.Unavailable if release 0.1.0 began a restore and did not finish it.
 func checkRestored(r reader) error {
 	_, marked, err := r.Get([]byte{table.TagRestore})
 	if err == nil && marked {

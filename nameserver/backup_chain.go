@@ -18,15 +18,17 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// Backups that continue others. Invariants:
+// This file writes incremental backups. Such a backup continues an earlier one, its base, and has
+// only the changes since then. Invariants:
 //
-//  1. A backup that can be continued has the state of one checkpoint. The server notes the id of
-//     the backup, and the number of the checkpoint, after that checkpoint is durable. So a store
-//     with the note has had that checkpoint in its past, whatever happened to its files since.
-//  2. A restore removes the notes. So the next backup has everything, as after a loss of the store,
-//     or when an older copy of its files was put back.
+//  1. A backup that can be continued has the state of one checkpoint. Once that checkpoint is
+//     durable, the server stores a note with the backup's id and the checkpoint's number. So a
+//     store that has the note also has that checkpoint in its history, whatever has happened to its
+//     files since.
+//  2. A restore removes the notes, so the next backup is a full one. The same holds after a loss of
+//     the store, or when an older copy of its files was put back.
 
-// backupNote is the note about one backup.
+// backupNote records which checkpoint a backup has saved, so that a later backup can continue it.
 type backupNote struct {
 	id         BackupID
 	base       BackupID
@@ -36,15 +38,18 @@ type backupNote struct {
 const (
 	formatBackups   = 1
 	backupNoteBytes = 40
-	maxBackupNotes  = 32 // the oldest ones are forgotten: their next backup has everything
+
+	// maxBackupNotes is how many backups the server remembers. A backup whose base is forgotten
+	// becomes a full backup.
+	maxBackupNotes = 32
 )
 
-// BackupSince writes what has changed since the backup base. When this server does not know that
-// one, it writes everything. Other requests may run at the same time. The backup has everything
-// that was acknowledged before the call, and later ones can continue it.
+// BackupSince writes what has changed since the backup base. If this server does not know base, it
+// writes everything. Other requests may run at the same time. The backup has everything that was
+// acknowledged before the call, and later backups can continue it.
 //
-// While the file system is full, there can be no checkpoint. Then the result is the same as for
-// Backup, which no backup can continue.
+// While the file system is full, no checkpoint can be written. Then BackupSince falls back to
+// Backup, whose result no backup can continue.
 func (s *Server) BackupSince(ctx context.Context, service cluster.ServiceID, base BackupID, w io.Writer) (
 	r BackupReport, err error) {
 	slots := s.assignment(service)
@@ -52,7 +57,8 @@ func (s *Server) BackupSince(ctx context.Context, service cluster.ServiceID, bas
 	if err == nil {
 		r, err = s.backupSince(ctx, service, base, slots, w)
 	}
-	if r.ID == (BackupID{}) && errors.Is(err, fault.NoSpace) {
+	wroteNothing := r.ID == (BackupID{})
+	if wroteNothing && errors.Is(err, fault.NoSpace) {
 		return s.Backup(ctx, service, w)
 	}
 	if err != nil {
@@ -74,8 +80,8 @@ func (s *Server) AnswerBackup(service cluster.ServiceID) func(context.Context, *
 	}
 }
 
-// backupSince is BackupSince after the checkpoint. When it returns a header without an id, it has
-// written nothing.
+// backupSince writes the backup, after BackupSince has made the checkpoint. If it returns a header
+// without an id, it has written nothing.
 func (s *Server) backupSince(ctx context.Context, service cluster.ServiceID, base BackupID, slots *assignment,
 	w io.Writer) (r BackupReport, err error) {
 	err = s.view(func(snap *store.Snapshot) error {
@@ -93,6 +99,8 @@ func (s *Server) backupSince(ctx context.Context, service cluster.ServiceID, bas
 		if err != nil {
 			return err
 		}
+
+		// Write the changes in the ranges of keys between the derived tables and the slot state.
 		from := []byte{0}
 		for _, tag := range append(derivedTables[:], table.TagSlots, 0xff) {
 			if err := snap.Diff(ctx, since, from, []byte{tag}, store.Diff{Put: bw.Add, Keep: bw.Keep}); err != nil {
@@ -102,7 +110,9 @@ func (s *Server) backupSince(ctx context.Context, service cluster.ServiceID, bas
 			if tag != table.TagSlots {
 				continue
 			}
-			var stored []byte // as of the checkpoint. Every backup has it, also when it has not changed
+			// Every backup has the slot state, even if that has not changed. The difference to
+			// checkpoint 0 yields its value as of this backup's checkpoint.
+			var stored []byte
 			err := snap.Diff(ctx, 0, table.SlotsKey, from, store.Diff{Keep: bw.Keep, Put: func(_, v []byte) error {
 				stored = bytes.Clone(v)
 				return nil
@@ -121,7 +131,8 @@ func (s *Server) backupSince(ctx context.Context, service cluster.ServiceID, bas
 	return r, err
 }
 
-// noteBackup adds a note, and returns the checkpoint of its base; 0 when the base is not known.
+// noteBackup stores the note of a new backup. It returns the checkpoint of the backup's base, or 0
+// if the base is not known.
 func (s *Server) noteBackup(ctx context.Context, n backupNote) (since uint64, err error) {
 	err = s.store.Update(ctx, func(tx *store.Tx) error {
 		b, found, err := tx.Get(table.BackupsKey)
@@ -138,7 +149,8 @@ func (s *Server) noteBackup(ctx context.Context, n backupNote) (since uint64, er
 				since = old.checkpoint
 			}
 		}
-		// Somebody who continues the same backup again did not get the one that continued it.
+		// Forget the earlier backups with the same base. A caller that names this base again has
+		// not received them.
 		notes = slices.DeleteFunc(notes, func(old backupNote) bool { return since > 0 && old.base == n.base })
 		notes = append(notes, n)
 		tx.Put(table.BackupsKey, encodeBackupNotes(notes[max(0, len(notes)-maxBackupNotes):]))
@@ -150,7 +162,9 @@ func (s *Server) noteBackup(ctx context.Context, n backupNote) (since uint64, er
 func encodeBackupNotes(notes []backupNote) []byte {
 	b := []byte{formatBackups}
 	for _, n := range notes {
-		b = binary.LittleEndian.AppendUint64(append(append(b, n.id[:]...), n.base[:]...), n.checkpoint)
+		b = append(b, n.id[:]...)
+		b = append(b, n.base[:]...)
+		b = binary.LittleEndian.AppendUint64(b, n.checkpoint)
 	}
 	return b
 }
@@ -165,9 +179,9 @@ func decodeBackupNotes(b []byte) (notes []backupNote, err error) {
 	return notes, nil
 }
 
-// MergeBackups reads a backup that has everything, and then the backups that continue it. It
-// writes a backup that has everything as of the last one. It returns fault.Corrupt when a part is
-// damaged, or does not continue the one before it.
+// MergeBackups reads a full backup, and then the backups that continue it. It writes a full backup
+// with the state of the last one. It returns fault.Corrupt if a backup of the chain is damaged, or
+// does not continue the one before it.
 func MergeBackups(w io.Writer, chain []io.Reader) error { return backupfile.Merge(w, chain) }
 
 // EmptyBackup returns the backup of a name server without any names, as of a time.

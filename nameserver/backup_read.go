@@ -12,10 +12,10 @@ import (
 // BackupHeader says which name server a backup is from.
 type BackupHeader struct {
 	Service    cluster.ServiceID
-	Generation uint64   // of the owner that wrote it; no version in the backup has a later one
+	Generation uint64   // of the owner that wrote the backup; no version in the backup has a later generation
 	CreatedMs  int64    // Unix time, for people
 	ID         BackupID // zero: no backup can continue this one
-	Base       BackupID // the backup that this one continues; zero: it has everything
+	Base       BackupID // the backup that this one continues; zero for a full backup
 }
 
 // BackupID is the random name of a backup that others can continue.
@@ -24,7 +24,7 @@ type BackupID [16]byte
 // Created returns when the backup was created.
 func (h BackupHeader) Created() time.Time { return time.UnixMilli(h.CreatedMs).UTC() }
 
-// file and headerOf convert a header to and from its form in package backupfile.
+// file converts a header to its form in package backupfile. headerOf is the inverse.
 func (h BackupHeader) file() backupfile.Header {
 	return backupfile.Header{Service: h.Service, Generation: h.Generation, CreatedMs: h.CreatedMs, ID: h.ID,
 		Base: h.Base}
@@ -43,9 +43,9 @@ func ReadBackupHeader(r io.Reader) (BackupHeader, error) {
 // ReadBackup reads a backup, and calls fn for each entry in ascending order of keys. k and v are
 // valid only during the call. It stops at the first error of fn.
 //
-// It returns fault.Corrupt with the offset when the backup is damaged, torn, or has extra bytes at
-// the end. The entries before that offset were correct. But only after a nil error has fn seen all
-// entries. It returns fault.Invalid when the backup continues another one: see MergeBackups.
+// It returns fault.Corrupt with the offset if the backup is damaged, torn, or has extra bytes at
+// the end. The entries before that offset were correct, but fn has seen all entries only if the
+// error is nil. It returns fault.Invalid if the backup continues another one: see MergeBackups.
 func ReadBackup(r io.Reader, fn func(k, v []byte) error) (h BackupHeader, err error) {
 	d, err := backupfile.NewReader(r)
 	if err != nil {
@@ -67,11 +67,11 @@ func ReadBackup(r io.Reader, fn func(k, v []byte) error) (h BackupHeader, err er
 	}
 }
 
-// HasBackupEnd reports whether the last bytes of a file of some size end a backup. A file that was
-// cut has other bytes there.
+// HasBackupEnd reports whether a file of the given size ends as a complete backup does. A truncated
+// file has other bytes at its end.
 func HasBackupEnd(r io.ReaderAt, size int64) bool { return backupfile.HasEnd(r, size) }
 
-// VerifyBackup reads a backup, also one that continues another one, and verifies it.
+// VerifyBackup reads and verifies a whole backup, which may also be an incremental one.
 func VerifyBackup(r io.Reader) (report BackupReport, err error) {
 	d, err := backupfile.NewReader(r)
 	for more := err == nil; more; {

@@ -19,9 +19,11 @@ func (r *records) CreateBucket(ctx context.Context, b cluster.Bucket) (cluster.B
 	if err != nil {
 		return cluster.Bucket{}, err
 	}
-	b.Epoch, b.Created = 1, table.FromMillis(table.Millis(b.Created)) // as it is read later
+	b.Epoch = 1
+	b.Created = table.FromMillis(table.Millis(b.Created)) // rounded as it will be stored
 	b.Attrs = l.attrs
 	var existing cluster.Bucket
+	// absent fails with fault.Exists, and sets existing, if the name is taken.
 	absent := func(tx getter) (cluster.Bucket, error) {
 		old, err := getBucket(tx, b.Name)
 		if fault.KindOf(err) == fault.NoBucket {
@@ -85,11 +87,12 @@ func putBucket(tx replica.Editor, b *cluster.Bucket) {
 
 // GetBucket implements [cluster.NameServer].
 func (r *records) GetBucket(ctx context.Context, name string) (cluster.Bucket, error) {
-	b, _, err := r.GetBucketSince(ctx, name, 0, 0) // no bucket has this id
+	b, _, err := r.GetBucketSince(ctx, name, 0, 0) // no bucket has the id 0, so the record is always returned
 	return b, err
 }
 
-// getBucket returns the record of a bucket as it is stored: see showBucket.
+// getBucket returns the record of a bucket as it is stored, with references in place of its large
+// attributes. showBucket resolves them.
 func getBucket(r getter, name string) (cluster.Bucket, error) {
 	v, ok, err := r.Get(table.StringKey(table.TagBucket, name))
 	if err != nil {
@@ -159,7 +162,9 @@ func (r *records) UpdateBucket(ctx context.Context, b cluster.Bucket) (out clust
 		if old.Owner != out.Owner {
 			tx.Delete(table.OwnerKey(old.Owner, old.Name))
 		}
-		tx.Put(table.OwnerKey(out.Owner, out.Name), table.EncodeOwned(&out)) // also because 0.1.0 stored nothing there
+		// Write the entry in the index by owner even if the owner stays the same, because release
+		// 0.1.0 stored no details there.
+		tx.Put(table.OwnerKey(out.Owner, out.Name), table.EncodeOwned(&out))
 		return nil
 	})
 	if err != nil {
@@ -239,15 +244,16 @@ func (r *records) ListOwned(ctx context.Context, q cluster.ListBucketsRequest) (
 				b, err := table.DecodeOwned(value, name)
 				return b, 0, err
 			}
-			b, err := indexedBucket(v, name) // its entry is from 0.1.0
+			// Release 0.1.0 wrote this index entry without details, so read the bucket's record.
+			b, err := indexedBucket(v, name)
 			return b.Owned(), 0, err
 		})
 	return page, err
 }
 
-// listBuckets returns a page of buckets, and whether there are more. It calls read with the entry
-// of each bucket: the entry in the index by owner when the request has an owner. read also returns
-// how many bytes the attributes of the bucket have.
+// listBuckets returns a page of buckets, and whether there are more. It calls read with the stored
+// value of each bucket. That is the entry in the index by owner if the request has an owner, and
+// otherwise the record. read returns the bucket and the size of its attributes.
 func listBuckets[T any](ctx context.Context, r *records, q cluster.ListBucketsRequest,
 	read func(v replica.View, name string, value []byte) (b T, size int, err error)) (page []T, more bool, err error) {
 	limit, err := checkLimit(q.Limit)
@@ -264,7 +270,9 @@ func listBuckets[T any](ctx context.Context, r *records, q cluster.ListBucketsRe
 	lo := append(bytes.Clone(base), q.Prefix...)
 	hi := table.Successor(lo)
 	if q.After != "" {
-		if after := append(append(bytes.Clone(base), q.After...), 0); bytes.Compare(after, lo) > 0 {
+		after := append(bytes.Clone(base), q.After...)
+		after = append(after, 0) // the first possible key behind q.After
+		if bytes.Compare(after, lo) > 0 {
 			lo = after
 		}
 	}
@@ -288,7 +296,8 @@ func listBuckets[T any](ctx context.Context, r *records, q cluster.ListBucketsRe
 				return err
 			}
 			page = append(page, b)
-			size += len(name) + 64 + n
+			const fixedBytes = 64 // an estimate for the other fields of a bucket
+			size += len(name) + fixedBytes + n
 		}
 		return it.Err()
 	})
@@ -298,7 +307,8 @@ func listBuckets[T any](ctx context.Context, r *records, q cluster.ListBucketsRe
 	return page, more, nil
 }
 
-// indexedBucket returns a bucket that the index by owner has.
+// indexedBucket returns the record of a bucket that is listed in the index by owner. If the record
+// is missing, the index is corrupt.
 func indexedBucket(r getter, name string) (cluster.Bucket, error) {
 	b, err := getBucket(r, name)
 	if fault.KindOf(err) == fault.NoBucket {

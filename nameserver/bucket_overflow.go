@@ -18,25 +18,28 @@ import (
 //
 //  1. A record refers only to values whose pieces all exist. The batch that stores the record
 //     checks that. So after a crash, a bucket has either the old value or the new one.
-//  2. The list of a bucket names each value that has pieces. A value joins the list before its
-//     first piece is written, and leaves it in the batch that removes its pieces.
+//  2. Each bucket has an overflow list, which names every value that has pieces. A value joins the
+//     list before its first piece is written, and leaves it in the batch that removes its pieces.
 //  3. Each change of the record removes the values that the record does not refer to, and so does
-//     each staging. So what an interrupted change has left does not add up.
-//  4. The name of a piece has the checksum of its value. So staging never changes a value in use.
+//     each staging. So the leftovers of interrupted changes do not accumulate.
+//  4. The name of a piece contains the checksum of its value. So staging never changes a value in
+//     use.
 
-// layout is a bucket as it will be stored.
+// layout says which attributes of a bucket will be stored in its record, and which in pieces.
 type layout struct {
-	attrs []cluster.Attribute     // of the record
+	attrs []cluster.Attribute     // as they will be in the record, with references for large values
 	moved map[overflow.Ref][]byte // the values that the caller has sent, and that need pieces
 }
 
 // layOut moves the largest attributes out of the record of a bucket until the rest fits. It returns
 // fault.TooLarge for a bucket that exceeds a limit of package overflow.
 func layOut(b *cluster.Bucket) (layout, error) {
-	size := 64 + len(b.Location)
+	// What the record needs besides the location and the values (FORMAT.md, "Large attributes").
+	const recordOverhead, attributeOverhead = 64, 5
+	size := recordOverhead + len(b.Location)
 	shown := 0
 	for _, a := range b.Attrs {
-		size += 5 + len(a.Value)
+		size += attributeOverhead + len(a.Value)
 		if !overflow.IsDeferred(a.ID, len(a.Value)) {
 			shown += len(a.Value)
 		} else if len(a.Value) > overflow.MaxDeferredBytes {
@@ -73,7 +76,7 @@ func layOut(b *cluster.Bucket) (layout, error) {
 		overflow.RecordBytes)
 }
 
-// refsIn returns the values that attributes refer to.
+// refsIn returns the references to large values in attrs, without duplicates.
 func refsIn(attrs []cluster.Attribute) (refs []overflow.Ref) {
 	for _, a := range attrs {
 		if ref, ok := overflow.RefIn(a); ok && !slices.Contains(refs, ref) {
@@ -83,10 +86,10 @@ func refsIn(attrs []cluster.Attribute) (refs []overflow.Ref) {
 	return refs
 }
 
-// stagedPieces is how many pieces one batch has. Other changes get their turn between two batches.
+// stagedPieces is how many pieces one batch writes. Other changes can run between two batches.
 const stagedPieces = 8
 
-// stage writes the pieces that a layout needs and the bucket does not have. current returns the
+// stage writes the pieces that a layout needs and that are not stored yet. current returns the
 // stored record, or an error if the change cannot succeed any more.
 func (r *records) stage(ctx context.Context, name string, l layout,
 	current func(getter) (cluster.Bucket, error)) error {
@@ -109,7 +112,7 @@ func (r *records) stage(ctx context.Context, name string, l layout,
 		return nil
 	}
 
-	// Two stagings for one bucket would remove each other's pieces.
+	// Stage one change at a time. Two stagings for one bucket would remove each other's pieces.
 	select {
 	case r.staging <- struct{}{}:
 		defer func() { <-r.staging }()
@@ -139,10 +142,11 @@ func (r *records) stage(ctx context.Context, name string, l layout,
 	return nil
 }
 
-// commit belongs to the batch that replaces the attributes old of a record by those of the layout.
-// It checks that the new values are complete, and removes the values that are not needed any more.
+// commit runs in the batch that changes a record's attributes from old to the layout's. It checks
+// that all pieces of the new values exist, and removes the values that are not needed any more.
 func (l layout) commit(tx replica.Editor, name string, old []cluster.Attribute) error {
-	used, refs := refsIn(old), refsIn(l.attrs)
+	used := refsIn(old)
+	refs := refsIn(l.attrs)
 	for _, ref := range refs {
 		if slices.Contains(used, ref) {
 			continue
@@ -155,7 +159,9 @@ func (l layout) commit(tx replica.Editor, name string, old []cluster.Attribute) 
 			if err != nil {
 				return err
 			}
-			if !found { // the partner has answered for a while, and has staged another value
+			// A piece is missing if the partner was the primary for a while, and staged another
+			// value for this bucket.
+			if !found {
 				return fault.New(fault.Unavailable, "another change of bucket %q has come between", name)
 			}
 		}
@@ -163,7 +169,8 @@ func (l layout) commit(tx replica.Editor, name string, old []cluster.Attribute) 
 	return keepOnly(tx, name, refs)
 }
 
-// keepOnly makes refs the list of a bucket, and removes the pieces of all other values.
+// keepOnly stores refs as the overflow list of a bucket, and removes the pieces of all other
+// values.
 func keepOnly(tx replica.Editor, name string, refs []overflow.Ref) error {
 	listed, err := listedRefs(tx, name)
 	if err != nil || slices.Equal(listed, refs) {
@@ -185,6 +192,8 @@ func keepOnly(tx replica.Editor, name string, refs []overflow.Ref) error {
 	return nil
 }
 
+// listedRefs returns the overflow list of a bucket, which names all its values that may have
+// pieces.
 func listedRefs(r getter, name string) ([]overflow.Ref, error) {
 	v, found, err := r.Get(refListKey(name))
 	if err != nil || !found {
@@ -228,8 +237,8 @@ func pieceKey(name string, ref overflow.Ref, i int) []byte {
 	return table.StringKey(table.TagRecord, ref.PieceName(name, i))
 }
 
-// showBucket turns a stored record into the bucket that callers see: it puts back the values that
-// are not deferred.
+// showBucket turns a stored record into the bucket that callers see. It replaces references by
+// their values, except for deferred values, which callers read on demand.
 func showBucket(r getter, b *cluster.Bucket) error {
 	for i, a := range b.Attrs {
 		ref, ok := overflow.RefIn(a)
@@ -256,6 +265,7 @@ func (l layout) shown() []cluster.Attribute {
 	return attrs
 }
 
+// joinPieces reads the pieces of a large value, and returns the whole value.
 func joinPieces(r getter, bucket string, ref overflow.Ref) ([]byte, error) {
 	return ref.Join(bucket, func(name string) ([]byte, error) {
 		v, found, err := r.Get(table.StringKey(table.TagRecord, name))

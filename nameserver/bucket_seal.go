@@ -25,7 +25,8 @@ func (s *Server) SealBucket(ctx context.Context, id cluster.BucketID, epoch clus
 	return s.closeBucket(ctx, id, table.Seal{State: table.SealedEmpty, Epoch: epoch})
 }
 
-// closeBucket stores a hold or a seal. A hold can become a seal, but a seal stays what it is.
+// closeBucket closes or seals a bucket, as want says. A closed bucket can become sealed, but a
+// sealed bucket keeps its state.
 func (s *Server) closeBucket(ctx context.Context, id cluster.BucketID, want table.Seal) error {
 	if err := checkBucketID(id); err != nil {
 		return err
@@ -53,7 +54,8 @@ func (s *Server) closeBucket(ctx context.Context, id cluster.BucketID, want tabl
 		}
 		tx.Frees()
 		tx.Put(table.SealKey(id), next.Encode())
-		if old.Sealed() || !next.Sealed() {
+		newlySealed := next.Sealed() && !old.Sealed()
+		if !newlySealed {
 			return nil
 		}
 		if err := s.enqueueBucket(tx, id); err != nil {
@@ -92,7 +94,10 @@ func (s *Server) checkContent(tx *store.Tx, bucket cluster.BucketID, force bool)
 	// A key with noncurrent versions has a current one (invariant 1 of check.go), so it is enough
 	// to look for heads.
 	for _, tag := range [...]byte{table.TagHead, table.TagUpload} {
-		if !moving && (force || tag == table.TagUpload) {
+		// Uploads never make a bucket count as not empty, and with force its objects do not either.
+		// Such entries need to be read only to find out whether they are moving.
+		mustBeEmpty := tag == table.TagHead && !force
+		if !moving && !mustBeEmpty {
 			return nil
 		}
 		prefix := table.AppendBucketPrefix(nil, tag, bucket)
@@ -111,7 +116,7 @@ func (s *Server) checkContent(tx *store.Tx, bucket cluster.BucketID, force bool)
 			case st.moving.Has(slot) || passed == passLimit:
 				return fault.New(fault.Busy,
 					"keys of bucket %s are moving to another name server: try again later", bucket)
-			case !st.closed.Has(slot) && !force && tag == table.TagHead:
+			case mustBeEmpty && !st.closed.Has(slot):
 				return errNotEmpty(bucket)
 			}
 		}
@@ -126,7 +131,7 @@ func errNotEmpty(bucket cluster.BucketID) error {
 	return fault.New(fault.NotEmpty, "bucket %s is not empty", bucket)
 }
 
-// isEmpty reports whether no store key has a prefix.
+// isEmpty reports whether no store key begins with prefix.
 func isEmpty(r reader, prefix []byte) (bool, error) {
 	it := r.Iter(prefix, table.Successor(prefix))
 	defer it.Close()
@@ -134,10 +139,10 @@ func isEmpty(r reader, prefix []byte) (bool, error) {
 	return !found, it.Err()
 }
 
-// UnsealBucket implements [cluster.NameServer]. First it removes the remaining content of a
-// sealed bucket, such as aborted uploads. Otherwise that would appear again. Then it stores that
-// seals for epoch and earlier ones are refused. Without that, a delayed SealBucket of a deletion
-// that has ended would close the bucket for good.
+// UnsealBucket implements [cluster.NameServer]. First it removes the remaining content of a sealed
+// bucket, such as aborted uploads, which would otherwise appear again. Then it stores that seals
+// for epoch and for earlier epochs are refused. Without that, a delayed SealBucket of a deletion
+// that was given up would close the bucket for good.
 func (s *Server) UnsealBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch) error {
 	if err := checkBucketID(id); err != nil {
 		return err
@@ -148,7 +153,7 @@ func (s *Server) UnsealBucket(ctx context.Context, id cluster.BucketID, epoch cl
 			return at, false, err
 		}
 		if old.State != table.NeverSealed && old.Epoch > epoch {
-			return at, true, nil // a later seal stays
+			return at, true, nil // a seal of a later epoch stays in force
 		}
 		if old.Sealed() {
 			if next, done, err := s.wipeBucket(tx, id, unsealWipes, at); err != nil || !done {
@@ -160,16 +165,21 @@ func (s *Server) UnsealBucket(ctx context.Context, id cluster.BucketID, epoch cl
 	})
 }
 
-// checkNotSealed returns fault.NoBucket when the bucket is held or sealed in the state of r.
+// checkNotSealed returns fault.NoBucket if the bucket is closed or sealed in the state that r
+// shows.
 func (s *Server) checkNotSealed(r reader, id cluster.BucketID) error {
-	v, err := s.sealOf(r, id)
-	if err == nil && (v.Sealed() || v.State == table.Closed) {
-		err = fault.New(fault.NoBucket, "bucket %s is being deleted", id)
+	seal, err := s.sealOf(r, id)
+	if err != nil {
+		return err
 	}
-	return err
+	if seal.Sealed() || seal.State == table.Closed {
+		return fault.New(fault.NoBucket, "bucket %s is being deleted", id)
+	}
+	return nil
 }
 
-// sealOf is getSeal, but reads nothing for most buckets.
+// sealOf returns the seal of a bucket, like getSeal. It asks the index in memory first, so for most
+// buckets it reads nothing from the store.
 func (s *Server) sealOf(r reader, id cluster.BucketID) (table.Seal, error) {
 	if !s.seals.mayHave(id) {
 		return table.Seal{State: table.NeverSealed}, nil
@@ -185,7 +195,7 @@ func (s *Server) sealOf(r reader, id cluster.BucketID) (table.Seal, error) {
 // for it.
 type sealIndex = growingSet[cluster.BucketID]
 
-// growingSet is a set that loses no id. It is safe for concurrent use.
+// growingSet is a set to which ids can only be added. It is safe for concurrent use.
 type growingSet[ID comparable] struct {
 	mu  sync.RWMutex
 	ids map[ID]struct{}

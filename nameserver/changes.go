@@ -16,19 +16,20 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// The table TagChange has the changes of names that somebody must hear of: see cluster.Changes. A
-// change is stored in the same batch as the change of the name itself. The entries of a key move to
-// another name server together with the key.
+// The table TagChange queues the changes of names for event notifications and replication: see
+// cluster.Changes. A change is queued in the batch that changes the name. The queued changes of a
+// key move to another name server together with the key.
 //
-// Which keys readers have taken is in memory only. After a restart or a move, the readers get time
-// to claim their keys again (inheritance). If one is too late, somebody hears of its changes twice,
-// but still in their order, because every reader begins with the oldest one.
+// A reader takes a key, and then has its changes to itself. The server remembers that only in
+// memory. After a restart or a move, the readers get time to claim their keys again (inheritance).
+// If a reader is too late, the changes of its key are delivered twice. They are still in order,
+// because every reader begins with the oldest change.
 
 // defaultMaxChanges is how many changes can wait in a queue. They need about 400 MB.
 const defaultMaxChanges = 1_000_000
 
 const (
-	takenBytes   = 1 << 20 // TakeChanges ends after the change that exceeds it
+	takenBytes   = 1 << 20 // a reply of TakeChanges ends after the change that exceeds this size
 	maxNotes     = 8
 	dropLogEvery = time.Minute
 )
@@ -39,58 +40,69 @@ type changeLog struct {
 	logged  time.Time // when a dropped change was logged last; guarded by the store's write lock
 
 	walking chan struct{} // lock, capacity 1: held while a round looks for its next key
-	rounds  map[cluster.Queue]*changeRound
+	// rounds is guarded by walking.
+	rounds map[cluster.Queue]*changeRound
 
 	mu        sync.Mutex
-	taken     map[takenKey]*takenChanges
+	taken     map[takenKey]*takenChanges // the keys that readers have taken
 	inherited []inheritance
 }
 
 // inheritance describes the changes that an earlier owner may have given to a reader.
 type inheritance struct {
-	slots *cluster.SlotSet  // nil: all
-	below cluster.VersionID // of the first change that this server makes itself
-	since int64             // milliseconds since 1970
+	slots *cluster.SlotSet  // the slots of these changes; nil for all slots
+	below cluster.VersionID // id of the first change that this server makes itself
+	since int64             // when this server took over, in milliseconds since 1970
 }
 
+// isOver reports whether the earlier readers have had their time to claim their keys again. It is
+// also true if the clock was set back.
 func (h *inheritance) isOver(now int64) bool {
 	return now < h.since || now-h.since >= cluster.ReclaimFor.Milliseconds()
 }
 
-// inherit keeps the changes of an earlier owner from new readers for cluster.ReclaimFor.
+// inherit withholds the changes of an earlier owner from new readers for cluster.ReclaimFor.
 func (c *changeLog) inherit(h inheritance) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.inherited = append(slices.DeleteFunc(c.inherited, func(old inheritance) bool { return old.isOver(h.since) }), h)
+	c.inherited = slices.DeleteFunc(c.inherited, func(old inheritance) bool { return old.isOver(h.since) })
+	c.inherited = append(c.inherited, h)
 }
 
-// mayBeTaken reports whether a reader may still have a change from an earlier owner.
+// mayBeTaken reports whether an earlier owner may have given a change to a reader that still works
+// on it.
 func (s *Server) mayBeTaken(c *cluster.Change) bool {
 	st := s.slots.state.Load()
 	now := s.now()
 	s.changes.mu.Lock()
 	defer s.changes.mu.Unlock()
 	return slices.ContainsFunc(s.changes.inherited, func(h inheritance) bool {
-		return !h.isOver(now) && c.ID.Compare(h.below) < 0 &&
-			(h.slots == nil || st != nil && h.slots.Has(st.slotOf(c.Bucket, c.Key)))
+		if h.isOver(now) || c.ID.Compare(h.below) >= 0 {
+			return false
+		}
+		if h.slots == nil {
+			return true
+		}
+		return st != nil && h.slots.Has(st.slotOf(c.Bucket, c.Key))
 	})
 }
 
 var errMayBeTaken = fault.New(fault.Busy, "the name server of the key has just moved, and waits for its last reader")
 
-// changeRound offers each key with changes once. A new round begins TakenFor after the last one, so
-// that many readers together cost no more than one.
+// changeRound is a walk over a queue that offers each key with changes once. All readers share the
+// round, and the next one begins cluster.TakenFor later. So many readers cost no more than one.
 type changeRound struct {
 	begun int64  // milliseconds since 1970
-	next  []byte // store key with which it continues; nil: it has ended
+	next  []byte // store key with which the round continues; nil after its end
 }
 
-// takenKey is a key whose changes a reader has.
+// takenKey identifies what a reader can take: the changes of one object key in one queue.
 type takenKey struct {
 	queue cluster.Queue
 	linkName
 }
 
+// takenChanges is the state of a key that a reader has taken.
 type takenChanges struct {
 	since int64 // milliseconds since 1970
 	more  bool  // somebody else has asked for the key, or the reader did not get all changes
@@ -102,12 +114,13 @@ func (c *changeLog) init() {
 	c.taken = map[takenKey]*takenChanges{}
 }
 
-// takenAt reports whether something that a reader has taken still belongs to it.
+// takenAt reports whether less than cluster.TakenFor has passed between since and now. For so long,
+// a reader keeps a key that it has taken.
 func takenAt(since, now int64) bool {
 	return now >= since && now-since < cluster.TakenFor.Milliseconds() // the clock may have been set back
 }
 
-// take gives a key to a reader, unless another one has it.
+// take gives a key to the calling reader. It returns false if another reader has the key.
 func (c *changeLog) take(k takenKey, now int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,7 +141,8 @@ func (c *changeLog) setMore(k takenKey) {
 	}
 }
 
-// keep lets a reader have a key for longer. After a restart of the server, it takes the key again.
+// keep extends the time for which a reader has a key. If the server has forgotten the reader, as
+// after a restart, the reader gets the key again.
 func (c *changeLog) keep(k takenKey, now int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -139,7 +153,7 @@ func (c *changeLog) keep(k takenKey, now int64) {
 	}
 }
 
-// release ends take, and reports whether there may be more changes.
+// release gives a taken key back, and reports whether the key may have more changes.
 func (c *changeLog) release(k takenKey) (more bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -148,7 +162,7 @@ func (c *changeLog) release(k takenKey) (more bool) {
 	return t != nil && t.more
 }
 
-// forget removes what dead readers have left.
+// forget releases the keys whose readers have timed out.
 func (c *changeLog) forget(now int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -159,8 +173,8 @@ func (c *changeLog) forget(now int64) {
 	}
 }
 
-// note stores a change for the readers of the queues of the notes. e is the version that was added,
-// changed or removed.
+// note queues a change once for each of the notes, in the queue that the note names. e is the
+// version that was added, changed or removed.
 func (s *Server) note(tx *store.Tx, notes []cluster.Note, kind cluster.ChangeKind, bucket cluster.BucketID,
 	e *cluster.Entry) error {
 	for i := range notes {
@@ -196,7 +210,7 @@ func (k *keyEditor) noteRaw(notes []cluster.Note, kind cluster.ChangeKind, raw t
 	return k.s.note(k.tx, notes, kind, k.bucket, &e)
 }
 
-// dropChange reports that nobody will hear of a change, because too many are waiting. The write
+// dropChange counts and logs a change that is not queued because its queue is full. The write
 // itself succeeds.
 func (s *Server) dropChange(n *cluster.Note, waiting int) {
 	s.changes.dropped.Add(1)
@@ -235,11 +249,14 @@ func waitingChanges(r getter, q cluster.Queue) (int, error) {
 	return int(binary.LittleEndian.Uint64(b)), nil
 }
 
+// putWaiting stores the number of changes in a queue.
 func putWaiting(tx *store.Tx, q cluster.Queue, n int) {
-	tx.Put(table.WaitingKey(q), binary.LittleEndian.AppendUint64(nil, uint64(max(n, 0)))) // Check finds a wrong number
+	// A negative number can only come from a bug. It is stored as 0, and Check reports a wrong
+	// number.
+	tx.Put(table.WaitingKey(q), binary.LittleEndian.AppendUint64(nil, uint64(max(n, 0))))
 }
 
-// countChange adds n to the number of changes in the queue of a store key of table.TagChange.
+// countChange adds n to the stored length of a queue. k is the store key of a change in that queue.
 func countChange(tx *store.Tx, k []byte, n int) error {
 	if len(k) < table.ChangeRestBytes {
 		return table.ErrMalformed
@@ -252,8 +269,8 @@ func countChange(tx *store.Tx, k []byte, n int) error {
 	return err
 }
 
-// countReceived is countChange for an entry from another name server. exists says whether there is
-// one already.
+// countReceived updates the stored length of a queue for a change that another name server adds or
+// removes during a move. exists says whether this server has that change already.
 func countReceived(tx *store.Tx, e *cluster.ReplicaEntry, exists bool) error {
 	switch {
 	case e.Value != nil && !exists:
@@ -282,7 +299,7 @@ func (s *Server) TakeChanges(ctx context.Context, r cluster.TakeChangesRequest) 
 		}
 		changes, err := s.takeChanges(k)
 		if kind := fault.KindOf(err); kind == fault.Elsewhere || kind == fault.NoBucket || kind == fault.Busy {
-			continue // that is so since a moment ago, or only for a moment
+			continue // the key has just moved, its bucket was just closed, or its last reader may come back
 		}
 		if err != nil || len(changes) > 0 {
 			return changes, err
@@ -293,8 +310,8 @@ func (s *Server) TakeChanges(ctx context.Context, r cluster.TakeChangesRequest) 
 // takeChanges returns the changes of a key, unless another reader has them.
 func (s *Server) takeChanges(k takenKey) (changes []cluster.Change, err error) {
 	for s.changes.take(k, s.now()) {
-		// The snapshot must be newer than take. Otherwise it can have changes that the last reader
-		// has finished.
+		// Take the snapshot only after the key. An older snapshot could still have changes that the
+		// previous reader has finished.
 		err = s.view(func(snap *store.Snapshot) error {
 			if err := s.checkKey(snap, k.bucket, k.key); err != nil {
 				return err
@@ -315,6 +332,7 @@ func (s *Server) takeChanges(k takenKey) (changes []cluster.Change, err error) {
 	return nil, nil
 }
 
+// oldestChanges returns as many changes of a key as fit into one reply, the oldest first.
 func (s *Server) oldestChanges(r reader, k takenKey) (changes []cluster.Change, err error) {
 	prefix := table.ChangePrefix(k.bucket, k.key, k.queue)
 	it := r.Iter(prefix, table.Successor(prefix))
@@ -334,8 +352,8 @@ func (s *Server) oldestChanges(r reader, k takenKey) (changes []cluster.Change, 
 	return changes, it.Err()
 }
 
-// nextChanged returns the next key of a round. ok is false when the round has ended, and the next
-// one does not begin yet.
+// nextChanged returns the next key that has changes in a queue. ok is false if the current round
+// has ended, and the next round is not due yet.
 func (s *Server) nextChanged(ctx context.Context, q cluster.Queue) (k takenKey, ok bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return k, false, err
@@ -346,7 +364,8 @@ func (s *Server) nextChanged(ctx context.Context, q cluster.Queue) (k takenKey, 
 	case <-ctx.Done():
 		return k, false, ctx.Err()
 	}
-	round, now := s.changes.rounds[q], s.now()
+	round := s.changes.rounds[q]
+	now := s.now()
 	if round == nil {
 		round = &changeRound{begun: now - cluster.TakenFor.Milliseconds()}
 		s.changes.rounds[q] = round
@@ -359,6 +378,8 @@ func (s *Server) nextChanged(ctx context.Context, q cluster.Queue) (k takenKey, 
 		round.next = []byte{table.TagChange}
 		s.changes.forget(now)
 	}
+
+	// The changes are sorted by key, and then by queue. Seek to the next key with a change in q.
 	err = s.view(func(snap *store.Snapshot) error {
 		from := round.next
 		round.next = nil
@@ -452,7 +473,8 @@ func finishChange(tx *store.Tx, r *cluster.FinishChangesRequest, f *cluster.Fini
 	return err
 }
 
-// newChange encodes a change. The store key has the rest of it.
+// newChange encodes a change as a value of table.TagChange. Its bucket, key and id are in the store
+// key.
 func newChange(c *cluster.Change) []byte {
 	b := make([]byte, 0, 64+len(c.ETag)+len(c.BucketName)+len(c.Note))
 	null := byte(0)

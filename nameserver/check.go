@@ -20,12 +20,12 @@ import (
 //
 //  1. A key with noncurrent versions has a current one, which is newer than all of them. Buckets
 //     whose content is being removed are an exception.
-//  2. At most one version of a key is the null version. The head names it exactly when it is
-//     noncurrent.
+//  2. At most one version of a key is the null version. The head has the id of the null version if,
+//     and only if, that version is noncurrent.
 //  3. No version has a later generation than the owner.
-//  4. A version of parts has a part table. The table has as many parts as the version says. Their
-//     numbers ascend, there are no gaps between them, and together they have the size of the
-//     version. A part table without a version is in the garbage queue.
+//  4. A multipart version has a part table. The table has as many parts as the version says. Their
+//     numbers ascend, their offsets have no gaps, and together they have the size of the version. A
+//     part table without a version is in the garbage queue.
 //  5. A part belongs to a running upload, or its upload is in the garbage queue.
 //  6. Versions, part tables and parts of running uploads never share a link, and none of their
 //     links is in the garbage queue. Entries that come from guards are an exception: a guard may
@@ -34,17 +34,19 @@ import (
 //  8. A sealed bucket has no content, unless the removal of its content is in the garbage queue.
 //  9. Every guard is in the index of deadlines.
 //  10. Every key and value decodes.
-//  11. The link index, if it is complete, has an entry for every object of invariant 6. Others have
-//     one only if they have a guard, or belong to data whose removal is queued.
+//  11. The link index, if it is complete, has an entry for every object of invariant 6. Other
+//      objects have an entry only if they have a guard, or belong to data whose removal is queued.
 //  12. The table of embedded objects has the bytes of each one exactly once, and nothing else.
-//  13. The counters of each bucket, if they are complete, fit its names. Sealed buckets have none.
+//  13. The counters of each bucket, if they are complete, match its names. Sealed buckets have no
+//      counters.
 //  14. The number of waiting changes is stored for each queue.
-//  15. Each value that the record of a bucket refers to has all its pieces, and is in its list.
+//  15. Each large value that the record of a bucket refers to has all its pieces, and is in the
+//      bucket's overflow list.
 
-// Check verifies all invariants of the tables in one durable state, and the invariants of the store
-// below. It returns fault.Corrupt for the first violation, and fault.NotSupported if a value of a
-// newer ostor is in the way. Other calls may run at the same time. Its memory does not depend on
-// the number of names: see checker.
+// Check verifies all invariants of the tables in one durable state, and the invariants of the
+// underlying store. It returns fault.Corrupt for the first violation, and fault.NotSupported if it
+// cannot check because a newer ostor has written a value. Other calls may run at the same time. Its
+// memory does not depend on the number of names: see checker.
 //
 // If there are very many names, it returns fault.Unavailable until the link index is complete.
 func (s *Server) Check(ctx context.Context) error {
@@ -53,7 +55,7 @@ func (s *Server) Check(ctx context.Context) error {
 	storeErr := make(chan error, 1)
 	go func() { storeErr <- s.store.Check(ctx) }()
 	err := s.checkTables(ctx)
-	return cmp.Or(<-storeErr, err) // a damaged page explains the rest
+	return cmp.Or(<-storeErr, err) // prefer the store's error, because a damaged page also breaks the tables
 }
 
 func (s *Server) checkTables(ctx context.Context) error {
@@ -70,26 +72,38 @@ func (s *Server) checkTables(ctx context.Context) error {
 	return s.checkGuards(ctx)
 }
 
-// checker checks one snapshot. The references of names and the link index come in different orders,
-// and so do other pairs of tables. The checker compares such pairs by sums of hashes (package
-// setsum), and reads each table once, on all processors. If a sum differs, it reads the tables
-// again, and collects the elements of the differing cells in maps. Most of the time that shows what
-// is wrong. But some states are allowed in which a sum differs, for example when a guard arrived
-// late. One such pass examines only as many cells as fit into its budget, so there can be several.
+// checker checks one snapshot.
+//
+// Several pairs of tables must agree, but have different orders, such as the names and the link
+// index. The first pass compares each pair by sums of hashes (package setsum). It reads each table
+// once, on all processors.
+//
+// If a sum differs, an exact pass reads the tables again, and collects the elements of the
+// differing cells in maps. That usually shows what is wrong. But a sum can also differ in an
+// allowed state, for example when a guard arrived late. An exact pass examines only as many cells
+// as fit into its memory, so there can be several.
 type checker struct {
 	s    *Server
 	ctx  context.Context
 	snap *store.Snapshot
 
-	links     *setsum.Sums // references of versions, parts and the garbage queue; the link index
-	groups    *setsum.Sums // part tables, and ended uploads that have parts; the groups with a version or a queue entry
-	embedded  *setsum.Sums // versions with an embedded object; table.TagData
-	used      *setsum.Sums // what names use; the counters of buckets
+	// links compares the references in versions, parts and the garbage queue with the link index.
+	links *setsum.Sums
+	// groups compares the groups that exist with the groups that a version or an entry of the
+	// garbage queue refers to. A group is a part table, or the parts of an ended upload.
+	groups *setsum.Sums
+	// embedded compares the versions that have an embedded object with table.TagData.
+	embedded *setsum.Sums
+	// used compares what the names use with the counters of their buckets.
+	used *setsum.Sums
+
 	indexed   bool         // the link index is complete
-	counted   bool         // the counters are
-	malformed atomic.Value // an error: counters that cannot be read
-	slots     *slotState   // nil: all entries are of this server
-	next      [3]int       // first cells of these sums that were not examined yet
+	counted   bool         // the usage counters are complete
+	malformed atomic.Value // holds the error about a row of counters that cannot be decoded
+	slots     *slotState   // nil if all entries belong to this server
+
+	// next has the first cell that no exact pass has examined yet, in links, groups and embedded.
+	next [3]int
 
 	*exact // nil in the first pass
 }
@@ -97,30 +111,36 @@ type checker struct {
 const (
 	minCheckCells = 1 << 10
 	maxCheckCells = 1 << 20 // 8 MiB
-	exactLinks    = 1 << 17 // links, and groups, that one pass collects in maps
+	exactLinks    = 1 << 17 // how many links, and how many groups, one exact pass collects
 
-	// Without a complete link index, all links must be collected. If there are more than this, that
-	// takes too many passes.
+	// maxUnindexed is how many links can be checked without a complete link index. Exact passes
+	// must then collect all links, and more links would take too many passes.
 	maxUnindexed = 16 * exactLinks
 
-	exactTextBytes = 32 << 20 // of the names in these maps
+	// exactTextBytes limits the descriptions of names that an exact pass keeps for its messages.
+	exactTextBytes = 32 << 20
 )
 
-// exact has the elements of some cells. Each step uses the results of earlier ones.
+// exact is the state of an exact pass, which collects the elements of the cells whose sums differ.
+// Each step of the pass uses what the earlier steps have collected.
 type exact struct {
+	// The cells that this pass examines.
 	linkCells, groupCells, embeddedCells map[int]bool
 
-	mu        sync.Mutex
-	known     map[string]bool           // groups by prefix that are queued or have a version; true = a version
+	mu sync.Mutex
+	// known has the key prefixes of the groups that a version or the garbage queue refers to. The
+	// value is true if a version does.
+	known     map[string]bool
 	data      map[cluster.ObjectID]bool // embedded objects that a version has
-	queued    map[cluster.Link]bool     // queued links, except the links of guards
-	referrers map[cluster.Link]string   // link -> version or part that refers to it
+	queued    map[cluster.Link]bool     // links in the garbage queue, except the links of guards
+	referrers map[cluster.Link]string   // describes the version or part that refers to each link
 
-	// removing has links that may be in neither of the last two: the links of ended guards, and the
-	// links of queued part tables, uploads and buckets.
+	// removing has the links that may be in the link index although they are in neither queued nor
+	// referrers: the links of ended guards, and the links of queued part tables, uploads and
+	// buckets.
 	removing map[cluster.Link]bool
 
-	textBytes int // in referrers
+	textBytes int // total length of the descriptions in referrers
 }
 
 func newChecker(ctx context.Context, s *Server, snap *store.Snapshot) *checker {
@@ -129,6 +149,7 @@ func newChecker(ctx context.Context, s *Server, snap *store.Snapshot) *checker {
 		embedded: setsum.New(cells / 8), used: setsum.New(cells / 8)}
 }
 
+// run makes the first pass, and then as many exact passes as the differing sums need.
 func (c *checker) run() error {
 	st, err := getIndexState(c.snap)
 	if err != nil {
@@ -140,20 +161,25 @@ func (c *checker) run() error {
 		return err
 	}
 	c.counted = counters.complete()
-	if b, ok, err := c.snap.Get(table.SlotsKey); err != nil {
+	storedSlots, found, err := c.snap.Get(table.SlotsKey)
+	if err != nil {
 		return err
-	} else if ok {
-		c.slots, err = decodeSlotState(b)
+	}
+	if found {
+		c.slots, err = decodeSlotState(storedSlots)
 		if err != nil {
 			return violated(10, "state of the slots: %v", err)
 		}
 	}
-	for _, step := range append(c.comparing(), c.versionsHaveHeads, c.uploads, c.counters, c.buckets, c.seals,
-		c.serviceRecords, c.changes) {
+
+	firstPass := append(c.comparing(), c.versionsHaveHeads, c.uploads, c.counters, c.buckets, c.seals,
+		c.serviceRecords, c.changes)
+	for _, step := range firstPass {
 		if err := step(); err != nil {
 			return err
 		}
 	}
+
 	if _, err := completeIndex(c.snap); err != nil && c.links.Added() > maxUnindexed {
 		return err
 	}
@@ -171,8 +197,8 @@ func (c *checker) comparing() []func() error {
 	return []func() error{c.queue, c.heads, c.partTables, c.parts, c.linkIndex, c.embeddedObjects}
 }
 
-// examine reads the tables again, and collects the elements of the next cells that differ: up to
-// limit for each comparison. It returns false when no cells are left.
+// examine makes an exact pass. It reads the tables again, and collects the elements of the next
+// cells that differ, up to limit for each comparison. It returns false when no cells are left.
 func (c *checker) examine(limit int) (more bool, err error) {
 	x := &exact{known: map[string]bool{}, data: map[cluster.ObjectID]bool{}, queued: map[cluster.Link]bool{},
 		referrers: map[cluster.Link]string{}, removing: map[cluster.Link]bool{}}
@@ -218,8 +244,9 @@ func (c *checker) each(tag byte, fn func(k, v []byte) error) error {
 	})
 }
 
-// eachRange calls fn with iterators for the ranges of a table, on all processors. next moves the
-// iterator, and returns false after the last entry, or when the check is to end.
+// eachRange divides a table into ranges, and calls fn with an iterator for each range, on all
+// processors. next advances the iterator. It returns false after the last entry, or when the check
+// is cancelled.
 func (c *checker) eachRange(tag byte, fn func(it *store.Iter, next func() bool) error) error {
 	each := func(ctx context.Context, it *store.Iter) error {
 		canceled := cancelCheck{ctx: ctx}
@@ -249,8 +276,8 @@ func (c *checker) isAway(k, v []byte) bool {
 	return err == nil && ok && c.slots.closed.Has(n.slot)
 }
 
-// isWiped reports whether the content of a bucket is being removed. seals checks that the removal
-// is queued.
+// isWiped reports whether a bucket is sealed, so that its content is being removed. The step
+// checker.seals verifies that this removal is queued.
 func (c *checker) isWiped(bucket cluster.BucketID) (bool, error) {
 	if !c.s.seals.mayHave(bucket) {
 		return false, nil

@@ -10,12 +10,14 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// queue checks the garbage queue.
+// queue checks the entries of the garbage queue, and records the links and groups that they name.
 func (c *checker) queue() error {
 	return c.each(table.TagGarbage, func(k, v []byte) error {
 		server, ok := table.ServerOfGarbageKey(k)
 		g, err := table.DecodeGarbage(v)
-		if !ok || err != nil || (server == 0) != (g.Kind != table.GarbageLink) {
+		// Entries for many links are queued under server 0, and single links under their server.
+		forManyLinks := g.Kind != table.GarbageLink
+		if !ok || err != nil || forManyLinks != (server == 0) {
 			return violated(10, "garbage entry %x", k)
 		}
 		switch g.Kind {
@@ -30,6 +32,7 @@ func (c *checker) queue() error {
 	})
 }
 
+// queuedLink records that the garbage queue has an entry for a link.
 func (c *checker) queuedLink(l cluster.Link, source table.GarbageSource) {
 	switch {
 	case c.exact == nil:
@@ -44,7 +47,7 @@ func (c *checker) queuedLink(l cluster.Link, source table.GarbageSource) {
 	}
 }
 
-// queuedGroup notes the queue entry of a part table, or of an ended upload.
+// queuedGroup records that the garbage queue has an entry for a part table or an ended upload.
 func (c *checker) queuedGroup(bucket cluster.BucketID, prefix []byte) error {
 	if wiped, err := c.isWiped(bucket); err != nil || wiped {
 		return err
@@ -60,7 +63,9 @@ func (c *checker) queuedGroup(bucket cluster.BucketID, prefix []byte) error {
 	if c.examinesGroup(prefix) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.known[string(prefix)] = c.known[string(prefix)] || false
+		if _, ok := c.known[string(prefix)]; !ok {
+			c.known[string(prefix)] = false
+		}
 	}
 	return nil
 }
@@ -102,7 +107,7 @@ func (c *checker) addReferrer(bucket cluster.BucketID, l cluster.Link, referrer 
 	return nil
 }
 
-// remove notes a link that may have no referrer and no queue entry.
+// remove allows a link to be in the link index without a referrer or an entry in the garbage queue.
 func (c *checker) remove(l cluster.Link) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -141,6 +146,8 @@ func (c *checker) linkIndex() error {
 	if err != nil || c.exact == nil {
 		return err
 	}
+
+	// The links that c.found has not removed have no entry in the index. Report any one of them.
 	for l, referrer := range c.referrers {
 		return differs("object %s of %s has no entry", l.Object, referrer)
 	}
@@ -168,8 +175,8 @@ func (c *checker) examinesLink(l cluster.Link) bool {
 
 func (c *checker) examinesGroup(prefix []byte) bool { return c.groupCells[c.groups.Cell(prefix)] }
 
-// checkGuards compares the guards with the index of deadlines. It does so in a transaction, because
-// outside of one the two may differ for a moment.
+// checkGuards verifies that each guard is in the index of deadlines. It reads in a transaction,
+// because outside of one the store and the index may differ for a moment.
 func (s *Server) checkGuards(ctx context.Context) error {
 	return s.store.Update(ctx, func(tx *store.Tx) error {
 		return scan(tx, []byte{table.TagGuard}, func(k, v []byte) error {

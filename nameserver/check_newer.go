@@ -9,8 +9,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// findNewer returns the error about the first value of a newer ostor, or nil. Such a value seems to
-// break invariants, because this program cannot tell what it refers to.
+// findNewer returns an error for the first value that a newer ostor has written, or nil if there is
+// none. Such a value seems to break invariants, because this program cannot tell what it refers to.
 func findNewer(ctx context.Context, snap *store.Snapshot) error {
 	it := snap.Iter([]byte{0}, []byte{0xff})
 	defer it.Close()

@@ -23,7 +23,8 @@ func (s *Server) CheckStatus(context.Context) (st cluster.CheckStatus, err error
 	return st, err
 }
 
-// WatchFiles returns a watch of the server's log and tree. End its use before Close.
+// WatchFiles returns a watcher for the files of the server's log and tree. Stop using it before
+// Close.
 func (s *Server) WatchFiles() *store.FileWatch { return s.store.WatchFiles() }
 
 // CheckPart implements [cluster.Checker].
@@ -37,7 +38,7 @@ func (s *Server) CheckPart(ctx context.Context, r cluster.CheckPartRequest) (clu
 func (s *Server) checkPart(ctx context.Context, part cluster.CheckedPart) (problems []error, err error) {
 	ctx, cancel := s.untilClose(ctx)
 	defer cancel()
-	err = s.view(func(*store.Snapshot) (err error) { // Close waits for it
+	err = s.view(func(*store.Snapshot) (err error) { // the view makes Close wait for the check
 		switch part {
 		case cluster.CheckFiles:
 			problems, err = s.store.CheckFiles(ctx)
@@ -53,7 +54,8 @@ func (s *Server) checkPart(ctx context.Context, part cluster.CheckedPart) (probl
 	return problems, err
 }
 
-// The caller looks up each link of a page of CutLinks, which takes longer than to read it.
+// cutLinksPerPage limits a page of CutLinks. The caller looks up each link, which takes longer than
+// reading the page.
 const cutLinksPerPage = 4096
 
 // CutLinks implements [cluster.NameChecker].
@@ -68,7 +70,9 @@ func (s *Server) CutLinks(ctx context.Context, r cluster.ReadCutRequest) (p clus
 		if c.snap == nil {
 			return errCutEnded
 		}
-		// In this order a link stays ahead of the cursor when its version or its upload gets older.
+		// Read the tables in ascending order. The caller may continue in a later cut, and by then a
+		// link can have moved from a head to a noncurrent version, or from a part to a part table.
+		// In this order, such a link stays ahead of the cursor.
 		for _, tag := range [...]byte{table.TagHead, table.TagPart, table.TagTable, table.TagVersion} {
 			if err := s.addCutLinks(ctx, c.snap, tag, &r, &p); err != nil || p.Next != nil {
 				return err
@@ -91,7 +95,9 @@ func (s *Server) addCutLinks(ctx context.Context, snap *store.Snapshot, tag byte
 		if !it.Next() {
 			return false
 		}
-		if len(p.Links) >= cutLinksPerPage || p.Rows%64 == 63 && time.Since(begun) >= cluster.CheckTimeSlice {
+		const rowsPerClockCheck = 64
+		checksClock := p.Rows%rowsPerClockCheck == rowsPerClockCheck-1
+		if len(p.Links) >= cutLinksPerPage || (checksClock && time.Since(begun) >= cluster.CheckTimeSlice) {
 			p.Next = bytes.Clone(it.Key())
 			return false
 		}

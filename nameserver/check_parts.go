@@ -28,7 +28,7 @@ func (c *checker) partTables() error {
 		if err != nil || wiped {
 			return err
 		}
-		prefix := k[:len(k)-table.ChunkRestBytes+16]
+		prefix := k[:len(k)-table.ChunkRestBytes+len(cluster.ObjectID{})] // up to the id of the table
 		if c.exact == nil {
 			if table.IsFirstOfGroup(k) {
 				c.groups.Add(prefix, 0)
@@ -50,6 +50,7 @@ func (c *checker) isKnown(prefix []byte) bool {
 	return ok
 }
 
+// uploads checks that each running upload decodes, and adds it to the sums of usage.
 func (c *checker) uploads() error {
 	return c.each(table.TagUpload, func(k, v []byte) error {
 		bucket, key, rest, ok := table.SplitName(k)
@@ -70,6 +71,7 @@ func (c *checker) parts() error {
 		var u partsOf
 		for next() {
 			k := it.Key()
+			// The store key ends with the upload's id (16 bytes) and the part's number (4 bytes).
 			bucket, key, rest, ok := table.SplitName(k)
 			p, err := table.DecodePart(it.Value())
 			if !ok || len(rest) != 20 || err != nil || p.Number != int32(binary.BigEndian.Uint32(rest[16:])) {
@@ -89,12 +91,12 @@ func (c *checker) parts() error {
 	})
 }
 
-// partsOf has the facts about an upload that its parts need.
+// partsOf has the facts about an upload that are needed to check its parts.
 type partsOf struct {
 	name    nameOf
 	id      cluster.UploadID
-	prefix  []byte                // of the store keys of its parts
-	running bool                  // it has not ended
+	prefix  []byte                // shared by the store keys of the upload's parts
+	running bool                  // the upload has not ended
 	kept    map[cluster.Link]bool // links of an ended upload that its completed object has
 }
 
@@ -118,7 +120,10 @@ func (c *checker) partsOf(bucket cluster.BucketID, key string, id cluster.Upload
 		}
 		return u, err
 	}
-	it := c.snap.Iter(u.prefix, k) // another range may have its first parts
+
+	// The first pass counts each group once. If the upload has earlier parts than k, the goroutine
+	// that reads their range counts it.
+	it := c.snap.Iter(u.prefix, k)
 	defer it.Close()
 	if !it.Next() && !wiped {
 		c.groups.Add(u.prefix, 0)
@@ -133,6 +138,7 @@ func (c *checker) partsOf(bucket cluster.BucketID, key string, id cluster.Upload
 	return u, errors.Join(err, it.Err())
 }
 
+// part records the links of one part of an upload.
 func (c *checker) part(u *partsOf, p *cluster.Part) error {
 	if u.running {
 		return c.addPartReferrer(u.name.bucket, p, u)
@@ -155,7 +161,8 @@ func (c *checker) addPartReferrer(bucket cluster.BucketID, p *cluster.Part, of f
 	return nil
 }
 
-// hasRow notes that a part table, or the part of an ended upload, has a link.
+// hasRow records a link that stands in a part table, or in a part of an ended upload. Such a link
+// is in the link index even if no version refers to it.
 func (c *checker) hasRow(l cluster.Link) {
 	if c.exact == nil {
 		c.links.Add(table.LinkKey(l), 0)

@@ -12,8 +12,8 @@ import (
 
 func (c *checker) buckets() error { return c.eachRecordSet(c.bucketsOf) }
 
-// eachRecordSet calls fn for the server's own records, and for the copy of its partner's. prefix
-// begins their store keys. It skips records that may be incomplete.
+// eachRecordSet calls fn for the server's own records, and for its copy of the partner's records.
+// fn gets the prefix of the set's store keys. Sets that may be incomplete are skipped.
 func (c *checker) eachRecordSet(fn func(prefix []byte) error) error {
 	ownComplete := true
 	var prefixes [][]byte
@@ -44,6 +44,7 @@ func (c *checker) eachRecordSet(fn func(prefix []byte) error) error {
 	return nil
 }
 
+// bucketsOf checks the buckets in one set of records, and compares them with the index by owner.
 func (c *checker) bucketsOf(prefix []byte) error {
 	withPrefix := func(k []byte) []byte { return append(bytes.Clone(prefix), k...) }
 	buckets := 0
@@ -77,7 +78,7 @@ func (c *checker) bucketsOf(prefix []byte) error {
 	return err
 }
 
-// prefixed reads one set of records.
+// prefixed reads one set of records, by putting the set's prefix before each key.
 type prefixed struct {
 	from   getter
 	prefix []byte
@@ -111,6 +112,7 @@ func checkOverflow(r getter, b *cluster.Bucket) error {
 // seals checks that the removal of the content of each sealed bucket is queued.
 func (c *checker) seals() error {
 	const most = 1 << 16 // buckets that are compared with the queue at a time
+	// wiped has the sealed buckets that still have content, each with the tag of such a table.
 	wiped := map[cluster.BucketID]byte{}
 	compare := func() error {
 		if len(wiped) == 0 {
@@ -173,8 +175,8 @@ func (c *checker) serviceRecords() error {
 	})
 }
 
-// changes compares the waiting changes with their stored numbers. Both include slots that have
-// moved.
+// changes counts the changes in each queue, and compares the result with the stored number. Both
+// numbers include the changes of slots that have moved to another server.
 func (c *checker) changes() error {
 	waiting := map[cluster.Queue]int{}
 	err := c.scan([]byte{table.TagChange}, func(k, v []byte) error {

@@ -10,9 +10,9 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// The checker compares the counters of buckets with their names by sums (package setsum): each name
-// adds its share, and each counter takes its value away. All slots of a bucket are in one cell. If
-// a cell differs, compareUsage counts its buckets again, one after the other.
+// The checker compares the counters of buckets with their names by sums (package setsum). Each name
+// adds what it uses, and each counter subtracts its value. All slots of a bucket are in one cell.
+// If a cell differs, compareUsage counts the buckets of that cell again, one after the other.
 
 // countVersion adds a version to the sums.
 func (c *checker) countVersion(bucket cluster.BucketID, key string, e table.RawEntry, current bool) error {
@@ -32,7 +32,8 @@ func (c *checker) countUpload(bucket cluster.BucketID, key string, id cluster.Up
 	return c.countUsage(bucket, c.s.usage.placement.SlotOf(bucket, key), &row, 1)
 }
 
-// countUsage adds a row n times to the sums, in the first pass. Deleted buckets have no counters.
+// countUsage adds a row n times to the sums. It does nothing in an exact pass, and nothing for a
+// deleted bucket, which has no counters.
 func (c *checker) countUsage(bucket cluster.BucketID, slot int, row *usageRow, n int64) error {
 	if c.exact != nil || !c.counted {
 		return nil
@@ -43,16 +44,17 @@ func (c *checker) countUsage(bucket cluster.BucketID, slot int, row *usageRow, n
 	var cell [8]byte
 	binary.BigEndian.PutUint64(cell[:], uint64(bucket))
 	for class := range row.classes {
-		for i, v := range usageFieldsOf(&row.classes[class]) {
+		for field, v := range usageFieldsOf(&row.classes[class]) {
 			if *v != 0 {
-				c.used.AddTimes(cell[:], uint64(slot)<<16|uint64(class)<<8|uint64(i), n**v)
+				counter := uint64(slot)<<16 | uint64(class)<<8 | uint64(field)
+				c.used.AddTimes(cell[:], counter, n*(*v))
 			}
 		}
 	}
 	return nil
 }
 
-// counters takes the values of all counters from the sums.
+// counters subtracts the values of all stored counters from the sums.
 func (c *checker) counters() error {
 	if !c.counted {
 		return nil
@@ -69,7 +71,7 @@ func (c *checker) counters() error {
 	})
 }
 
-// compareCounters looks for buckets whose counters do not fit their names.
+// compareCounters returns an error for the first bucket whose counters do not match its names.
 func (c *checker) compareCounters() error {
 	if err, ok := c.malformed.Load().(error); ok {
 		return err
@@ -93,7 +95,8 @@ func (c *checker) compareCounters() error {
 	}
 }
 
-// bucketFrom returns the first bucket with names or counters whose id is not less than id.
+// bucketFrom returns the lowest id, not less than id, of a bucket that has names or counters. It
+// returns math.MaxUint64 if there is none.
 func (c *checker) bucketFrom(id cluster.BucketID) (cluster.BucketID, error) {
 	first := cluster.BucketID(math.MaxUint64)
 	for _, tag := range countedTables {

@@ -12,9 +12,12 @@ import (
 // heads checks the current versions together with their noncurrent ones.
 func (c *checker) heads() error {
 	return c.eachRange(table.TagHead, func(it *store.Iter, next func() bool) error {
-		versions := c.snap.Iter([]byte{table.TagVersion}, []byte{table.TagVersion + 1}) // moves on together with it
+		// versions advances in step with the heads, because both tables have the same order of
+		// keys.
+		versions := c.snap.Iter([]byte{table.TagVersion}, []byte{table.TagVersion + 1})
 		defer versions.Close()
 		more := true
+		advance := func() { more = versions.Next() }
 		for first := true; next(); first = false {
 			bucket, key, rest, ok := table.SplitName(it.Key())
 			h, err := table.DecodeHead(it.Value())
@@ -22,15 +25,16 @@ func (c *checker) heads() error {
 				return violated(10, "head %x", it.Key())
 			}
 			prefix := table.NameKey(table.TagVersion, bucket, key, 0)
-			if first || more && bytes.Compare(versions.Key(), prefix) < 0 {
+			if first || (more && bytes.Compare(versions.Key(), prefix) < 0) {
 				more = seekNext(versions, prefix)
 			}
-			if err := c.head(bucket, key, h, func() (k, v []byte, ok bool) {
+			peek := func() (k, v []byte, ok bool) {
 				if !more || !bytes.HasPrefix(versions.Key(), prefix) {
 					return nil, nil, false
 				}
 				return versions.Key(), versions.Value(), true
-			}, func() { more = versions.Next() }); err != nil {
+			}
+			if err := c.head(bucket, key, h, peek, advance); err != nil {
 				return err
 			}
 			if err := versions.Err(); err != nil {
@@ -41,9 +45,9 @@ func (c *checker) heads() error {
 	})
 }
 
-// head checks the current version of a key and its noncurrent ones. present returns the next
-// noncurrent version, and advance moves behind it.
-func (c *checker) head(bucket cluster.BucketID, key string, h table.Head, present func() (k, v []byte, ok bool),
+// head checks the current version of a key and its noncurrent ones. peek returns the next
+// noncurrent version, and advance moves past it.
+func (c *checker) head(bucket cluster.BucketID, key string, h table.Head, peek func() (k, v []byte, ok bool),
 	advance func()) error {
 	name := nameOf{bucket, key}
 	if h.Entry.Null() && !h.Null.IsZero() {
@@ -55,9 +59,10 @@ func (c *checker) head(bucket cluster.BucketID, key string, h table.Head, presen
 	if err := c.countVersion(bucket, key, h.Entry, true); err != nil {
 		return err
 	}
+
 	last := h.Entry.Version()
 	foundNull := false
-	for k, v, ok := present(); ok; k, v, ok = present() {
+	for k, v, ok := peek(); ok; k, v, ok = peek() {
 		e, err := table.RawEntryOf(v)
 		if err != nil || !bytes.Equal(k, table.VersionKey(bucket, key, e.Version())) {
 			return violated(10, "version %x", k)
@@ -116,6 +121,8 @@ func (c *checker) version(name nameOf, raw table.RawEntry) error {
 	if wiped, err := c.isWiped(name.bucket); err != nil || wiped {
 		return err
 	}
+
+	// The parts must fill the version without gaps, in the order of their numbers.
 	parts, err := tableParts(c.snap, name.bucket, name.key, e.Table)
 	if err != nil {
 		return err
@@ -126,12 +133,13 @@ func (c *checker) version(name nameOf, raw table.RawEntry) error {
 	var size int64
 	for i := range parts {
 		p := &parts[i]
-		if p.Offset != size || i > 0 && p.Number <= parts[i-1].Number {
+		ascends := i == 0 || p.Number > parts[i-1].Number
+		if p.Offset != size || !ascends {
 			return violated(4, "%s: part %d at offset %d does not follow the part that ends at %d",
 				name, p.Number, p.Offset, size)
 		}
 		size += p.Size
-		if c.exact != nil { // otherwise partTables counts them
+		if c.exact != nil { // in the first pass, partTables counts these links
 			if err := c.addPartReferrer(name.bucket, p, name); err != nil {
 				return err
 			}
@@ -140,6 +148,8 @@ func (c *checker) version(name nameOf, raw table.RawEntry) error {
 	if size != e.Size {
 		return violated(4, "%s has %d bytes, its parts have %d", name, e.Size, size)
 	}
+
+	// Record that the part table has a version.
 	prefix := table.TablePrefix(name.bucket, name.key, e.Table)
 	if c.exact == nil {
 		c.groups.Remove(prefix, 0)
@@ -162,6 +172,7 @@ type partOf struct {
 
 func (p partOf) String() string { return fmt.Sprintf("part %d of %s", p.number, p.of) }
 
+// versionsHaveHeads checks that each key with a noncurrent version also has a current one.
 func (c *checker) versionsHaveHeads() error {
 	return c.each(table.TagVersion, func(k, _ []byte) error {
 		bucket, key, rest, ok := table.SplitName(k)
@@ -180,9 +191,11 @@ func (c *checker) versionsHaveHeads() error {
 	})
 }
 
-// embeddedObject notes that a version has an embedded object.
+// embeddedObject records that a version has an embedded object.
 func (c *checker) embeddedObject(name nameOf, raw table.RawEntry) error {
 	id := raw.Content().Object
+	// If the table also has objects of other servers' slots, the sums would differ. Then look up
+	// each object instead.
 	if c.exact == nil && c.hasOthersData() {
 		if _, err := embeddedData(c.snap, raw); err != nil {
 			return violated(12, "%s: %v", name, err)
@@ -234,8 +247,11 @@ func (c *checker) embeddedObjects() error {
 	})
 }
 
-// hasOthersData reports whether table.TagData may have embedded objects of slots that are away. It
-// does not say which ones.
+// hasOthersData reports whether table.TagData may have embedded objects of slots that this server
+// does not serve. The table does not say to which slot an object belongs.
 func (c *checker) hasOthersData() bool {
-	return c.slots != nil && !(c.slots.entries.Empty() && c.slots.moving.Empty())
+	if c.slots == nil {
+		return false
+	}
+	return !c.slots.entries.Empty() || !c.slots.moving.Empty()
 }

@@ -13,22 +13,25 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// A cut is this server's part of a backup (cluster.Cutter). It is only in memory.
-// Invariants:
+// A cut is a frozen view of this server, from which a backup reads (cluster.Cutter). It exists only
+// in memory. Invariants:
 //
 //  1. Its snapshot is taken while updates are paused.
-//  2. The collector processes only those garbage entries that the snapshots of all cuts have. Every
-//     object that a snapshot refers to joins the queue later.
-//  3. A pause and a cut end by themselves, so a backup that dies holds nothing for long.
+//  2. The collector processes a garbage entry only if the snapshots of all cuts have that entry. An
+//     object that a snapshot still refers to joins the queue later, and so is kept.
+//  3. Pauses and cuts time out, so a backup that dies blocks nothing for long.
 type cut struct {
-	life     *time.Timer
-	forCheck bool // no later cut continues it, so it leaves the journal alone
+	life *time.Timer // ends the cut when its caller has been silent for cluster.CutLife
+
+	// forCheck marks a cut that serves a check. No later cut continues it, so it does not use the
+	// journal.
+	forCheck bool
 
 	mu      sync.RWMutex // held for reading while the snapshot is used
 	ended   bool
-	resume  func() (inTime bool) // ends the pause; nil without one
+	resume  func() (inTime bool) // ends the pause of updates; nil before the pause
 	snap    *store.Snapshot      // nil before the cut is taken
-	changed []string             // keys of items, ascending
+	changed []string             // keys of the items that changed since the earlier cut, ascending
 }
 
 // cutTable has the open cuts.
@@ -50,7 +53,7 @@ var (
 // Cut implements [cluster.Cutter].
 func (s *Server) Cut(ctx context.Context, r cluster.CutRequest) (reply cluster.CutReply, err error) {
 	reply.Requests = s.counters.keyRequests.Load()
-	err = s.view(func(*store.Snapshot) error { // keeps Close away, and checks the lease
+	err = s.view(func(*store.Snapshot) error { // the view makes Close wait, and checks the lease
 		if r.Step == cluster.CutOpenForCheck {
 			return s.cuts.add(r)
 		}
@@ -83,6 +86,7 @@ func (s *Server) Cut(ctx context.Context, r cluster.CutRequest) (reply cluster.C
 	return reply, err
 }
 
+// pause blocks the updates of the store until c.resume is called, but for limit at most.
 func (c *cut) pause(ctx context.Context, st *store.Store, limit time.Duration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -106,6 +110,9 @@ func (c *cut) pause(ctx context.Context, st *store.Store, limit time.Duration) e
 	return nil
 }
 
+// takeCut takes the snapshot of a paused cut, and lets updates continue. It returns errCutLate if
+// the pause had timed out already. since is the position of an earlier cut: the new cut remembers
+// which items have changed after it, if the journal knows that.
 func (s *Server) takeCut(c *cut, since cluster.CutPosition) (t *cluster.TakenCut, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -157,7 +164,7 @@ func (t *cutTable) add(r cluster.CutRequest) error {
 	return nil
 }
 
-// use returns a cut, and prolongs its life.
+// use returns an open cut, and restarts its timeout.
 func (t *cutTable) use(id cluster.CutID) (*cut, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -175,7 +182,9 @@ func (t *cutTable) end(id cluster.CutID) {
 	if c == nil {
 		return
 	}
-	c.end() // while Close can still find it
+	// End the cut before it leaves the table. Otherwise Close could miss it, and close the store
+	// while its snapshot is still open.
+	c.end()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.open, id)
@@ -202,7 +211,8 @@ func (c *cut) end() {
 	c.changed = nil
 }
 
-// retains reports whether the cut may need the objects of a garbage entry (invariant 2).
+// retains reports whether the cut may need the objects of a garbage entry. That is so if the entry
+// was queued after the cut's snapshot (invariant 2 of cut).
 func (c *cut) retains(garbageKey []byte) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

@@ -22,12 +22,14 @@ import (
 // with the first cut. The changes since the last checkpoint are in memory, and a recovery finds
 // them in the log again. Each checkpoint moves them to a file, so a request writes nothing more.
 //
-//  1. The journal answers only if its files and its memory reach back to the mark without a gap.
+//  1. The journal reports the changes since a cut position only if its files and its memory reach
+//     back to that position without a gap.
 //
-//     Why: an older release makes checkpoints without files, and a full disk refuses them.
+//     Why: an older release makes checkpoints without journal files, and on a full disk the files
+//     cannot be written.
 //
-//  2. The mark of another process counts only if the journal has a later anchor of that process. An
-//     anchor is a log record with the id of the process, which follows each cut.
+//  2. A cut position from another process is valid only if the journal has a later anchor of that
+//     process. An anchor is a log record with the id of the process. One follows each cut.
 //
 //     Why: a store that is set back, as to a snapshot of its file system, uses the numbers of its
 //     log records again. The journal would miss the changes that were undone.
@@ -36,25 +38,25 @@ import (
 //
 //     Why: without an answer, a backup compares all names, and loses only time.
 //
-//  4. A journal that fills up between two cuts ends, and removes its files.
+//  4. A journal that fills up between two cuts turns itself off, and removes its files.
 //
-//     Why: it cannot answer anybody, and the store may never be backed up again.
+//     Why: it does not reach back to any cut, and the store may never be backed up again.
 //
 // The order of locks is starting, the store's write lock, filing, mu.
 type journal struct {
-	id  uint64 // of this process
+	id  uint64 // random id of this process
 	log *slog.Logger
 
-	starting sync.Mutex
+	starting sync.Mutex // serializes calls of start
 
-	filing sync.Mutex // held during I/O. Guards the next two
+	filing sync.Mutex // guards files and unread, and is held during I/O
 	files  journalFiles
-	unread int // bytes that were filed since the last cut
+	unread int // bytes of changes that were written to files since the last cut
 
 	mu   sync.Mutex
 	on   bool
-	base store.Position // tail has all changes after it
-	tail journalChanges // not longer than the log. Its bytes only grow
+	base store.Position // tail has all changes after this position
+	tail journalChanges // never longer than the log; it is only appended to, so readers can share it
 }
 
 const (
@@ -69,7 +71,8 @@ func (j *journal) openStore(ctx context.Context, o store.Options) (*store.Store,
 	j.log = o.Logger.With("component", "nameserver")
 	j.files = journalFiles{fs: o.FS, dir: path.Join(o.Dir, journalDir), limit: journalBytes}
 	o.BeforeCheckpoint = j.file
-	if exists, _ := fsbackend.Exists(o.FS, j.files.dir); !exists { // invariant 3
+	// An error counts as a missing journal, because the journal must not make anything fail.
+	if exists, _ := fsbackend.Exists(o.FS, j.files.dir); !exists {
 		return store.Open(ctx, o)
 	}
 	o.Replay = func(root store.Position) func(uint64, []byte) {
@@ -80,7 +83,7 @@ func (j *journal) openStore(ctx context.Context, o store.Options) (*store.Store,
 	if err != nil {
 		return nil, err
 	}
-	_, _ = st.Follow(context.WithoutCancel(ctx), j.note) // only a context can fail it
+	_, _ = st.Follow(context.WithoutCancel(ctx), j.note) // fails only if its context ends
 	return st, nil
 }
 
@@ -98,14 +101,16 @@ func (j *journal) state() (on bool, base store.Position, tail journalChanges) {
 	return j.on, j.base, j.tail
 }
 
-// start begins the journal, unless it runs.
+// start turns the journal on, unless it is on already.
 func (j *journal) start(ctx context.Context, st *store.Store) error {
 	j.starting.Lock()
 	defer j.starting.Unlock()
 	if on, _, _ := j.state(); on {
 		return nil
 	}
-	j.reset(true, store.Position{LSN: math.MaxUint64}) // it hears of changes, and knows none yet
+	// Record changes from here on. Until the real base is known, the highest possible base says
+	// that the journal reaches back to no cut.
+	j.reset(true, store.Position{LSN: math.MaxUint64})
 	last, err := st.Follow(ctx, j.note)
 	if err != nil {
 		j.reset(false, store.Position{})
@@ -118,7 +123,8 @@ func (j *journal) start(ctx context.Context, st *store.Store) error {
 	j.unread = 0
 	j.mu.Unlock()
 	j.filing.Unlock()
-	_ = st.Update(ctx, func(*store.Tx) error { return nil }) // waits until snapshots have that record
+	// An empty update waits until the record last is durable, so that all later snapshots have it.
+	_ = st.Update(ctx, func(*store.Tx) error { return nil })
 	return nil
 }
 
@@ -128,9 +134,11 @@ func (j *journal) warn(err error) {
 	}
 }
 
+// note records that a log record has changed a key. It ignores the tables that backups do not need.
 func (j *journal) note(lsn uint64, key []byte) {
-	if tag := key[0]; tag != tagAnchor && tag != table.TagSlots && tag != table.TagPart &&
-		!slices.Contains(itemTables[:], tag) {
+	tag := key[0]
+	wanted := tag == tagAnchor || tag == table.TagSlots || tag == table.TagPart || slices.Contains(itemTables[:], tag)
+	if !wanted {
 		return
 	}
 	j.mu.Lock()
@@ -142,20 +150,22 @@ func (j *journal) note(lsn uint64, key []byte) {
 
 func anchorKey(id uint64) []byte { return binary.BigEndian.AppendUint64([]byte{tagAnchor}, id) }
 
-// anchor lets later processes trust the marks that this one has given out (invariant 2).
+// anchor writes a log record with the id of this process. Later processes then trust the cut
+// positions that this process has given out (rule 2 of journal).
 func (j *journal) anchor(ctx context.Context, st *store.Store) {
-	if st.Room() != nil { // the last room is for deletions
+	if st.Room() != nil { // on a full disk, the last room in the log is reserved for deletions
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, anchorTime)
 	defer cancel()
-	_ = st.Update(ctx, func(tx *store.Tx) error { // invariant 3
+	_ = st.Update(ctx, func(tx *store.Tx) error { // without the anchor, a backup only takes longer
 		tx.Delete(anchorKey(j.id))
 		return nil
 	})
 }
 
-// file moves the changes that a checkpoint takes out of the log to a file.
+// file moves the changes up to a new checkpoint from memory to a file. After the checkpoint, a
+// recovery would not find them in the log any more.
 func (j *journal) file(upTo store.Position) {
 	j.filing.Lock()
 	defer j.filing.Unlock()
@@ -165,7 +175,7 @@ func (j *journal) file(upTo store.Position) {
 	}
 	n := len(tail) - len(tail.after(upTo.LSN))
 	j.unread += n
-	if j.unread > j.files.limit { // invariant 4
+	if j.unread > j.files.limit { // the journal has filled up since the last cut (rule 4 of journal)
 		j.reset(false, store.Position{})
 		j.warn(j.files.removeAll(upTo.Home))
 		return
@@ -173,11 +183,13 @@ func (j *journal) file(upTo store.Position) {
 	j.warn(j.files.add(journalSpan{base, upTo}, tail[:n]))
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.base, j.tail = upTo, slices.Clone(j.tail[n:])
+	j.base = upTo
+	j.tail = slices.Clone(j.tail[n:])
 }
 
-// between returns the mark of a log record, and the keys of the items that have changed between an
-// earlier mark and that record, if it knows them.
+// between returns the cut position of the log record lsn. It also returns the keys of the items
+// that have changed between the position since and that record. known is false if the journal
+// cannot tell these keys.
 func (j *journal) between(since cluster.CutPosition, lsn uint64) (
 	position cluster.CutPosition, keys []string, known bool) {
 	position = cluster.CutPosition{Journal: j.id, LSN: lsn}
@@ -185,14 +197,15 @@ func (j *journal) between(since cluster.CutPosition, lsn uint64) (
 	if parts == nil || since.LSN > lsn {
 		return position, nil, false
 	}
-	anchored, anchor := since.Journal == j.id, anchorKey(since.Journal)
+	anchored := since.Journal == j.id // this process needs no anchor for its own positions
+	anchor := anchorKey(since.Journal)
 	for _, changes := range parts {
 		for at, key := range changes.after(since.LSN).all {
 			switch {
-			case at > lsn:
+			case at > lsn: // the change came after the cut
 			case key[0] == tagAnchor:
 				anchored = anchored || bytes.Equal(key, anchor)
-			case key[0] == table.TagSlots: // names have come or gone without a change of their keys
+			case key[0] == table.TagSlots: // slots have moved, so names have come or gone without a trace here
 				return position, nil, false
 			default:
 				item, err := itemKeyOf(key)
@@ -210,7 +223,8 @@ func (j *journal) between(since cluster.CutPosition, lsn uint64) (
 	return position, slices.Compact(keys), true
 }
 
-// changesSince returns at least all changes after a mark, or nil.
+// changesSince returns all changes after a cut position, and perhaps some earlier ones. It returns
+// nil if the journal does not reach back so far.
 func (j *journal) changesSince(since cluster.CutPosition) []journalChanges {
 	j.filing.Lock()
 	defer j.filing.Unlock()

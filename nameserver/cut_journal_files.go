@@ -18,15 +18,16 @@ import (
 )
 
 // journalFiles is the directory of a journal (FORMAT.md, "Journal"). Each file has the changes
-// between two checkpoints, and never changes. Only the chain of files that leads to the root of the
-// store counts. So nobody reads what a failed checkpoint or a former owner has left.
+// between two checkpoints, and never changes. Only the chain of files that leads to the store's
+// newest checkpoint counts. So nobody reads what a failed checkpoint or a former owner has left.
 type journalFiles struct {
 	fs    fsbackend.FS
 	dir   string
-	limit int // bytes of all files, about
+	limit int // approximate bound on the total size of the files, in bytes
 }
 
-// journalSpan is the name of a file.
+// journalSpan has the two checkpoints between which a file records the changes. They make up the
+// file's name.
 type journalSpan struct{ from, to store.Position }
 
 const (
@@ -34,7 +35,7 @@ const (
 	journalName    = "%d.%d-%d.%d"
 	journalMagic   = "ostorJNL"
 	journalVersion = 1
-	// A file with less than this part of the limit is joined with the next one.
+	// A file that is smaller than the limit divided by journalParts is merged with the next file.
 	journalParts = 64
 )
 
@@ -44,8 +45,9 @@ func (s journalSpan) String() string {
 
 func (d journalFiles) path(s journalSpan) string { return path.Join(d.dir, s.String()) }
 
-// makeDir tells later owners that there is a journal. It does not bring back the directory of a
-// lost service, which a restore would take for a store.
+// makeDir creates the journal's directory, which tells later owners that there is a journal. It
+// fails if the service's directory is lost. If it created that directory again, a restore would
+// mistake it for a store.
 func (d journalFiles) makeDir() error {
 	if _, err := d.fs.Stat(path.Dir(d.dir)); err != nil {
 		return err
@@ -56,7 +58,7 @@ func (d journalFiles) makeDir() error {
 	return d.fs.SyncDir(path.Dir(d.dir))
 }
 
-// list returns the files that lead to a checkpoint, the newest first, and all other files.
+// list returns the chain of files that ends at a checkpoint, the newest first, and all other files.
 func (d journalFiles) list(end store.Position) (chain, others []journalSpan, _ error) {
 	names, err := d.fs.List(d.dir)
 	if err != nil {
@@ -80,7 +82,8 @@ func (d journalFiles) list(end store.Position) (chain, others []journalSpan, _ e
 	}
 }
 
-// between returns at least the changes after a log record and up to a checkpoint, or nil.
+// between returns all changes after the log record lsn and up to the checkpoint end, and perhaps
+// some earlier ones. It returns nil if the files do not reach back to lsn.
 func (d journalFiles) between(lsn uint64, end store.Position) (all []journalChanges, _ error) {
 	chain, _, err := d.list(end)
 	if err != nil {
@@ -97,7 +100,8 @@ func (d journalFiles) between(lsn uint64, end store.Position) (all []journalChan
 	return all, nil
 }
 
-// add writes a file, and removes the oldest ones. A small file that it has joined stays until the
+// add writes a file with new changes, and removes the oldest files beyond the limit. If the
+// previous file is small, the new file includes its changes. The small file then stays until the
 // next call, because the checkpoint may still fail.
 func (d journalFiles) add(s journalSpan, changes journalChanges) error {
 	chain, needless, err := d.list(s.from)
@@ -128,7 +132,7 @@ func (d journalFiles) add(s journalSpan, changes journalChanges) error {
 	return d.write(s, changes)
 }
 
-// remove spares the files of later owners.
+// remove removes files, except the ones that a later generation than home has written.
 func (d journalFiles) remove(files []journalSpan, home uint64) error {
 	for _, s := range files {
 		if s.to.Home > home {
@@ -162,7 +166,7 @@ func (d journalFiles) write(s journalSpan, changes journalChanges) error {
 		err = f.Sync()
 	}
 	if err := errors.Join(err, f.Close()); err != nil {
-		return errors.Join(err, d.fs.Remove(d.path(s))) // the checkpoint may need the room
+		return errors.Join(err, d.fs.Remove(d.path(s))) // free the space, which the checkpoint may need
 	}
 	return d.fs.SyncDir(d.dir)
 }
@@ -194,14 +198,15 @@ func decodeJournal(s journalSpan, b []byte) (journalChanges, error) {
 	return nil, fault.New(fault.Corrupt, "the file %s/%s is damaged, or has another version", journalDir, s)
 }
 
-// journalChanges has for each change the number of its log record, a length and a store key.
+// journalChanges is an encoded list of changes. Each has the number of its log record, the length
+// of a store key, and that key.
 type journalChanges []byte
 
 func (c journalChanges) add(lsn uint64, key []byte) journalChanges {
 	return table.AppendString(binary.AppendUvarint(c, lsn), key)
 }
 
-// first returns no key at the end, and for a malformed change.
+// first splits off the first change. key is empty if there is no change, or if it is malformed.
 func (c journalChanges) first() (lsn uint64, key []byte, rest journalChanges) {
 	lsn, n := binary.Uvarint(c)
 	if n <= 0 {
@@ -211,7 +216,7 @@ func (c journalChanges) first() (lsn uint64, key []byte, rest journalChanges) {
 	return lsn, key, rest
 }
 
-// after skips the changes up to a log record.
+// after returns the changes that come after the log record lsn.
 func (c journalChanges) after(lsn uint64) journalChanges {
 	for at, key, rest := c.first(); len(key) > 0 && at <= lsn; at, key, rest = c.first() {
 		c = rest

@@ -11,7 +11,7 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// A page of a cut ends after so many bytes, or so much time.
+// A page of a cut ends when it reaches this size, or has taken this time.
 const (
 	cutPageBytes = 256 << 10
 	cutPageTime  = time.Second
@@ -39,15 +39,16 @@ func (s *Server) ReadCut(_ context.Context, r cluster.ReadCutRequest) (cluster.C
 	return p.page, err
 }
 
-// cutPager fills one page.
+// cutPager fills one page of the items in a cut.
 type cutPager struct {
 	snap   *store.Snapshot
 	filter keyFilter
 	begun  time.Time
 	bytes  int
-	page   cluster.CutPage // it is full when Next is set
+	page   cluster.CutPage // the page is full when its Next is set
 }
 
+// addChanged fills the page with the changed items whose keys are greater than after.
 func (p *cutPager) addChanged(changed []string, after []byte) error {
 	first, _ := slices.BinarySearch(changed, string(after)+"\x00")
 	for _, text := range changed[first:] {
@@ -73,7 +74,7 @@ func (p *cutPager) addChanged(changed []string, after []byte) error {
 // tableCursor is a position in one of the itemTables.
 type tableCursor struct {
 	*store.Iter
-	item []byte // its key; nil at the end
+	item []byte // key of the item at this position; nil at the end of the table
 }
 
 func (c *tableCursor) advance() (err error) {
@@ -85,7 +86,8 @@ func (c *tableCursor) advance() (err error) {
 	return err
 }
 
-// addAll merges the tables, so that the items of one key follow each other.
+// addAll fills the page with all items whose keys are greater than after. It merges the tables, so
+// that the items of one object key follow each other.
 func (p *cutPager) addAll(after []byte) error {
 	var cursors [len(itemTables)]tableCursor
 	for i, tag := range itemTables {
@@ -102,7 +104,11 @@ func (p *cutPager) addAll(after []byte) error {
 	for p.page.Next == nil {
 		var least *tableCursor
 		for i := range cursors {
-			if c := &cursors[i]; c.item != nil && (least == nil || bytes.Compare(c.item, least.item) < 0) {
+			c := &cursors[i]
+			if c.item == nil {
+				continue
+			}
+			if least == nil || bytes.Compare(c.item, least.item) < 0 {
 				least = c
 			}
 		}
@@ -119,7 +125,8 @@ func (p *cutPager) addAll(after []byte) error {
 	return nil
 }
 
-// add adds the item of a store entry, if its slot is wanted. v is nil for a removed entry.
+// add adds the item of a store entry to the page, if its slot is wanted. v is nil for a removed
+// entry. When the page is full, add sets its Next.
 func (p *cutPager) add(itemKey, k, v []byte) (err error) {
 	defer func() {
 		if p.bytes >= cutPageBytes || time.Since(p.begun) >= cutPageTime {
@@ -151,7 +158,8 @@ func (p *cutPager) add(itemKey, k, v []byte) (err error) {
 	return nil
 }
 
-// readItem joins a store entry with its parts, or finds its embedded object.
+// readItem returns the value of the item for a store entry, which includes the entry's parts. For a
+// version with an embedded object, it also returns that object's bytes.
 func readItem(r reader, k, v []byte) (value, data []byte, err error) {
 	var parts []cluster.Part
 	switch k[0] {

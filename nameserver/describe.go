@@ -154,8 +154,8 @@ func Describe(key, value []byte) (string, error) {
 	return "", fault.UnknownTable(tag)
 }
 
-// Verify returns the error of Describe. For the tables with the most entries it is many times
-// faster.
+// Verify returns the same error as Describe, but builds no text for the largest tables. That makes
+// it many times faster.
 func Verify(key, value []byte) error {
 	if len(key) == 0 {
 		return table.ErrMalformed

@@ -18,8 +18,8 @@
 //   - Each request is one atomic batch of the store. Its conditions are checked in the same batch.
 //   - Reads return durable state only.
 //   - The id of a version is the owner's generation and a counter. It is assigned while the batch
-//     is built, or reserved before. The versions of a key are in the order of their commits in
-//     both cases, and clocks do not matter.
+//     is built, or is reserved in advance. In both cases the versions of a key are in the order of
+//     their commits, and clocks do not matter.
 //   - The bytes of an object are deleted only when the removal of its name is durable, GarbageDelay
 //     has passed, no gateway lists them as a download, and the collector has found that nothing
 //     refers to them. Their link stays in the garbage queue until the object server has confirmed
@@ -34,23 +34,27 @@
 // other name servers. Two copies of the bucket and service records are kept by package replica,
 // which has jobs of its own. Close stops all of them and waits for them. Then it closes the store.
 //
-// A pass of the collector or of the lifecycle rules, and Check, start a bounded number of further
-// goroutines, and wait for them. A question about the space may start those of packages tally and
-// du.
+// A pass of the collector, a pass of the lifecycle rules, and Check each start a bounded number of
+// further goroutines, and wait for them. A request for the used space may start the goroutines of
+// packages tally and du.
 //
 // # Locks
 //
-// slotTable.change, collector.pass, indexer.pass and changeLog.walking come first, and never
-// together. Only slotTable.sweeping comes before slotTable.change. The store's write lock, which
-// Update holds, comes second. The mutexes of guardIndex, sealIndex, refusedIndex, changedKeys,
-// suspectedOrphans, rateTable, downloadTable, collector and changeLog come last: they never nest,
-// and no I/O happens under them. The three indexes and the backoff of object servers are hints in
-// memory, and the store decides. cut.mu comes before the write lock, and journal.mu, feed.mu and
-// cutTable.mu last.
+// Locks are taken in this order:
+//
+//  1. One of slotTable.change, collector.pass, indexer.pass and changeLog.walking. They are never
+//     held together. Only slotTable.sweeping comes before slotTable.change.
+//  2. The store's write lock, which Update holds. cut.mu also comes before this lock.
+//  3. One of the mutexes of guardIndex, sealIndex, refusedIndex, changedKeys, suspectedOrphans,
+//     rateTable, downloadTable, collector and changeLog. They never nest, and no I/O happens under
+//     them. journal.mu, feed.mu and cutTable.mu also come last.
+//
+// guardIndex, sealIndex, refusedIndex and the backoff of object servers are only hints in memory.
+// What counts is the content of the store.
 //
 // # Where to start reading
 //
-// A file's name begins with its topic, and the file with the bare topic explains it:
+// A file's name begins with its topic. The file that has only the topic as its name explains it:
 //
 //   - server.go opens and closes a server.
 //   - object*.go, version*.go, list*.go, upload*.go and bucket*.go have the requests.

@@ -16,20 +16,20 @@ import (
 )
 
 const (
-	feedBytes = 16 << 20        // about 75,000 changes with short keys
-	feedIdle  = 2 * time.Minute // without a reader; then the next change ends the feed
-	feedPage  = 128             // changes; a reader holds one page of each name server
+	feedBytes = 16 << 20        // size of the feed: about 75,000 changes with short keys
+	feedIdle  = 2 * time.Minute // if nobody has read the feed for so long, the next change turns it off
+	feedPage  = 128             // changes in a page; a reader keeps one page of each name server in memory
 )
 
-// feed has the latest changes of names: see cluster.Feed. Without readers, it costs a write one
-// atomic load.
+// feed keeps the latest changes of names in memory: see cluster.Feed. While nobody reads it, it is
+// off, and a write pays only one atomic load for it.
 type feed struct {
 	id atomic.Uint64 // 0 = off; written under mu
 
 	mu      sync.Mutex
 	settled bool       // all writes that have found the feed off are durable
-	read    time.Time  // when a reader has last asked
-	first   uint64     // number of changes before items
+	read    time.Time  // when a reader has last asked for changes
+	first   uint64     // number of changes that came before items[0]
 	items   []feedItem // an element never changes, so readers use a copy of the slice without mu
 	bytes   int
 }
@@ -39,6 +39,7 @@ type feedItem struct {
 	cluster.FeedChange
 }
 
+// size estimates the memory that an item takes.
 func (i *feedItem) size() int { return 160 + len(i.Key) + len(i.ETag) + len(i.Imported) }
 
 var _ cluster.Feed = (*Server)(nil)
@@ -58,6 +59,8 @@ func (s *Server) FeedEnd(ctx context.Context) (end cluster.FeedPosition, err err
 	return end, err
 }
 
+// start turns the feed on if it is off. It reports whether all writes that the feed has missed are
+// durable.
 func (f *feed) start(now time.Time) (settled bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -71,7 +74,8 @@ func (f *feed) start(now time.Time) (settled bool) {
 
 func (f *feed) isOn() bool { return f.id.Load() != 0 }
 
-// settle returns the position after the changes of a durable log record.
+// settle marks the feed as settled. It returns the position in the feed after the changes of the
+// log record durable.
 func (f *feed) settle(durable uint64) cluster.FeedPosition {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -112,14 +116,14 @@ func (s *Server) publish(tx *store.Tx, kind cluster.FeedKind, bucket cluster.Buc
 	if !s.feed.isOn() {
 		return
 	}
-	if kind == cluster.FeedCreated && e.DeleteMarker { // imported or restored
+	if kind == cluster.FeedCreated && e.DeleteMarker { // the delete marker was imported or restored
 		kind = cluster.FeedHidden
 		if !e.Latest {
 			return
 		}
 	}
 	from, _ := cluster.ImportOf(e.Attrs)
-	// The strings may be parts of a large request.
+	// Clone the strings. They may be parts of a large request, which the feed would keep in memory.
 	c := cluster.FeedChange{ID: s.nextVersion(), Kind: kind, Bucket: bucket, Key: strings.Clone(e.Key),
 		Time: table.FromMillis(s.now()), Version: e.Version, Null: e.Null, Imported: strings.Clone(from.ID),
 		Size: e.Size, ETag: strings.Clone(e.ETag)}
@@ -163,7 +167,8 @@ func (f *feed) add(item *feedItem) {
 		f.bytes = 0
 		return
 	}
-	f.items, f.bytes = append(f.items, *item), f.bytes+item.size()
+	f.items = append(f.items, *item)
+	f.bytes += item.size()
 	for f.bytes > feedBytes {
 		f.bytes -= f.items[0].size()
 		f.items = f.items[1:]

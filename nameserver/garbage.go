@@ -15,9 +15,10 @@ import (
 )
 
 // enqueue adds an entry to the garbage queue of an object server. Entries that stand for many links
-// go to server 0. The object stays in the link index until it is deleted. After a guard it is not
-// there yet.
+// go to server 0.
 func (s *Server) enqueue(tx *store.Tx, server cluster.ServiceID, g table.Garbage) {
+	// An object must be in the link index until it is deleted. It is not there yet if it only had a
+	// guard, and it may be missing while the index is being built.
 	if g.Kind == table.GarbageLink && (g.Source == table.FromGuard || s.indexer.active.Load()) {
 		putLink(tx, cluster.Link{Server: server, Object: g.ID}, linkName{g.Bucket, g.Key})
 	}
@@ -28,25 +29,28 @@ func (s *Server) enqueue(tx *store.Tx, server cluster.ServiceID, g table.Garbage
 // delayMs returns GarbageDelay in milliseconds.
 func (s *Server) delayMs() int64 { return s.opts.GarbageDelay.Milliseconds() }
 
-// collectsAtOnce reports whether GarbageDelay is too short to wait for anything.
+// collectsAtOnce reports whether GarbageDelay is so short that garbage should be deleted at once,
+// without waiting for the gateways' lists of downloads.
 func (s *Server) collectsAtOnce() bool { return s.opts.GarbageDelay < time.Second }
 
-// isDue reports whether the collector may process an entry. No entry can be due later than the
-// delay from now. If one is, the clock was set back after it was queued, and the entry is processed
-// too: otherwise it might wait for years. One hour allows for small changes of the clock.
+// isDue reports whether the collector may process an entry that is due at the given time.
 func (s *Server) isDue(due, now int64) bool {
-	return due <= now || due > now+s.delayMs()+time.Hour.Milliseconds()
+	// No entry can be due later than GarbageDelay from now. If one is, the clock was set back after
+	// it was queued. Process such an entry too, because it might otherwise wait for years. One hour
+	// allows for small changes of the clock.
+	clockWasSetBack := due > now+s.delayMs()+time.Hour.Milliseconds()
+	return due <= now || clockWasSetBack
 }
 
 // collector is the state of garbage collection.
 type collector struct {
-	pass chan struct{} // lock, capacity 1: held by the pass that runs; locked before everything else
+	pass chan struct{} // lock, capacity 1: held by the running pass; taken before all other locks
 
 	mu sync.Mutex
 	// abandoned has the links whose guards have ended in this generation without a name, until
 	// their objects are deleted. A guard that arrives late must not revive them.
 	abandoned map[cluster.Link]struct{}
-	failing   map[cluster.ServiceID]*failure // of object servers that failed
+	failing   map[cluster.ServiceID]*failure // the object servers whose last deletion has failed
 }
 
 // failure is the state of an object server that has failed.
@@ -85,7 +89,7 @@ func (c *collector) isAbandoned(l cluster.Link) bool {
 	return ok
 }
 
-// isPaused reports whether an object server has failed a short time ago and is left alone.
+// isPaused reports whether an object server has failed recently, and its backoff is not over yet.
 func (c *collector) isPaused(id cluster.ServiceID, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -98,14 +102,16 @@ func (c *collector) trouble(now time.Time) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(c.failing)) {
-		if f := c.failing[id]; now.Sub(f.until) < maxBackoff { // otherwise it has no garbage any more
+		// Leave out a failure that was not retried for a long time. That server has no garbage any
+		// more.
+		if f := c.failing[id]; now.Sub(f.until) < maxBackoff {
 			err = errors.Join(err, fmt.Errorf("garbage of %s: %w", id, f.err))
 		}
 	}
 	return err
 }
 
-// failed begins a pause for an object server. It is twice as long as the last one.
+// failed begins a backoff for an object server. Each backoff is twice as long as the one before.
 func (c *collector) failed(id cluster.ServiceID, now time.Time, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -118,7 +124,7 @@ func (c *collector) failed(id cluster.ServiceID, now time.Time, err error) {
 	f.err = err
 }
 
-// succeeded ends the pauses of an object server.
+// succeeded resets the backoff of an object server.
 func (c *collector) succeeded(id cluster.ServiceID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -27,7 +28,7 @@ const (
 // garbageJob processes the garbage queue. It polls, because entries are due only some time after
 // they were added.
 func (s *Server) garbageJob() worker.Job {
-	busy := time.Second
+	busy := time.Second // the pause after a pass that has found garbage
 	idle := idlePoll
 	if s.collectsAtOnce() {
 		busy = 20 * time.Millisecond
@@ -52,8 +53,8 @@ func (s *Server) garbageJob() worker.Job {
 		}}
 }
 
-// CollectNow ends expired guards, and processes all garbage that is due. It also calls object
-// servers that have failed a short time ago, and waits for no download. It is for tests and
+// CollectNow ends expired guards, and processes all garbage that is due. It ignores the backoff of
+// object servers that have failed, and it does not wait for downloads. It is for tests and
 // administrators.
 func (s *Server) CollectNow(ctx context.Context) error {
 	if err := s.expireNow(ctx); err != nil {
@@ -63,14 +64,17 @@ func (s *Server) CollectNow(ctx context.Context) error {
 	return err
 }
 
-// collectDue makes one pass over the queue, and returns how many entries it has removed. When an
-// object server fails, its entries stay in the queue, and the others are still processed.
+// collectDue makes one pass over the garbage queue, and returns how many entries it has removed. If
+// an object server fails, its entries stay in the queue, and the other servers are still processed.
+// byHand ignores backoffs and downloads.
 func (s *Server) collectDue(ctx context.Context, byHand bool) (int, error) {
 	if s.Unconfirmed() != nil {
 		return 0, nil // a lost name may be found again, and need an object in the queue
 	}
 	if s.opts.Tool || s.opts.KeepGarbage {
-		return 0, nil // it may have a shorter GarbageDelay than the services: see isDue
+		// A command may run the server with a shorter GarbageDelay than the services have. isDue
+		// would then take their entries for the result of a wrong clock, and delete too early.
+		return 0, nil
 	}
 	s.gc.pass <- struct{}{}
 	defer func() { <-s.gc.pass }()
@@ -109,7 +113,7 @@ func (s *Server) collectDue(ctx context.Context, byHand bool) (int, error) {
 }
 
 // garbageServers returns the object servers that have entries in the queue. It needs one seek for
-// each.
+// each server.
 func (s *Server) garbageServers() (ids []cluster.ServiceID, err error) {
 	err = s.view(func(snap *store.Snapshot) error {
 		it := snap.Iter(table.GarbagePrefix(1), []byte{table.TagGarbage + 1})
@@ -120,7 +124,7 @@ func (s *Server) garbageServers() (ids []cluster.ServiceID, err error) {
 				return table.ErrMalformed
 			}
 			ids = append(ids, id)
-			ok = id != 1<<64-1 && seekNext(it, table.GarbagePrefix(id+1))
+			ok = id != math.MaxUint64 && seekNext(it, table.GarbagePrefix(id+1))
 		}
 		return it.Err()
 	})
@@ -145,8 +149,9 @@ func (s *Server) dueEntries(r reader, server cluster.ServiceID, limit int, byHan
 		if s.awaitsLists() {
 			return nil, nil
 		}
+		// Downloads do not keep garbage on an object server that is being removed.
 		if s.checkRefused(r, server) == nil {
-			downloads = sync.OnceValue(s.downloads.running) // mostly nothing is due
+			downloads = sync.OnceValue(s.downloads.running) // built lazily, because mostly nothing is due
 		}
 	}
 	now := s.now()
@@ -164,7 +169,7 @@ func (s *Server) dueEntries(r reader, server cluster.ServiceID, limit int, byHan
 			continue
 		}
 		if !s.isDue(g.Due, now) || slices.ContainsFunc(cuts, func(c *cut) bool { return c.retains(it.Key()) }) {
-			break // entries are almost sorted by time
+			break // the queue is almost sorted by time, so the later entries can wait too
 		}
 		if !downloads().needs(&g, now) {
 			due = append(due, queueEntry{storeKey: bytes.Clone(it.Key()), Garbage: g})
@@ -211,10 +216,10 @@ func (s *Server) collectServer(ctx context.Context, server cluster.ServiceID, by
 			return n, err
 		}
 		s.gc.succeeded(server)
-		// 3. Remove the entries, and the deleted objects from the link index. An entry for an
-		// object in use goes too: the object is queued again when the last reference to it is
-		// removed. Entries of slots that have closed since step 1 stay as they are (invariant 5 of
-		// slots.go).
+		// 3. Remove the queue's entries, and remove the deleted objects from the link index. The
+		//    entry of an object in use is removed too: the object is queued again when its last
+		//    reference is removed. Entries of slots that have closed since step 1 stay as they are
+		//    (invariant 5 of slots.go).
 		err = s.store.Update(ctx, func(tx *store.Tx) error {
 			tx.Frees()
 			for i := range due {
@@ -271,15 +276,15 @@ func (s *Server) deleteObjects(ctx context.Context, server cluster.ServiceID, du
 	return nil
 }
 
-// markInUse sets inUse of the entries whose object something refers to in the state that r shows.
-// It looks at the guards, and at the place that the source of the entry names.
+// markInUse sets inUse in each entry whose object is still referenced in the state that r shows. It
+// checks the guards, and the versions or parts from which the entry came.
 func markInUse(r reader, server cluster.ServiceID, due []queueEntry) error {
 	type objectKey struct {
 		bucket cluster.BucketID
 		key    string
 	}
-	// Entries of guards and parts: any version or part of the key may refer to the object. Each key
-	// is searched once.
+	// If an entry came from a guard or a part, any version or part of its key may refer to the
+	// object. Group these entries by key, so that each key is searched only once.
 	byKey := make(map[objectKey]map[cluster.ObjectID][]*queueEntry)
 	for i := range due {
 		q := &due[i]

@@ -20,22 +20,23 @@ import (
 // name server cannot have lost the name. Invariants:
 //
 //  1. An object that was created before sinceMs is never reported as an orphan. Its name may have
-//     been in a directory that was lost.
+//     been in an earlier directory of this server that was lost.
 //  2. In state namesUnconfirmed no object is reported as an orphan, and no queued garbage is
-//     deleted. The names come from a backup, or newer ones were given up, and they may be found
-//     again.
+//     deleted. In this state the names come from a backup, or an administrator has given up newer
+//     names. The missing names may still be found again.
 type completeness struct {
 	state   byte
-	sinceMs int64 // Unix time; the states explain it
+	sinceMs int64 // Unix time in milliseconds; its meaning depends on state
 }
 
 const (
 	namesComplete    = 1 // every name that was created after sinceMs is here, or was deleted
-	namesUnconfirmed = 2 // the names are as of sinceMs
+	namesUnconfirmed = 2 // the names are as of sinceMs, and newer ones may be missing
 )
 
-// clockSkew is how long after its first start the names of a server count as complete. The time in
-// an object id comes from the clock of another host, and clocks may be set back.
+// clockSkew is the time after a server's first start from which its names count as complete. The
+// margin is needed because the time in an object id comes from the clock of another host, and
+// because clocks may be set back.
 const clockSkew = 24 * time.Hour
 
 const completenessBytes = 10
@@ -52,8 +53,8 @@ func decodeCompleteness(b []byte) (c completeness, err error) {
 	return completeness{b[1], int64(binary.LittleEndian.Uint64(b[2:]))}, nil
 }
 
-// loadCompleteness reads the stored value, or sets it when there is none. Then the directory is
-// new, or 0.1.0 wrote it, and the names are complete from now on.
+// loadCompleteness reads the stored completeness. If there is none, the directory is new or release
+// 0.1.0 wrote it. loadCompleteness then stores that the names are complete from now on.
 func (s *Server) loadCompleteness(ctx context.Context) error {
 	var c completeness
 	found := false
@@ -66,7 +67,8 @@ func (s *Server) loadCompleteness(ctx context.Context) error {
 		c, err = decodeCompleteness(b)
 		if fault.IsNewer(err) {
 			return err
-		} else if err != nil {
+		}
+		if err != nil {
 			s.log.Error("cannot read whether names are missing: assuming that they are", logkey.Error, err)
 			c = completeness{state: namesUnconfirmed, sinceMs: s.now()}
 		}
@@ -75,7 +77,8 @@ func (s *Server) loadCompleteness(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.opts.NamesLost && (!found || c.state != namesUnconfirmed) {
+	alreadyUnconfirmed := found && c.state == namesUnconfirmed
+	if s.opts.NamesLost && !alreadyUnconfirmed {
 		return s.setCompleteness(ctx, completeness{state: namesUnconfirmed, sinceMs: s.now()})
 	}
 	if !found {
@@ -129,26 +132,27 @@ func (s *Server) Unconfirmed() error {
 func (s *Server) ConfirmNames(ctx context.Context) error {
 	c := completeness{state: namesComplete}
 	// The link index may have objects whose names were lost, or lack some whose names were found.
-	var uerr error
+	var usageErr error
 	err := s.resetIndex(ctx, func(tx *store.Tx) {
 		tx.Put(table.CompletenessKey, c.encode())
-		uerr = s.resetUsage(tx)
+		usageErr = s.resetUsage(tx)
 	})
-	err = cmp.Or(err, uerr)
+	err = cmp.Or(err, usageErr)
 	if err != nil {
 		return fmt.Errorf("nameserver: confirm the names: %w", err)
 	}
 	pause.Wake(s.usage.wake)
 	s.completeness.Store(&c)
-	if _, err := s.buildLinks(ctx); err != nil { // the first step is enough for a small server
+	// Do the first step of the new index here. It is all that a small server needs.
+	if _, err := s.buildLinks(ctx); err != nil {
 		s.log.Warn("cannot build the link index, will retry", logkey.Error, err)
 	}
 	s.log.Info("an administrator confirmed the names, garbage collection continues")
 	return nil
 }
 
-// covered returns the elements of ids that were created when the names were complete already. The
-// result reuses the memory of ids.
+// covered returns the elements of ids that were created since the names are complete. Only these
+// objects can be orphans. The result reuses the memory of ids.
 func (c *completeness) covered(ids []cluster.ObjectID) []cluster.ObjectID {
 	return slices.DeleteFunc(ids, func(id cluster.ObjectID) bool { return id.Made().UnixMilli() < c.sinceMs })
 }

@@ -15,25 +15,28 @@ import (
 // The collector leaves the bytes of running downloads alone. Rules:
 //
 //  1. Garbage stays in the queue while a gateway lists its version as a download. An object server
-//     cannot decide that: it forgets its readers when it moves, and it does not know that a reader
-//     of one part will come for the next one.
-//  2. The collector waits after a start, after it has received slots, and after a lapse of its
-//     lease. Otherwise it would be faster than the gateways, whose lists it does not have yet.
+//     could not protect downloads: it forgets its readers when it moves, and it does not know that
+//     the reader of one part will come for the next part.
+//  2. The collector waits after the server has started, has received slots, or has had a lapse of
+//     its lease. Otherwise it could delete garbage before the gateways have sent their lists again.
 //  3. No download keeps garbage for more than maxKeep, or on an object server that is being
 //     removed. Otherwise one slow client could block the space, or the operator, for ever.
 const (
-	minListWait = 10 * time.Second // of rule 2, which waits for GarbageDelay within these limits
+	// While lists of downloads may be missing, the collector waits for GarbageDelay, but at least
+	// minListWait and at most maxListWait.
+	minListWait = 10 * time.Second
 	maxListWait = 30 * time.Second
-	maxKeep     = 24 * time.Hour
-	maxListed   = 1 << 20 // downloads of all gateways
+
+	maxKeep   = 24 * time.Hour // for which a download can keep garbage
+	maxListed = 1 << 20        // downloads in the lists of all gateways together
 )
 
-// downloadTable has the lists of the gateways. Its times are monotonic, so a clock that jumps ends
-// no list.
+// downloadTable has the lists of running downloads that the gateways have sent. It uses the
+// monotonic clock, so a jump of the wall clock makes no list expire.
 type downloadTable struct {
 	mu    sync.Mutex
 	lists map[uint64]downloadList // by gateway
-	count int                     // of all their downloads
+	count int                     // number of downloads in all lists
 	since time.Time               // lists that were sent before this time may be missing
 }
 
@@ -72,14 +75,15 @@ func (t *downloadTable) init() {
 	t.expectLists()
 }
 
-// expectLists begins a wait of rule 2.
+// expectLists makes the collector wait, so that the gateways can send their lists of downloads.
 func (t *downloadTable) expectLists() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.since = time.Now()
 }
 
-// awaitsLists reports whether the collector must wait because of rule 2.
+// awaitsLists reports whether the collector must wait because lists of downloads may still be
+// missing (rule 2 at the top of this file).
 func (s *Server) awaitsLists() bool {
 	if s.collectsAtOnce() {
 		return false
@@ -93,7 +97,8 @@ func (s *Server) awaitsLists() bool {
 	return time.Since(s.downloads.since) < wait
 }
 
-// dropExpired forgets the lists of gateways that have ended or cannot be heard.
+// dropExpired forgets the lists that were not renewed in time, because their gateways have stopped
+// or are unreachable.
 func (t *downloadTable) dropExpired() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -108,7 +113,7 @@ func (t *downloadTable) dropExpired() {
 }
 
 // downloadSet has the versions that are being read. For each of their buckets it also has a
-// Download without a version.
+// Download without a version, which keeps the content of a deleted bucket.
 type downloadSet map[cluster.Download]bool
 
 func (t *downloadTable) running() downloadSet {
@@ -117,15 +122,21 @@ func (t *downloadTable) running() downloadSet {
 	all := make(downloadSet, t.count)
 	for _, l := range t.lists {
 		for _, d := range l.downloads {
-			all[d], all[cluster.Download{Bucket: d.Bucket}] = true, true
+			all[d] = true
+			all[cluster.Download{Bucket: d.Bucket}] = true
 		}
 	}
 	return all
 }
 
-// needs reports whether a download needs the objects of a garbage entry (rules 1 and 3).
+// needs reports whether a running download needs the objects of a garbage entry. It is false once
+// the entry has been due for maxKeep.
 func (running downloadSet) needs(g *table.Garbage, now int64) bool {
-	if g.Source != table.FromVersion || g.Version.IsZero() && g.Kind != table.GarbageBucket {
+	if g.Source != table.FromVersion {
+		return false
+	}
+	// A download without a version stands for a whole bucket, and keeps only that bucket's entry.
+	if g.Version.IsZero() && g.Kind != table.GarbageBucket {
 		return false
 	}
 	return running[cluster.Download{Bucket: g.Bucket, Version: g.Version}] && now-g.Due < maxKeep.Milliseconds()

@@ -13,15 +13,15 @@ import (
 
 const (
 	expandBatch   = 512  // entries removed per transaction
-	expandObjects = 1024 // objects queued per transaction, and the rest of the last entry
+	expandObjects = 1024 // objects queued per transaction; the last entry may exceed it
 	expandChunks  = 8    // chunks of part tables removed per transaction
 	expandPage    = 64   // queue entries read at a time
-	passLimit     = 8192 // entries of other name servers that one transaction passes over
+	passLimit     = 8192 // entries of moved slots that one transaction skips at most
 )
 
 // expandDue processes the queue entries that stand for many links: a part table, an ended upload or
 // a sealed bucket. It replaces each by one entry per link. Each step removes some of the data and
-// queues its links, in one batch. So it continues where it stopped, also after a restart.
+// queues its links in one batch, so the work continues where it stopped, even after a restart.
 func (s *Server) expandDue(ctx context.Context, byHand bool) (n int, err error) {
 	for {
 		var due []queueEntry
@@ -52,10 +52,10 @@ func (s *Server) expandDue(ctx context.Context, byHand bool) (n int, err error) 
 	}
 }
 
-// repeat calls step in one transaction after the other until it is done. The first one begins at
-// the given place, and each returns the place where the next one continues.
-func repeat[Place any](ctx context.Context, s *Server, at Place,
-	step func(tx *store.Tx, at Place) (next Place, done bool, err error)) error {
+// repeat calls step in one transaction after the other until step reports that it is done. The
+// first call gets the position at, and each call returns the position for the next one.
+func repeat[Position any](ctx context.Context, s *Server, at Position,
+	step func(tx *store.Tx, at Position) (next Position, done bool, err error)) error {
 	for done := false; !done; {
 		next := at
 		err := s.store.Update(ctx, func(tx *store.Tx) (err error) {
@@ -94,8 +94,8 @@ func (s *Server) expandTable(ctx context.Context, q *queueEntry) error {
 	})
 }
 
-// expandUpload removes the parts of an ended upload. It queues them, except the parts of the object
-// that the upload was completed to.
+// expandUpload removes the parts of an ended upload, and queues their objects. If the upload was
+// completed, it keeps the objects that the completed version uses.
 func (s *Server) expandUpload(ctx context.Context, q *queueEntry) error {
 	id := cluster.UploadID(q.ID)
 	first := table.PartKey(q.Bucket, q.Key, id, 0)
@@ -131,7 +131,8 @@ func (s *Server) expandUpload(ctx context.Context, q *queueEntry) error {
 	})
 }
 
-// keepInUse removes a queue entry because its table or upload is in use. This shows a bug.
+// keepInUse drops a queue entry whose part table or upload is still in use, and keeps that data.
+// Such an entry can only come from a bug.
 func (s *Server) keepInUse(tx *store.Tx, q *queueEntry) {
 	s.counters.spared.Add(1)
 	s.log.Error("kept a queued part table or upload that is in use", logkey.Bucket, q.Bucket.String(),
@@ -166,16 +167,17 @@ type wipeProgress struct {
 	next  []byte // store key to continue with; nil = the beginning of the table
 }
 
-// wipeOrder is the order in which the tables are emptied. Uploads are first, so that no upload is
-// ever without its parts. Changes are last. An unsealed bucket keeps them, because somebody must
-// still hear of them.
+// wipeOrder is the order in which the tables of a sealed bucket are emptied. Uploads are first, so
+// that no upload is ever without its parts. Queued changes are last: see unsealWipes.
 var wipeOrder = [...]byte{table.TagUpload, table.TagPart, table.TagTable, table.TagVersion, table.TagHead,
 	table.TagChange}
 
+// unsealWipes is how many tables of wipeOrder UnsealBucket empties. It keeps the queued changes,
+// because they must still be delivered.
 const unsealWipes = len(wipeOrder) - 1
 
-// wipeBucket removes a batch of a sealed bucket's content from the first tables of wipeOrder. The
-// caller has found the seal in tx.
+// wipeBucket removes one batch of a sealed bucket's content. tables says how many of the tables in
+// wipeOrder are to be emptied. The caller has checked in tx that the bucket is sealed.
 func (s *Server) wipeBucket(tx *store.Tx, bucket cluster.BucketID, tables int, p wipeProgress) (
 	next wipeProgress, done bool, err error) {
 	tag := wipeOrder[p.table]
@@ -205,7 +207,9 @@ func (s *Server) removeRange(tx *store.Tx, tag byte, lo, hi []byte, limit int, k
 	defer it.Close()
 	now := s.now()
 	var keys [][]byte
-	for passed, queued := 0, 0; it.Next(); {
+	passed := 0 // entries of moved slots
+	queued := 0 // objects
+	for it.Next() {
 		if len(keys) >= limit || passed >= passLimit || queued >= expandObjects {
 			next = bytes.Clone(it.Key())
 			break

@@ -69,8 +69,8 @@ func compareIDs(a, b cluster.ObjectID) int { return bytes.Compare(a[:], b[:]) }
 // findOrphans returns the elements of ids, which are sorted, to which nothing refers.
 func (s *Server) findOrphans(ctx context.Context, server cluster.ServiceID, ids []cluster.ObjectID) (
 	orphans []cluster.ObjectID, err error) {
-	// Guard returns before its change is durable, but view shows only durable changes. This empty
-	// update waits for all guards that were accepted before the objects were suspected.
+	// Guard returns before its change is durable, but a view shows only durable changes. This empty
+	// update waits for all guards that were accepted before the objects became suspects.
 	if err := s.store.Update(ctx, func(*store.Tx) error { return nil }); err != nil {
 		return nil, err
 	}
@@ -92,14 +92,14 @@ func (s *Server) untilClose(ctx context.Context) (context.Context, context.Cance
 	}
 }
 
-// suspectedOrphans are the objects that UnknownLinks examines, and the objects that it has found to
-// be orphans a short time ago. Guards for them are refused. There is one batch per object server.
+// suspectedOrphans are the objects that UnknownLinks is examining, or has recently found to be
+// orphans. Guards for them are refused. There is one batch of suspects per object server.
 //
 // Refusing guards makes sure that an orphan stays an orphan. A link enters the tables only as a
-// guard. From there it moves to a version or a part, and then to the garbage queue, each time in
-// one batch. It leaves the queue only when the object is deleted. So when no new guard can come, a
-// link that is missing in one state is missing in all later ones. The link index has every link
-// that is not a guard.
+// guard. From there it moves to a version or a part, and then to the garbage queue, each time
+// atomically. It leaves the queue only when the object is deleted. So while no new guard can come,
+// a link that is missing in one state of the store is missing in all later states. Every link that
+// is not a guard is in the link index.
 type suspectedOrphans struct {
 	busy atomic.Int32 // number of batches; if it is 0, guards need no lock
 
@@ -114,9 +114,10 @@ type suspectedBatch struct {
 
 func (b *suspectedBatch) expired() bool { return !b.until.IsZero() && time.Now().After(b.until) }
 
-// start suspects ids, which are sorted. They replace the suspects of an earlier call for the same
-// server. finish keeps the orphans that were found suspected for cluster.UnknownFor. It returns
-// false if another call for the server has replaced the batch meanwhile.
+// start makes ids, which are sorted, the suspects of an object server, in place of any earlier
+// ones. Call finish with the orphans that were found: only they remain suspects, for
+// cluster.UnknownFor. finish returns false if another call of start has replaced the batch
+// meanwhile.
 func (x *suspectedOrphans) start(server cluster.ServiceID, ids []cluster.ObjectID) (
 	finish func(orphans []cluster.ObjectID) bool) {
 	b := &suspectedBatch{ids: ids}

@@ -14,16 +14,16 @@ import (
 )
 
 const (
-	maxGuards  = 1 << 20 // running writes; more are refused with fault.Unavailable
+	maxGuards  = 1 << 20 // limit on running writes; further guards are refused with fault.Unavailable
 	guardBatch = 512     // guards that one batch ends
 )
 
 // Guard implements [cluster.NameServer]. It does not wait until the guard is durable
 // (docs/design/objects.md).
 //
-// CreateEntry will need the pages of the key and of the bucket's counters. Guard reads them into
-// the cache, while the object server stores the bytes. So a PUT does not wait for them on a slow
-// mount.
+// Guard also reads the pages of the key and of the bucket's counters into the cache, because
+// CreateEntry will need them. That happens while the object server stores the bytes, so a PUT does
+// not wait for these pages on a slow mount.
 func (s *Server) Guard(ctx context.Context, r cluster.Guard) error {
 	if err := checkGuard(&r); err != nil {
 		return err
@@ -35,7 +35,8 @@ func (s *Server) Guard(ctx context.Context, r cluster.Guard) error {
 		return fault.New(fault.Unavailable, "too many running writes, the limit is %d: try again later", maxGuards)
 	}
 	g := table.Guard{Deadline: s.now() + max(1, r.Timeout.Milliseconds()), Bucket: r.Bucket, Key: r.Key}
-	key, value := table.GuardKey(r.Content), g.Encode()
+	key := table.GuardKey(r.Content)
+	value := g.Encode()
 	err := s.store.UpdateLazy(ctx, func(tx *store.Tx) error {
 		if err := s.checkKey(tx, r.Bucket, r.Key); err != nil {
 			return err
@@ -47,18 +48,20 @@ func (s *Server) Guard(ctx context.Context, r cluster.Guard) error {
 			return fault.New(fault.GuardGone, "object %s is being deleted", r.Content.Object)
 		}
 		tx.Put(key, value)
-		// The index must have every guard of the store, so it is changed first. If the batch fails,
-		// an extra entry does no harm.
+		// Add the guard to the index before the batch commits, because the index must have every
+		// guard of the store. If the batch fails, an extra entry does no harm.
 		s.guards.set(r.Content, g.Deadline)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	_ = s.view(func(snap *store.Snapshot) error { // CreateEntry reports errors
-		_, err := getHead(snap, table.NameKey(table.TagHead, r.Bucket, r.Key, 0))
-		_, uerr := getUsage(snap, table.UsageKey(r.Bucket, s.usage.placement.SlotOf(r.Bucket, r.Key)))
-		return errors.Join(err, uerr)
+
+	// Warm the cache for CreateEntry. Ignore errors, because CreateEntry will report them.
+	_ = s.view(func(snap *store.Snapshot) error {
+		_, headErr := getHead(snap, table.NameKey(table.TagHead, r.Bucket, r.Key, 0))
+		_, usageErr := getUsage(snap, table.UsageKey(r.Bucket, s.usage.placement.SlotOf(r.Bucket, r.Key)))
+		return errors.Join(headErr, usageErr)
 	})
 	return nil
 }
@@ -77,9 +80,10 @@ func checkGuard(r *cluster.Guard) error {
 	return nil
 }
 
-// consumeGuard ends the guard of an object that gets its name in tx, and adds the object to the
-// link index. It returns the guard's entry in the index of deadlines, which the caller removes
-// after the commit. It returns fault.GuardGone when the object has no guard for this key.
+// consumeGuard ends the guard of an object that tx makes a version or a part refer to, and adds the
+// object to the link index. It returns the guard's entry in the index of deadlines, which the
+// caller removes after the commit. It returns fault.GuardGone if the object has no guard for this
+// key.
 func (s *Server) consumeGuard(tx *store.Tx, l cluster.Link, bucket cluster.BucketID, key string) (*guardItem, error) {
 	k := table.GuardKey(l)
 	v, ok, err := tx.Get(k)
@@ -122,7 +126,7 @@ func (s *Server) consumeGuards(tx *store.Tx, parts []cluster.Part, bucket cluste
 func (s *Server) DropGuard(ctx context.Context, links []cluster.Link) error {
 	for len(links) > 0 {
 		n := min(len(links), guardBatch)
-		if err := s.endGuards(ctx, links[:n], math.MaxInt64); err != nil {
+		if err := s.endGuards(ctx, links[:n], allGuards); err != nil {
 			return err
 		}
 		links = links[n:]
@@ -130,8 +134,14 @@ func (s *Server) DropGuard(ctx context.Context, links []cluster.Link) error {
 	return nil
 }
 
-// endGuards ends the guards of links and adds the links to the garbage queue. It leaves guards
-// alone whose deadline is after latest.
+// These values for the argument latest of endGuards end guards whatever their deadline.
+const (
+	allGuards     = math.MaxInt64     // a guard whose key has moved causes errElsewhere
+	allGuardsHere = math.MaxInt64 - 1 // a guard whose key has moved is skipped
+)
+
+// endGuards ends the guards of links and adds the links to the garbage queue. It skips the guards
+// whose deadline is after latest.
 func (s *Server) endGuards(ctx context.Context, links []cluster.Link, latest int64) error {
 	var ended []*guardItem
 	err := s.store.Update(ctx, func(tx *store.Tx) error {
@@ -143,7 +153,7 @@ func (s *Server) endGuards(ctx context.Context, links []cluster.Link, latest int
 			if err != nil {
 				return err
 			}
-			if !ok { // a create has ended it
+			if !ok { // the guard has ended already, as when its object was committed
 				ended = append(ended, s.guards.get(l))
 				continue
 			}
@@ -152,10 +162,10 @@ func (s *Server) endGuards(ctx context.Context, links []cluster.Link, latest int
 				return err
 			}
 			if s.isAway(g.Bucket, g.Key) {
-				if latest == math.MaxInt64 { // DropGuard
+				if latest == allGuards {
 					return errElsewhere
 				}
-				ended = append(ended, s.guards.get(l)) // the guard is at the other name server
+				ended = append(ended, s.guards.get(l)) // the guard has moved too, so only forget its deadline
 				continue
 			}
 			if g.Deadline > latest {

@@ -12,12 +12,12 @@ import (
 // guardIndex orders guards by deadline. Every guard in the store has an entry here:
 //
 //   - set is called in the transaction that stores the guard.
-//   - remove is called after the transaction that ended the guard. It takes the entry that this
-//     transaction saw. If a repeated Guard has set a new entry since, that one stays.
+//   - remove is called after the transaction that ended the guard, with the entry that this
+//     transaction saw. If a repeated Guard has set a new entry since, the new entry stays.
 //
 // An entry without a guard does no harm, because expireNow looks into the store.
 type guardIndex struct {
-	wake chan struct{} // of the job that ends expired guards
+	wake chan struct{} // wakes the job that ends expired guards
 
 	mu      sync.Mutex
 	heap    guardHeap
@@ -29,7 +29,7 @@ type guardIndex struct {
 type guardItem struct {
 	link     cluster.Link
 	deadline int64 // milliseconds since 1970
-	index    int   // in the heap
+	index    int   // position in the heap
 }
 
 func (x *guardIndex) init() {
@@ -37,8 +37,8 @@ func (x *guardIndex) init() {
 	x.at = make(map[cluster.Link]*guardItem)
 }
 
-// set adds an entry, or replaces the entry of the same link. It wakes the job only if its next
-// round would be too late, so that a series of uploads does not cost a round each.
+// set adds an entry, or replaces the entry of the same link. It wakes guardJob only if the job's
+// next round would be too late, so that a series of uploads does not cost one round each.
 func (x *guardIndex) set(l cluster.Link, deadline int64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -81,8 +81,8 @@ func (x *guardIndex) len() int {
 	return len(x.heap)
 }
 
-// plan returns the time until the job's next round: until the first guard expires, but an hour at
-// most.
+// plan schedules the next round of guardJob, and returns the time until then. The round is due when
+// the first guard expires, but in an hour at the latest.
 func (x *guardIndex) plan(now int64) time.Duration {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -98,6 +98,7 @@ func (x *guardIndex) plan(now int64) time.Duration {
 func (x *guardIndex) due(now int64, limit int) (ls []cluster.Link) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	// Visit the heap from its root. If an entry is not due, none of its children is.
 	var walk func(i int)
 	walk = func(i int) {
 		if i < len(x.heap) && len(ls) < limit && x.heap[i].deadline <= now {

@@ -3,7 +3,7 @@ package nameserver
 import (
 	"context"
 	"encoding/binary"
-	"math"
+	"slices"
 
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
@@ -14,8 +14,8 @@ import (
 // RefuseGuards implements [cluster.NameServer].
 //
 // A link enters the tables only as a guard. From there it moves to a version or a part, and then to
-// the garbage queue, each time in one batch. So when guards are refused, and one state has no link
-// to the object server, then no later state has one.
+// the garbage queue, each time atomically. So if guards are refused, and one state of the store has
+// no link to the object server, then no later state has such a link.
 func (s *Server) RefuseGuards(ctx context.Context, server cluster.ServiceID, epoch cluster.Epoch,
 	order cluster.GuardOrder) (use cluster.ServerUse, err error) {
 	if err := checkObjectsOf(server, nil, 0); err != nil {
@@ -38,7 +38,7 @@ func (s *Server) RefuseGuards(ctx context.Context, server cluster.ServiceID, epo
 			return use, err
 		}
 	}
-	// 3. Look what is left.
+	// 3. Report what still refers to the object server.
 	err = s.view(func(snap *store.Snapshot) error {
 		if _, err := completeIndex(snap); err != nil {
 			return err
@@ -77,14 +77,20 @@ func (s *Server) endGuardsOf(ctx context.Context, server cluster.ServiceID) erro
 			return nil
 		})
 	})
-	for ; err == nil && len(links) > 0; links = links[min(len(links), guardBatch):] {
-		// Guards of keys that have moved are left out. They end at the other name server.
-		err = s.endGuards(ctx, links[:min(len(links), guardBatch)], math.MaxInt64-1)
+	if err != nil {
+		return err
 	}
-	return err
+	for batch := range slices.Chunk(links, guardBatch) {
+		// Guards of keys that have moved are left out. They end at the other name server.
+		if err := s.endGuards(ctx, batch, allGuardsHere); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// guardOrder is the value of table.TagRefused.
+// guardOrder is the value of table.TagRefused. It says whether guards for an object server are
+// allowed, and on which epoch of the volume's descriptor that is based.
 type guardOrder struct {
 	epoch cluster.Epoch
 	order cluster.GuardOrder
@@ -106,7 +112,8 @@ func decodeGuardOrder(b []byte) (guardOrder, error) {
 	return guardOrder{cluster.Epoch(binary.LittleEndian.Uint64(b[2:])), cluster.GuardOrder(b[1])}, nil
 }
 
-// orderGuards stores an order about the guards for an object server.
+// orderGuards stores whether guards for an object server are allowed. It returns fault.Stale if the
+// stored order has a later epoch.
 func (s *Server) orderGuards(ctx context.Context, server cluster.ServiceID, o guardOrder) error {
 	key := table.RefusedKey(server)
 	return s.store.Update(ctx, func(tx *store.Tx) error {
@@ -151,11 +158,11 @@ func errRemoved(server cluster.ServiceID) error {
 	return fault.New(fault.GuardGone, "object server %s is removed: write the object to another one", server)
 }
 
-// refusedIndex has the object servers that may have an order in table.TagRefused. A server is added
-// before its order is stored, and stays. So most guards need not read that table.
+// refusedIndex has the object servers that may have an entry in table.TagRefused, so that most
+// guards need not read that table. A server is added before its entry is stored, and never removed.
 type refusedIndex = growingSet[cluster.ServiceID]
 
-// loadRefused fills the index.
+// loadRefused fills the refusedIndex from the store.
 func (s *Server) loadRefused() error {
 	return s.view(func(snap *store.Snapshot) error {
 		return scan(snap, []byte{table.TagRefused}, func(k, _ []byte) error {

@@ -9,30 +9,31 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// Item is one thing in a snapshot of a backup. Unlike an entry of the tables it is complete, and
-// does not depend on the name server that has it (FORMAT.md, "Items").
+// Item is one element of a backup's snapshot, such as a bucket or a version. Unlike an entry of the
+// tables it is self-contained, and does not depend on the name server that has it (FORMAT.md,
+// "Items").
 type Item struct {
 	Kind ItemKind
 
-	Bucket *cluster.Bucket // ItemBucket
-	Record *cluster.Record // ItemRecord
+	Bucket *cluster.Bucket // only for ItemBucket
+	Record *cluster.Record // only for ItemRecord
 
-	// The other kinds belong to the key Entry.Key of a bucket.
+	// Items of all other kinds belong to an object key: Entry.Key in the bucket In.
 	In     cluster.BucketID
 	Entry  cluster.Entry   // the version, or the template of the upload
-	Upload *cluster.Upload // ItemUpload
+	Upload *cluster.Upload // only for ItemUpload
 	Parts  []cluster.Part
-	Data   []byte // of an embedded object
+	Data   []byte // the bytes of an embedded object
 }
 
 // ItemKind is the kind of an Item.
 type ItemKind byte
 
-// The kinds, in the order of their keys.
+// The kinds of items, in the order of their keys.
 const (
 	ItemBucket     ItemKind = table.TagBucket
 	ItemRecord     ItemKind = table.TagRecord
-	ItemChange     ItemKind = table.TagChange // waits for event targets or replication
+	ItemChange     ItemKind = table.TagChange // a change that waits for event targets or replication
 	ItemCurrent    ItemKind = table.TagHead
 	ItemUpload     ItemKind = table.TagUpload
 	ItemNoncurrent ItemKind = table.TagVersion
@@ -42,7 +43,8 @@ const (
 var itemTables = [...]byte{table.TagBucket, table.TagRecord, table.TagChange, table.TagHead, table.TagUpload,
 	table.TagVersion}
 
-// sectionKeys is the first byte of the items that belong to keys. The others begin with their tag.
+// sectionKeys is the first byte in the key of each item that belongs to an object key. The items of
+// buckets and records begin with the tag of their table.
 const sectionKeys = 'z'
 
 // BucketItem returns the key of a bucket's item.
@@ -51,12 +53,13 @@ func BucketItem(name string) []byte { return table.StringKey(table.TagBucket, na
 // RecordItem returns the key of a record's item.
 func RecordItem(name string) []byte { return table.StringKey(table.TagRecord, name) }
 
-// ItemsBelow returns what the keys of all items begin with whose object keys have a prefix.
+// ItemsBelow returns the common key prefix of all items whose object keys begin with prefix.
 func ItemsBelow(bucket cluster.BucketID, prefix string) []byte {
 	return table.AppendNamePrefix(nil, sectionKeys, bucket, prefix)
 }
 
-// DecodeItem decodes the key and the value of a cluster.CutItem. Bytes after the value are Data.
+// DecodeItem decodes the key and the value of a cluster.CutItem. Any bytes behind the encoded value
+// become the item's Data.
 func DecodeItem(key, value []byte) (*Item, error) {
 	k, err := storeKeyOf(key)
 	if err != nil {
@@ -100,6 +103,7 @@ func (it *Item) decodeParts(b []byte) (v []byte, err error) {
 	return nil, table.ErrMalformed
 }
 
+// decodeName decodes the store entry of an item that belongs to an object key.
 func (it *Item) decodeName(k, v []byte) (err error) {
 	bucket, key, rest, _ := table.SplitName(k)
 	switch it.Kind {
@@ -158,16 +162,18 @@ func encodeItem(v []byte, parts []cluster.Part) []byte {
 	return table.AppendString(b, "")
 }
 
-// itemKeyOf returns the key of the item that has a store entry.
+// itemKeyOf returns the key of the item to which a store entry belongs. A part belongs to the item
+// of its upload.
 func itemKeyOf(k []byte) ([]byte, error) {
-	if k[0] == table.TagBucket || k[0] == table.TagRecord {
+	if isRecordTag(k[0]) {
 		return slices.Clone(k), nil
 	}
 	_, _, rest, ok := table.SplitName(k)
 	if !ok {
 		return nil, table.ErrMalformed
 	}
-	tag, name := k[0], k[1:len(k)-len(rest)]
+	tag := k[0]
+	name := k[1 : len(k)-len(rest)]
 	if tag == table.TagPart {
 		tag = table.TagUpload
 		rest = rest[:min(len(rest), len(cluster.UploadID{}))]
@@ -175,9 +181,13 @@ func itemKeyOf(k []byte) ([]byte, error) {
 	return slices.Concat([]byte{sectionKeys}, name, []byte{tag}, rest), nil
 }
 
+// isRecordTag reports whether the items of a table keep their store keys. That is so for buckets
+// and service records, which belong to no object key.
+func isRecordTag(tag byte) bool { return tag == table.TagBucket || tag == table.TagRecord }
+
 // storeKeyOf is the inverse of itemKeyOf.
 func storeKeyOf(item []byte) ([]byte, error) {
-	if len(item) > 0 && (item[0] == table.TagBucket || item[0] == table.TagRecord) {
+	if len(item) > 0 && isRecordTag(item[0]) {
 		return item, nil
 	}
 	name, tag, rest, err := splitItemKey(item)
@@ -192,10 +202,11 @@ func splitItemKey(item []byte) (name []byte, tag byte, rest []byte, err error) {
 	return item[1 : len(item)-len(rest)], rest[0], rest[1:], nil
 }
 
-// firstStoreKey returns where those entries of a table begin whose items come after a key.
+// firstStoreKey returns the store key at which to begin reading a table, in order to get the items
+// whose keys are greater than after.
 func firstStoreKey(tag byte, after []byte) ([]byte, error) {
 	section := byte(sectionKeys)
-	if tag == table.TagBucket || tag == table.TagRecord {
+	if isRecordTag(tag) {
 		section = tag
 	}
 	switch {
@@ -206,6 +217,9 @@ func firstStoreKey(tag byte, after []byte) ([]byte, error) {
 	case section != sectionKeys:
 		return append(slices.Clone(after), 0), nil
 	}
+
+	// The items of one object key are ordered by tag. So the table's entries for the key of after
+	// were all read, were read in part, or are still to come.
 	name, afterTag, rest, err := splitItemKey(after)
 	k := append([]byte{tag}, name...)
 	if tag < afterTag {

@@ -33,7 +33,9 @@ func (s *Server) RestoreItem(ctx context.Context, item cluster.CutItem) error {
 		return err
 	}
 	e := &it.Entry
-	if e.Content.Embedded() { // the original of a copy can have the old id
+	// Give an embedded object a new id. If the item is restored as a copy, the original may still
+	// have the old id.
+	if e.Content.Embedded() {
 		e.Content.Object = cluster.NewObjectID()
 	}
 	encoded := table.EncodeHead(e)
@@ -60,6 +62,8 @@ func (s *Server) RestoreItem(ctx context.Context, item cluster.CutItem) error {
 	return err
 }
 
+// checkItem validates an item for RestoreItem. It sets the offsets of the parts, and sorts the
+// attributes.
 func checkItem(it *Item) (err error) {
 	e := &it.Entry
 	if err := checkName(it.In, e.Key); err != nil {
@@ -68,15 +72,15 @@ func checkItem(it *Item) (err error) {
 	if e.Version.IsZero() || e.Version.Generation > 2*cluster.MaxVersionGeneration || it.Kind == ItemUpload {
 		return fault.New(fault.Invalid, "%q has no valid version id", e.Key)
 	}
-	switch n := int64(len(it.Data)); {
-	case it.Kind == ItemChange:
+	if it.Kind == ItemChange {
 		return nil
-	case int(e.PartCount) != len(it.Parts) || e.Content.Embedded() != (n > 0) || n > cluster.MaxEmbeddedBytes,
-		n > 0 && n != e.StoredSize():
+	}
+	switch {
+	case !contentFitsEntry(it):
 		err = fault.New(fault.Invalid, "the content of %q does not fit its entry", e.Key)
 	case e.PartCount > 0:
 		it.Parts, err = placeParts(e, it.Parts)
-	case n == 0:
+	case len(it.Data) == 0:
 		err = checkContent(e.Size, e.Content, cluster.MaxPutBytes)
 	}
 	if err != nil {
@@ -85,28 +89,49 @@ func checkItem(it *Item) (err error) {
 	return checkMetadata(e)
 }
 
-// checkFree returns fault.Exists when the key has a version that clients know by the id of e.
+// contentFitsEntry reports whether an item has the parts and the embedded bytes that its entry
+// announces.
+func contentFitsEntry(it *Item) bool {
+	e := &it.Entry
+	if int(e.PartCount) != len(it.Parts) {
+		return false
+	}
+	size := int64(len(it.Data))
+	if !e.Content.Embedded() {
+		return size == 0
+	}
+	return size > 0 && size <= cluster.MaxEmbeddedBytes && size == e.StoredSize()
+}
+
+// checkFree returns fault.Exists if the key has a version that clients know by the id of e, or a
+// part table with the id of e's table.
 func (k *keyEditor) checkFree(e *cluster.Entry) error {
 	found, _, err := k.find(e.Version, false)
 	if err == nil && found == nil && e.Null {
 		found, _, err = k.find(cluster.VersionID{}, true)
 	}
-	if err == nil && found != nil {
+	if err != nil {
+		return err
+	}
+	if found != nil {
 		return fault.New(fault.Exists, "%q has this version", k.key)
 	}
-	if err == nil && e.PartCount > 0 {
-		var free bool
-		free, err = isEmpty(k.tx, table.TablePrefix(k.bucket, k.key, e.Table))
-		if err == nil && !free {
+	if e.PartCount > 0 {
+		free, err := isEmpty(k.tx, table.TablePrefix(k.bucket, k.key, e.Table))
+		if err != nil {
+			return err
+		}
+		if !free {
 			return fault.New(fault.Exists, "%q has a table of parts with this id", k.key)
 		}
 	}
-	if from, _ := cluster.ImportOf(e.Attrs); err == nil && from.ID != "" {
+	if from, _ := cluster.ImportOf(e.Attrs); from.ID != "" {
 		return k.checkNewImport(from.ID)
 	}
-	return err
+	return nil
 }
 
+// restoreChange puts a saved change back into its queue, unless it is there already.
 func (s *Server) restoreChange(ctx context.Context, it *Item, item cluster.CutItem) error {
 	k, err := storeKeyOf(item.Key)
 	if err != nil {

@@ -6,15 +6,18 @@ import (
 	"ostor/internal/base/worker"
 )
 
-// startJobs starts the background work. Each job stands in the file of its topic.
+// startJobs starts the background work. Each job is defined in the file of its topic.
 func (s *Server) startJobs() {
 	jobs := []worker.Job{s.garbageJob(), s.guardJob(), s.indexJob(), s.usageJob(), s.receiptJob()}
 	if s.opts.Lifecycle != nil {
 		jobs = append(jobs, s.lifecycleJob(), s.abandonedJob())
 	}
-	if m := s.opts.Moves; m != nil { // otherwise it does not know the slot table (invariant 6 of slots.go)
+	// Without Moves the server does not know the slot table, so it must not remove the entries of
+	// any slot (invariant 6 of slots.go).
+	if m := s.opts.Moves; m != nil {
 		jobs = append(jobs, s.moveJob(), s.sweepJob())
-		if m.Placement != 0 { // the buckets of a volume of 0.1.0 are spread already
+		// A volume of release 0.1.0 needs no balancing, because its buckets use all slots.
+		if m.Placement != 0 {
 			jobs = append(jobs, s.balanceJob())
 		}
 	}

@@ -27,9 +27,9 @@ import (
 // A pass reads each name once, bucket after bucket, in small steps. A step reads a snapshot, and
 // finds the names to which a rule applies (lifecycle_walk.go). Then each of them is decided again,
 // in the transaction that changes it (lifecycle_apply.go). So a rule never removes an object that
-// has just been replaced, tagged or locked. After a crash, a pass continues where it was some
-// seconds before. Names that arrive from another name server meanwhile may have to wait for the
-// next pass.
+// has just been replaced, tagged or locked. After a crash, a pass continues from the progress that
+// it saved some seconds earlier. Names that arrive from another name server during a pass may have
+// to wait for the next pass.
 
 // Lifecycle connects a name server to the rules and the storage classes of its volume.
 type Lifecycle struct {
@@ -38,10 +38,10 @@ type Lifecycle struct {
 	ClassOf func(cluster.ServiceID) uint8
 	// Day returns how long a day of the rules lasts.
 	Day func() time.Duration
-	// UploadExpiry returns for how long an upload without a rule may get no part. If it is nil or
-	// returns 0, such uploads stay.
+	// UploadExpiry returns for how long an upload to which no rule applies may go without a new
+	// part. If it is nil or returns 0, such uploads are never aborted.
 	UploadExpiry func() time.Duration
-	// Now returns the time of day at the beginning of a pass.
+	// Now returns the current time. It is called once, at the beginning of each pass.
 	Now func(context.Context) (time.Time, error)
 }
 
@@ -61,19 +61,20 @@ func LifecycleOf(t *discovery.Topology) *Lifecycle {
 }
 
 const (
-	lifecyclePoll  = 5 * time.Second  // between two looks at the clock
-	lifecycleRetry = time.Minute      // after an error
-	lifecycleSave  = 10 * time.Second // between two records of the progress
-	lifecycleRest  = 1                // after each step the pass rests for this many times its duration
-	// The passes of the name servers begin within this part of a day after midnight. Otherwise they
-	// would all ask for the records of the buckets at the same time.
+	lifecyclePoll  = 5 * time.Second  // how often the job checks whether a pass is due
+	lifecycleRetry = time.Minute      // the pause after an error
+	lifecycleSave  = 10 * time.Second // how often a pass saves its progress
+	lifecycleRest  = 1                // after each step, a pass rests this many times as long as the step took
+
+	// Each name server begins its pass at a random time in the first 1/lifecycleSpread of the day.
+	// Otherwise they would all ask for the records of the buckets at the same time.
 	lifecycleSpread = 48
 )
 
-// lifecycleState is the value of table.TagLifecycle: the last pass, and how far it is.
+// lifecycleState is the value of table.TagLifecycle. It has the progress of the last pass.
 type lifecycleState struct {
-	day  int64  // its number since 1970
-	next []byte // store key with which the pass continues; empty: it has ended
+	day  int64  // the day on which the pass began, counted from 1970
+	next []byte // store key with which the pass continues; empty after its end
 }
 
 func (st *lifecycleState) encode() []byte {
@@ -87,7 +88,7 @@ func decodeLifecycleState(b []byte) (st lifecycleState, err error) {
 	return lifecycleState{int64(binary.LittleEndian.Uint64(b[1:])), bytes.Clone(b[9:])}, nil
 }
 
-// lifecycleJob makes a pass each day.
+// lifecycleJob applies the lifecycle rules in one pass each day.
 func (s *Server) lifecycleJob() worker.Job {
 	spread := rand.Float64() / lifecycleSpread
 	st, err := s.loadLifecycle()
@@ -97,7 +98,8 @@ func (s *Server) lifecycleJob() worker.Job {
 	passIfDue := func(ctx context.Context) (time.Duration, error) {
 		day := s.opts.Lifecycle.Day()
 		now := s.opts.Clock().Add(-time.Duration(spread * float64(day)))
-		if today := now.UnixNano() / int64(day); len(st.next) == 0 {
+		today := now.UnixNano() / int64(day)
+		if len(st.next) == 0 { // the last pass has ended
 			if today == st.day {
 				return min(lifecyclePoll, day/10), nil
 			}
@@ -108,7 +110,8 @@ func (s *Server) lifecycleJob() worker.Job {
 		}
 		return lifecyclePoll, nil
 	}
-	// It waits first: the servers with the records of buckets may start at the same time.
+	// Wait before the first run, because the name servers that have the records of the buckets may
+	// be starting too.
 	return worker.Job{Name: "lifecycle", First: min(lifecyclePoll, s.opts.Lifecycle.Day()/10), Run: passIfDue,
 		Log: s.log, Warning: "cannot apply lifecycle rules, will retry",
 		Report: func() worker.Report {
@@ -117,8 +120,8 @@ func (s *Server) lifecycleJob() worker.Job {
 		}}
 }
 
-// lifecyclePass makes a pass, or the rest of it. st always says how far it is. A damaged bucket
-// does not keep others from being cleaned.
+// lifecyclePass makes a pass over all buckets, or continues the pass that st describes. It keeps st
+// up to date. A damaged bucket is logged and skipped, so that the other buckets are still cleaned.
 func (s *Server) lifecyclePass(ctx context.Context, st *lifecycleState) error {
 	buckets, err := s.bucketsWithRules(ctx)
 	if err != nil {
@@ -135,7 +138,7 @@ func (s *Server) lifecyclePass(ctx context.Context, st *lifecycleState) error {
 	for _, b := range buckets {
 		switch id, _, ok := table.SplitBucketKey(st.next); {
 		case ok && b.ID < id:
-			continue // done before a restart
+			continue // this bucket was finished before the pass was interrupted
 		case !ok || b.ID > id:
 			st.next = table.AppendBucketPrefix(nil, table.TagHead, b.ID)
 		}
@@ -150,7 +153,7 @@ func (s *Server) lifecyclePass(ctx context.Context, st *lifecycleState) error {
 	return s.saveLifecycle(ctx, st)
 }
 
-// lifecycleClock is the clock of a pass. It goes on when somebody sets the clock of the host.
+// lifecycleClock is the clock of a pass. It runs on evenly if somebody sets the host's clock.
 type lifecycleClock struct {
 	start time.Time // the time of day when the pass began
 	begun time.Time // the same moment, by the clock of the host
@@ -177,8 +180,8 @@ func (s *Server) saveLifecycle(ctx context.Context, st *lifecycleState) error {
 	})
 }
 
-// bucketsWithRules returns the buckets that have lifecycle rules, and names here, sorted by id. Of
-// their records, only the name and the id are set.
+// bucketsWithRules returns the buckets that have lifecycle rules, and have names on this server.
+// They are sorted by id, and only their Name and ID are set.
 func (s *Server) bucketsWithRules(ctx context.Context) (found []cluster.Bucket, err error) {
 	walk, err := cluster.WalkBuckets(s.opts.Lifecycle.Topology, cluster.ListBucketsRequest{}, cluster.AllBuckets)
 	if err != nil {
@@ -191,9 +194,11 @@ func (s *Server) bucketsWithRules(ctx context.Context) (found []cluster.Bucket, 
 		if cluster.GetAttribute(b.Attrs, cluster.AttrLifecycle) == nil {
 			continue
 		}
-		if here, err := s.hasNames(b.ID); err != nil {
+		here, err := s.hasNames(b.ID)
+		if err != nil {
 			return nil, err
-		} else if here {
+		}
+		if here {
 			found = append(found, cluster.Bucket{Name: b.Name, ID: b.ID})
 		}
 	}

@@ -44,7 +44,8 @@ func (w *lifecycleWalk) apply(ctx context.Context) error {
 			copies.Go(func() error { return ignoreChanged(w.transition(ctx, f)) })
 		}
 	}
-	// A storage class that is full or away must not keep other objects from being deleted.
+	// Only log a failed move. A storage class that is full or unreachable must not keep other
+	// objects from being deleted.
 	if err := copies.Wait(); err != nil && ctx.Err() == nil {
 		w.s.log.Warn("cannot move objects to another storage class, will retry tomorrow",
 			logkey.Bucket, w.bucket.Name, logkey.Error, err)
@@ -62,7 +63,7 @@ func ignoreChanged(err error) error {
 	return err
 }
 
-// remove removes what a rule has expired.
+// remove aborts the upload, or removes the versions, that a rule has expired.
 func (w *lifecycleWalk) remove(ctx context.Context, f *dueName) error {
 	if f.kind == dueUpload {
 		err := w.s.abortUpload(ctx, w.bucket.ID, f.key, f.upload, w.notes())
@@ -91,8 +92,8 @@ func (w *lifecycleWalk) remove(ctx context.Context, f *dueName) error {
 	return err
 }
 
-// expire deletes the current version of a key, as a DELETE of the bucket's owner would do it, or
-// removes its last delete marker.
+// expire deletes the current version of a key, as a DELETE by the bucket's owner would. If that
+// version is a delete marker, and the key has no other version, expire removes the marker.
 func (w *lifecycleWalk) expire(k *keyEditor, f *dueName) (removed int, err error) {
 	raw := k.head.Entry
 	if raw.Version() != f.version {
@@ -129,7 +130,8 @@ func (w *lifecycleWalk) expire(k *keyEditor, f *dueName) (removed int, err error
 
 func (w *lifecycleWalk) notes() []cluster.Note { return notesFor(&w.bucket) }
 
-// notesFor returns the notes for a change in a bucket: none unless it has events or an access log.
+// notesFor returns the notes for a change in a bucket. There are none unless the bucket has event
+// notifications or an access log.
 func notesFor(b *cluster.Bucket) []cluster.Note {
 	if cluster.GetAttribute(b.Attrs, cluster.AttrNotification) == nil &&
 		cluster.GetAttribute(b.Attrs, cluster.AttrLogging) == nil {
@@ -140,20 +142,26 @@ func notesFor(b *cluster.Bucket) []cluster.Note {
 
 // expireNoncurrent removes the noncurrent versions from f.first to f.version that have expired.
 func (w *lifecycleWalk) expireNoncurrent(k *keyEditor, f *dueName) (removed int, err error) {
-	// While the version still exists that was the current one, the others have been noncurrent all
-	// the time.
+	// Give up if the version that was current during the search is gone. As long as it exists, the
+	// older versions have been noncurrent all the time, so their ages are still right.
 	at := f.before
 	if e, _, err := k.find(at.current, false); e == nil || err != nil {
 		return 0, err
 	}
+
+	// Of the newer versions that the search has counted, only the ones that still exist count.
 	at.newer = nil
 	for _, v := range f.before.newer {
-		if e, _, err := k.find(v, false); err != nil {
+		e, _, err := k.find(v, false)
+		if err != nil {
 			return 0, err
-		} else if e != nil {
+		}
+		if e != nil {
 			at.newer = append(at.newer, v)
 		}
 	}
+
+	// Apply the rules again to each version in the range.
 	var expired []table.RawEntry
 	it := k.tx.Iter(table.VersionKey(k.bucket, k.key, f.first), append(table.VersionKey(k.bucket, k.key, f.version), 0))
 	defer it.Close()
@@ -175,6 +183,8 @@ func (w *lifecycleWalk) expireNoncurrent(k *keyEditor, f *dueName) (removed int,
 	if err := it.Err(); err != nil {
 		return 0, err
 	}
+
+	// Remove the expired versions.
 	for _, e := range expired {
 		if err := k.remove(e, false); err != nil {
 			return 0, err
@@ -187,8 +197,8 @@ func (w *lifecycleWalk) expireNoncurrent(k *keyEditor, f *dueName) (removed int,
 }
 
 // transition moves a version to another storage class. First it copies the bytes to an object
-// server of that class. Clients read the old ones until then. Small objects, whose bytes are with
-// their names, stay there.
+// server of that class. Clients read the old copy until then. The bytes of an embedded object stay
+// in the name server.
 func (w *lifecycleWalk) transition(ctx context.Context, f *dueName) error {
 	s := w.s
 	e, err := s.Lookup(ctx, cluster.LookupRequest{Bucket: w.bucket.ID, Key: f.key, Version: f.version})

@@ -6,29 +6,32 @@ import (
 )
 
 // Lifecycle rules leave a version alone until replication has copied it (S3 User Guide, "S3
-// Lifecycle and S3 Replication"). The first pass after that applies them.
+// Lifecycle and S3 Replication"). The rules apply in the first pass after the copy is complete.
 
 // replicates reports whether the bucket has a replication configuration.
 func (w *lifecycleWalk) replicates() bool {
 	return cluster.GetAttribute(w.bucket.Attrs, cluster.AttrReplication) != nil
 }
 
-// lacksCopy reports whether the status of a version says that a destination does not have it.
-// Gateways end PENDING when the configuration is deleted, but nobody comes back to FAILED.
+// lacksCopy reports whether the replication status of a version says that a destination does not
+// have it. FAILED counts only while the bucket has a replication configuration. When that is
+// deleted, gateways clear the status PENDING, but FAILED stays for ever.
 func (w *lifecycleWalk) lacksCopy(e *cluster.Entry) bool {
-	return cluster.CopyPending(e.Attrs) || cluster.CopyFailed(e.Attrs) && w.replicates()
+	return cluster.CopyPending(e.Attrs) || (cluster.CopyFailed(e.Attrs) && w.replicates())
 }
 
-// unsentChanges knows which versions of a key have changes in the queue of replication. No status
-// shows a waiting delete marker, or the new tags and locks of a version that has its copies.
+// unsentChanges knows which versions of a key have changes in the queue of replication. The status
+// of a version is not enough: it shows neither a waiting delete marker, nor new tags and locks of a
+// version that was copied already.
 type unsentChanges struct {
-	from   reader // nil: there are none, or they have been read
+	from   reader // nil if there are no changes to read, or if they have been read
 	prefix []byte
-	of     map[cluster.VersionID]bool
-	all    bool // they are too many or damaged, so every version may have one
+	of     map[cluster.VersionID]bool // the versions that have a change
+	all    bool                       // the changes are too many or damaged, so every version may have one
 }
 
-// unsent returns the waiting changes of a key. They are read when a rule applies to a version.
+// unsent returns the changes of a key that wait for replication. They are read lazily, only when a
+// rule applies to a version.
 func (w *lifecycleWalk) unsent(r reader, key string) unsentChanges {
 	if !w.replicates() {
 		return unsentChanges{}
@@ -44,7 +47,7 @@ func (u *unsentChanges) has(v cluster.VersionID) bool {
 	return u.all || u.of[v]
 }
 
-// read reports whether it has read all changes.
+// read fills u.of from the queue, and reports whether it could read all changes.
 func (u *unsentChanges) read() bool {
 	it := u.from.Iter(u.prefix, table.Successor(u.prefix))
 	defer it.Close()

@@ -24,22 +24,22 @@ const (
 // a key together with the current one.
 var lifecycleTables = [...]byte{table.TagHead, table.TagUpload}
 
-// dueName is something to which a rule applies.
+// dueName is an upload, a version or a range of versions to which a lifecycle rule applies.
 type dueName struct {
 	kind    dueKind
 	key     string
-	upload  cluster.UploadID  // dueUpload
-	version cluster.VersionID // the others; of dueNoncurrent the last one
-	first   cluster.VersionID // dueNoncurrent
-	before  versionsWalk      // dueNoncurrent: the position before first
-	class   uint8             // dueClass
+	upload  cluster.UploadID  // only for dueUpload
+	version cluster.VersionID // for all other kinds; for dueNoncurrent, the oldest version of the range
+	first   cluster.VersionID // only for dueNoncurrent: the newest version of the range
+	before  versionsWalk      // only for dueNoncurrent: the position just before first
+	class   uint8             // only for dueClass: the new storage class
 }
 
 // dueKind says what to do with a dueName.
 type dueKind uint8
 
 const (
-	dueUpload     dueKind = iota // abort it
+	dueUpload     dueKind = iota // abort the upload
 	dueCurrent                   // delete the current version
 	dueNoncurrent                // remove the noncurrent versions that have expired, in a range of one key
 	dueClass                     // move a version to another storage class
@@ -50,28 +50,34 @@ type lifecycleWalk struct {
 	s        *Server
 	clock    lifecycleClock
 	bucket   cluster.Bucket
-	rules    *lifecycle.Configuration // nil: the bucket has none any more
-	prefixes []string                 // of the keys to which they apply
-	keep     int                      // length of versionsWalk.newer
+	rules    *lifecycle.Configuration // nil if the bucket has no rules any more
+	prefixes []string                 // the key prefixes to which the rules apply
+	keep     int                      // the most newer versions that any rule asks for
 	now      time.Time
 	day      time.Duration
 
 	next     []byte       // store key with which the next step begins; nil: the walk has ended
 	versions versionsWalk // where the last step stopped between the versions of a key
-	rows     int          // read by this step
-	found    []dueName    // by this step
+	rows     int          // number of entries that this step has read
+	found    []dueName    // what this step has found to be due
 }
 
-// versionsWalk is a position between the noncurrent versions of a key.
+// versionsWalk is a position in a walk over the noncurrent versions of a key, which goes from the
+// newest to the oldest.
 type versionsWalk struct {
 	key     string
-	current cluster.VersionID   // the current version
-	last    cluster.VersionID   // the noncurrent version before this position; zero: there is none
-	since   time.Time           // when that was created, or the current version
-	newer   []cluster.VersionID // the versions before this position that stay; as many as the rules ask for
+	current cluster.VersionID // the current version
+	last    cluster.VersionID // the noncurrent version that was passed last; zero at the beginning
+
+	// since is when the version that was passed last was created, or at the beginning the current
+	// version. The next version has been noncurrent since then.
+	since time.Time
+
+	// newer has the last passed versions that have not expired, but at most lifecycleWalk.keep.
+	newer []cluster.VersionID
 }
 
-// pass moves behind a version. stays is set unless the version has expired.
+// pass advances the position past the version e. stays says that e has not expired.
 func (at *versionsWalk) pass(e *cluster.Entry, stays bool, keep int) {
 	at.last = e.Version
 	at.since = e.Modified
@@ -80,14 +86,16 @@ func (at *versionsWalk) pass(e *cluster.Entry, stays bool, keep int) {
 	}
 }
 
-// readRules reads the record of the bucket.
+// readRules reads the record of the bucket, and parses its lifecycle rules if the record has
+// changed. It sets w.rules to nil if the bucket or its rules are gone.
 func (w *lifecycleWalk) readRules(ctx context.Context, b cluster.Bucket) error {
 	l := w.s.opts.Lifecycle
 	ns, err := l.Topology.NameServerOfBucket(b.Name)
 	if err != nil {
 		return err
 	}
-	w.now, w.day = w.clock.now(), l.Day()
+	w.now = w.clock.now()
+	w.day = l.Day()
 	record, same, err := ns.GetBucketSince(ctx, b.Name, w.bucket.ID, w.bucket.Epoch)
 	if err == nil && same {
 		return nil
@@ -108,10 +116,12 @@ func (w *lifecycleWalk) readRules(ctx context.Context, b cluster.Bucket) error {
 	}
 	w.bucket = record
 	w.rules, err = lifecycle.Parse(value)
-	if err == nil {
-		w.prefixes, w.keep = w.rules.Prefixes(), w.rules.MaxNewer()
+	if err != nil {
+		return err
 	}
-	return err
+	w.prefixes = w.rules.Prefixes()
+	w.keep = w.rules.MaxNewer()
+	return nil
 }
 
 // step reads some names, and finds the names to which a rule applies.
@@ -146,7 +156,8 @@ func (w *lifecycleWalk) step() error {
 
 func (w *lifecycleWalk) full() bool { return w.rows >= lifecycleRows || len(w.found) >= lifecycleFound }
 
-// walk reads the store keys of a table in [lo, hi). When the step is full, it returns the next one.
+// walk applies the rules to the entries of a table in [lo, hi), and collects what is due. If the
+// step gets full, walk returns the store key with which the next step continues.
 func (w *lifecycleWalk) walk(snap *store.Snapshot, tag byte, lo, hi []byte) (next []byte, err error) {
 	it := snap.Iter(lo, hi)
 	defer it.Close()
@@ -170,13 +181,13 @@ func (w *lifecycleWalk) walk(snap *store.Snapshot, tag byte, lo, hi []byte) (nex
 			continue
 		}
 		name := tableKey(table.TagVersion, it.Key())
-		if more && bytes.Compare(versions.Key(), name) < 0 { // the versions of a key that was left out
+		if more && bytes.Compare(versions.Key(), name) < 0 { // skip the versions of keys that were left out
 			more = seekNext(versions, name)
 		}
 		if h, err := table.DecodeHead(it.Value()); err == nil {
 			more = w.key(snap, key, h.Entry, versions, name, more)
 		}
-		if w.versions.key != "" {
+		if w.versions.key != "" { // the step got full between two versions of this key
 			return bytes.Clone(it.Key()), nil
 		}
 	}
@@ -193,7 +204,8 @@ func tableKey(tag byte, k []byte) []byte {
 	return k
 }
 
-// upload looks at a running upload. It leaves out a damaged one, which Check reports.
+// upload checks whether a rule aborts a running upload. It skips a damaged upload, which Check
+// reports.
 func (w *lifecycleWalk) upload(key string, id, value []byte) {
 	if len(id) != len(cluster.UploadID{}) {
 		return
@@ -207,10 +219,12 @@ func (w *lifecycleWalk) upload(key string, id, value []byte) {
 	}
 }
 
-// key looks at all versions of a key. versions is at its first noncurrent version if there is one,
-// and name is the prefix of their store keys. If the step gets full, w.versions is the position
-// with which the next step continues. key leaves out damaged versions, and the versions behind
-// them.
+// key finds the versions of a key to which a rule applies. The iterator versions is at the key's
+// first noncurrent version if there is one, and name is the prefix of their store keys. more and
+// the result say whether that iterator is at an entry.
+//
+// If the step gets full, key sets w.versions to the position with which the next step continues. It
+// skips a damaged version and all older ones.
 func (w *lifecycleWalk) key(
 	snap *store.Snapshot, key string, current table.RawEntry, versions *store.Iter, name []byte, more bool,
 ) (moreVersions bool) {
@@ -220,12 +234,16 @@ func (w *lifecycleWalk) key(
 	}
 	has := func() bool { return more && bytes.HasPrefix(versions.Key(), name) }
 	unsent := w.unsent(snap, key)
+
+	// Begin with the current version, unless the last step has stopped inside this key.
 	at := w.versions
-	w.versions = (versionsWalk{})
+	w.versions = versionsWalk{}
 	if at.key != key {
 		at = versionsWalk{key: key, current: e.Version, since: e.Modified}
-		switch expired, class := w.current(&e, has()); {
-		case !expired && class == 0, unsent.has(e.Version):
+		expired, class := w.current(&e, has())
+		switch {
+		case !expired && class == 0: // no rule applies
+		case unsent.has(e.Version): // replication comes first
 		case expired:
 			w.found = append(w.found, dueName{kind: dueCurrent, key: key, version: e.Version})
 		default:
@@ -234,7 +252,9 @@ func (w *lifecycleWalk) key(
 	} else if more && !at.last.IsZero() {
 		more = seekNext(versions, append(table.VersionKey(w.bucket.ID, key, at.last), 0))
 	}
-	expiring := -1 // index of the dueNoncurrent in w.found
+
+	// The expired noncurrent versions are collected as a range, in one dueName.
+	expiring := -1 // index of the open range in w.found, or -1
 	for ; has(); more = versions.Next() {
 		if w.full() {
 			w.versions = at
@@ -246,9 +266,13 @@ func (w *lifecycleWalk) key(
 			return more
 		}
 		expired, class := w.noncurrent(&e, &at)
+		due := expired || class > 0
 		switch {
-		case (expired || class > 0) && unsent.has(e.Version):
-			expired, expiring = false, -1 // no range of expired versions may include it
+		case due && unsent.has(e.Version):
+			// The version must stay until it is replicated. End the open range, so that no range
+			// includes the version.
+			expired = false
+			expiring = -1
 		case expired && expiring < 0:
 			expiring = len(w.found)
 			f := dueName{kind: dueNoncurrent, key: key, first: e.Version, version: e.Version, before: at}
@@ -264,8 +288,8 @@ func (w *lifecycleWalk) key(
 	return more
 }
 
-// current decides about the current version of a key: whether it has expired, and otherwise to
-// which storage class it moves. The class is 0 if it stays where it is.
+// current applies the rules to the current version of a key. It returns whether the version has
+// expired, and otherwise to which storage class it moves. The class is 0 if it does not move.
 func (w *lifecycleWalk) current(e *cluster.Entry, hasOthers bool) (expired bool, class uint8) {
 	if w.lacksCopy(e) {
 		return false, 0
@@ -274,20 +298,24 @@ func (w *lifecycleWalk) current(e *cluster.Entry, hasOthers bool) (expired bool,
 	if e.DeleteMarker {
 		return !hasOthers && w.rules.RemovesMarker(&v, w.now, w.day), 0
 	}
-	if at, _ := w.rules.Expiration(&v, w.day); !at.IsZero() && !w.now.Before(at) &&
-		(w.bucket.Versioning == cluster.VersioningEnabled || removable(e, w.now)) {
-		return true, 0
+	if at, _ := w.rules.Expiration(&v, w.day); !at.IsZero() && !w.now.Before(at) {
+		// With versioning, a delete marker only hides the version, so a lock is no obstacle.
+		if w.bucket.Versioning == cluster.VersioningEnabled || removable(e, w.now) {
+			return true, 0
+		}
 	}
 	return false, higherClass(e, w.rules.Class(&v, w.now, w.day))
 }
 
-// noncurrent is current for a noncurrent version. at is the position before it.
+// noncurrent applies the rules to a noncurrent version, and has the same results as current. at is
+// the position just before the version.
 func (w *lifecycleWalk) noncurrent(e *cluster.Entry, at *versionsWalk) (expired bool, class uint8) {
 	if w.lacksCopy(e) {
 		return false, 0
 	}
 	since := at.since
-	// A replica that came late stands behind older versions, whose times say nothing about it.
+	// A replica that arrived late is stored behind older versions, so the time of its neighbour may
+	// be too early. Count from the time of the version that was current when it arrived.
 	if r, _ := replicaorder.RecordOf(e.Attrs); r.Hidden.After(since) {
 		since = r.Hidden
 	}

@@ -11,11 +11,11 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// reference is one place in the tables that refers to an object of an object server.
+// reference is a link to an object of an object server, as a version or a part has it.
 type reference struct {
 	link    cluster.Link
-	size    int64             // of the object; for a part of an upload, the size of its content
-	version cluster.VersionID // of the version that has the object; zero for a part
+	size    int64             // stored size of the object; for a part of an upload, its unencrypted size
+	version cluster.VersionID // the version that has the object; zero for a part
 	part    int32             // number of the part; zero for a version that is one object
 }
 
@@ -32,12 +32,12 @@ func eachReference(tag byte, value []byte, fn func(reference)) error {
 	return err
 }
 
-// content says where the bytes are that one value of a table has: the bytes of a version, or of
-// parts.
+// content is the decoded version, or the decoded parts, in one value of a table. They say where the
+// bytes are.
 type content struct {
-	version   table.RawEntry // nil = none
+	version   table.RawEntry // nil if the value has no version
 	parts     []cluster.Part
-	encrypted bool // the parts
+	encrypted bool // the parts are encrypted
 }
 
 func decodeContent(tag byte, value []byte) (c content, err error) {
@@ -97,7 +97,8 @@ func (s *Server) FindLinks(_ context.Context, server cluster.ServiceID, ids []cl
 		if _, err := completeIndex(snap); err != nil {
 			return err
 		}
-		// Each key is searched once.
+		// Group the objects by the key that the link index names, so that each key is searched
+		// once.
 		wanted := make(map[linkName]map[cluster.ObjectID]bool)
 		for _, id := range ids {
 			v, ok, err := snap.Get(table.LinkKey(cluster.Link{Server: server, Object: id}))
@@ -111,7 +112,7 @@ func (s *Server) FindLinks(_ context.Context, server cluster.ServiceID, ids []cl
 			if err != nil {
 				return err
 			}
-			if s.isAway(n.bucket, n.key) { // the other name server reports it
+			if s.isAway(n.bucket, n.key) { // the key has moved, and its new name server reports the object
 				continue
 			}
 			if wanted[n] == nil {
@@ -119,6 +120,8 @@ func (s *Server) FindLinks(_ context.Context, server cluster.ServiceID, ids []cl
 			}
 			wanted[n][id] = true
 		}
+
+		// Find the versions and parts of each key that refer to the objects.
 		for n, objects := range wanted {
 			var referrers []cluster.Referrer
 			err := eachReferenceOfKey(snap, n.bucket, n.key, func(ref reference) {
@@ -126,7 +129,8 @@ func (s *Server) FindLinks(_ context.Context, server cluster.ServiceID, ids []cl
 					referrers = append(referrers, ref.referrer(n.bucket, n.key))
 				}
 			})
-			if errors.Is(err, fault.Corrupt) || fault.IsNewer(err) { // the index knows at least the key
+			// If the key's entries cannot be decoded, report at least the key, from the index.
+			if errors.Is(err, fault.Corrupt) || fault.IsNewer(err) {
 				referrers = referrers[:0]
 				for id := range objects {
 					referrers = append(referrers, cluster.Referrer{Object: id, Bucket: n.bucket, Key: n.key})
@@ -181,9 +185,11 @@ func (s *Server) EachLink(ctx context.Context,
 func (s *Server) linksOf(ctx context.Context, snap *store.Snapshot, it *store.Iter, next func() bool,
 	fn func(server cluster.ServiceID, h cluster.Referrer, size int64) error) error {
 	canceled := cancelCheck{ctx: ctx}
-	var upload []byte // store key of the upload of the last part
-	running := false  // that upload has not ended
+	// What is known about the upload to which the last part belonged.
+	var upload []byte // its store key
+	running := false
 	encrypted := false
+
 	var tables usedTables
 	for next() {
 		if err := canceled.err(); err != nil {
@@ -194,12 +200,14 @@ func (s *Server) linksOf(ctx context.Context, snap *store.Snapshot, it *store.It
 		if !ok {
 			continue
 		}
-		if s.seals.mayHave(bucket) {
-			if v, err := getSeal(snap, bucket); err != nil {
-				return err
-			} else if v.Sealed() {
-				continue
-			}
+
+		// Leave out garbage: sealed buckets, part tables without a version, and ended uploads.
+		seal, err := s.sealOf(snap, bucket)
+		if err != nil {
+			return err
+		}
+		if seal.Sealed() {
+			continue
 		}
 		if tag == table.TagTable && len(rest) >= 16 &&
 			tables.isGarbage(snap, bucket, key, cluster.ObjectID(rest[:16])) {
@@ -220,6 +228,7 @@ func (s *Server) linksOf(ctx context.Context, snap *store.Snapshot, it *store.It
 				continue
 			}
 		}
+
 		var fnErr error
 		_ = eachReference(tag, it.Value(), func(ref reference) {
 			if tag == table.TagPart && encrypted {

@@ -24,29 +24,30 @@ import (
 //
 //  1. Every object to which a version, a part table, a part or the garbage queue refers has an
 //     entry.
-//  2. Every entry has such an object, or one with a guard.
+//  2. Every entry is for such an object, or for an object with a guard.
 //
 // An entry is added in the batch that ends the guard of its object. It stays as it is when the
 // reference moves, for example from a part to a part table, or to the garbage queue. It is removed
-// together with the queue's entry, when the object server has deleted the bytes. If it went
-// earlier, each search would have to read the queue. Guards do not serve as the index, because each
-// start reads all guards. An entry has the key, so that a damaged object can be named.
+// together with the queue's entry, when the object server has deleted the bytes. If it were removed
+// earlier, each search for orphans would have to read the queue. The table of guards cannot serve
+// as the index, because each start reads all guards. An entry has the object's key, so that a
+// damaged object can be reported by name.
 //
-// The index is incomplete when 0.1.0 has served, because that did not add
-// entries. It is out of date when names were lost. Then buildLinks makes it anew, in the background
-// and in small steps. It walks over all tables in the order of their tags. A reference may move
-// meanwhile from a table that it has not reached to one that it has passed. The request that moves
+// The index is incomplete after release 0.1.0 has served, because that release added no entries. It
+// is out of date after names were lost. In both cases buildLinks rebuilds it, in the background and
+// in small steps. It walks over all tables in the order of their tags. Meanwhile a reference may
+// move from a table that the walk has not reached to one that it has passed. The request that moves
 // the reference then adds the entry: see enqueue and keyEditor.remove.
 
 const (
 	indexRows     = 1024 // rows of the tables that one step reads at most
-	indexLinks    = 1024 // entries that one step adds, and the rest of the last row
-	indexRest     = 4    // after each step the builder rests for this many times its duration
+	indexLinks    = 1024 // entries that one step adds; the last row may exceed it
+	indexRest     = 4    // after each step, the job rests this many times as long as the step took
 	indexLogEvery = time.Minute
 	indexRetry    = time.Minute // pause after an error
 )
 
-// ErrLinkIndex is the reason of errors of Check that RebuildLinks repairs.
+// ErrLinkIndex is wrapped by the errors of Check that RebuildLinks can repair.
 var ErrLinkIndex = errors.New("the link index does not fit the names")
 
 // linkName is the value of table.TagLink: the object key that an object belongs to.
@@ -57,7 +58,8 @@ type linkName struct {
 
 const linkNameFixedBytes = 1 + 8
 
-// putLink adds an object to the link index. Each PUT does this, so key and value share memory.
+// putLink adds an object to the link index. Each PUT does this, so key and value share one
+// allocation.
 func putLink(tx *store.Tx, l cluster.Link, n linkName) {
 	b := table.AppendLinkKey(make([]byte, 0, table.LinkKeyBytes+linkNameFixedBytes+len(n.key)), table.TagLink, l)
 	b = n.append(b)
@@ -78,8 +80,8 @@ func decodeLinkName(b []byte) (linkName, error) {
 
 // indexState is the value of table.TagIndexState.
 type indexState struct {
-	// generation is the newest owner that has kept the index up to date. If a later one has served,
-	// it was 0.1.0.
+	// generation is the newest owner that has kept the index up to date. If a later owner has
+	// served, it ran release 0.1.0, and the index is incomplete.
 	generation uint64
 	number     uint64 // identifies the index: it changes whenever the index is built anew
 	next       []byte // store key with which buildLinks continues; empty = the index is complete
@@ -91,8 +93,8 @@ func (s *Server) newIndex() indexState {
 }
 
 var (
-	indexStart = []byte{table.TagLink}        // here buildLinks begins: it removes the old index first
-	indexEnd   = []byte{table.TagVersion + 1} // and here it ends
+	indexStart = []byte{table.TagLink}        // buildLinks begins here, so it removes the old index first
+	indexEnd   = []byte{table.TagVersion + 1} // buildLinks ends behind the last table with references
 )
 
 const indexStateFixedBytes = 1 + 8 + 8
@@ -122,8 +124,9 @@ func getIndexState(r getter) (indexState, error) {
 	return getState(r, table.IndexStateKey, decodeIndexState, indexState{next: indexStart})
 }
 
-// getState returns how far a derived table is built. A state that is missing or malformed counts as
-// start, because the table can be built again. The state of a newer ostor is an error.
+// getState returns the stored state that says how far a derived table is built. If the state is
+// missing or malformed, it returns start, because the table can be built again. A state that a
+// newer ostor has written is an error.
 func getState[T any](r getter, key []byte, decode func([]byte) (T, error), start T) (st T, err error) {
 	b, ok, err := r.Get(key)
 	if err != nil {
@@ -137,8 +140,8 @@ func getState[T any](r getter, key []byte, decode func([]byte) (T, error), start
 	return start, nil
 }
 
-// completeIndex returns the number of the index. It returns fault.Unavailable while the index is
-// incomplete in the state that r shows.
+// completeIndex returns the number that identifies the link index. It returns fault.Unavailable if
+// the index is incomplete in the state that r shows.
 func completeIndex(r getter) (number uint64, err error) {
 	st, err := getIndexState(r)
 	if err == nil && !st.complete() {
@@ -150,13 +153,13 @@ func completeIndex(r getter) (number uint64, err error) {
 // indexer is the state of building the link index.
 type indexer struct {
 	pass chan struct{} // lock, capacity 1: held during a step, and during a reset
-	rows int           // indexRows; tests set a smaller number. Guarded by pass.
+	rows int           // rows per step: indexRows, or less in tests. Guarded by pass
 	wake chan struct{} // capacity 1: the index was reset
 
-	// active is set whenever the index may be incomplete. Then a request that moves a reference
-	// must add its entry.
+	// active is set whenever the index may be incomplete. A request that moves a reference must
+	// then add the object to the index.
 	active atomic.Bool
-	added  atomic.Uint64 // entries
+	added  atomic.Uint64 // number of entries that building has added
 }
 
 func (x *indexer) init() {
@@ -176,23 +179,23 @@ func (x *indexer) lock(ctx context.Context) error {
 
 func (x *indexer) unlock() { <-x.pass }
 
-// openIndex stores that this owner keeps the index and the counters of usage.go up to date. It must
-// return before the server answers a request. Then it does the first step of building the index.
-// That is enough for a new server.
+// openIndex stores that this owner keeps the link index and the usage counters up to date. It must
+// return before the server answers a request. It also does the first step of building both, which
+// is all that a new server needs.
 func (s *Server) openIndex(ctx context.Context) error {
 	s.indexer.active.Store(true)
-	known := false // an earlier process of this generation has stored the same
+	alreadyStored := false // an earlier process of this generation has stored the same states
 	err := s.store.Update(ctx, func(tx *store.Tx) error {
 		tx.Frees() // so that a server can start when the file system is full
 		st, err := getIndexState(tx)
 		if err != nil {
 			return err
 		}
-		usage, _, err := tx.Get(table.UsageStateKey)
+		usageBefore, _, err := tx.Get(table.UsageStateKey)
 		if err != nil {
 			return err
 		}
-		same := st.generation == s.generation && st.number != 0
+		sameIndex := st.generation == s.generation && st.number != 0
 		if s.opts.Served > st.generation || st.number == 0 {
 			st = s.newIndex()
 		}
@@ -201,27 +204,30 @@ func (s *Server) openIndex(ctx context.Context) error {
 		if err := s.openUsage(tx); err != nil {
 			return err
 		}
-		now, _, err := tx.Get(table.UsageStateKey)
-		known = same && bytes.Equal(usage, now)
+		usageAfter, _, err := tx.Get(table.UsageStateKey)
+		alreadyStored = sameIndex && bytes.Equal(usageBefore, usageAfter)
 		return err
 	})
-	if err != nil && !(known && errors.Is(err, fault.NoSpace)) { // reads need no room in the log
+	// If the batch would have changed nothing, start even without room in the log. Reads need none.
+	harmless := alreadyStored && errors.Is(err, fault.NoSpace)
+	if err != nil && !harmless {
 		return err
 	}
-	_, _ = s.buildLinks(ctx) // indexJob tries again, and logs the error
-	_, _ = s.countNames(ctx) // usageJob does
+	_, _ = s.buildLinks(ctx) // after an error, indexJob tries again and logs it
+	_, _ = s.countNames(ctx) // after an error, usageJob tries again and logs it
 	return nil
 }
 
-// resetIndex lets indexJob make the index anew, because it may not fit the names. other makes
-// further changes in the same batch.
+// resetIndex makes indexJob rebuild the link index, for when it may not match the names. other can
+// make further changes in the same batch.
 func (s *Server) resetIndex(ctx context.Context, other func(*store.Tx)) error {
 	if err := s.indexer.lock(ctx); err != nil {
 		return err
 	}
 	defer s.indexer.unlock()
 	s.indexer.active.Store(true)
-	// The next step must see this change, so it must not become durable later.
+	// Wait for the commit even if ctx ends. The next step of the build must see this change, so it
+	// must be durable before the lock is released.
 	err := s.store.Update(context.WithoutCancel(ctx), func(tx *store.Tx) error {
 		tx.Frees()
 		tx.Put(table.IndexStateKey, s.newIndex().encode())
@@ -234,13 +240,15 @@ func (s *Server) resetIndex(ctx context.Context, other func(*store.Tx)) error {
 
 // indexJob builds the link index whenever it is incomplete, one step in each round.
 func (s *Server) indexJob() worker.Job {
-	var begun, logged time.Time // of the present build; zero = none
+	var begun, logged time.Time // when the running build began, and when it last logged; zero without a build
 	var before int64            // entries that earlier builds have added
 	added := func() int64 { return int64(s.indexer.added.Load()) }
 	step := func(ctx context.Context) (time.Duration, error) {
 		now := time.Now()
 		if begun.IsZero() {
-			begun, logged, before = now, now, added()
+			begun = now
+			logged = now
+			before = added()
 		}
 		done, err := s.buildLinks(ctx)
 		switch n := added() - before; {
@@ -262,7 +270,7 @@ func (s *Server) indexJob() worker.Job {
 		return indexRest * time.Since(now), nil
 	}
 	first := worker.Idle
-	if s.indexer.active.Load() { // otherwise openIndex has completed it
+	if s.indexer.active.Load() { // otherwise openIndex has completed the index already
 		first = 0
 	}
 	return worker.Job{Name: "link-index", First: first, Wake: s.indexer.wake, Run: step,
@@ -330,17 +338,18 @@ func (s *Server) buildLinks(ctx context.Context) (done bool, err error) {
 type indexStep struct {
 	old   [][]byte // store keys of the old index
 	links []cluster.Link
-	names []linkName // of links
+	names []linkName // names[i] belongs to links[i]
 	next  []byte     // store key to continue with; nil = none
 }
 
 // readIndexStep reads up to limit rows of the tables. It returns fault.Corrupt at a value that does
-// not decode, because that may refer to any object.
+// not decode. Such a value cannot be skipped, because it may refer to any object.
 func readIndexStep(r reader, from []byte, limit int) (step indexStep, err error) {
 	it := r.Iter(from, indexEnd)
 	defer it.Close()
 	for rows := 0; it.Next(); rows++ {
-		k, v := it.Key(), it.Value()
+		k := it.Key()
+		v := it.Value()
 		if rows == limit || len(step.links) >= indexLinks {
 			step.next = bytes.Clone(k)
 			break
@@ -385,7 +394,7 @@ func (s *Server) ListLinks(ctx context.Context, server cluster.ServiceID, after,
 	return s.ListNamed(ctx, server, after, last)
 }
 
-// ListNamed is ListLinks for reports. It ignores that names may be missing.
+// ListNamed is ListLinks for reports. It also answers while names may be missing.
 func (s *Server) ListNamed(ctx context.Context, server cluster.ServiceID, after, last cluster.ObjectID) (
 	p cluster.LinkPage, err error) {
 	if err := checkObjectsOf(server, nil, 0); err != nil {
@@ -425,7 +434,10 @@ func unreferenced(ctx context.Context, snap *store.Snapshot, server cluster.Serv
 	if _, err := completeIndex(snap); err != nil || len(ids) == 0 {
 		return nil, err
 	}
-	const near = 16 // entries after which a seek is cheaper than the next step
+
+	// Merge ids with the index. If the next id is more than this many entries ahead, a seek is
+	// cheaper than further steps.
+	const near = 16
 	canceled := cancelCheck{ctx: ctx}
 	it := snap.Iter(table.LinkKey(cluster.Link{Server: server, Object: ids[0]}),
 		append(table.LinkKey(cluster.Link{Server: server, Object: ids[len(ids)-1]}), 0))

@@ -16,8 +16,8 @@ func (s *Server) ReplaceLink(ctx context.Context, r cluster.ReplaceLinkRequest) 
 		return err
 	}
 	for {
-		// 1. Find the values that have the link. A key can have very many parts, so this must not
-		// stop other changes.
+		// 1. Find the values that have the link. Do that in a snapshot, because a key can have very
+		//    many parts, and a transaction would block other changes.
 		var keys [][]byte
 		err := s.view(func(snap *store.Snapshot) (err error) {
 			keys, err = keysWithLink(snap, &r)
@@ -34,8 +34,9 @@ func (s *Server) ReplaceLink(ctx context.Context, r cluster.ReplaceLinkRequest) 
 	}
 }
 
-// replaceLink replaces the link in the values of keys. moved reports that none of them has a link
-// of the request any more.
+// replaceLink replaces the link in the version that r names, or in the values under keys. moved
+// reports that none of these values has the old or the new link any more, so that the caller must
+// search again.
 func (s *Server) replaceLink(ctx context.Context, r *cluster.ReplaceLinkRequest, keys [][]byte) (
 	moved bool, err error) {
 	var used *guardItem
@@ -50,8 +51,11 @@ func (s *Server) replaceLink(ctx context.Context, r *cluster.ReplaceLinkRequest,
 			return err
 		}
 		if len(l.changed) == 0 {
-			moved = len(keys) > 0 && !l.done
-			if moved || l.done {
+			if l.done { // an earlier call has replaced the link
+				return nil
+			}
+			if len(keys) > 0 {
+				moved = true
 				return nil
 			}
 			return fault.New(fault.NotFound, "%q does not refer to object %s any more", r.Key, r.Old.Object)
@@ -78,9 +82,10 @@ func (s *Server) replaceLink(ctx context.Context, r *cluster.ReplaceLinkRequest,
 	return moved, err
 }
 
-// keysWithLink returns the store keys of parts, and of chunks of parts, that contain the old or the
-// new object. A part can be in two tables: in the object's table, and in the table of its ended
-// upload until the collector removes it there. It returns none for a version.
+// keysWithLink returns the store keys of the parts, and of the chunks of part tables, that contain
+// the old or the new object. A part can be in both: in the object's part table, and among the parts
+// of its ended upload until the collector removes these. If q names a version, there are no such
+// keys.
 func keysWithLink(r reader, q *cluster.ReplaceLinkRequest) (keys [][]byte, err error) {
 	if !q.Version.IsZero() {
 		return nil, nil
@@ -124,19 +129,28 @@ type linkReplacer struct {
 
 type changedValue struct{ key, value []byte }
 
-// find finds the values that have the link: a version, or the values under keys.
+// find collects in l.changed the values that have the old link, with the new link in its place. It
+// looks at the version that r names, or else at the values under keys.
 func (l *linkReplacer) find(tx *store.Tx, r *cluster.ReplaceLinkRequest, keys [][]byte) error {
 	if r.Version.IsZero() {
 		for _, k := range keys {
 			v, ok, err := tx.Get(k)
-			if err == nil && ok {
-				err = l.part(k[0], k, v)
-			}
-			if err == nil && ok && k[0] == table.TagPart {
-				err = l.completed(tx, r, cluster.UploadID(k[len(k)-20:]))
-			}
 			if err != nil {
 				return err
+			}
+			if !ok {
+				continue
+			}
+			if err := l.part(k[0], k, v); err != nil {
+				return err
+			}
+			if k[0] == table.TagPart {
+				// The store key of a part ends with the upload's id (16 bytes) and a number (4
+				// bytes).
+				upload := cluster.UploadID(k[len(k)-20:])
+				if err := l.completed(tx, r, upload); err != nil {
+					return err
+				}
 			}
 		}
 		return nil
@@ -166,8 +180,8 @@ func (l *linkReplacer) find(tx *store.Tx, r *cluster.ReplaceLinkRequest, keys []
 	return nil
 }
 
-// completed replaces the link in the part table of an upload that was completed. That can have
-// happened after the store keys were searched.
+// completed replaces the link in the part table of an upload, if the upload has been completed.
+// That may have happened after keysWithLink ran, which then has missed the table.
 func (l *linkReplacer) completed(tx *store.Tx, r *cluster.ReplaceLinkRequest, id cluster.UploadID) error {
 	if _, running, err := tx.Get(table.UploadKey(r.Bucket, r.Key, id)); running || err != nil {
 		return err
@@ -192,7 +206,8 @@ func (l *linkReplacer) part(tag byte, k, v []byte) error {
 		case l.new:
 			l.done = true
 		case l.old:
-			*at, found = l.new, true
+			*at = l.new
+			found = true
 		}
 	}
 	for i := range c.parts {

@@ -7,17 +7,17 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// usedTables has the part tables of the versions of one key. The table of a deleted version stays
-// until its garbage is due.
+// usedTables caches which part tables the versions of one key use. The key can have other part
+// tables too, because the table of a deleted version stays until its garbage is due.
 type usedTables struct {
-	head  []byte // store key
+	head  []byte // store key of the head of the cached key
 	ids   map[cluster.ObjectID]bool
 	known bool // false if a version cannot be read, or if there are too many
 }
 
 const maxUsedTables = 10_000
 
-// isGarbage reports whether it is certain that no version of a key has a table.
+// isGarbage reports whether it is certain that no version of a key uses the part table id.
 func (u *usedTables) isGarbage(r reader, bucket cluster.BucketID, key string, id cluster.ObjectID) bool {
 	if head := table.NameKey(table.TagHead, bucket, key, 0); !bytes.Equal(head, u.head) {
 		u.head = head

@@ -39,7 +39,9 @@ func (s *Server) List(ctx context.Context, r cluster.ListRequest) (page cluster.
 				return err
 			}
 			deleted := h.Entry.DeleteMarker()
-			if deleted && l.skipped < maxSkipped-1 { // the usual case needs no key
+			// Skip a delete marker without decoding its key. Only the marker at which the page ends
+			// needs the key.
+			if deleted && l.skipped < maxSkipped-1 {
 				l.skipped++
 				ok = it.Next()
 				continue
@@ -63,7 +65,7 @@ func (s *Server) List(ctx context.Context, r cluster.ListRequest) (page cluster.
 				return nil
 			}
 			if cp := l.commonPrefix(key); cp != "" {
-				cp = strings.Clone(cp) // the key may be much longer
+				cp = strings.Clone(cp) // do not keep the whole key in memory, which may be much longer
 				page.Prefixes = append(page.Prefixes, cp)
 				page.Next = cp
 				l.count(len(cp))
@@ -85,7 +87,7 @@ func (s *Server) List(ctx context.Context, r cluster.ListRequest) (page cluster.
 	return finishPage(page, err)
 }
 
-// finishPage clears the markers of the last page.
+// finishPage returns the result of a listing. If no page follows, it clears the markers.
 func finishPage(page cluster.ListPage, err error) (cluster.ListPage, error) {
 	if err != nil {
 		return cluster.ListPage{}, err
@@ -125,8 +127,9 @@ func (l *listing) commonPrefix(key string) string {
 }
 
 // bounds returns the range [lo, hi) of store keys in a table that the page may show: the keys that
-// begin with the prefix and come after the marker. If the marker is in a common prefix that is not
-// still open, the range begins after that prefix. The range is empty when lo >= hi.
+// begin with the prefix and come after the marker. If the marker is in a common prefix, the range
+// begins after that prefix, unless the marker ends with cluster.StillOpen. The range is empty when
+// lo >= hi.
 func (l *listing) bounds(tag byte, marker string) (lo, hi []byte) {
 	lo = table.AppendNamePrefix(make([]byte, 0, table.BucketPrefixBytes+len(l.prefix)+8), tag, l.bucket, l.prefix)
 	hi = table.Successor(lo)
@@ -182,8 +185,8 @@ func (l *listing) grow(es []cluster.Entry) []cluster.Entry {
 	return append(make([]cluster.Entry, 0, min(l.limit, max(4*len(es), 128))), es...)
 }
 
-// seekNext moves it forward to the first entry at or after key. key is greater than the key of the
-// current entry.
+// seekNext moves an iterator forward to the first entry at or after key, and reports whether there
+// is one. key must be greater than the key of the current entry.
 func seekNext(it *store.Iter, key []byte) bool {
 	it.Seek(key)
 	return it.Next()

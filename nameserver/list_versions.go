@@ -61,6 +61,7 @@ func (s *Server) ListVersions(ctx context.Context, r cluster.ListVersionsRequest
 			if err != nil {
 				return err
 			}
+			// The last page has shown the current version if it ended at or behind that version.
 			listed := insideKey && key == r.KeyMarker && h.Entry.Version().Compare(r.VersionMarker) >= 0
 			if !listed {
 				if full, err := w.addVersion(h.Entry, key, true); full || err != nil {
@@ -95,10 +96,10 @@ type versionWalk struct {
 	canceled    cancelCheck
 }
 
-// addPrefix adds a common prefix to the page, and moves behind it. ok is false when no head
-// follows.
+// addPrefix adds a common prefix to the page, and moves both iterators past its keys. ok is false
+// if no head follows.
 func (w *versionWalk) addPrefix(prefix string) (ok bool) {
-	prefix = strings.Clone(prefix) // the key may be much longer
+	prefix = strings.Clone(prefix) // do not keep the whole key in memory, which may be much longer
 	w.page.Prefixes = append(w.page.Prefixes, prefix)
 	w.page.Next = prefix
 	w.page.NextVersion = cluster.VersionID{}
@@ -127,7 +128,7 @@ func (w *versionWalk) addVersion(raw table.RawEntry, key string, current bool) (
 	return false, nil
 }
 
-// addOldVersions adds the noncurrent versions of the key that heads is at.
+// addOldVersions adds the noncurrent versions of the key at which the iterator w.heads stands.
 func (w *versionWalk) addOldVersions(key string) (full bool, err error) {
 	name := w.heads.Key()[1:]
 	for w.oldOK {

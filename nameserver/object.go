@@ -72,8 +72,8 @@ func placeParts(e *cluster.Entry, parts []cluster.Part) ([]cluster.Part, error) 
 	return parts, nil
 }
 
-// create is the common part of the calls above. data are the bytes of an embedded object, parts the
-// parts of an object that has them.
+// create stores a new version for CreateEntry, CreateEmbedded and CreateFromParts. data has the
+// bytes of an embedded object, and parts has the parts of a multipart object.
 func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data []byte, parts []cluster.Part) (
 	cluster.Entry, error) {
 	e := r.Entry
@@ -119,7 +119,7 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 		}
 		return cluster.Receipt{Found: e.Latest, Version: e.Version, Null: e.Null}
 	})
-	if parts != nil && fault.KindOf(err) == fault.TooLarge { // the batch is
+	if parts != nil && fault.KindOf(err) == fault.TooLarge { // the parts do not fit into one batch of the store
 		err = fault.Wrap(fault.NotSupported, err, "the parts of an object have too many pieces")
 	}
 	if err != nil {
@@ -129,7 +129,8 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 	return e, nil
 }
 
-// putContent stores the bytes of an embedded object, or ends the guards of a new version.
+// putContent stores the bytes of an embedded object. For any other new version, it ends the guards
+// of its objects and stores its part table, if it has parts.
 func (s *Server) putContent(tx *store.Tx, bucket cluster.BucketID, e *cluster.Entry, data []byte,
 	parts []cluster.Part) (used []*guardItem, err error) {
 	switch {
@@ -156,7 +157,9 @@ func checkCreate(r *cluster.CreateEntryRequest, e *cluster.Entry) error {
 	if err := checkVersioning(r.Versioning); err != nil {
 		return err
 	}
-	if e.DeleteMarker && !isCopiedMarker(r) || e.PartCount != 0 || !e.Table.IsZero() {
+	forbiddenMarker := e.DeleteMarker && !isCopiedMarker(r)
+	hasParts := e.PartCount != 0 || !e.Table.IsZero()
+	if forbiddenMarker || hasParts {
 		return fault.New(fault.Invalid, "CreateEntry cannot create a delete marker or an object of parts")
 	}
 	if err := checkCondition(&r.Condition); err != nil {
@@ -171,8 +174,8 @@ func checkCreate(r *cluster.CreateEntryRequest, e *cluster.Entry) error {
 	return checkMetadata(e)
 }
 
-// isCopiedMarker reports whether a request may create a delete marker, because it copies one from
-// elsewhere.
+// isCopiedMarker reports whether a request copies its entry from another store, as an import or a
+// replica. Only such a request may create a delete marker.
 func isCopiedMarker(r *cluster.CreateEntryRequest) bool {
 	if _, imported := cluster.ImportOf(r.Entry.Attrs); imported {
 		return true
@@ -232,11 +235,14 @@ func (s *Server) read(ctx context.Context, r *cluster.LookupRequest, withData bo
 func embeddedData(r reader, e table.RawEntry) ([]byte, error) {
 	id := e.Content().Object
 	data, ok, err := r.Get(table.DataKey(id))
-	if err == nil && (!ok || int64(len(data)) != e.StoredSize()) {
-		err = fault.New(fault.Corrupt, "embedded object %s has %d bytes, its name says %d", id, len(data),
+	if err != nil {
+		return data, err
+	}
+	if !ok || int64(len(data)) != e.StoredSize() {
+		return data, fault.New(fault.Corrupt, "embedded object %s has %d bytes, its name says %d", id, len(data),
 			e.StoredSize())
 	}
-	return data, err
+	return data, nil
 }
 
 func checkLookup(r *cluster.LookupRequest) error {
@@ -254,9 +260,9 @@ func checkLookup(r *cluster.LookupRequest) error {
 
 func noObject(key string) error { return fault.New(fault.NotFound, "no object %q", key) }
 
-// UpdateEntry implements [cluster.NameServer]. A delete marker has no attributes. For a current
-// delete marker it returns fault.NotFound, and for one that the request names by its version
-// fault.MethodNotAllowed.
+// UpdateEntry implements [cluster.NameServer]. The attributes of a delete marker cannot be set. It
+// returns fault.NotFound for a current delete marker, and fault.MethodNotAllowed for a delete
+// marker that the request names by its version.
 func (s *Server) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) (e cluster.Entry, err error) {
 	if err := checkLookup(&r.LookupRequest); err != nil {
 		return e, err
@@ -277,7 +283,9 @@ func (s *Server) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) 
 		if err != nil {
 			return err
 		}
-		if raw == nil || len(set) > 0 || len(r.Notes) == 0 { // a delete marker can have notes
+		// A request that only queues notes is also allowed for a delete marker.
+		onlyNotes := len(set) == 0 && len(r.Notes) > 0
+		if raw == nil || !onlyNotes {
 			if err := checkHasAttributes(raw, &r.LookupRequest); err != nil {
 				return err
 			}
@@ -312,13 +320,14 @@ func (s *Server) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) 
 	if err != nil {
 		return cluster.Entry{}, err
 	}
-	for i := range e.Attrs { // some share memory with r.Set, but the reply must not
+	// Copy the values of the attributes. Some share memory with r.Set, and the reply must not.
+	for i := range e.Attrs {
 		e.Attrs[i].Value = append([]byte{}, e.Attrs[i].Value...)
 	}
 	return e, nil
 }
 
-// checkHasAttributes returns an error when raw, which a request asked for, is missing or is a
+// checkHasAttributes returns an error if raw, the version that r asks for, is missing or is a
 // delete marker.
 func checkHasAttributes(raw table.RawEntry, r *cluster.LookupRequest) error {
 	if raw == nil {
@@ -333,11 +342,12 @@ func checkHasAttributes(raw table.RawEntry, r *cluster.LookupRequest) error {
 	return fault.New(fault.MethodNotAllowed, "version %s of %q is a delete marker", raw.Version(), r.Key)
 }
 
-// mergeAttrs returns old, changed by set. A nil value removes an attribute. Both lists are sorted,
-// and so is the result.
+// mergeAttrs applies the attributes in set to old, and returns the result. A nil value in set
+// removes an attribute. Both lists are sorted by id, and so is the result.
 func mergeAttrs(old, set []cluster.Attribute) (out []cluster.Attribute) {
 	for len(old) > 0 || len(set) > 0 {
-		if len(set) == 0 || len(old) > 0 && old[0].ID < set[0].ID {
+		oldIsNext := len(set) == 0 || (len(old) > 0 && old[0].ID < set[0].ID)
+		if oldIsNext {
 			out = append(out, old[0])
 			old = old[1:]
 			continue
@@ -423,17 +433,18 @@ func addsDeleteMarker(r *cluster.DeleteEntryRequest, found table.RawEntry) bool 
 	if r.Versioning != cluster.Unversioned {
 		return true
 	}
-	// Versioning was enabled when this version was written, so the caller's record of the bucket is
-	// old. The version must stay.
+	// The caller believes that the bucket is unversioned. If the version is not the null version,
+	// versioning was enabled when it was written, so the caller's record of the bucket is stale.
+	// The version must then stay.
 	return found != nil && !found.Null()
 }
 
-// addDeleteMarker adds a delete marker. It is the null version unless versioning is enabled. kind
-// is the kind of the change.
+// addDeleteMarker adds a delete marker, which is the null version unless versioning is enabled.
+// kind is the kind of the change that it queues for r.Notes.
 func (k *keyEditor) addDeleteMarker(r *cluster.DeleteEntryRequest, kind cluster.ChangeKind) (
 	d cluster.Deleted, err error) {
 	d.Found = k.head.Entry != nil && !k.head.Entry.DeleteMarker()
-	repeated := k.head.Entry != nil && !d.Found
+	alreadyHidden := k.head.Entry != nil && !d.Found
 	d.DeleteMarker = true
 	d.Null = r.Versioning != cluster.VersioningEnabled
 	marker := cluster.Entry{DeleteMarker: true, Modified: r.Modified, Owner: r.Owner}
@@ -450,7 +461,7 @@ func (k *keyEditor) addDeleteMarker(r *cluster.DeleteEntryRequest, kind cluster.
 	if err != nil {
 		return d, err
 	}
-	if !repeated {
+	if !alreadyHidden {
 		k.s.publish(k.tx, cluster.FeedHidden, k.bucket, &cluster.Entry{Key: k.key, Version: d.Version, Null: d.Null})
 	}
 	return d, k.noteRaw(r.Notes, kind, table.RawEntry(encoded[table.HeadPrefixBytes:]))

@@ -18,12 +18,15 @@ func (s *Server) ContentsOf(bucket cluster.BucketID, key string) (all []relocate
 		}
 		addVersion := func(raw []byte) error {
 			e, err := table.DecodeEntry(raw, key, table.DetailAll)
-			if err != nil || e.PartCount == 0 {
-				whole := cluster.Part{Size: e.Size, Content: e.Content, ETag: e.ETag, Checksum: e.Checksum}
-				if err == nil && e.Content.Server != 0 {
+			if err != nil {
+				return err
+			}
+			if e.PartCount == 0 {
+				if e.Content.Server != 0 {
+					whole := cluster.Part{Size: e.Size, Content: e.Content, ETag: e.ETag, Checksum: e.Checksum}
 					all = append(all, describeContent(&e, &whole))
 				}
-				return err
+				return nil
 			}
 			return scan(snap, table.TablePrefix(bucket, key, e.Table), func(_, v []byte) error {
 				parts, err := table.DecodeChunk(v, nil)
@@ -33,6 +36,8 @@ func (s *Server) ContentsOf(bucket cluster.BucketID, key string) (all []relocate
 				return err
 			})
 		}
+
+		// The current version, and then the noncurrent ones.
 		h, err := getHead(snap, table.NameKey(table.TagHead, bucket, key, 0))
 		if err == nil && h.Entry != nil {
 			err = addVersion(h.Entry)
@@ -44,6 +49,8 @@ func (s *Server) ContentsOf(bucket cluster.BucketID, key string) (all []relocate
 		if err != nil {
 			return err
 		}
+
+		// The parts of the running uploads.
 		return scan(snap, table.NameKey(table.TagUpload, bucket, key, 0), func(k, v []byte) error {
 			id := cluster.UploadID(k[len(k)-len(cluster.UploadID{}):])
 			u, err := table.DecodeUpload(v, key, id, table.DetailAll)

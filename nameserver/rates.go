@@ -10,8 +10,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// rateTable has the budgets that gateways share. They are in memory only: after a restart each one
-// is full, which is a second's worth.
+// rateTable has the token buckets of the rate limits that all gateways share. They are only in
+// memory. After a restart each one is full, which is one second's worth.
 type rateTable struct {
 	mu sync.Mutex
 	m  map[string]*budget
@@ -19,19 +19,20 @@ type rateTable struct {
 
 // budget is a token bucket.
 type budget struct {
-	left float64
-	rate float64
-	at   time.Time // when left was right
+	left float64   // tokens
+	rate float64   // tokens added per second
+	at   time.Time // when left was last updated
 }
 
-// maxBudgets bounds the table. Budgets that are full again are dropped first.
+// maxBudgets bounds the size of a rateTable. At the bound, the full budgets are dropped, or all
+// budgets if none is full.
 const maxBudgets = 1 << 20
 
-// maxWait is the longest time that a reply names.
+// maxWait is the longest wait that TakeRates asks of a caller.
 const maxWait = time.Hour
 
-// advance adds what has come since the last call. A budget keeps a second's worth, and at least one
-// request.
+// advance adds the tokens that have accrued since the last call. A budget holds at most one
+// second's worth, or one token if that is more.
 func (b *budget) advance(now time.Time) {
 	if since := now.Sub(b.at).Seconds(); since > 0 {
 		b.left = min(b.left+since*b.rate, max(b.rate, 1))
@@ -46,14 +47,18 @@ func (s *Server) TakeRates(_ context.Context, claims []cluster.RateClaim) ([]clu
 	}
 	for i := range claims {
 		c := &claims[i]
-		if len(c.Of) == 0 || len(c.Of) > cluster.MaxKeyBytes || !(c.Rate > 0) || !(c.Least >= 0) ||
-			!(c.Want >= c.Least) || math.IsInf(c.Rate+c.Want, 0) {
+		validName := len(c.Of) > 0 && len(c.Of) <= cluster.MaxKeyBytes
+		// Each comparison is false for NaN.
+		validNumbers := c.Rate > 0 && c.Least >= 0 && c.Want >= c.Least && !math.IsInf(c.Rate+c.Want, 0)
+		if !validName || !validNumbers {
 			return nil, fault.New(fault.Invalid, "a claim of %g from a budget of %g a second", c.Want, c.Rate)
 		}
 	}
 	return s.rates.take(claims, s.opts.Clock()), nil
 }
 
+// take grants each claim as many tokens as its budget has, up to Want, or none if that would be
+// less than Least. It also tells how long to wait for the missing tokens.
 func (t *rateTable) take(claims []cluster.RateClaim, now time.Time) []cluster.RateGrant {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -64,7 +69,7 @@ func (t *rateTable) take(claims []cluster.RateClaim, now time.Time) []cluster.Ra
 			b = t.add(c, now)
 		}
 		b.advance(now)
-		b.rate = c.Rate // an administrator may have changed it
+		b.rate = c.Rate // an administrator may have changed the rate
 		b.left = min(b.left, max(b.rate, 1))
 		got := min(c.Want, max(b.left, 0))
 		missing := c.Want - got
@@ -82,7 +87,7 @@ func (t *rateTable) take(claims []cluster.RateClaim, now time.Time) []cluster.Ra
 	return grants
 }
 
-// add makes a full budget.
+// add creates a full budget for a claim, and makes room for it in the table.
 func (t *rateTable) add(c cluster.RateClaim, now time.Time) *budget {
 	if len(t.m) >= maxBudgets {
 		for of, b := range t.m {

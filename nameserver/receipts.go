@@ -15,16 +15,19 @@ import (
 	"ostor/nameserver/replica"
 )
 
-// A gateway that gets no answer to a change asks the next owner what became of it. The key cannot
-// tell: somebody may have changed it again. So a change with a ticket (cluster.Ticket) stores a
-// receipt in its own batch. Invariants:
+// A gateway that gets no answer to a change asks the next owner of the name server whether the
+// change was made. The state of the key cannot tell that, because somebody may have changed the key
+// again. So each try of a change carries a numbered ticket from a book of tickets (cluster.Ticket),
+// and the batch of the change also stores a receipt. Invariants:
 //
 //  1. A try that has changed something has a receipt, until its book is used again or
 //     cluster.ReceiptsLast has passed.
 //  2. A try is refused once its book has a receipt with its number or a higher one. Settle stores
-//     one if there is none. So a try that was only delayed cannot happen after its repetition.
+//     such a receipt if there is none. So a try that was only delayed cannot take effect after the
+//     gateway has retried it.
 //
-// Receipts of bucket and service records are records themselves, so that the partner has them too.
+// The receipts for changes of bucket and service records are stored as records, so that the partner
+// has them too.
 
 var (
 	_ cluster.Settler       = (*Server)(nil)
@@ -33,8 +36,9 @@ var (
 
 var errSettled = fault.New(fault.Unavailable, "nameserver: the caller has given up this try")
 
-// change is store.Update for a request that may have a ticket. If fn changes something, result
-// returns what the caller could not find out otherwise. result may be nil.
+// change runs fn in a transaction, like store.Update. If the request has a ticket and fn changes
+// something, change also stores a receipt. result, which may be nil, returns the details for that
+// receipt.
 func (s *Server) change(ctx context.Context, fn func(*store.Tx) error, result func() cluster.Receipt) error {
 	t := cluster.TicketOf(ctx)
 	if t == nil {
@@ -64,7 +68,8 @@ func receiptWith(e *cluster.Entry) cluster.Receipt {
 	return cluster.Receipt{Found: e.Latest, Entry: &entry}
 }
 
-// change is Member.Update for a request that may have a ticket.
+// change runs fn in a transaction on the records, like Member.Update. If the request has a ticket,
+// change also stores a receipt.
 func (r *records) change(ctx context.Context, fn func(replica.Editor) error) error {
 	t := cluster.TicketOf(ctx)
 	if t == nil {
@@ -84,7 +89,8 @@ func (r *records) change(ctx context.Context, fn func(replica.Editor) error) err
 	})
 }
 
-// admit returns errSettled for a try that comes too late (invariant 2).
+// admit returns errSettled for a try that comes too late, because its book has a receipt with the
+// same or a higher number.
 func admit(receipts getter, key []byte, t *cluster.Ticket) error {
 	v, ok, err := receipts.Get(key)
 	if err != nil || !ok {
@@ -100,7 +106,8 @@ func admit(receipts getter, key []byte, t *cluster.Ticket) error {
 // Lost implements [cluster.Settler].
 func (s *Server) Lost() bool { return s.store.Err() != nil || s.opts.Owner.Check() != nil }
 
-// receiptRecords keeps receipts as the values of records.
+// receiptRecords wraps an editor of records, so that each receipt is stored as the value of a
+// record.
 type receiptRecords struct{ replica.Editor }
 
 func (r receiptRecords) Get(key []byte) (value []byte, ok bool, err error) {
@@ -117,7 +124,7 @@ func (r receiptRecords) Put(key, value []byte) { r.Editor.Put(key, table.EncodeR
 // Settle implements [cluster.Settler].
 func (s *Server) Settle(ctx context.Context, t cluster.Ticket) (receipt cluster.Receipt, err error) {
 	err = s.store.Update(ctx, func(tx *store.Tx) (err error) {
-		tx.Frees() // deletions go on while the disk is full
+		tx.Frees() // a deletion must be settled even while the disk is full
 		receipt, err = settle(tx, table.ReceiptKey(t.Book), t.Number)
 		return err
 	})
@@ -152,8 +159,8 @@ func settle(receipts replica.Editor, key []byte, number uint64) (cluster.Receipt
 	return cluster.Receipt{}, nil
 }
 
-// receiptJob removes the receipts that have not changed since its last round. So the time of day
-// does not matter.
+// receiptJob removes the receipts that have not changed since its last round. It compares no
+// timestamps, so a wrong clock cannot remove a receipt too early.
 func (s *Server) receiptJob() worker.Job {
 	shelves := []*receiptShelf{s.ownReceipts(), s.records.receipts()}
 	if s.copy != nil {
@@ -163,7 +170,8 @@ func (s *Server) receiptJob() worker.Job {
 		Retry: worker.Backoff{First: 5 * time.Second, Max: cluster.ReceiptsLast},
 		Run: worker.Every(cluster.ReceiptsLast, func(ctx context.Context) (err error) {
 			for _, shelf := range shelves {
-				if e := shelf.sweep(ctx); fault.KindOf(e) != fault.Elsewhere { // else the partner does it
+				// fault.Elsewhere means that the partner is the primary, and removes the receipts.
+				if e := shelf.sweep(ctx); fault.KindOf(e) != fault.Elsewhere {
 					err = errors.Join(err, e)
 				}
 			}
@@ -171,11 +179,12 @@ func (s *Server) receiptJob() worker.Job {
 		})}
 }
 
-// receiptShelf is a range of keys with receipts.
+// receiptShelf is a range of store keys with receipts, together with what receiptJob remembers
+// about them.
 type receiptShelf struct {
 	each   func(ctx context.Context, fn func(key, value []byte) error) error
 	update func(ctx context.Context, fn func(replica.Editor) error) error
-	seen   map[string][]byte // in the last round
+	seen   map[string][]byte // the first bytes of each receipt in the last round, by key
 	seenAt time.Time
 	old    []string // keys of seen that wait for their removal
 }
@@ -207,8 +216,9 @@ func (r *records) receipts() *receiptShelf {
 }
 
 const (
-	receiptBatch = 500 // that one batch removes
-	// receiptHead is enough of a stored receipt, also of one in a record, to have its number.
+	receiptBatch = 500 // receipts that one batch removes
+	// receiptHead is how many bytes of a stored receipt are compared. They include the ticket's
+	// number, even if the receipt is wrapped in a record.
 	receiptHead = 32
 )
 
@@ -216,29 +226,31 @@ func (r *receiptShelf) unchanged(key string, value []byte) bool {
 	return r.seen[key] != nil && bytes.HasPrefix(value, r.seen[key])
 }
 
-// findOld notes the receipts that have not changed for ReceiptsLast.
+// findOld collects in r.old the receipts that have not changed for cluster.ReceiptsLast.
 func (r *receiptShelf) findOld(ctx context.Context) error {
-	if time.Since(r.seenAt) < cluster.ReceiptsLast { // a failed round is repeated early
+	// The retry of a failed round comes too early for a new comparison. It keeps the old result.
+	if time.Since(r.seenAt) < cluster.ReceiptsLast {
 		return nil
 	}
-	now := map[string][]byte{}
+	seen := map[string][]byte{}
 	var old []string
 	err := r.each(ctx, func(k, v []byte) error {
 		if r.unchanged(string(k), v) {
 			old = append(old, string(k))
 		}
-		now[string(k)] = bytes.Clone(v[:min(len(v), receiptHead)])
+		seen[string(k)] = bytes.Clone(v[:min(len(v), receiptHead)])
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	r.seen = now
+	r.seen = seen
 	r.seenAt = time.Now()
 	r.old = old
 	return nil
 }
 
+// sweep removes the old receipts, unless they have changed since findOld saw them.
 func (r *receiptShelf) sweep(ctx context.Context) error {
 	if err := r.findOld(ctx); err != nil {
 		return err

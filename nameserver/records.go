@@ -16,17 +16,17 @@ import (
 // its partner's. bucket.go and records_service.go have the requests.
 type records struct {
 	member  *replica.Member
-	staging chan struct{} // is held while the pieces of a large attribute are written
+	staging chan struct{} // lock, capacity 1: held while the pieces of a large attribute are written
 }
 
 // Partners are the name servers with which a server shares its bucket and service records.
 type Partners struct {
 	Self     cluster.ServiceID
 	Next     cluster.ServiceID // keeps a copy of this server's records
-	Previous cluster.ServiceID // this server keeps a copy of its records
-	// Replicate sends a message to one of them.
+	Previous cluster.ServiceID // this server keeps a copy of Previous's records
+	// Replicate sends a message to Next or Previous.
 	Replicate func(ctx context.Context, to cluster.ServiceID, m cluster.ReplicaMessage) (cluster.ReplicaReply, error)
-	Patience  time.Duration // see replica.Options
+	Patience  time.Duration // the failover timeout: see replica.Options
 	// FreshNames is described in replica.Options.
 	FreshNames bool
 }
@@ -57,12 +57,18 @@ func (s *Server) openRecords() (err error) {
 	o.Self = p.Self
 	o.Patience = p.Patience
 	o.FreshNames = p.FreshNames
-	o.Home, o.State, o.Partner = p.Self, table.OwnReplicaKey, p.sendTo(p.Next)
+
+	o.Home = p.Self
+	o.State = table.OwnReplicaKey
+	o.Partner = p.sendTo(p.Next)
 	s.records, err = openMember(o)
 	if err != nil {
 		return err
 	}
-	o.Home, o.State, o.Partner = p.Previous, table.CopyReplicaKey(p.Previous), p.sendTo(p.Previous)
+
+	o.Home = p.Previous
+	o.State = table.CopyReplicaKey(p.Previous)
+	o.Partner = p.sendTo(p.Previous)
 	o.Prefix = table.CopyPrefix(p.Previous)
 	s.copy, err = openMember(o)
 	if err != nil {

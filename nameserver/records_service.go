@@ -84,8 +84,8 @@ const (
 	maxRecordBatchBytes = 1 << 20
 )
 
-// ApplyRecords implements [cluster.NameServer]. It accepts at most 1000 changes with together 1
-// MiB, and one change per name.
+// ApplyRecords implements [cluster.NameServer]. It accepts at most 1000 changes with a total size
+// of 1 MiB, and at most one change per name.
 func (r *records) ApplyRecords(ctx context.Context, changes []cluster.RecordChange) error {
 	if err := checkRecordChanges(changes); err != nil {
 		return err

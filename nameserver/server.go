@@ -30,9 +30,12 @@ type Server struct {
 	opts  Options
 	log   *slog.Logger
 
-	generation uint64        // of the owner
-	versions   atomic.Uint64 // generation of new versions; later than the owner's generation after slots were received
-	sequence   atomic.Uint64 // last one assigned in this generation
+	generation uint64 // of the owner of this service
+
+	// versions is the generation in the ids of new versions. It is higher than the owner's after
+	// versions with higher ids have come from elsewhere, as with received slots.
+	versions atomic.Uint64
+	sequence atomic.Uint64 // the last sequence number that was assigned to an id
 
 	guards       guardIndex
 	seals        sealIndex
@@ -55,7 +58,8 @@ type Server struct {
 	stop context.CancelFunc
 	jobs worker.Group
 
-	// Each reader takes 1 of maxReaders. Close takes all, to wait for their snapshots.
+	// Each running view holds one unit of readers. Close acquires all units, and so waits until no
+	// snapshot is in use.
 	readers *semaphore.Weighted
 
 	counters counters
@@ -65,7 +69,7 @@ type Server struct {
 
 var _ cluster.NameServer = (*Server)(nil)
 
-// maxReaders is more than can ever read at the same time.
+// maxReaders is the size of the semaphore Server.readers. It is so large that it limits nobody.
 const maxReaders = 1 << 40
 
 // Options of Open.
@@ -74,8 +78,8 @@ type Options struct {
 	Dir     string      // the service's directory: services/<16hex>
 	Owner   store.Owner // proof of ownership; its generation orders versions
 	Objects cluster.ObjectServers
-	// HasObjects reports whether the volume has an object server. Guards for others are refused.
-	// nil = it has all.
+	// HasObjects reports whether an object server belongs to the volume. Guards for other object
+	// servers are refused. If it is nil, all object servers belong to the volume.
 	HasObjects func(cluster.ServiceID) bool
 	Partners   *Partners  // nil: only this name server has its bucket and service records
 	Moves      *Moves     // nil: no slots can move to or from this name server
@@ -83,11 +87,12 @@ type Options struct {
 
 	// Served is the newest generation that is known to have served from Dir: see store.Options.
 	Served uint64
-	// Tool says that a command opens the server. It does not know how the volume divides names, so
-	// it cannot count what buckets use if nobody has done so before. It leaves the garbage alone.
+	// Tool says that a command opens the server. A command does not know how the volume divides
+	// names into slots, so it can keep usage counters only if they exist already. It collects no
+	// garbage.
 	Tool bool
-	// KeepGarbage is for a server that a command runs for a while, without the settings of the
-	// store.
+	// KeepGarbage turns garbage collection off. It is for a server that a command runs for a while,
+	// without the settings of the store.
 	KeepGarbage bool
 	// NamesLost says that names from Dir may be missing, and that an administrator gave them up.
 	// Then nothing is freed until ConfirmNames is called.
@@ -99,14 +104,14 @@ type Options struct {
 	// Clock is used for deadlines and delays, never for order. nil = time.Now
 	Clock func() time.Time
 
-	// Sizes of the store: see store.Options. 0 = its defaults, but a segment of the log holds at
-	// least the largest batch of a name server.
+	// Sizes of the store: see store.Options. Zero selects the store's default, except that a
+	// segment of the log is always large enough for the largest batch of a name server.
 	SegmentBytes, LogBytes    int64
 	MemtableBytes, CacheBytes int64
 	StallFor                  time.Duration // see store.Options
 
-	// MaxChanges returns how many changes can wait in each queue (cluster.Changes). Nobody hears of
-	// further ones. nil = a million
+	// MaxChanges returns how many changes can wait in each queue (cluster.Changes). Further changes
+	// are not queued, and are never delivered. If it is nil, the limit is a million.
 	MaxChanges func() int
 
 	CheckWorkers int // goroutines of Check; 0 = one for each processor
@@ -114,8 +119,8 @@ type Options struct {
 	Logger *slog.Logger // nil = discard
 }
 
-// largestBatchBytes bounds the batch of one request. The largest one completes an upload of 10,000
-// parts with the longest ETags and checksums: 157 chunks of 16 KiB, and their keys.
+// largestBatchBytes bounds the batch of one request. The largest batch completes an upload of
+// 10,000 parts with the longest ETags and checksums: 157 chunks of 16 KiB, and their keys.
 const largestBatchBytes = 4 << 20
 
 // EnsureDefaults sets the options that are zero.
@@ -146,7 +151,7 @@ func (o *Options) Validate() error {
 	return nil
 }
 
-// storeOptions returns the options of the store below.
+// storeOptions returns the options of the underlying store.
 func (o *Options) storeOptions() store.Options {
 	return store.Options{FS: o.FS, Dir: o.Dir, Owner: o.Owner, SegmentBytes: o.SegmentBytes, LogBytes: o.LogBytes,
 		MemtableBytes: o.MemtableBytes, CacheBytes: o.CacheBytes, StallFor: o.StallFor,
@@ -177,9 +182,10 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 	s.changes.init()
 	s.usage.wake = make(chan struct{}, 1)
 	s.versions.Store(s.generation)
-	s.sequence.Store(uint64(store.Resumed(opts.Owner)) << 32) // above the ids of earlier processes of the generation
+	// Earlier processes may have had the same generation. Begin above all ids that they assigned.
+	s.sequence.Store(uint64(store.Resumed(opts.Owner)) << 32)
 	if err := s.start(ctx); err != nil {
-		_ = st.Close(context.WithoutCancel(ctx)) // the first error is the cause
+		_ = st.Close(context.WithoutCancel(ctx)) // report the error of start, which is the cause
 		return nil, fmt.Errorf("nameserver: open %s: %w", opts.Dir, err)
 	}
 	if err := s.Unconfirmed(); err != nil {
@@ -194,8 +200,8 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 	return s, nil
 }
 
-// start loads the state in memory. Then it writes a first record to the log, so that a later Open
-// can tell a lost log from an empty store.
+// start loads the indexes and states that the server keeps in memory. It also writes a first record
+// to the log, so that a later Open can tell a lost log from an empty store.
 func (s *Server) start(ctx context.Context) error {
 	if err := s.loadIndexes(); err != nil {
 		return err
@@ -215,8 +221,8 @@ func (s *Server) start(ctx context.Context) error {
 	return s.openRecords()
 }
 
-// loadIndexes fills the indexes of running guards, of object servers that are being removed and of
-// sealed buckets. There are few of them.
+// loadIndexes fills the indexes of guards, of object servers that are being removed, and of sealed
+// buckets. It reads their whole tables, which are small.
 func (s *Server) loadIndexes() error {
 	if err := errors.Join(s.loadGuards(), s.loadRefused()); err != nil {
 		return err
@@ -249,8 +255,9 @@ func (s *Server) loadGuards() error {
 			return nil
 		})
 		if errors.Is(err, fault.Corrupt) {
-			// Such guards are still valid, and a create still ends them. They only do not expire.
-			// The orphan search of the object servers finds the bytes that they leave behind.
+			// Start anyway. The guards that were not loaded are still valid, and a committed write
+			// still ends them. They only never expire. The object servers' search for orphans finds
+			// the bytes that they leave behind.
 			s.log.Error("guards cannot be read and will not expire", logkey.Error, err)
 			return nil
 		}
@@ -290,17 +297,17 @@ type Stats struct {
 	GuardsExpired uint64 // guards that passed their deadline
 	Queued        uint64 // entries added to the garbage queue
 	Collected     uint64 // objects that object servers have deleted
-	Spared        uint64 // queued objects that were still in use, and were kept: more than a few show a bug
+	Spared        uint64 // queued objects that were kept because they were in use; more than a few mean a bug
 	CollectErrors uint64 // batches of deletions that an object server refused or did not answer
 	Unconfirmed   int    // 1 while nothing is freed because the names are not confirmed: see ConfirmNames
-	Indexing      int    // 1 while the link index is built, so that nobody can search for orphans
+	Indexing      int    // 1 while the link index is being built; no search for orphans can run then
 	LinksIndexed  uint64 // entries that were added by building the link index
 	Expired       uint64 // versions and delete markers that lifecycle rules have removed or hidden
 	Transitioned  uint64 // versions that lifecycle rules have moved to other storage classes
 	Aborted       uint64 // uploads that lifecycle rules have aborted
 	Waiting       int    // changes for event notifications that were not reported yet
 	Replicating   int    // changes that replication has not finished yet
-	Dropped       uint64 // changes that nobody will hear of, because too many were waiting
+	Dropped       uint64 // changes that were not queued, because too many were waiting
 	RecordCopies  int    // name servers that have this server's bucket and service records now: 1 or 2
 }
 
@@ -309,7 +316,7 @@ type counters struct {
 	expired, queued, collected, spared, refused atomic.Uint64
 	lifecycle, transitioned, aborted            atomic.Uint64
 
-	keyRequests atomic.Uint64 // a backup yields to them
+	keyRequests atomic.Uint64 // requests of clients; a backup slows down while this number grows
 	sent        atomic.Int64  // entries that went to other name servers
 }
 
@@ -321,7 +328,7 @@ func (s *Server) Stats() Stats {
 		CollectErrors: s.counters.refused.Load(), LinksIndexed: s.indexer.added.Load(),
 		Expired: s.counters.lifecycle.Load(), Transitioned: s.counters.transitioned.Load(),
 		Aborted: s.counters.aborted.Load(), RecordCopies: s.member.Copies(), Dropped: s.changes.dropped.Load()}
-	_ = s.view(func(snap *store.Snapshot) (err error) { // a damaged page is reported elsewhere
+	_ = s.view(func(snap *store.Snapshot) (err error) { // ignore errors: damage is reported elsewhere
 		st.Waiting, err = waitingChanges(snap, cluster.QueueEvents)
 		if err == nil {
 			st.Replicating, err = waitingChanges(snap, cluster.QueueReplication)
@@ -351,8 +358,8 @@ func (s *Server) viewFor(ctx context.Context, fn func(*store.Snapshot) error) er
 	return s.store.ViewFor(ctx, fn)
 }
 
-// nextVersion returns the id for a new version. Except for ReserveVersion, it is called in write
-// transactions only. When a batch fails, its ids are not used again.
+// nextVersion returns the id for a new version. It is called only in write transactions, except by
+// ReserveVersion. The ids of a failed batch are not used again.
 func (s *Server) nextVersion() cluster.VersionID {
 	return cluster.VersionID{Generation: s.versions.Load(), Sequence: s.sequence.Add(1)}
 }
@@ -383,8 +390,8 @@ func scan(r reader, prefix []byte, fn func(k, v []byte) error) error {
 	return it.Err()
 }
 
-// cancelCheck ends long walks when their context ends. It looks at the context on every 1024th call
-// only, because that takes a lock.
+// cancelCheck lets a long walk notice that its context has ended. Only every 1024th call checks the
+// context, because that takes a lock.
 type cancelCheck struct {
 	ctx   context.Context
 	calls int
@@ -395,6 +402,7 @@ func (c *cancelCheck) err() error {
 	if c.calls%1024 != 0 {
 		return nil
 	}
-	runtime.Gosched() // Small calls would otherwise wait for up to 10 ms.
+	// Yield the processor. Short requests would otherwise wait for up to 10 ms behind the walk.
+	runtime.Gosched()
 	return c.ctx.Err()
 }

@@ -16,8 +16,9 @@ func (s *Server) CountNames(ctx context.Context) (int64, error) {
 	return u.Objects + u.OldVersions + u.DeleteMarkers, err
 }
 
-// totalUsage returns what all buckets use here. It reads their counters only at the first call,
-// after slots have moved, and after the names were counted again.
+// totalUsage returns what all buckets use on this server. The result is kept up to date in memory.
+// The counters are read only at the first call, after slots have moved, and after the names were
+// counted again.
 func (s *Server) totalUsage(ctx context.Context) (cluster.ClassUsage, error) {
 	type epoch struct {
 		slots  *slotState
@@ -35,9 +36,11 @@ func (s *Server) sumUsage(snap *store.Snapshot) (sum cluster.ClassUsage, err err
 // eachCounters calls fn with the counters of all slots for which this server answers. fn must not
 // keep the row.
 func (s *Server) eachCounters(ctx context.Context, snap *store.Snapshot, fn func(slot int, row *usageRow)) error {
-	if st, err := getUsageState(snap); err != nil {
+	st, err := getUsageState(snap)
+	if err != nil {
 		return err
-	} else if !st.complete() {
+	}
+	if !st.complete() {
 		return errCounting
 	}
 	var row usageRow
@@ -69,12 +72,13 @@ func (u *usageRow) names() (n int64) {
 }
 
 // entries returns about how many entries all tables have. If a page cannot be read, it returns the
-// number of the last checkpoint: the damage is reported elsewhere.
+// number as of the last checkpoint. The damage is reported elsewhere.
 func (s *Server) entries() (n int64) {
-	if s.view(func(snap *store.Snapshot) (err error) {
+	err := s.view(func(snap *store.Snapshot) (err error) {
 		n, err = snap.CountEntries()
 		return err
-	}) != nil {
+	})
+	if err != nil {
 		return int64(s.store.Stats().Tree.Entries)
 	}
 	return n

@@ -25,8 +25,8 @@ import (
 //  3. When few changes are left, the source closes the slots: it refuses requests for them with
 //     fault.Elsewhere. It sends the last changes.
 //  4. The receiver takes the slots: from then on it answers the requests. Then it publishes the new
-//     slot table of the volume, so that gateways find it. Until that succeeds, they ask for it
-//     (TakenSlots).
+//     slot table of the volume, so that gateways find it. Until that succeeds, gateways ask the
+//     name servers which slots they have taken (TakenSlots).
 //  5. The source sees the new slot table, and removes the entries (slots_sweep.go).
 //
 // Invariants:
@@ -39,37 +39,37 @@ import (
 //  3. Versions of a key stay in the order of their commits. So the receiver gives new versions a
 //     later generation than all versions of the source.
 //  4. Before a name server takes a slot, it has the seals of all deleted buckets with keys in that
-//     slot. A deletion stores them on all name servers. One that is added later gets them from the
-//     source.
+//     slot. The deletion of a bucket stores its seal on all name servers. A server that is added
+//     later gets the seals from the source.
 //  5. Entries of a slot that is not open here are neither used nor changed, until they are removed:
-//     requests are refused, listings leave them out, and the garbage collector passes over them.
+//     requests are refused, listings leave them out, and the garbage collector skips them.
 //     Otherwise the receiver could get only some of the last changes.
 //  6. No entry is removed while the slot table gives its slot to this server. So the name servers
-//     of a slot table have the names, also when the move is never published.
+//     that the slot table names have the names, even if the move is never published.
 
-// slotState is the value of table.TagSlots. There is none in a server whose slots never moved. A
-// value in use never changes: see changeSlots.
+// slotState is the value of table.TagSlots. A server whose slots never moved has none. A slotState
+// is immutable once it is in use: changeSlots replaces it by a copy.
 type slotState struct {
 	placement discovery.KeyPlacement
-	versions  uint64 // is added to the owner's generation in new versions
+	versions  uint64 // is added to the owner's generation in the ids of new versions
 
-	away        cluster.SlotSet // another name server has them, or they are being received
-	entries     cluster.SlotSet // the slots of away whose entries must be removed
-	links       cluster.SlotSet // the slots of away whose link index is kept for a while
-	received    cluster.SlotSet // they came from another name server, and are here
-	unpublished cluster.SlotSet // the slots of received that the descriptor gives to another server
+	away        cluster.SlotSet // slots that another name server has, or that are still being received
+	entries     cluster.SlotSet // the slots in away whose entries must be removed
+	links       cluster.SlotSet // the slots in away whose link index is kept for a while
+	received    cluster.SlotSet // slots that came from another name server, and are served here
+	unpublished cluster.SlotSet // the slots in received that the slot table still gives to another server
 
 	out outgoingMove
 	in  []incomingMove // the last move of each source, ascending by source
 
-	// restored says that the other fields must be made anew from the descriptor, because the names
-	// come from a backup. Until then they say what the backup had.
+	// restored says that the names come from a backup. The other fields then describe what the
+	// backup had, until the next start computes them again from the slot table.
 	restored bool
 
-	// These are not stored.
-	closed cluster.SlotSet // requests for them are refused: away, and the slots of out when it is closed
-	moving cluster.SlotSet // the slots of closed that may open here again
-	gone   cluster.SlotSet // the slots of closed whose keys were here
+	// The remaining fields are not stored. The method update derives them from the others.
+	closed cluster.SlotSet // slots whose requests are refused: away, and out.slots in phase moveClosed
+	moving cluster.SlotSet // the slots in closed whose move has not ended, so they may still open here
+	gone   cluster.SlotSet // the slots in closed whose keys this server used to serve
 }
 
 // outgoingMove is the move of which this server is the source.
@@ -114,9 +114,10 @@ type slotTable struct {
 	sweep  chan struct{}             // capacity 1: sweepJob has work
 	moved  changedKeys
 
-	sweeping sync.Mutex // held while entries of moved slots are removed; change comes after it
+	// sweeping is held while the entries of moved slots are removed. Lock it before change.
+	sweeping sync.Mutex
 
-	// These are guarded by change.
+	// The remaining fields are guarded by change.
 	move     cluster.SlotStatus
 	offering bool           // MoveSlots waits for the answer to its offer
 	accepted cluster.MoveID // the offer that the receiver has just accepted
@@ -134,7 +135,7 @@ func (st *slotState) slotOf(bucket cluster.BucketID, key string) int {
 	return st.placement.SlotOf(bucket, key)
 }
 
-// update sets the fields that follow from others.
+// update derives the sets closed, moving and gone from the stored fields.
 func (st *slotState) update() {
 	st.closed = st.away
 	st.moving = cluster.SlotSet{}
@@ -142,7 +143,8 @@ func (st *slotState) update() {
 		st.closed.AddAll(&st.out.slots)
 		st.moving.AddAll(&st.out.slots)
 	}
-	never := st.entries // slots of cancelled moves to this server
+	// This server has never served the slots of cancelled or running moves towards it.
+	never := st.entries
 	never.RemoveAll(&st.links)
 	for i := range st.in {
 		never.AddAll(&st.in[i].slots)
@@ -152,14 +154,16 @@ func (st *slotState) update() {
 	st.gone.RemoveAll(&never)
 }
 
-// isAway reports whether the entries of a key must not be used here (invariant 5).
+// isAway reports whether a key has moved to another name server, or is moving. Its entries must
+// then not be used here (invariant 5 at the top of this file).
 func (s *Server) isAway(bucket cluster.BucketID, key string) bool {
 	st := s.slots.state.Load()
 	return st != nil && st.closed.Has(st.slotOf(bucket, key))
 }
 
-// checkKey returns fault.Elsewhere when another name server has a key, and fault.NoBucket when the
-// bucket is sealed in the state that r shows. In an Update its result holds for the whole batch.
+// checkKey returns fault.Elsewhere if another name server has a key, and fault.NoBucket if the
+// bucket is closed or sealed in the state that r shows. In an Update, the result stays true for the
+// whole batch.
 func (s *Server) checkKey(r reader, bucket cluster.BucketID, key string) error {
 	if err := s.checkKeyIsHere(bucket, key); err != nil {
 		return err
@@ -167,7 +171,8 @@ func (s *Server) checkKey(r reader, bucket cluster.BucketID, key string) error {
 	return s.checkNotSealed(r, bucket)
 }
 
-// checkKeyIsHere is checkKey for a request that is also answered in a held or sealed bucket.
+// checkKeyIsHere returns fault.Elsewhere if another name server has a key. Unlike checkKey, it
+// accepts a closed or sealed bucket.
 func (s *Server) checkKeyIsHere(bucket cluster.BucketID, key string) error {
 	s.counters.keyRequests.Add(1)
 	if s.isAway(bucket, key) {
@@ -180,18 +185,19 @@ var errElsewhere = fault.New(fault.Elsewhere, "the key has moved to another name
 
 // keyFilter says which keys a listing shows.
 type keyFilter struct {
-	slots     *cluster.SlotSet // nil: all
+	slots     *cluster.SlotSet // the slots whose keys are shown; nil shows all keys
 	placement discovery.KeyPlacement
 	bucket    cluster.BucketID
 
-	directory string // of the last key; known is set when there was one
-	known     bool
-	shown     bool
+	// All keys of a directory are in the same slot, so the last result is cached.
+	directory string // of the last key
+	known     bool   // directory and shown are valid
+	shown     bool   // the result for directory
 }
 
-// listedKeys returns the filter for a listing of a bucket. The caller expects slots here: see
-// cluster.Share. It returns fault.Elsewhere when one of them is not here, and fault.NoBucket when
-// the bucket is sealed in the state that r shows.
+// listedKeys returns the filter for a listing of a bucket. slots, which may be nil, are the slots
+// that the caller expects on this server: see cluster.Share. It returns fault.Elsewhere if one of
+// them is not here, and fault.NoBucket if the bucket is closed or sealed in the state that r shows.
 func (s *Server) listedKeys(r reader, bucket cluster.BucketID, slots *cluster.SlotSet) (f keyFilter, err error) {
 	s.counters.keyRequests.Add(1)
 	st := s.slots.state.Load()
@@ -215,21 +221,23 @@ func (s *Server) listedKeys(r reader, bucket cluster.BucketID, slots *cluster.Sl
 	return keyFilter{slots: slots, placement: st.placement, bucket: bucket}, nil
 }
 
-// shows reports whether the listing shows a key. Most keys are in the same directory as the one
-// before.
+// shows reports whether the listing shows a key. It computes the slot only if the key is in another
+// directory than the key before it.
 func (f *keyFilter) shows(key string) bool {
 	if f.slots == nil {
 		return true
 	}
 	if d := discovery.Directory(key); !f.known || d != f.directory {
-		f.directory, f.known, f.shown = d, true, f.slots.Has(f.placement.SlotOf(f.bucket, key))
+		f.directory = d
+		f.known = true
+		f.shown = f.slots.Has(f.placement.SlotOf(f.bucket, key))
 	}
 	return f.shown
 }
 
-// changeSlots stores a new slot state. fn changes a copy of the present one, and may run several
-// times. Requests that come after fn in the order of batches see the closed slots at once. They see
-// slots that open when that is durable. The caller holds slots.change.
+// changeSlots stores a new slot state. fn changes a copy of the current state, and may run several
+// times. A slot that fn closes is closed for all later batches at once. A slot that fn opens is
+// served only when the new state is durable. The caller holds slots.change.
 func (s *Server) changeSlots(ctx context.Context, fn func(tx *store.Tx, st *slotState) error) error {
 	before := s.slots.state.Load()
 	var next *slotState
@@ -245,11 +253,13 @@ func (s *Server) changeSlots(ctx context.Context, fn func(tx *store.Tx, st *slot
 		}
 		next.update()
 		tx.Put(table.SlotsKey, next.encode())
-		closed := *next
+
+		// Until the batch is durable, refuse the slots that are closed in the old or the new state.
+		interim := *next
 		if before != nil {
-			closed.closed.AddAll(&before.closed)
+			interim.closed.AddAll(&before.closed)
 		}
-		s.slots.state.Store(&closed)
+		s.slots.state.Store(&interim)
 		return nil
 	})
 	if err != nil {
@@ -291,8 +301,8 @@ func (s *Server) lockSlots(ctx context.Context) error {
 
 func (s *Server) unlockSlots() { <-s.slots.change }
 
-// loadSlots reads the slot state. A move that this server was receiving is cancelled: the source
-// begins again.
+// loadSlots reads the slot state when the server starts. It cancels a move that this server was
+// receiving, and the source then begins that move again.
 func (s *Server) loadSlots(ctx context.Context) error {
 	err := s.view(func(snap *store.Snapshot) error {
 		b, ok, err := snap.Get(table.SlotsKey)
@@ -310,6 +320,9 @@ func (s *Server) loadSlots(ctx context.Context) error {
 	if err != nil || st == nil {
 		return err
 	}
+
+	// After a restore, serve the slots that the slot table gives to this server, and remove the
+	// entries of all other slots.
 	if st.restored && s.opts.Moves != nil {
 		here := s.opts.Moves.Assigned()
 		missing := st.away
@@ -335,7 +348,8 @@ func (s *Server) loadSlots(ctx context.Context) error {
 	return nil
 }
 
-// incoming returns the last move from a source.
+// incoming returns the index in st.in of the last move from a source. If known is false, at is
+// where such a move would be inserted.
 func (st *slotState) incoming(from cluster.ServiceID) (at int, known bool) {
 	return slices.BinarySearchFunc(st.in, from, func(m incomingMove, id cluster.ServiceID) int {
 		return cmp.Compare(m.from, id)
@@ -344,7 +358,10 @@ func (st *slotState) incoming(from cluster.ServiceID) (at int, known bool) {
 
 // laterMove reports whether a is later than b. Both are moves of the same source.
 func laterMove(a, b cluster.MoveID) bool {
-	return a.Generation > b.Generation || a.Generation == b.Generation && a.Number > b.Number
+	if a.Generation != b.Generation {
+		return a.Generation > b.Generation
+	}
+	return a.Number > b.Number
 }
 
 const (
@@ -420,7 +437,9 @@ func decodeSlotState(b []byte) (*slotState, error) {
 		if m.state == receiving {
 			readSlotSet(&d, &m.slots)
 		}
-		if m.state < receiving || m.state > cancelled || i > 0 && st.in[i-1].from >= m.from {
+		validState := m.state >= receiving && m.state <= cancelled
+		ascends := i == 0 || st.in[i-1].from < m.from
+		if !validState || !ascends {
 			d.Fail()
 		}
 		st.in = append(st.in, m)

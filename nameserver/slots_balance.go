@@ -16,13 +16,14 @@ import (
 // servers, and small ones stay together.
 
 const (
-	// A name server with fewer entries moves nothing by itself. An object needs two entries.
+	// splitEntries is the number of entries from which a name server moves slots automatically. An
+	// object needs two entries.
 	splitEntries = 4_000_000
 	balanceEvery = 10 * time.Minute
-	// A move is worth its cost when this server has so many times the entries of the receiver.
+	// A move is worth its cost if this server has imbalance times as many entries as the receiver.
 	imbalance = 2
-	// How long the server waits after it has found no slots that would help. For example, the keys
-	// of one directory cannot be divided.
+	// balancePause is how long the server waits after it has found no slots whose move would help.
+	// That happens when most keys are in one directory, which cannot be divided.
 	balancePause = 24 * time.Hour
 )
 
@@ -46,8 +47,9 @@ func (s *Server) balanceJob() worker.Job {
 		}}
 }
 
-// balance begins to move slots to the smallest name server, if this one has at least large entries
-// and many more than that. It returns false when there are no slots that would help.
+// balance begins to move slots to the smallest name server. It does nothing unless this server has
+// at least large entries, and imbalance times as many as the smallest one. possible is false if a
+// move is needed, but no choice of slots would help.
 func (s *Server) balance(ctx context.Context, large int64) (possible bool, err error) {
 	own := int64(s.store.Stats().Tree.Entries)
 	if own < large {
@@ -68,7 +70,9 @@ func (s *Server) balance(ctx context.Context, large int64) (possible bool, err e
 	if to == 0 || own < imbalance*least {
 		return true, nil
 	}
-	slots, err := s.chooseSlots(ctx, float64(own-least)/2/float64(own))
+	// Move half of the difference, so that both servers end up with the same size.
+	share := float64(own-least) / 2 / float64(own)
+	slots, err := s.chooseSlots(ctx, share)
 	if err != nil || slots.Empty() {
 		return false, err
 	}
@@ -87,13 +91,13 @@ func (s *Server) chooseSlots(ctx context.Context, share float64) (slots cluster.
 	want := int64(share * float64(total))
 	chosen := int64(0)
 	for slot := cluster.Slots - 1; slot >= 0 && chosen < want; slot-- {
-		// A slot that is much too large stays.
+		// Skip a slot that would exceed the goal by more than half.
 		if here.Has(slot) && chosen+keys[slot] <= want+want/2 {
 			slots.Add(slot)
 			chosen += keys[slot]
 		}
 	}
-	if chosen < want/4 {
+	if chosen < want/4 { // so few keys are not worth a move
 		return cluster.SlotSet{}, nil
 	}
 	return slots, nil

@@ -2,7 +2,6 @@ package nameserver
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,26 +26,29 @@ type slotCopier struct {
 	table   int                 // index in sentTables; copiedTables = all tables were copied
 	next    []byte              // store key in this table to continue with; nil = its first one
 	changed map[string]struct{} // store keys that have changed since they were read
-	rounds  int                 // pages that had only changes
-	seq     uint64              // of the last message
-	// counted says that the receiver gets the counters of table.TagUsage. If they are incomplete,
-	// it counts the names itself.
+	rounds  int                 // number of pages since all tables were copied
+	seq     uint64              // number of the last message
+
+	// counted says that the usage counters are complete, so the receiver gets them. Otherwise the
+	// receiver counts the names itself.
 	counted bool
-	resets  uint64    // of usageCounter when the counters were complete
-	busy    time.Time // since when the receiver refuses the page; zero: it does not
+	resets  uint64    // usageCounter.resets when the copy began
+	busy    time.Time // since when the receiver has been refusing the page; zero if it is not
 }
 
 // maxBusy is how long a receiver may refuse a page, because a bucket is being deleted there.
 const maxBusy = time.Minute
 
-// nearEnd reports whether the rest can be sent while the slots are closed. If keys go on changing
-// fast, it accepts more and more of them.
+// nearEnd reports whether so few changes are left that they can be sent while the slots are closed.
+// If keys go on changing fast, it accepts more and more changes, so that the move can end.
 func (c *slotCopier) nearEnd() bool {
 	if c.table < copiedTables {
 		return false
 	}
 	c.rounds++
-	return len(c.changed) < lastChanges<<min(c.rounds/10, 6)
+	// The limit doubles every 10 rounds, up to 64 times its first value.
+	limit := lastChanges << min(c.rounds/10, 6)
+	return len(c.changed) < limit
 }
 
 // sendSeals sends the seals of buckets that have some of the slots (invariant 4 of slots.go).
@@ -81,8 +83,9 @@ func (c *slotCopier) sendSeals(ctx context.Context) error {
 	return nil
 }
 
-// sentSeal returns a value of table.TagSeal for the receiver. A hold becomes a seal, because 0.2.0
-// knows no holds. The receiver takes it only if it has nothing that a seal would remove.
+// sentSeal converts a value of table.TagSeal for the receiver. A closed bucket is sent as sealed,
+// because release 0.2.0 does not know the state Closed. That deletes nothing: the receiver stores
+// the seal only if it has no content of the bucket.
 func sentSeal(value []byte) []byte {
 	if v, err := table.DecodeSeal(value); err == nil && v.State == table.Closed {
 		return table.Seal{State: table.SealedEmpty, Epoch: v.Epoch}.Encode()
@@ -90,37 +93,50 @@ func sentSeal(value []byte) []byte {
 	return bytes.Clone(value)
 }
 
-// page sends the changed entries, and the next ones of the tables.
+// page sends one page: the entries that have changed, and the next entries of the tables.
 func (c *slotCopier) page(ctx context.Context) error {
 	if err := c.takeChanges(ctx); err != nil {
 		return err
 	}
-	entries, table, next, err := c.read(ctx)
+	entries, tableIndex, next, err := c.read(ctx)
 	if err != nil {
 		return err
 	}
-	if err := c.send(ctx, entries); fault.KindOf(err) == fault.Busy {
-		if c.busy.IsZero() {
-			c.busy = time.Now()
-		}
-		if time.Since(c.busy) > maxBusy {
-			if removing, rerr := c.removesBucket(); rerr != nil || !removing {
-				return cmp.Or(rerr, err)
-			}
-		}
-		return pause.For(ctx, firstMoveWait) // then read them again
-	} else if err != nil {
+	err = c.send(ctx, entries)
+	if fault.KindOf(err) == fault.Busy {
+		return c.waitForReceiver(ctx, err)
+	}
+	if err != nil {
 		return err
 	}
 	c.busy = time.Time{}
 	c.changed = c.s.slots.moved.take()
-	c.table = table
+	c.table = tableIndex
 	c.next = next
 	return nil
 }
 
-// removesBucket reports whether this server still removes the content of a deleted bucket from the
-// slots. The receiver refuses that content.
+// waitForReceiver pauses after the receiver has refused a page with the error busy. The next call
+// of page reads the same entries again. After maxBusy it gives up and returns busy, unless this
+// server is still removing the content that the receiver refuses.
+func (c *slotCopier) waitForReceiver(ctx context.Context, busy error) error {
+	if c.busy.IsZero() {
+		c.busy = time.Now()
+	}
+	if time.Since(c.busy) > maxBusy {
+		removing, err := c.removesBucket()
+		if err != nil {
+			return err
+		}
+		if !removing {
+			return busy
+		}
+	}
+	return pause.For(ctx, firstMoveWait)
+}
+
+// removesBucket reports whether this server is still removing the content of a deleted bucket from
+// the moving slots. The receiver refuses that content.
 func (c *slotCopier) removesBucket() (yes bool, err error) {
 	err = c.s.view(func(snap *store.Snapshot) error {
 		yes, err = removesBucket(snap, c.s.slots.state.Load().placement, &c.m.slots)
@@ -129,6 +145,7 @@ func (c *slotCopier) removesBucket() (yes bool, err error) {
 	return yes, err
 }
 
+// removesBucket reports whether the garbage queue has a deleted bucket that uses one of slots.
 func removesBucket(r reader, placement discovery.KeyPlacement, slots *cluster.SlotSet) (yes bool, err error) {
 	err = scan(r, table.GarbagePrefix(0), func(_, v []byte) error {
 		if g, err := table.DecodeGarbage(v); err == nil && g.Kind == table.GarbageBucket {
@@ -140,8 +157,8 @@ func removesBucket(r reader, placement discovery.KeyPlacement, slots *cluster.Sl
 	return yes, err
 }
 
-// takeChanges adds the keys that have changed to c.changed, and waits until the changes are
-// durable. So a snapshot that is taken later has them.
+// takeChanges adds the keys that have changed to c.changed. It then waits until these changes are
+// durable, so that any later snapshot has them.
 func (c *slotCopier) takeChanges(ctx context.Context) error {
 	for k := range c.s.slots.moved.take() {
 		if c.changed == nil {
@@ -155,8 +172,8 @@ func (c *slotCopier) takeChanges(ctx context.Context) error {
 	return c.s.store.Update(ctx, func(*store.Tx) error { return nil })
 }
 
-// read returns the changed entries, and the next ones of the tables. It also returns where the page
-// after this one begins.
+// read returns the entries of the next page: the changed entries, and the next entries of the
+// tables. table and next say where the page after it begins.
 func (c *slotCopier) read(ctx context.Context) (entries []cluster.ReplicaEntry, table int, next []byte, err error) {
 	err = c.s.view(func(snap *store.Snapshot) error {
 		p := slotPage{c: c, snap: snap}
@@ -174,10 +191,14 @@ func (c *slotCopier) read(ctx context.Context) (entries []cluster.ReplicaEntry, 
 	return entries, table, next, err
 }
 
-// passed reports whether the tables were copied beyond a store key. Later ones will be read anyway.
+// passed reports whether the copy of the tables has got beyond a store key. A change of a later key
+// need not be sent, because the copy will read that key anyway.
 func (c *slotCopier) passed(k []byte) bool {
 	i := bytes.IndexByte(sentTables[:], k[0])
-	return i < c.table || i == c.table && bytes.Compare(k, c.next) < 0
+	if i != c.table {
+		return i < c.table
+	}
+	return bytes.Compare(k, c.next) < 0
 }
 
 // send sends entries in messages of a limited size.
@@ -200,8 +221,9 @@ func (c *slotCopier) send(ctx context.Context, entries []cluster.ReplicaEntry) e
 	return nil
 }
 
-// handOver sends the last changes, and lets the receiver take the slots, which are closed. When
-// that takes too long, the slots open here again, and the move begins anew. Then it has more time.
+// handOver sends the last changes of the closed slots, and asks the receiver to take the slots. If
+// that takes too long, the slots open here again, and the move starts over. Each new attempt gets
+// more time.
 func (c *slotCopier) handOver(ctx context.Context) error {
 	s := c.s
 	begun := time.Now()
@@ -216,17 +238,19 @@ func (c *slotCopier) handOver(ctx context.Context) error {
 			"pause", pause)
 		return s.endMove(ctx, true)
 	}
-	taken, aerr := s.askTaken(ctx, c.m)
+
+	// The receiver may have taken the slots although no answer came.
+	taken, askErr := s.askTaken(ctx, c.m)
 	if taken {
-		return aerr
+		return askErr
 	}
-	return errors.Join(err, aerr)
+	return errors.Join(err, askErr)
 }
 
 // closeSlots makes this server refuse requests for the slots that move.
 func (s *Server) closeSlots(ctx context.Context) error {
 	return s.lockAndChangeSlots(ctx, func(tx *store.Tx, st *slotState) error {
-		// The content of a deleted bucket does not move. The collector removes it first.
+		// The content of a deleted bucket does not move, so the collector must remove it first.
 		removing, err := removesBucket(tx, st.placement, &st.out.slots)
 		if err == nil && removing {
 			err = fault.New(fault.Busy, "the content of a deleted bucket is still being removed")
@@ -250,7 +274,8 @@ func (c *slotCopier) sendLast(ctx context.Context) (taken bool, err error) {
 	}
 	take := cluster.SlotMessage{Step: cluster.SlotsTake, Versions: c.s.versions.Load(),
 		Since: c.s.completeness.Load().sinceMs}
-	if c.counted && c.resets == c.s.usage.resets.Load() { // the counters were complete all the time
+	// Seq 1 tells the receiver that the counters were complete during the whole copy.
+	if c.counted && c.resets == c.s.usage.resets.Load() {
 		take.Seq = 1
 	}
 	r, err := c.s.sendSlots(ctx, c.m, take)
@@ -348,13 +373,15 @@ func (p *slotPage) addNext(ctx context.Context) (table int, next []byte, err err
 type bucketFilter struct {
 	placement discovery.KeyPlacement
 	slots     *cluster.SlotSet
-	bucket    cluster.BucketID // the last one that has some
+	bucket    cluster.BucketID // the last bucket that was found to have some of the slots
 }
 
-// skip returns the end of the bucket of a store key if the bucket has none of the slots, else nil.
+// skip returns the store key to seek to if the bucket of the store key k has none of the slots.
+// Otherwise it returns nil.
 func (f *bucketFilter) skip(k []byte) (end []byte) {
 	id, _, ok := table.SplitBucketKey(k)
-	if !ok || !hasBucketKeys(k[0]) && k[0] != table.TagUsage || id == f.bucket {
+	sortedByBucket := ok && (hasBucketKeys(k[0]) || k[0] == table.TagUsage)
+	if !sortedByBucket || id == f.bucket {
 		return nil
 	}
 	if all := f.placement.SlotsOf(id); !all.Overlaps(f.slots) {
@@ -366,13 +393,16 @@ func (f *bucketFilter) skip(k []byte) (end []byte) {
 
 // hasBucketKeys reports whether the store keys of a table begin with a bucket id and an object key.
 func hasBucketKeys(tag byte) bool {
-	return tag == table.TagHead || tag == table.TagVersion || tag == table.TagTable || tag == table.TagUpload ||
-		tag == table.TagPart ||
-		tag == table.TagChange
+	switch tag {
+	case table.TagHead, table.TagVersion, table.TagTable, table.TagUpload, table.TagPart, table.TagChange:
+		return true
+	}
+	return false
 }
 
-// keyThere returns the store key of an entry at the receiver. Entries of the garbage queue get the
-// id of this server at their end, because the receiver may have used the same numbers.
+// keyThere returns the store key that an entry gets at the receiver. The key of an entry of the
+// garbage queue gets this server's id appended, because the receiver may have used the same
+// sequence numbers.
 func (c *slotCopier) keyThere(k []byte) []byte {
 	if k[0] == table.TagGarbage && len(k) == table.GarbageKeyBytes {
 		return table.AppendServiceID(bytes.Clone(k), c.s.opts.Moves.Self)
@@ -382,12 +412,12 @@ func (c *slotCopier) keyThere(k []byte) []byte {
 
 // entrySlot is the slot that an entry belongs to, and the object key.
 type entrySlot struct {
-	linkName // without a key for table.TagUsage
+	linkName // its key is empty for an entry of table.TagUsage
 	slot     int
 }
 
-// slotOfEntry returns the place of an entry. ok is false for entries that stay when the slot
-// moves.
+// slotOfEntry returns the slot and the object key to which an entry belongs. ok is false for
+// entries that do not move with a slot.
 func slotOfEntry(placement discovery.KeyPlacement, k, v []byte) (p entrySlot, ok bool, err error) {
 	if k[0] == table.TagUsage {
 		p.bucket, _, _ = table.SplitBucketKey(k)
@@ -404,8 +434,8 @@ func slotOfEntry(placement discovery.KeyPlacement, k, v []byte) (p entrySlot, ok
 	return p, ok, err
 }
 
-// nameOfEntry returns the object key that an entry belongs to. ok is false for entries without one,
-// and for entries that stay when the slot of the key moves.
+// nameOfEntry returns the object key that an entry belongs to. ok is false for entries that belong
+// to no object key, and for entries that do not move with the key's slot.
 func nameOfEntry(k, v []byte) (n linkName, ok bool, err error) {
 	switch tag := k[0]; {
 	case hasBucketKeys(tag):
@@ -442,11 +472,13 @@ func embeddedObject(tag byte, value []byte) (id cluster.ObjectID, ok bool) {
 // changedKeys collects the store keys that change while their slots are copied.
 type changedKeys struct {
 	mu        sync.Mutex
-	slots     *cluster.SlotSet // nil: nothing is copied
+	slots     *cluster.SlotSet // nil while no slots are being copied
 	placement discovery.KeyPlacement
 	keys      map[string]struct{}
 }
 
+// follow begins to collect the changed keys of slots, and forgets all earlier ones. With nil slots
+// it stops collecting.
 func (c *changedKeys) follow(slots *cluster.SlotSet, p discovery.KeyPlacement) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -464,7 +496,8 @@ func (c *changedKeys) take() map[string]struct{} {
 	return keys
 }
 
-// note is called for each key of a batch, before readers can see the batch.
+// note records a changed store key, if it may belong to the slots that are being copied. The store
+// calls it for each key of a batch, before readers can see the batch.
 func (c *changedKeys) note(k []byte) {
 	tag := k[0]
 	if bytes.IndexByte(sentTables[:copiedTables], tag) < 0 {
@@ -472,7 +505,7 @@ func (c *changedKeys) note(k []byte) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.slots == nil || len(c.keys) > maxChanges { // takeChanges reports that
+	if c.slots == nil || len(c.keys) > maxChanges { // with too many keys, takeChanges fails the attempt
 		return
 	}
 	if hasBucketKeys(tag) || tag == table.TagUsage {

@@ -9,8 +9,9 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// Leftovers implements [cluster.SlotMover]. An offer of slots is refused while this server is being
-// removed. The lock on the slots makes sure that no earlier offer is forgotten here.
+// Leftovers implements [cluster.SlotMover]. While this server is being removed, it refuses offers
+// of slots. Leftovers takes the lock on the slots, so that it also counts an offer that was
+// accepted just before.
 func (s *Server) Leftovers(ctx context.Context) (l cluster.Leftovers, err error) {
 	if s.opts.Moves == nil {
 		return l, fault.New(fault.NotSupported, "this name server cannot move slots")
@@ -43,7 +44,7 @@ func (s *Server) Leftovers(ctx context.Context) (l cluster.Leftovers, err error)
 				l.Links += n
 			case table.TagGarbage:
 				l.Garbage += n
-			case table.TagUsage: // goes together with the names
+			case table.TagUsage: // the counters go when the names go
 			default:
 				l.Entries = min(l.Entries+n, cluster.MaxLeftovers)
 			}

@@ -25,11 +25,11 @@ type Moves struct {
 	Assigned func() cluster.SlotSet
 	// Send sends a message to another name server.
 	Send func(ctx context.Context, to cluster.ServiceID, m cluster.SlotMessage) (cluster.SlotReply, error)
-	// Publish changes the descriptor: it gives slots to this server. It calls check before it
-	// writes, and stops when that returns an error.
+	// Publish gives slots to this server in the volume's descriptor. It calls check before it
+	// writes, and stops if check returns an error.
 	Publish func(slots cluster.SlotSet, check func() error) error
-	// Others returns the other name servers that can get slots, and Status asks one of them how
-	// full it is. Automatic says whether a large name server may move slots by itself.
+	// Others returns the other name servers that can get slots. Status asks one of them how full it
+	// is. Automatic reports whether a large name server may move slots without an operator.
 	Others    func() []cluster.ServiceID
 	Status    func(ctx context.Context, id cluster.ServiceID) (cluster.SlotStatus, error)
 	Automatic func() bool
@@ -69,32 +69,41 @@ func MovesOf(t *discovery.Topology, id cluster.ServiceID) *Moves {
 }
 
 const (
-	pageBytes     = 512 << 10 // of a message, about
-	pageRows      = 50_000    // that one page reads at most
-	lastChanges   = 1000      // the source closes the slots when fewer keys have changed during a page
-	maxChanges    = 1 << 20   // keys that may change during a page; otherwise the move begins again
-	moveRest      = 1         // after each page the source rests for this many times its duration
+	pageBytes   = 512 << 10 // approximate size of a message
+	pageRows    = 50_000    // rows that one page reads at most
+	lastChanges = 1000      // the source closes the slots when fewer keys have changed during a page
+	maxChanges  = 1 << 20   // if more keys change during a page, the move begins again
+	moveRest    = 1         // after each page, the source rests this many times as long as the page took
+
+	// The pause between two attempts grows from firstMoveWait to lastMoveWait. While clients wait
+	// for the slots, it is closedWait at most.
 	firstMoveWait = 50 * time.Millisecond
 	lastMoveWait  = 10 * time.Second
-	sendTimeout   = 10 * time.Second
-	closedWait    = 500 * time.Millisecond // the longest pause between attempts while clients wait
-	firstPause    = 700 * time.Millisecond // for the last changes
-	lastPause     = 10 * time.Second
+	closedWait    = 500 * time.Millisecond
+
+	sendTimeout = 10 * time.Second
+
+	// The timeout for the handover of closed slots grows from firstPause to lastPause, with the
+	// number of the move.
+	firstPause = 700 * time.Millisecond
+	lastPause  = 10 * time.Second
 )
 
-// sentTables are the tables whose entries move, in the order in which they are sent. table.TagData
-// follows the names of the embedded objects. The garbage queue is last, because the receiver has to
-// pass over its entries until it takes the slots.
+// sentTables are the tables whose entries move, in the order in which they are sent. The garbage
+// queue comes late, because the receiver's collector must skip these entries until the slots are
+// taken. table.TagData is not sent as a table: each embedded object goes with its version.
 var sentTables = [...]byte{table.TagHead, table.TagVersion, table.TagTable, table.TagUpload, table.TagPart,
 	table.TagChange, table.TagUsage, table.TagLink, table.TagGuard,
 	table.TagGarbage, table.TagData}
 
+// copiedTables is the number of sentTables that are read one after the other: all but
+// table.TagData.
 const copiedTables = len(sentTables) - 1
 
 var _ cluster.SlotMover = (*Server)(nil)
 
-// MoveSlots implements [cluster.SlotMover]. It returns the receiver's error when that refuses the
-// slots.
+// MoveSlots implements [cluster.SlotMover]. If the receiver refuses the slots, MoveSlots returns
+// the receiver's error.
 func (s *Server) MoveSlots(ctx context.Context, slots cluster.SlotSet, to cluster.ServiceID) error {
 	if s.opts.Moves == nil {
 		return fault.New(fault.NotSupported, "this name server cannot move slots")
@@ -118,7 +127,8 @@ func (s *Server) MoveSlots(ctx context.Context, slots cluster.SlotSet, to cluste
 	if refused {
 		return err
 	}
-	pause.Wake(s.slots.wake) // after a lost reply, the next attempt begins with another offer
+	// moveJob does the copying. If the reply to the offer was lost, it begins with another offer.
+	pause.Wake(s.slots.wake)
 	return nil
 }
 
@@ -165,7 +175,8 @@ func (s *Server) nextMove(last cluster.MoveID) cluster.MoveID {
 	return last
 }
 
-// offered stores the answer to the first offer of a move.
+// offered records the receiver's answer to the first offer of a move, and ends a refused move. If
+// no answer came, accepted and refused are both false.
 func (s *Server) offered(m *outgoingMove, accepted, refused bool) error {
 	s.slots.change <- struct{}{}
 	defer s.unlockSlots()
@@ -202,7 +213,8 @@ func (s *Server) SlotStatus(ctx context.Context) (cluster.SlotStatus, error) {
 
 // moveJob continues outgoing moves and publishes received slots.
 func (s *Server) moveJob() worker.Job {
-	retry := worker.Backoff{First: firstMoveWait, Max: lastMoveWait} // not Job.Retry: new work ends the pause
+	// The job has its own backoff in place of Job.Retry, so that new work ends the pause.
+	retry := worker.Backoff{First: firstMoveWait, Max: lastMoveWait}
 	return worker.Job{Name: "slot-move", Wake: s.slots.wake, Log: s.log, Warning: "cannot move slots, will retry",
 		Run: func(ctx context.Context) (time.Duration, error) {
 			err := errors.Join(s.publishSlots(ctx), s.continueMove(ctx))
@@ -211,17 +223,30 @@ func (s *Server) moveJob() worker.Job {
 				return worker.Idle, nil
 			}
 			wait := retry.Next()
-			// On a full disk each attempt to publish leaves an empty file, and clients use
-			// TakenSlots.
-			if st := s.slots.state.Load(); st != nil &&
-				(st.out.phase == moveClosed || !st.unpublished.Empty() && !isFull(err)) {
-				wait = min(wait, closedWait) // clients are waiting
+			if s.clientsWaitForMove(err) {
+				wait = min(wait, closedWait)
 			}
 			return wait, err
 		},
 		Report: func() worker.Report { return worker.Count(s.counters.sent.Load(), "entries") }}
 }
 
+// clientsWaitForMove reports whether clients depend on the next attempt of moveJob, after the last
+// one has failed with err.
+func (s *Server) clientsWaitForMove(err error) bool {
+	st := s.slots.state.Load()
+	if st == nil {
+		return false
+	}
+	if st.out.phase == moveClosed {
+		return true
+	}
+	// On a full disk, do not hurry to publish received slots. Each attempt would leave an empty
+	// file, and clients find the slots through TakenSlots.
+	return !st.unpublished.Empty() && !isFull(err)
+}
+
+// isFull reports whether an error says that the file system is full.
 func isFull(err error) bool { return errors.Is(err, fault.NoSpace) || errors.Is(err, syscall.ENOSPC) }
 
 // continueMove makes one attempt to finish the outgoing move.
@@ -231,7 +256,7 @@ func (s *Server) continueMove(ctx context.Context) error {
 		return nil
 	}
 	taken := false
-	err := error(nil)
+	var err error
 	if st.out.phase == moveClosed {
 		taken, err = s.askTaken(ctx, &st.out)
 	}
@@ -247,14 +272,15 @@ func (s *Server) continueMove(ctx context.Context) error {
 	return err
 }
 
+// countMove lets fn change the status that SlotStatus reports.
 func (s *Server) countMove(fn func(*cluster.SlotStatus)) {
 	s.slots.change <- struct{}{}
 	defer s.unlockSlots()
 	fn(&s.slots.move)
 }
 
-// askTaken ends the time in which nobody answers for the slots. It asks the receiver whether it has
-// taken them. If not, the receiver never will, and the slots open here again.
+// askTaken resolves a move whose slots are closed. It asks the receiver whether it has taken the
+// slots. If not, the receiver stores that it never will, and the slots open here again.
 func (s *Server) askTaken(ctx context.Context, m *outgoingMove) (taken bool, err error) {
 	r, err := s.sendSlots(ctx, m, cluster.SlotMessage{Step: cluster.SlotsCancel})
 	if err != nil {
@@ -264,8 +290,8 @@ func (s *Server) askTaken(ctx context.Context, m *outgoingMove) (taken bool, err
 }
 
 // ResolveMove finds out whether the receiver of an interrupted move has taken the slots. It is for
-// tools that have opened all name servers. other returns one of them, or nil. service is the id of
-// this server.
+// tools that have opened all name servers. other returns the name server with an id, or nil if that
+// is not open. service is the id of this server.
 func (s *Server) ResolveMove(ctx context.Context, service cluster.ServiceID,
 	other func(cluster.ServiceID) cluster.SlotReceiver) error {
 	st := s.slots.state.Load()
@@ -304,7 +330,7 @@ func (s *Server) endMove(ctx context.Context, taken bool) error {
 	})
 	pause.Wake(s.slots.sweep)
 	if err == nil && !taken {
-		err = s.loadGuards() // some may have left the index while their slots were closed
+		err = s.loadGuards() // guards may have been dropped from the index while their slots were closed
 	}
 	return err
 }
@@ -317,7 +343,8 @@ func (s *Server) sendSlots(ctx context.Context, m *outgoingMove, msg cluster.Slo
 	return s.opts.Moves.Send(ctx, m.to, msg)
 }
 
-// copySlots does steps 1 to 4 of a move.
+// copySlots makes one attempt of the outgoing move. It offers the slots, copies their entries,
+// closes the slots and hands them over (steps 1 to 4 in slots.go).
 func (s *Server) copySlots(ctx context.Context) error {
 	m, accepted, err := s.beginCopy(ctx)
 	if err != nil || m.phase == noMove {
@@ -335,6 +362,8 @@ func (s *Server) copySlots(ctx context.Context) error {
 			return fmt.Errorf("offer slots to name server %s: %w", m.to, err)
 		}
 	}
+
+	// Send the seals, and then the pages, until so few changes are left that the slots can close.
 	c := slotCopier{s: s, m: &m, resets: s.usage.resets.Load()}
 	err = s.view(func(snap *store.Snapshot) error {
 		st, err := getUsageState(snap)
@@ -366,10 +395,11 @@ func (s *Server) copySlots(ctx context.Context) error {
 	return c.handOver(ctx)
 }
 
-// giveUpMove ends a move to a name server that is being removed. The slots are open here.
+// giveUpMove cancels a move whose receiver is being removed. The slots are still open here.
 func (s *Server) giveUpMove(ctx context.Context, m *outgoingMove) error {
 	_, err := s.sendSlots(ctx, m, cluster.SlotMessage{Step: cluster.SlotsCancel})
-	if err != nil && fault.KindOf(err) != fault.Invalid { // Invalid: the volume does not have it any more
+	// fault.Invalid means that the receiver has left the volume already.
+	if err != nil && fault.KindOf(err) != fault.Invalid {
 		return fmt.Errorf("end the move to name server %s, which is being removed: %w", m.to, err)
 	}
 	return s.lockAndChangeSlots(ctx, func(_ *store.Tx, st *slotState) error {
@@ -380,7 +410,7 @@ func (s *Server) giveUpMove(ctx context.Context, m *outgoingMove) error {
 	})
 }
 
-// beginCopy returns the outgoing move, and whether the receiver has just accepted it. Otherwise the
+// beginCopy returns the outgoing move, and whether the receiver has just accepted it. If not, the
 // move gets a new id, so that the receiver forgets what earlier attempts have sent.
 func (s *Server) beginCopy(ctx context.Context) (m outgoingMove, accepted bool, err error) {
 	if err := s.readyToMove(); err != nil {
@@ -390,7 +420,7 @@ func (s *Server) beginCopy(ctx context.Context) (m outgoingMove, accepted bool, 
 		return m, false, err
 	}
 	defer s.unlockSlots()
-	if s.slots.offering { // MoveSlots wakes us again
+	if s.slots.offering { // MoveSlots wakes the job again when its offer is answered
 		return m, false, nil
 	}
 	m = s.slots.state.Load().out

@@ -16,14 +16,15 @@ import (
 
 var _ cluster.SlotReceiver = (*Server)(nil)
 
-// ReceiveSlots implements [cluster.SlotReceiver]. It returns fault.Precondition for a move
-// that was cancelled, and fault.Busy when the source should send the same entries again later, as
-// they are then.
+// ReceiveSlots implements [cluster.SlotReceiver]. It returns fault.Precondition for a move that was
+// cancelled. It returns fault.Busy if the source should read the same entries again later, and send
+// them once more.
 func (s *Server) ReceiveSlots(ctx context.Context, m cluster.SlotMessage) (r cluster.SlotReply, err error) {
 	if s.opts.Moves == nil && m.Step != cluster.SlotsCancel {
 		return r, fault.New(fault.NotSupported, "this name server cannot receive slots")
 	}
-	if m.From.Type() != cluster.TypeName || s.opts.Moves != nil && m.From == s.opts.Moves.Self {
+	fromSelf := s.opts.Moves != nil && m.From == s.opts.Moves.Self
+	if m.From.Type() != cluster.TypeName || fromSelf {
 		return r, fault.New(fault.Invalid, "slots cannot come from service %s", m.From)
 	}
 	if err := s.lockSlots(ctx); err != nil {
@@ -61,9 +62,9 @@ func (s *Server) ReceiveSlots(ctx context.Context, m cluster.SlotMessage) (r clu
 	return r, fault.New(fault.Invalid, "step %d of a move is not known", m.Step)
 }
 
-// lastFill is the last SlotsFill that was processed, and its result. A message can arrive twice,
-// because a lost reply makes the caller send it again. The second one may arrive after later
-// messages. Then its entries are out of date.
+// lastFill is the last SlotsFill message that was processed, and its result. A message can arrive
+// twice, because the source sends it again after a lost reply. The duplicate may even arrive after
+// later messages, and its entries are then stale.
 type lastFill struct {
 	from cluster.ServiceID // two sources can use the same id for their moves
 	move cluster.MoveID
@@ -71,7 +72,8 @@ type lastFill struct {
 	err  error // fault.Busy or nil
 }
 
-// fillSlots makes entries durable.
+// fillSlots stores the entries of a message durably. It does not apply a duplicate or stale
+// message.
 func (s *Server) fillSlots(ctx context.Context, m *cluster.SlotMessage, move *incomingMove) error {
 	if f := &s.slots.lastFill; f.from == m.From && f.move == m.Move && m.Seq <= f.seq {
 		if m.Seq < f.seq {
@@ -86,7 +88,8 @@ func (s *Server) fillSlots(ctx context.Context, m *cluster.SlotMessage, move *in
 	return err
 }
 
-// acceptOffer begins to receive slots.
+// acceptOffer checks whether this server can take the offered slots, and stores that it is
+// receiving them. last is the previous move from the same source.
 func (s *Server) acceptOffer(ctx context.Context, m *cluster.SlotMessage, st *slotState, last *incomingMove) error {
 	if last.id == m.Move && last.state == receiving {
 		return nil // the source has repeated its offer
@@ -97,15 +100,17 @@ func (s *Server) acceptOffer(ctx context.Context, m *cluster.SlotMessage, st *sl
 	if m.Slots.Empty() {
 		return fault.New(fault.Invalid, "an offer without slots")
 	}
-	if leaving, err := s.opts.Moves.Leaving(); err != nil {
+	leaving, err := s.opts.Moves.Leaving()
+	if err != nil {
 		return fault.Wrap(fault.Unavailable, err, "is name server %s being removed?", s.opts.Moves.Self)
-	} else if leaving {
+	}
+	if leaving {
 		return fault.New(fault.Precondition, "name server %s is being removed", s.opts.Moves.Self)
 	}
 	if err := s.readyToMove(); err != nil {
 		return err
 	}
-	if last.state == receiving { // the source has begun again
+	if last.state == receiving { // the source has started over, so cancel its earlier attempt
 		if err := s.cancelMove(ctx, &cluster.SlotMessage{From: m.From, Move: last.id}, last); err != nil {
 			return err
 		}
@@ -156,7 +161,8 @@ func (st *slotState) setIncoming(m incomingMove) {
 	st.in[at] = m
 }
 
-// cancel ends a move that is being received. What has arrived must be removed.
+// cancel ends a move that is being received, and marks the entries that have arrived for removal.
+// It leaves a move alone whose slots were taken already.
 func (st *slotState) cancel(m *incomingMove) {
 	if m.state == receiving {
 		st.entries.AddAll(&m.slots)
@@ -167,7 +173,8 @@ func (st *slotState) cancel(m *incomingMove) {
 	}
 }
 
-// cancelMove stores that a move will never be taken (invariant 1).
+// cancelMove stores that this server will never take the slots of a move. Only then may the source
+// open them again (invariant 1 of slots.go).
 func (s *Server) cancelMove(ctx context.Context, m *cluster.SlotMessage, last *incomingMove) error {
 	if last.id == m.Move && last.state == cancelled {
 		return nil
@@ -187,8 +194,9 @@ func (s *Server) cancelMove(ctx context.Context, m *cluster.SlotMessage, last *i
 	return err
 }
 
-// applyEntries makes the changes of a message in the store. It changes only entries of the slots
-// that move. The source also reports removals of entries that it cannot assign to a slot any more.
+// applyEntries applies the entries of a message to the store. An entry without a value is a
+// removal. Only entries of the moving slots are changed. The source cannot tell the slot of every
+// removed entry, so a message may have removals for other slots. These are ignored.
 func (s *Server) applyEntries(tx *store.Tx, m *cluster.SlotMessage, move *incomingMove) error {
 	placement := s.slots.state.Load().placement
 	moves := func(k, v []byte) (n entrySlot, ok bool, err error) {
@@ -196,9 +204,11 @@ func (s *Server) applyEntries(tx *store.Tx, m *cluster.SlotMessage, move *incomi
 		return n, ok && move.slots.Has(n.slot), err
 	}
 	var replaced []replacedVersion
-	var checked cluster.BucketID // the last bucket that is not sealed
+	var checked cluster.BucketID // the last bucket that was found to be open
 	for i := range m.Entries {
 		e := &m.Entries[i]
+
+		// Seals and embedded objects belong to no slot.
 		if len(e.Key) > 0 && e.Key[0] == table.TagSeal {
 			if err := s.takeSeal(tx, e); err != nil {
 				return err
@@ -209,11 +219,13 @@ func (s *Server) applyEntries(tx *store.Tx, m *cluster.SlotMessage, move *incomi
 			return fault.New(fault.Invalid, "an entry of a table that does not move")
 		}
 		if e.Key[0] == table.TagData {
-			if e.Value != nil { // old ones are removed with their version
+			if e.Value != nil { // an embedded object is removed only together with its version
 				tx.Put(e.Key, e.Value)
 			}
 			continue
 		}
+
+		// Look at the entry that is replaced or removed.
 		old, exists, err := tx.Get(e.Key)
 		if err != nil {
 			return err
@@ -224,7 +236,7 @@ func (s *Server) applyEntries(tx *store.Tx, m *cluster.SlotMessage, move *incomi
 				return err
 			}
 			if !ok && e.Value == nil {
-				continue // the source has removed what it gave to this server earlier
+				continue // the source has removed its copy of an entry that an earlier move brought here
 			}
 			if r, ok := replacedBy(n.linkName, e.Key[0], old); ok {
 				replaced = append(replaced, r)
@@ -241,6 +253,8 @@ func (s *Server) applyEntries(tx *store.Tx, m *cluster.SlotMessage, move *incomi
 			}
 			continue
 		}
+
+		// Store the new value.
 		n, ok, err := moves(e.Key, e.Value)
 		if err != nil {
 			return err
@@ -249,10 +263,13 @@ func (s *Server) applyEntries(tx *store.Tx, m *cluster.SlotMessage, move *incomi
 			return fault.New(fault.Invalid, "an entry of a slot that does not move")
 		}
 		if n.bucket != checked {
-			// The source will delete the content of the bucket too.
-			if err := s.checkNotSealed(tx, n.bucket); fault.KindOf(err) == fault.NoBucket {
+			// If the bucket is being deleted, let the source retry. It will delete its content of
+			// the bucket too, and then has nothing to send.
+			err := s.checkNotSealed(tx, n.bucket)
+			if fault.KindOf(err) == fault.NoBucket {
 				return fault.Wrap(fault.Busy, err, "name server %s", s.opts.Moves.Self)
-			} else if err != nil {
+			}
+			if err != nil {
 				return err
 			}
 			checked = n.bucket
@@ -262,8 +279,9 @@ func (s *Server) applyEntries(tx *store.Tx, m *cluster.SlotMessage, move *incomi
 	return removeReplaced(tx, replaced)
 }
 
-// takeSeal stores the seal of a bucket, unless this server has one. If the bucket has content here,
-// its deletion still runs. Then the gateway asks this server too.
+// takeSeal stores a seal that the source has sent, unless this server has a seal for that bucket.
+// It also ignores the seal if the bucket has content here. The deletion is then still running, and
+// the gateway will ask this server itself.
 func (s *Server) takeSeal(tx *store.Tx, e *cluster.ReplicaEntry) error {
 	id, rest, ok := table.SplitBucketKey(e.Key)
 	if !ok || len(rest) != 0 {
@@ -292,6 +310,8 @@ type replacedVersion struct {
 	data    cluster.ObjectID
 }
 
+// replacedBy describes the old value of an entry that is being replaced or removed. ok is false
+// unless that value is a version with an embedded object.
 func replacedBy(n linkName, tag byte, old []byte) (r replacedVersion, ok bool) {
 	if tag != table.TagHead && tag != table.TagVersion {
 		return r, false
@@ -303,9 +323,9 @@ func replacedBy(n linkName, tag byte, old []byte) (r replacedVersion, ok bool) {
 	return replacedVersion{n, c.version.Version(), c.version.Content().Object}, true
 }
 
-// removeReplaced removes the embedded objects of versions that no longer exist. A version can also
-// have moved from one table to the other. If its new entry is in a later message, its bytes come
-// with that.
+// removeReplaced removes the embedded objects of the versions that no longer exist. A version that
+// has only moved between the tables of current and noncurrent versions keeps its object. If its new
+// entry is in a later message, the object is removed, and that message brings it again.
 func removeReplaced(tx *store.Tx, replaced []replacedVersion) error {
 	for _, r := range replaced {
 		h, err := getHead(tx, table.NameKey(table.TagHead, r.bucket, r.key, 0))
@@ -326,7 +346,8 @@ func removeReplaced(tx *store.Tx, replaced []replacedVersion) error {
 	return nil
 }
 
-// takeSlots stores the last changes, and that the slots are here.
+// takeSlots applies the last changes of a move. In the same batch it stores that this server serves
+// the slots.
 func (s *Server) takeSlots(ctx context.Context, m *cluster.SlotMessage, move *incomingMove) error {
 	if err := s.readyToMove(); err != nil {
 		return err
@@ -345,13 +366,15 @@ func (s *Server) takeSlots(ctx context.Context, m *cluster.SlotMessage, move *in
 		st.received.AddAll(&move.slots)
 		st.unpublished.AddAll(&move.slots)
 		st.setIncoming(incomingMove{from: m.From, id: m.Move, state: taken})
-		if m.Versions >= s.generation+st.versions { // invariant 3
+		// New versions must sort after all versions of the source (invariant 3 of slots.go).
+		if m.Versions >= s.generation+st.versions {
 			st.versions = m.Versions + 1 - s.generation
 		}
 		if m.Seq == 0 { // the source had no complete counters
 			return s.resetUsage(tx)
 		}
-		if used, err := getUsageState(tx); err != nil || !used.complete() { // it would count the slots again
+		// Refuse the slots while a count is running, because it would count their names twice.
+		if used, err := getUsageState(tx); err != nil || !used.complete() {
 			return cmp.Or(err, errCounting)
 		}
 		return nil
@@ -360,16 +383,17 @@ func (s *Server) takeSlots(ctx context.Context, m *cluster.SlotMessage, move *in
 		return err
 	}
 	s.completeness.Store(&names)
-	if err := s.loadGuards(); err != nil { // until a restart, the guards that are missing do not expire
+	// After an error here, the guards that were not loaded do not expire until a restart.
+	if err := s.loadGuards(); err != nil {
 		s.log.Error("cannot read the guards of received slots", logkey.Error, err)
 	}
 	s.log.Info("received slots", "from", m.From.String(), logkey.Count, move.slots.Len())
-	pause.Wake(s.slots.wake) // publishes them
+	pause.Wake(s.slots.wake) // moveJob publishes the slots
 	pause.Wake(s.usage.wake)
 	return nil
 }
 
-// openSlots returns the slots that this server has.
+// openSlots returns the slots for which this server answers requests.
 func (s *Server) openSlots() cluster.SlotSet {
 	here := s.opts.Moves.Assigned()
 	if st := s.slots.state.Load(); st != nil {
@@ -379,7 +403,7 @@ func (s *Server) openSlots() cluster.SlotSet {
 	return here
 }
 
-// publishSlots tells the volume which slots were received.
+// publishSlots enters the received slots into the volume's slot table.
 func (s *Server) publishSlots(ctx context.Context) error {
 	st := s.slots.state.Load()
 	if st == nil || st.unpublished.Empty() {

@@ -13,9 +13,9 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// The slot table of the volume and the name servers can disagree: during a move, and after a
-// restore. So name servers, and their backups, say which slots they have. discovery.Volume.Owners
-// finds the truth from that.
+// The slot table of the volume can disagree with the name servers during a move, and after a
+// restore. So each name server, and each backup, reports which slots it has.
+// discovery.Volume.Owners derives the real owners from these reports.
 
 var _ cluster.SlotTaker = (*Server)(nil)
 
@@ -23,12 +23,12 @@ var _ cluster.SlotTaker = (*Server)(nil)
 func (s *Server) TakenSlots(context.Context) (slots cluster.SlotSet, err error) {
 	if st := s.slots.state.Load(); st != nil {
 		slots = st.unpublished
-		slots.RemoveAll(&st.closed) // they open when the move is durable
+		slots.RemoveAll(&st.closed) // slots that are just being taken open only when that is durable
 	}
 	return slots, nil
 }
 
-// SlotReport says which slots are here.
+// SlotReport says which slots this server has.
 func (s *Server) SlotReport() *cluster.SlotReport {
 	if st := s.slots.state.Load(); st != nil {
 		return st.report()
@@ -47,10 +47,12 @@ func (st *slotState) report() *cluster.SlotReport {
 	return r
 }
 
-// ReopenSlots makes this server answer for slots that it has given away, with the names that it
-// still has. It is for tools that have opened all name servers, and found no other that has them.
+// ReopenSlots makes this server answer again for slots that it has given away, with the names that
+// it still has. It is for tools that have opened all name servers, and have found no other server
+// with these slots.
 func (s *Server) ReopenSlots(ctx context.Context, slots cluster.SlotSet) error {
-	// The link index and the counters of these slots may be removed already.
+	// Rebuild the link index and the counters, because their entries for these slots may have been
+	// removed already.
 	if err := s.resetIndex(ctx, func(*store.Tx) {}); err != nil {
 		return err
 	}
@@ -71,14 +73,15 @@ func (s *Server) ReopenSlots(ctx context.Context, slots cluster.SlotSet) error {
 	return s.loadGuards()
 }
 
-// assignment is what the slot table gives to a name server.
+// assignment has the slots that the slot table gives to a name server.
 type assignment struct {
 	placement discovery.KeyPlacement
 	slots     cluster.SlotSet
 }
 
-// assignment returns the slots of this server, or nil when it is in no volume. A backup calls it
-// before it chooses its state. So slots that come or go in between are in the slot state.
+// assignment returns the slots that the slot table gives to this server, or nil if the server is in
+// no volume. A backup calls it before it takes its snapshot. Slots that come or go in between then
+// show in the snapshot's slot state.
 func (s *Server) assignment(service cluster.ServiceID) *assignment {
 	if m := s.opts.Moves; m != nil {
 		return &assignment{m.Placement, m.Assigned()}
@@ -86,19 +89,20 @@ func (s *Server) assignment(service cluster.ServiceID) *assignment {
 	if !s.opts.Tool {
 		return nil
 	}
-	past, _ := discovery.CheckFiles(s.opts.FS, service) // without its volume, LoadVolume fails
+	past, _ := discovery.CheckFiles(s.opts.FS, service) // after an error the volume is unknown, and LoadVolume fails
 	v, err := discovery.LoadVolume(s.opts.FS, past.Volume)
 	if err != nil {
-		return nil // the names matter more
+		return nil // a backup without the assignment is better than none
 	}
 	return &assignment{v.BucketSlots, v.KeySlotsOf(service)}
 }
 
 // addSlots writes the slot state to a backup. stored is the value of table.TagSlots, or nil. In the
-// backup every slot is received or away, so that it does not depend on a slot table.
+// backup, every slot is marked as received or as away, so that the backup does not depend on a slot
+// table.
 func (a *assignment) addSlots(w *backupfile.Writer, stored []byte) error {
 	st := &slotState{}
-	err := error(nil)
+	var err error
 	if stored != nil {
 		st, err = decodeSlotState(stored)
 	}
@@ -122,8 +126,8 @@ func allSlotsBut(slots *cluster.SlotSet) (others cluster.SlotSet) {
 	return others
 }
 
-// ReadBackupSlots returns which slots a backup has. It returns nil for a backup that continues
-// another one and says the same as that. It reads only a part of the backup.
+// ReadBackupSlots returns which slots a backup has. It returns nil for an incremental backup whose
+// slot state is the same as in its base. It reads the backup only up to the slot state.
 func ReadBackupSlots(r io.Reader) (*cluster.SlotReport, error) {
 	d, err := backupfile.NewReader(r)
 	if err != nil {

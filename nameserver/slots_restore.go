@@ -14,16 +14,17 @@ import (
 
 // MovedSlots are slots that a name server must have after a restore, and that its own backup lacks.
 type MovedSlots struct {
+	// From has the backups from which the names of these slots are taken.
 	Placement discovery.KeyPlacement
 	From      []SlotSource
-	// Incomplete has the slots of which no backup is known to have all names.
+	// Incomplete has the slots for which no backup is known to have all names.
 	Incomplete cluster.SlotSet
 }
 
-// SlotSource is the backup of another name server, which had some slots.
+// SlotSource is the backup of another name server, from which a restore takes some slots.
 type SlotSource struct {
 	Slots cluster.SlotSet
-	Open  func() (io.ReadCloser, error) // returns a backup that has everything, from its beginning
+	Open  func() (io.ReadCloser, error) // returns a full backup, from its beginning
 }
 
 // borrowed returns the slots of all sources.
@@ -35,7 +36,7 @@ func (m *MovedSlots) borrowed() (slots cluster.SlotSet) {
 }
 
 // restoredSlots returns the slot state after a restore. old is the value in the backup, or nil. The
-// state says what the backups had, until the next start makes it anew from the slot table.
+// state describes what the backups had, until the next start computes it again from the slot table.
 func restoredSlots(old []byte, moved *MovedSlots) *slotState {
 	st := &slotState{restored: true}
 	if before, err := decodeSlotState(old); err == nil {
@@ -60,7 +61,7 @@ func restoredSlots(old []byte, moved *MovedSlots) *slotState {
 	return st
 }
 
-// isInSlots reports whether an entry moves with one of the slots.
+// isInSlots reports whether an entry belongs to one of slots, and would move with it.
 func isInSlots(p discovery.KeyPlacement, slots *cluster.SlotSet, k, v []byte) (entrySlot, bool) {
 	if slots.Empty() || !slices.Contains(sentTables[:], k[0]) {
 		return entrySlot{}, false
@@ -69,7 +70,9 @@ func isInSlots(p discovery.KeyPlacement, slots *cluster.SlotSet, k, v []byte) (e
 	return n, ok && err == nil && slots.Has(n.slot)
 }
 
-// dropEntry leaves an entry out of a restored store. What belongs to it comes earlier in a backup.
+// dropEntry is called for an entry that a restore leaves out. It takes back what the restore has
+// already written for that entry: its embedded object, or its share of the length of a queue. Both
+// come earlier in a backup than the entry itself.
 func dropEntry(tx *store.Tx, k, v []byte) error {
 	if id, ok := embeddedObject(k[0], v); ok {
 		tx.Delete(table.DataKey(id))
@@ -83,13 +86,13 @@ func dropEntry(tx *store.Tx, k, v []byte) error {
 // putSlots adds the entries of some slots from the backup of another name server to a restored
 // store. It returns the generation of the newest versions of that server.
 func putSlots(ctx context.Context, st *store.Store, p discovery.KeyPlacement, from *SlotSource) (uint64, error) {
-	// 1. The content of deleted buckets stays behind, as in a move.
+	// 1. Find the deleted buckets. Their content is left out, as in a move.
 	deleted := map[cluster.BucketID]bool{}
-	added := uint64(0)
+	added := uint64(0) // slotState.versions of the other server
 	h, err := openBackup(from.Open, func(k, v []byte) error {
 		if id, _, ok := table.SplitBucketKey(k); ok && k[0] == table.TagSeal {
-			end, err := table.DecodeSeal(v)
-			deleted[id] = err == nil && end.Sealed()
+			seal, err := table.DecodeSeal(v)
+			deleted[id] = err == nil && seal.Sealed()
 		} else if k[0] == table.TagSlots {
 			added = restoredSlots(v, &MovedSlots{}).versions
 		}
@@ -98,19 +101,20 @@ func putSlots(ctx context.Context, st *store.Store, p discovery.KeyPlacement, fr
 	if err != nil {
 		return 0, err
 	}
-	// 2. The names. An empty value marks each embedded object that they need.
+	// 2. Copy the names. Store an empty value for each embedded object that they need.
 	err = applyBackup(ctx, st, from.Open, func(tx *store.Tx, k, v []byte) error {
 		n, ok := isInSlots(p, &from.Slots, k, v)
 		if !ok || isDerived(k[0]) || deleted[n.bucket] {
 			return nil
 		}
-		if end, err := getSeal(tx, n.bucket); err != nil || end.Sealed() {
+		if seal, err := getSeal(tx, n.bucket); err != nil || seal.Sealed() {
 			return err
 		}
 		if id, ok := embeddedObject(k[0], v); ok {
 			tx.Put(table.DataKey(id), []byte{})
 		}
-		if k[0] == table.TagGarbage && len(k) == table.GarbageKeyBytes { // see keyThere
+		// Make the keys of garbage entries unique, as keyThere does in a move.
+		if k[0] == table.TagGarbage && len(k) == table.GarbageKeyBytes {
 			k = table.AppendServiceID(bytes.Clone(k), h.Service)
 		}
 		tx.Put(k, v)
@@ -122,7 +126,7 @@ func putSlots(ctx context.Context, st *store.Store, p discovery.KeyPlacement, fr
 	if err != nil {
 		return 0, err
 	}
-	// 3. The embedded objects.
+	// 3. Replace the empty values by the bytes of the embedded objects.
 	return h.Generation + added, applyBackup(ctx, st, from.Open, func(tx *store.Tx, k, v []byte) error {
 		if k[0] != table.TagData {
 			return nil

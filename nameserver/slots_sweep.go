@@ -13,16 +13,17 @@ import (
 )
 
 const (
-	// How long the source of a move keeps the link index of the moved slots (invariant 2 of
-	// slots.go). A search for orphans may have asked the receiver before it got the names. It asks
-	// all name servers within UnknownFor.
+	// keepLinks is how long the source of a move keeps the link index of the moved slots (invariant
+	// 2 of slots.go). A search for orphans may have asked the receiver before the names arrived, so
+	// the source must still know the objects. A search asks all name servers within
+	// cluster.UnknownFor.
 	keepLinks = 2 * cluster.UnknownFor
 
-	sweepRows  = 4096 // that one step reads at most
+	sweepRows  = 4096 // rows that one step reads at most
 	sweepBatch = 512  // entries that one step removes at most
-	sweepRest  = 1    // after each step the sweeper rests for this many times its duration
+	sweepRest  = 1    // after each step, the job rests this many times as long as the step took
 	sweepRetry = time.Minute
-	sweepPoll  = 200 * time.Millisecond // while the slot table does not show a move yet
+	sweepPoll  = 200 * time.Millisecond // how often the job checks whether the slot table shows a move yet
 )
 
 // sweepJob removes what is left of moved slots: first their entries, and later their links.
@@ -46,7 +47,7 @@ func (s *Server) sweepJob() worker.Job {
 			return sweepPoll, nil
 		case st.links.Empty():
 			return worker.Idle, nil
-		case swept.IsZero(): // they were removed before this process began
+		case swept.IsZero(): // an earlier process has removed the entries, so the wait starts over
 			swept = time.Now()
 		}
 		if wait := keepLinks - time.Since(swept); wait > 0 {
@@ -61,12 +62,12 @@ func (s *Server) sweepJob() worker.Job {
 		Log: s.log, Warning: "cannot remove names that have moved to another name server, will retry"}
 }
 
-// SweepSlots removes what is left of moved slots at once. It is for tools that have stopped all
-// searches for orphans. Without Options.Moves, the caller must know that the slot table gives none
-// of these slots to this server.
+// SweepSlots removes what is left of moved slots, without waiting. It is for tools that have
+// stopped all searches for orphans. If Options.Moves is nil, the caller must make sure that the
+// slot table gives none of these slots to this server.
 func (s *Server) SweepSlots(ctx context.Context) error {
 	st := s.slots.state.Load()
-	if st == nil || st.entries.Empty() && st.links.Empty() {
+	if st == nil || (st.entries.Empty() && st.links.Empty()) {
 		return nil
 	}
 	if err := s.sweepEntries(ctx, 0); err != nil {
@@ -75,15 +76,18 @@ func (s *Server) SweepSlots(ctx context.Context) error {
 	return s.sweepLinks(ctx, 0)
 }
 
-// sweepEntries removes the entries of moved slots. It keeps their link index if objects may still
-// be searched here.
+// sweepEntries removes the entries of moved slots. It keeps the link index of the slots in
+// slotState.links, because a search for orphans may still need it. After each step it rests for
+// resting times the step's duration.
 func (s *Server) sweepEntries(ctx context.Context, resting time.Duration) error {
-	s.slots.sweeping.Lock() // a second sweep would not know which slots the first has finished
+	// Run one sweep at a time. A second sweep would not know which slots the first has finished.
+	s.slots.sweeping.Lock()
 	defer s.slots.sweeping.Unlock()
 	before := s.slots.state.Load()
 	slots := before.entries
 	links := before.links
-	if s.opts.Moves != nil { // invariant 6 of slots.go
+	// Keep the slots that the slot table still gives to this server (invariant 6 of slots.go).
+	if s.opts.Moves != nil {
 		listed := s.opts.Moves.Assigned()
 		slots.RemoveAll(&listed)
 	}
@@ -100,7 +104,8 @@ func (s *Server) sweepEntries(ctx context.Context, resting time.Duration) error 
 		}
 	}
 	return s.lockAndChangeSlots(ctx, func(_ *store.Tx, st *slotState) error {
-		never := slots // they came with a cancelled move
+		// The slots of a cancelled move were never served here, so they need not be marked as away.
+		never := slots
 		never.RemoveAll(&links)
 		st.away.RemoveAll(&never)
 		st.entries.RemoveAll(&slots)
@@ -114,7 +119,7 @@ func (s *Server) sweepLinks(ctx context.Context, resting time.Duration) error {
 	defer s.slots.sweeping.Unlock()
 	st := s.slots.state.Load()
 	slots := st.links
-	slots.RemoveAll(&st.entries) // a move that has just ended: sweepEntries comes first
+	slots.RemoveAll(&st.entries) // skip the slots of a move that has just ended: sweepEntries comes first
 	if err := s.sweepTable(ctx, table.TagLink, &slots, resting); err != nil {
 		return err
 	}
@@ -150,10 +155,12 @@ func (s *Server) sweepTable(ctx context.Context, tag byte, slots *cluster.SlotSe
 	return nil
 }
 
-// sweepStep removes some entries, and returns the store key with which the next step begins.
+// sweepStep removes some entries of the slots old from a table, beginning at the store key at. It
+// returns the store key with which the next step begins, or nil.
 func (s *Server) sweepStep(tx *store.Tx, tag byte, at []byte, old *cluster.SlotSet) (next []byte, err error) {
 	st := s.slots.state.Load()
-	// Another sweep may have finished since, and the slots may have come back.
+	// Use only the slots that are still to be swept. Another sweep may have finished meanwhile, and
+	// its slots may have come back to this server.
 	slots := st.entries
 	slots.AddAll(&st.links)
 	slots.KeepAll(old)
@@ -163,7 +170,8 @@ func (s *Server) sweepStep(tx *store.Tx, tag byte, at []byte, old *cluster.SlotS
 	wanted := bucketFilter{placement: st.placement, slots: &slots}
 	rows := 0
 	for ok := it.Next(); ok; rows++ {
-		k, v := it.Key(), it.Value()
+		k := it.Key()
+		v := it.Value()
 		if rows == sweepRows || len(remove) >= sweepBatch {
 			next = bytes.Clone(k)
 			break
@@ -172,16 +180,18 @@ func (s *Server) sweepStep(tx *store.Tx, tag byte, at []byte, old *cluster.SlotS
 			ok = seekNext(it, end)
 			continue
 		}
-		n, placed, err := slotOfEntry(st.placement, k, v)
+		n, hasSlot, err := slotOfEntry(st.placement, k, v)
 		if err != nil {
 			return nil, err
 		}
-		if placed && slots.Has(n.slot) {
+		if hasSlot && slots.Has(n.slot) {
 			if id, ok := embeddedObject(tag, v); ok {
 				remove = append(remove, table.DataKey(id))
 			}
 			if l, ok := table.LinkOfKey(k); ok && tag == table.TagGuard && st.links.Has(n.slot) {
-				putLink(tx, l, n.linkName) // the write may go on at the receiver (invariant 2)
+				// The write may go on at the receiver. Put its object into the link index in place
+				// of the guard, so that it does not look like an orphan.
+				putLink(tx, l, n.linkName)
 			}
 			if tag == table.TagChange {
 				if err := countChange(tx, k, -1); err != nil {

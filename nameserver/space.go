@@ -18,9 +18,11 @@ import (
 
 var _ cluster.NameSpacer = (*Server)(nil)
 
-// space is the part of a Server that knows where its space is.
+// space is the part of a Server that measures the used space.
 type space struct {
-	usage       tally.Tally[cluster.ClassUsage] // of all slots for which the server answers
+	usage tally.Tally[cluster.ClassUsage] // the sum over all slots for which the server answers
+
+	// own measures the server's directory, and common the store's files that belong to no server.
 	own, common du.Meter
 }
 
@@ -48,7 +50,8 @@ func (s *Server) serverDirs() (map[string]bool, error) {
 
 // NameSpace implements [cluster.NameSpacer].
 func (s *Server) NameSpace(ctx context.Context, r cluster.NameSpaceRequest) (cluster.NameSpace, error) {
-	if st := s.slots.state.Load(); st != nil && st.out.phase == moveClosed { // nobody may answer for them
+	// During a handover, it is not known which server counts the moving slots.
+	if st := s.slots.state.Load(); st != nil && st.out.phase == moveClosed {
 		return cluster.NameSpace{}, fault.New(fault.Busy, "slots are moving to another name server: try again later")
 	}
 	ctx, cancel := context.WithTimeout(ctx, cluster.SpaceWait)
@@ -79,19 +82,20 @@ func (s *Server) NameSpace(ctx context.Context, r cluster.NameSpaceRequest) (clu
 		Files: cluster.Files{Bytes: own.Bytes + common.Bytes, Age: max(own.Age, common.Age)}}, err
 }
 
-// garbageList finds the objects that the collector will delete. The queue does not have their
-// sizes.
+// garbageList collects the links of the objects that the collector will delete. It has links and
+// not sizes, because the garbage queue does not know the sizes.
 type garbageList struct {
 	s     *Server
 	left  int // entries and links that may still be read
 	links []cluster.Link
-	more  bool
+	more  bool // the list is incomplete
 }
 
 // errEnough ends a scan at its limit.
 var errEnough = errors.New("enough entries were read")
 
-// read ends early when ctx does.
+// read fills the list from the garbage queue. It stops early, and sets more, at the limit or when
+// ctx ends.
 func (l *garbageList) read(ctx context.Context, r reader) error {
 	err := scan(r, []byte{table.TagGarbage}, func(k, v []byte) error {
 		l.left--

@@ -20,7 +20,8 @@ func (s *Server) CreateUpload(ctx context.Context, bucket cluster.BucketID, u cl
 	if err := s.raiseVersions(ctx, &u.Template); err != nil {
 		return err
 	}
-	key, value := table.UploadKey(bucket, u.Key, u.ID), table.EncodeUpload(&u)
+	key := table.UploadKey(bucket, u.Key, u.ID)
+	value := table.EncodeUpload(&u)
 	return s.change(ctx, func(tx *store.Tx) error {
 		if err := s.checkKey(tx, bucket, u.Key); err != nil {
 			return err
@@ -184,13 +185,13 @@ func (s *Server) PutPart(ctx context.Context, bucket cluster.BucketID, key strin
 }
 
 const (
-	// fewPieces are always allowed for a part.
+	// fewPieces is how many pieces a part may always have.
 	fewPieces = 4
-	// maxPartsBytes is how large the records of the parts of an upload can be when one of them gets
-	// more pieces. All of them must fit into the batch that completes the upload, also when the
-	// other parts of 10,000 then get fewPieces each.
+	// maxPartsBytes limits the total size of an upload's part records when a part with more than
+	// fewPieces is added. All records must fit into the batch that completes the upload, even if
+	// further parts with fewPieces each bring the upload to 10,000 parts.
 	maxPartsBytes = 2 << 20
-	// pageObjects is about how many objects the parts in a reply can have.
+	// pageObjects roughly limits the number of objects that the parts in one reply refer to.
 	pageObjects = 20_000
 )
 
@@ -201,15 +202,16 @@ func numberOfObjects(parts []cluster.Part) (n int) {
 	return n
 }
 
-// checkPieces returns fault.NotSupported when the parts of an upload would have too many pieces
-// with p. key and value are its record.
+// checkPieces returns fault.NotSupported if adding p would give an upload too many pieces. key and
+// value are the store entry of p.
 func checkPieces(r reader, p *cluster.Part, key, value []byte) error {
 	if len(p.Pieces) <= fewPieces {
 		return nil
 	}
 	size := len(value)
-	return scan(r, key[:len(key)-4], func(k, v []byte) error {
-		if bytes.Equal(k, key) { // p replaces it
+	uploadPrefix := key[:len(key)-4] // without the number of the part
+	return scan(r, uploadPrefix, func(k, v []byte) error {
+		if bytes.Equal(k, key) { // the old part with this number is replaced, so it does not count
 			return nil
 		}
 		size += len(v)
@@ -249,8 +251,10 @@ func checkContents(p *cluster.Part) error {
 		}
 		size += piece.Size
 	}
-	if n := len(p.Pieces); n == 1 || n > cluster.MaxPieces || size != p.Size || size > cluster.MaxPutBytes ||
-		!p.Content.IsZero() {
+	n := len(p.Pieces)
+	validCount := n >= 2 && n <= cluster.MaxPieces
+	validSize := size == p.Size && size <= cluster.MaxPutBytes
+	if !validCount || !validSize || !p.Content.IsZero() {
 		return fault.New(fault.Invalid, "part %d of %d bytes has %d pieces with %d bytes", p.Number, p.Size, n, size)
 	}
 	return nil
@@ -311,7 +315,8 @@ func (s *Server) AbortUpload(ctx context.Context, bucket cluster.BucketID, key s
 	return s.abortUpload(ctx, bucket, key, id, nil)
 }
 
-// abortUpload is AbortUpload for lifecycle rules, too. Only their notes tell somebody of it.
+// abortUpload aborts an upload for a client or for a lifecycle rule. Only lifecycle rules pass
+// notes, so only their aborts are queued as changes.
 func (s *Server) abortUpload(ctx context.Context, bucket cluster.BucketID, key string, id cluster.UploadID,
 	notes []cluster.Note) error {
 	if err := checkUpload(bucket, key, id); err != nil {
@@ -341,8 +346,9 @@ func (s *Server) abortIn(tx *store.Tx, bucket cluster.BucketID, key string, id c
 	return usage.store()
 }
 
-// endUpload removes an upload. There may be 10,000 parts, so the collector removes them later. It
-// frees the parts that are not in the part table with the same id.
+// endUpload removes a completed or aborted upload. It may have 10,000 parts, so the collector
+// removes these later. The collector keeps the objects that are in the part table with the upload's
+// id, and frees the others.
 func (s *Server) endUpload(tx *store.Tx, usage *usageEditor, id cluster.UploadID, class uint8) error {
 	size, _, err := sizeOfParts(tx, usage.bucket, usage.key, id)
 	if err != nil {
@@ -394,7 +400,7 @@ func (s *Server) ListUploads(ctx context.Context, r cluster.ListUploadsRequest) 
 				return nil
 			}
 			if cp := l.commonPrefix(key); cp != "" {
-				cp = strings.Clone(cp) // the key may be much longer
+				cp = strings.Clone(cp) // do not keep the whole key in memory, which may be much longer
 				page.Prefixes = append(page.Prefixes, cp)
 				page.NextKey = cp
 				page.NextUpload = cluster.UploadID{}

@@ -11,7 +11,7 @@ import (
 )
 
 // CompleteUpload implements [cluster.NameServer]. The part table gets the id of the upload, so that
-// a repeated call recognizes the object that the first one has created.
+// a repeated call recognizes the object that the first call has created.
 func (s *Server) CompleteUpload(ctx context.Context, r cluster.CompleteUploadRequest) (e cluster.Entry, err error) {
 	if err := checkComplete(&r); err != nil {
 		return e, err
@@ -36,8 +36,12 @@ func (s *Server) CompleteUpload(ctx context.Context, r cluster.CompleteUploadReq
 		if err := checkConditions(&r.Condition, k.head.Entry); err != nil {
 			return err
 		}
+
 		e = u.Template
-		e.Key, e.Modified, e.ETag, e.Checksum = r.Key, table.FromMillis(table.Millis(r.Modified)), r.ETag, r.Checksum
+		e.Key = r.Key
+		e.Modified = table.FromMillis(table.Millis(r.Modified))
+		e.ETag = r.ETag
+		e.Checksum = r.Checksum
 		last := parts[len(parts)-1]
 		e.Size = last.Offset + last.Size
 		e.PartCount = int32(len(parts))
@@ -45,6 +49,7 @@ func (s *Server) CompleteUpload(ctx context.Context, r cluster.CompleteUploadReq
 		if err := checkEntryBytes(&e); err != nil {
 			return err
 		}
+
 		putTable(tx, r.Bucket, &e, parts)
 		if err := s.endUpload(tx, &k.usage, r.ID, u.Template.StorageClass); err != nil {
 			return err
@@ -130,7 +135,8 @@ func chooseParts(tx *store.Tx, r *cluster.CompleteUploadRequest) ([]cluster.Part
 	return parts, nil
 }
 
-// findPart moves it forward to the part with a number, and returns that.
+// findPart advances an iterator over the parts of an upload to the part with a number, and returns
+// that part.
 func findPart(it *store.Iter, number int32) (p cluster.Part, err error) {
 	for p.Number < number && it.Next() {
 		p, err = table.DecodePart(it.Value())
@@ -153,10 +159,13 @@ func matches(want *cluster.CompletePart, p *cluster.Part) bool {
 		return false
 	}
 	c := &want.Checksum
-	return c.Algorithm == cluster.ChecksumNone ||
-		c.Algorithm == p.Checksum.Algorithm && bytes.Equal(c.Value, p.Checksum.Value)
+	if c.Algorithm == cluster.ChecksumNone {
+		return true
+	}
+	return c.Algorithm == p.Checksum.Algorithm && bytes.Equal(c.Value, p.Checksum.Value)
 }
 
+// putTable stores the part table of a version, divided into chunks.
 func putTable(tx *store.Tx, bucket cluster.BucketID, e *cluster.Entry, parts []cluster.Part) {
 	for index := uint32(0); len(parts) > 0; index++ {
 		chunk := parts[:table.ChunkLen(parts)]
@@ -194,7 +203,8 @@ func (k *keyEditor) completedBy(r *cluster.CompleteUploadRequest) (e cluster.Ent
 	return e, nil
 }
 
-// tableParts returns all parts of a table: at most MaxParts, about 1.5 MB.
+// tableParts returns all parts of a part table. These are at most cluster.MaxParts, which take
+// about 1.5 MB.
 func tableParts(r reader, bucket cluster.BucketID, key string, tableID cluster.ObjectID) (
 	parts []cluster.Part, err error) {
 	err = scan(r, table.TablePrefix(bucket, key, tableID), func(_, v []byte) error {
@@ -208,8 +218,8 @@ func tableParts(r reader, bucket cluster.BucketID, key string, tableID cluster.O
 // offset is gone, and no parts when offset is at or after the end. With offset 0 the first part is
 // included, even if it is empty.
 //
-// It also answers for a bucket that is held or sealed, as long as the table is there. A download
-// asks for the parts in pages, and it may outlive its bucket.
+// It also answers for a bucket that is closed or sealed, as long as the table exists. That is
+// because a download asks for the parts in pages, and may outlive its bucket.
 func (s *Server) Parts(ctx context.Context, bucket cluster.BucketID, key string, tableID cluster.ObjectID, offset int64,
 	limit int) (parts []cluster.Part, err error) {
 	if err := checkName(bucket, key); err != nil {
@@ -232,7 +242,9 @@ func (s *Server) Parts(ctx context.Context, bucket cluster.BucketID, key string,
 		}
 		var gone bool
 		if len(parts) > 0 {
-			gone = parts[0].Offset > offset // the collector removes a table in steps, from its beginning
+			// The collector removes a table in steps, from its beginning. So the part at offset may
+			// be gone while later parts still exist.
+			gone = parts[0].Offset > offset
 		} else {
 			gone, err = isEmpty(snap, table.TablePrefix(bucket, key, tableID))
 		}
@@ -267,7 +279,7 @@ func partsFrom(r reader, bucket cluster.BucketID, key string, tableID cluster.Ob
 			return nil, err
 		}
 		objects += numberOfObjects(parts[before:])
-		// Only the first chunk can begin before offset.
+		// Drop the parts that end before offset. Only the first chunk can have such parts.
 		for offset > 0 && len(parts) > 0 && parts[0].Offset+parts[0].Size <= offset {
 			parts = parts[1:]
 		}

@@ -17,31 +17,31 @@ import (
 )
 
 // The table TagUsage has counters of what each bucket uses: objects and bytes for each storage
-// class. So nobody has to walk over the names to know it. Every batch that changes names changes
-// the counters too. So both always fit, also after a crash.
+// class. So nobody has to walk over the names to find the usage. Every batch that changes names
+// changes the counters too, so names and counters always match, even after a crash.
 //
-// A bucket has a row for each of its slots that was ever used here. So the counters move to another
-// name server together with the names of a slot.
+// A bucket has a row of counters for each of its slots that was ever used here. So the counters can
+// move to another name server together with the names of a slot.
 //
-// When 0.1.0 has served, the counters are out of date. Then usage_count.go
-// counts all names again.
+// After release 0.1.0 has served, the counters are out of date. Then usage_count.go counts all
+// names again.
 
 // usageRow is the value of table.TagUsage: what the names in one slot of a bucket use.
 type usageRow struct {
-	changed    int64   // milliseconds since 1970
-	hour, last hourUse // the hour of changed, and the one before it
+	changed    int64   // time of the last change, in milliseconds since 1970
+	hour, last hourUse // the hour of the last change, and the hour before it
 	classes    [cluster.MaxStorageClass + 1]cluster.ClassUsage
 }
 
 // hourUse says how many bytes were used during an hour.
 type hourUse struct {
-	peak uint64  // the largest number
-	area float64 // bytes times hours
+	peak uint64  // the most bytes at any moment
+	area float64 // in byte-hours
 }
 
 const hourMs = 3_600_000
 
-// areaOf returns the area of bytes that were used for some milliseconds.
+// areaOf returns the byte-hours that result from using bytes for ms milliseconds.
 func areaOf(bytes uint64, ms int64) float64 { return float64(bytes) * float64(ms) / hourMs }
 
 func (u *usageRow) bytes() (n uint64) {
@@ -67,7 +67,8 @@ func usageChange(before, after cluster.ClassUsage) cluster.ClassUsage {
 	return after
 }
 
-// advance adds the time since the last change to the hours. It comes before a change.
+// advance adds the time since the last change to the hourly statistics. Call it before the counters
+// change.
 func (u *usageRow) advance(now int64) {
 	bytes := u.bytes()
 	now = max(now, 0) // a clock may begin before 1970
@@ -79,6 +80,9 @@ func (u *usageRow) advance(now int64) {
 	case now <= u.changed: // the clock was set back a little
 		return
 	}
+
+	// If a new hour has begun, finish the previous hour. Unless the last change was in that hour,
+	// the usage was constant throughout it.
 	if hour := now / hourMs; hour > u.changed/hourMs {
 		begin := hour * hourMs
 		u.last = hourUse{bytes, float64(bytes)}
@@ -92,8 +96,8 @@ func (u *usageRow) advance(now int64) {
 	u.changed = now
 }
 
-// addCounted adds names that were there already. Nobody knows since when, so they count for both
-// hours.
+// addCounted adds existing names that a recount has found. It is not known since when they exist,
+// so they count for the whole of the current and the previous hour.
 func (u *usageRow) addCounted(names *usageRow, now int64) {
 	u.advance(now)
 	for i := range u.classes {
@@ -127,7 +131,8 @@ func (u *usageRow) encode() []byte {
 		}
 		b = append(b, byte(i))
 		for _, n := range usageFieldsOf(c) {
-			b = binary.AppendUvarint(b, uint64(max(0, *n))) // less than nothing shows a bug, and Check finds it
+			// A negative counter can only come from a bug. It is stored as 0, and Check finds it.
+			b = binary.AppendUvarint(b, uint64(max(0, *n)))
 		}
 	}
 	return b
@@ -147,6 +152,7 @@ func (u *usageRow) decode(b []byte) error {
 	u.changed = int64(d.Number())
 	u.hour = hourUse{d.Number(), math.Float64frombits(d.U64())}
 	u.last = hourUse{d.Number(), math.Float64frombits(d.U64())}
+	// The classes must ascend, so next is the lowest class that may follow.
 	for next := 0; !d.Failed() && len(d.Rest()) > 0; {
 		class := int(d.U8())
 		if class < next {
@@ -157,14 +163,15 @@ func (u *usageRow) decode(b []byte) error {
 			*n += int64(d.Number())
 		}
 	}
-	if d.End() != nil || !(u.hour.area >= 0 && u.last.area >= 0) {
+	validAreas := u.hour.area >= 0 && u.last.area >= 0 // false for NaN
+	if d.End() != nil || !validAreas {
 		*u = usageRow{}
 		return errCounters
 	}
 	return nil
 }
 
-// getUsage reads a row. If there is none, the result is empty.
+// getUsage reads a row of counters. If there is none, the result is an empty row.
 func getUsage(r getter, key []byte) (u usageRow, err error) {
 	b, ok, err := r.Get(key)
 	if err == nil && ok {
@@ -176,12 +183,16 @@ func getUsage(r getter, key []byte) (u usageRow, err error) {
 // usageCounter is the part of a Server that counts what buckets use.
 type usageCounter struct {
 	placement discovery.KeyPlacement
-	// counting is 0 when the counters are complete. Otherwise it is the number of the last reset,
-	// and requests count only the names that countNames has passed.
-	counting, resets atomic.Uint64
-	unknown          bool          // a tool has opened the store, and nobody has counted before
-	wake             chan struct{} // capacity 1: names must be counted
-	closings         closings
+
+	// counting is 0 while the counters are complete. During a recount it is the number of the last
+	// reset, and requests update the counters only for the names that countNames has passed.
+	counting atomic.Uint64
+	resets   atomic.Uint64 // how often the counters were reset
+
+	// unknown is set if a tool has opened a store that never had counters. Nothing is counted then.
+	unknown  bool
+	wake     chan struct{} // capacity 1: names must be counted
+	closings closings
 }
 
 // usageEditor changes the counters of one key's slot in a transaction. Call store after the last
@@ -191,10 +202,10 @@ type usageEditor struct {
 	tx     *store.Tx
 	bucket cluster.BucketID
 	key    string
-	rowKey []byte // nil: nothing was counted yet
+	rowKey []byte // nil until the first change
 	row    usageRow
-	stored cluster.ClassUsage // the total of row as tx has it
-	passed usageState         // while names are counted
+	stored cluster.ClassUsage // the total of row, as last stored in tx
+	passed usageState         // how far a running recount has got
 	err    error
 }
 
@@ -202,13 +213,14 @@ func (s *Server) editUsage(tx *store.Tx, bucket cluster.BucketID, key string) us
 	return usageEditor{s: s, tx: tx, bucket: bucket, key: key}
 }
 
+// open reads the row of counters, unless it has been read already. An error is kept for store.
 func (u *usageEditor) open() {
 	if u.rowKey != nil || u.err != nil {
 		return
 	}
 	u.rowKey = table.UsageKey(u.bucket, u.s.usage.placement.SlotOf(u.bucket, u.key))
 	u.row, u.err = getUsage(u.tx, u.rowKey)
-	if errors.Is(u.err, errCounters) { // no reason to refuse a write
+	if errors.Is(u.err, errCounters) { // damaged counters are no reason to refuse a write
 		u.s.log.Error("counters of a bucket are damaged, counting all names again", "bucket", u.bucket)
 		u.err = u.s.resetUsage(u.tx)
 		pause.Wake(u.s.usage.wake)
@@ -225,7 +237,8 @@ func (u *usageEditor) open() {
 	u.stored = u.row.total()
 }
 
-// version counts a version n times: 1 adds it, -1 removes it.
+// version adds a version to the counters if n is 1, and removes it if n is -1. During a recount it
+// skips a version that the recount has not reached yet.
 func (u *usageEditor) version(e table.RawEntry, current bool, n int64) {
 	u.open()
 	if !u.passed.complete() {
@@ -240,7 +253,8 @@ func (u *usageEditor) version(e table.RawEntry, current bool, n int64) {
 	u.row.addVersion(e, current, n)
 }
 
-// upload counts a running upload, or only some bytes of it.
+// upload adds a number of uploads, and bytes of their parts, to the counters. Both may be negative.
+// During a recount it skips an upload that the recount has not reached yet.
 func (u *usageEditor) upload(id cluster.UploadID, class uint8, uploads, bytes int64) {
 	u.open()
 	if u.passed.complete() || u.passed.has(table.UploadKey(u.bucket, u.key, id)) {
@@ -248,6 +262,7 @@ func (u *usageEditor) upload(id cluster.UploadID, class uint8, uploads, bytes in
 	}
 }
 
+// store writes the changed counters to the transaction, or returns the first error.
 func (u *usageEditor) store() error {
 	if u.rowKey == nil || u.err != nil {
 		return u.err
@@ -260,7 +275,8 @@ func (u *usageEditor) store() error {
 	return nil
 }
 
-// class returns the counters of a storage class. A newer version of ostor may know more classes.
+// class returns the counters of a storage class. A higher class, which only a newer ostor knows,
+// counts as the highest known one.
 func (u *usageRow) class(class uint8) *cluster.ClassUsage {
 	return &u.classes[min(class, cluster.MaxStorageClass)]
 }
@@ -285,14 +301,15 @@ func (u *usageRow) addUpload(class uint8, uploads, bytes int64) {
 	c.UploadBytes += bytes
 }
 
-// dropUsage removes the counters of a bucket that is sealed in tx. They say nothing about content
-// that the collector will remove.
+// dropUsage removes the counters of a bucket that tx seals. The content that waits for the
+// collector does not count as usage.
 func (s *Server) dropUsage(tx *store.Tx, bucket cluster.BucketID) error {
 	slots := s.slots.state.Load()
 	return scan(tx, table.AppendBucketPrefix(nil, table.TagUsage, bucket), func(k, v []byte) error {
 		var row usageRow
 		slot, ok := table.SlotOfUsageKey(k)
-		if ok && (slots == nil || !slots.closed.Has(slot)) && row.decode(v) == nil {
+		served := ok && (slots == nil || !slots.closed.Has(slot))
+		if served && row.decode(v) == nil { // only such rows are in the server's total
 			s.space.usage.Change(tx, usageChange(row.total(), cluster.ClassUsage{}))
 		}
 		tx.Delete(append([]byte(nil), k...))
@@ -309,9 +326,11 @@ func (s *Server) Usage(ctx context.Context, r cluster.UsageRequest) ([]cluster.U
 	all := make([]cluster.Usage, len(r.Buckets))
 	now := s.now()
 	err := s.view(func(snap *store.Snapshot) error {
-		if st, err := getUsageState(snap); err != nil {
+		counters, err := getUsageState(snap)
+		if err != nil {
 			return err
-		} else if !st.complete() && !r.Counted {
+		}
+		if !counters.complete() && !r.Counted {
 			return errCounting
 		}
 		st := s.slots.state.Load()
@@ -322,11 +341,11 @@ func (s *Server) Usage(ctx context.Context, r cluster.UsageRequest) ([]cluster.U
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			end, err := s.sealOf(snap, id)
+			seal, err := s.sealOf(snap, id)
 			if err != nil {
 				return err
 			}
-			if end.Sealed() {
+			if seal.Sealed() {
 				continue
 			}
 			if st != nil && r.Slots == nil { // the caller does not know yet that slots have moved
@@ -334,13 +353,17 @@ func (s *Server) Usage(ctx context.Context, r cluster.UsageRequest) ([]cluster.U
 					return errElsewhere
 				}
 			}
+
+			// Add up the rows of the bucket's slots.
 			all[i].Hour = now/hourMs - 1
 			err = scan(snap, table.AppendBucketPrefix(nil, table.TagUsage, id), func(k, v []byte) error {
 				slot, ok := table.SlotOfUsageKey(k)
 				if !ok {
 					return table.ErrMalformed
 				}
-				if st != nil && st.closed.Has(slot) || r.Slots != nil && !r.Slots.Has(slot) {
+				closed := st != nil && st.closed.Has(slot)
+				wanted := r.Slots == nil || r.Slots.Has(slot)
+				if closed || !wanted {
 					return nil
 				}
 				var row usageRow

@@ -6,29 +6,31 @@ import (
 	"ostor/internal/cluster"
 )
 
-// The history of usage asks some minutes after an hour what the buckets had at its end. A row of
-// counters that has not changed since then says that itself. For the other rows, the server
-// remembers what they had before their first change in each hour. A restart or a move of slots
-// loses this memory, and then the server estimates.
+// Some minutes after each hour, the history of usage asks what the buckets had at the end of that
+// hour. That value is called a closing. A row of counters that has not changed since then still has
+// it. For the other rows, the server remembers what they had before their first change in each
+// hour. A restart or a move of slots loses this memory, and the server then estimates the closing.
 
 const (
-	closedHours = 2       // the present hour, and the one before it
-	maxClosings = 100_000 // rows in each hour
+	closedHours = 2       // hours that are remembered: the current one, and the one before it
+	maxClosings = 100_000 // rows that are remembered for each hour
 )
 
-// closings has what rows of counters had before their first change in the last hours. No other lock
-// is taken while mu is held.
+// closings remembers what rows of counters had before their first change in each of the last hours.
+// No other lock is taken while mu is held.
 type closings struct {
 	mu    sync.Mutex
 	hours [closedHours]closedRows
 }
 
+// closedRows has the values that rows of counters had before their first change in one hour.
 type closedRows struct {
-	before int64                      // the hour of the first change
+	before int64                      // that hour, counted from 1970
 	rows   map[string]cluster.Closing // by the key of the row
 }
 
-// note is called before a row changes. It does no harm if the change then fails.
+// note remembers the value of a row if this is its first change in the current hour. It is called
+// before the row changes, and does no harm if the change then fails.
 func (c *closings) note(key []byte, row *usageRow, now int64) {
 	hour := now / hourMs
 	if hour <= row.changed/hourMs {
@@ -45,7 +47,8 @@ func (c *closings) note(key []byte, row *usageRow, now int64) {
 	}
 }
 
-// at returns what a row had at the end of an hour.
+// at returns what a row had at the end of an hour. If that is not remembered, it returns an
+// estimate from the current value.
 func (c *closings) at(key []byte, row *usageRow, hour, now int64) cluster.Closing {
 	present := row.closing()
 	if present.Changed <= hour {
@@ -63,6 +66,7 @@ func (c *closings) at(key []byte, row *usageRow, hour, now int64) cluster.Closin
 	return present
 }
 
+// find returns the remembered value that a row had at the end of an hour.
 func (c *closings) find(key []byte, hour int64) (cluster.Closing, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -75,7 +79,7 @@ func (c *closings) find(key []byte, hour int64) (cluster.Closing, bool) {
 	return cluster.Closing{}, false
 }
 
-// closing returns what the row has now.
+// closing returns the row's current totals as a cluster.Closing.
 func (u *usageRow) closing() cluster.Closing {
 	total := u.total()
 	return cluster.Closing{Bytes: total.TotalBytes(), Objects: total.Objects, Changed: u.changed / hourMs}

@@ -17,31 +17,30 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// countNames makes the counters of table.TagUsage anew. It removes the old ones, and then walks
-// over the tables of names in small steps. A request counts its change only if countNames has
-// passed the entry that it changes. The other changes are counted when countNames reaches them.
+// This file rebuilds the counters of table.TagUsage. countNames removes the old counters, and then
+// walks over the tables of names in small steps. Meanwhile a request counts its change only if the
+// walk has passed the entry that it changes. Other entries are counted when the walk reaches them.
 
 // usageState is the value of table.TagUsageState.
 type usageState struct {
-	// generation is the newest owner that has kept the counters up to date. If a later one has
-	// served, it was 0.1.0.
+	// generation is the newest owner that has kept the counters up to date. If a later owner has
+	// served, it ran release 0.1.0, and the counters are out of date.
 	generation uint64
-	placement  discovery.KeyPlacement // by which the rows are divided
+	placement  discovery.KeyPlacement // how the names were divided into slots, and so into rows
 	next       []byte                 // store key with which countNames continues; empty: all is counted
 }
 
 // countedTables are the tables that countNames walks over, ascending.
 var countedTables = [...]byte{table.TagUsage, table.TagHead, table.TagUpload, table.TagVersion}
 
-var (
-	countStart = []byte{table.TagUsage}
-)
+// countStart is the store key at which a recount begins. So it removes the old counters first.
+var countStart = []byte{table.TagUsage}
 
 const usageStateFixedBytes = 1 + 8 + 2
 
 func (st *usageState) complete() bool { return len(st.next) == 0 }
 
-// has reports whether the entry with a store key was counted.
+// has reports whether a running recount has passed the entry with the store key k.
 func (st *usageState) has(k []byte) bool { return bytes.Compare(k, st.next) < 0 }
 
 func (st *usageState) encode() []byte {
@@ -67,8 +66,8 @@ func getUsageState(r getter) (usageState, error) {
 	return getState(r, table.UsageStateKey, decodeUsageState, usageState{next: countStart})
 }
 
-// openUsage stores that this owner keeps the counters up to date. It must be durable before the
-// server answers a request.
+// openUsage stores that this owner keeps the counters up to date, and starts a recount if they are
+// not up to date yet. tx must be durable before the server answers a request.
 func (s *Server) openUsage(tx *store.Tx) error {
 	s.usage.counting.Store(s.usage.resets.Add(1))
 	st, err := getUsageState(tx)
@@ -79,8 +78,8 @@ func (s *Server) openUsage(tx *store.Tx) error {
 		s.usage.unknown = true
 		return nil
 	}
-	moved := s.opts.Moves != nil && st.placement != s.opts.Moves.Placement
-	if s.opts.Served > st.generation || st.generation == 0 || moved {
+	placementChanged := s.opts.Moves != nil && st.placement != s.opts.Moves.Placement
+	if s.opts.Served > st.generation || st.generation == 0 || placementChanged {
 		st.next = countStart
 	}
 	if s.opts.Moves != nil {
@@ -92,7 +91,7 @@ func (s *Server) openUsage(tx *store.Tx) error {
 	return nil
 }
 
-// resetUsage lets usageJob count all names again.
+// resetUsage marks the counters as incomplete, so that usageJob counts all names again.
 func (s *Server) resetUsage(tx *store.Tx) error {
 	s.usage.counting.Store(s.usage.resets.Add(1))
 	st, err := getUsageState(tx)
@@ -113,7 +112,7 @@ func (s *Server) countAgain(ctx context.Context) error {
 
 // usageJob counts all names whenever the counters are incomplete, one step in each round.
 func (s *Server) usageJob() worker.Job {
-	var begun, logged time.Time // of the present count; zero = none
+	var begun, logged time.Time // when the running count began, and when it last logged; zero without a count
 	rows := indexRows
 	step := func(ctx context.Context) (time.Duration, error) {
 		if s.usage.counting.Load() == 0 {
@@ -126,7 +125,9 @@ func (s *Server) usageJob() worker.Job {
 			logged = now
 		}
 		done, err := s.countSome(ctx, rows)
-		switch took := time.Since(now); { // requests that change names wait for a step
+		// Adapt the size of a step to its duration, because requests that change names must wait
+		// for it.
+		switch took := time.Since(now); {
 		case took > slowStep:
 			rows = max(rows/2, 16)
 		case took < slowStep/10:
@@ -152,7 +153,7 @@ func (s *Server) usageJob() worker.Job {
 		Report: func() worker.Report { return worker.Report{Busy: s.usage.counting.Load() != 0} }}
 }
 
-// ErrUsage is the reason of errors of Check that RecountUsage repairs.
+// ErrUsage is wrapped by the errors of Check that RecountUsage can repair.
 var ErrUsage = errors.New("the counters of a bucket do not fit its names")
 
 // CountUsage completes the counters without pauses. It is for tools.
@@ -172,7 +173,8 @@ func (s *Server) RecountUsage(ctx context.Context) error {
 	return s.CountUsage(ctx)
 }
 
-// slowStep is longer than a step should take. Names with much metadata need more reads.
+// slowStep is the duration above which the steps of a recount are made smaller. Steps are slow if
+// the names have much metadata, and so need more reads.
 const slowStep = 200 * time.Millisecond
 
 // countNames does one step of counting, and reports whether all is counted.
@@ -180,12 +182,13 @@ func (s *Server) countNames(ctx context.Context) (done bool, err error) {
 	return s.countSome(ctx, indexRows)
 }
 
-// countSome is countNames for a number of entries.
+// countSome does one step of counting that reads up to rows entries, and reports whether all is
+// counted.
 func (s *Server) countSome(ctx context.Context, rows int) (done bool, err error) {
 	if s.usage.unknown {
 		return true, nil
 	}
-	number := s.usage.counting.Load()
+	reset := s.usage.counting.Load()
 	err = s.store.Update(ctx, func(tx *store.Tx) error {
 		tx.Frees()
 		st, err := getUsageState(tx)
@@ -217,17 +220,17 @@ func (s *Server) countSome(ctx context.Context, rows int) (done bool, err error)
 		return false, err
 	}
 	if done {
-		s.usage.counting.CompareAndSwap(number, 0) // unless the counters were reset since
+		s.usage.counting.CompareAndSwap(reset, 0) // fails if the counters were reset again meanwhile
 	}
 	return done, nil
 }
 
-// countStep counts some entries. Damaged entries do not count: Check reports them.
+// countStep is one step of a recount. It skips damaged entries, which Check reports.
 type countStep struct {
 	s    *Server
 	r    reader
-	rows map[string]*usageRow // by store key
-	old  [][]byte             // store keys of old counters
+	rows map[string]*usageRow // what the step has counted, by the store key of the row
+	old  [][]byte             // store keys of old counters, which are to be removed
 }
 
 // run reads up to limit entries, and returns the store key with which the next step begins, or nil.
@@ -264,13 +267,15 @@ func (c *countStep) run(from []byte, limit int) (next []byte, err error) {
 	return nil, nil
 }
 
-// entry counts one entry. parts is the number of other entries that it has read. If skip is not
-// nil, the entries before it need not be counted.
+// entry counts one entry. parts is the number of part entries that it had to read for an upload. If
+// skip is not nil, the walk can continue at that store key.
 func (c *countStep) entry(k, v []byte) (skip []byte, parts int, err error) {
 	st := c.s.slots.state.Load()
 	if k[0] == table.TagUsage {
 		slot, ok := table.SlotOfUsageKey(k)
-		if !ok || st == nil || !st.away.Has(slot) || !st.moving.Has(slot) { // else it comes with a move
+		// Keep the counters of a slot that is being received. They come from the source.
+		beingReceived := ok && st != nil && st.away.Has(slot) && st.moving.Has(slot)
+		if !beingReceived {
 			c.old = append(c.old, bytes.Clone(k))
 		}
 		return nil, 0, nil
@@ -279,13 +284,17 @@ func (c *countStep) entry(k, v []byte) (skip []byte, parts int, err error) {
 	if !ok {
 		return nil, 0, nil
 	}
-	end, err := c.s.sealOf(c.r, bucket)
-	if err == nil && end.Sealed() {
+	seal, err := c.s.sealOf(c.r, bucket)
+	if err != nil {
+		return nil, 0, err
+	}
+	if seal.Sealed() {
 		return table.Successor(k[:table.BucketPrefixBytes]), 0, nil
 	}
-	// The slots of a move that has not ended may stay here.
-	if err != nil || st != nil && st.away.Has(st.slotOf(bucket, key)) {
-		return nil, 0, err
+	// Skip the slots that are away. The closed slots of an outgoing move still count, because they
+	// may open here again.
+	if st != nil && st.away.Has(st.slotOf(bucket, key)) {
+		return nil, 0, nil
 	}
 	row := c.row(bucket, key)
 	if k[0] != table.TagUpload {
@@ -320,8 +329,8 @@ func rawVersion(tag byte, v []byte) (table.RawEntry, error) {
 	return h.Entry, err
 }
 
-// sizeOfParts returns the number and the size of all parts of a running upload. Damaged parts have
-// no size.
+// sizeOfParts returns the total size and the number of the parts of a running upload. A damaged
+// part counts with size 0.
 func sizeOfParts(r reader, bucket cluster.BucketID, key string, id cluster.UploadID) (size int64, n int, err error) {
 	err = scan(r, table.PartsPrefix(bucket, key, id), func(_, v []byte) error {
 		if bytes, err := table.SizeOfPart(v); err == nil {

@@ -17,9 +17,9 @@ const MaxEntryBytes = 60 << 10
 // Limits of requests, and of the pages that they return.
 const (
 	defaultLimit = 1000
-	maxLimit     = 10000   // larger limits are reduced to it
+	maxLimit     = 10000   // a request with a larger limit gets this one
 	maxPageBytes = 2 << 20 // a page ends after the entry that exceeds it
-	maxSkipped   = 50_000  // keys that a page does not show; they take 10 ms
+	maxSkipped   = 50_000  // hidden keys after which a page ends; skipping so many takes 10 ms
 	maxGuardTime = 7 * 24 * time.Hour
 )
 
@@ -102,7 +102,8 @@ func checkDigest(etag string, c cluster.Checksum) error {
 	if len(etag) > table.MaxETagBytes {
 		return fault.New(fault.Invalid, "ETag has %d bytes", len(etag))
 	}
-	if len(c.Value) > table.MaxChecksumBytes || c.Algorithm == cluster.ChecksumNone && len(c.Value) > 0 {
+	valueWithoutAlgorithm := c.Algorithm == cluster.ChecksumNone && len(c.Value) > 0
+	if len(c.Value) > table.MaxChecksumBytes || valueWithoutAlgorithm {
 		return fault.New(fault.Invalid, "checksum with algorithm %d has %d bytes", c.Algorithm, len(c.Value))
 	}
 	return nil
@@ -139,7 +140,7 @@ func checkMetadata(e *cluster.Entry) (err error) {
 	if err != nil {
 		return err
 	}
-	// With no old attributes this checks only that the new ones can be decoded.
+	// Without old attributes to compare with, CheckRetention checks only that the new ones decode.
 	return cluster.CheckRetention(nil, e.Attrs, time.Time{}, false)
 }
 

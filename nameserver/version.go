@@ -8,8 +8,8 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// keyEditor adds and removes versions of one key in a transaction. It makes one change: the head
-// that it has read is not updated.
+// keyEditor adds and removes versions of one key in a transaction. An editor is good for one change
+// only, because it does not update its copy of the head.
 type keyEditor struct {
 	s       *Server
 	tx      *store.Tx
@@ -19,7 +19,7 @@ type keyEditor struct {
 	head    table.Head // as it was before the change
 	usage   usageEditor
 
-	reserved cluster.VersionID // that the request wants for its version; zero = none
+	reserved cluster.VersionID // the id that the request has reserved for its version, or zero
 }
 
 // editKey begins a change of a key. It returns the errors of checkKey.
@@ -42,9 +42,11 @@ func getHead(r reader, headKey []byte) (table.Head, error) {
 	return table.DecodeHead(v)
 }
 
-// put adds an entry at its place among the versions of the key, and sets its Version, Null and
-// Latest. encoded is the result of table.EncodeHead, and notes are those of the request. added is
-// false for a replica that the key has already. Then e is the stored version.
+// put adds an entry among the versions of the key, and sets its Version, Null and Latest. It
+// usually becomes the current version, but an import or a late replica may not. encoded is the
+// result of table.EncodeHead, and notes are the request's notes.
+//
+// added is false for a replica that the key has already. Then e is set to the stored version.
 func (k *keyEditor) put(e *cluster.Entry, encoded []byte, versioning cluster.Versioning, notes []cluster.Note) (
 	added bool, err error) {
 	if from, imported := cluster.ImportOf(e.Attrs); imported {
@@ -52,7 +54,7 @@ func (k *keyEditor) put(e *cluster.Entry, encoded []byte, versioning cluster.Ver
 	}
 	null := versioning != cluster.VersioningEnabled
 	switch {
-	case versioning == cluster.Unversioned: // replication needs versioning
+	case versioning == cluster.Unversioned: // replication needs versioning, so its rules of order do not apply
 	case replicaorder.IsOrdered(e):
 		return k.putReplica(e, null)
 	case !cluster.IsReplica(e.Attrs):
@@ -70,7 +72,7 @@ func (k *keyEditor) put(e *cluster.Entry, encoded []byte, versioning cluster.Ver
 	return true, k.putCurrent(e, encoded, null)
 }
 
-// putCurrent is put for an entry that becomes the current version.
+// putCurrent adds an entry as the current version, and sets its Version, Null and Latest.
 func (k *keyEditor) putCurrent(e *cluster.Entry, encoded []byte, null bool) (err error) {
 	e.Null = null
 	e.Latest = true
@@ -78,7 +80,7 @@ func (k *keyEditor) putCurrent(e *cluster.Entry, encoded []byte, null bool) (err
 	return err
 }
 
-// announce tells listeners, and the readers of the notes, of a version that put has added.
+// announce publishes a version that put has added to the feed, and queues a change for each note.
 func (k *keyEditor) announce(e *cluster.Entry, notes []cluster.Note) error {
 	k.s.publish(k.tx, cluster.FeedCreated, k.bucket, e)
 	if !e.DeleteMarker {
@@ -90,14 +92,14 @@ func (k *keyEditor) announce(e *cluster.Entry, notes []cluster.Note) error {
 	return k.s.note(k.tx, notes, cluster.ChangeHidden, k.bucket, e)
 }
 
-// add makes an entry, encoded by table.EncodeHead, the current version, and returns its id. If null
-// is set the entry becomes the null version, and replaces the one that exists.
+// add makes an entry, encoded by table.EncodeHead, the current version, and returns its new id. If
+// null is set, the entry becomes the null version, and replaces any existing null version.
 func (k *keyEditor) add(encoded []byte, null bool) (cluster.VersionID, error) {
 	v := k.s.nextVersion()
 	return v, k.addCurrent(encoded, v, null)
 }
 
-// addCurrent is add for a version that has an id.
+// addCurrent makes an encoded entry the current version, like add, but with the given id.
 func (k *keyEditor) addCurrent(encoded []byte, v cluster.VersionID, null bool) error {
 	table.RawEntry(encoded[table.HeadPrefixBytes:]).SetVersion(v, null)
 	noncurrentNull, err := k.displaceCurrent(null)
@@ -110,9 +112,9 @@ func (k *keyEditor) addCurrent(encoded []byte, v cluster.VersionID, null bool) e
 	return k.usage.store()
 }
 
-// displaceCurrent makes the current version noncurrent, because a new one follows. If the new one
-// is the null version, the old null version is removed. It returns the noncurrent null version that
-// is left.
+// displaceCurrent makes the current version noncurrent, because a new version follows. If the new
+// version is the null version, the old null version is removed. It returns the id of the noncurrent
+// null version that remains, or zero.
 func (k *keyEditor) displaceCurrent(newIsNull bool) (noncurrentNull cluster.VersionID, err error) {
 	cur := k.head.Entry
 	if cur == nil {
@@ -156,7 +158,7 @@ func (k *keyEditor) removeNoncurrentNull() error {
 	return nil
 }
 
-// find is findVersion in the transaction.
+// find returns a version of the editor's key: see findVersion.
 func (k *keyEditor) find(v cluster.VersionID, null bool) (e table.RawEntry, current bool, err error) {
 	return findVersion(k.tx, k.bucket, k.key, k.head, v, null)
 }
@@ -189,8 +191,8 @@ func findVersion(r reader, bucket cluster.BucketID, key string, h table.Head, v 
 	return e, false, err
 }
 
-// remove removes a version that find returned. After the current version was removed, the newest of
-// the others is the current one.
+// remove removes a version that find returned. If that is the current version, the newest
+// noncurrent version becomes current.
 func (k *keyEditor) remove(e table.RawEntry, current bool) error {
 	if !current {
 		k.removeNoncurrent(e)
@@ -209,10 +211,13 @@ func (k *keyEditor) remove(e table.RawEntry, current bool) error {
 		k.tx.Delete(k.headKey)
 		return k.usage.store()
 	}
+
+	// Make next the current version.
 	noncurrentNull := k.head.Null
 	if next.Null() {
 		noncurrentNull = cluster.VersionID{}
 	}
+	// The builder of the link index may have passed the heads, and would then miss this object.
 	if l := next.Content(); l.Server != 0 && k.s.indexer.active.Load() {
 		putLink(k.tx, l, linkName{k.bucket, k.key})
 	}
@@ -223,10 +228,12 @@ func (k *keyEditor) remove(e table.RawEntry, current bool) error {
 	return k.usage.store()
 }
 
-// newestBefore returns the newest version that is older than v, or nil. It starts to look at v and
-// not at the first version of the key. Some clients delete the versions of a key from the newest to
-// the oldest. Until the next checkpoint, each deleted version leaves an entry in the memtable, and
-// every further deletion would walk over all of them.
+// newestBefore returns the newest version that is older than v, or nil.
+//
+// It seeks to v, and not to the key's first noncurrent version, because some clients delete the
+// versions of a key from the newest to the oldest. Until the next checkpoint, each deleted version
+// leaves a tombstone in the memtable. From the first version, every further deletion would walk
+// over all these tombstones.
 func (k *keyEditor) newestBefore(v cluster.VersionID) (table.RawEntry, error) {
 	after := append(table.VersionKey(k.bucket, k.key, v), 0)
 	it := k.tx.Iter(after, table.Successor(table.NameKey(table.TagVersion, k.bucket, k.key, 0)))
@@ -255,7 +262,7 @@ func (k *keyEditor) checkRemoval(e table.RawEntry, bypass bool) error {
 	return cluster.CheckRemoval(full.Attrs, table.FromMillis(k.s.now()), bypass)
 }
 
-// discard adds the bytes of a version to the garbage queue. It deletes embedded ones.
+// discard adds the bytes of a version to the garbage queue. An embedded object is deleted at once.
 func (k *keyEditor) discard(e table.RawEntry) {
 	g := table.Garbage{Source: table.FromVersion, Due: k.s.now() + k.s.delayMs(), Bucket: k.bucket, Key: k.key,
 		Version: e.Version()}

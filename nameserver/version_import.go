@@ -12,19 +12,20 @@ import (
 )
 
 // Imported versions come from another store, and keep the ids and times that they had there
-// (cluster.Imported). Clients know them by these ids. In the tables they have ids of generation 0,
-// which no owner of a name server ever has. Such an id consists of Imported.Order and a number for
-// versions of the same millisecond. So the versions of a key have this order, whenever they arrive:
+// (cluster.Imported). Clients know them by these ids. In the tables they have internal ids of
+// generation 0, which no owner of a name server ever has. The sequence of such an id consists of
+// the time Imported.Order, and a number that tells versions of the same millisecond apart. So,
+// whenever they arrive, the versions of a key have this order:
 //
-//   - imported versions are older than all that were written here, and
-//   - among themselves they have the order of Imported.Order. Versions of one millisecond have the
-//     order of their arrival.
+//   - Imported versions are older than all versions that were written here.
+//   - Among themselves they are ordered by Imported.Order. Versions of the same millisecond are
+//     ordered by their arrival.
 const (
-	importNumberBits = 20 // of the number in a sequence; the time has the others
+	importNumberBits = 20 // low bits of the sequence that hold the number; the others hold the time
 	importNumberMask = 1<<importNumberBits - 1
 )
 
-// putImported is put for an imported version.
+// putImported adds an imported version, and sets its Version, Null and Latest.
 func (k *keyEditor) putImported(e *cluster.Entry, encoded []byte, from cluster.Imported) (err error) {
 	e.Null = from.ID == ""
 	if e.Null {
@@ -42,7 +43,8 @@ func (k *keyEditor) putImported(e *cluster.Entry, encoded []byte, from cluster.I
 	return k.insert(e, encoded)
 }
 
-// insert adds an entry at the place of its Version. It sets Latest.
+// insert adds an entry that has its id already, as the current or a noncurrent version, whichever
+// the order of ids requires. It sets e.Latest.
 func (k *keyEditor) insert(e *cluster.Entry, encoded []byte) error {
 	e.Latest = k.head.Entry == nil || k.head.Entry.Version().Compare(e.Version) < 0
 	if e.Latest {
@@ -72,8 +74,8 @@ func (k *keyEditor) checkNewImport(id string) error {
 	return err
 }
 
-// replaceImportedNull makes room for an imported null version. It returns fault.Exists when the key
-// has one that was written here, is newer, or is the same.
+// replaceImportedNull makes room for an imported null version. It returns fault.Exists if the key
+// has a null version that was written here, that is newer, or that is the same.
 func (k *keyEditor) replaceImportedNull(e *cluster.Entry, order time.Time) error {
 	old, current, err := k.find(cluster.VersionID{}, true)
 	if err != nil || old == nil {
@@ -83,12 +85,15 @@ func (k *keyEditor) replaceImportedNull(e *cluster.Entry, order time.Time) error
 	if err != nil {
 		return err
 	}
-	same := was.ETag == e.ETag && was.Size == e.Size && was.DeleteMarker == e.DeleteMarker
-	wasAt := int64(was.Version.Sequence >> importNumberBits)
-	if now := table.Millis(order); was.Version.Generation != 0 || wasAt > now || wasAt == now && same {
+	wasMs := int64(was.Version.Sequence >> importNumberBits)
+	newMs := table.Millis(order)
+	writtenHere := was.Version.Generation != 0
+	sameContent := was.ETag == e.ETag && was.Size == e.Size && was.DeleteMarker == e.DeleteMarker
+	repeated := wasMs == newMs && sameContent
+	if writtenHere || wasMs > newMs || repeated {
 		return fault.New(fault.Exists, "%q has a null version of %s", k.key, was.Modified)
 	}
-	if current { // addCurrent removes it, because the new one is newer
+	if current { // the new version will be current, so addCurrent removes the old one
 		return nil
 	}
 	if err := k.removeNoncurrentNull(); err != nil {
@@ -98,38 +103,44 @@ func (k *keyEditor) replaceImportedNull(e *cluster.Entry, order time.Time) error
 	return nil
 }
 
-// importedVersion returns the id for the next imported version of a time.
+// importedVersion returns the next free internal id for an imported version whose order is the time
+// ms.
 func (k *keyEditor) importedVersion(ms int64) (cluster.VersionID, error) {
 	if ms < 0 || ms >= 1<<(64-importNumberBits) {
 		return cluster.VersionID{}, fault.New(fault.Invalid, "an imported version cannot be of %s",
 			table.FromMillis(ms))
 	}
 	first := uint64(ms) << importNumberBits
-	last := cluster.VersionID{Sequence: first}
 	newest := k.head.Entry
-	err := error(nil)
 	if newest == nil {
 		return cluster.VersionID{Sequence: first + 1}, nil
 	}
+
+	// The ids of this millisecond lie between first and end. Find the highest one that is in use.
+	last := cluster.VersionID{Sequence: first}
 	end := cluster.VersionID{Sequence: first | importNumberMask}
 	if newest.Version().Compare(end) > 0 {
-		newest, err = k.newestBefore(cluster.VersionID{Sequence: end.Sequence})
-	}
-	if err != nil {
-		return last, err
+		var err error
+		newest, err = k.newestBefore(end)
+		if err != nil {
+			return last, err
+		}
 	}
 	if newest != nil && newest.Version().Compare(last) > 0 {
 		last = newest.Version()
 	}
-	last.Sequence++
-	if last.Sequence >= end.Sequence {
-		return last, fault.New(fault.TooLarge, "%q has too many versions of %s", k.key, table.FromMillis(ms))
+
+	next := last
+	next.Sequence++
+	if next.Sequence >= end.Sequence {
+		return next, fault.New(fault.TooLarge, "%q has too many versions of %s", k.key, table.FromMillis(ms))
 	}
-	return last, nil
+	return next, nil
 }
 
-// findRequested returns the version that a request asks for, and whether it is the current one. It
-// is nil when there is no such version. Ids of other ostor clusters look like the ids of this one.
+// findRequested returns the version that a request asks for, and whether it is the current one. e
+// is nil if there is no such version. An id that matches no version is also searched among the
+// imported ids, because ids from another ostor cluster look like this cluster's own.
 func findRequested(r reader, q *cluster.LookupRequest, h table.Head) (e table.RawEntry, current bool, err error) {
 	id := q.Imported
 	if id == "" {
@@ -179,9 +190,9 @@ func findImported(r reader, bucket cluster.BucketID, key string, h table.Head, i
 	return nil, false, it.Err()
 }
 
-// raiseVersions keeps new versions from getting an id that an imported one has. Only ids of other
-// ostor clusters are in the range of the ids that this server makes. It makes no ids of earlier
-// generations, so the next version gets a later one.
+// raiseVersions makes sure that no future version gets the id that the imported version e has. Only
+// an id from another ostor cluster can be in the range of this server's ids. In that case, new
+// versions get a later generation than the imported id.
 func (s *Server) raiseVersions(ctx context.Context, e *cluster.Entry) error {
 	from, imported := cluster.ImportOf(e.Attrs)
 	if !imported {
@@ -200,7 +211,7 @@ func (s *Server) raiseVersions(ctx context.Context, e *cluster.Entry) error {
 	return s.raiseAbove(ctx, v)
 }
 
-// raiseAbove gives new versions a later generation than v has.
+// raiseAbove makes sure that new versions get a later generation than v has.
 func (s *Server) raiseAbove(ctx context.Context, v cluster.VersionID) error {
 	if v.Generation < s.versions.Load() {
 		return nil

@@ -9,25 +9,28 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// This file keeps the rules of package replicaorder, so that two stores which replicate to each
-// other end with the same current version.
+// This file applies the rules of package replicaorder, so that two stores which replicate to each
+// other end up with the same current version.
 //
 // The versions of a key are ordered by their ids, and there is no free id between two of them. So a
-// replica that is older than the current version is stored as an imported version, behind all that
-// have been current here (version_import.go). Clients know it by an ordinary id.
+// replica that is older than the current version is stored as an imported version, behind all
+// versions that have been current here (version_import.go). Clients know it by an ordinary id.
 
-// The search for the first copy of a replica holds the write lock, so it reads only the newest
-// versions of the key. If it misses the first copy, the key gets a second one.
+// A replica can arrive twice. The search for its first copy holds the write lock, so it reads only
+// the newest versions of the key. If it misses the first copy, the key gets a second one.
 const (
-	// searchedForLate is the limit for a replica that is not newer than the current version.
+	// searchedForLate is how many versions are read for a replica that is not newer than the
+	// current version.
 	searchedForLate = 10_000
-	// searchedForNew is the limit for the usual replica. That can be a repeat only if the current
-	// version has no correct position, for example because a release before 0.6.0 wrote it.
+	// searchedForNew is how many versions are read for a replica that is newer, as most are. Such a
+	// replica can be a repeat only if the current version has no correct position, for example
+	// because a release before 0.6.0 wrote it.
 	searchedForNew = 16
 )
 
-// putReplica is put for a replica with a position. If the key has this replica already, putReplica
-// frees the content of e, replaces e by the first copy, and returns false.
+// putReplica adds a replica that has a position, as the current version or behind it. If the key
+// has this replica already, putReplica frees the content of e, sets e to the first copy, and
+// returns false.
 func (k *keyEditor) putReplica(e *cluster.Entry, null bool) (added bool, err error) {
 	if k.head.Entry == nil {
 		return true, k.putCurrent(e, table.EncodeHead(e), null)
@@ -36,6 +39,9 @@ func (k *keyEditor) putReplica(e *cluster.Entry, null bool) (added bool, err err
 	if err != nil {
 		return false, err
 	}
+
+	// order is positive if the replica is newer than the current version. A current version whose
+	// time is not plausible always counts as older.
 	last := replicaorder.PositionOf(k.bucket, &current).Time
 	trusted := replicaorder.IsPlausible(last, table.FromMillis(k.s.now()))
 	order := 1
@@ -71,8 +77,8 @@ func (k *keyEditor) current() (cluster.Entry, error) {
 	return table.DecodeEntry(k.head.Entry, k.key, table.DetailListing)
 }
 
-// findFirstCopy returns the version that a replica repeats, or nil. seemsNew says that the replica
-// is newer than the current version.
+// findFirstCopy returns the stored version that a replica repeats, or nil. seemsNew says that the
+// replica is newer than the current version, which shortens the search.
 func (k *keyEditor) findFirstCopy(replica *cluster.Entry, seemsNew bool) (*cluster.Entry, error) {
 	first, err := k.asFirstCopy(k.head.Entry, replica)
 	if first != nil || err != nil {
@@ -99,7 +105,7 @@ func (k *keyEditor) findFirstCopy(replica *cluster.Entry, seemsNew bool) (*clust
 
 // asFirstCopy returns a stored version if a replica repeats it, and otherwise nil.
 func (k *keyEditor) asFirstCopy(stored table.RawEntry, replica *cluster.Entry) (*cluster.Entry, error) {
-	if !stored.Modified().Equal(replica.Modified) { // this saves decoding nearly all versions
+	if !stored.Modified().Equal(replica.Modified) { // most versions differ in their time, and need not be decoded
 		return nil, nil
 	}
 	e, err := table.DecodeEntry(stored, k.key, table.DetailAll)
@@ -122,7 +128,8 @@ func (k *keyEditor) putBehind(e, current *cluster.Entry) (err error) {
 	r, _ := replicaorder.RecordOf(e.Attrs)
 	r.Hidden = current.Modified
 	ms := table.Millis(r.Time)
-	if current.Version.Generation == 0 { // the current version has the id of an imported one too
+	// If the current version has an id of generation 0 too, the replica's id must be lower.
+	if current.Version.Generation == 0 {
 		ms = min(ms, int64(current.Version.Sequence>>importNumberBits)-1)
 	}
 	ms = max(ms, 0)
@@ -139,10 +146,11 @@ func (k *keyEditor) putBehind(e, current *cluster.Entry) (err error) {
 	return k.insert(e, table.EncodeHead(e))
 }
 
-// orderAfterCurrent gives a client's write a position after the current version, if replication
-// concerns either of them. It reports whether that has changed the attributes of e.
+// orderAfterCurrent gives a client's write a position after the current version, if either of the
+// two takes part in replication. It reports whether it has changed the attributes of e.
 func (k *keyEditor) orderAfterCurrent(e *cluster.Entry, notes []cluster.Note) (changed bool, err error) {
-	if cluster.GetAttribute(e.Attrs, cluster.AttrOrder) != nil { // a restore has copied an old version
+	// Drop a position that e has brought along, as when a restore copies an old version.
+	if cluster.GetAttribute(e.Attrs, cluster.AttrOrder) != nil {
 		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrOrder, nil)
 		changed = true
 	}
@@ -197,8 +205,8 @@ func isReplicated(notes []cluster.Note) bool {
 }
 
 // stampUpdate orders a change of the tags, a lock or the ACL of a version. set has the new
-// attributes, sorted. A change that comes from another store has its stamp among them, and is
-// outdated if the version has a later stamp. For a client's change, stampUpdate adds the stamp.
+// attributes, sorted. A change from another store brings its stamp among these attributes, and is
+// outdated if the version has a later stamp. For a client's change, stampUpdate adds a new stamp.
 func stampUpdate(e *cluster.Entry, set []cluster.Attribute, now time.Time) (
 	stamped []cluster.Attribute, outdated bool) {
 	i := slices.IndexFunc(set, func(a cluster.Attribute) bool { return replicaorder.IsStamped(a.ID) })
@@ -235,8 +243,8 @@ func strengthensCompliance(e *cluster.Entry, changed cluster.Attribute, now time
 	return cluster.CheckRetention(e.Attrs, []cluster.Attribute{changed}, now, false) == nil
 }
 
-// versionInEvents returns the id that the events of a version show. A replica that was stored
-// behind other versions shows the id by which clients know it.
+// versionInEvents returns the id that the events of a version show. For a late replica, which is
+// stored under an internal id, that is the id by which clients know it.
 func versionInEvents(e *cluster.Entry) cluster.VersionID {
 	if e.Version.Generation != 0 || !replicaorder.IsOrdered(e) {
 		return e.Version

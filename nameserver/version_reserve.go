@@ -7,9 +7,10 @@ import (
 	"ostor/internal/cluster"
 )
 
-// A gateway sends the headers of a long request before the version exists, and one of them has the
-// id of that version. So it reserves the id first. Nothing is stored for a reservation, because no
-// id is ever given out twice, also not by a later owner or after the key has moved.
+// For a long request, a gateway sends the headers of the reply before the version exists. One
+// header has the id of that version, so the gateway reserves the id first. A reservation need not
+// be stored, because no id is ever given out twice, not even by a later owner or after the key has
+// moved.
 
 // ReserveVersion implements [cluster.NameServer].
 func (s *Server) ReserveVersion(ctx context.Context, bucket cluster.BucketID, key string) (cluster.VersionID, error) {
@@ -19,7 +20,8 @@ func (s *Server) ReserveVersion(ctx context.Context, bucket cluster.BucketID, ke
 	var id cluster.VersionID
 	err := s.viewFor(ctx, func(snap *store.Snapshot) error {
 		id = s.nextVersion()
-		return s.checkKey(snap, bucket, key) // the ids of another name server can equal ours
+		// The key must be on this server, because another name server can give out equal ids.
+		return s.checkKey(snap, bucket, key)
 	})
 	if err != nil {
 		return cluster.VersionID{}, err
@@ -31,7 +33,7 @@ func (s *Server) ReserveVersion(ctx context.Context, bucket cluster.BucketID, ke
 // their commits. It must be above all versions of the key, and below all ids that are still to
 // come.
 func (k *keyEditor) canUseReserved() bool {
-	if k.reserved.Generation == 0 { // there is none; only imported versions have this generation
+	if k.reserved.Generation == 0 { // no id was reserved: the server never gives out ids of generation 0
 		return false
 	}
 	if k.head.Entry != nil && k.head.Entry.Version().Compare(k.reserved) >= 0 {
@@ -40,7 +42,7 @@ func (k *keyEditor) canUseReserved() bool {
 	return k.reserved.Compare(k.s.nextVersion()) < 0
 }
 
-// putReserved is putCurrent for a version that gets the reserved id.
+// putReserved adds an entry as the current version, under the reserved id.
 func (k *keyEditor) putReserved(e *cluster.Entry, encoded []byte) error {
 	e.Version = k.reserved
 	e.Null = false
