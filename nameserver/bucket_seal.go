@@ -103,7 +103,7 @@ func (s *Server) checkContent(tx *store.Tx, bucket cluster.BucketID, force bool)
 		prefix := table.AppendBucketPrefix(nil, tag, bucket)
 		it := tx.Iter(prefix, table.Successor(prefix))
 		defer it.Close()
-		for passed := 0; it.Next(); passed++ {
+		for skipped := 0; it.Next(); skipped++ {
 			if st == nil {
 				return errNotEmpty(bucket)
 			}
@@ -113,7 +113,7 @@ func (s *Server) checkContent(tx *store.Tx, bucket cluster.BucketID, force bool)
 			}
 			slot := st.slotOf(bucket, key)
 			switch {
-			case st.moving.Has(slot) || passed == passLimit:
+			case st.moving.Has(slot) || skipped == skipLimit:
 				return fault.New(fault.Busy,
 					"keys of bucket %s are moving to another name server: try again later", bucket)
 			case mustBeEmpty && !st.closed.Has(slot):

@@ -114,9 +114,9 @@ func (c *changeLog) init() {
 	c.taken = map[takenKey]*takenChanges{}
 }
 
-// takenAt reports whether less than cluster.TakenFor has passed between since and now. For so long,
-// a reader keeps a key that it has taken.
-func takenAt(since, now int64) bool {
+// isStillTaken reports whether less than cluster.TakenFor has passed between since and now. For so
+// long, a reader keeps a key that it has taken.
+func isStillTaken(since, now int64) bool {
 	return now >= since && now-since < cluster.TakenFor.Milliseconds() // the clock may have been set back
 }
 
@@ -124,7 +124,7 @@ func takenAt(since, now int64) bool {
 func (c *changeLog) take(k takenKey, now int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if t := c.taken[k]; t != nil && takenAt(t.since, now) {
+	if t := c.taken[k]; t != nil && isStillTaken(t.since, now) {
 		t.more = true
 		return false
 	}
@@ -162,20 +162,20 @@ func (c *changeLog) release(k takenKey) (more bool) {
 	return t != nil && t.more
 }
 
-// forget releases the keys whose readers have timed out.
-func (c *changeLog) forget(now int64) {
+// releaseExpired releases the keys whose readers have timed out.
+func (c *changeLog) releaseExpired(now int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for k, t := range c.taken {
-		if !takenAt(t.since, now) {
+		if !isStillTaken(t.since, now) {
 			delete(c.taken, k)
 		}
 	}
 }
 
-// note queues a change once for each of the notes, in the queue that the note names. e is the
-// version that was added, changed or removed.
-func (s *Server) note(tx *store.Tx, notes []cluster.Note, kind cluster.ChangeKind, bucket cluster.BucketID,
+// queueChange queues a change once for each of the notes, in the queue that the note names. e is
+// the version that was added, changed or removed.
+func (s *Server) queueChange(tx *store.Tx, notes []cluster.Note, kind cluster.ChangeKind, bucket cluster.BucketID,
 	e *cluster.Entry) error {
 	for i := range notes {
 		n := &notes[i]
@@ -192,14 +192,14 @@ func (s *Server) note(tx *store.Tx, notes []cluster.Note, kind cluster.ChangeKin
 		if n.Queue == cluster.QueueEvents {
 			c.Version = versionInEvents(e)
 		}
-		tx.Put(table.ChangeKey(bucket, e.Key, n.Queue, s.nextVersion()), newChange(&c))
+		tx.Put(table.ChangeKey(bucket, e.Key, n.Queue, s.nextVersion()), encodeChange(&c))
 		putWaiting(tx, n.Queue, waiting+1)
 	}
 	return nil
 }
 
-// noteRaw is note for an encoded version.
-func (k *keyEditor) noteRaw(notes []cluster.Note, kind cluster.ChangeKind, raw table.RawEntry) error {
+// queueRawChange is queueChange for an encoded version.
+func (k *keyEditor) queueRawChange(notes []cluster.Note, kind cluster.ChangeKind, raw table.RawEntry) error {
 	if len(notes) == 0 {
 		return nil
 	}
@@ -207,7 +207,7 @@ func (k *keyEditor) noteRaw(notes []cluster.Note, kind cluster.ChangeKind, raw t
 	if err != nil {
 		return err
 	}
-	return k.s.note(k.tx, notes, kind, k.bucket, &e)
+	return k.s.queueChange(k.tx, notes, kind, k.bucket, &e)
 }
 
 // dropChange counts and logs a change that is not queued because its queue is full. The write
@@ -371,12 +371,12 @@ func (s *Server) nextChanged(ctx context.Context, q cluster.Queue) (k takenKey, 
 		s.changes.rounds[q] = round
 	}
 	if round.next == nil {
-		if takenAt(round.begun, now) {
+		if isStillTaken(round.begun, now) {
 			return k, false, nil
 		}
 		round.begun = now
 		round.next = []byte{table.TagChange}
-		s.changes.forget(now)
+		s.changes.releaseExpired(now)
 	}
 
 	// The changes are sorted by key, and then by queue. Seek to the next key with a change in q.
@@ -468,14 +468,14 @@ func finishChange(tx *store.Tx, r *cluster.FinishChangesRequest, f *cluster.Fini
 	c, err := decodeChange(k, v)
 	if err == nil && !bytes.Equal(c.Note, f.Note) {
 		c.Note = f.Note
-		tx.Put(k, newChange(&c))
+		tx.Put(k, encodeChange(&c))
 	}
 	return err
 }
 
-// newChange encodes a change as a value of table.TagChange. Its bucket, key and id are in the store
-// key.
-func newChange(c *cluster.Change) []byte {
+// encodeChange encodes a change as a value of table.TagChange. Its bucket, key and id are in the
+// store key.
+func encodeChange(c *cluster.Change) []byte {
 	b := make([]byte, 0, 64+len(c.ETag)+len(c.BucketName)+len(c.Note))
 	null := byte(0)
 	if c.Null {

@@ -180,7 +180,7 @@ func (c *checker) run() error {
 		}
 	}
 
-	if _, err := completeIndex(c.snap); err != nil && c.links.Added() > maxUnindexed {
+	if _, err := requireCompleteIndex(c.snap); err != nil && c.links.Added() > maxUnindexed {
 		return err
 	}
 	for more := true; more; {

@@ -39,7 +39,7 @@ func (c *checker) queuedLink(l cluster.Link, source table.GarbageSource) {
 		c.links.Add(table.LinkKey(l), 0)
 	case !c.examinesLink(l):
 	case source == table.FromGuard:
-		c.remove(l)
+		c.allowInIndex(l)
 	default:
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -87,7 +87,7 @@ func (c *checker) addReferrer(bucket cluster.BucketID, l cluster.Link, referrer 
 		return err
 	}
 	if wiped {
-		c.remove(l)
+		c.allowInIndex(l)
 		return nil
 	}
 	c.mu.Lock()
@@ -107,8 +107,9 @@ func (c *checker) addReferrer(bucket cluster.BucketID, l cluster.Link, referrer 
 	return nil
 }
 
-// remove allows a link to be in the link index without a referrer or an entry in the garbage queue.
-func (c *checker) remove(l cluster.Link) {
+// allowInIndex allows a link to be in the link index without a referrer or an entry in the garbage
+// queue.
+func (c *checker) allowInIndex(l cluster.Link) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, referenced := c.referrers[l]; !referenced {

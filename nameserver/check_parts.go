@@ -21,7 +21,7 @@ func (c *checker) partTables() error {
 		}
 		for i := range parts {
 			for l := range parts[i].Objects {
-				c.hasRow(l)
+				c.addStoredPartLink(l)
 			}
 		}
 		wiped, err := c.isWiped(bucket)
@@ -145,7 +145,7 @@ func (c *checker) part(u *partsOf, p *cluster.Part) error {
 	}
 	for l := range p.Objects {
 		if !u.kept[l] {
-			c.hasRow(l)
+			c.addStoredPartLink(l)
 		}
 	}
 	return nil
@@ -161,12 +161,12 @@ func (c *checker) addPartReferrer(bucket cluster.BucketID, p *cluster.Part, of f
 	return nil
 }
 
-// hasRow records a link that stands in a part table, or in a part of an ended upload. Such a link
-// is in the link index even if no version refers to it.
-func (c *checker) hasRow(l cluster.Link) {
+// addStoredPartLink records a link that stands in a part table, or in a part of an ended upload.
+// Such a link is in the link index even if no version refers to it.
+func (c *checker) addStoredPartLink(l cluster.Link) {
 	if c.exact == nil {
 		c.links.Add(table.LinkKey(l), 0)
 	} else if c.examinesLink(l) {
-		c.remove(l)
+		c.allowInIndex(l)
 	}
 }

@@ -145,7 +145,7 @@ func formats() map[string]struct {
 			func(b []byte) (any, error) { return decodeLinkName(b) }},
 		"index-state": {indexState{4, 5, []byte("oab")}.encode(), indexState{4, 5, []byte("oab")},
 			func(b []byte) (any, error) { return decodeIndexState(b) }},
-		"change": {newChange(&changed), changed, func(b []byte) (any, error) {
+		"change": {encodeChange(&changed), changed, func(b []byte) (any, error) {
 			return decodeChange(table.ChangeKey(changed.Bucket, changed.Key, cluster.QueueEvents, changed.ID), b)
 		}},
 		"order": {guardOrder{7, cluster.GuardsEnded}.encode(), guardOrder{7, cluster.GuardsEnded},

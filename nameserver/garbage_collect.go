@@ -66,8 +66,8 @@ func (s *Server) CollectNow(ctx context.Context) error {
 
 // collectDue makes one pass over the garbage queue, and returns how many entries it has removed. If
 // an object server fails, its entries stay in the queue, and the other servers are still processed.
-// byHand ignores backoffs and downloads.
-func (s *Server) collectDue(ctx context.Context, byHand bool) (int, error) {
+// manual ignores backoffs and downloads.
+func (s *Server) collectDue(ctx context.Context, manual bool) (int, error) {
 	if s.Unconfirmed() != nil {
 		return 0, nil // a lost name may be found again, and need an object in the queue
 	}
@@ -78,7 +78,7 @@ func (s *Server) collectDue(ctx context.Context, byHand bool) (int, error) {
 	}
 	s.gc.pass <- struct{}{}
 	defer func() { <-s.gc.pass }()
-	n, err := s.expandDue(ctx, byHand)
+	n, err := s.expandDue(ctx, manual)
 	if err != nil {
 		return n, err
 	}
@@ -93,13 +93,13 @@ func (s *Server) collectDue(ctx context.Context, byHand bool) (int, error) {
 		slots = make(chan struct{}, collectServers)
 	)
 	for _, id := range servers {
-		if !byHand && s.gc.isPaused(id, time.Now()) {
+		if !manual && s.gc.isPaused(id, time.Now()) {
 			continue
 		}
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			done, err := s.collectServer(ctx, id, byHand)
+			done, err := s.collectServer(ctx, id, manual)
 			mu.Lock()
 			defer mu.Unlock()
 			n += done
@@ -143,9 +143,9 @@ func (q *queueEntry) link(server cluster.ServiceID) cluster.Link {
 }
 
 // dueEntries returns up to limit entries of an object server that are due, the oldest first.
-func (s *Server) dueEntries(r reader, server cluster.ServiceID, limit int, byHand bool) (due []queueEntry, err error) {
+func (s *Server) dueEntries(r reader, server cluster.ServiceID, limit int, manual bool) (due []queueEntry, err error) {
 	downloads := func() downloadSet { return nil }
-	if !byHand {
+	if !manual {
 		if s.awaitsLists() {
 			return nil, nil
 		}
@@ -194,13 +194,13 @@ func (s *Server) staysQueued(g *table.Garbage) bool {
 
 // collectServer deletes all objects of one object server that are due, and returns how many entries
 // it has removed from the queue.
-func (s *Server) collectServer(ctx context.Context, server cluster.ServiceID, byHand bool) (n int, err error) {
+func (s *Server) collectServer(ctx context.Context, server cluster.ServiceID, manual bool) (n int, err error) {
 	for {
 		// 1. Find out which objects nothing refers to. view returns nil only if this process still
 		// owned the server after the read. So the removal of their names is durable.
 		var due []queueEntry
 		err := s.view(func(snap *store.Snapshot) (err error) {
-			due, err = s.dueEntries(snap, server, collectBatch, byHand)
+			due, err = s.dueEntries(snap, server, collectBatch, manual)
 			if err != nil {
 				return err
 			}

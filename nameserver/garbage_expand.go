@@ -16,17 +16,17 @@ const (
 	expandObjects = 1024 // objects queued per transaction; the last entry may exceed it
 	expandChunks  = 8    // chunks of part tables removed per transaction
 	expandPage    = 64   // queue entries read at a time
-	passLimit     = 8192 // entries of moved slots that one transaction skips at most
+	skipLimit     = 8192 // entries of moved slots that one transaction skips at most
 )
 
 // expandDue processes the queue entries that stand for many links: a part table, an ended upload or
 // a sealed bucket. It replaces each by one entry per link. Each step removes some of the data and
 // queues its links in one batch, so the work continues where it stopped, even after a restart.
-func (s *Server) expandDue(ctx context.Context, byHand bool) (n int, err error) {
+func (s *Server) expandDue(ctx context.Context, manual bool) (n int, err error) {
 	for {
 		var due []queueEntry
 		err := s.view(func(snap *store.Snapshot) (err error) {
-			due, err = s.dueEntries(snap, 0, expandPage, byHand)
+			due, err = s.dueEntries(snap, 0, expandPage, manual)
 			return err
 		})
 		if err != nil || len(due) == 0 {
@@ -207,10 +207,10 @@ func (s *Server) removeRange(tx *store.Tx, tag byte, lo, hi []byte, limit int, k
 	defer it.Close()
 	now := s.now()
 	var keys [][]byte
-	passed := 0 // entries of moved slots
-	queued := 0 // objects
+	skipped := 0 // entries of moved slots
+	queued := 0  // objects
 	for it.Next() {
-		if len(keys) >= limit || passed >= passLimit || queued >= expandObjects {
+		if len(keys) >= limit || skipped >= skipLimit || queued >= expandObjects {
 			next = bytes.Clone(it.Key())
 			break
 		}
@@ -219,7 +219,7 @@ func (s *Server) removeRange(tx *store.Tx, tag byte, lo, hi []byte, limit int, k
 			return nil, false, table.ErrMalformed
 		}
 		if s.isAway(bucket, key) {
-			passed++
+			skipped++
 			continue
 		}
 		g := table.Garbage{Kind: table.GarbageLink, Source: table.FromPart, Due: now, Bucket: bucket, Key: key}

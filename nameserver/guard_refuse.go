@@ -40,7 +40,7 @@ func (s *Server) RefuseGuards(ctx context.Context, server cluster.ServiceID, epo
 	}
 	// 3. Report what still refers to the object server.
 	err = s.view(func(snap *store.Snapshot) error {
-		if _, err := completeIndex(snap); err != nil {
+		if _, err := requireCompleteIndex(snap); err != nil {
 			return err
 		}
 		for _, found := range [...]struct {

@@ -125,7 +125,7 @@ func (w *lifecycleWalk) expire(k *keyEditor, f *dueName) (removed int, err error
 	if err := k.publish(cluster.FeedRemoved, raw); err != nil {
 		return 0, err
 	}
-	return 1, k.noteRaw(r.Notes, cluster.ChangeExpired, raw)
+	return 1, k.queueRawChange(r.Notes, cluster.ChangeExpired, raw)
 }
 
 func (w *lifecycleWalk) notes() []cluster.Note { return notesFor(&w.bucket) }
@@ -189,7 +189,7 @@ func (w *lifecycleWalk) expireNoncurrent(k *keyEditor, f *dueName) (removed int,
 		if err := k.remove(e, false); err != nil {
 			return 0, err
 		}
-		if err := k.noteRaw(w.notes(), cluster.ChangeExpired, e); err != nil {
+		if err := k.queueRawChange(w.notes(), cluster.ChangeExpired, e); err != nil {
 			return 0, err
 		}
 	}
@@ -269,7 +269,7 @@ func (s *Server) setClass(ctx context.Context, bucket cluster.BucketID, f *dueNa
 		} else {
 			tx.Put(table.VersionKey(bucket, f.key, f.version), e)
 		}
-		if err := k.noteRaw(notes, cluster.ChangeMoved, e); err != nil {
+		if err := k.queueRawChange(notes, cluster.ChangeMoved, e); err != nil {
 			return err
 		}
 		return k.usage.store()

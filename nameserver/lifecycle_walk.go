@@ -31,7 +31,7 @@ type dueName struct {
 	upload  cluster.UploadID  // only for dueUpload
 	version cluster.VersionID // for all other kinds; for dueNoncurrent, the oldest version of the range
 	first   cluster.VersionID // only for dueNoncurrent: the newest version of the range
-	before  versionsWalk      // only for dueNoncurrent: the position just before first
+	before  noncurrentCursor  // only for dueNoncurrent: the position just before first
 	class   uint8             // only for dueClass: the new storage class
 }
 
@@ -56,15 +56,15 @@ type lifecycleWalk struct {
 	now      time.Time
 	day      time.Duration
 
-	next     []byte       // store key with which the next step begins; nil: the walk has ended
-	versions versionsWalk // where the last step stopped between the versions of a key
-	rows     int          // number of entries that this step has read
-	found    []dueName    // what this step has found to be due
+	next     []byte           // store key with which the next step begins; nil: the walk has ended
+	versions noncurrentCursor // where the last step stopped between the versions of a key
+	rows     int              // number of entries that this step has read
+	found    []dueName        // what this step has found to be due
 }
 
-// versionsWalk is a position in a walk over the noncurrent versions of a key, which goes from the
-// newest to the oldest.
-type versionsWalk struct {
+// noncurrentCursor is a position in a walk over the noncurrent versions of a key, which goes from
+// the newest to the oldest.
+type noncurrentCursor struct {
 	key     string
 	current cluster.VersionID // the current version
 	last    cluster.VersionID // the noncurrent version that was passed last; zero at the beginning
@@ -78,7 +78,7 @@ type versionsWalk struct {
 }
 
 // pass advances the position past the version e. stays says that e has not expired.
-func (at *versionsWalk) pass(e *cluster.Entry, stays bool, keep int) {
+func (at *noncurrentCursor) pass(e *cluster.Entry, stays bool, keep int) {
 	at.last = e.Version
 	at.since = e.Modified
 	if stays && keep > 0 {
@@ -237,9 +237,9 @@ func (w *lifecycleWalk) key(
 
 	// Begin with the current version, unless the last step has stopped inside this key.
 	at := w.versions
-	w.versions = versionsWalk{}
+	w.versions = noncurrentCursor{}
 	if at.key != key {
-		at = versionsWalk{key: key, current: e.Version, since: e.Modified}
+		at = noncurrentCursor{key: key, current: e.Version, since: e.Modified}
 		expired, class := w.current(&e, has())
 		switch {
 		case !expired && class == 0: // no rule applies
@@ -309,7 +309,7 @@ func (w *lifecycleWalk) current(e *cluster.Entry, hasOthers bool) (expired bool,
 
 // noncurrent applies the rules to a noncurrent version, and has the same results as current. at is
 // the position just before the version.
-func (w *lifecycleWalk) noncurrent(e *cluster.Entry, at *versionsWalk) (expired bool, class uint8) {
+func (w *lifecycleWalk) noncurrent(e *cluster.Entry, at *noncurrentCursor) (expired bool, class uint8) {
 	if w.lacksCopy(e) {
 		return false, 0
 	}

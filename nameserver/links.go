@@ -94,7 +94,7 @@ func (s *Server) FindLinks(_ context.Context, server cluster.ServiceID, ids []cl
 		return nil, err
 	}
 	err = s.view(func(snap *store.Snapshot) error {
-		if _, err := completeIndex(snap); err != nil {
+		if _, err := requireCompleteIndex(snap); err != nil {
 			return err
 		}
 		// Group the objects by the key that the link index names, so that each key is searched

@@ -140,9 +140,9 @@ func getState[T any](r getter, key []byte, decode func([]byte) (T, error), start
 	return start, nil
 }
 
-// completeIndex returns the number that identifies the link index. It returns fault.Unavailable if
-// the index is incomplete in the state that r shows.
-func completeIndex(r getter) (number uint64, err error) {
+// requireCompleteIndex returns the number that identifies the link index. It returns
+// fault.Unavailable if the index is incomplete in the state that r shows.
+func requireCompleteIndex(r getter) (number uint64, err error) {
 	st, err := getIndexState(r)
 	if err == nil && !st.complete() {
 		err = fault.New(fault.Unavailable, "the name server is still building its link index: try again later")
@@ -402,7 +402,7 @@ func (s *Server) ListNamed(ctx context.Context, server cluster.ServiceID, after,
 	}
 	canceled := cancelCheck{ctx: ctx}
 	err = s.view(func(snap *store.Snapshot) error {
-		p.Index, err = completeIndex(snap)
+		p.Index, err = requireCompleteIndex(snap)
 		if err != nil || compareIDs(after, last) >= 0 {
 			return err
 		}
@@ -431,7 +431,7 @@ func (s *Server) ListNamed(ctx context.Context, server cluster.ServiceID, after,
 // snapshot.
 func unreferenced(ctx context.Context, snap *store.Snapshot, server cluster.ServiceID, ids []cluster.ObjectID) (
 	orphans []cluster.ObjectID, err error) {
-	if _, err := completeIndex(snap); err != nil || len(ids) == 0 {
+	if _, err := requireCompleteIndex(snap); err != nil || len(ids) == 0 {
 		return nil, err
 	}
 

@@ -315,7 +315,7 @@ func (s *Server) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) 
 			tx.Put(table.VersionKey(r.Bucket, r.Key, e.Version), encoded[table.HeadPrefixBytes:])
 		}
 		s.publishAttributes(tx, set, r.Bucket, &e)
-		return s.note(tx, r.Notes, cluster.ChangeUpdated, r.Bucket, &e)
+		return s.queueChange(tx, r.Notes, cluster.ChangeUpdated, r.Bucket, &e)
 	}, func() cluster.Receipt { return receiptWith(&e) })
 	if err != nil {
 		return cluster.Entry{}, err
@@ -400,7 +400,7 @@ func (s *Server) DeleteEntry(ctx context.Context, r cluster.DeleteEntryRequest) 
 		if err := k.publish(cluster.FeedRemoved, raw); err != nil {
 			return err
 		}
-		return k.noteRaw(r.Notes, cluster.ChangeRemoved, raw)
+		return k.queueRawChange(r.Notes, cluster.ChangeRemoved, raw)
 	}, func() cluster.Receipt { return cluster.Receipt{Deleted: d} })
 	if err != nil {
 		return cluster.Deleted{}, err
@@ -464,5 +464,5 @@ func (k *keyEditor) addDeleteMarker(r *cluster.DeleteEntryRequest, kind cluster.
 	if !alreadyHidden {
 		k.s.publish(k.tx, cluster.FeedHidden, k.bucket, &cluster.Entry{Key: k.key, Version: d.Version, Null: d.Null})
 	}
-	return d, k.noteRaw(r.Notes, kind, table.RawEntry(encoded[table.HeadPrefixBytes:]))
+	return d, k.queueRawChange(r.Notes, kind, table.RawEntry(encoded[table.HeadPrefixBytes:]))
 }

@@ -162,16 +162,16 @@ func settle(receipts replica.Editor, key []byte, number uint64) (cluster.Receipt
 // receiptJob removes the receipts that have not changed since its last round. It compares no
 // timestamps, so a wrong clock cannot remove a receipt too early.
 func (s *Server) receiptJob() worker.Job {
-	shelves := []*receiptShelf{s.ownReceipts(), s.records.receipts()}
+	ranges := []*receiptRange{s.ownReceipts(), s.records.receipts()}
 	if s.copy != nil {
-		shelves = append(shelves, s.copy.receipts())
+		ranges = append(ranges, s.copy.receipts())
 	}
 	return worker.Job{Name: "receipts", First: time.Minute, Log: s.log, Warning: "cannot remove old receipts",
 		Retry: worker.Backoff{First: 5 * time.Second, Max: cluster.ReceiptsLast},
 		Run: worker.Every(cluster.ReceiptsLast, func(ctx context.Context) (err error) {
-			for _, shelf := range shelves {
+			for _, r := range ranges {
 				// fault.Elsewhere means that the partner is the primary, and removes the receipts.
-				if e := shelf.sweep(ctx); fault.KindOf(e) != fault.Elsewhere {
+				if e := r.sweep(ctx); fault.KindOf(e) != fault.Elsewhere {
 					err = errors.Join(err, e)
 				}
 			}
@@ -179,9 +179,9 @@ func (s *Server) receiptJob() worker.Job {
 		})}
 }
 
-// receiptShelf is a range of store keys with receipts, together with what receiptJob remembers
+// receiptRange is a range of store keys with receipts, together with what receiptJob remembers
 // about them.
-type receiptShelf struct {
+type receiptRange struct {
 	each   func(ctx context.Context, fn func(key, value []byte) error) error
 	update func(ctx context.Context, fn func(replica.Editor) error) error
 	seen   map[string][]byte // the first bytes of each receipt in the last round, by key
@@ -189,8 +189,8 @@ type receiptShelf struct {
 	old    []string // keys of seen that wait for their removal
 }
 
-func (s *Server) ownReceipts() *receiptShelf {
-	return &receiptShelf{
+func (s *Server) ownReceipts() *receiptRange {
+	return &receiptRange{
 		each: func(_ context.Context, fn func(key, value []byte) error) error {
 			return s.view(func(snap *store.Snapshot) error { return scan(snap, []byte{table.TagReceipt}, fn) })
 		},
@@ -199,8 +199,8 @@ func (s *Server) ownReceipts() *receiptShelf {
 		}}
 }
 
-func (r *records) receipts() *receiptShelf {
-	return &receiptShelf{update: r.member.Update,
+func (r *records) receipts() *receiptRange {
+	return &receiptRange{update: r.member.Update,
 		each: func(ctx context.Context, fn func(key, value []byte) error) error {
 			return r.member.View(ctx, func(v replica.View) error {
 				it := v.Iter(table.ReceiptRecords, table.Successor(table.ReceiptRecords))
@@ -222,12 +222,12 @@ const (
 	receiptHead = 32
 )
 
-func (r *receiptShelf) unchanged(key string, value []byte) bool {
+func (r *receiptRange) unchanged(key string, value []byte) bool {
 	return r.seen[key] != nil && bytes.HasPrefix(value, r.seen[key])
 }
 
 // findOld collects in r.old the receipts that have not changed for cluster.ReceiptsLast.
-func (r *receiptShelf) findOld(ctx context.Context) error {
+func (r *receiptRange) findOld(ctx context.Context) error {
 	// The retry of a failed round comes too early for a new comparison. It keeps the old result.
 	if time.Since(r.seenAt) < cluster.ReceiptsLast {
 		return nil
@@ -251,7 +251,7 @@ func (r *receiptShelf) findOld(ctx context.Context) error {
 }
 
 // sweep removes the old receipts, unless they have changed since findOld saw them.
-func (r *receiptShelf) sweep(ctx context.Context) error {
+func (r *receiptRange) sweep(ctx context.Context) error {
 	if err := r.findOld(ctx); err != nil {
 		return err
 	}

@@ -419,7 +419,7 @@ func TestEarlySweep(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		removed := false
-		shelf := receiptShelf{
+		shelf := receiptRange{
 			each: func(_ context.Context, fn func(k, v []byte) error) error { return fn([]byte("k"), []byte("v")) },
 			update: func(context.Context, func(replica.Editor) error) error {
 				removed = true

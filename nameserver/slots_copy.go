@@ -214,7 +214,7 @@ func (c *slotCopier) send(ctx context.Context, entries []cluster.ReplicaEntry) e
 		if _, err := c.s.sendSlots(ctx, c.m, fill); err != nil {
 			return fmt.Errorf("send names to name server %s: %w", c.m.to, err)
 		}
-		c.s.countMove(func(m *cluster.SlotStatus) { m.Sent += int64(n) })
+		c.s.updateMoveStatus(func(m *cluster.SlotStatus) { m.Sent += int64(n) })
 		c.s.counters.sent.Add(int64(n))
 		entries = entries[n:]
 	}
@@ -232,7 +232,7 @@ func (c *slotCopier) handOver(ctx context.Context) error {
 	defer cancel()
 	taken, err := c.sendLast(last)
 	pause := time.Since(begun)
-	s.countMove(func(m *cluster.SlotStatus) { m.Pause = pause })
+	s.updateMoveStatus(func(m *cluster.SlotStatus) { m.Pause = pause })
 	if taken {
 		s.log.Info("moved slots to another name server", "to", c.m.to.String(), logkey.Count, c.m.slots.Len(),
 			"pause", pause)
@@ -305,7 +305,7 @@ func (p *slotPage) addChanged(k []byte) error {
 		return err
 	}
 	if !ok {
-		p.add(p.c.keyThere(k), nil)
+		p.add(p.c.keyAtReceiver(k), nil)
 		return nil
 	}
 	return p.addEntry(k, v)
@@ -327,7 +327,7 @@ func (p *slotPage) addEntry(k, v []byte) error {
 		}
 		p.add(table.DataKey(id), data)
 	}
-	p.add(p.c.keyThere(k), bytes.Clone(v))
+	p.add(p.c.keyAtReceiver(k), bytes.Clone(v))
 	return nil
 }
 
@@ -400,10 +400,10 @@ func hasBucketKeys(tag byte) bool {
 	return false
 }
 
-// keyThere returns the store key that an entry gets at the receiver. The key of an entry of the
-// garbage queue gets this server's id appended, because the receiver may have used the same
+// keyAtReceiver returns the store key that an entry gets at the receiver. The key of an entry of
+// the garbage queue gets this server's id appended, because the receiver may have used the same
 // sequence numbers.
-func (c *slotCopier) keyThere(k []byte) []byte {
+func (c *slotCopier) keyAtReceiver(k []byte) []byte {
 	if k[0] == table.TagGarbage && len(k) == table.GarbageKeyBytes {
 		return table.AppendServiceID(bytes.Clone(k), c.s.opts.Moves.Self)
 	}

@@ -263,7 +263,7 @@ func (s *Server) continueMove(ctx context.Context) error {
 	if !taken && err == nil {
 		err = s.copySlots(ctx)
 	}
-	s.countMove(func(m *cluster.SlotStatus) {
+	s.updateMoveStatus(func(m *cluster.SlotStatus) {
 		m.Error = ""
 		if err != nil {
 			m.Error = err.Error()
@@ -272,8 +272,8 @@ func (s *Server) continueMove(ctx context.Context) error {
 	return err
 }
 
-// countMove lets fn change the status that SlotStatus reports.
-func (s *Server) countMove(fn func(*cluster.SlotStatus)) {
+// updateMoveStatus lets fn change the status that SlotStatus reports.
+func (s *Server) updateMoveStatus(fn func(*cluster.SlotStatus)) {
 	s.slots.change <- struct{}{}
 	defer s.unlockSlots()
 	fn(&s.slots.move)

@@ -142,7 +142,7 @@ func (s *Server) readyToMove() error {
 		return err
 	}
 	return s.view(func(snap *store.Snapshot) error {
-		if _, err := completeIndex(snap); err != nil {
+		if _, err := requireCompleteIndex(snap); err != nil {
 			return err
 		}
 		st, err := getUsageState(snap)
@@ -412,7 +412,7 @@ func (s *Server) publishSlots(ctx context.Context) error {
 	slots := st.unpublished
 	if err := s.opts.Moves.Publish(slots, s.opts.Owner.Check); err != nil {
 		err = fmt.Errorf("nameserver: publish the new place of slots: %w", err)
-		s.countMove(func(m *cluster.SlotStatus) { m.Error = err.Error() })
+		s.updateMoveStatus(func(m *cluster.SlotStatus) { m.Error = err.Error() })
 		return err
 	}
 	if err := s.lockSlots(ctx); err != nil {

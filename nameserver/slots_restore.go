@@ -113,7 +113,7 @@ func putSlots(ctx context.Context, st *store.Store, p discovery.KeyPlacement, fr
 		if id, ok := embeddedObject(k[0], v); ok {
 			tx.Put(table.DataKey(id), []byte{})
 		}
-		// Make the keys of garbage entries unique, as keyThere does in a move.
+		// Make the keys of garbage entries unique, as keyAtReceiver does in a move.
 		if k[0] == table.TagGarbage && len(k) == table.GarbageKeyBytes {
 			k = table.AppendServiceID(bytes.Clone(k), h.Service)
 		}

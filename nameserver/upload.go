@@ -340,7 +340,7 @@ func (s *Server) abortIn(tx *store.Tx, bucket cluster.BucketID, key string, id c
 	if err := s.endUpload(tx, &usage, id, class); err != nil {
 		return err
 	}
-	if err := s.note(tx, notes, cluster.ChangeAborted, bucket, &cluster.Entry{Key: key}); err != nil {
+	if err := s.queueChange(tx, notes, cluster.ChangeAborted, bucket, &cluster.Entry{Key: key}); err != nil {
 		return err
 	}
 	return usage.store()

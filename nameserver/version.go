@@ -84,12 +84,12 @@ func (k *keyEditor) putCurrent(e *cluster.Entry, encoded []byte, null bool) (err
 func (k *keyEditor) announce(e *cluster.Entry, notes []cluster.Note) error {
 	k.s.publish(k.tx, cluster.FeedCreated, k.bucket, e)
 	if !e.DeleteMarker {
-		return k.s.note(k.tx, notes, cluster.ChangeCreated, k.bucket, e)
+		return k.s.queueChange(k.tx, notes, cluster.ChangeCreated, k.bucket, e)
 	}
 	if !e.Latest { // the delete marker hides nothing
 		return nil
 	}
-	return k.s.note(k.tx, notes, cluster.ChangeHidden, k.bucket, e)
+	return k.s.queueChange(k.tx, notes, cluster.ChangeHidden, k.bucket, e)
 }
 
 // add makes an entry, encoded by table.EncodeHead, the current version, and returns its new id. If

@@ -45,8 +45,8 @@ func (c *copier) copyIfDue(m *Member, now time.Time) error {
 		c.due = c.last.Add(c.pauses.Next())
 	}
 	m.mu.Lock()
-	warned := m.uncopied != nil
-	m.uncopied = err
+	warned := m.copyErr != nil
+	m.copyErr = err
 	m.mu.Unlock()
 	if err != nil && !warned {
 		m.log.Warn("buckets and users have no second copy until the partner answers", logkey.Error, err)

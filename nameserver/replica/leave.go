@@ -53,20 +53,20 @@ func (m *Member) notePartnerLeaves(msg *cluster.ReplicaMessage) cluster.ReplicaR
 	return s.reply(ok)
 }
 
-// partnerIsAwayLocked reports whether the partner has announced its stop, and has not come back. mu
-// is held.
-func (m *Member) partnerIsAwayLocked() bool {
+// partnerHasLeftLocked reports whether the partner has announced its stop, and has not come back.
+// mu is held.
+func (m *Member) partnerHasLeftLocked() bool {
 	return !m.partnerLeft.IsZero() && m.lastContact.Sub(m.partnerLeft) < m.opts.Patience/goneAfter
 }
 
-// continueAlone is called before a request. If the partner has announced its stop, it ends the term
-// at once. If that fails, the request goes on as if there had been no announcement.
-func (m *Member) continueAlone() {
+// endTermIfPartnerLeft is called before a request. If the partner has announced its stop, it ends
+// the term at once. If that fails, the request goes on as if there had been no announcement.
+func (m *Member) endTermIfPartnerLeft() {
 	m.mu.Lock()
-	away := m.partnerIsAwayLocked()
+	left := m.partnerHasLeftLocked()
 	term := m.state.term
 	m.mu.Unlock()
-	if away {
+	if left {
 		_ = m.logFailure(m.endTerm(term))
 	}
 }

@@ -63,7 +63,7 @@ type Member struct {
 
 	sendingCopy   uint64 // id of the copy that is being sent, or 0; changes go to the partner meanwhile
 	receivingCopy uint64 // id of the copy that is being received, or 0
-	uncopied      error  // the error of the last copy to the partner, or nil
+	copyErr       error  // the error of the last copy to the partner, or nil
 
 	readable readable  // what a backup may show while its primary is silent
 	next     *question // the question to the backup that has not been sent yet, or nil
@@ -256,7 +256,7 @@ func (m *Member) errElsewhere() error {
 // View calls fn with the records as they are at some moment during the call, and returns its error.
 // It returns fault.Elsewhere when the partner answers requests.
 func (m *Member) View(ctx context.Context, fn func(View) error) error {
-	m.continueAlone()
+	m.endTermIfPartnerLeft()
 	before, answers := m.demotionCount()
 	if !answers {
 		return m.viewAsBackup(fn)
@@ -298,7 +298,7 @@ func (m *Member) Update(ctx context.Context, fn func(Editor) error) error {
 	if m.isBlocked() {
 		return m.errElsewhere()
 	}
-	m.continueAlone()
+	m.endTermIfPartnerLeft()
 	c := &change{fn: fn}
 	m.mu.Lock()
 	m.waiting = append(m.waiting, c)
@@ -447,9 +447,9 @@ func (m *Member) put(tx *store.Tx, entries []cluster.ReplicaEntry) {
 // home, or before the home reports their loss. It is in units of the failover timeout.
 const steadyFor = 4
 
-// lookEvery is how often a member checks the mount for an end of its term, in units of the failover
-// timeout.
-const lookEvery = 30
+// checkTermEvery is how often a member checks the mount for an end of its term, in units of the
+// failover timeout.
+const checkTermEvery = 30
 
 // maintenanceJob does the periodic work that the member's role needs: see maintainOnce.
 func (m *Member) maintenanceJob() worker.Job {
@@ -485,8 +485,8 @@ func (m *Member) excuseSilence(gap time.Duration, now time.Time) {
 func (m *Member) report() (r worker.Report) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.state.role == alone && m.uncopied != nil {
-		r.Trouble = fmt.Errorf("buckets and users have no second copy: %w", m.uncopied)
+	if m.state.role == alone && m.copyErr != nil {
+		r.Trouble = fmt.Errorf("buckets and users have no second copy: %w", m.copyErr)
 	}
 	return r
 }
@@ -516,7 +516,7 @@ func (m *Member) maintainOnce(c *copier, now time.Time) error {
 	silence := now.Sub(m.lastContact)
 	confirmed := m.confirmed
 	ending := m.ending
-	steady := now.Sub(m.roleSince) > steadyFor*m.opts.Patience && !m.partnerIsAwayLocked()
+	steady := now.Sub(m.roleSince) > steadyFor*m.opts.Patience && !m.partnerHasLeftLocked()
 	m.mu.Unlock()
 	switch {
 	case s.role == alone:
@@ -545,17 +545,17 @@ func (m *Member) maintainOnce(c *copier, now time.Time) error {
 func (m *Member) termJob() worker.Job {
 	return worker.Job{Name: m.jobName("term"), First: m.opts.Patience,
 		Run: func(context.Context) (time.Duration, error) {
-			looked, err := m.lookForEnd()
-			if looked {
-				return lookEvery * m.opts.Patience, m.logFailure(err)
+			checked, err := m.checkForEnd()
+			if checked {
+				return checkTermEvery * m.opts.Patience, m.logFailure(err)
 			}
 			return m.opts.Patience, m.logFailure(err)
 		}}
 }
 
-// lookForEnd ends the term in this member if the mount shows that it has ended. looked is false if
-// the member is in no confirmed term, or if the mount could not be read.
-func (m *Member) lookForEnd() (looked bool, err error) {
+// checkForEnd ends the term in this member if the mount shows that it has ended. checked is false
+// if the member is in no confirmed term, or if the mount could not be read.
+func (m *Member) checkForEnd() (checked bool, err error) {
 	m.mu.Lock()
 	s := m.state
 	inTerm := s.role == backup || (s.role == primary && m.confirmed)

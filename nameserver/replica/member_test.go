@@ -648,7 +648,7 @@ func TestTermOfFormerProcess(t *testing.T) {
 						t.Fatalf("the term was not ended: %v, %v", won, err)
 					}
 					if when == "late" {
-						time.Sleep(lookEvery * failoverTimeout)
+						time.Sleep(checkTermEvery * failoverTimeout)
 					} else {
 						p.sides[0].start()
 						p.sides[1].start()
@@ -678,7 +678,7 @@ func TestSlowLook(t *testing.T) {
 		p.settle()
 		term := p.sides[0].process.Load().currentState().term
 		p.slowStat.Store(int64(8 * failoverTimeout))
-		time.Sleep(2 * lookEvery * failoverTimeout)
+		time.Sleep(2 * checkTermEvery * failoverTimeout)
 		p.slowStat.Store(0)
 		p.compare()
 		if now := p.sides[0].process.Load().currentState().term; now != term {

@@ -29,7 +29,7 @@ const (
 	FormatOwned        = 2 // format 1 had no fields
 	formatGuard        = 1
 	formatSeal         = 2 // format 1 had no epoch
-	formatHold         = 3 // a seal in the state Closed
+	formatClosed       = 3 // a seal in the state Closed
 	formatGarbage      = 1
 	formatRecord       = 1
 	formatReceipt      = 1
