@@ -13,7 +13,7 @@ import (
 type BackupHeader struct {
 	Service    cluster.ServiceID
 	Generation uint64   // of the owner that wrote the backup; no version in the backup has a later generation
-	CreatedMs  int64    // Unix time, for people
+	CreatedMs  int64    // Unix time in milliseconds; only for display
 	ID         BackupID // zero: no backup can continue this one
 	Base       BackupID // the backup that this one continues; zero for a full backup
 }

@@ -265,7 +265,7 @@ func listBuckets[T any](ctx context.Context, r *records, q cluster.ListBucketsRe
 	}
 	base := []byte{table.TagBucket}
 	if q.Owner != 0 {
-		base = table.OwnerPrefix(q.Owner) // the index by owner
+		base = table.OwnerPrefix(q.Owner) // list the index by owner in place of the records
 	}
 	lo := append(bytes.Clone(base), q.Prefix...)
 	hi := table.Successor(lo)

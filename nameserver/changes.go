@@ -92,7 +92,7 @@ var errMayBeTaken = fault.New(fault.Busy, "the name server of the key has just m
 // changeRound is a walk over a queue that offers each key with changes once. All readers share the
 // round, and the next one begins cluster.TakenFor later. So many readers cost no more than one.
 type changeRound struct {
-	begun int64  // milliseconds since 1970
+	begun int64  // when the round began, in milliseconds since 1970
 	next  []byte // store key with which the round continues; nil after its end
 }
 
@@ -104,8 +104,8 @@ type takenKey struct {
 
 // takenChanges is the state of a key that a reader has taken.
 type takenChanges struct {
-	since int64 // milliseconds since 1970
-	more  bool  // somebody else has asked for the key, or the reader did not get all changes
+	since int64 // when the reader took or last renewed the key, in milliseconds since 1970
+	more  bool  // more changes may wait: another reader has asked for the key, or the reply was full
 }
 
 func (c *changeLog) init() {
@@ -198,7 +198,7 @@ func (s *Server) queueChange(tx *store.Tx, notes []cluster.Note, kind cluster.Ch
 	return nil
 }
 
-// queueRawChange is queueChange for an encoded version.
+// queueRawChange queues a change, like Server.queueChange, for a version that is still encoded.
 func (k *keyEditor) queueRawChange(notes []cluster.Note, kind cluster.ChangeKind, raw table.RawEntry) error {
 	if len(notes) == 0 {
 		return nil

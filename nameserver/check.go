@@ -110,7 +110,7 @@ type checker struct {
 
 const (
 	minCheckCells = 1 << 10
-	maxCheckCells = 1 << 20 // 8 MiB
+	maxCheckCells = 1 << 20 // at 8 bytes per cell, that is 8 MiB
 	exactLinks    = 1 << 17 // how many links, and how many groups, one exact pass collects
 
 	// maxUnindexed is how many links can be checked without a complete link index. Exact passes

@@ -151,7 +151,7 @@ func (c *checker) part(u *partsOf, p *cluster.Part) error {
 	return nil
 }
 
-// addPartReferrer is addReferrer for all links of a part.
+// addPartReferrer calls addReferrer for each link of a part.
 func (c *checker) addPartReferrer(bucket cluster.BucketID, p *cluster.Part, of fmt.Stringer) error {
 	for l := range p.Objects {
 		if err := c.addReferrer(bucket, l, partOf{p.Number, of}); err != nil {

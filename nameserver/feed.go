@@ -24,10 +24,10 @@ const (
 // feed keeps the latest changes of names in memory: see cluster.Feed. While nobody reads it, it is
 // off, and a write pays only one atomic load for it.
 type feed struct {
-	id atomic.Uint64 // 0 = off; written under mu
+	id atomic.Uint64 // random id of the feed, or 0 while it is off; written under mu
 
 	mu      sync.Mutex
-	settled bool       // all writes that have found the feed off are durable
+	settled bool       // all writes that were made while the feed was off are durable
 	read    time.Time  // when a reader has last asked for changes
 	first   uint64     // number of changes that came before items[0]
 	items   []feedItem // an element never changes, so readers use a copy of the slice without mu
@@ -130,7 +130,7 @@ func (s *Server) publish(tx *store.Tx, kind cluster.FeedKind, bucket cluster.Buc
 	tx.OnAppend(func(lsn uint64) { s.feed.add(&feedItem{lsn, c}) })
 }
 
-// publish is Server.publish for an encoded version.
+// publish adds a change to the feed, like Server.publish, for a version that is still encoded.
 func (k *keyEditor) publish(kind cluster.FeedKind, raw table.RawEntry) error {
 	if !k.s.feed.isOn() {
 		return nil

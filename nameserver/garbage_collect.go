@@ -69,7 +69,7 @@ func (s *Server) CollectNow(ctx context.Context) error {
 // manual ignores backoffs and downloads.
 func (s *Server) collectDue(ctx context.Context, manual bool) (int, error) {
 	if s.Unconfirmed() != nil {
-		return 0, nil // a lost name may be found again, and need an object in the queue
+		return 0, nil // delete nothing: a lost name may be found again, and may need a queued object
 	}
 	if s.opts.Tool || s.opts.KeepGarbage {
 		// A command may run the server with a shorter GarbageDelay than the services have. isDue

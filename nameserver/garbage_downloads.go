@@ -35,7 +35,7 @@ const (
 // monotonic clock, so a jump of the wall clock makes no list expire.
 type downloadTable struct {
 	mu    sync.Mutex
-	lists map[uint64]downloadList // by gateway
+	lists map[uint64]downloadList // by the id of the gateway
 	count int                     // number of downloads in all lists
 	since time.Time               // lists that were sent before this time may be missing
 }

@@ -101,7 +101,7 @@ func (s *Server) untilClose(ctx context.Context) (context.Context, context.Cance
 // a link that is missing in one state of the store is missing in all later states. Every link that
 // is not a guard is in the link index.
 type suspectedOrphans struct {
-	busy atomic.Int32 // number of batches; if it is 0, guards need no lock
+	busy atomic.Int32 // number of batches; while it is 0, a new guard is checked without mu
 
 	mu      sync.Mutex
 	batches map[cluster.ServiceID]*suspectedBatch
@@ -109,7 +109,7 @@ type suspectedOrphans struct {
 
 type suspectedBatch struct {
 	ids   []cluster.ObjectID // ascending
-	until time.Time          // zero while UnknownLinks runs
+	until time.Time          // when the batch expires; zero while UnknownLinks is still running
 }
 
 func (b *suspectedBatch) expired() bool { return !b.until.IsZero() && time.Now().After(b.until) }

@@ -106,7 +106,7 @@ func (s *Server) consumeGuard(tx *store.Tx, l cluster.Link, bucket cluster.Bucke
 	return s.guards.get(l), nil
 }
 
-// consumeGuards is consumeGuard for the content of all parts.
+// consumeGuards calls consumeGuard for each object of the parts.
 func (s *Server) consumeGuards(tx *store.Tx, parts []cluster.Part, bucket cluster.BucketID, key string) (
 	[]*guardItem, error) {
 	used := make([]*guardItem, 0, len(parts))

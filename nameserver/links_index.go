@@ -154,7 +154,7 @@ func requireCompleteIndex(r getter) (number uint64, err error) {
 type indexer struct {
 	pass chan struct{} // lock, capacity 1: held during a step, and during a reset
 	rows int           // rows per step: indexRows, or less in tests. Guarded by pass
-	wake chan struct{} // capacity 1: the index was reset
+	wake chan struct{} // wakes indexJob after a reset; capacity 1
 
 	// active is set whenever the index may be incomplete. A request that moves a reference must
 	// then add the object to the index.

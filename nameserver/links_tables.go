@@ -12,7 +12,7 @@ import (
 type usedTables struct {
 	head  []byte // store key of the head of the cached key
 	ids   map[cluster.ObjectID]bool
-	known bool // false if a version cannot be read, or if there are too many
+	known bool // ids is complete; false if a version cannot be read, or if there are too many
 }
 
 const maxUsedTables = 10_000

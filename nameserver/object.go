@@ -92,7 +92,7 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 	var used []*guardItem
 	requested := e
 	err := s.change(ctx, func(tx *store.Tx) error {
-		e = requested // This function may run several times, and put changes e.
+		e = requested // start afresh: the transaction may run several times, and k.put changes e
 		k, err := s.editKey(tx, r.Bucket, e.Key)
 		if err != nil {
 			return err
@@ -105,7 +105,7 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 			return err
 		}
 		if e.DeleteMarker && replicaorder.IsOrdered(&e) {
-			tx.Frees() // like any other deletion, it works on a full disk
+			tx.Frees() // a replicated delete marker works on a full disk, like any other deletion
 		}
 		k.reserved = r.Reserved
 		added, err := k.put(&e, encoded, r.Versioning, r.Notes)
@@ -114,7 +114,7 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 		}
 		return k.announce(&e, r.Notes)
 	}, func() cluster.Receipt {
-		if cluster.IsReplica(e.Attrs) { // the stored version can differ from the request
+		if cluster.IsReplica(e.Attrs) { // the stored version can differ from the request, so keep all of it
 			return receiptWith(&e)
 		}
 		return cluster.Receipt{Found: e.Latest, Version: e.Version, Null: e.Null}

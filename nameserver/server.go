@@ -349,7 +349,7 @@ func (s *Server) view(fn func(*store.Snapshot) error) error {
 	return s.viewFor(context.Background(), fn)
 }
 
-// viewFor is view for a request: see store.ViewFor.
+// viewFor calls fn with the newest durable state, on behalf of a request: see store.ViewFor.
 func (s *Server) viewFor(ctx context.Context, fn func(*store.Snapshot) error) error {
 	if !s.readers.TryAcquire(1) { // Close has begun
 		return fault.New(fault.Unavailable, "nameserver: closed")

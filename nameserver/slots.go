@@ -110,8 +110,8 @@ const (
 type slotTable struct {
 	state  atomic.Pointer[slotState] // nil: all keys in the store are here
 	change chan struct{}             // lock, capacity 1: held by changeSlots and ReceiveSlots
-	wake   chan struct{}             // capacity 1: moveJob has work
-	sweep  chan struct{}             // capacity 1: sweepJob has work
+	wake   chan struct{}             // wakes moveJob; capacity 1
+	sweep  chan struct{}             // wakes sweepJob; capacity 1
 	moved  changedKeys
 
 	// sweeping is held while the entries of moved slots are removed. Lock it before change.
@@ -280,7 +280,7 @@ func (s *Server) newSlotState() *slotState {
 	return st
 }
 
-// lockAndChangeSlots is changeSlots for a caller that does not hold slots.change.
+// lockAndChangeSlots locks slots.change, and calls changeSlots.
 func (s *Server) lockAndChangeSlots(ctx context.Context, fn func(tx *store.Tx, st *slotState) error) error {
 	if err := s.lockSlots(ctx); err != nil {
 		return err

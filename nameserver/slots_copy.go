@@ -23,8 +23,8 @@ type slotCopier struct {
 	s *Server
 	m *outgoingMove
 
-	table   int                 // index in sentTables; copiedTables = all tables were copied
-	next    []byte              // store key in this table to continue with; nil = its first one
+	table   int                 // index in sentTables, or copiedTables once all tables were copied
+	next    []byte              // store key in that table with which to continue; nil for its beginning
 	changed map[string]struct{} // store keys that have changed since they were read
 	rounds  int                 // number of pages since all tables were copied
 	seq     uint64              // number of the last message

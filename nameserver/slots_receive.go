@@ -66,7 +66,7 @@ func (s *Server) ReceiveSlots(ctx context.Context, m cluster.SlotMessage) (r clu
 // twice, because the source sends it again after a lost reply. The duplicate may even arrive after
 // later messages, and its entries are then stale.
 type lastFill struct {
-	from cluster.ServiceID // two sources can use the same id for their moves
+	from cluster.ServiceID // is compared too, because two sources can use the same id for their moves
 	move cluster.MoveID
 	seq  uint64
 	err  error // fault.Busy or nil

@@ -73,7 +73,7 @@ func (u *usageRow) advance(now int64) {
 	bytes := u.bytes()
 	now = max(now, 0) // a clock may begin before 1970
 	switch {
-	case now < u.changed-hourMs: // the clock was wrong at the last change
+	case now < u.changed-hourMs: // the last change lies far in the future, so the clock was wrong then
 		u.changed = now
 		u.hour = hourUse{peak: bytes}
 		return
@@ -191,7 +191,7 @@ type usageCounter struct {
 
 	// unknown is set if a tool has opened a store that never had counters. Nothing is counted then.
 	unknown  bool
-	wake     chan struct{} // capacity 1: names must be counted
+	wake     chan struct{} // wakes usageJob; capacity 1
 	closings closings
 }
 

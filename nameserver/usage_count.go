@@ -100,7 +100,7 @@ func (s *Server) resetUsage(tx *store.Tx) error {
 	return err
 }
 
-// countAgain is resetUsage in a transaction of its own.
+// countAgain resets the counters in a transaction of its own, and wakes usageJob to rebuild them.
 func (s *Server) countAgain(ctx context.Context) error {
 	err := s.store.Update(ctx, func(tx *store.Tx) error {
 		tx.Frees()

@@ -16,7 +16,7 @@ type keyEditor struct {
 	bucket  cluster.BucketID
 	key     string
 	headKey []byte     // store key of the head
-	head    table.Head // as it was before the change
+	head    table.Head // the head as it was before the change
 	usage   usageEditor
 
 	reserved cluster.VersionID // the id that the request has reserved for its version, or zero
@@ -86,7 +86,7 @@ func (k *keyEditor) announce(e *cluster.Entry, notes []cluster.Note) error {
 	if !e.DeleteMarker {
 		return k.s.queueChange(k.tx, notes, cluster.ChangeCreated, k.bucket, e)
 	}
-	if !e.Latest { // the delete marker hides nothing
+	if !e.Latest { // a noncurrent delete marker hides nothing, so it causes no event
 		return nil
 	}
 	return k.s.queueChange(k.tx, notes, cluster.ChangeHidden, k.bucket, e)

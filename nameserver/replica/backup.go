@@ -88,7 +88,7 @@ func (s state) follows(msg *cluster.ReplicaMessage) bool {
 		return false
 	}
 	switch msg.Kind {
-	case cluster.ReplicaFollow: // a change may be on its way, so the backup may be ahead
+	case cluster.ReplicaFollow: // the backup may be ahead, because it stores each change first
 		return true
 	case cluster.ReplicaResume: // the primary has just started: if the backup is ahead, it has lost a change
 		return s.seq == msg.Seq

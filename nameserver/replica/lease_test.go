@@ -36,7 +36,7 @@ func TestBackupReplacesPrimaryWithoutLease(t *testing.T) {
 				for i := range reads {
 					readers.Go(func() {
 						time.Sleep(time.Duration(i) * failoverTimeout / 4)
-						_, _ = hung.get(t.Context()) // only its question to the backup matters
+						_, _ = hung.get(t.Context()) // the read is made only so that the primary asks its backup
 					})
 				}
 

@@ -35,7 +35,7 @@ func (m *Member) Leave(ctx context.Context) {
 		m.log.Debug("the partner does not expect the stop", "term", s.term, logkey.Error, err)
 		return
 	}
-	_ = pause.For(ctx, m.opts.Patience/stayFor) // the member stops in either case
+	_ = pause.For(ctx, m.opts.Patience/stayFor) // ignore a cancelled wait: the member stops in either case
 }
 
 // notePartnerLeaves answers the partner's Leave. It refuses unless this member is known to have all

@@ -41,8 +41,8 @@ type pair struct {
 	// slowStat is how long the mount takes to answer whether a file exists, in ns.
 	slowStat atomic.Int64
 
-	freshNames bool           // see Options
-	mounts     []fsbackend.FS // the mount of each side; nil = both have fs
+	freshNames bool           // for Options.FreshNames
+	mounts     []fsbackend.FS // the mount of each side; if nil, both sides use fs
 }
 
 // side is one name server of a pair. It outlives the processes that run it.
@@ -173,7 +173,7 @@ func (s *side) start() *process {
 	p := &process{side: s}
 	p.owner = &fake.Owner{Gen: s.generation, OnCheck: p.awaitLease}
 	log := slog.New(slog.DiscardHandler)
-	if *seedFlag != 0 { // replay a run with a trace
+	if *seedFlag != 0 { // a run that is replayed with -seed logs everything
 		log = slog.New(slog.NewTextHandler(s.pair.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))
 		log = log.With("side", s.at, "generation", s.generation)
 	}

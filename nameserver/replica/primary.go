@@ -232,7 +232,7 @@ func (m *Member) replicateLocked(b *batch) error {
 	m.mu.Lock()
 	ready := m.state.role == primary && m.confirmed && !m.ending
 	m.mu.Unlock()
-	if !ready { // the backup may have a change that is missing here
+	if !ready { // ask the backup first: it may have a change that is missing here
 		if err := m.confirmLocked(); err != nil {
 			return err
 		}

@@ -59,7 +59,7 @@ const (
 	escapedEnd = 0x01
 )
 
-const BucketPrefixBytes = 1 + 8 // tag, bucket id
+const BucketPrefixBytes = 1 + 8 // the table's tag and the bucket's id
 
 // AppendBucketPrefix appends the common prefix of the store keys of a bucket in a table.
 func AppendBucketPrefix(b []byte, tag byte, bucket cluster.BucketID) []byte {
