@@ -27,23 +27,23 @@ type Options struct {
 	Boot      uint64
 	Unit      time.Duration // N of the lease's profile, the unit of all times here
 	Runner    Runner
-	Gateways  []configuration.Gateway // run on this host besides the configured gateways
-	Hostname  string                  // for people
-	Addresses []string                // where other agents reach Answer
+	Gateways  []configuration.Gateway // gateways that this host runs besides the configured ones
+	Hostname  string                  // only for display
+	Addresses []string                // where other agents can call this agent
 	// Ping asks another host's agent for its last heartbeat. When it is nil, heartbeats come from
 	// the mount only.
 	Ping func(ctx context.Context, last discovery.Heartbeat) (discovery.Heartbeat, error)
-	// Reach calls another host's agent. It returns nil when that answers, and ErrNotCalled when the
-	// call could not begin. When Reach is nil, nobody notices a host that has lost only its
-	// network.
+	// Reach calls another host's agent. It returns nil when that agent answers, and ErrNotCalled
+	// when the call could not begin. When Reach is nil, nobody notices a host that has lost only
+	// its network.
 	Reach func(ctx context.Context, last discovery.Heartbeat) error
-	// NoLink reports that the network interface of this host has no link. nil = not known
+	// NoLink reports whether the network interface of this host has no link. It may be nil.
 	NoLink func() bool
 	// Overwrite calls Agent.Overwrite of another host's agent, with this host as the reader. When
-	// it is nil, the mount is not tried with other hosts.
+	// Overwrite is nil, the agent does not test whether the mount shows the writes of other hosts.
 	Overwrite func(ctx context.Context, last discovery.Heartbeat, n uint64) error
-	// Offer calls Agent.Accept of another host's agent. When it is nil, other hosts find a service
-	// that was handed over at their next look.
+	// Offer calls Agent.Accept of another host's agent. When Offer is nil, other hosts find a
+	// released service only when they next poll the mount.
 	Offer  func(ctx context.Context, last discovery.Heartbeat, id cluster.ServiceID) error
 	Logger *slog.Logger // default: none
 
@@ -51,39 +51,40 @@ type Options struct {
 	// know the call, it returns an empty report. When Contact is nil, only heartbeats show that a
 	// host is lost.
 	Contact func(ctx context.Context, last discovery.Heartbeat, own contact.Report) (contact.Report, error)
-	// Quick lets the network say that a host is lost, for this host and for other quick ones.
+	// Quick turns on the fast detection of lost hosts over the network (lost.go). It applies only
+	// between hosts that both have this option.
 	Quick bool
-	// Fencer cuts off the hosts that the network has lost. nil = this host fences nobody.
+	// Fencer cuts lost hosts off from the file system. If it is nil, this host fences nobody.
 	Fencer Fencer
-	// Trader exchanges object servers with other hosts. nil = this host begins no trades.
+	// Trader exchanges object servers with other hosts. If it is nil, this host begins no trades.
 	Trader Trader
 }
 
-// Stats are counters since New, and the present state.
+// Stats has the counters of an agent since New, and some gauges of its present state.
 type Stats struct {
-	Heartbeats        int64 // published
-	HeartbeatFailures int64 // that could not be published
+	Heartbeats        int64 // heartbeats that were published
+	HeartbeatFailures int64 // heartbeats that could not be published
 	LookFailures      int64 // failed reads of the states of hosts and services
 	LateNames         int64 // new names of other hosts that the mount did not show
-	NamesAreLate      int64 // 1 while the mount is known to show such names late: it is not safe
+	NamesAreLate      int64 // 1 while the mount is known to show new names late, which is not safe
 	Suspicions        int64 // suspected hosts
-	Starts            int64 // of processes
+	Starts            int64 // processes that were started
 	FailedStarts      int64 // processes that ended before they served, or could not be started
-	Restarts          int64 // of processes that had ended
-	Takeovers         int64 // begun, of services that another host had claimed last
+	Restarts          int64 // starts of a service whose previous process had ended
+	Takeovers         int64 // attempts to start a service that another host had claimed last
 	Yields            int64 // services that another host claimed first
 	Losses            int64 // processes that lost their ownership or storage
-	Kills             int64 // processes that did not answer
-	Handovers         int64 // of services to hosts with fewer services, and in trades
-	Calls             int64 // to other hosts, to find out which ones this host can reach
+	Kills             int64 // processes that were killed because they hung
+	Handovers         int64 // services that this host stopped so that another host runs them
+	Calls             int64 // calls to other hosts, which show whether this host can reach them
 	Unreachable       int64 // living hosts that this one cannot reach
 	CutOff            int64 // living hosts that are cut off and get no services
 	Hosts             int64 // living hosts
 	Unable            int64 // living hosts that cannot start services
-	Services          int64 // active on this host, with gateways
+	Services          int64 // services that are active on this host, including gateways
 	GatewaysDown      int64 // gateways that this host should run, and that do not serve
 	Unowned           int64 // services that no living host runs
-	Fences            int64 // of other hosts, by this one
+	Fences            int64 // successful fences of other hosts by this host
 	FenceFailures     int64 // fences that have failed
 }
 
@@ -92,32 +93,37 @@ type Agent struct {
 	opts    Options
 	log     *slog.Logger
 	epoch   time.Time
-	wake    chan struct{} // capacity 1: run step now
-	beat    chan struct{} // capacity 1: publish a heartbeat soon
-	beatNow chan struct{} // capacity 1: publish a heartbeat now
-	lookNow chan struct{} // capacity 1: read the heartbeats and claims now
+	wake    chan struct{} // capacity 1; wakes the loop that calls step
+	beat    chan struct{} // capacity 1; asks for a heartbeat soon
+	beatNow chan struct{} // capacity 1; asks for a heartbeat at once
+	lookNow chan struct{} // capacity 1; asks for a poll of heartbeats and claims at once
 	work    sync.WaitGroup
 
 	mu        sync.Mutex
 	placement *placement
 	jobs      map[cluster.ServiceID]*job
-	ended     map[cluster.ServiceID]time.Duration // when the last process ended
-	accepted  map[cluster.ServiceID]serviceState  // offers of other hosts, for the next step
+	ended     map[cluster.ServiceID]time.Duration // when the last process of each service ended
+	accepted  map[cluster.ServiceID]serviceState  // offered services that the next step will start
 	stepAt    time.Duration                       // when the last step began
-	wokeAt    time.Duration                       // when the last pause of the agent ended
-	leaving   bool                                // Run stops all processes
+	wokeAt    time.Duration                       // when the agent last resumed after a pause
+	leaving   bool                                // Run is stopping all processes
 	last      discovery.Heartbeat                 // the newest durable heartbeat
-	lastAt    time.Duration                       // when its writing began
-	services  []serviceState                      // as the last look found them; nil = no look yet
-	lookAt    time.Duration                       // when that look began
-	blind     bool                                // the last look is too old: the mount hangs or fails
+	lastAt    time.Duration                       // when the write of that heartbeat began
+	services  []serviceState                      // result of the last poll; nil before the first poll
+	lookAt    time.Duration                       // when the last successful poll began
+	blind     bool                                // no poll has succeeded for 4N: the mount hangs or fails
 	trials    startTrials
 	network   network
 	names     newNames
-	view      View // of what other hosts overwrite
-	reported  bool // publishUnreachable has replaced the report of a former agent; only it uses this
+	view      View // whether this host sees the overwrites of other hosts
 	stats     Stats
-	lastPace  time.Duration // the unit of the pause after the last heartbeat (profiles.go)
+
+	// reported says that this agent has replaced the report of unreachable hosts that a former
+	// agent of this host may have left. Only publishUnreachable uses it.
+	reported bool
+	// lastPace is the unit from which the current wait for the next heartbeat was computed
+	// (profiles.go).
+	lastPace time.Duration
 
 	contacts  *contact.Tracker
 	begun     uint64 // the number of the newest heartbeat whose writing has begun
@@ -126,9 +132,10 @@ type Agent struct {
 
 	gatewaysLast bool // see StopGatewaysLast
 
+	// overwritten has the open files with which other hosts test their mounts (overwrites.go).
 	overwritten struct {
 		sync.Mutex                                   // never held together with mu
-		files      map[cluster.HostID]fsbackend.File // by reader
+		files      map[cluster.HostID]fsbackend.File // by the host that reads the file
 	}
 }
 
@@ -163,9 +170,12 @@ func New(o Options) (*Agent, error) {
 }
 
 // setPlanLocked adopts the configuration of the cluster, unless it has the same epoch as the last
-// one. nil = there is none
+// one. plan is nil if the cluster has no configuration.
 func (a *Agent) setPlanLocked(plan *configuration.State) {
-	if last := a.placement.plan; plan == nil || last != nil && plan.Epoch == last.Epoch {
+	if plan == nil {
+		return
+	}
+	if last := a.placement.plan; last != nil && plan.Epoch == last.Epoch {
 		return
 	}
 	a.placement.plan = plan
@@ -173,8 +183,8 @@ func (a *Agent) setPlanLocked(plan *configuration.State) {
 	a.setGatewaysLocked(plan.Gateways)
 }
 
-// setGatewaysLocked makes jobs for the gateways of this host, and stops those that are not wanted
-// any more.
+// setGatewaysLocked creates jobs for the gateways that this host should run, and stops all other
+// gateways of this host.
 func (a *Agent) setGatewaysLocked(planned []configuration.Gateway) {
 	wanted := map[cluster.ServiceID]bool{}
 	for _, g := range slices.Concat(a.opts.Gateways, planned) {
@@ -189,9 +199,9 @@ func (a *Agent) setGatewaysLocked(planned []configuration.Gateway) {
 	for id, j := range a.jobs {
 		switch {
 		case j.gateway == nil || wanted[id]:
-		case j.proc == nil && j.retry != forever:
+		case j.isIdle():
 			delete(a.jobs, id)
-		default: // also while its process is being started: launch stops it then
+		default: // If the process is still being started, launch will stop it.
 			a.stopLocked(j)
 		}
 	}
@@ -207,6 +217,7 @@ func (a *Agent) actSoon() {
 	}
 }
 
+// count changes the counters under the lock.
 func (a *Agent) count(f func(*Stats)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -218,7 +229,8 @@ func (a *Agent) Stats() Stats {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := a.stats
-	s.Suspicions, s.Hosts = int64(a.placement.suspicions), int64(len(a.placement.living()))
+	s.Suspicions = int64(a.placement.suspicions)
+	s.Hosts = int64(len(a.placement.living()))
 	s.Unable = int64(a.placement.unable())
 	if a.names.late {
 		s.NamesAreLate = 1
@@ -258,6 +270,8 @@ func (a *Agent) Answer() (discovery.Heartbeat, error) {
 // leaves, and returns. It kills services that hang. It returns an error when a service or a
 // goroutine did not end.
 func (a *Agent) Run(ctx context.Context) error {
+	// The background goroutines outlive ctx, because heartbeats and polls must go on while the
+	// services stop.
 	side, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	beats := make(chan struct{})
@@ -295,6 +309,8 @@ func (a *Agent) Run(ctx context.Context) error {
 		defer close(trades)
 		a.tradeServers(ctx)
 	}()
+
+	// The main loop runs a step every N/2, and whenever somebody wakes it.
 	tick := time.NewTicker(a.opts.Unit / 2)
 	defer tick.Stop()
 	for ctx.Err() == nil {
@@ -305,6 +321,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		case <-a.wake:
 		}
 	}
+
 	err := a.stopAll()
 	cancel()
 	a.endOverwrites()
@@ -324,7 +341,7 @@ func (a *Agent) waitFor(done chan struct{}, what string) error {
 	}
 }
 
-// step decides which services to start and to stop, and begins it.
+// step decides which services to start and to stop, and begins to start and stop them.
 func (a *Agent) step() {
 	type launch struct {
 		j *job
@@ -333,12 +350,15 @@ func (a *Agent) step() {
 	var begin []launch
 	a.mu.Lock()
 	now := a.now()
+
+	// Steps are at most N/2 apart. If this step is much later, the agent has paused.
 	if late := now - a.stepAt - a.opts.Unit/2; late >= shortGap*a.opts.Unit {
 		a.log.Warn("this agent has paused, or got no CPU time", logkey.Duration, late)
 		a.placement.notePause(now, late)
 		a.wokeAt = now
 	}
 	a.stepAt = now
+
 	take := func(s serviceState) {
 		j := &job{id: s.id, retry: forever}
 		a.jobs[s.id] = j
@@ -350,12 +370,15 @@ func (a *Agent) step() {
 		}
 	}
 	clear(a.accepted)
+
 	if a.services != nil {
 		a.logMountLocked(now)
 		d := a.placement.decide(now, a.lookAt, a.services, a.conditionOfLocked)
 		for _, h := range d.suspected {
 			a.log.Warn("host suspected: no heartbeat", logkey.Host, h.String())
-			pause.Wake(a.lookNow) // the last look may have left out the services of that host
+			// Poll again, because the last poll may have skipped the claims of that host's
+			// services.
+			pause.Wake(a.lookNow)
 		}
 		for _, h := range d.changed {
 			a.logAbility(h)
@@ -364,10 +387,12 @@ func (a *Agent) step() {
 			a.logCutOff(h)
 		}
 		for _, s := range d.take {
-			if a.ended[s.id] >= a.lookAt { // this look began before our last process ended
+			// A poll that began before our last process of the service ended has a stale claim.
+			if a.ended[s.id] >= a.lookAt {
 				continue
 			}
-			if a.trials.cause != "" { // the start would fail
+			// While the dry runs fail on this host, a real start would fail too.
+			if a.trials.cause != "" {
 				continue
 			}
 			take(s)
@@ -379,9 +404,9 @@ func (a *Agent) step() {
 		for _, id := range d.leave {
 			switch j := a.jobs[id]; {
 			case j == nil || j.stopping != 0:
-			case j.proc == nil && j.retry != forever:
+			case j.isIdle():
 				delete(a.jobs, id)
-			default: // also while its process is being started: launch stops it then
+			default: // If the process is still being started, launch will stop it.
 				a.stats.Handovers++
 				a.stopLocked(j)
 			}
@@ -392,12 +417,15 @@ func (a *Agent) step() {
 			a.stopLocked(j)
 		}
 	}
+
+	// Ask for a heartbeat if other hosts need news from this host, or if a suspicion waits for one.
 	if a.placement.own.cutOff != a.placement.published() {
 		pause.Wake(a.beat)
 	}
 	if a.placement.needsHeartbeat(now) || a.placement.pace() < a.lastPace {
 		pause.Wake(a.beatNow)
 	}
+
 	for _, j := range a.jobs {
 		a.forgetGivenUpLocked(now, j)
 		if s, again := a.restartLocked(now, j); again {
@@ -406,6 +434,7 @@ func (a *Agent) step() {
 		}
 	}
 	a.mu.Unlock()
+
 	for _, l := range begin {
 		a.launch(l.j, l.s)
 	}
@@ -417,7 +446,8 @@ func (a *Agent) step() {
 // logMountLocked logs when this host has lost the mount, and when it can read it again.
 func (a *Agent) logMountLocked(now time.Duration) {
 	since := a.lookAt
-	if !a.blind { // a pause is no fault of the mount
+	// Do not blame the mount for the time in which the agent itself was paused.
+	if !a.blind {
 		since = max(since, a.wokeAt)
 	}
 	blind := now-since >= suspectAfter*a.opts.Unit
@@ -433,6 +463,8 @@ func (a *Agent) logMountLocked(now time.Duration) {
 // forever is the retry time of a job whose process is being started.
 const forever = time.Duration(math.MaxInt64)
 
+// conditionOfLocked returns the condition of a service on this host, or "" if the agent has no job
+// for the service.
 func (a *Agent) conditionOfLocked(id cluster.ServiceID) discovery.Condition {
 	if j := a.jobs[id]; j != nil {
 		return a.conditionLocked(j)
@@ -440,14 +472,16 @@ func (a *Agent) conditionOfLocked(id cluster.ServiceID) discovery.Condition {
 	return ""
 }
 
-// startLocked returns how to start a service in state s.
+// startLocked counts and logs the start of a service whose claims are in state s, and returns the
+// arguments for Runner.Start.
 func (a *Agent) startLocked(j *job, s serviceState) Start {
 	j.after = s.generation
 	foreign := s.generation != 0 && s.host != a.opts.Host
 	if foreign {
 		a.stats.Takeovers++
 	}
-	level := slog.LevelDebug // "service is active" follows
+	// An ordinary start needs no message, because "service is active" is logged soon afterwards.
+	level := slog.LevelDebug
 	if foreign {
 		level = slog.LevelInfo
 	}
@@ -478,11 +512,14 @@ func (a *Agent) restartLocked(now time.Duration, j *job) (Start, bool) {
 	if a.trials.cause != "" {
 		return Start{}, false
 	}
-	if a.lookAt <= a.ended[j.id] { // only a later look shows the owner after the end
+	// Wait for a poll that began after the process ended. An earlier poll may not show the new
+	// owner.
+	if a.lookAt <= a.ended[j.id] {
 		return Start{}, false
 	}
 	s, found := a.serviceLocked(j.id)
-	if !found || s.host != a.opts.Host && s.generation != j.after {
+	claimedElsewhere := s.host != a.opts.Host && s.generation != j.after
+	if !found || claimedElsewhere {
 		a.log.Info("service moved to another host", logkey.Service, j.id.String())
 		a.stats.Yields++
 		delete(a.jobs, j.id)
@@ -493,7 +530,7 @@ func (a *Agent) restartLocked(now time.Duration, j *job) (Start, bool) {
 	return a.startLocked(j, s), true
 }
 
-// serviceLocked returns the state of a service as the last look found it.
+// serviceLocked returns the state of a service as the last poll found it.
 func (a *Agent) serviceLocked(id cluster.ServiceID) (_ serviceState, found bool) {
 	at, found := slices.BinarySearchFunc(a.services, id,
 		func(s serviceState, id cluster.ServiceID) int { return cmp.Compare(s.id, id) })
@@ -503,14 +540,14 @@ func (a *Agent) serviceLocked(id cluster.ServiceID) (_ serviceState, found bool)
 	return a.services[at], true
 }
 
-// stopAll stops every process. Gateways come first, because they need the other services to finish
-// their requests. Those stop together, so that no request waits for several of them in a row.
+// stopAll stops every process. Gateways come first, because they need the servers to finish their
+// requests. The servers stop together, so that no request waits for several of them in a row.
 // StopGatewaysLast reverses the order.
 func (a *Agent) stopAll() (err error) {
 	a.mu.Lock()
 	before := a.stats.Kills
 	a.leaving = true
-	order := []bool{!a.gatewaysLast, a.gatewaysLast}
+	order := []bool{!a.gatewaysLast, a.gatewaysLast} // true for the gateways, false for the servers
 	a.mu.Unlock()
 	a.actSoon()
 	for _, gateways := range order {
@@ -527,10 +564,12 @@ func (a *Agent) stopAll() (err error) {
 			}
 		}
 		a.mu.Unlock()
-		for a.anyRuns(stopping) { // supervise kills those that hang
+		// This wait ends, because supervise kills a process that does not stop.
+		for a.anyRuns(stopping) {
 			<-a.wake
 		}
 	}
+
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -543,9 +582,11 @@ func (a *Agent) stopAll() (err error) {
 	return err
 }
 
-// anyRuns reports whether one of the jobs has a process that was not killed. A killed one can't end
-// while the mount hangs, and can do no harm. It also brings the living hosts up to date, which step
-// does not do any more: they get the services.
+// anyRuns reports whether one of the jobs has a process that was not killed. Killed processes do
+// not count, because they can't end while the mount hangs, and can do no harm.
+//
+// anyRuns also updates which hosts live. The stopped services are offered to these hosts, and step
+// does not run while the agent stops.
 func (a *Agent) anyRuns(jobs []*job) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -3,24 +3,26 @@
 //
 // # Heartbeats
 //
-// N is the unit of the lease's profile. An agent publishes a heartbeat ([discovery.Heartbeat])
-// every 2N. It is a new name on the mount, and it reports which services run on the host. Every N/2
-// the agent reads the heartbeats of the other hosts, and the newest claim of every service that no
-// living host reports. This is called a look. Its cost depends on the number of living hosts, not
-// on the number of services. One agent removes the directories of hosts that are gone (silence.go).
+// N is the unit of time of the lease profile. An agent publishes a heartbeat
+// ([discovery.Heartbeat]) every 2N. A heartbeat is a new file on the mount, and it reports which
+// services run on the host. Every N/2 the agent polls the mount: it reads the heartbeats of the
+// other hosts, and the newest claim of every service that no living host reports. The cost of a
+// poll depends on the number of living hosts, not on the number of services. One agent removes the
+// directories of hosts that are gone (silence.go).
 //
 // When a heartbeat is late, the agent pings the other agent, which answers with its last durable
 // heartbeat. An agent that cannot write to the mount does not answer, so it becomes suspected
 // although it runs. A host is suspected when no new heartbeat arrived for 4N, neither from the
 // mount nor by a ping. A host that says in its last heartbeat that it leaves counts as gone at
 // once. When the agent's own mount has stalled, or its host has paused, the others get more time
-// (stall.go). Another host may have a slower profile. Then its N counts (profiles.go).
+// (stall.go). If another host has a slower profile, the N of that host counts (profiles.go).
 //
-// With [Options.Quick], a host is also suspected as soon as a majority has lost it on the network,
-// and the mount has no news of it (lost.go). One host of that majority may fence it (fence.go).
+// With [Options.Quick], a host is also suspected as soon as a majority cannot reach it over the
+// network, and the mount shows no new heartbeat of it (lost.go). One host of that majority may
+// fence the lost host (fence.go).
 //
-// Agents ping each host at least once. When the mount does not show the heartbeat of the answer
-// yet, they log an error: ownership depends on new names that all hosts see at once.
+// Agents ping each host at least once. If the answer is a heartbeat that the mount does not show
+// yet, they log an error, because ownership depends on new file names that all hosts see at once.
 //
 // # Free services
 //
@@ -37,27 +39,27 @@
 // claims and leases and not on this package.
 //
 // When the set of hosts has not changed for 16N and the hosts have unequal numbers of services,
-// some hand services over. All agents work out the same list of handovers, which has no more than
-// are necessary. A host hands over its next service 8N after the first has stopped. This pause
-// doubles each time a service does not stop cleanly, because such a service has no release and
-// returns to the same host.
+// some hosts hand services over. All agents work out the same, minimal list of handovers. A host
+// hands over its next service 8N after the previous one has stopped. This pause doubles each time a
+// service does not stop cleanly, because such a service is not released and starts again on the
+// same host.
 //
 // An agent that has stopped a service offers it to the chosen host, which starts it without waiting
-// for a look (handover.go). An agent that stops says so in its heartbeat, and gets no services from
-// then on. It stops its gateways, and then all servers together. Before a restart the order is the
-// reverse (readiness.go).
+// for its next poll (handover.go). An agent that stops says so in its heartbeat, and gets no
+// services from then on. It stops its gateways, and then all servers together. Before a restart the
+// order is the reverse (readiness.go).
 //
 // # Trades
 //
-// Gateways fill the object servers of their own host. When these have become clearly fuller than
-// those of another host, the agent exchanges them for emptier ones (trade.go).
+// Gateways fill the object servers of their own host. When these servers have become clearly fuller
+// than the servers of another host, the agent exchanges them for emptier ones (trade.go).
 //
 // # The configuration of the cluster
 //
 // The administrator can drain or remove a host, or bind a service to a host. Then the agents hand
 // services over without waiting for 16N, one after the other. A running service is only handed over
 // to a host that is wanted and can start services. A service that failed on another host stays
-// where it runs for a while, also against a binding (returned.go).
+// where it runs for a while, even if it is bound to that other host (returned.go).
 //
 // # Processes
 //
@@ -82,8 +84,8 @@
 //
 // A host that has lost only its network still publishes heartbeats, but nobody can use its
 // services. So each agent calls a few others every N, and publishes which ones it can't reach. From
-// these reports it decides whether its own host is cut off. If so, it publishes that and stops its
-// services, and the other hosts start them (network.go).
+// the reports of all hosts, each agent decides whether its own host is cut off. If so, it publishes
+// that and stops its services, and the other hosts start them (network.go).
 //
 // # The mount
 //
@@ -94,23 +96,23 @@
 // # Invariants
 //
 //  1. The agent takes no service and suspects no host while its own heartbeats do not reach the
-//     mount, or its last successful look is more than 4N old. This host may be at fault, or the
+//     mount, or its last successful poll is more than 4N old. This host may be at fault, or the
 //     mount may be full or stalled for all hosts. Running services pause when their leases lapse,
 //     and answer pings meanwhile. After such a gap, the hosts that lived before it have 4N to 8N to
-//     publish a heartbeat. On a full mount the agent starts the services whose newest claim is of
-//     its own host. Until 16N later it hands a service over only if its host is cut off.
+//     publish a heartbeat. On a full mount the agent starts the services that its own host claimed
+//     last. For 16N after the mount was full, it hands a service over only if its host is cut off.
 //  2. A service has at most one process of this agent. The next process starts after the last one
 //     has ended.
 //  3. The agent does no I/O on the mount while it holds its lock, nor in the loop that supervises
-//     processes. When the mount hangs, only heartbeats, looks, trials and Accept stop.
+//     processes. When the mount hangs, only heartbeats, polls, trials and Accept stop.
 //
 // # Goroutines
 //
-// Agent.Run starts one goroutine each for heartbeats, for looks, for trials, for trying the mount
+// Agent.Run starts one goroutine each for heartbeats, for polls, for trials, for testing the mount
 // with another host, for calls to other hosts, for trades, and for the rounds of lost.go. There is
-// also one for each process, and one for each running ping, call and fence. Run waits for all of
-// them, but at most 2N for those that may hang in the mount.
+// also a goroutine for each process, and for each running ping, call and fence. Run waits for all
+// of them, but at most 2N for a goroutine that may hang in the mount.
 //
-// Agent.mu guards the state. The files for other hosts have a lock of their own, which is never
-// held together with mu.
+// Agent.mu guards the state. The test files of overwrites.go have a lock of their own, which is
+// never held together with mu.
 package agent

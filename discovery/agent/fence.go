@@ -15,31 +15,33 @@ import (
 	"ostor/internal/ops/fence"
 )
 
-// A fence is worse than a takeover, because a host that was alive needs a new mount, or even its
-// power back. So a host that the network has lost is fenced only if the mount agrees:
+// A needless fence is worse than a needless takeover, because a fenced host that was alive needs a
+// new mount, or must even be powered on again. So a host that is lost on the network is fenced only
+// if the mount confirms the loss:
 //
-//  1. The mount of this host answers before and after the next step.
+//  1. The mount of this host must answer both before and after the test of rule 2.
 //
-//     Why: in a stall of the file system, every host seems silent there.
+//     Why: while the file system stalls, every host seems silent on the mount.
 //
 //  2. This host changes the directory of the lost host, and reads its heartbeats. On CephFS it also
 //     changes the directories with the claims of that host's services. If any of this hangs, the
 //     lost host blocks the file system, and is fenced.
 //
-//     Why the claims: after each heartbeat, a host has no hold on its own directory for a while.
+//     Why the claims: for a while after each heartbeat, a host has no capability on its own
+//     directory, so a change of that directory would not wait for it.
 //
-//  3. If it does not hang, a host that has published its proof is not fenced. On CephFS no host is
-//     fenced then.
+//  3. If nothing hangs, a host that has published new heartbeats as a proof of life (package
+//     contact, rule 7) is not fenced. On CephFS, no host is fenced if nothing hangs.
 //
 //     Why: on CephFS, the client of that host is alive, or it blocks no takeover.
 //
-//  4. The majority must still miss the host at the last moment.
+//  4. Right before the fence, a majority must still be unable to reach the host.
 //
 //  5. A host fences one other host at a time, and begins with the one that fell silent first.
 //
 //     Why: on CephFS, the first one may be what blocks the directory of the second one.
 
-// Fencer cuts lost hosts off. IsReady and Client must not wait.
+// Fencer cuts lost hosts off from the file system. IsReady and Client must not block.
 type Fencer interface {
 	// IsReady reports whether Fence is likely to work.
 	IsReady() bool
@@ -50,18 +52,18 @@ type Fencer interface {
 
 // Times of a fence, in rounds of package contact.
 const (
-	blockedAfter    = 4   // a call on the mount that takes so long hangs
-	askMountWithin  = 8   // if rules 1 to 3 take longer, this host leaves the fence to others
+	blockedAfter    = 4   // a call on the mount that takes this long counts as hanging
+	askMountWithin  = 8   // if askMount takes longer, this host leaves the fence to others
 	askAgainAfter   = 4   // the pause before the mount is asked again
-	fenceLimit      = 120 // for Fencer.Fence
-	fenceAgainAfter = 20  // after a failure, other hosts get so long for their tries
+	fenceLimit      = 120 // the timeout of Fencer.Fence
+	fenceAgainAfter = 20  // after a failed fence, other hosts get this long to try
 )
 
 // fencing is the state of this host's fences. Agent.mu guards it.
 type fencing struct {
 	runs       bool          // a fence is under way
-	stuckAt    time.Duration // the mount should have answered that fence by then; 0 = it has
-	unableTill time.Duration // the last fence has failed, so other hosts should try
+	stuckAt    time.Duration // deadline for askMount in the running fence; 0 = no deadline
+	unableTill time.Duration // until this time, this host leaves fences to other hosts
 }
 
 // isAble reports whether other hosts can leave a fence to this one.
@@ -74,12 +76,12 @@ func (f *fencing) isAble(now time.Duration) bool {
 type mountVerdict uint8
 
 const (
-	mountUnsure mountVerdict = iota // it stalls or fails, so ask again
-	mountHears
-	mountMisses
+	mountUnsure mountVerdict = iota // the mount stalls or fails, so it must be asked again
+	mountHears                      // the host's mount is alive or blocks nothing, so it needs no fence
+	mountMisses                     // the mount confirms the loss
 )
 
-// fence fences a lost host, if the mount agrees.
+// fence fences a host that is lost on the network, if the mount confirms the loss.
 func (a *Agent) fence(ctx context.Context, loss contact.Loss) {
 	defer a.changeFencing(func(f *fencing) {
 		f.runs = false
@@ -130,7 +132,8 @@ func (a *Agent) leaveFencesToOthers(rounds time.Duration) {
 	a.changeFencing(func(f *fencing) { f.unableTill = a.now() + a.rounds(rounds) })
 }
 
-// settleFence ends the tries to fence a host, unless it has been heard meanwhile.
+// settleFence records that a lost host needs no further attempts to fence it. It does nothing if
+// the host has been heard meanwhile.
 func (a *Agent) settleFence(loss contact.Loss) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -141,7 +144,8 @@ func (a *Agent) settleFence(loss contact.Loss) {
 
 func (a *Agent) rounds(n time.Duration) time.Duration { return n * contact.Round(a.opts.Unit) }
 
-// askMount applies rules 1 to 3.
+// askMount checks whether the mount confirms the loss of a host, by rules 1 to 3 at the top of this
+// file.
 func (a *Agent) askMount(ctx context.Context, loss contact.Loss) mountVerdict {
 	if !a.mountAnswers(ctx) {
 		return mountUnsure
@@ -165,7 +169,8 @@ func (a *Agent) askMount(ctx context.Context, loss contact.Loss) mountVerdict {
 	return mountMisses
 }
 
-// touchDirectoriesOf makes the changes of rule 2.
+// touchDirectoriesOf changes the directory of a host, and on CephFS also the directories with the
+// claims of its services. These changes hang if the host blocks the file system (rule 2).
 func (a *Agent) touchDirectoriesOf(host cluster.HostID) error {
 	err := discovery.TouchHost(a.opts.FS, host, a.opts.Host)
 	if err != nil || !fsbackend.OnCephFS(a.opts.FS) {
@@ -202,7 +207,8 @@ func (a *Agent) mountAnswers(ctx context.Context) bool {
 	return err == nil && ctx.Err() == nil && a.now()-begin < a.rounds(blockedAfter)/2
 }
 
-// tryMount calls do, and reports whether it hangs. Its goroutine ends when the mount answers.
+// tryMount calls do in a goroutine, and reports whether the call hangs. After a hang, the goroutine
+// goes on until the mount answers.
 func (a *Agent) tryMount(ctx context.Context, do func() error) (hangs bool, err error) {
 	done := make(chan error, 1)
 	go func() { done <- do() }()
@@ -213,13 +219,15 @@ func (a *Agent) tryMount(ctx context.Context, do func() error) (hangs bool, err 
 		return false, ctx.Err()
 	case <-time.After(a.rounds(blockedAfter)):
 	}
-	if len(done) > 0 { // this process has paused
+	// If this process has paused, the timer may have expired although the call has returned.
+	if len(done) > 0 {
 		return false, <-done
 	}
 	return true, nil
 }
 
-// fenceTarget describes a lost host. isDue says whether this host should still fence it (rule 4).
+// fenceTarget describes a lost host for the Fencer. isDue says whether the host is still lost, and
+// this host should still fence it (rule 4).
 func (a *Agent) fenceTarget(loss contact.Loss) (t fence.Target, isDue bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -228,6 +236,7 @@ func (a *Agent) fenceTarget(loss contact.Loss) (t fence.Target, isDue bool) {
 		return t, false
 	}
 	t = fence.Target{Host: loss.Host, Name: s.beat.Hostname, Client: loss.Client}
-	t.Address, _, _ = net.SplitHostPort(strings.TrimPrefix(s.beat.Addresses[0], "tcp:")) // a unix socket has none
+	// The address stays empty for a unix socket, which has no host part.
+	t.Address, _, _ = net.SplitHostPort(strings.TrimPrefix(s.beat.Addresses[0], "tcp:"))
 	return t, slices.Contains(a.contacts.Losses(a.now(), a.contactReportLocked()), loss)
 }

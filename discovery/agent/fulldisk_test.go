@@ -34,8 +34,9 @@ func TestOwnServicesOnFullStorage(t *testing.T) {
 	}
 }
 
-// TestNoHandoverOnFullStorage has a storage that refuses every other heartbeat. A running service
-// still serves reads and deletes there, but might not start again.
+// TestNoHandoverOnFullStorage has a storage that refuses every other heartbeat. No service may be
+// handed over until the storage has had room for a while. A running service still serves reads and
+// deletes on a full storage, but might not start again.
 func TestNoHandoverOnFullStorage(t *testing.T) {
 	t.Parallel()
 	services := []serviceState{{id: os0, generation: 1, host: 1}, {id: os0 + 1, generation: 1, host: 1}}
@@ -46,7 +47,7 @@ func TestNoHandoverOnFullStorage(t *testing.T) {
 		if plan != nil {
 			plan.Hosts[0].Drained = true
 		}
-		b.conditions[os0], b.conditions[os0+1] = discovery.Active, discovery.Active
+		b.setActive(os0, os0+1)
 		const lastRefusal = 2 * balanceAfter
 		for n := range lastRefusal + roomFor {
 			var err error
@@ -70,7 +71,8 @@ func TestRefusedHeartbeat(t *testing.T) {
 		s.await("begin", anywhere)
 		time.Sleep(10 * unit)
 		beats := discovery.HostsDir + "/" + cluster.HostID(1).String() + "/[0-9]*"
-		const rounds = 20 // each delay shifts the heartbeats against the looks of the other hosts
+		// In each round, the delay shifts the heartbeats against the polls of the other hosts.
+		const rounds = 20
 		for n := range rounds {
 			cause := []error{fault.NoSpace, syscall.EIO}[n%2]
 			s.hosts[1].fs.Add(faultfs.Rule{Ops: faultfs.OpWrite, Name: beats, Count: 1, Delay: unit / 7, Err: cause})
@@ -87,8 +89,8 @@ func TestRefusedHeartbeat(t *testing.T) {
 	})
 }
 
-// TestBriefRoom has a full storage that takes every other heartbeat of this host, and none of host
-// 2. The silence of host 2 counts only when the room lasts.
+// TestBriefRoom has a full storage that takes every other heartbeat of this host, and no heartbeat
+// of host 2. The silence of host 2 must count only once the storage has room for good.
 func TestBriefRoom(t *testing.T) {
 	t.Parallel()
 	b := newBench()
@@ -107,16 +109,17 @@ func TestBriefRoom(t *testing.T) {
 	}
 }
 
-// TestShortOutage lets the mount refuse the heartbeats of all hosts for 2N to 5N. They return one
-// after another, and the first must not suspect the others.
+// TestShortOutage lets the mount refuse the heartbeats of all hosts for 2N to 5N. The hosts return
+// one after another, and the first host must not suspect the others.
 func TestShortOutage(t *testing.T) {
 	outages := int64(longtest.Size(t, 30, 120))
 	inCluster(t, 3, 2, 1, func(s *simulation) {
 		s.await("begin", anywhere)
 		for n := range time.Duration(outages) {
 			for id, h := range s.hosts {
+				// Each host gets its own delay, so that the heartbeats of the hosts drift apart.
 				h.fs.Add(faultfs.Rule{Ops: faultfs.OpWrite, Name: discovery.HostsDir + "/*/[0-9]*", Err: syscall.EIO,
-					Delay: time.Duration(id) * unit / 50}) // shifts the heartbeats of the hosts against each other
+					Delay: time.Duration(id) * unit / 50})
 			}
 			time.Sleep(2*unit + (n%30+1)*unit/10)
 			for _, h := range s.hosts {

@@ -15,20 +15,21 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// Requests wait from the stop of a service until its successor serves. Heartbeats and looks would
-// need up to N to show that the service is free. So the agent that has stopped it offers it to the
-// successor by a call, and that one starts it at once.
+// Requests wait from the stop of a service until its successor serves. Heartbeats and polls would
+// need up to N to show that the service is free. So the agent that has stopped the service calls
+// the successor's agent and offers the service, and that agent starts it at once.
 //
 // An offer is a hint. When it is lost or refused, or the other agent does not know the call, the
 // service is free like any other that was released.
 
 const (
-	offerShare = 4 // an offer may take N/4
-	maxOffers  = 3 // hosts to which a service is offered, one after the other
+	offerShare = 4 // the timeout of an offer is N/offerShare
+	maxOffers  = 3 // a service is offered to at most this many hosts, one after the other
 )
 
-// stoppingTrouble is the trouble in the heartbeats of an agent that stops its processes. So agents
-// of all releases choose other hosts. Heartbeat.Leaving would make them take the services over.
+// stoppingTrouble is the Heartbeat.Trouble of an agent that is stopping its processes. It makes
+// agents of all releases choose other hosts for free services. Heartbeat.Leaving cannot serve for
+// this, because the other agents would take over the services that are still stopping.
 const stoppingTrouble = survey.StoppingTrouble
 
 // offer is a service that this host has offered to another one.
@@ -45,16 +46,16 @@ func (a *Agent) Accept(ctx context.Context, id cluster.ServiceID) error {
 	if err != nil {
 		return err
 	}
-	if err := ctx.Err(); err != nil { // the caller has asked another host
+	// If the read took too long, the caller may have offered the service to another host.
+	if err := ctx.Err(); err != nil {
 		return err
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	switch _, known := a.serviceLocked(id); {
-	case !s.Released:
+	if !s.Released {
 		return fault.New(fault.Precondition, "agent: service %s is not released", id)
-	case !known, a.conditionOfLocked(id) == discovery.Failed, a.leaving, a.trials.cause != "", a.placement.own.cutOff,
-		!a.placement.hosts[a.opts.Host].alive(a.now(), suspectAfter*a.opts.Unit):
+	}
+	if !a.canAcceptLocked(id) {
 		return fault.New(fault.Unavailable, "agent: this host cannot start service %s now", id)
 	}
 	a.accepted[id] = serviceState{
@@ -63,9 +64,24 @@ func (a *Agent) Accept(ctx context.Context, id cluster.ServiceID) error {
 	return nil
 }
 
-// offerService offers a service that has stopped cleanly to its successor. A host that gives up all
-// its services goes on to the next best host. Others do not, because a service that misses its
-// place would be handed over again and again. promised is the partner of a trade, or 0.
+// canAcceptLocked reports whether this host is in a state to start an offered service.
+func (a *Agent) canAcceptLocked(id cluster.ServiceID) bool {
+	_, known := a.serviceLocked(id)
+	if !known || a.conditionOfLocked(id) == discovery.Failed {
+		return false
+	}
+	if a.leaving || a.trials.cause != "" || a.placement.own.cutOff {
+		return false
+	}
+	return a.placement.hosts[a.opts.Host].alive(a.now(), suspectAfter*a.opts.Unit)
+}
+
+// offerService offers a service that has stopped cleanly to its successor. promised is the partner
+// of a trade, or 0.
+//
+// If the successor refuses, a host that gives up all its services tries the next best host. Any
+// other host does not, because a service that ends up on the wrong host would be handed over again
+// and again.
 func (a *Agent) offerService(id cluster.ServiceID, promised cluster.HostID) {
 	var refused []cluster.HostID
 	for a.opts.Offer != nil && len(refused) < maxOffers {
@@ -79,7 +95,8 @@ func (a *Agent) offerService(id cluster.ServiceID, promised cluster.HostID) {
 		ctx, cancel := context.WithTimeout(context.Background(), a.opts.Unit/offerShare)
 		err := a.opts.Offer(ctx, to, id)
 		cancel()
-		if err == nil || errors.Is(err, fault.Precondition) { // the latter: another host has claimed it
+		// fault.Precondition means that some host has claimed the service already.
+		if err == nil || errors.Is(err, fault.Precondition) {
 			return
 		}
 		a.log.Debug("another host did not accept a service", logkey.Service, id.String(),
@@ -92,8 +109,8 @@ func (a *Agent) offerService(id cluster.ServiceID, promised cluster.HostID) {
 }
 
 // successor chooses the host for a service that this host has released, by the rule for free
-// services. It returns the last heartbeat of that host. Earlier offers count, although no heartbeat
-// shows them yet.
+// services, and returns the last heartbeat of that host. Services that were offered recently count
+// towards the load of their receivers, although no heartbeat shows them yet.
 func (p *placement) successor(now time.Duration, id cluster.ServiceID, services []serviceState,
 	conditionOf func(cluster.ServiceID) discovery.Condition, promised cluster.HostID, refused []cluster.HostID,
 ) (_ discovery.Heartbeat, found bool) {
@@ -106,6 +123,7 @@ func (p *placement) successor(now time.Duration, id cluster.ServiceID, services 
 	if len(hosts) == 0 || p.own.cutOff {
 		return discovery.Heartbeat{}, false
 	}
+
 	l := p.countServices(services, conditionOf)
 	recent := p.commonUnits(suspectAfter)
 	for _, s := range services {
@@ -113,6 +131,7 @@ func (p *placement) successor(now time.Duration, id cluster.ServiceID, services 
 			l.add(o.to, s.id.Type(), 1)
 		}
 	}
+
 	to := cmp.Or(p.boundTo(id), promised)
 	if !slices.Contains(hosts, to) {
 		to = l.best(id, hosts, p.isFit(p.self))
@@ -122,26 +141,29 @@ func (p *placement) successor(now time.Duration, id cluster.ServiceID, services 
 }
 
 // awaitsSuccessor reports whether a service that this host has offered does not serve yet. The next
-// handover waits for that, but for at most 8N. Otherwise a request could wait for both services,
-// and both name servers of a record could be away.
+// handover waits until it serves, but for at most 8N. Otherwise a request could wait for both
+// services, and both name servers of a record could be down at once.
 func (p *placement) awaitsSuccessor(now time.Duration) bool {
 	for id, o := range p.offers {
 		if now-o.at >= p.commonUnits(nextAfter) {
 			delete(p.offers, id)
-		} else if !slices.ContainsFunc(p.living(), func(h cluster.HostID) bool {
+			continue
+		}
+		servesElsewhere := slices.ContainsFunc(p.living(), func(h cluster.HostID) bool {
 			return h != p.self && p.hosts[h].beat.Condition(id) == discovery.Active
-		}) {
+		})
+		if !servesElsewhere {
 			return true
 		}
 	}
 	return false
 }
 
-// An agent can stop and start between two looks of the others. Its host has no services then, but
-// must wait for its share like any host that returns. The next two functions notice that, before
-// and after the first heartbeat of the new agent.
+// An agent can stop and start again between two polls of the other agents. Its host has no services
+// then, but must wait for its share like any host that returns. isOutdated notices such a restart
+// before the first heartbeat of the new agent, and hasRestarted notices it afterwards.
 
-// isOutdated reports whether the heartbeat of a living host lists a service that another one runs.
+// isOutdated reports whether the heartbeat of a living host lists a server that another host runs.
 func (p *placement) isOutdated(conditionOf func(cluster.ServiceID) discovery.Condition) bool {
 	seen := map[cluster.ServiceID]bool{}
 	for id, s := range p.hosts {

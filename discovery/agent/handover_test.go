@@ -14,14 +14,16 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// wantGaps checks how many services have started after a release, and the longest time between
-// the two. A host that looks at that moment may start a service that another has just accepted.
-// Only one of them gets the claim. No start may fail for another reason, and no owner may lose its
-// service.
+// wantGaps checks that n services have started after a release, and that none of them was down for
+// longer than atMost. It also checks that no owner has lost its service, and that no start has
+// failed. The exception is a start that lost the race for a claim: a host that polls at the right
+// moment may start a service that another host has just accepted.
 func (s *simulation) wantGaps(n int, atMost time.Duration) {
 	s.t.Helper()
 	for id, h := range s.hosts {
-		if st, outrun := h.agent.Load().Stats(), h.outrun.Load(); st.FailedStarts > outrun || st.Losses != 0 {
+		st := h.agent.Load().Stats()
+		outrun := h.outrun.Load()
+		if st.FailedStarts > outrun || st.Losses != 0 {
 			s.t.Errorf("host %s: %d failed starts, of which %d came too late, and %d lost services", id,
 				st.FailedStarts, outrun, st.Losses)
 		}
@@ -39,7 +41,8 @@ func (s *simulation) wantGaps(n int, atMost time.Duration) {
 	s.gaps = nil
 }
 
-// TestHandoverAtOnce checks each kind of planned stop. The successor starts at the release.
+// TestHandoverAtOnce checks for each kind of planned stop that the successor starts at the moment
+// of the release.
 func TestHandoverAtOnce(t *testing.T) {
 	inCluster(t, 3, 6, 6, func(s *simulation) {
 		s.await("begin", anywhere)
@@ -53,7 +56,7 @@ func TestHandoverAtOnce(t *testing.T) {
 		}
 		h.up()
 		time.Sleep(60 * unit)
-		s.wantGaps(4, 0) // for balance
+		s.wantGaps(4, 0) // The restarted host has got its share back.
 
 		plan := planOf(1, 2, 3)
 		plan.Hosts[0].Drained = true
@@ -63,7 +66,8 @@ func TestHandoverAtOnce(t *testing.T) {
 	})
 }
 
-// TestDrainWithSlowStarts checks that a drained host has one service away at a time.
+// TestDrainWithSlowStarts checks that only one service of a drained host is down at a time, even if
+// the successors start slowly.
 func TestDrainWithSlowStarts(t *testing.T) {
 	inCluster(t, 2, 3, 3, func(s *simulation) {
 		s.await("begin", anywhere)
@@ -83,7 +87,8 @@ func TestDrainWithSlowStarts(t *testing.T) {
 	})
 }
 
-// TestRollingRestart restarts each agent a moment after the last one has started.
+// TestRollingRestart restarts each agent a moment after the previous agent has started. Every
+// service must move without a gap.
 func TestRollingRestart(t *testing.T) {
 	inCluster(t, 2, 2, 2, func(s *simulation) {
 		s.await("begin", anywhere)
@@ -100,8 +105,9 @@ func TestRollingRestart(t *testing.T) {
 	})
 }
 
-// TestQuickRestart restarts an agent between two looks of the others. It gets no services back at
-// once: an offer could go to the former agent, and requests would wait for two moves.
+// TestQuickRestart restarts an agent between two polls of the other agents. Its host must get no
+// services back at once, because an offer could go to the former agent, and requests would wait for
+// two moves.
 func TestQuickRestart(t *testing.T) {
 	t.Parallel()
 	try := longtest.Sample(t, 10)
@@ -119,14 +125,15 @@ func TestQuickRestart(t *testing.T) {
 					time.Sleep((balanceAfter - 1) * unit)
 					s.wantGaps(12/hosts, 0)
 					time.Sleep(60 * unit)
-					s.wantGaps(12/hosts, 0) // for balance
+					s.wantGaps(12/hosts, 0) // The restarted host has got its share back.
 				})
 			})
 		}
 	}
 }
 
-// TestOfferIsRefused has hosts that do not accept the services of a host that stops.
+// TestOfferIsRefused stops a host while other hosts do not accept its offers. Its services must
+// still start elsewhere soon.
 func TestOfferIsRefused(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -178,7 +185,7 @@ func TestStoppingHost(t *testing.T) {
 		if err != nil || len(health.Notes) == 0 || !strings.Contains(health.Notes[0].What, "is stopping") {
 			t.Errorf("got %+v, %v", health, err)
 		}
-		s.hosts[3].old.Store(true) // so the looks decide
+		s.hosts[3].old.Store(true) // Host 3 refuses offers, so it finds free services only by polling.
 		s.hosts[2].down()
 		time.Sleep(unit)
 		s.wantGaps(2, unit/2)
@@ -197,7 +204,7 @@ func TestRestartOfOnlyHost(t *testing.T) {
 	})
 }
 
-// TestAcceptRefuses offers services that have an owner or do not exist.
+// TestAcceptRefuses checks that Accept refuses services that have an owner or do not exist.
 func TestAcceptRefuses(t *testing.T) {
 	inCluster(t, 2, 1, 1, func(s *simulation) {
 		s.await("begin", anywhere)

@@ -9,14 +9,14 @@ import (
 	"ostor/internal/health/survey"
 )
 
-// The names in this file are released. Their code is in internal/health.
+// This file keeps released names compiling. The code behind them is in internal/health.
 
 type (
-	// Count says how many of some things work.
+	// Count says how many things of one kind work, and how many there are.
 	Count = health.Count
 	// Problem is something that an administrator should do.
 	Problem = health.Problem
-	// Supervisor says what starts the processes of ostor, so that advice fits the place.
+	// Supervisor says what starts the processes of ostor, so that advice fits the environment.
 	Supervisor = health.Supervisor
 	// Health is the state of a whole cluster in a few numbers.
 	Health = survey.Health
@@ -48,7 +48,7 @@ const (
 // only an inquiry that asks the processes too can promise that all is well.
 type Inquiry survey.Inquiry
 
-// Health is ReadHealth with the answers of the processes.
+// Health is like ReadHealth, but it also uses the answers of the processes.
 func (q Inquiry) Health(ctx context.Context, fsys fsbackend.FS, now time.Time) (Health, error) {
 	h, _, err := survey.Inquiry(q).Read(ctx, fsys, now)
 	return h, err
@@ -56,10 +56,10 @@ func (q Inquiry) Health(ctx context.Context, fsys fsbackend.FS, now time.Time) (
 
 // ReadHealth finds out from the mount whether all hosts and services of a cluster work, and whether
 // contents are known to be lost. When a host seems to be silent, ReadHealth waits for its next
-// heartbeat, because clocks may differ. wait is the limit.
+// heartbeat, because clocks may differ. wait is the timeout for that.
 func ReadHealth(ctx context.Context, fsys fsbackend.FS, now time.Time, wait time.Duration) (Health, error) {
 	return Inquiry{Wait: wait}.Health(ctx, fsys, now)
 }
 
-// PercentFree returns how much of a storage is free.
+// PercentFree returns the free space of a storage in percent of its size.
 func PercentFree(free, size uint64) uint64 { return health.Space{Free: free, Size: size}.PercentFree() }

@@ -14,7 +14,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// countingFS counts operations.
+// countingFS counts the calls of OpenRead and List.
 type countingFS struct {
 	fsbackend.FS
 	n int
@@ -29,8 +29,8 @@ func (c *countingFS) List(dir string) ([]string, error) {
 	return c.FS.List(dir)
 }
 
-// TestHealthOfLargeCluster counts the files and directories that are read for 20 and for 2,000
-// services on 10 hosts.
+// TestHealthOfLargeCluster checks that ReadOverview reads as many files and directories for 2,000
+// services as for 20, on 10 hosts.
 func TestHealthOfLargeCluster(t *testing.T) {
 	t.Parallel()
 	cost := map[int]int{}
@@ -72,7 +72,8 @@ func TestHealthOfLargeCluster(t *testing.T) {
 	t.Logf("%d operations", cost[2000])
 }
 
-// TestHealthOfNewServers adds an object server that nobody has started yet. Clients miss nothing.
+// TestHealthOfNewServers adds an object server that nobody has started yet. That is a problem, but
+// the cluster is not down, because clients miss nothing.
 func TestHealthOfNewServers(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -91,14 +92,16 @@ func TestHealthOfNewServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	h, err := ReadHealth(t.Context(), fsys, time.Now(), time.Second)
-	if err != nil || len(h.Problems) != 1 || h.Problems[0].Down ||
-		!strings.Contains(h.Problems[0].What, "not started") {
-		t.Errorf("%+v, %v", h, err)
+	if err != nil || len(h.Problems) != 1 {
+		t.Fatalf("%+v, %v", h, err)
+	}
+	if p := h.Problems[0]; p.Down || !strings.Contains(p.What, "not started") {
+		t.Errorf("the problem is %+v", p)
 	}
 }
 
-// TestHealthOfReplacedHost has a host that died, and one that came with its name. Kubernetes
-// replaces pods like this.
+// TestHealthOfReplacedHost checks that a dead host is no problem once a new host with the same name
+// has replaced it. Kubernetes replaces pods like this.
 func TestHealthOfReplacedHost(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -106,9 +109,9 @@ func TestHealthOfReplacedHost(t *testing.T) {
 		{Hostname: "ostor-0", Wall: time.Now().Add(-time.Hour)},
 		{Hostname: "ostor-0", Wall: time.Now()},
 		{Hostname: "ostor-1", Wall: time.Now().Add(-time.Hour)},
-		{Hostname: "ostor-1", Wall: time.Now().Add(-2 * time.Hour), Leaving: true}, // its predecessor
+		{Hostname: "ostor-1", Wall: time.Now().Add(-2 * time.Hour), Leaving: true}, // an earlier pod with that name
 		{Hostname: "ostor-2", Wall: time.Now().Add(-time.Hour)},
-		{Hostname: "ostor-2", Wall: time.Now(), Leaving: true}, // after a scale-down
+		{Hostname: "ostor-2", Wall: time.Now(), Leaving: true}, // has left in a scale-down
 	} {
 		b.Host = cluster.HostID(i + 1)
 		b.Boot = 1
@@ -121,24 +124,27 @@ func TestHealthOfReplacedHost(t *testing.T) {
 		}
 	}
 	h, err := ReadHealth(t.Context(), fsys, time.Now(), time.Millisecond)
-	problems := fmt.Sprint(h.Problems)
-	if err != nil || h.Hosts != (Count{Well: 1, All: 2}) || !strings.Contains(problems, "ostor-1 sends no") ||
-		strings.Contains(problems, "ostor-0") {
+	if err != nil || h.Hosts != (Count{Well: 1, All: 2}) {
 		t.Errorf("%+v, %v", h, err)
+	}
+	problems := fmt.Sprint(h.Problems)
+	if !strings.Contains(problems, "ostor-1 sends no") || strings.Contains(problems, "ostor-0") {
+		t.Errorf("want a problem with ostor-1, and none with ostor-0: %s", problems)
 	}
 }
 
-// TestHealthOfWrongClock has a host that publishes its next heartbeat while it is looked at.
+// TestHealthOfWrongClock checks that ReadHealth reports a wrong clock if a host's next heartbeat,
+// which arrives during the wait, is far off too.
 func TestHealthOfWrongClock(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		first, next time.Duration // how far its heartbeats are ahead
+		first, next time.Duration // how far the times in the two heartbeats are ahead
 		wrong       bool
 	}{
 		{time.Hour, time.Hour, true},
 		{-time.Hour, -time.Hour, true},
 		{time.Minute, time.Minute, false},
-		{-time.Hour, 0, false}, // it has just returned
+		{-time.Hour, 0, false}, // the clock is right, and the host has just returned
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			fsys := memfs.New()
@@ -164,7 +170,8 @@ func TestHealthOfWrongClock(t *testing.T) {
 	}
 }
 
-// TestOverviewOfRenamedHost has a host whose name in the cluster is not that of its system.
+// TestOverviewOfRenamedHost checks that the overview shows a host under its name in the
+// configuration, and not under its hostname.
 func TestOverviewOfRenamedHost(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()

@@ -9,8 +9,7 @@ import (
 	"ostor/internal/health/survey"
 )
 
-// Living returns the newest heartbeats of the hosts that sent one a short time ago, ascending by
-// host.
+// Living returns the newest heartbeat of each host that has sent one recently, ascending by host.
 func Living(fsys fsbackend.FS, now time.Time) (beats []discovery.Heartbeat, err error) {
 	hosts, err := survey.ReadHosts(fsys, now)
 	for _, h := range hosts {
@@ -21,8 +20,8 @@ func Living(fsys fsbackend.FS, now time.Time) (beats []discovery.Heartbeat, err 
 	return beats, err
 }
 
-// Absent returns the last heartbeats of the hosts that are not among the living: those that are
-// silent, and those whose agent was stopped.
+// Absent returns the last heartbeats of the hosts that are not in living. These hosts are silent,
+// or their agent was stopped.
 func Absent(fsys fsbackend.FS, living []discovery.Heartbeat) (beats []discovery.Heartbeat, _ error) {
 	ids, err := discovery.Hosts(fsys)
 	if err != nil {
@@ -32,7 +31,8 @@ func Absent(fsys fsbackend.FS, living []discovery.Heartbeat) (beats []discovery.
 		if slices.ContainsFunc(living, func(b discovery.Heartbeat) bool { return b.Host == id }) {
 			continue
 		}
-		if b, _, err := discovery.LastCompleteHeartbeat(fsys, id); err == nil && b.Seq != 0 { // as in ReadHosts
+		// Skip a host without a readable heartbeat, as survey.ReadHosts does.
+		if b, _, err := discovery.LastCompleteHeartbeat(fsys, id); err == nil && b.Seq != 0 {
 			beats = append(beats, b)
 		}
 	}

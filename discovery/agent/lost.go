@@ -15,24 +15,27 @@ import (
 )
 
 // Heartbeats need 4N to show that a host is gone. The network shows it in 1.2N (package contact),
-// but it cannot tell a lost host from one that has only lost its network. So the network moves the
-// deadline of the host forward, and the mount decides as it does at any deadline:
+// but it cannot tell a dead host from one that has only lost its network. So a loss on the network
+// only brings forward the deadline at which the host is suspected. The mount then decides, as it
+// does at any deadline:
 //
 //  1. This agent must publish a heartbeat that begins after the deadline (stall.go, rule 1), and
-//     read the heartbeats after it too.
-//  2. A host that has published its proof meanwhile is alive, and gets its usual deadline back.
-//  3. A gap of this host's mount gives the lost host no more time.
+//     must also read the other hosts' heartbeats after the deadline.
+//  2. A host that has meanwhile published new heartbeats as a proof of life is alive, and gets its
+//     usual deadline back.
+//  3. A stall of this host's mount gives the lost host no more time.
 //
-//     Why: on CephFS the loss itself causes such a gap. A stall of the file system silences no
-//     host on the network.
+//     Why: on CephFS the loss itself causes such a stall. And a stall of the file system silences
+//     no host on the network.
 
-// lostHost is a host that a majority does not hear.
+// lostHost records that a majority of the hosts cannot reach a host over the network.
 type lostHost struct {
-	since     time.Duration // 0 = the host is not lost
-	proofFrom uint64        // see contact.Loss
+	since     time.Duration // when the loss was noticed; 0 = the host is not lost
+	proofFrom uint64        // a heartbeat with this or a higher number proves that the host lives
 }
 
-// isLost reports whether the network has lost a host, and the mount has not heard from it since.
+// isLost reports whether a host is lost on the network, and has published no proof of life on the
+// mount since then.
 func (s *hostState) isLost() bool { return s.lost.since != 0 && s.beat.Seq < s.lost.proofFrom }
 
 // keepContact calls other hosts in rounds, and acts on their silence.
@@ -53,7 +56,7 @@ func (a *Agent) keepContact(ctx context.Context) {
 	}
 }
 
-// beginRound returns the last heartbeats of the hosts that this round calls.
+// beginRound begins a round of calls, and returns the last heartbeats of the hosts to call.
 func (a *Agent) beginRound() (due []discovery.Heartbeat) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -103,6 +106,7 @@ func (a *Agent) Contact(from contact.Report) contact.Report {
 	return a.contactReportLocked()
 }
 
+// hearReportLocked stores the report of another host. Any report shows that its sender is not lost.
 func (a *Agent) hearReportLocked(r contact.Report) {
 	a.contacts.Heard(a.now(), r)
 	if s := a.placement.hosts[r.Host]; s != nil {
@@ -122,8 +126,8 @@ func (a *Agent) contactReportLocked() contact.Report {
 	return r
 }
 
-// noteLosses moves the deadlines of lost hosts forward. It returns the loss for which this host
-// must now begin a fence, if there is one.
+// noteLosses brings forward the deadlines at which lost hosts are suspected. It returns the loss
+// for which this host must now begin a fence, if there is one.
 func (a *Agent) noteLosses() (toFence contact.Loss, isDue bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

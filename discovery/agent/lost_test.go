@@ -16,10 +16,10 @@ import (
 	"ostor/internal/ops/fence"
 )
 
-// shortWait is the wait of a successor in a quick cluster.
+// shortWait is how long a takeover waits for a short lease, which quick clusters use.
 var shortWait = lease.Profile{N: unit}.Short().Wait()
 
-// contact is Options.Contact. A host that cannot be reached refuses nothing.
+// contact implements Options.Contact. A call to an unreachable host times out, and is not refused.
 func (h *simHost) contact(ctx context.Context, last discovery.Heartbeat, own contact.Report) (contact.Report, error) {
 	if h.s.reach(h.id, last.Host) != nil {
 		_ = pause.For(ctx, contact.CallLimit*contact.Round(unit))
@@ -50,14 +50,15 @@ func (h *simHost) Fence(_ context.Context, t fence.Target) error {
 	return nil
 }
 
-// sessionFS lets a mount of a host show that it is on CephFS.
+// sessionFS adds ConfirmSession to the mount of a host, so that the mount counts as CephFS.
 type sessionFS struct {
 	fsbackend.FS
 	host *simHost
 }
 
 func (f sessionFS) ConfirmSession(dir string) error {
-	if _, err := f.host.fs.Stat("volumes"); err != nil { // it hangs with the mount
+	// Stat goes through the injected faults, so that ConfirmSession hangs whenever the mount hangs.
+	if _, err := f.host.fs.Stat("volumes"); err != nil {
 		return err
 	}
 	return f.host.client.ConfirmSession(dir)
@@ -142,7 +143,8 @@ func TestBlockingHostIsFencedOnce(t *testing.T) {
 	})
 }
 
-// A host has no hold on its own directory between a heartbeat and its next look at the heartbeats.
+// TestHostIsFencedWithoutAHoldOnItsDirectory loses a host while it has no capability on its own
+// directory, as between a heartbeat and its next poll. The host must be fenced all the same.
 func TestHostIsFencedWithoutAHoldOnItsDirectory(t *testing.T) {
 	setup{quick: true, onCephFS: true, fences: true}.inCluster(t, 3, 3, 6, func(s *simulation) {
 		s.settle()
@@ -178,6 +180,8 @@ func TestCommandFencesOnAnyFileSystem(t *testing.T) {
 	})
 }
 
+// TestQuickClusterIsNotNervous checks that passing faults of the network or the file system neither
+// move a service nor fence a host.
 func TestQuickClusterIsNotNervous(t *testing.T) {
 	t.Parallel()
 	stall := func(s *simulation, meanwhile func()) {
@@ -232,8 +236,8 @@ func TestQuickClusterIsNotNervous(t *testing.T) {
 	}
 }
 
-// TestStallFencesNobody loses a host while the file system stands still, as when that host had the
-// metadata server.
+// TestStallFencesNobody loses a host while the file system hangs, as when that host ran the
+// metadata server. The host must be fenced only after the file system answers again.
 func TestStallFencesNobody(t *testing.T) {
 	setup{quick: true, onCephFS: true, fences: true}.inCluster(t, 3, 1, 2, func(s *simulation) {
 		s.settle()
@@ -249,7 +253,8 @@ func TestStallFencesNobody(t *testing.T) {
 	})
 }
 
-// TestFrozenProcessesAreNotFenced has a host whose client of CephFS still answers.
+// TestFrozenProcessesAreNotFenced freezes the processes of a host whose CephFS client still
+// answers. Its services are taken over without a fence.
 func TestFrozenProcessesAreNotFenced(t *testing.T) {
 	setup{quick: true, onCephFS: true, fences: true}.inCluster(t, 3, 1, 2, func(s *simulation) {
 		s.settle()
@@ -273,6 +278,8 @@ func TestHostWithoutItsMountLeavesTheFenceToOthers(t *testing.T) {
 	})
 }
 
+// TestOlderAgentKeepsItsTimes loses a host with an agent of an older release. The takeover must
+// wait for its long leases, and nobody may fence it.
 func TestOlderAgentKeepsItsTimes(t *testing.T) {
 	setup{quick: true, fences: true}.inCluster(t, 3, 1, 2, func(s *simulation) {
 		older := s.hosts[2]
@@ -284,7 +291,9 @@ func TestOlderAgentKeepsItsTimes(t *testing.T) {
 			t.Fatal("the older host has no service")
 		}
 		older.cutPower()
-		if took, least := s.await("the takeover", notOn(older)), (lease.Profile{N: unit}).Wait(); took < least {
+		took := s.await("the takeover", notOn(older))
+		least := lease.Profile{N: unit}.Wait()
+		if took < least {
 			t.Errorf("the takeover took %v, want at least %v", took, least)
 		}
 		s.wantFenced()

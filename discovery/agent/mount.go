@@ -18,21 +18,23 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// quickRetries is how often a failed heartbeat is repeated after N/2. After the usual 2N it would
-// arrive just when the other hosts suspect this one. The retries cover all of that time.
+// quickRetries is the number of times that a failed heartbeat is retried after only N/2. After the
+// usual 2N, the retry would arrive just when the other hosts suspect this host. Four retries cover
+// those 2N.
 const quickRetries = 4
 
 // publishHeartbeats publishes a heartbeat every 2N and soon after each change. The last one says
 // that the host leaves.
 func (a *Agent) publishHeartbeats(ctx context.Context) {
 	var seq uint64
-	failures := 0 // in a row
+	failures := 0 // consecutive failures
 	for leaving := false; ; {
 		pace := a.pace()
 		wait := 2 * pace
 		begin := a.now()
 		if err := a.publish(&seq, leaving); err == nil {
 			failures = 0
+			// A heartbeat whose write took long is stale already, so the next one follows at once.
 			isOld := a.now()-begin >= longGap*a.opts.Unit
 			if isOld || a.owesProof() {
 				wait = 0
@@ -55,7 +57,8 @@ func (a *Agent) publishHeartbeats(ctx context.Context) {
 		case <-timer.C:
 		case <-a.beatNow:
 		case <-a.beat:
-			if pause.For(ctx, pace/4) != nil { // collect changes that follow each other
+			// Wait a moment, so that one heartbeat reports several changes in quick succession.
+			if pause.For(ctx, pace/4) != nil {
 				leaving = true
 			}
 		}
@@ -70,7 +73,8 @@ func (a *Agent) owesProof() bool {
 	return a.begun < a.proofUpTo
 }
 
-// publish writes the next heartbeat. *seq is the number of the last one, 0 when it is not known.
+// publish writes the next heartbeat. *seq is the number of the last heartbeat, or 0 if that number
+// must be read from the mount.
 func (a *Agent) publish(seq *uint64, leaving bool) error {
 	if *seq == 0 {
 		last, err := discovery.LastHeartbeat(a.opts.FS, a.opts.Host)
@@ -79,11 +83,13 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 		}
 		*seq = last
 		if last == 0 {
-			// Perhaps the host had heartbeats, and its directory was removed. Others may still know
-			// their numbers. These were lower than the time is now.
+			// The host may have had heartbeats before its directory was removed, and other hosts
+			// may still know their numbers. So begin at the current Unix time, which is higher than
+			// those numbers.
 			*seq = uint64(max(0, time.Now().Unix()))
 		}
 	}
+
 	h := a.report()
 	*seq++
 	h.Seq = *seq
@@ -95,6 +101,7 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 		h.Since = a.last.Since
 	}
 	a.mu.Unlock()
+
 	begin := a.now()
 	err := discovery.PublishHeartbeat(a.opts.FS, h)
 	a.mu.Lock()
@@ -107,9 +114,11 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 		}
 		return err
 	}
+
 	a.mu.Lock()
 	a.stats.Heartbeats++
-	if a.last.Seq == 0 || a.placement.needsHeartbeat(begin) { // decisions wait for this one
+	// Wake the main loop if its decisions were waiting for this heartbeat.
+	if a.last.Seq == 0 || a.placement.needsHeartbeat(begin) {
 		pause.Wake(a.wake)
 	}
 	a.last = h
@@ -132,7 +141,8 @@ func (a *Agent) report() discovery.Heartbeat {
 		Trouble:   a.troubleLocked(),
 		Unit:      a.opts.Unit,
 	}
-	for id, j := range a.jobs { // also services that are stopping: nobody else should claim them yet
+	// Services that are stopping are listed too, because no other host should claim them yet.
+	for id, j := range a.jobs {
 		r := discovery.Running{Service: id, Condition: a.conditionLocked(j), Restarts: j.restarts, Address: j.address}
 		if j.serving {
 			r.Uptime = (a.now() - j.since).Truncate(time.Second)
@@ -143,7 +153,8 @@ func (a *Agent) report() discovery.Heartbeat {
 	return h
 }
 
-// lookOften reads heartbeats and claims every N/2.
+// pollOften reads the heartbeats and claims on the mount every N/2, and pings the hosts that are
+// late.
 func (a *Agent) lookOften(ctx context.Context) {
 	l := newLooker(a.opts.FS)
 	l.lost = func(id cluster.ServiceID, err error) {
@@ -162,7 +173,8 @@ func (a *Agent) lookOften(ctx context.Context) {
 			a.stats.LookFailures++
 			a.log.Warn("cannot read the states of hosts and services", logkey.Error, err)
 		}
-		if err == nil && a.now()-begin >= longGap*a.opts.Unit { // what it has read may be old
+		// After a slow poll the result may be stale already, so poll again at once.
+		if err == nil && a.now()-begin >= longGap*a.opts.Unit {
 			pause.Wake(a.lookNow)
 		}
 		ask := a.placement.hostsToPing(a.now())
@@ -207,30 +219,30 @@ func (a *Agent) ping(ctx context.Context, hosts []discovery.Heartbeat) {
 	}
 }
 
-// listEvery is the number of looks after which the agent lists all volumes and services again,
-// although no volume seems to have changed.
+// listEvery is the number of polls after which the agent lists all volumes and services again, even
+// if no volume seems to have changed.
 const listEvery = 16
 
-// looker reads the states of services from the mount. One goroutine uses it.
+// poller reads the states of services from the mount. Only one goroutine may use it.
 //
-// The cost of a look does not depend on the number of services. It reads the state of a service
-// only while no living host runs the service, because only then a host may take it. Besides, each
-// look reads the state of one other service. The services themselves are listed when a volume has
-// changed.
+// The cost of a poll does not depend on the number of services. A poll reads the state of a service
+// only while no living host runs the service, because only then may a host take it. Besides, each
+// poll reads the state of one running service, in rotation. The services themselves are listed only
+// when a volume has changed.
 type looker struct {
 	fs       fsbackend.FS
 	changes  *discovery.Changes
 	looks    int
-	listed   bool                                    // volumes, ids and volumeOf are up to date
-	plan     *configuration.State                    // of the cluster; nil = it has none
-	ids      []cluster.ServiceID                     // of the services of all volumes, ascending
-	volumeOf map[cluster.ServiceID]cluster.ServiceID // of each service; never changes
+	listed   bool                                    // ids and volumeOf are up to date
+	plan     *configuration.State                    // the cluster's configuration; nil if it has none
+	ids      []cluster.ServiceID                     // the services of all volumes, ascending
+	volumeOf map[cluster.ServiceID]cluster.ServiceID // the volume of each service, which never changes
 	known    map[cluster.ServiceID]lease.Status
 	silent   map[cluster.HostID]silence            // since when other hosts have no new heartbeat
-	reported map[cluster.ServiceID]bool            // services without a volume that were checked
+	reported map[cluster.ServiceID]bool            // services whose lost directory was reported
 	lost     func(id cluster.ServiceID, err error) // called once for each lost directory; may be nil
 	// runs reports whether a living host runs a service, according to the heartbeats and to the
-	// last known state. nil = unknown
+	// last known state of its claims. If runs is nil, every poll reads the states of all services.
 	runs func(id cluster.ServiceID, known lease.Status) bool
 }
 
@@ -240,8 +252,8 @@ func newLooker(fs fsbackend.FS) looker {
 		reported: map[cluster.ServiceID]bool{}}
 }
 
-// look reads the new heartbeats of other hosts for an agent, and returns the states of all
-// services. begin is the time now.
+// poll passes the new heartbeats of other hosts to an agent, and returns the states of all
+// services. begin is the current time.
 func (l *looker) look(a *Agent, begin time.Duration) ([]serviceState, error) {
 	hosts, err := discovery.Hosts(l.fs)
 	if err != nil {
@@ -272,8 +284,8 @@ func (l *looker) look(a *Agent, begin time.Duration) ([]serviceState, error) {
 	return services, err
 }
 
-// isRunning reports whether a living host runs a service whose last known state is s. looked is the
-// time when the present look began.
+// isRunning reports whether a living host runs a service whose last known state is s. polledAt is
+// the time when the current poll began.
 func (a *Agent) isRunning(looked time.Duration, id cluster.ServiceID, s lease.Status) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -283,7 +295,8 @@ func (a *Agent) isRunning(looked time.Duration, id cluster.ServiceID, s lease.St
 	return !s.Released && a.placement.runsElsewhere(looked, cluster.HostID(s.Host), id)
 }
 
-// services returns the state of every service of every volume, ascending by id. It is not nil.
+// services returns the state of every service of every volume, ascending by id. Without an error,
+// the slice is never nil.
 func (l *looker) services() ([]serviceState, error) {
 	if err := l.list(); err != nil {
 		return nil, err
@@ -293,7 +306,8 @@ func (l *looker) services() ([]serviceState, error) {
 	for i, id := range l.ids {
 		s, known := l.known[id]
 		running := known && l.runs != nil && l.runs(id, s)
-		if !running || i == l.looks%len(l.ids) {
+		isSpotCheck := i == l.looks%len(l.ids)
+		if !running || isSpotCheck {
 			var err error
 			s, err = lease.ReadStatus(l.fs, discovery.ServiceDir(id), s)
 			if errors.Is(err, fault.NotFound) { // the directory is gone
@@ -317,21 +331,26 @@ func (l *looker) services() ([]serviceState, error) {
 	return all, nil
 }
 
-// list finds the services of all volumes, unless they are known.
+// list rereads the configuration and lists the services of all volumes, if they may have changed
+// since the last call.
 func (l *looker) list() error {
 	changed, newPlan, err := l.changes.Next()
 	if err != nil {
 		return err
 	}
-	if newPlan || l.looks%listEvery == 0 {
+	isRefreshDue := l.looks%listEvery == 0
+	if newPlan || isRefreshDue {
 		if err := l.readPlan(); err != nil {
 			return err
 		}
 	}
-	l.listed = l.listed && !changed && l.looks%listEvery != 0
+	if changed || isRefreshDue {
+		l.listed = false
+	}
 	if l.listed {
 		return nil
 	}
+
 	volumes, err := discovery.Volumes(l.fs)
 	if err != nil {
 		return err
@@ -346,7 +365,8 @@ func (l *looker) list() error {
 	}
 	l.ids = l.ids[:0]
 	for _, id := range ids {
-		if t := id.Type(); removed[id] || t != cluster.TypeName && t != cluster.TypeObject {
+		isServer := id.Type() == cluster.TypeName || id.Type() == cluster.TypeObject
+		if removed[id] || !isServer {
 			continue
 		}
 		if _, ok := l.volumeOf[id]; !ok {
@@ -381,8 +401,8 @@ func (l *looker) removed(volumes []cluster.ServiceID) (map[cluster.ServiceID]boo
 	return all, nil
 }
 
-// readPlan reads the configuration of the cluster. The last one stays in use while there is only a
-// damaged one.
+// readPlan reads the configuration of the cluster. If the configuration is missing, damaged or in
+// an unsupported format, the last good one stays in use.
 func (l *looker) readPlan() error {
 	plan, err := discovery.LoadConfiguration(l.fs)
 	switch {
@@ -406,25 +426,30 @@ func (l *looker) reportLost(id cluster.ServiceID) {
 	}
 }
 
-// hear reads the newest heartbeat of a host when it is not known yet, and returns the number of the
-// newest one that is known then. An unreadable heartbeat does not count as a sign of life, unless
-// a newer ostor wrote it. An error means that this host cannot read the mount. It says nothing
-// about the other host.
+// hear reads the newest heartbeat of another host, unless this agent knows it already. It returns
+// the number of the newest known heartbeat. An unreadable heartbeat does not count as a sign of
+// life, unless a newer ostor wrote it. An error means that this host cannot read the mount, and
+// says nothing about the other host.
 //
-// sign is the host's entry in the list of living hosts. When it shows that the host lives and has
-// no news, nothing is read. The host's own directory is listed when the entry is missing, or shows
-// no new heartbeat although one is due. So a missing entry can't make a living host suspected.
+// sign is the host's entry in the list of living hosts. When the entry shows a new heartbeat with
+// unchanged content, hear reads no file. It lists the host's own directory when the entry is
+// missing, or shows no new heartbeat although one is due. So a missing entry can't make a living
+// host suspected.
 func (a *Agent) hear(h cluster.HostID, sign discovery.Sign) (newest uint64, err error) {
 	a.mu.Lock()
 	known, late := a.placement.lastOf(a.now(), h)
-	if sign.Seq > known.Seq && sign.Since == known.Since {
+	hasSameContent := sign.Since == known.Since
+	if sign.Seq > known.Seq && hasSameContent {
 		known.Seq = sign.Seq
 		a.placement.hear(a.now(), known)
 		late = false
 	}
 	a.mu.Unlock()
+
 	seq := sign.Seq
-	if seq == 0 || seq <= known.Seq && late {
+	signIsMissing := seq == 0
+	signIsStale := seq <= known.Seq && late
+	if signIsMissing || signIsStale {
 		seq, err = discovery.LastHeartbeat(a.opts.FS, h)
 		if err != nil {
 			return known.Seq, err
@@ -433,9 +458,11 @@ func (a *Agent) hear(h cluster.HostID, sign discovery.Sign) (newest uint64, err 
 	if seq <= known.Seq {
 		return known.Seq, nil
 	}
+
 	b, err := discovery.ReadHeartbeat(a.opts.FS, h, seq)
-	if fault.IsNewer(err) { // the host lives, and keeps its services
-		// It may not take more of them. With Trouble it gets none, and the log says why.
+	if fault.IsNewer(err) {
+		// A newer ostor wrote the heartbeat, so the host lives and keeps its services. Setting
+		// Trouble keeps further services away from the host, and makes the log say why.
 		b = known
 		b.Host = h
 		b.Seq = seq

@@ -40,7 +40,7 @@ func (o *other) claim(id cluster.ServiceID) {
 func (o *other) publish() {
 	o.t.Helper()
 	o.beat.Seq++
-	o.beat.Since = 1 // it always says the same
+	o.beat.Since = 1 // All heartbeats of this host have the same content.
 	if err := discovery.PublishHeartbeat(o.fs, o.beat); err != nil {
 		o.t.Fatal(err)
 	}
@@ -63,7 +63,8 @@ func newLogged(t *testing.T) (*Agent, *strings.Builder) {
 func TestLostMountIsLogged(t *testing.T) {
 	t.Parallel()
 	a, log := newLogged(t)
-	for n, want := range []int{0, 0, 0, 0, 1, 1, 1} { // messages n units after the last look
+	// The list has the number of messages that are expected n units after the last poll.
+	for n, want := range []int{0, 0, 0, 0, 1, 1, 1} {
 		a.logMountLocked(time.Duration(n) * unit)
 		if got := strings.Count(log.String(), "the mount does not answer"); got != want {
 			t.Errorf("%d messages after %d units, want %d", got, n, want)
@@ -77,9 +78,9 @@ func TestLostMountIsLogged(t *testing.T) {
 	}
 }
 
-// TestLookCost looks at a cluster with 40 services on 2 other hosts, and at one with 2,000 services
-// on 100 hosts. The operations on the mount must be the same. When the hosts are gone, a look must
-// read the state of every service before the agent takes one.
+// TestLookCost polls a cluster with 40 services on 2 other hosts, and a cluster with 2,000 services
+// on 100 hosts. Both must need the same number of operations on the mount. When the hosts are gone,
+// a poll must read the state of every service before the agent takes one.
 func TestLookCost(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "simulates many hosts for a long time")
@@ -110,13 +111,16 @@ func TestLookCost(t *testing.T) {
 			}
 			l := newLooker(counted)
 			var seq uint64
+			countOperations := func() int64 {
+				return c.Lists.Load() + c.Stats.Load() + c.Opens.Load() + c.Reads.Load()
+			}
 			look := func() (operations int64, all []serviceState) {
-				before := c.Lists.Load() + c.Stats.Load() + c.Opens.Load() + c.Reads.Load()
+				before := countOperations()
 				all, err := l.look(a, a.now())
 				if err != nil || len(all) != services {
 					t.Fatalf("%d services, %v", len(all), err)
 				}
-				return c.Lists.Load() + c.Stats.Load() + c.Opens.Load() + c.Reads.Load() - before, all
+				return countOperations() - before, all
 			}
 			for i := range listEvery {
 				for o := range others {
@@ -139,7 +143,8 @@ func TestLookCost(t *testing.T) {
 		return cost
 	}
 	hosts := longtest.Size(t, 10, 100)
-	small, large := looks(2, 40), looks(hosts, 20*hosts)
+	small := looks(2, 40)
+	large := looks(hosts, 20*hosts)
 	if small != large || small > 6*listEvery {
 		t.Errorf("%d looks need %d operations with 40 services, and %d with %d", listEvery-1, small, large, 20*hosts)
 	}
@@ -178,7 +183,8 @@ func TestSignIsLost(t *testing.T) {
 				if err != nil || len(first) != 1 {
 					t.Fatalf("entries %q, %v", first, err)
 				}
-				for i := range 40 { // a look every N/2, a heartbeat every 2N
+				// The agent polls every N/2, and the other host publishes a heartbeat every 2N.
+				for i := range 40 {
 					if _, err := l.look(a, a.now()); err != nil {
 						t.Fatal(err)
 					}

@@ -8,9 +8,9 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// The command that moves a store to another directory asks the agents for these steps.
+// This file has the steps that the command `ostor cluster move` asks the agents for.
 
-// HandOver stops a server of this host in order, so that it starts again here or on another host.
+// HandOver stops a server of this host cleanly, so that it starts again here or on another host.
 // It does not wait, and does nothing unless the server serves here.
 func (a *Agent) HandOver(id cluster.ServiceID) {
 	a.mu.Lock()
@@ -24,8 +24,9 @@ func (a *Agent) HandOver(id cluster.ServiceID) {
 	a.stopLocked(j)
 }
 
-// StopGateways lets the gateways of this host finish their requests, and waits for their end. The
-// servers go on, because the gateways of other hosts may need them. End Run afterwards.
+// StopGateways lets the gateways of this host finish their requests, and waits until they have
+// ended. The servers keep running, because the gateways of other hosts may need them. The caller
+// must end Run afterwards.
 func (a *Agent) StopGateways(ctx context.Context) error {
 	for !a.stopGateways() {
 		if err := pause.For(ctx, a.opts.Unit/50); err != nil {
@@ -43,7 +44,7 @@ func (a *Agent) stopGateways() (ended bool) {
 	for id, j := range a.jobs {
 		switch {
 		case j.gateway == nil:
-		case j.proc == nil && j.retry != forever:
+		case j.isIdle():
 			delete(a.jobs, id)
 		default:
 			ended = false

@@ -24,23 +24,24 @@ import (
 // until it answers again, whatever happens to other hosts meanwhile. The claims still decide who
 // owns a service, so a wrong decision costs a move and no data.
 //
-// Every N, an agent calls 3 other hosts in turn, whatever the size of the cluster. It calls those
-// that failed again. When two fail at the same time, this host may be at fault, and it calls all.
+// Every N, an agent calls 3 other hosts in rotation, whatever the size of the cluster. It also
+// calls each host whose last call failed. When two hosts fail at the same time, this host may be at
+// fault, so it calls all hosts.
 //
-// Other rules would fail. Deciding for other hosts needs agreement. Giving up only when nobody
-// answers misses a split into two groups. Two hosts have no majority, and many internal networks no
-// router to ping.
+// Simpler rules would fail. To decide for other hosts, the agents would need consensus. If a host
+// gave up only when nobody answers, a split into two groups would go unnoticed. A majority rule
+// does not work for two hosts, and many internal networks have no router to ping.
 
 // Limits of the calls between agents. Times are in units of N.
 const (
 	callsPerRound   = 3  // hosts that are called every N
-	suspectSelf     = 2  // failing hosts from which this one calls all others
+	suspectSelf     = 2  // if this many hosts begin to fail at once, this host calls all others
 	unreachableFrom = 3  // failed calls in a row after which a host counts as unreachable
-	cutOffAfter     = 3  // a host must be without network for so long before it is cut off
-	leaveAfter      = 1  // time from there until it stops its services, so that others know it
-	returnAfter     = 8  // it must answer for so long before it gets services again; doubles each time
-	returnDoublings = 5  // at most
-	parallelCalls   = 32 // at the same time
+	cutOffAfter     = 3  // a host must be without network for this long before it is cut off
+	leaveAfter      = 1  // a cut-off host waits this long to stop its services, so that others know first
+	returnAfter     = 8  // a cut-off host must answer for this long before it gets services again
+	returnDoublings = 5  // returnAfter doubles with each further cut, at most this many times
+	parallelCalls   = 32 // the most calls that run at the same time
 )
 
 // ErrNotCalled is the error of Options.Reach when this host could not even begin the call. It says
@@ -53,38 +54,43 @@ type network struct {
 	unit   time.Duration // N
 	noLink bool
 	peers  map[cluster.HostID]*peer
-	last   cluster.HostID // the last one that was called in turn
-	mute   bool           // the last call could not begin
+	last   cluster.HostID // the last host that was called in the rotation
+	mute   bool           // the last call failed with ErrNotCalled
 }
 
-// peer is another host, as calls to it show it.
+// peer records the results of the calls to another host.
 type peer struct {
 	misses      int           // failed calls in a row
-	missedAt    time.Duration // the first of them
-	unreachable bool          // it lives, and the last calls failed
-	answered    bool          // at least once
+	missedAt    time.Duration // when the first of these failed calls began
+	unreachable bool          // the host sends heartbeats, but the last calls to it failed
+	answered    bool          // the host has answered at least once
 }
 
 // toCall returns the hosts to call now. hosts are all living other hosts, ascending.
 func (n *network) toCall(hosts []cluster.HostID) []cluster.HostID {
+	// Forget the failed calls to hosts that no longer count as living.
 	for h, p := range n.peers {
 		if _, lives := slices.BinarySearch(hosts, h); !lives {
 			*p = peer{answered: p.answered}
 		}
 	}
+
+	// Call each host whose last call failed. If several hosts have just begun to fail, call all.
 	var again []cluster.HostID
-	fresh := 0
+	newlyFailing := 0
 	for _, h := range hosts {
 		if p := n.peers[h]; p != nil && p.misses > 0 {
 			again = append(again, h)
 			if !p.unreachable && p.answered {
-				fresh++
+				newlyFailing++
 			}
 		}
 	}
-	if fresh >= suspectSelf {
+	if newlyFailing >= suspectSelf {
 		return hosts
 	}
+
+	// Add the next hosts of the rotation.
 	at, _ := slices.BinarySearch(hosts, n.last+1)
 	for i := range min(callsPerRound, len(hosts)) {
 		n.last = hosts[(at+i)%len(hosts)]
@@ -95,9 +101,9 @@ func (n *network) toCall(hosts []cluster.HostID) []cluster.HostID {
 	return again
 }
 
-// note stores the result of a call that began at now. heard is when the last heartbeat of the host
-// arrived: without a heartbeat since the first failed call, the host may be dead instead of
-// unreachable.
+// note stores the result of a call to host h that began at now. heard is when the last heartbeat of
+// h arrived. h counts as unreachable only if it has sent a heartbeat since the first failed call,
+// because otherwise it may be dead.
 func (n *network) note(now, heard time.Duration, h cluster.HostID, answered bool) {
 	p := n.peers[h]
 	if p == nil {
@@ -112,7 +118,10 @@ func (n *network) note(now, heard time.Duration, h cluster.HostID, answered bool
 		p.missedAt = now
 	}
 	p.misses++
-	p.unreachable = p.unreachable || p.misses >= unreachableFrom && heard >= p.missedAt+n.unit
+	stillSendsHeartbeats := heard >= p.missedAt+n.unit
+	if p.misses >= unreachableFrom && stillSendsHeartbeats {
+		p.unreachable = true
+	}
 }
 
 // unreachable returns the hosts that answered before and can't be reached now, and those that have
@@ -131,17 +140,18 @@ func (n *network) unreachable() (lost, never []cluster.HostID) {
 	return lost[:min(len(lost), discovery.MaxUnreachable)], never[:min(len(never), discovery.MaxUnreachable)]
 }
 
-// liveHost is a living host with its report.
+// liveHost is what a living host reports about its network and its services.
 type liveHost struct {
-	unreachable []cluster.HostID // they answered before
-	never       []cluster.HostID // they have never answered
-	cutOff      bool             // already
+	unreachable []cluster.HostID // hosts that answered this host before, and do not now
+	never       []cluster.HostID // hosts that have never answered this host
+	cutOff      bool             // the host has published that it is cut off
 	noLink      bool
 	gateways    int
 	services    int
 }
 
-// liveHostOf returns a host with its last report.
+// liveHostOf summarizes the last heartbeat of a host and its report of unreachable hosts. An
+// outdated report is ignored.
 func liveHostOf(b *discovery.Heartbeat, u *discovery.Unreachable) liveHost {
 	var m liveHost
 	if u.Current(b.Seq) {
@@ -179,16 +189,17 @@ func separations(members map[cluster.HostID]liveHost) map[cluster.HostID]hostSet
 	return separated
 }
 
-// side is a host with the serving hosts that it is not separated from.
+// side sums up one side of a network split: a host, and the serving hosts that it is not separated
+// from.
 type side struct {
 	linked   int // hosts whose network interface has a link
 	gateways int
 	services int
-	first    cluster.HostID // the lowest id
+	first    cluster.HostID // the lowest id of a host on this side
 }
 
-// isBetter reports whether the services should be on side s rather than on o. Two single hosts that
-// are equal keep what they have, because nobody knows which of them clients reach.
+// isBetter reports whether the services should run on side s rather than on side o. If both sides
+// are single hosts and equal, neither is better, because nobody knows which of them clients reach.
 func (s side) isBetter(o side) bool {
 	c := cmp.Or(cmp.Compare(s.linked, o.linked), cmp.Compare(s.gateways, o.gateways),
 		cmp.Compare(s.services, o.services))
@@ -218,6 +229,9 @@ func cutOffHosts(members map[cluster.HostID]liveHost) hostSet {
 		}
 	}
 	slices.Sort(serving)
+
+	// Find the hosts that are separated from too many others (rule 1, and the first half of rule
+	// 2).
 	out := hostSet{}
 	sides := map[cluster.HostID]side{}
 	for h, m := range members {
@@ -238,29 +252,37 @@ func cutOffHosts(members map[cluster.HostID]liveHost) hostSet {
 			at := slices.IndexFunc(serving, func(o cluster.HostID) bool { return !separated[h][o] })
 			s.first = serving[at]
 			sides[h] = s
-		case others == 0: // no host serves
+		case others == 0: // No host serves, so the cut-off hosts count instead.
 			missed = len(separated[h])
 			others = len(members) - 1
 		}
-		if 2*missed > others || m.cutOff && 2*missed == others {
+		missesMajority := 2*missed > others
+		staysCutOff := m.cutOff && 2*missed >= others
+		if missesMajority || staysCutOff {
 			out[h] = true
 		}
 	}
+
+	// A serving host gives way only to a better side (the second half of rule 2).
 	lost := len(members) - len(serving)
 	for _, h := range serving {
 		if !out[h] {
 			continue
 		}
-		better := false
+		hasBetterSide := false
 		for o := range separated[h] {
-			better = better || !members[o].cutOff && sides[o].isBetter(sides[h])
+			if !members[o].cutOff && sides[o].isBetter(sides[h]) {
+				hasBetterSide = true
+			}
 		}
-		if better {
+		if hasBetterSide {
 			lost++
 		} else {
 			delete(out, h)
 		}
 	}
+
+	// If more than half of all hosts would be cut off, cut off no further host (rule 3).
 	if 2*lost > len(members) {
 		maps.DeleteFunc(out, func(h cluster.HostID, _ bool) bool { return !members[h].cutOff })
 	}
@@ -277,41 +299,49 @@ func (s side) plus(m liveHost, n int) side {
 	return s
 }
 
-// strangers returns the hosts that get no further services, because they and the main host have
-// never reached each other. They keep what they have. The main host is the one with most gateways,
-// then with most services, then with the lowest id. It is not cut off.
+// strangers returns the hosts that get no further services, because the main host has never reached
+// them, or they have never reached the main host. They keep the services that they have.
 func strangers(members map[cluster.HostID]liveHost) hostSet {
-	var first cluster.HostID
-	for h, m := range members {
-		if m.cutOff {
-			continue
-		}
-		if o := members[first]; first == 0 || cmp.Or(cmp.Compare(m.gateways, o.gateways),
-			cmp.Compare(m.services, o.services), cmp.Compare(first, h)) > 0 {
-			first = h
-		}
-	}
+	main := mainHost(members)
 	out := hostSet{}
-	for _, h := range members[first].never {
+	for _, h := range members[main].never {
 		out[h] = true
 	}
 	for h, m := range members {
-		if slices.Contains(m.never, first) {
+		if slices.Contains(m.never, main) {
 			out[h] = true
 		}
 	}
 	return out
 }
 
-// ownNetwork is whether this host is cut off, as its agent decides it.
-type ownNetwork struct {
-	cutOff bool
-	since  time.Duration // since when cutOffHosts says the opposite; 0 = it does not
-	times  int           // how often the host became cut off
-	backAt time.Duration // when that last ended
+// mainHost returns the host with most gateways, then with most services, then with the lowest id.
+// It ignores hosts that are cut off, and returns 0 if all of them are.
+func mainHost(members map[cluster.HostID]liveHost) (main cluster.HostID) {
+	for h, m := range members {
+		if m.cutOff {
+			continue
+		}
+		best := members[main]
+		order := cmp.Or(cmp.Compare(m.gateways, best.gateways), cmp.Compare(m.services, best.services),
+			cmp.Compare(main, h))
+		if main == 0 || order > 0 {
+			main = h
+		}
+	}
+	return main
 }
 
-// update adopts what cutOffHosts says about this host after it has said so for long enough.
+// ownNetwork records whether this host is cut off, as its own agent has decided.
+type ownNetwork struct {
+	cutOff bool
+	since  time.Duration // since when cutOffHosts has disagreed with cutOff; 0 = they agree
+	times  int           // how often the host became cut off
+	backAt time.Duration // when the host last stopped being cut off
+}
+
+// update adopts the verdict of cutOffHosts about this host, once that verdict has lasted long
+// enough.
 func (o *ownNetwork) update(now, unit time.Duration, cutOff bool) {
 	if cutOff == o.cutOff {
 		o.since = 0
@@ -327,40 +357,47 @@ func (o *ownNetwork) update(now, unit time.Duration, cutOff bool) {
 	if now-o.since < wait {
 		return
 	}
+
 	o.cutOff = cutOff
 	o.since = 0
 	if !cutOff {
 		o.backAt = now
 		return
 	}
-	if now-o.backAt > returnAfter<<(returnDoublings+1)*unit {
+	// The doubling starts anew if the network has worked for more than twice the longest wait.
+	longestWait := (returnAfter << returnDoublings) * unit
+	if now-o.backAt > 2*longestWait {
 		o.times = 0
 	}
 	o.times++
 }
 
-// answers reports whether a host that has published that it is cut off has its network again. It
-// either waits for its return, or has returned and not published that yet.
+// answers reports whether this host has its network again, after it has published that it is cut
+// off. Either it is waiting out returnAfter, or it has returned and not published that yet.
 func (o *ownNetwork) answers() bool { return o.since != 0 || !o.cutOff }
 
 // updateCutOff decides whether this host is cut off, and reads from the reports of all hosts which
-// ones are. It returns those for which this has changed.
+// hosts are cut off. It returns the hosts for which this has changed.
 func (p *placement) updateCutOff(now time.Duration) (changed []cluster.HostID) {
 	members := map[cluster.HostID]liveHost{}
-	reports := false
+	anyTrouble := false
 	for id, s := range p.hosts {
 		if s.live {
 			m := liveHostOf(&s.beat, &s.reach)
-			reports = reports || len(m.unreachable) > 0 || len(m.never) > 0 || m.cutOff
+			if len(m.unreachable) > 0 || len(m.never) > 0 || m.cutOff {
+				anyTrouble = true
+			}
 			members[id] = m
 		}
 	}
 	var out, strange hostSet
-	if reports {
+	if anyTrouble {
 		out = cutOffHosts(members)
 		strange = strangers(members)
 	}
-	if own, lives := members[p.self]; lives && own.cutOff == p.own.cutOff { // else it must be published first
+
+	// This host changes its decision only after its previous decision has been published.
+	if own, lives := members[p.self]; lives && own.cutOff == p.own.cutOff {
 		p.own.update(now, p.unit, out[p.self])
 	}
 	for id, s := range p.hosts {
@@ -385,15 +422,16 @@ func (p *placement) published() bool {
 	return s != nil && s.reach.CutOff
 }
 
-// isAway reports whether this host is cut off and another host can run its services.
+// shouldGiveUpServices reports whether this host is cut off and another host can run its services.
 func (p *placement) isAway() bool {
 	s := p.hosts[p.self]
 	return s != nil && s.cutOff &&
 		slices.ContainsFunc(p.usable(), func(h cluster.HostID) bool { return !p.hosts[h].cutOff })
 }
 
-// servicesToLeave returns the services that this host must stop, because it is cut off. It stops
-// them together, since nobody can use them. It stops none while other hosts answer.
+// servicesToLeave returns the services that this host must stop because it is cut off. The host
+// stops them all at once, since nobody can use them. The list is empty if the other hosts answer
+// again.
 func (p *placement) servicesToLeave(now time.Duration, services []serviceState,
 	conditionOf func(cluster.ServiceID) discovery.Condition,
 ) (leave []cluster.ServiceID) {
@@ -438,7 +476,7 @@ func (a *Agent) callOthers(ctx context.Context) {
 	}
 }
 
-// callHosts calls some hosts at the same time, and waits for at most N for each.
+// callHosts calls some hosts in parallel, each with a timeout of N, and records the results.
 func (a *Agent) callHosts(ctx context.Context, hosts []discovery.Heartbeat) {
 	var calls sync.WaitGroup
 	slots := make(chan struct{}, parallelCalls)
@@ -451,7 +489,10 @@ func (a *Agent) callHosts(ctx context.Context, hosts []discovery.Heartbeat) {
 			limited, cancel := context.WithTimeout(ctx, limit)
 			defer cancel()
 			err := a.opts.Reach(limited, h)
-			if ctx.Err() != nil || err != nil && a.pausedDuring(begin, limit) {
+			if ctx.Err() != nil {
+				return
+			}
+			if err != nil && a.pausedDuring(begin, limit) {
 				return
 			}
 			mute := errors.Is(err, ErrNotCalled)
@@ -484,7 +525,7 @@ func (n *network) isUnreachable(h cluster.HostID) bool {
 	return n.peers[h] != nil && n.peers[h].unreachable
 }
 
-// reportLocked returns this host's present report.
+// reportLocked returns this host's current report of unreachable hosts.
 func (a *Agent) reportLocked(seq uint64) discovery.Unreachable {
 	u := discovery.Unreachable{Host: a.opts.Host, Seq: seq, CutOff: a.placement.own.cutOff}
 	u.Hosts, u.Never = a.network.unreachable()
@@ -503,9 +544,11 @@ func (a *Agent) reportChangedLocked() bool {
 		u.NoLink != s.reach.NoLink || u.CutOff != s.reach.CutOff
 }
 
-// publishUnreachable publishes this host's report if it has changed or is old. seq is the newest
-// heartbeat. The first time it replaces the report of a former agent. When that one was cut off,
-// this one still is.
+// publishUnreachable publishes this host's report of unreachable hosts, if the report has changed
+// or is old. seq is the number of the newest heartbeat.
+//
+// The first call replaces the report of the former agent of this host. If that report says that the
+// host is cut off, the host stays cut off.
 func (a *Agent) publishUnreachable(seq uint64) error {
 	first := !a.reported
 	if first {
@@ -516,7 +559,8 @@ func (a *Agent) publishUnreachable(seq uint64) error {
 	a.mu.Lock()
 	s := a.placement.hosts[a.opts.Host]
 	u := a.reportLocked(seq)
-	due := first || a.reportChangedLocked() || !u.IsEmpty() && s.reach.Renew(seq)
+	needsRenewal := !u.IsEmpty() && s.reach.Renew(seq)
+	due := first || a.reportChangedLocked() || needsRenewal
 	a.mu.Unlock()
 	if !due {
 		return nil
@@ -531,7 +575,7 @@ func (a *Agent) publishUnreachable(seq uint64) error {
 	return nil
 }
 
-// adoptReport reads whether the former agent of this host was cut off.
+// adoptReport marks this host as cut off if the report of its former agent says so.
 func (a *Agent) adoptReport(seq uint64) error {
 	signs, err := discovery.Alive(a.opts.FS)
 	last := signs[a.opts.Host].Unreachable
@@ -549,7 +593,8 @@ func (a *Agent) adoptReport(seq uint64) error {
 	return nil
 }
 
-// hearUnreachable reads the report of another host when it is new. An unreadable one has no effect.
+// hearUnreachable reads another host's report of unreachable hosts, if there is a new report. An
+// unreadable report is ignored.
 func (a *Agent) hearUnreachable(h cluster.HostID, sign discovery.Sign) {
 	a.mu.Lock()
 	s := a.placement.hosts[h]

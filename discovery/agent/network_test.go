@@ -36,7 +36,7 @@ func parts(groups ...[]cluster.HostID) reports {
 	return members
 }
 
-// with changes one host.
+// with changes the report of one host, and returns all reports.
 func (r reports) with(h cluster.HostID, change func(m *liveHost)) reports {
 	m := r[h]
 	change(&m)
@@ -44,7 +44,8 @@ func (r reports) with(h cluster.HostID, change func(m *liveHost)) reports {
 	return r
 }
 
-// steps are the reports at several times. Hosts that are cut off stay so in the next step.
+// steps has the reports at successive times. The test marks a host that is cut off in one step as
+// cut off in the reports of the next step.
 type steps []reports
 
 func TestCutOffHosts(t *testing.T) {
@@ -62,7 +63,7 @@ func TestCutOffHosts(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		steps steps
-		want  []ids // after each step
+		want  []ids // the hosts that are cut off after each step
 	}{
 		{"all is well", one(parts(hostsUpTo(3))), []ids{nil}},
 		{"one of three", one(parts(ids{1}, ids{2, 3})), []ids{{1}}},
@@ -124,8 +125,8 @@ func TestCutOffHosts(t *testing.T) {
 	}
 }
 
-// TestCutOffAtRandom lets connections fail at random. Never may all serving hosts be cut off, more
-// than half of all hosts, or a host that reaches half of the others.
+// TestCutOffAtRandom lets connections fail at random. cutOffHosts must never cut off all serving
+// hosts, or more than half of all hosts, or a host that reaches half of the others.
 func TestCutOffAtRandom(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(1, 2))
@@ -143,10 +144,11 @@ func TestCutOffAtRandom(t *testing.T) {
 			}
 			members[h] = m
 		}
+
 		out := cutOffHosts(members)
-		fresh := 0
+		fresh := 0 // serving hosts that become cut off
 		serving := 0
-		others := -1
+		others := -1 // serving hosts, less the one that is checked
 		for _, m := range members {
 			if !m.cutOff {
 				others++
@@ -173,7 +175,9 @@ func TestCutOffAtRandom(t *testing.T) {
 			}
 		}
 		cut += fresh
-		if fresh > 0 && (fresh == serving || 2*(len(members)-serving+fresh) > len(members)) {
+		allCutOff := len(members) - serving + fresh
+		isTooMany := fresh == serving || 2*allCutOff > len(members)
+		if fresh > 0 && isTooMany {
 			t.Fatalf("%d of %d serving hosts are cut off: %+v", fresh, serving, members)
 		}
 	}
@@ -182,8 +186,8 @@ func TestCutOffAtRandom(t *testing.T) {
 	}
 }
 
-// TestCallsOfLargeCluster counts the calls of one host to 99 others. One of these loses its network
-// after 100N.
+// TestCallsOfLargeCluster checks that one host makes only a few calls in each N to its 99 peers,
+// and still notices soon when one peer loses its network after 100N.
 func TestCallsOfLargeCluster(t *testing.T) {
 	t.Parallel()
 	n := network{unit: unit, peers: map[cluster.HostID]*peer{}}
@@ -227,6 +231,8 @@ func TestServicesReturn(t *testing.T) {
 	t.Parallel()
 	var o ownNetwork
 	now := time.Duration(1)
+	// until repeats a verdict once in each N until the host adopts it, and returns how many N that
+	// took.
 	until := func(cutOff bool) (n int) {
 		for ; o.cutOff != cutOff; n++ {
 			now += unit
@@ -246,8 +252,8 @@ func TestServicesReturn(t *testing.T) {
 	}
 }
 
-// TestReturningHostKeepsServices lets the network return before a host has stopped its services. It
-// keeps them, also while its report on the mount still says that it is cut off.
+// TestReturningHostKeepsServices lets the network return before a cut-off host has stopped its
+// services. The host keeps them, even while its report on the mount still says that it is cut off.
 func TestReturningHostKeepsServices(t *testing.T) {
 	t.Parallel()
 	b := newBench()
@@ -293,7 +299,9 @@ func TestNetworkIsLost(t *testing.T) {
 				s.await("begin", anywhere)
 				time.Sleep(10 * unit)
 				h := s.hosts[2]
-				h.noLink.Store(hosts == 2) // else nobody knows which of two hosts clients reach
+				// Of only two hosts, one gives way only if its link is down. Otherwise nobody knows
+				// which of them clients reach.
+				h.noLink.Store(hosts == 2)
 				s.setNetwork(h)
 				took := float64(s.await("others run all services", notOn(h))) / float64(unit)
 				t.Logf("others run all services after %.1fN", took)
@@ -325,8 +333,9 @@ func TestWholeNetworkIsLost(t *testing.T) {
 	rounds := longtest.Size(t, 1, 3)
 	inCluster(t, 3, 2, 2, func(s *simulation) {
 		s.await("begin", anywhere)
-		// All hosts start at the same time, and can take services from each other. Then one has
-		// none, and gets one when the hosts have not changed for a while.
+		// Let the hosts balance first. They start at the same time, and can take services from each
+		// other. A host that is left without a service gets one after the hosts have been unchanged
+		// for a while.
 		time.Sleep(3 * balanceAfter * unit)
 		before := map[cluster.HostID]Stats{}
 		for id, h := range s.hosts {
@@ -353,7 +362,7 @@ func TestWholeNetworkIsLost(t *testing.T) {
 }
 
 // TestFaultsInARow lets several faults follow each other. No host with a network may stop a service
-// because of the network, and none without a network may get one while another host serves.
+// because of the network, and no host without a network may get one while another host serves.
 func TestFaultsInARow(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "simulates many hosts for a long time")
@@ -377,7 +386,7 @@ func TestFaultsInARow(t *testing.T) {
 		name   string
 		hosts  int
 		faults []func(*simulation)
-		idle   []cluster.HostID // these have no services after the first fault, until the end
+		idle   []cluster.HostID // hosts that must have no services from the first fault to the last
 	}{
 		{"another host is stopped, and returns", 3, []func(*simulation){off(1), stop(2), start(2)},
 			[]cluster.HostID{1}},
@@ -420,8 +429,8 @@ func TestFaultsInARow(t *testing.T) {
 	}
 }
 
-// TestHealthyHostsKeepServices breaks the network for a short time, in a few pairs, and from the
-// beginning. No service may move.
+// TestHealthyHostsKeepServices checks that no service moves if the network breaks only for a short
+// time, or only between a few pairs of hosts, or if a host cannot begin calls.
 func TestHealthyHostsKeepServices(t *testing.T) {
 	t.Parallel()
 	try := longtest.Sample(t, 4)
@@ -459,12 +468,13 @@ func TestHealthyHostsKeepServices(t *testing.T) {
 	}
 }
 
-// TestHostThatNeverAnswered adds a host that the working one can't reach. All services stay.
+// TestHostThatNeverAnswered adds a host that the working host has never reached. No service may
+// move to the new host.
 func TestHostThatNeverAnswered(t *testing.T) {
 	inCluster(t, 2, 4, 4, func(s *simulation) {
 		s.hosts[2].down()
 		s.await("begin", notOn(s.hosts[2]))
-		s.hosts[1].down() // the agents know nothing of the past
+		s.hosts[1].down() // The next agent will not know that host 2 has ever answered.
 		s.setNetwork(s.hosts[2])
 		s.hosts[1].up()
 		s.await("host 1 alone", notOn(s.hosts[2]))
@@ -500,8 +510,9 @@ func TestNetworkFlaps(t *testing.T) {
 					return n
 				}
 				s.await("begin", anywhere)
-				// The hosts balance first. The cuts begin and end between two calls of the agents:
-				// at the same instant, the scheduler would decide how many calls fail.
+				// Let the hosts balance first. The extra N/4 makes the cuts begin and end between
+				// two calls of the agents. If they happened at the same instant, the scheduler
+				// would decide how many calls fail.
 				time.Sleep(3*balanceAfter*unit + unit/4)
 				before := handovers()
 				for range 20 {

@@ -11,11 +11,13 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestNewerHeartbeats checks that a host is not taken for lost because it has got an update.
+// TestNewerHeartbeats checks that a host is not suspected because it writes heartbeats in a newer
+// format, as after an upgrade.
 func TestNewerHeartbeats(t *testing.T) {
 	inCluster(t, 2, 1, 1, func(s *simulation) {
 		s.await("begin", anywhere)
-		s.hosts[2].kill() // the test writes its heartbeats, and it answers no pings
+		// Host 2 answers no pings from here on, and the test writes its heartbeats.
+		s.hosts[2].kill()
 		seq, err := discovery.LastHeartbeat(s.fs, 2)
 		for range 40 {
 			seq++

@@ -16,14 +16,14 @@ import (
 // does so once after its start. It also notices a late name when a ping returns a heartbeat that
 // the mount does not show.
 //
-// From a late name on, the agent reports that its mount is not safe, and repeats the test. The
-// report ends when the mount has passed several tests in a row.
+// Once it has seen a late name, the agent reports that its mount is not safe, and repeats the test.
+// It withdraws the report when the mount has passed several tests in a row.
 
-// passesAfterLateName is that number of tests. A single one can pass by chance, if a cached listing
-// expires at the right moment.
+// passesAfterLateName is the number of tests in a row that the mount must pass after it has shown a
+// name late. A single test can pass by chance, if a cached listing expires at the right moment.
 const passesAfterLateName = 3
 
-// newNames is what an agent knows about new names on its mount.
+// newNames records whether the mount shows the new file names of other hosts at once.
 type newNames struct {
 	testsDue int // how many tests the mount still has to pass
 	late     bool
@@ -39,7 +39,8 @@ func (a *Agent) noteLateNameLocked(creator cluster.HostID, name string) {
 	a.names = newNames{testsDue: passesAfterLateName, late: true}
 }
 
-// testNewNames makes a test with the first host that answers, if a test is due.
+// testNewNames tests whether the mount shows new names at once, if a test is due. It uses the first
+// other host that answers.
 func (a *Agent) testNewNames(ctx context.Context) {
 	a.mu.Lock()
 	isDue := a.names.testsDue > 0
@@ -57,6 +58,7 @@ func (a *Agent) testNewNames(ctx context.Context) {
 	})
 }
 
+// noteTest records whether the mount has shown the file that another host created for a test.
 func (a *Agent) noteTest(other cluster.HostID, shown bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -87,10 +89,13 @@ func (a *Agent) showsNewName(ctx context.Context, last discovery.Heartbeat) (boo
 		return false, err
 	}
 	if listed {
-		_ = a.opts.Overwrite(ctx, last, 1) // an agent removes only files that it has open
+		// An agent removes only files that it has open. So make the other agent open the file, and
+		// the deferred call will remove it.
+		_ = a.opts.Overwrite(ctx, last, 1)
 		return false, fault.New(fault.Exists, "%s is still listed from an earlier test", file)
 	}
-	// An agent that stops removes the file by itself, so one listing without it proves nothing.
+	// Try twice. If the other agent is stopping, it removes the file by itself, so a single listing
+	// without the file proves nothing.
 	for range 2 {
 		if err := a.opts.Overwrite(ctx, last, 1); err != nil {
 			return false, err

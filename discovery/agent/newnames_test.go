@@ -9,7 +9,8 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 )
 
-// listingCache keeps the first listing of each directory, unless listings is nil.
+// listingCache is a mount that always repeats its first listing of each directory. Setting listings
+// to nil turns the cache off.
 type listingCache struct {
 	fsbackend.FS
 	listings map[string][]string
@@ -26,8 +27,8 @@ func (c *listingCache) List(dir string) ([]string, error) {
 	return names, err
 }
 
-// TestNewNames checks that an agent finds a cache of listings by itself, although no heartbeat is
-// late, and that it reports the cache until several tests have passed.
+// TestNewNames checks that an agent detects a mount that caches listings, although no heartbeat is
+// late. The agent must report the mount until several tests have passed.
 func TestNewNames(t *testing.T) {
 	t.Parallel()
 	shared := memfs.New()

@@ -25,24 +25,24 @@ type Overview struct {
 // HostRow describes a host.
 type HostRow struct {
 	Host      cluster.HostID
-	Name      string // "" = not known
+	Name      string // "" if the name is not known
 	Status    string // StatusActive, StatusSilent, StatusFailed, StatusStopped or StatusManual
 	Heartbeat time.Time
 	Addresses []string
-	Trouble   string // why it gets no services; "" = it can get some
+	Trouble   string // why the host gets no services; "" if it can get some
 	Drained   bool   // the administrator wants no services there
 
-	Maintenance time.Time // until when it is announced; zero = none is
+	Maintenance time.Time // the end of the host's announced maintenance; zero if it has none
 }
 
-// ReadOverview is ReadHealth with the hosts and services. It reads only the files of services that
-// no host reports. So it costs about the same with 2,000 services as with 20, unless many of them
-// are away.
+// ReadOverview is like ReadHealth, but it also describes each host and each service. It reads only
+// the files of services that no host reports. So it costs about the same with 2,000 services as
+// with 20, unless many of them are down.
 func ReadOverview(ctx context.Context, fsys fsbackend.FS, now time.Time, wait time.Duration) (Overview, error) {
 	return Inquiry{Wait: wait}.Overview(ctx, fsys, now)
 }
 
-// Overview is ReadOverview with the answers of the processes.
+// Overview is like ReadOverview, but it also uses the answers of the processes.
 func (q Inquiry) Overview(ctx context.Context, fsys fsbackend.FS, now time.Time) (Overview, error) {
 	h, files, err := survey.Inquiry(q).Read(ctx, fsys, now)
 	o := Overview{Health: h}
@@ -53,6 +53,8 @@ func (q Inquiry) Overview(ctx context.Context, fsys fsbackend.FS, now time.Time)
 	for i := range o.HostRows {
 		o.HostRows[i].Maintenance = files.Maintenance[o.HostRows[i].Host]
 	}
+
+	// Begin with the services in the heartbeats, and add those that should run but are in none.
 	rows := reported(&files, now)
 	beats := map[cluster.HostID]discovery.Heartbeat{}
 	for _, host := range files.Hosts {
@@ -74,6 +76,7 @@ func (q Inquiry) Overview(ctx context.Context, fsys fsbackend.FS, now time.Time)
 			}
 		}
 	}
+
 	for id, r := range rows {
 		planned, _ := files.Plan.Host(r.Host)
 		r.Service = id
@@ -84,7 +87,7 @@ func (q Inquiry) Overview(ctx context.Context, fsys fsbackend.FS, now time.Time)
 	return o, nil
 }
 
-// hostRows describes the hosts that have an agent, and those that should have one.
+// hostRows describes the hosts that have an agent, and the configured hosts that have none.
 func hostRows(c *survey.Files) (rows []HostRow) {
 	known := map[cluster.HostID]bool{}
 	for _, h := range c.Hosts {
@@ -115,8 +118,8 @@ func hostRows(c *survey.Files) (rows []HostRow) {
 	return rows
 }
 
-// reported returns the services that heartbeats report. If two hosts report the same one, the host
-// where it serves wins.
+// reported returns a row for each service that a heartbeat reports. If two hosts report the same
+// service, the host where it serves wins.
 func reported(c *survey.Files, now time.Time) map[cluster.ServiceID]Row {
 	rows := map[cluster.ServiceID]Row{}
 	for _, h := range c.Hosts {
@@ -133,7 +136,8 @@ func reported(c *survey.Files, now time.Time) map[cluster.ServiceID]Row {
 func unreported(fsys fsbackend.FS, id cluster.ServiceID, beats map[cluster.HostID]discovery.Heartbeat,
 	now time.Time) (Row, error) {
 	s, err := lease.ReadStatus(fsys, discovery.ServiceDir(id), lease.Status{})
-	if errors.Is(err, fault.NotFound) { // its files are lost, which is among the problems
+	// The files of the service are lost. The health report lists that as a problem.
+	if errors.Is(err, fault.NotFound) {
 		return Row{Status: StatusFailed}, nil
 	}
 	if err != nil {

@@ -24,8 +24,8 @@ import (
 // The other host never writes while this one reads through its cache, because both could hang for
 // ever on ceph-fuse 16.
 
-// OverwrittenPrefix begins the names of these files. They are in the directory of the host that
-// writes them.
+// OverwrittenPrefix begins the names of the files with which agents test their mounts. Each file is
+// in the directory of the host that writes it.
 const OverwrittenPrefix = "overwritten."
 
 // maxOverwritten limits the files that an agent keeps open for other hosts.
@@ -68,7 +68,7 @@ func (a *Agent) Overwrite(reader cluster.HostID, n uint64) error {
 	return errors.Join(err, f.Datasync())
 }
 
-// endOverwrites closes and removes the files that readers did not end.
+// endOverwrites closes and removes the test files whose readers have not asked for their removal.
 func (a *Agent) endOverwrites() {
 	a.overwritten.Lock()
 	defer a.overwritten.Unlock()
@@ -85,9 +85,9 @@ type View int
 // The values of View.
 const (
 	ViewUnknown  View = iota // no other agent has answered yet
-	ViewFresh                // all reads see it
-	ViewUncached             // only uncached reads see it
-	ViewOld                  // no read sees it
+	ViewFresh                // all reads see overwrites
+	ViewUncached             // only uncached reads see overwrites
+	ViewOld                  // no read sees overwrites
 )
 
 // tryOverwrites finds out whether this host sees the overwrites of another host. last is a
@@ -96,6 +96,8 @@ func (a *Agent) tryOverwrites(ctx context.Context, last discovery.Heartbeat) (Vi
 	write := func(n uint64) error { return a.opts.Overwrite(ctx, last, n) }
 	defer func() { _ = write(0) }()
 	view := ViewOld
+	// The first round fills the cache with the number 1. The second round overwrites it with 2, and
+	// finds the first way of reading that sees the new number.
 	for n := uint64(1); n <= 2; n++ {
 		if err := write(n); err != nil {
 			return ViewUnknown, err
@@ -126,8 +128,9 @@ func (a *Agent) tryOverwrites(ctx context.Context, last discovery.Heartbeat) (Vi
 	return view, nil
 }
 
-// tryMountWithOthers tests new names whenever that is due. It tries overwrites until some host has
-// answered, and logs the result.
+// tryMountWithOthers tests the mount with the help of other hosts, until ctx ends. It tests new
+// names whenever such a test is due. It tests overwrites until one test has completed, and logs the
+// result.
 func (a *Agent) tryMountWithOthers(ctx context.Context) {
 	triedOverwrites := false
 	for a.opts.Overwrite != nil && pause.For(ctx, 2*a.opts.Unit) == nil {
@@ -150,7 +153,7 @@ func (a *Agent) tryMountWithOthers(ctx context.Context) {
 	}
 }
 
-// withAnyOther calls try for one living host after the other, until it returns nil.
+// withAnyOther calls try for one other living host after the other, until try returns nil.
 func (a *Agent) withAnyOther(ctx context.Context, try func(context.Context, discovery.Heartbeat) error) {
 	for _, last := range a.others() {
 		limited, cancel := context.WithTimeout(ctx, 4*a.opts.Unit)
@@ -175,7 +178,7 @@ func (a *Agent) logView(v View, other cluster.HostID) {
 	}
 }
 
-// others returns the last heartbeats of other living hosts that answer pings.
+// others returns the last heartbeats of the other living hosts that have an address.
 func (a *Agent) others() (list []discovery.Heartbeat) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// cachedFS also uses the cache for uncached reads.
+// cachedFS is a mount on which even ReadUncachedAt reads from the cache.
 type cachedFS struct{ fsbackend.FS }
 
 type cachedFile struct{ fsbackend.File }
@@ -54,12 +54,12 @@ func TestOverwrites(t *testing.T) {
 			writer := agentOf(1, shared, nil)
 			reader := agentOf(2, c.mount(shared),
 				func(_ context.Context, _ discovery.Heartbeat, n uint64) error { return writer.Overwrite(2, n) })
-			if view, err := reader.tryOverwrites(t.Context(), discovery.Heartbeat{Host: 1}); view != c.want ||
-				err != nil {
+			view, err := reader.tryOverwrites(t.Context(), discovery.Heartbeat{Host: 1})
+			if view != c.want || err != nil {
 				t.Errorf("got view %d, %v; want %d", view, err, c.want)
 			}
-			if left, err := shared.List(discovery.HostsDir + "/" + writer.opts.Host.String()); err != nil ||
-				len(left) > 0 {
+			left, err := shared.List(discovery.HostsDir + "/" + writer.opts.Host.String())
+			if err != nil || len(left) > 0 {
 				t.Errorf("left behind: %q, %v", left, err)
 			}
 		})
@@ -88,5 +88,5 @@ func TestOverwriteLimit(t *testing.T) {
 	}
 }
 
-// noRunner is a Runner without methods.
+// noRunner is a Runner for agents that start nothing. Its methods panic.
 type noRunner struct{ Runner }

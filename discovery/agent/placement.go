@@ -17,25 +17,26 @@ import (
 
 // Times in units of N.
 const (
-	suspectAfter      = 4  // a host, service or process that was silent for so long counts as gone
-	firstWait         = 2  // a new agent waits so long before it takes services that nobody has
-	nextAfter         = 8  // a host has so long to take a free service before it is the next one's turn
-	balanceAfter      = 16 // hosts must be unchanged for so long before a handover
-	roomFor           = 16 // the storage must not have been full for so long before a handover
-	handoverPause     = 8  // between two handovers; doubles after each failed one
-	wishPause         = 1  // between two handovers that the administrator wants; doubles likewise
+	suspectAfter      = 4  // a host, service or process that was silent for this long counts as gone
+	firstWait         = 2  // a new agent waits this long before it takes services that nobody has
+	nextAfter         = 8  // a host has this long to take a free service; then the next host may take it
+	balanceAfter      = 16 // the set of hosts must be unchanged for this long before a handover
+	roomFor           = 16 // the storage must have had room for this long before a handover
+	handoverPause     = 8  // the pause between two handovers; it doubles after each failed handover
+	wishPause         = 1  // replaces handoverPause for handovers that the administrator wants
 	maxPauseDoublings = 6
 )
 
 // serviceState is the state of a service according to the claims on the mount.
 type serviceState struct {
 	id         cluster.ServiceID
-	generation cluster.Generation // of the newest claim; 0 = never claimed
-	host       cluster.HostID     // with the newest claim; 0 = unknown
+	generation cluster.Generation // the number of the newest claim; 0 = never claimed
+	host       cluster.HostID     // the host that made the newest claim; 0 = unknown
 	released   bool
 	unit       time.Duration // N of the newest claim; 0 = unknown
-	// A living host ran the service when the look began. So the look may not have read the fields
-	// above, and nobody may take the service because of them.
+	// running says that a living host ran the service when the poll began. The poll may then have
+	// skipped its claims. So the fields above may be stale, and nobody may take the service because
+	// of them.
 	running bool
 }
 
@@ -55,19 +56,19 @@ type placement struct {
 
 	handingOver     bool          // a service is being stopped for another host
 	handedOverAt    time.Duration // when the last handover ended
-	failedHandovers int           // in a row: the service did not stop cleanly, and this host started it again
+	failedHandovers int           // consecutive handovers whose service did not stop cleanly
 
-	offers map[cluster.ServiceID]offer // the last one of each service
+	offers map[cluster.ServiceID]offer // this host's last offer of each service
 
-	trading          bool          // this host has asked for a server (trade.go)
-	awaitsTradeUntil time.Duration // it has ceded one, and expects another one
+	trading          bool          // this host has asked another host for a server (trade.go)
+	awaitsTradeUntil time.Duration // after ceding a server, this host expects one in return until this time
 
 	suspicions uint64
 	failed     bool          // the last heartbeat of this host failed
-	full       bool          // a full storage has refused it
-	tightUntil time.Duration // no handovers before this, because the next start may find no room
+	full       bool          // that heartbeat failed because the storage is full
+	tightUntil time.Duration // no handovers before this time, because the next start may find no room
 
-	plan     *configuration.State // what the administrator wants; nil = nothing special
+	plan     *configuration.State // the configuration of the cluster; nil if it has none
 	returned map[cluster.ServiceID]returned
 	own      ownNetwork
 }
@@ -75,31 +76,31 @@ type placement struct {
 // hostState is the state of a host as this host knows it.
 type hostState struct {
 	beat   discovery.Heartbeat // the newest heartbeat
-	heard  time.Duration       // when it arrived
-	back   time.Duration       // when the last silence of 4N ended
-	live   bool                // it counted as living at the last decision
-	unable bool                // it was living and could not start services
-	asked  bool                // it has answered a ping
+	heard  time.Duration       // when the newest heartbeat arrived
+	back   time.Duration       // when the host last returned from a silence of 4N or more
+	live   bool                // the host counted as living at the last decision
+	unable bool                // the host was living, but could not start services
+	asked  bool                // the host has answered a ping at least once
 
 	profile hostProfile
 	excuse  excuse
-	answers bool // its agent answered the last call
+	answers bool // the host's agent answered the last call of network.go
 
-	silent       bool // it does not answer the calls of lost.go
+	silent       bool // the host does not answer the calls of lost.go
 	lost         lostHost
-	fenceSettled bool // this host has fenced it, or found that it needs no fence
+	fenceSettled bool // the lost host has been fenced, or needs no fence
 
-	reach    discovery.Unreachable // its report of unreachable hosts
-	cutOff   bool                  // it hands its services over, because others can't use them (network.go)
-	cutOffAt time.Duration         // when that last changed
-	strange  bool                  // it never reached the main host, so it gets no further services
+	reach    discovery.Unreachable // the host's report of the hosts that it cannot reach
+	cutOff   bool                  // the host gives up its services, because it has no network (network.go)
+	cutOffAt time.Duration         // when cutOff last changed
+	strange  bool                  // the host gets no further services; see strangers
 }
 
 // vacancy is a service that no living host seems to run.
 type vacancy struct {
 	generation cluster.Generation
-	since      time.Duration // when no host was first seen to run it
-	open       time.Duration // when it became free to take; 0 = not yet
+	since      time.Duration // when this agent first saw that no host runs the service
+	open       time.Duration // when the service became free to take; 0 = not yet
 }
 
 func newPlacement(self cluster.HostID, unit, now time.Duration) *placement {
@@ -117,7 +118,7 @@ func newPlacement(self cluster.HostID, unit, now time.Duration) *placement {
 
 func (p *placement) units(n int) time.Duration { return time.Duration(n) * p.unit }
 
-// hear stores a heartbeat unless a newer one is known.
+// hear stores a heartbeat of any host, unless a newer heartbeat of that host is known.
 func (p *placement) hear(now time.Duration, b discovery.Heartbeat) {
 	s := p.hosts[b.Host]
 	if s == nil {
@@ -152,20 +153,24 @@ func (p *placement) lastOf(now time.Duration, h cluster.HostID) (b discovery.Hea
 	return s.beat, now > p.due(s)
 }
 
-// hostsToPing returns the hosts with a late heartbeat, and those that never answered a ping.
+// hostsToPing returns the hosts whose heartbeat is late, and the hosts that have never answered a
+// ping. Pings to a silent host end 4N after its deadline.
 func (p *placement) hostsToPing(now time.Duration) (list []discovery.Heartbeat) {
 	for id, s := range p.hosts {
 		if id == p.self || s.beat.Leaving || len(s.beat.Addresses) == 0 || s.silent {
 			continue
 		}
-		if (!s.asked || now > p.due(s)) && now < p.deadline(s)+p.unitsOf(s, suspectAfter) {
+		needsPing := !s.asked || now > p.due(s)
+		lastPingAt := p.deadline(s) + p.unitsOf(s, suspectAfter)
+		if needsPing && now < lastPingAt {
 			list = append(list, s.beat)
 		}
 	}
 	return list
 }
 
-// alive reports whether the host was heard of less than limit before now, and is not leaving.
+// alive reports whether the host's last heartbeat is younger than limit, and does not say that the
+// host is leaving.
 func (s *hostState) alive(now, limit time.Duration) bool {
 	return s != nil && !s.beat.Leaving && now-s.heard < limit
 }
@@ -174,28 +179,33 @@ func (s *hostState) alive(now, limit time.Duration) bool {
 type decision struct {
 	take      []serviceState        // start these services
 	give      cluster.ServiceID     // stop this service for another host; 0 = none
-	suspected []cluster.HostID      // since the last decision
-	changed   []discovery.Heartbeat // of hosts that became unable or able to start services
+	suspected []cluster.HostID      // hosts that became suspected since the last decision
+	changed   []discovery.Heartbeat // the heartbeats of hosts that became able or unable to start services
 	cutOff    []cluster.HostID      // hosts that were cut off, or are not any more
-	leave     []cluster.ServiceID   // stop all of these, because this host is cut off
+	leave     []cluster.ServiceID   // stop all of these services, because this host is cut off
 }
 
-// decide returns the next actions of the agent. services are all services, ascending by id, as the
-// last successful look found them. looked is when that look began. held returns the condition of a
-// service on this host, "" when the agent does not have it.
+// decide returns the next actions of the agent. services has all services, ascending by id, as the
+// last successful poll found them. polledAt is when that poll began. conditionOf returns the
+// condition of a service on this host, or "" when the agent does not have the service.
 func (p *placement) decide(now, looked time.Duration, services []serviceState,
 	conditionOf func(cluster.ServiceID) discovery.Condition,
 ) (d decision) {
 	p.noteClaims(services)
 	d.suspected, d.changed = p.updateHosts(looked)
 	d.cutOff = p.updateCutOff(now)
+
+	// Take no service if the last poll is stale, or if this host's heartbeats do not reach the
+	// mount (invariant 1 in doc.go).
 	if now-looked >= p.units(suspectAfter) {
-		return d // invariant 1 in doc.go
+		return d
 	}
 	if !p.hosts[p.self].alive(now, p.units(suspectAfter)) {
 		d.take = p.ownOnFullStorage(services, conditionOf)
 		return d
 	}
+
+	// Find the free services.
 	loads := p.countServices(services, conditionOf)
 	away := p.isAway()
 	allRun := true
@@ -205,7 +215,8 @@ func (p *placement) decide(now, looked time.Duration, services []serviceState,
 			delete(p.free, s.id)
 			continue
 		}
-		if s.host == p.self && !s.released && conditionOf(s.id) == "" && !away { // a former agent of this host ran it
+		ranUnderFormerAgent := s.host == p.self && !s.released && conditionOf(s.id) == ""
+		if ranUnderFormerAgent && !away {
 			d.take = append(d.take, s)
 			loads.add(p.self, s.id.Type(), 1)
 			continue
@@ -217,6 +228,8 @@ func (p *placement) decide(now, looked time.Duration, services []serviceState,
 		}
 		allRun = allRun && p.free[s.id] == nil
 	}
+
+	// Choose a host for each free service, and take those that fall to this host.
 	for _, s := range open {
 		host := p.chooseHost(now, s, loads, conditionOf)
 		loads.add(host, s.id.Type(), 1)
@@ -226,8 +239,9 @@ func (p *placement) decide(now, looked time.Duration, services []serviceState,
 		}
 	}
 	d.leave = p.servicesToLeave(now, services, conditionOf)
-	if len(open) == 0 && len(d.take) == 0 && !p.hosts[p.self].cutOff && !p.handingOver && now >= p.tightUntil &&
-		len(p.awaited(now)) == 0 && !p.awaitsSuccessor(now) {
+
+	// Hand a service over only while no other service is moving.
+	if len(open) == 0 && len(d.take) == 0 && p.mayHandOver(now) {
 		d.give = p.misplacedService(now, services, conditionOf)
 		if d.give == 0 && allRun && !p.isTrading(now) {
 			d.give = p.serviceToHandOver(now, services, loads, conditionOf)
@@ -237,9 +251,21 @@ func (p *placement) decide(now, looked time.Duration, services []serviceState,
 	return d
 }
 
-// noteHeartbeat notes the result of an own heartbeat. A success after a failure says little:
-// other hosts may not have tried again yet, and a full storage has room for a moment when services
-// give up their reserves.
+// mayHandOver reports whether this host may begin a handover now.
+func (p *placement) mayHandOver(now time.Duration) bool {
+	if p.hosts[p.self].cutOff || p.handingOver {
+		return false
+	}
+	if now < p.tightUntil {
+		return false
+	}
+	return len(p.awaited(now)) == 0 && !p.awaitsSuccessor(now)
+}
+
+// noteHeartbeat records whether a heartbeat of this host has succeeded. After a failure, the first
+// success gives the other hosts more time, because they may not have retried yet. After a full
+// storage, handovers wait, because such a storage has room for a moment when services give up their
+// reserves.
 func (p *placement) noteHeartbeat(now time.Duration, err error) {
 	if p.failed && err == nil {
 		p.resume(now)
@@ -251,8 +277,9 @@ func (p *placement) noteHeartbeat(now time.Duration, err error) {
 	}
 }
 
-// ownOnFullStorage returns the services that this host starts without heartbeats: while the storage
-// is full, those that it ran last. No other agent takes them then, and only deletes make room.
+// ownOnFullStorage returns the services that this host starts although its heartbeats fail. While
+// the storage is full, these are the services that it ran last. No other agent takes them then, and
+// clients need them for the deletes that make room.
 func (p *placement) ownOnFullStorage(services []serviceState, conditionOf func(cluster.ServiceID) discovery.Condition) (
 	take []serviceState,
 ) {
@@ -265,33 +292,37 @@ func (p *placement) ownOnFullStorage(services []serviceState, conditionOf func(c
 }
 
 // isLiving reports whether a host counts as living. Its silence counts only
-//   - up to the last look, because no later heartbeat could be seen, and
+//   - up to the last poll, because this agent could not have seen a later heartbeat, and
 //   - up to the last heartbeat of this host, because that shows that the mount accepts heartbeats.
 func (p *placement) isLiving(id cluster.HostID, looked time.Duration) bool {
-	s, own := p.hosts[id], p.hosts[p.self]
+	s := p.hosts[id]
+	own := p.hosts[p.self]
 	switch {
 	case s.alive(looked, p.unitsOf(s, suspectAfter)) && !s.isLost():
 		return true
 	case s.beat.Leaving || id == p.self:
 		return false
-	case own == nil || min(looked, own.heard) < p.deadline(s): // this host may be at fault: keep the last result
+	case own == nil || min(looked, own.heard) < p.deadline(s):
+		// This host may be at fault for the silence, so keep the last result.
 		return s.live
 	}
 	return false
 }
 
 // runsElsewhere reports whether another host h lives and lists a service. It reports false a little
-// before the suspicion, so that the takeover needs no further look.
+// before h is suspected. So the poll reads the claims of the service in time, and the takeover
+// needs no further poll.
 func (p *placement) runsElsewhere(looked time.Duration, h cluster.HostID, id cluster.ServiceID) bool {
-	s, own := p.hosts[h], p.hosts[p.self]
+	s := p.hosts[h]
 	if s == nil || h == p.self || !p.isLiving(h, looked) || !s.beat.Lists(id) {
 		return false
 	}
-	return looked < p.deadline(s) || p.failed || !own.alive(looked, p.units(suspectAfter))
+	ownHeartbeatsFail := p.failed || !p.hosts[p.self].alive(looked, p.units(suspectAfter))
+	return looked < p.deadline(s) || ownHeartbeatsFail
 }
 
-// updateHosts updates which hosts live and which of them can start services. It returns the
-// changes.
+// updateHosts updates which hosts live and which of them can start services. It returns the newly
+// suspected hosts, and the heartbeats of the hosts that became able or unable to start services.
 func (p *placement) updateHosts(looked time.Duration) (suspected []cluster.HostID, changed []discovery.Heartbeat) {
 	for id, s := range p.hosts {
 		live := p.isLiving(id, looked)
@@ -326,12 +357,13 @@ func (p *placement) living() (hosts []cluster.HostID) {
 	return hosts
 }
 
-// usable returns the hosts that get services: those that live, can start services, should have some
-// according to the configuration, and are not cut off. A failed start on another host would make a
-// service unavailable for a while. A condition that no host meets is left out.
+// usable returns the hosts that get services. Such a host lives, can start services, should have
+// some according to the configuration, and is not cut off. On any other host a start could fail,
+// and make the service unavailable for a while. If no host meets one of these conditions, that
+// condition is ignored.
 func (p *placement) usable() []cluster.HostID { return p.fittest(p.living()) }
 
-// fittest is usable for some of the living hosts.
+// fittest applies the conditions of usable to some living hosts, and returns those that remain.
 func (p *placement) fittest(hosts []cluster.HostID) []cluster.HostID {
 	for _, unfit := range []func(cluster.HostID) bool{
 		func(h cluster.HostID) bool { return p.hosts[h].unable },
@@ -366,8 +398,8 @@ func (p *placement) binding(id cluster.ServiceID) cluster.HostID {
 	return p.plan.BoundTo(id)
 }
 
-// boundTo returns the host to which the administrator has bound a service, if that host can run it
-// now, else 0.
+// boundTo returns the host to which the administrator has bound a service. It returns 0 if there is
+// no binding, or if that host cannot run the service now.
 func (p *placement) boundTo(id cluster.ServiceID) cluster.HostID {
 	if h := p.binding(id); p.isFit(h) && p.hosts[h].beat.Condition(id) != discovery.Failed {
 		return h
@@ -385,7 +417,8 @@ func (p *placement) unable() (n int) {
 	return n
 }
 
-// isFree reports whether a host may take a service that this agent does not have.
+// isFree reports whether a host may take a service that this agent does not have. It also tracks in
+// p.free for how long no host has run the service.
 func (p *placement) isFree(now time.Duration, s serviceState) bool {
 	h := p.hosts[s.host]
 	if h != nil && h.live && h.beat.Lists(s.id) && s.host != p.self {
@@ -393,20 +426,27 @@ func (p *placement) isFree(now time.Duration, s serviceState) bool {
 		return false
 	}
 	v := p.free[s.id]
-	if v == nil || v.generation != s.generation { // a new claim starts the time again
+	// A new claim restarts the wait.
+	if v == nil || v.generation != s.generation {
 		v = &vacancy{generation: s.generation, since: now}
 		p.free[s.id] = v
 	}
-	var from time.Duration
+
+	var from time.Duration // when the service becomes free
 	switch {
-	case s.released && s.host == p.self: // on the only host, requests wait for it
+	case s.released && s.host == p.self:
+		// The service is free at once. This may be the only host, and requests wait for the
+		// service.
 	case s.generation == 0 || s.released:
 		from = p.began + p.units(firstWait)
 	case h == nil:
 		from = v.since + suspectAfter*max(p.unit, s.unit)
-	case h.live && h.heard < v.since+p.unitsOf(h, 1): // it has had no chance to list the service
+	case h.live && h.heard < v.since+p.unitsOf(h, 1):
+		// The host with the claim has had no chance yet to list the service in a heartbeat.
 		return false
-	case h.live: // its first heartbeat after a stall may be older than its claim
+	case h.live:
+		// After a stall the wait starts again, because the host's first heartbeat may be older than
+		// its claim.
 		from = max(v.since, h.back) + p.unitsOf(h, suspectAfter)
 	}
 	if now < from {
@@ -468,11 +508,13 @@ func (p *placement) countServices(services []serviceState,
 	return l
 }
 
-// chooseHost returns the host that should take a free service. It is one of the usable hosts that
-// have not given the service up. When all of them have, another host takes it, for example a
-// drained one. The host with the fewest services of this type comes first, and of equal ones the
-// host with the highest rank. When that host does not take it within 8N, it is the next one of all
-// usable hosts by rank.
+// chooseHost returns the host that should take a free service. The candidates are the usable hosts
+// that have not given the service up. When all of them have given it up, another host takes it, for
+// example a drained one.
+//
+// The candidate with the fewest services of this type wins, and among equal candidates the one with
+// the highest rank. Each time 8N pass without a start, the choice moves on to the next usable host
+// by rank.
 func (p *placement) chooseHost(now time.Duration, s serviceState, l loads,
 	conditionOf func(cluster.ServiceID) discovery.Condition,
 ) cluster.HostID {
@@ -482,10 +524,11 @@ func (p *placement) chooseHost(now time.Duration, s serviceState, l loads,
 		}
 		return p.hosts[h].beat.Condition(s.id) == discovery.Failed
 	}
-	rank := int((now - p.free[s.id].open) / p.commonUnits(nextAfter))
-	if h := p.boundTo(s.id); h != 0 && rank == 0 && !gaveUp(h) {
+	missedTurns := int((now - p.free[s.id].open) / p.commonUnits(nextAfter))
+	if h := p.boundTo(s.id); h != 0 && missedTurns == 0 && !gaveUp(h) {
 		return h
 	}
+
 	all := p.usable()
 	candidates := slices.DeleteFunc(slices.Clone(all), gaveUp)
 	if len(candidates) == 0 {
@@ -493,25 +536,32 @@ func (p *placement) chooseHost(now time.Duration, s serviceState, l loads,
 			return gaveUp(h) || p.hosts[h].unable || p.hosts[h].cutOff
 		})
 	}
-	if s.released { // its host may be stopping all services, and still count as usable
+	// Avoid the host that has released the service. It may be stopping all its services, and still
+	// count as usable.
+	if s.released {
 		others := slices.DeleteFunc(slices.Clone(candidates), func(h cluster.HostID) bool { return h == s.host })
 		if len(others) > 0 {
 			candidates = others
 		}
 	}
-	if len(candidates) == 0 || rank > 0 { // the chosen host did not take it: any host may
+
+	// If there is no candidate, or the chosen host did not take the service, all usable hosts take
+	// turns.
+	if len(candidates) == 0 || missedTurns > 0 {
 		slices.SortFunc(all, byRank(s.id))
-		return all[rank%len(all)]
+		return all[missedTurns%len(all)]
 	}
-	// The number of all services decides only for a new service, and for one that was handed over
-	// to balance the hosts. All agents must agree when a host stops or is lost, also agents of the
-	// newest release, or else the service waits for 8N.
-	balance := s.generation == 0 || s.released && p.isFit(s.host)
-	return l.best(s.id, candidates, balance)
+
+	// A host's total number of services breaks a tie only for a new service, and for a service that
+	// was handed over to balance the hosts. When a host stops or is lost, all agents must make the
+	// same choice, also agents of the newest release. Otherwise the service waits for 8N.
+	isNew := s.generation == 0
+	movesForBalance := s.released && p.isFit(s.host)
+	return l.best(s.id, candidates, isNew || movesForBalance)
 }
 
-// best returns the host with the fewest services of the type of id. Of equal hosts it returns the
-// one with the fewest services in all if balance is set, and then the one with the highest rank.
+// best returns the host with the fewest services of the type of id. If balance is set, the total
+// number of services breaks a tie. After that, the highest rank breaks a tie.
 func (l loads) best(id cluster.ServiceID, hosts []cluster.HostID, balance bool) cluster.HostID {
 	return slices.MinFunc(hosts, func(a, b cluster.HostID) int {
 		t := id.Type()
@@ -559,9 +609,9 @@ func (p *placement) hasRested(now time.Duration) bool {
 // serviceToHandOver returns a service of this host that a host with fewer services should run, 0
 // for none.
 //
-// All agents work out the same list of handovers that balance the hosts. Each begins with the first
-// one of its own host. So the hosts do not hand over more services than necessary, although they do
-// it at the same time.
+// All agents work out the same list of handovers that balance the hosts. Each agent begins with the
+// first handover from its own host. So the hosts do not hand over more services than necessary,
+// although they act at the same time.
 func (p *placement) serviceToHandOver(now time.Duration, services []serviceState, l loads,
 	conditionOf func(cluster.ServiceID) discovery.Condition,
 ) cluster.ServiceID {
@@ -570,25 +620,37 @@ func (p *placement) serviceToHandOver(now time.Duration, services []serviceState
 	if !p.hasRested(now) || len(receivers) == 0 {
 		return 0
 	}
+
+	// Count the services that can move. Of each type, this host would give away the service for
+	// which it has the lowest rank.
 	movable := loads{}
 	own := map[cluster.ServiceType]cluster.ServiceID{}
 	for _, s := range services {
 		h := p.hostOf(s, conditionOf)
 		t := s.id.Type()
 		switch {
-		case h == 0, h == p.self && conditionOf(s.id) != discovery.Active: // this service must serve first
+		case h == 0, h == p.self && conditionOf(s.id) != discovery.Active:
+			// Balance nothing until this service serves.
 			return 0
-		case p.boundTo(s.id) == h, h == p.self && p.keeps(now, s.id): // it stays
-		case !p.isWanted(h) || p.hosts[h].cutOff: // this host hands over all its services anyway
+		case p.boundTo(s.id) == h, h == p.self && p.keeps(now, s.id):
+			// This service must stay on its host.
+		case !p.isWanted(h) || p.hosts[h].cutOff:
+			// Host h hands over all its services anyway, so count this service for its likely
+			// receiver.
 			l.add(h, t, -1)
 			l.add(l.least(t, receivers), t, 1)
 		default:
 			movable.add(h, t, 1)
-			if h == p.self && (own[t] == 0 || hostRank(s.id, p.self) < hostRank(own[t], p.self)) {
+			if h != p.self {
+				continue
+			}
+			if own[t] == 0 || hostRank(s.id, p.self) < hostRank(own[t], p.self) {
 				own[t] = s.id
 			}
 		}
 	}
+
+	// Simulate the handovers in their order, up to the first one from this host.
 	for {
 		t, from, to := l.nextHandover(movable, givers, receivers)
 		switch from {
@@ -612,9 +674,10 @@ func (l loads) least(t cluster.ServiceType, hosts []cluster.HostID) cluster.Host
 	return slices.MinFunc(hosts, func(a, b cluster.HostID) int { return l.compare(t, a, b) })
 }
 
-// nextHandover returns the handover that balances the hosts best. from is 0 when none does. The
-// receiver must have at least two services of the type less than the giver. One is enough if the
-// receiver also has at least two services less in all. So no handover is ever undone.
+// nextHandover returns the handover that balances the hosts best. from is 0 when no handover helps.
+// The receiver must have at least two services of the type fewer than the giver. A difference of
+// one is enough if the receiver also has at least two services fewer in total. So no handover is
+// ever undone.
 func (l loads) nextHandover(movable loads, givers, receivers []cluster.HostID) (
 	of cluster.ServiceType, from, to cluster.HostID,
 ) {
@@ -625,22 +688,24 @@ func (l loads) nextHandover(movable loads, givers, receivers []cluster.HostID) (
 		if len(able) == 0 {
 			continue
 		}
-		a := slices.MaxFunc(able, func(a, b cluster.HostID) int { return l.compare(t, a, b) })
-		b := l.least(t, receivers)
-		more := l[hostType{a, t}] - l[hostType{b, t}]
-		moreInAll := l[hostType{a, 0}] - l[hostType{b, 0}]
-		if more > most && (more > 1 || moreInAll > 1) {
+		giver := slices.MaxFunc(able, func(a, b cluster.HostID) int { return l.compare(t, a, b) })
+		receiver := l.least(t, receivers)
+		more := l[hostType{giver, t}] - l[hostType{receiver, t}]
+		moreInAll := l[hostType{giver, 0}] - l[hostType{receiver, 0}]
+		helps := more > 1 || moreInAll > 1
+		if more > most && helps {
 			most = more
 			of = t
-			from = a
-			to = b
+			from = giver
+			to = receiver
 		}
 	}
 	return of, from, to
 }
 
-// misplacedService returns a service of this host that the administrator wants elsewhere, 0 for
-// none. So a host hands over all its services when it is drained or removed, and a fit host lives.
+// misplacedService returns a service of this host that the administrator wants elsewhere, or 0 if
+// there is none. If this host is drained or removed, and a fit host lives, all its services are
+// misplaced.
 func (p *placement) misplacedService(now time.Duration, services []serviceState,
 	conditionOf func(cluster.ServiceID) discovery.Condition,
 ) cluster.ServiceID {
@@ -653,7 +718,9 @@ func (p *placement) misplacedService(now time.Duration, services []serviceState,
 		if conditionOf(s.id) != discovery.Active || p.keeps(now, s.id) {
 			continue
 		}
-		if h := p.boundTo(s.id); leave || h != 0 && h != p.self {
+		bound := p.boundTo(s.id)
+		isBoundElsewhere := bound != 0 && bound != p.self
+		if leave || isBoundElsewhere {
 			return s.id
 		}
 	}

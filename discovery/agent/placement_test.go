@@ -20,7 +20,7 @@ const (
 	os0  = cluster.ServiceID(0x1000000000000000)
 )
 
-// bench is the placement of host 1 with a clock.
+// bench is a test bench for the placement of host 1, with a simulated clock.
 type bench struct {
 	*placement
 	now        time.Duration
@@ -30,6 +30,13 @@ type bench struct {
 
 func newBench() *bench {
 	return &bench{placement: newPlacement(1, unit, 1), now: 1, conditions: map[cluster.ServiceID]discovery.Condition{}}
+}
+
+// setActive lets some services serve on this host.
+func (b *bench) setActive(ids ...cluster.ServiceID) {
+	for _, id := range ids {
+		b.conditions[id] = discovery.Active
+	}
 }
 
 // beats publishes a heartbeat for each host, with the services that it runs.
@@ -44,7 +51,8 @@ func (b *bench) beats(hosts map[cluster.HostID][]cluster.ServiceID) {
 	}
 }
 
-// alive lets n units pass. In each unit all hosts publish heartbeats.
+// alive lets n units pass. In each unit the given hosts publish heartbeats, and the placement
+// decides. alive returns the last decision.
 func (b *bench) alive(n int, hosts map[cluster.HostID][]cluster.ServiceID, services ...serviceState) (d decision) {
 	for range n {
 		b.now += unit
@@ -54,6 +62,7 @@ func (b *bench) alive(n int, hosts map[cluster.HostID][]cluster.ServiceID, servi
 	return d
 }
 
+// ask returns the decision after a poll that has just found the given services.
 func (b *bench) ask(services ...serviceState) decision {
 	return b.decide(b.now, b.now, services, func(id cluster.ServiceID) discovery.Condition { return b.conditions[id] })
 }
@@ -65,8 +74,9 @@ func (d decision) taken() (ids []cluster.ServiceID) {
 	return ids
 }
 
-// ranked returns the first service id, counted from one, for which host 1 has the highest rank of
-// some hosts. If mine is false, it returns the first one for which another host has it.
+// ranked searches the service ids upwards, beginning with from. If mine is true, it returns the
+// first id for which host 1 has a higher rank than all the given hosts. Otherwise it returns the
+// first id for which host 1 has not.
 func ranked(from cluster.ServiceID, mine bool, hosts ...cluster.HostID) cluster.ServiceID {
 	for id := from; ; id++ {
 		first := true
@@ -83,9 +93,11 @@ func noCondition(cluster.ServiceID) discovery.Condition { return "" }
 
 type running = map[cluster.HostID][]cluster.ServiceID
 
+// TestDecide checks in which situations host 1 takes a service.
 func TestDecide(t *testing.T) {
 	t.Parallel()
-	mine, other := ranked(ns0, true, 2, 3), ranked(ns0, false, 2, 3)
+	mine := ranked(ns0, true, 2, 3)
+	other := ranked(ns0, false, 2, 3)
 	all := running{1: nil, 2: nil, 3: nil}
 	for _, tc := range []struct {
 		name string
@@ -169,7 +181,7 @@ func TestDecide(t *testing.T) {
 		{"another host gave it up: the next by rank, and so on", func(b *bench) decision {
 			b.conditions[other] = ""
 			var d decision
-			for range 40 { // 8N for each host that does not take it
+			for range 40 { // Each host with a higher rank lets its 8N pass.
 				d = b.alive(1, all, serviceState{id: other, generation: 4, host: 9})
 				if len(d.take) > 0 {
 					break
@@ -186,8 +198,8 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// TestFullMount lets no heartbeat reach the mount for 60N. Then a heartbeat of this host is the
-// first one. Host 2 has a service. The service is taken only when host 2 was silent before the gap,
+// TestFullMount lets no heartbeat reach the mount for 60N. Afterwards, this host is the first to
+// publish one. This host may take the service of host 2 only if host 2 was silent before the gap,
 // or stays silent after it.
 func TestFullMount(t *testing.T) {
 	t.Parallel()
@@ -195,8 +207,8 @@ func TestFullMount(t *testing.T) {
 	for _, tc := range []struct {
 		name       string
 		earlier    int // N from the last heartbeat of host 2 to the last one of this host
-		back       int // N from the first heartbeat of this host afterwards to host 2's first
-		taken      int // N from there until the service is taken
+		back       int // N from this host's first heartbeat after the gap to the first one of host 2
+		taken      int // N from this host's first heartbeat after the gap until it takes the service
 		suspicions uint64
 	}{{"both go on", 0, 2, never, 0}, {"both go on, and the last heartbeat was the own one", 2, 3, never, 0},
 		{"host 2 is lost meanwhile", 0, never, 4, 1},
@@ -209,7 +221,9 @@ func TestFullMount(t *testing.T) {
 			b.alive(tc.earlier, running{1: nil}, s)
 			before := b.suspicions
 			for n := range 60 {
-				if d := b.alive(1, nil, s); b.suspicions != before || before == 0 && len(d.take) > 0 {
+				d := b.alive(1, nil, s)
+				takesUnsuspected := before == 0 && len(d.take) > 0
+				if b.suspicions != before || takesUnsuspected {
 					t.Fatalf("after %dN without heartbeats: %+v", n+1, d)
 				}
 			}
@@ -244,6 +258,8 @@ func TestShares(t *testing.T) {
 			for i := range total {
 				services = append(services, serviceState{id: os0 + cluster.ServiceID(i)})
 			}
+
+			// Each host decides for itself which services it takes.
 			owner := map[cluster.ServiceID]cluster.HostID{}
 			all := running{}
 			for h := range hosts {
@@ -262,6 +278,8 @@ func TestShares(t *testing.T) {
 			if len(owner) != 2*total {
 				t.Errorf("%d services on %d hosts: %d taken", 2*total, hosts, len(owner))
 			}
+
+			// Each host must have its share of both types, and must hand nothing over.
 			for i, s := range services {
 				h := owner[s.id]
 				all[h] = append(all[h], s.id)
@@ -271,7 +289,9 @@ func TestShares(t *testing.T) {
 			for h, ids := range all {
 				names := len(slices.DeleteFunc(slices.Clone(ids),
 					func(id cluster.ServiceID) bool { return id.Type() != cluster.TypeName }))
-				if least := total / hosts; min(names, len(ids)-names) < least || max(names, len(ids)-names) > least+1 {
+				objects := len(ids) - names
+				least := total / hosts
+				if min(names, objects) < least || max(names, objects) > least+1 {
 					t.Errorf("%d services on %d hosts: host %s has %v", 2*total, hosts, h, ids)
 				}
 				b := newBench()
@@ -292,31 +312,29 @@ func TestBalance(t *testing.T) {
 	t.Parallel()
 	three := []serviceState{{id: os0, generation: 1, host: 1}, {id: os0 + 1, generation: 1, host: 1},
 		{id: os0 + 2, generation: 1, host: 2}}
-	has := func(b *bench) {
-		b.conditions[os0], b.conditions[os0+1] = discovery.Active, discovery.Active
-	}
 	hosts := running{1: {os0, os0 + 1}, 2: {os0 + 2}, 3: nil}
 	b := newBench()
-	has(b)
-	handedOverAt := cluster.ServiceID(0)
+	b.setActive(os0, os0+1)
+	given := cluster.ServiceID(0)
 	for n := range 40 {
 		if d := b.alive(1, hosts, three...); d.give != 0 {
 			if n < balanceAfter-1 {
 				t.Errorf("handed %s over after %dN", d.give, n+1)
 			}
-			handedOverAt = d.give
+			given = d.give
 			if b.alive(1, hosts, three...).give != 0 {
 				t.Error("handed a second one over at once")
 			}
 			break
 		}
 	}
-	if handedOverAt != os0 && handedOverAt != os0+1 {
-		t.Errorf("gave %v", handedOverAt)
+	if given != os0 && given != os0+1 {
+		t.Errorf("gave %v", given)
 	}
+
 	// A host that comes and goes gets no services.
 	b = newBench()
-	has(b)
+	b.setActive(os0, os0+1)
 	for range 20 {
 		for _, n := range []int{6, 6} {
 			if d := b.alive(n, hosts, three...); d.give != 0 {
@@ -326,20 +344,21 @@ func TestBalance(t *testing.T) {
 		}
 		hosts[3] = nil
 	}
-	// Three hosts have one of two services at most: no handover can improve that.
+
+	// Two of three hosts have one service each. No handover can improve that.
 	b = newBench()
 	b.conditions[os0] = discovery.Active
 	two := []serviceState{three[0], {id: os0 + 1, generation: 1, host: 2}}
-	if d := b.alive(60, running{1: {os0}, 2: {os0 + 1}, 3: nil}, two...); d.give != 0 ||
-		len(d.take) != 0 {
+	d := b.alive(60, running{1: {os0}, 2: {os0 + 1}, 3: nil}, two...)
+	if d.give != 0 || len(d.take) != 0 {
 		t.Errorf("decided %+v", d)
 	}
 }
 
 // TestBalanceEnds begins with services that are spread at random over some hosts, one of which may
-// be drained. The agents hand services over until all hosts have equally many. A service may move
-// once. One of the drained host may move twice, because it first goes to any host that has few of
-// its type.
+// be drained. The agents hand services over until all hosts have equally many. Each service may
+// move only once. A service of the drained host may move twice, because it first goes to any host
+// that has few services of its type.
 func TestBalanceEnds(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "simulates many hosts for a long time")
@@ -362,6 +381,8 @@ func TestBalanceEnds(t *testing.T) {
 				hosts[h].conditions[first+i] = discovery.Active
 			}
 		}
+
+		// Let all hosts decide for 300N, and carry out their decisions.
 		begin := services
 		for range 300 {
 			all := running{}
@@ -385,11 +406,17 @@ func TestBalanceEnds(t *testing.T) {
 			}
 			services = next
 		}
+
+		// Check how often each service has moved, and how evenly the services are spread.
 		count := loads{}
 		for i, s := range services {
 			count.add(s.host, s.id.Type(), 1)
 			moves := s.generation - 1
-			if s.released || moves > 2 || moves == 2 && !plan.Hosts[begin[i].host-1].Drained {
+			allowed := cluster.Generation(1)
+			if plan.Hosts[begin[i].host-1].Drained {
+				allowed = 2
+			}
+			if s.released || moves > allowed {
 				t.Errorf("service %s moved %d times, released %v", s.id, moves, s.released)
 			}
 		}
@@ -429,7 +456,8 @@ func TestSuspicions(t *testing.T) {
 	if got := b.living(); !reflect.DeepEqual(got, []cluster.HostID{1, 2}) {
 		t.Errorf("living: %v", got)
 	}
-	b.hear(b.now, discovery.Heartbeat{Host: 2, Boot: 1, Seq: 1}) // an old heartbeat, from an outdated view of the mount
+	// An old heartbeat, as from a stale view of the mount, is no sign of life.
+	b.hear(b.now, discovery.Heartbeat{Host: 2, Boot: 1, Seq: 1})
 	b.alive(6, running{1: nil})
 	if b.suspicions != 2 {
 		t.Errorf("%d suspicions, want 2", b.suspicions)

@@ -38,7 +38,7 @@ func TestDrainedHost(t *testing.T) {
 	}
 	b.plan = planOf(1, 2)
 	b.plan.Hosts[0].Drained = true
-	var given []cluster.ServiceID // they run on host 2 then
+	var given []cluster.ServiceID // the services that have moved to host 2
 	for range 20 {
 		d := b.alive(1, running{1: nil, 2: given}, services...)
 		if len(d.take) > 0 {
@@ -74,8 +74,8 @@ func TestLastHostIsDrained(t *testing.T) {
 	}
 }
 
-// TestBinding checks that the bound host takes a free service, also against the rank, and that
-// another host hands it over.
+// TestBinding checks that a free service goes to the host to which it is bound, even if another
+// host has a higher rank. Any other host that runs the service hands it over.
 func TestBinding(t *testing.T) {
 	t.Parallel()
 	for _, to := range []cluster.HostID{1, 2} {
@@ -114,7 +114,7 @@ func TestUnwantedHost(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name   string
-		change func(s *configuration.State) // of a configuration that has only host 2
+		change func(s *configuration.State) // changes a configuration that has only host 2
 		takes  bool
 	}{
 		{"never added", func(*configuration.State) {}, true},
@@ -152,7 +152,7 @@ func TestFirstAddedHost(t *testing.T) {
 			services = append(services, serviceState{id: id, generation: 1, host: h + 1})
 		}
 	}
-	b.conditions[ns0], b.conditions[os0] = discovery.Active, discovery.Active
+	b.setActive(ns0, os0)
 	b.alive(4, r, services...)
 	b.plan = planOf(2)
 	for range 40 {
@@ -169,7 +169,7 @@ func TestHandOverOnlyToFitHosts(t *testing.T) {
 	const (
 		unable   = 1 << iota // the host cannot start new services
 		drained              // the administrator wants no services there
-		cutOff               // it lost its network
+		cutOff               // the host has lost its network
 		unusable = unable | drained | cutOff
 	)
 	for _, c := range []struct {
@@ -193,7 +193,8 @@ func TestHandOverOnlyToFitHosts(t *testing.T) {
 	} {
 		b := newBench()
 		b.plan = planOf(1, 2, 3)
-		ids := []cluster.ServiceID{ns0} // the load is even, except when host 1 is unable
+		// Host 1 has one service, so balancing moves nothing. If it is unable, it has two.
+		ids := []cluster.ServiceID{ns0}
 		if c.hosts[0]&unable != 0 {
 			ids = append(ids, ns0+1)
 		}
@@ -250,12 +251,14 @@ func TestReturned(t *testing.T) {
 		beat(discovery.Starting)
 		b.ask(gaveUp)
 	}
-	// kept returns how long host 1 has the service after it took it, in N.
+	// kept lets host 1 take the service, and returns for how many N it keeps the service.
 	kept := func() int {
 		var taken time.Duration
 		for range 10 {
 			beat(discovery.Failed)
-			if len(b.ask(gaveUp).take) > 0 && taken == 0 { // it is taken again until its process runs
+			// Record only the first time, because the decision to take the service repeats until
+			// its process runs.
+			if len(b.ask(gaveUp).take) > 0 && taken == 0 {
 				taken = b.now
 			}
 		}
@@ -278,7 +281,8 @@ func TestReturned(t *testing.T) {
 			t.Fatalf("after failure %d host 1 keeps the service for %dN, want %dN", i+1, n, want)
 		}
 	}
-	// A new binding is followed at once, also to the same host.
+
+	// A new binding is obeyed at once, even if it names the same host as the old binding.
 	b.conditions[ns0] = discovery.Active
 	b.noteTaken(b.now, ns0)
 	bindings := b.plan.Bindings
@@ -298,13 +302,13 @@ func TestReturned(t *testing.T) {
 }
 
 // TestBalanceKeepsReturned lets host 1 have two services and host 2 none. Host 1 must not hand over
-// the one that host 2 could not run.
+// the service that host 2 could not run.
 func TestBalanceKeepsReturned(t *testing.T) {
 	t.Parallel()
 	services := []serviceState{{id: ns0, generation: 1, host: 1}, {id: ns0 + 1, generation: 1, host: 1}}
 	for _, failed := range []cluster.ServiceID{ns0, ns0 + 1} {
 		b := newBench()
-		b.conditions[ns0], b.conditions[ns0+1] = discovery.Active, discovery.Active
+		b.setActive(ns0, ns0+1)
 		b.alive(1, running{1: nil, 2: nil}, services...)
 		b.hosts[2].beat.Running = []discovery.Running{{Service: failed, Condition: discovery.Failed}}
 		b.noteTaken(b.now, failed)
@@ -312,7 +316,11 @@ func TestBalanceKeepsReturned(t *testing.T) {
 		for range givenUpFor - 2 {
 			given = max(given, b.alive(1, running{1: nil, 2: nil}, services...).give)
 		}
-		if want := 2*ns0 + 1 - failed; given != want {
+		want := ns0
+		if failed == ns0 {
+			want = ns0 + 1
+		}
+		if given != want {
 			t.Errorf("%s failed on host 2: host 1 hands over %s, want %s", failed, given, want)
 		}
 	}
@@ -353,7 +361,8 @@ func TestBoundHostFails(t *testing.T) {
 		tries := many - bad.fails[id]
 		bad.mu.Unlock()
 		t.Logf("%d starts on the bound host within 1500N", tries)
-		if tries < 2*givenUpAfter || tries > 6*givenUpAfter { // at 0, 40, 120, 280, 600 and 1240N, and a little later
+		// The handovers happen a little after 0, 40, 120, 280, 600 and 1240N.
+		if tries < 2*givenUpAfter || tries > 6*givenUpAfter {
 			t.Errorf("%d starts on the bound host, want %d for each of 2 to 6 handovers", tries, givenUpAfter)
 		}
 	})
@@ -443,8 +452,8 @@ func TestGatewayRemovedDuringStart(t *testing.T) {
 	})
 }
 
-// TestConfigurationIsLoggedOnce checks that an agent logs each epoch once. It reads the
-// configuration again and again, and gets a new value each time.
+// TestConfigurationIsLoggedOnce checks that an agent logs each epoch of the configuration once,
+// although it rereads the configuration often and gets a new pointer each time.
 func TestConfigurationIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	a, log := newLogged(t)

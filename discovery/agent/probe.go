@@ -13,22 +13,24 @@ import (
 
 // Finding is the result of Probe for one property of a mount.
 type Finding struct {
-	What     string // the property
-	Required bool   // ostor is not safe without it
-	Err      error  // nil: the mount has it
-	Without  string // the consequence when the mount does not have it
+	What     string // the name of the property
+	Required bool   // ostor is not safe without the property
+	Err      error  // nil if the mount has the property
+	Without  string // what happens if the mount lacks the property
 }
 
-// Probe tries the operations that ostor needs on a mount. dir must exist, and no other host may use
-// name in it. Probe removes its files. It cannot find out whether other hosts see new names. Agents
-// check that when they ping each other.
+// Probe tries the operations that ostor needs on a mount. It works on a file with the given name in
+// dir, and removes the file afterwards. dir must exist, and no other host may use that name there.
+// Probe cannot find out whether other hosts see new names. Agents check that when they ping each
+// other.
 func Probe(fsys fsbackend.FS, dir, name string) []Finding {
 	file := dir + "/" + name
-	_, _ = fsys.Remove(file), fsys.Remove(file+".2") // left by an interrupted probe
-	defer func() {
+	removeFiles := func() {
 		_ = fsys.Remove(file)
 		_ = fsys.Remove(file + ".2")
-	}()
+	}
+	removeFiles() // An interrupted probe may have left them.
+	defer removeFiles()
 	f, err := fsys.Create(file)
 	if err != nil {
 		return []Finding{{"file creation", true, err, "ostor cannot store anything here"}}
@@ -71,7 +73,8 @@ func probeNewName(fsys fsbackend.FS, dir, name string) error {
 }
 
 func probeSync(f fsbackend.File) error {
-	want, got := []byte("ostor"), make([]byte, 5)
+	want := []byte("ostor")
+	got := make([]byte, len(want))
 	if _, err := f.WriteAt(want, 4096); err != nil {
 		return err
 	}
@@ -84,8 +87,8 @@ func probeSync(f fsbackend.File) error {
 	return nil
 }
 
-// probeDirect writes twice around the cache. When the cache hides such writes, the file system
-// notices it at the second one.
+// probeDirect checks that the cache shows direct writes, which bypass it. fsbackend notices a
+// stale cache when a write replaces other bytes, so probeDirect writes two different patterns.
 func probeDirect(fsys fsbackend.FS, f fsbackend.File) error {
 	b := fsbackend.AlignedBuffer(1 << 17)
 	for _, c := range []byte{1, 2} {

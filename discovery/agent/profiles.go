@@ -13,8 +13,8 @@ import (
 //
 //  1. An agent measures the silence of another host with the larger of the two units.
 //
-//     Why: the other host's unit says how often it publishes heartbeats. The own unit says how
-//     often this agent looks for them.
+//     Why: the other host's unit says how often that host publishes heartbeats. This host's unit
+//     says how often this agent polls for them.
 //
 //  2. The unit of a host is the largest one that it has published, or written into a claim that it
 //     has not released. If there is none, the host may have the slowest profile.
@@ -27,20 +27,22 @@ import (
 //     Why: that host measures the silence of this one with its own unit. Its claims would show that
 //     unit too late, because its first claim can already be a takeover.
 //
-//  4. The turns in which hosts may take a free service have the largest unit of all living hosts.
+//  4. The turns in which hosts may take a free service are measured in the largest unit of all
+//     living hosts.
 //
 //     Why: all agents must agree whose turn it is, and a slow host needs longer to act.
 
 // hostProfile is what this agent knows about the unit of another host.
 type hostProfile struct {
-	published time.Duration // 0 = none
-	claimed   time.Duration // the largest unit of its claims without a release; 0 = none
-	withheld  bool          // the host has a sign of life without a unit
+	published time.Duration // the unit that the host has published; 0 = none
+	claimed   time.Duration // the largest unit in the host's unreleased claims; 0 = none
+	withheld  bool          // the host is in the list of living hosts, but without a unit
 }
 
 func (h hostProfile) known() time.Duration { return max(h.published, h.claimed) }
 
-// unitsOf returns n times the unit with which this agent judges a host (rules 1 and 2).
+// unitsOf returns n times the unit in which this agent measures the silence of a host (rules 1 and
+// 2 above).
 func (p *placement) unitsOf(s *hostState, n int) time.Duration {
 	unit := max(p.unit, s.profile.known())
 	if s.profile.withheld && s.profile.claimed == 0 {
@@ -49,7 +51,7 @@ func (p *placement) unitsOf(s *hostState, n int) time.Duration {
 	return time.Duration(n) * unit
 }
 
-// commonUnits returns n times the largest known unit of the living hosts (rule 4).
+// commonUnits returns n times the largest known unit of the living hosts (rule 4 above).
 func (p *placement) commonUnits(n int) time.Duration {
 	unit := p.unit
 	for _, s := range p.hosts {
@@ -60,7 +62,8 @@ func (p *placement) commonUnits(n int) time.Duration {
 	return time.Duration(n) * unit
 }
 
-// pace returns the unit of this host's heartbeats (rule 3).
+// pace returns the unit for the intervals between this host's heartbeats. It is shorter than N
+// while a host lives that does not publish its own unit (rule 3 above).
 func (p *placement) pace() time.Duration {
 	pace := p.unit
 	for _, s := range p.hosts {
@@ -75,7 +78,7 @@ func (p *placement) pace() time.Duration {
 	return pace
 }
 
-// noteClaims takes the units of other hosts from their claims.
+// noteClaims learns the units of other hosts from their unreleased claims.
 func (p *placement) noteClaims(services []serviceState) {
 	for _, h := range p.hosts {
 		h.profile.claimed = 0
@@ -87,8 +90,8 @@ func (p *placement) noteClaims(services []serviceState) {
 	}
 }
 
-// hearUnit takes the unit of another host from its sign of life. Without a sign, the last unit
-// stays.
+// hearUnit learns the unit of another host from its entry in the list of living hosts. If the entry
+// is missing, the last known unit stays.
 func (a *Agent) hearUnit(h cluster.HostID, sign discovery.Sign) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -98,7 +101,7 @@ func (a *Agent) hearUnit(h cluster.HostID, sign discovery.Sign) {
 	}
 }
 
-// unitOf returns the unit with which this agent judges a host.
+// unitOf returns the unit in which this agent measures the silence of a host.
 func (a *Agent) unitOf(h cluster.HostID) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -31,6 +31,8 @@ func (s *simulation) upWith(unit time.Duration) *simHost {
 	return h
 }
 
+// checkNoHarm checks that no host has been suspected, that no owner has lost its service, and that
+// all services run.
 func (s *simulation) checkNoHarm(when string) {
 	s.t.Helper()
 	for id, h := range s.hosts {
@@ -42,7 +44,8 @@ func (s *simulation) checkNoHarm(when string) {
 	s.await(when, anywhere)
 }
 
-// TestProfileChanges restarts one host after the other with another profile. Then one is killed.
+// TestProfileChanges restarts one host after the other with another profile, which must do no harm.
+// Then it kills a host. The takeover must be as quick as the new profile promises.
 func TestProfileChanges(t *testing.T) {
 	longtest.Only(t, "simulates minutes of two agents for six pairs of profiles")
 	forPairs(t, func(t *testing.T, before, after time.Duration) {
@@ -67,8 +70,9 @@ func TestProfileChanges(t *testing.T) {
 	})
 }
 
-// TestOtherProfile adds a host with another profile. It does no harm, but it still takes over from
-// a host that freezes. The simulation checks that the leases do not overlap.
+// TestOtherProfile adds a host with another profile. The new host must not disturb the old host,
+// but must take over when the old host freezes. The simulation checks that the leases do not
+// overlap.
 func TestOtherProfile(t *testing.T) {
 	forPairs(t, func(t *testing.T, first, second time.Duration) {
 		inCluster(t, 0, 1, 1, func(s *simulation) {
@@ -85,7 +89,8 @@ func TestOtherProfile(t *testing.T) {
 	})
 }
 
-// TestHostWithoutUnit plays an agent of 0.5.0, which publishes no unit and judges by its own.
+// TestHostWithoutUnit imitates an agent of 0.5.0, which publishes no unit and measures every
+// silence in its own unit. Neither agent may suspect the other.
 func TestHostWithoutUnit(t *testing.T) {
 	forPairs(t, func(t *testing.T, own, other time.Duration) {
 		inCluster(t, 0, 1, 1, func(s *simulation) {
@@ -115,7 +120,8 @@ func TestHostWithoutUnit(t *testing.T) {
 	})
 }
 
-// TestUnitFromClaim checks that a host that publishes no unit gets the time of its claims.
+// TestUnitFromClaim checks that the silence of a host that publishes no unit is measured in the
+// unit of its claims.
 func TestUnitFromClaim(t *testing.T) {
 	t.Parallel()
 	b := newBench()

@@ -11,11 +11,11 @@ import (
 	"ostor/internal/cluster"
 )
 
-// gatewayFailsAfter is the number of failed starts in a row from which a gateway counts as failing.
-// The agent goes on trying.
+// gatewayFailsAfter is the number of failed starts in a row after which Readiness reports a gateway
+// as failing. The agent keeps trying to start the gateway.
 const gatewayFailsAfter = 3
 
-// Readiness says whether this host serves. It does if Failure and Waiting are empty.
+// Readiness says whether this host serves. The host serves if both Failure and Waiting are empty.
 type Readiness struct {
 	Failure  string   // why the host cannot serve until somebody acts
 	Waiting  string   // what the host waits for
@@ -23,7 +23,7 @@ type Readiness struct {
 	// Away has the name servers and object servers of the cluster that serve on no host.
 	Away []cluster.ServiceID
 	// Unpublished says that the last heartbeat still shows a server or gateway of this host as
-	// starting, although it serves. So does ostor status, which reads the heartbeats.
+	// starting, although it serves. ostor status shows the same, because it reads the heartbeats.
 	Unpublished bool
 	// Unit is the largest N of the living hosts.
 	Unit time.Duration
@@ -34,8 +34,10 @@ func (a *Agent) Readiness() Readiness {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r := Readiness{Unit: a.placement.commonUnits(1), Unpublished: a.hasUnpublishedStartLocked()}
+	// A full mount takes no heartbeat, but the agent has reached it all the same.
+	awaitsFirstHeartbeat := a.last.Seq == 0 && !a.placement.full
 	switch {
-	case a.services == nil, a.last.Seq == 0 && !a.placement.full:
+	case a.services == nil, awaitsFirstHeartbeat:
 		r.Waiting = "the agent has not reached the mount yet"
 	case a.trials.cause != "":
 		r.Failure = "this host cannot start servers: " + a.trials.cause
@@ -61,8 +63,8 @@ func (a *Agent) Readiness() Readiness {
 	return r
 }
 
-// hasUnpublishedStartLocked implements Readiness.Unpublished. On a full mount no heartbeat can
-// come, so nobody should wait for one.
+// hasUnpublishedStartLocked computes Readiness.Unpublished. It reports false on a full mount,
+// because no heartbeat can be written there, so nobody should wait for one.
 func (a *Agent) hasUnpublishedStartLocked() bool {
 	if a.placement.full {
 		return false
@@ -88,9 +90,9 @@ func (a *Agent) servesLocked(id cluster.ServiceID) bool {
 	return false
 }
 
-// StopGatewaysLast changes the order in which Run stops the processes, for a host that comes back
-// at once and whose clients wait for it. If another host can take the servers, these stop first,
-// and the gateways serve meanwhile.
+// StopGatewaysLast changes the order in which Run stops the processes. It is meant for a host that
+// restarts at once, and whose clients wait for it. If another host can take the servers, the
+// servers stop first, and the gateways serve meanwhile.
 func (a *Agent) StopGatewaysLast() {
 	a.mu.Lock()
 	defer a.mu.Unlock()

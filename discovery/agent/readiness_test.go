@@ -7,8 +7,8 @@ import (
 	"ostor/discovery"
 )
 
-// TestReadyHostShowsItsServers starts a host, and reads its heartbeat at the first moment at which
-// systemd would be told that it serves.
+// TestReadyHostShowsItsServers checks that the heartbeat of a starting host shows all its servers
+// as active at the first moment at which systemd would be told that the host serves.
 func TestReadyHostShowsItsServers(t *testing.T) {
 	inCluster(t, 1, 2, 2, func(s *simulation) {
 		a := s.hosts[1].agent.Load()

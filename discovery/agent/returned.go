@@ -15,28 +15,39 @@ import (
 // So the host that takes such a service keeps it for 40N, and for twice as long after each further
 // failure, up to about a day. This time ends early when the administrator changes the binding.
 
-// maxKeepDoublings limits the time for which a service stays: 40N << 10 is 28 hours if N is 2.5 s.
+// maxKeepDoublings limits how long a host keeps a returned service. 40N << 10 is 28 hours if N is
+// 2.5 s.
 const maxKeepDoublings = 10
 
 // returned is a service that this host took because another living host could not run it.
 type returned struct {
-	bound cluster.HostID // the host to which it was bound then; 0 = none
-	times int            // how often it returned
-	until time.Duration  // this host keeps it until then
+	bound cluster.HostID // the host to which the service was bound when it returned; 0 = none
+	times int            // how often the service has returned
+	until time.Duration  // this host keeps the service until this time
 }
 
-// noteTaken is called when this host takes a free service. It records whether the service returned.
+// noteTaken is called when this host takes a free service. If another living host has given the
+// service up, or should have taken it because of a binding, noteTaken records that this host keeps
+// the service for a while.
 func (p *placement) noteTaken(now time.Duration, id cluster.ServiceID) {
 	bound := p.binding(id)
-	if !slices.ContainsFunc(p.living(), func(h cluster.HostID) bool {
-		return h != p.self && (p.hosts[h].beat.Condition(id) == discovery.Failed || h == bound && p.isFit(h))
-	}) {
+	couldNotRunIt := func(h cluster.HostID) bool {
+		if h == p.self {
+			return false
+		}
+		gaveUp := p.hosts[h].beat.Condition(id) == discovery.Failed
+		shouldHaveTaken := h == bound && p.isFit(h)
+		return gaveUp || shouldHaveTaken
+	}
+	if !slices.ContainsFunc(p.living(), couldNotRunIt) {
 		return
 	}
 	r, found := p.returned[id]
 	longest := p.units(givenUpFor << maxKeepDoublings)
 	switch {
-	case found && r.bound == bound && now < r.until: // decided again, because the service has not started yet
+	case found && r.bound == bound && now < r.until:
+		// This return is recorded already. The decision to take a service repeats until it has
+		// started.
 		return
 	case !found || r.bound != bound || now-r.until >= longest:
 		r = returned{bound: bound}

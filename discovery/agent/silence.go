@@ -18,35 +18,40 @@ import (
 )
 
 // In Kubernetes each new pod is a new host, and its directory on the mount stays when the pod is
-// deleted. So an agent looks at silent hosts only now and then. One of the agents removes the
+// deleted. So an agent polls silent hosts only now and then. One of the agents removes the
 // directories that nobody needs any more.
 
 const (
-	// quietLooks is the number of looks in which the directory of a silent host is listed once. It
-	// is a prime number, so that the other periods of a look don't meet it.
+	// quietPolls is the number of polls between two listings of a silent host's directory. It is a
+	// prime number, so that these listings do not coincide with other periodic work of a poll.
 	quietLooks = 61
 	// forgetAfter is how long an agent must have seen no heartbeat of a host before it removes the
 	// host's directory. It does not depend on clocks.
 	forgetAfter = time.Hour
-	// forgetAtOnce is how many hosts one look forgets.
+	// forgetAtOnce is the most hosts whose directories one poll removes.
 	forgetAtOnce = 16
 )
 
-// silence is a host that has published no heartbeat since a time.
+// silence records since when a host has published no new heartbeat.
 type silence struct {
 	since time.Duration
-	seq   uint64 // of its newest heartbeat; 0 = none
+	seq   uint64 // the number of the host's newest heartbeat; 0 = none
 }
 
-// skips reports whether this look can leave out a host: it is silent for long, and has no new sign
-// of life. Its directory is still listed now and then, because a sign can be missing.
+// skips reports whether this poll can leave out a host, because the host has been silent for long
+// and its entry in the list of living hosts shows nothing new. The host's directory is still listed
+// now and then, because that entry can be missing.
 func (l *looker) skips(begin, unit time.Duration, h cluster.HostID, sign discovery.Sign) bool {
 	s, known := l.silent[h]
-	return known && sign.Seq <= s.seq && begin-s.since >= 2*suspectAfter*unit &&
-		(uint64(l.looks)+uint64(h))%quietLooks != 0
+	if !known || sign.Seq > s.seq {
+		return false
+	}
+	isLongSilent := begin-s.since >= 2*suspectAfter*unit
+	isListingDue := (uint64(l.looks)+uint64(h))%quietLooks == 0
+	return isLongSilent && !isListingDue
 }
 
-// heard notes the newest heartbeat of a host.
+// heard records the number of a host's newest heartbeat. A new number restarts the host's silence.
 func (l *looker) heard(begin time.Duration, h cluster.HostID, seq uint64) {
 	if s, known := l.silent[h]; !known || s.seq != seq {
 		l.silent[h] = silence{begin, seq}
@@ -67,13 +72,13 @@ func (l *looker) dropRemoved(a *Agent, begin time.Duration, hosts []cluster.Host
 }
 
 // forgetHosts removes the directories of hosts that are gone. Only the living host with the lowest
-// id does that. A host is gone when it
+// id does that. A host is gone when all of these conditions hold:
 //
-//   - has left in order, never had an agent, was replaced, or is silent for survey.GoneAfter,
-//     until which ReadHealth reports it;
-//   - is not the last owner of a service, unless it has released the service: otherwise a later
-//     boot can prove that the owner has ended;
-//   - is not in the configuration of the cluster.
+//   - It has left cleanly, never had an agent, was replaced, or has been silent for
+//     survey.GoneAfter. Until then, ReadHealth reports the silent host.
+//   - It is not the last owner of a service, or it has released the service. The directory of an
+//     owner stays, because a later boot of the host can prove that the owner has ended.
+//   - It is not in the configuration of the cluster.
 //
 // A host that was only frozen or disconnected makes its directory again.
 func (l *looker) forgetHosts(a *Agent, begin time.Duration, services []serviceState) {
@@ -86,6 +91,7 @@ func (l *looker) forgetHosts(a *Agent, begin time.Duration, services []serviceSt
 			owners[s.host] = true
 		}
 	}
+
 	a.mu.Lock()
 	living := a.placement.living()
 	beats := []discovery.Heartbeat{a.last}
@@ -106,10 +112,13 @@ func (l *looker) forgetHosts(a *Agent, begin time.Duration, services []serviceSt
 		if last == nil || last.beat.Leaving || time.Since(last.beat.Wall) >= survey.GoneAfter {
 			gone = append(gone, h)
 		} else if survey.IsReplaced(&last.beat, beats) {
-			gone = slices.Insert(gone, 0, h) // before its successor, which is the only evidence
+			// Remove a replaced host before its successor, which is the only evidence of the
+			// replacement.
+			gone = slices.Insert(gone, 0, h)
 		}
 	}
 	a.mu.Unlock()
+
 	if len(living) == 0 || living[0] != a.opts.Host {
 		return
 	}
@@ -122,17 +131,22 @@ func (l *looker) forgetHosts(a *Agent, begin time.Duration, services []serviceSt
 	}
 }
 
-// Forget does at once what forgetHosts does after survey.GoneAfter, under the same conditions. It
-// takes the id or the name of a host, and returns the last heartbeats: pods that have replaced each
-// other are several hosts with one name. It waits for a heartbeat first, because clocks may differ.
+// Forget removes the directory of a silent host at once. Agents do the same after survey.GoneAfter,
+// under the same conditions. host is an id or a name. One name can match several hosts, because
+// pods that have replaced each other share their name. Forget returns the last heartbeats of all
+// removed hosts.
+//
+// It first waits to see whether the host sends a new heartbeat, because clocks may differ.
 func Forget(ctx context.Context, fsys fsbackend.FS, host string, wait time.Duration) ([]discovery.Heartbeat, error) {
 	hosts, err := survey.ReadHosts(fsys, time.Now())
 	if err != nil {
 		return nil, err
 	}
-	id, _ := cluster.ParseID(host) // it may be a name
+	id, _ := cluster.ParseID(host) // If host is no id, it is a name.
 	hosts = slices.DeleteFunc(hosts, func(h *survey.Host) bool {
-		return uint64(h.Host) != id && (host == "" || h.Hostname != host)
+		hasID := uint64(h.Host) == id
+		hasName := host != "" && h.Hostname == host
+		return !hasID && !hasName
 	})
 	if len(hosts) == 0 {
 		return nil, fault.New(fault.NotFound, "there is no host %s, or it has left: see ostor status", host)
@@ -145,6 +159,8 @@ func Forget(ctx context.Context, fsys fsbackend.FS, host string, wait time.Durat
 	if err := survey.LookTwice(ctx, fsys, hosts, time.Now(), wait); err != nil {
 		return nil, err
 	}
+
+	// Remove nothing if one of the hosts is configured, is alive, or owns a service.
 	plan, err := discovery.LoadConfiguration(fsys)
 	if errors.Is(err, fault.NotFound) {
 		plan = &configuration.State{}
@@ -170,6 +186,7 @@ func Forget(ctx context.Context, fsys fsbackend.FS, host string, wait time.Durat
 			}
 		}
 	}
+
 	var beats []discovery.Heartbeat
 	for _, h := range hosts {
 		if err := discovery.ForgetHost(fsys, h.Host); err != nil {
@@ -180,8 +197,8 @@ func Forget(ctx context.Context, fsys fsbackend.FS, host string, wait time.Durat
 	return beats, nil
 }
 
-// ForgetGone is Forget for a caller who knows that a host owns no service, and who takes it out of
-// the configuration. The host may also have left in order.
+// ForgetGone is like Forget, for a caller who knows that the host owns no service, and who takes
+// the host out of the configuration. Unlike Forget, it also accepts a host that has left cleanly.
 func ForgetGone(ctx context.Context, fsys fsbackend.FS, host cluster.HostID) error {
 	last, _, err := discovery.LastCompleteHeartbeat(fsys, host)
 	if err != nil {
@@ -201,8 +218,11 @@ func ForgetGone(ctx context.Context, fsys fsbackend.FS, host cluster.HostID) err
 	return discovery.ForgetHost(fsys, host)
 }
 
-// untilDropped returns how long the directory of a silent host must still stay. With any profile,
-// dropRemoved must act before the host can come back.
+// untilDropped returns how much longer the directory of a silent host must stay. After that time
+// the host has been silent for so long that every agent, with any profile, drops its state
+// (dropRemoved) as soon as the directory is gone. This must happen before the host can come back.
 func untilDropped(last *discovery.Heartbeat) time.Duration {
-	return max((2*suspectAfter+1)*lease.Safe.N-max(time.Since(last.Wall), 0), 0)
+	needed := (2*suspectAfter + 1) * lease.Safe.N
+	silentFor := max(time.Since(last.Wall), 0)
+	return max(needed-silentFor, 0)
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // TestForgetHosts has hosts that are gone in several ways. The agent removes the directories that
-// nobody needs, and hears their hosts again when they come back.
+// nobody needs, and notices when one of the removed hosts comes back.
 func TestForgetHosts(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "simulates many hosts for a long time")
@@ -28,10 +28,10 @@ func TestForgetHosts(t *testing.T) {
 		noAgent
 		crashedLongAgo
 		crashed
-		replaced // by the host that has left
-		owner    // of a service that nobody has taken since
-		planned  // in the configuration
-		first    // of the pods that were deleted
+		replaced // the host left has replaced this host
+		owner    // owns a service that nobody has taken since
+		planned  // is in the configuration
+		first    // the first of the pods that were deleted
 		pods     = 200
 	)
 	synctest.Test(t, func(t *testing.T) {
@@ -47,15 +47,17 @@ func TestForgetHosts(t *testing.T) {
 			}
 			b := discovery.Heartbeat{Host: h, Boot: 1, Seq: 5000, Wall: time.Now().UTC(), Leaving: h != crashed}
 			if h == crashedLongAgo {
-				b.Leaving, b.Wall = false, b.Wall.Add(-survey.GoneAfter)
+				b.Leaving = false
+				b.Wall = b.Wall.Add(-survey.GoneAfter)
 			}
 			if h == replaced || h == left {
 				b.Hostname = "pod"
 			}
 			if h == replaced {
-				b.Leaving, b.Wall = false, b.Wall.Add(-time.Minute)
+				b.Leaving = false
+				b.Wall = b.Wall.Add(-time.Minute)
 			}
-			hosts[h] = (&other{t, fsys, b})
+			hosts[h] = &other{t, fsys, b}
 			if h != self && h != noAgent {
 				hosts[h].publish()
 			}
@@ -83,6 +85,8 @@ func TestForgetHosts(t *testing.T) {
 				time.Sleep(every)
 			}
 		}
+
+		// Silent hosts cost few listings, and their directories stay at first.
 		look(2, 2*suspectAfter*unit)
 		before := c.Lists.Load()
 		look(quietLooks, unit/2)
@@ -92,6 +96,8 @@ func TestForgetHosts(t *testing.T) {
 		if all, err := discovery.Hosts(fsys); err != nil || len(all) != pods+int(first)-1 {
 			t.Errorf("%d hosts are left at once, %v", len(all), err)
 		}
+
+		// After many hours, only the directories that are still needed remain.
 		look((pods/forgetAtOnce+3)*quietLooks, time.Minute)
 		all, err := discovery.Hosts(fsys)
 		if want := []cluster.HostID{self, crashed, owner, planned}; err != nil || !reflect.DeepEqual(all, want) {
@@ -101,7 +107,8 @@ func TestForgetHosts(t *testing.T) {
 			t.Errorf("%d signs of life are left, %v", len(signs), err)
 		}
 
-		// One host was only frozen. Another one is new, and its numbers begin again.
+		// Two forgotten hosts come back. The first was only frozen. The second starts the numbers
+		// of its heartbeats anew.
 		for h, last := range map[cluster.HostID]uint64{crashedLongAgo: 6000, left: 0} {
 			hosts[h].beat.Seq = last
 			hosts[h].beat.Leaving = false
@@ -115,7 +122,7 @@ func TestForgetHosts(t *testing.T) {
 	})
 }
 
-// TestForget removes only hosts that are silent and own nothing.
+// TestForget checks that Forget removes only hosts that are silent and own no service.
 func TestForget(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -7,10 +7,11 @@ import (
 )
 
 // When the file system stalls on all hosts, or all hosts pause, each agent finds the others silent.
-// The hosts do not stop and return at the same moment. These rules keep the services in place:
+// The hosts do not stop and return at the same moment. A time in which the mount of this host
+// hangs, or its agent does not run, is called a gap. These rules keep the services in place:
 //
-//  1. An agent suspects a host only after a heartbeat of its own that began when the host's time
-//     was over. It publishes one for this purpose.
+//  1. An agent suspects a host only after it has published a heartbeat of its own that began after
+//     the host's deadline. It publishes an extra heartbeat for this purpose.
 //
 //     Why: reads may come from a cache while writes hang. The claim of a takeover would hang too,
 //     and take the service when the stall is over.
@@ -19,12 +20,12 @@ import (
 //
 //     Why: the clients of a file system reconnect one after another.
 //
-//  3. If the gap was one of the mount, a host whose agent answers no calls gets only the usual 4N,
-//     and nothing after a short gap.
+//  3. If the gap was a stall of the mount, a host whose agent answers no calls gets only the usual
+//     4N, and no extra time after a short gap.
 //
 //     Why: the loss of a host often makes the file system stall, and its takeover must not wait.
 //
-//  4. Short gaps extend the silence of a host only once.
+//  4. Short gaps extend the deadline of a silent host only once.
 //
 //     Why: otherwise nobody would take over on a slow mount, or on a busy host.
 //
@@ -33,19 +34,20 @@ import (
 
 // Times in units of N.
 const (
-	shortGap = 1 // a heartbeat that takes so long, or an agent that runs so late, had a gap
-	longGap  = 2 // with the 2N between heartbeats, other hosts would suspect this one
-	skewFor  = 8 // after a gap, other hosts may return so much later than this one
+	shortGap = 1 // a heartbeat that takes this long, or a step that is this late, shows a short gap
+	longGap  = 2 // this gap plus the 2N between heartbeats would make other hosts suspect this host
+	skewFor  = 8 // after a gap, other hosts may return this much later than this host
 )
 
-// excuse is the time that a silent host gets because of gaps of this host.
+// grace is the extra time that a silent host gets, because this host has had a gap itself.
 type excuse struct {
-	gap       time.Duration // the end of the last one that counted
-	until     time.Duration
+	gap       time.Duration // the end of the last gap that counted
+	until     time.Duration // the silent host is not suspected before this time
 	answering time.Duration // replaces until while the host's agent answers calls
 }
 
-// noteSlowHeartbeat is called when a heartbeat of this host has returned after some time.
+// noteSlowHeartbeat is called after each heartbeat of this host, with the time that its write took.
+// If the write was slow, the other hosts get more time.
 func (p *placement) noteSlowHeartbeat(now, took time.Duration) {
 	switch {
 	case took >= p.units(longGap):
@@ -55,27 +57,30 @@ func (p *placement) noteSlowHeartbeat(now, took time.Duration) {
 	}
 }
 
-// notePause is called when the agent runs late by a short gap or more.
+// notePause gives the other hosts more time when a step of the agent is late by a short gap or
+// more.
 func (p *placement) notePause(now, late time.Duration) {
 	p.excuseHosts(now, skewFor, late >= p.units(longGap))
 }
 
-// resume is called when heartbeats of this host reach the mount after a long gap. Hosts that lived
-// before the gap, and services that no host listed, get the full time again.
+// resume is called when heartbeats of this host reach the mount after a long gap. It restarts the
+// timeouts of the hosts that lived before the gap, and of the services that no host listed.
 func (p *placement) resume(now time.Duration) {
 	p.excuseHosts(now, suspectAfter, true)
 	clear(p.free)
 }
 
-// excuseHosts gives the living hosts time after a gap. mute is the time for those that answer no
-// calls, in their units.
+// grantGrace extends the deadlines of the living hosts after a gap. mute is the extension for hosts
+// that answer no calls, in their own units. long says that the gap was a long one. Only long gaps
+// extend the same silence more than once (rule 4).
 func (p *placement) excuseHosts(now time.Duration, mute int, long bool) {
 	for _, s := range p.hosts {
 		e := &s.excuse
 		if long || s.heard > e.gap {
 			e.gap = now
 		}
-		if s.live && now-e.gap < p.units(shortGap) { // a heartbeat and a step may both report one gap
+		// Allow some slack, because a heartbeat and a step may both report the same gap.
+		if s.live && now-e.gap < p.units(shortGap) {
 			e.until = max(e.until, now+p.unitsOf(s, mute))
 			e.answering = now + p.unitsOf(s, skewFor)
 		}
@@ -94,14 +99,18 @@ func (p *placement) deadline(s *hostState) time.Duration {
 	return end
 }
 
-// needsHeartbeat reports whether a suspicion waits for a heartbeat of this host (rule 1).
+// needsHeartbeat reports whether the deadline of another host has passed, and this host must
+// publish a heartbeat before it may suspect that host (rule 1).
 func (p *placement) needsHeartbeat(now time.Duration) bool {
 	own := p.hosts[p.self]
 	if own == nil || p.failed {
 		return false
 	}
 	for _, s := range p.hosts {
-		if end := p.deadline(s); s != own && s.live && own.heard < end && end <= now {
+		if s == own || !s.live {
+			continue
+		}
+		if end := p.deadline(s); own.heard < end && end <= now {
 			return true
 		}
 	}

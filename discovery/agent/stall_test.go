@@ -28,7 +28,8 @@ func (h *simHost) pause() {
 	h.mute.Store(true)
 }
 
-// wake ends a pause that began at a time. Its agent finds that it has made no step since.
+// wake ends a pause that began at the time paused. The host's agent finds that it has made no step
+// since then.
 func (h *simHost) wake(paused time.Time) {
 	a := h.agent.Load()
 	a.mu.Lock()
@@ -63,8 +64,8 @@ func (s *simulation) wantUnchanged(when string, before map[cluster.ServiceID]*si
 	}
 }
 
-// TestStall lets the mount stall on all hosts. They stop up to 1.8N apart, and return up to 6N
-// apart, at all moments between two heartbeats. No service ends or moves.
+// TestStall lets the mount stall on all hosts. The hosts stop up to 1.8N apart and return up to 6N
+// apart, at various moments between two heartbeats. No service may end or move.
 func TestStall(t *testing.T) {
 	t.Parallel()
 	for name, ops := range map[string]faultfs.Op{
@@ -72,7 +73,8 @@ func TestStall(t *testing.T) {
 	} {
 		for _, length := range []time.Duration{4, 10, 24, 240} {
 			t.Run(fmt.Sprintf("%s for %dN", name, length), func(t *testing.T) {
-				if length != 24 || ops != faultfs.All && ops != faultfs.Changes {
+				isInQuickRun := length == 24 && (ops == faultfs.All || ops == faultfs.Changes)
+				if !isInQuickRun {
 					longtest.OrRace(t, "simulates many hosts for a long time")
 				}
 				rounds := time.Duration(longtest.Size(t, 4, 12))
@@ -80,6 +82,7 @@ func TestStall(t *testing.T) {
 					s.await("begin", anywhere)
 					time.Sleep(10 * unit)
 					before := s.owners()
+					// Each round has another order of the hosts, and other delays between them.
 					for round := range min(rounds, 720/length) {
 						for n := range time.Duration(3) {
 							time.Sleep(round % 4 * unit * 3 / 10)
@@ -117,7 +120,7 @@ func TestHostIsLostInStall(t *testing.T) {
 				s.hosts[1].heal()
 				s.hosts[2].heal()
 				took := float64(s.await("takeover", notOn(lost))) / float64(unit)
-				if want := wait + 9.4; took < want || took > want+1 {
+				if want := wait + leaseWait; took < want || took > want+1 {
 					t.Errorf("taken over after %.1fN, want %.1f to %.1f", took, want, want+1)
 				}
 			})
@@ -125,8 +128,8 @@ func TestHostIsLostInStall(t *testing.T) {
 	}
 }
 
-// TestHostStallsAlone checks that the processes of a host wait for its mount, end when it returns,
-// and are not started again.
+// TestHostStallsAlone lets the mount of one host hang until its services are taken over. Its
+// processes must wait for the mount, end when the mount returns, and not be started again.
 func TestHostStallsAlone(t *testing.T) {
 	inCluster(t, 3, 3, 3, func(s *simulation) {
 		s.await("begin", anywhere)
@@ -142,14 +145,20 @@ func TestHostStallsAlone(t *testing.T) {
 		h.heal()
 		time.Sleep(4 * unit)
 		st := h.agent.Load().Stats()
-		if b, err := h.agent.Load().Answer(); err != nil || len(b.Running) != 0 || st.Losses != 2 ||
-			st.Restarts+st.Kills+st.Suspicions != 0 || !maps.Equal(before, s.owners()) {
-			t.Errorf("it lists %v, %v: %+v", b.Running, err, st)
+		if b, err := h.agent.Load().Answer(); err != nil || len(b.Running) != 0 {
+			t.Errorf("it lists %v, %v", b.Running, err)
+		}
+		if st.Losses != 2 || st.Restarts+st.Kills+st.Suspicions != 0 {
+			t.Errorf("%+v, want 2 losses and no restart, kill or suspicion", st)
+		}
+		if !maps.Equal(before, s.owners()) {
+			t.Error("a service has changed its owner after the stall")
 		}
 	})
 }
 
-// TestTakeoverOnSlowMount has a mount on which every heartbeat is a short gap.
+// TestTakeoverOnSlowMount checks that a host takes over even if each of its heartbeats is so slow
+// that it counts as a short gap (stall.go, rule 4).
 func TestTakeoverOnSlowMount(t *testing.T) {
 	inCluster(t, 2, 1, 1, func(s *simulation) {
 		s.await("begin", anywhere)
@@ -162,8 +171,9 @@ func TestTakeoverOnSlowMount(t *testing.T) {
 	})
 }
 
-// TestClaimBeforeStall has a host that has claimed a service, and stalls before it lists it. Its
-// first heartbeat afterwards is from before the claim.
+// TestClaimBeforeStall has a host that claims a service, and stalls before a heartbeat lists the
+// service. Its first heartbeat after the stall is older than the claim. No other host may take the
+// service because of that.
 func TestClaimBeforeStall(t *testing.T) {
 	t.Parallel()
 	b := newBench()
@@ -179,7 +189,8 @@ func TestClaimBeforeStall(t *testing.T) {
 	}
 }
 
-// TestNoHandoverToAwaitedHost drains a host while the other one has not returned from a stall.
+// TestNoHandoverToAwaitedHost drains a host while the other host has not returned from a stall. The
+// handover must wait for its return.
 func TestNoHandoverToAwaitedHost(t *testing.T) {
 	t.Parallel()
 	b := newBench()
@@ -197,7 +208,8 @@ func TestNoHandoverToAwaitedHost(t *testing.T) {
 	}
 }
 
-// TestPause pauses all hosts, and wakes them 3N apart. A paused host answers no calls.
+// TestPause pauses all hosts, and wakes them 3N apart. A paused host answers no calls. No host may
+// count as unreachable, and no service may move.
 func TestPause(t *testing.T) {
 	t.Parallel()
 	try := longtest.Sample(t, 5)
@@ -253,6 +265,8 @@ func (*latePing) Ping(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// TestPingsDuringPauses checks that a process is not killed for pings that time out because the
+// whole host has paused.
 func TestPingsDuringPauses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -273,7 +287,8 @@ func TestPingsDuringPauses(t *testing.T) {
 func TestStallDuringHandover(t *testing.T) {
 	inCluster(t, 1, 1, 1, func(s *simulation) {
 		s.await("begin", anywhere)
-		from, to := s.hosts[1], s.addHost()
+		from := s.hosts[1]
+		to := s.addHost()
 		to.up()
 		for s.moves() == 0 {
 			time.Sleep(unit / 10)

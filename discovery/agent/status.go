@@ -13,20 +13,20 @@ import (
 
 // Statuses of a Row.
 const (
-	StatusActive   = "ACTIVE"   // it serves
-	StatusStarting = "STARTING" // its process starts or is about to, or waits for the lease of a former owner
-	StatusFailed   = "FAILED"   // its host has given it up for a while
-	StatusSilent   = "SILENT"   // the newest heartbeat of its host is 20 s old
-	StatusMoving   = "MOVING"   // claimed, but not in the heartbeat of its host
-	StatusManual   = "MANUAL"   // claimed by a host without an agent: it was started by hand
-	StatusStopped  = "STOPPED"  // released, or never started
+	StatusActive   = "ACTIVE"   // the service serves
+	StatusStarting = "STARTING" // its process is starting or about to start, or waits for a former owner's lease
+	StatusFailed   = "FAILED"   // the host has given the service up for a while
+	StatusSilent   = "SILENT"   // the newest heartbeat of the host is at least 20 s old
+	StatusMoving   = "MOVING"   // a host has claimed the service, but does not list it in its heartbeat
+	StatusManual   = "MANUAL"   // a host without an agent has claimed the service, so it was started by hand
+	StatusStopped  = "STOPPED"  // the service was released, or never started
 )
 
 // Row is one line of the cluster's status: a service, or a host that cannot start services.
 type Row struct {
 	Service  cluster.ServiceID // 0 = the row describes the host
 	Status   string
-	Uptime   time.Duration  // since it serves; 0 unless active
+	Uptime   time.Duration  // how long the service has served; 0 unless it is active
 	Host     cluster.HostID // 0 = none
 	Hostname string
 	Address  string // "" = not known
@@ -90,7 +90,8 @@ func serviceRow(fsys fsbackend.FS, s serviceState, beats map[cluster.HostID]disc
 	if !ok {
 		if row.Status == StatusMoving {
 			row.Status = StatusManual
-			if o, err := discovery.ReadOwner(fsys, discovery.ServiceDir(s.id)); err == nil { // else it starts
+			// If the owner has not published its address yet, it is still starting.
+			if o, err := discovery.ReadOwner(fsys, discovery.ServiceDir(s.id)); err == nil {
 				row.Address = o.Addresses[0]
 			}
 		}
@@ -108,6 +109,7 @@ func serviceRow(fsys fsbackend.FS, s serviceState, beats map[cluster.HostID]disc
 	return row
 }
 
+// rowOf describes a service that the heartbeat b lists. silent says that b is too old to trust.
 func rowOf(b *discovery.Heartbeat, r discovery.Running, now time.Time, silent bool) Row {
 	row := Row{
 		Service:  r.Service,

@@ -19,20 +19,22 @@ import (
 
 // A host whose object servers fill faster than the others exchanges them for emptier ones. Package
 // trade decides that, and this file carries it out with two handovers. The emptier server comes
-// first, so that the gateway of this host always has a server beside it.
+// first, so that the gateway of this host always has an object server on its own host.
 //
-// If a step fails, the hosts may have unequal numbers of servers. They even that out as usual.
+// If a step fails, the hosts may have unequal numbers of servers. The usual balancing corrects
+// that.
 
 // Times in units of N.
 const (
 	weighEvery = 4  // how often an agent asks its own object servers for their sizes
-	arrivalFor = 16 // how long it waits for the emptier server, which first lets its uploads finish
+	arrivalFor = 16 // how long an agent waits for the emptier server, which first finishes its uploads
 )
 
 // hostsAtOnce is how many hosts an agent asks for their sizes at the same time.
 const hostsAtOnce = 8
 
-// Trader calls the agents of other hosts, each by its last heartbeat.
+// Trader makes the calls of a trade to the agents of other hosts. Each host is given by its last
+// heartbeat.
 type Trader interface {
 	// Sizes calls Agent.Sizes.
 	Sizes(ctx context.Context, last discovery.Heartbeat) (trade.Sizes, error)
@@ -40,13 +42,14 @@ type Trader interface {
 	Cede(ctx context.Context, last discovery.Heartbeat, id cluster.ServiceID) error
 }
 
-// Sizes returns the sizes of the object servers that this host could give away. It leaves out those
-// that do not answer, and those whose Process is no cluster.Sizer.
+// Sizes returns the sizes of the object servers that this host could give away. It leaves out a
+// server that does not answer, or whose Process does not implement cluster.Sizer.
 func (a *Agent) Sizes(ctx context.Context) trade.Sizes {
 	return a.weigh(ctx, a.tradableServers())
 }
 
-// weigh asks all servers at once, so that one that hangs does not use up the time of the others.
+// askSizes asks some object servers for their sizes. It asks them in parallel, so that a server
+// that hangs does not use up the time of the others.
 func (a *Agent) weigh(ctx context.Context, servers map[cluster.ServiceID]cluster.Sizer) trade.Sizes {
 	ctx, cancel := context.WithTimeout(ctx, a.opts.Unit)
 	defer cancel()
@@ -81,6 +84,8 @@ func (a *Agent) tradableServers() map[cluster.ServiceID]cluster.Sizer {
 	return servers
 }
 
+// isTradableLocked reports whether a service is an object server that serves on this host, and that
+// nothing ties to a host.
 func (a *Agent) isTradableLocked(id cluster.ServiceID) bool {
 	j := a.jobs[id]
 	p := a.placement
@@ -88,8 +93,9 @@ func (a *Agent) isTradableLocked(id cluster.ServiceID) bool {
 	return serves && id.Type() == cluster.TypeObject && p.binding(id) == 0 && !p.keeps(a.now(), id)
 }
 
-// Cede hands an object server over to the host that asks for it. It does not wait for that. It
-// returns fault.Unavailable while this host is busy with another trade, or the cluster is not calm.
+// Cede begins to hand an object server over to the host that asks for it, and returns at once. It
+// returns fault.Unavailable while this host is busy with another trade, or while other services are
+// moving or have just moved.
 func (a *Agent) Cede(id cluster.ServiceID, to cluster.HostID) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -119,13 +125,15 @@ func (a *Agent) handOverToLocked(id cluster.ServiceID, to cluster.HostID) bool {
 
 // isCalmLocked reports whether all servers run, and nothing else has moved them lately.
 func (a *Agent) isCalmLocked() bool {
-	p, now := a.placement, a.now()
+	p := a.placement
+	now := a.now()
 	allRun := len(p.free) == 0 && len(p.awaited(now)) == 0 && !p.handingOver
 	hasRoom := now >= p.tightUntil
 	return allRun && hasRoom && p.hasRested(now) && p.isFit(p.self) && !a.blind
 }
 
-// isTrading reports whether a trade may have left the hosts unequal for the moment.
+// isTrading reports whether a trade is under way, so that the hosts may have unequal numbers of
+// servers for the moment.
 func (p *placement) isTrading(now time.Duration) bool { return p.trading || now < p.awaitsTradeUntil }
 
 // tradeServers makes the trades that this host needs, until ctx ends.
@@ -167,7 +175,8 @@ func (a *Agent) partners() (beats []discovery.Heartbeat) {
 	return beats
 }
 
-// tradeOnce looks at the partners, and makes the best trade if there is one.
+// tradeOnce asks the partners for the sizes of their servers, and makes the best trade if there is
+// one.
 func (a *Agent) tradeOnce(ctx context.Context, planner *trade.Planner, own trade.Sizes,
 	partners []discovery.Heartbeat,
 ) error {
@@ -209,8 +218,8 @@ func (a *Agent) classes() (classes [][]cluster.ServiceID, _ error) {
 	return classes, nil
 }
 
-// sizesOf returns the sizes on each host. A host that does not answer, or whose release does not
-// know the call, has none.
+// sizesOf returns the sizes of the object servers on each host. The result is empty for a host that
+// does not answer, or whose release does not know the call.
 func (a *Agent) sizesOf(ctx context.Context, hosts []discovery.Heartbeat) []trade.Sizes {
 	all := make([]trade.Sizes, len(hosts))
 	var calls errgroup.Group
@@ -251,6 +260,8 @@ func (a *Agent) carryOut(ctx context.Context, t trade.Trade, partner discovery.H
 	return nil
 }
 
+// beginTrade marks this host as trading, unless other services are moving. It reports whether the
+// trade may begin.
 func (a *Agent) beginTrade() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

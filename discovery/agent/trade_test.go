@@ -72,7 +72,8 @@ func (s *simulation) objectServersOn(h *simHost) []cluster.ServiceID {
 // uploadPerUnit is about 10 MB/s if N is 2.5 s.
 const uploadPerUnit = 24 << 20
 
-// upload lets the gateways of some hosts fill their object servers for a while.
+// upload lets the gateways of some hosts fill the object servers of their own host, for the given
+// number of units.
 func (s *simulation) upload(units int, gateways ...*simHost) {
 	s.t.Helper()
 	for range units {
@@ -122,8 +123,8 @@ func TestOneGatewayFillsAllServers(t *testing.T) {
 	})
 }
 
-// TestBusyServersAreTraded has servers that often fail to tell their size. They gain much less than
-// a lead from one such time to the next.
+// TestBusyServersAreTraded checks that servers are traded although they often fail to report their
+// size. Between two such failures they grow by much less than the lead that a trade needs.
 func TestBusyServersAreTraded(t *testing.T) {
 	inCluster(t, 3, 3, 6, func(s *simulation) {
 		s.await("begin", anywhere)
@@ -139,13 +140,15 @@ func TestBusyServersAreTraded(t *testing.T) {
 	})
 }
 
-// TestSilentServerStopsNoOtherTrade has a busy host with a server that never tells its size.
+// TestSilentServerStopsNoOtherTrade has a busy host with a server that never reports its size. The
+// host must still trade its other server.
 func TestSilentServerStopsNoOtherTrade(t *testing.T) {
 	inCluster(t, 3, 3, 6, func(s *simulation) {
 		s.await("begin", anywhere)
 		busy := s.hosts[1]
 		servers := s.objectServersOn(busy)
-		silent, other := servers[0], servers[1]
+		silent := servers[0]
+		other := servers[1]
 		s.mu.Lock()
 		s.hangsWeighing = silent
 		s.mu.Unlock()
@@ -158,7 +161,8 @@ func TestSilentServerStopsNoOtherTrade(t *testing.T) {
 	})
 }
 
-// TestEvenLoadNeedsNoTrade uploads through all hosts, of which one has much fuller servers.
+// TestEvenLoadNeedsNoTrade uploads evenly through all hosts. No server may move, although one host
+// has much fuller servers.
 func TestEvenLoadNeedsNoTrade(t *testing.T) {
 	inCluster(t, 3, 3, 6, func(s *simulation) {
 		s.await("begin", anywhere)
@@ -191,7 +195,8 @@ func TestNoTradeWithOlderAgent(t *testing.T) {
 	})
 }
 
-// TestPartnerIsLostDuringTrade kills the host that has just ceded a server.
+// TestPartnerIsLostDuringTrade kills the host that has just ceded a server. The two remaining hosts
+// must end up with equal shares.
 func TestPartnerIsLostDuringTrade(t *testing.T) {
 	inCluster(t, 3, 3, 6, func(s *simulation) {
 		s.await("begin", anywhere)

@@ -17,9 +17,10 @@ import (
 // or a program is missing. Such a host must not get services, because each failed start makes a
 // service unavailable for a while.
 //
-// So the agent makes trials, which are dry runs ([Runner].Try). It makes one after its own start
-// and one after each process that ended without having served. It repeats a failed one. The
-// heartbeat says why the last trial failed, and no agent chooses this host while it does.
+// So the agent makes trials, which are dry runs of a service ([Runner].Try). It makes a trial after
+// its own start, and after each process that ended without having served. It repeats a failed
+// trial. The heartbeat says why the last trial failed, and no agent chooses this host until a trial
+// succeeds.
 //
 // A trial does not find every fault. When one service fails here again and again, the service may
 // be damaged. When two services do so in a row, this host is probably at fault. Then other hosts
@@ -28,23 +29,23 @@ import (
 // Limits of trials.
 const (
 	trialLimit   = 16 // longest duration of a trial, in units of N
-	maxDoublings = 5  // of the time in which other hosts are preferred
+	maxDoublings = 5  // how often the time doubles in which other hosts are preferred
 )
 
 // startTrials records whether the agent can start services. Agent.mu guards it.
 type startTrials struct {
-	cause string            // why the last trial failed, "" = it succeeded; nothing is started meanwhile
+	cause string            // why the last trial failed; "" if it succeeded. No server starts while it is set
 	next  cluster.ServiceID // make the next trial with this service; 0 = no trial is due
 	tryAt time.Duration     // earliest time of the next trial
 	tried bool              // the first trial has begun
 
 	finished bool // the first trial has ended
 
-	gaveUp      cluster.ServiceID // the last service that was given up; 0 = none since a service served for long
+	gaveUp      cluster.ServiceID // the last service that was given up; reset once a later start has proved stable
 	gaveUpAt    time.Duration
 	avoidReason string // why other hosts are preferred
 	avoidUntil  time.Duration
-	avoided     int // how often in a row
+	avoided     int // how many times in a row other hosts were preferred
 }
 
 // troubleLocked returns why agents should choose other hosts than this one, "" when they need not.
@@ -68,7 +69,8 @@ func (a *Agent) makeTrials(ctx context.Context) {
 		limited, cancel := context.WithTimeout(ctx, trialLimit*a.opts.Unit)
 		err := a.opts.Runner.Try(limited, id)
 		if limited.Err() != nil {
-			err = nil // the mount may hang, which is no fault of this host
+			// A timeout is no failure, because the mount may hang, which is no fault of this host.
+			err = nil
 		}
 		cancel()
 		if ctx.Err() != nil {
@@ -96,7 +98,7 @@ func (a *Agent) trialDue() cluster.ServiceID {
 	id := a.trials.next
 	a.trials.next = 0
 	if id != 0 && !slices.ContainsFunc(a.services, func(s serviceState) bool { return s.id == id }) {
-		// The service was removed, and its trials would always fail.
+		// The service was removed, so its trials would always fail. Use another service instead.
 		if len(a.services) == 0 {
 			a.trials.cause = ""
 			return 0
@@ -106,8 +108,8 @@ func (a *Agent) trialDue() cluster.ServiceID {
 	return id
 }
 
-// noteTrial stores the result of a trial. After a failure the next trial follows after the pause
-// again.
+// noteTrial stores the result of a trial. After a failure, again is the pause before the next
+// trial.
 func (a *Agent) noteTrial(id cluster.ServiceID, err error, again time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -116,7 +118,9 @@ func (a *Agent) noteTrial(id cluster.ServiceID, err error, again time.Duration) 
 	a.trials.cause = ""
 	if err != nil {
 		a.log.Error("this host cannot start services", logkey.Error, err, "again_in", again.String())
-		a.trials.cause, a.trials.next, a.trials.tryAt = plainText(err.Error()), id, a.now()+again
+		a.trials.cause = plainText(err.Error())
+		a.trials.next = id
+		a.trials.tryAt = a.now() + again
 	} else if before != "" {
 		a.log.Info("this host can start services again")
 	}
@@ -125,23 +129,25 @@ func (a *Agent) noteTrial(id cluster.ServiceID, err error, again time.Duration) 
 	}
 }
 
-// noteGivenUpLocked is called when this host gives a service up.
+// noteGivenUpLocked is called when this host gives a service up. If it has just given up another
+// service too, the host is probably at fault, so other hosts are preferred for a while.
 func (a *Agent) noteGivenUpLocked(id cluster.ServiceID) {
-	b := &a.trials
-	if b.gaveUp != 0 && b.gaveUp != id && a.now() >= b.avoidUntil {
-		pause := doubled(givenUpFor*a.opts.Unit, b.avoided, maxDoublings)
-		b.avoided++
-		b.avoidReason = fmt.Sprintf("services %s and %s ended %d times in a row each", b.gaveUp, id, givenUpAfter)
-		b.avoidUntil = a.now() + pause
-		a.log.Error("two services failed here: other hosts are preferred for a while", logkey.Error, b.avoidReason,
+	t := &a.trials
+	isSecondService := t.gaveUp != 0 && t.gaveUp != id
+	if isSecondService && a.now() >= t.avoidUntil {
+		pause := doubled(givenUpFor*a.opts.Unit, t.avoided, maxDoublings)
+		t.avoided++
+		t.avoidReason = fmt.Sprintf("services %s and %s ended %d times in a row each", t.gaveUp, id, givenUpAfter)
+		t.avoidUntil = a.now() + pause
+		a.log.Error("two services failed here: other hosts are preferred for a while", logkey.Error, t.avoidReason,
 			"again_in", pause.String())
 	}
-	b.gaveUp = id
-	b.gaveUpAt = a.now()
+	t.gaveUp = id
+	t.gaveUpAt = a.now()
 }
 
-// forgetGivenUpLocked forgets the services that were given up, when a service that started later
-// has served for long.
+// forgetGivenUpLocked forgets that this host has given services up, if job j has started since then
+// and has served for 8N. That shows that the host itself works.
 func (a *Agent) forgetGivenUpLocked(now time.Duration, j *job) {
 	if j.serving && j.since > a.trials.gaveUpAt && now-j.since >= settledAfter*a.opts.Unit {
 		a.trials.gaveUp = 0
@@ -163,7 +169,7 @@ func (a *Agent) logAbility(h discovery.Heartbeat) {
 	a.log.Info("another host can start services again", logkey.Host, h.Host.String(), "hostname", h.Hostname)
 }
 
-// plainText returns a text in the form that heartbeats allow.
+// plainText escapes and shortens a text, so that it fits into Heartbeat.Trouble.
 func plainText(s string) string {
 	s = escape.ASCII(s)
 	return s[:min(len(s), discovery.MaxTroubleBytes)]

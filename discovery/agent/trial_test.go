@@ -19,7 +19,8 @@ func (s *simulation) handovers(h *simHost) (handovers, useless int64) {
 	return handovers, h.starts.Load()
 }
 
-// comeBackBroken loses a host. The host comes back, but no service can start on it.
+// comeBackBroken kills a host, waits for the takeover, and starts the host again in a state in
+// which no service can start on it.
 func (s *simulation) comeBackBroken(h *simHost) {
 	s.t.Helper()
 	s.await("begin", anywhere)
@@ -70,8 +71,8 @@ func TestHostBreaksLater(t *testing.T) {
 	})
 }
 
-// TestHiddenFault has a host on which every service ends although trials succeed. It gets services
-// less and less often.
+// TestHiddenFault has a host on which every service fails although the dry runs succeed. The host
+// must get services less and less often.
 func TestHiddenFault(t *testing.T) {
 	longtest.OrRace(t, "simulates many hosts for a long time")
 	inCluster(t, 3, 3, 3, func(s *simulation) {
@@ -93,7 +94,7 @@ func TestHiddenFault(t *testing.T) {
 }
 
 // TestBrokenEverywhere breaks all hosts, like a wrong configuration file that all of them use. A
-// service that ends is not started again and again, and runs again soon after the repair.
+// service that ends must not be restarted over and over, and must run again soon after the repair.
 func TestBrokenEverywhere(t *testing.T) {
 	inCluster(t, 3, 2, 2, func(s *simulation) {
 		s.await("begin", anywhere)
@@ -128,8 +129,8 @@ func TestSlowTrial(t *testing.T) {
 	})
 }
 
-// TestDamagedService has one service that ends on every host. No host counts as unable to start
-// services.
+// TestDamagedService has one service that fails on every host. No host may count as unable to start
+// services because of it.
 func TestDamagedService(t *testing.T) {
 	inCluster(t, 3, 2, 2, func(s *simulation) {
 		s.await("begin", anywhere)
@@ -162,8 +163,8 @@ func TestDamagedService(t *testing.T) {
 	})
 }
 
-// TestTrialOfRemovedService removes the service with which an agent tries whether its host can
-// start services. The agent must take another one.
+// TestTrialOfRemovedService removes the service that an agent uses for its dry runs. The agent must
+// switch to another service.
 func TestTrialOfRemovedService(t *testing.T) {
 	t.Parallel()
 	a, err := New(Options{FS: memfs.New(), Host: 1, Boot: 1, Unit: unit, Runner: &slowRunner{}})
