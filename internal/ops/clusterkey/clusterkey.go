@@ -31,16 +31,16 @@ const (
 	unfinishedFile = FirstFile + ".new"
 )
 
-// Store is the place of a cluster's keys.
+// Store says where the keys of a cluster are kept.
 type Store struct {
 	FS fsbackend.FS // the ostor directory
-	// Local is the host-local file of the first key, which the administrator provides. Later keys
-	// lie beside it. "" = the keys are on the mount.
+	// Local is the file of the first key on this host, which the administrator provides. The files
+	// of later keys are in the same directory. If Local is "", the keys are on the mount.
 	Local string
 }
 
-// Load returns all cluster keys, the oldest first. There is one until somebody replaces it.
-// It returns fault.NotFound when the newest one is missing or damaged.
+// Load returns all cluster keys, the oldest first. A cluster has only one key until somebody
+// rotates it. Load returns fault.NotFound when the newest key is missing or damaged.
 func (s Store) Load() ([][]byte, error) {
 	if s.Local != "" {
 		return localKeys(s.Local)
@@ -72,7 +72,8 @@ func (s Store) Files() (map[string][]byte, error) {
 	ready, _, err := clusterKeyFiles(s.FS)
 	for _, name := range ready {
 		b, rerr := fsbackend.ReadFile(s.FS, path.Join(path.Dir(FirstFile), name), account.KeyBytes)
-		if errors.Is(rerr, fs.ErrNotExist) { // it is lost, and an earlier backup has it
+		// Skip a key that is lost. An earlier backup has it.
+		if errors.Is(rerr, fs.ErrNotExist) {
 			continue
 		}
 		files[name] = b
@@ -84,26 +85,33 @@ func (s Store) Files() (map[string][]byte, error) {
 	return files, err
 }
 
-// FilesOf returns the files that a mount needs to have some keys, the oldest first.
+// FilesOf returns the files, by their names, that put some keys on a mount. keys has the oldest key
+// first.
 func FilesOf(keys [][]byte) map[string][]byte {
 	files := map[string][]byte{FirstFile: keys[0]}
 	for i, key := range keys[1:] {
 		name := fmt.Sprintf("%s-%d", FirstFile, i+2)
-		files[name], files[name+readySuffix] = key, nil
+		files[name] = key
+		files[name+readySuffix] = nil
 	}
 	return files
 }
 
-// Init makes the cluster key when there is none. shared says that other hosts may do so
-// at the same time.
+// Init creates the cluster key when there is none. shared says that other hosts may call Init at
+// the same time.
 func (s Store) Init(shared bool) error {
 	if s.Local != "" {
 		_, err := s.Load()
 		return err
 	}
 	_, files, err := clusterKeyFiles(s.FS)
-	if err != nil || len(files) > 0 && files[len(files)-1] != path.Base(FirstFile) { // it was replaced
+	if err != nil {
 		return err
+	}
+	// If a later key has replaced the first key, create nothing, even if the first file is gone.
+	hasLaterKey := len(files) > 0 && files[len(files)-1] != path.Base(FirstFile)
+	if hasLaterKey {
+		return nil
 	}
 	if shared {
 		return makeSharedKey(s.FS)
@@ -112,8 +120,8 @@ func (s Store) Init(shared bool) error {
 	return err
 }
 
-// Add makes a new key the newest one. For local keys, it makes the file durable that the
-// administrator has added.
+// Add creates a new key, which becomes the newest one. For local keys, the administrator has added
+// the file already, and Add only makes that file durable.
 func (s Store) Add() error {
 	if s.Local != "" {
 		return syncNewestKey(s.Local)
@@ -121,10 +129,10 @@ func (s Store) Add() error {
 	return addClusterKey(s.FS)
 }
 
-// ReplaceLost makes a new key in place of the lost newest one. It calls adopt with the keys that
-// are left and the new one. Only when adopt has succeeded does the new file get its final name.
-// After an interruption, the next call continues with the same key. For local keys, the
-// administrator has provided the new one.
+// ReplaceLost creates a new key in place of the newest key, which is lost. It calls adopt with the
+// remaining keys and the new key. Only when adopt has succeeded does the new file get its final
+// name. After an interruption, the next call continues with the same key. For local keys, the
+// administrator has provided the new key, and ReplaceLost only calls adopt.
 func (s Store) ReplaceLost(adopt func(keys [][]byte) error) error {
 	if s.Local != "" {
 		keys, err := s.Load()
@@ -148,9 +156,12 @@ func (s Store) ReplaceLost(adopt func(keys [][]byte) error) error {
 	if err := adopt(append(keys, key)); err != nil {
 		return err
 	}
+
 	name, err := nextKeyFile(s.FS)
 	if err == nil && name != FirstFile {
-		err = markReady(s.FS, name) // first, so that the key is not forgotten after a crash
+		// Mark the key as ready before the rename. Otherwise a crash between the two would leave a
+		// key that Load ignores.
+		err = markReady(s.FS, name)
 	}
 	if err == nil {
 		err = s.FS.Rename(unfinishedFile, name)

@@ -19,7 +19,8 @@ func newStore(t *testing.T) Store {
 	return s
 }
 
-// TestOrderOfKeys adds more than nine keys, whose names do not sort as their numbers do.
+// TestOrderOfKeys checks that Load keeps the order of more than nine keys, whose file names do not
+// sort as their numbers do.
 func TestOrderOfKeys(t *testing.T) {
 	t.Parallel()
 	s := newStore(t)

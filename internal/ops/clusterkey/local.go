@@ -52,8 +52,8 @@ func localKeyFiles(name string) (files []string, err error) {
 	return files, nil
 }
 
-// syncNewestKey makes the newest key beside a file of --cluster-key durable, which the
-// administrator has copied there.
+// syncNewestKey makes the newest local key file durable, which the administrator has just copied to
+// this host. name is the file of --cluster-key.
 func syncNewestKey(name string) error {
 	files, err := localKeyFiles(name)
 	if err != nil {

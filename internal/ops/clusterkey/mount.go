@@ -14,7 +14,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// keysOnMount returns the cluster keys that are there. lost says why there is no newest one.
+// keysOnMount returns the cluster keys that can be read from the mount. lost is nil if the newest
+// key is among them, and otherwise says why that key cannot be read.
 func keysOnMount(m fsbackend.FS) (keys [][]byte, lost, err error) {
 	files, _, err := clusterKeyFiles(m)
 	if err != nil {
@@ -34,8 +35,9 @@ func keysOnMount(m fsbackend.FS) (keys [][]byte, lost, err error) {
 	return keys, lost, nil
 }
 
-// clusterKeyFiles returns the files of the cluster keys on the mount, the oldest first. ready are
-// the files that may be used. One of them can be missing, because somebody has deleted it.
+// clusterKeyFiles returns the names of the key files on the mount, the oldest first. all has every
+// key file that exists. ready has the keys that are marked as durable, and so may be used. A file
+// in ready can be missing, because somebody has deleted it.
 func clusterKeyFiles(m fsbackend.FS) (ready, all []string, err error) {
 	names, err := m.List(path.Dir(FirstFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -49,7 +51,8 @@ func clusterKeyFiles(m fsbackend.FS) (ready, all []string, err error) {
 	return keyFiles(ready, path.Base(FirstFile)), keyFiles(names, path.Base(FirstFile)), nil
 }
 
-// keyNumber returns the number of the key in a file, 0 for other files.
+// keyNumber returns the number of the key in the file with this name, or 0 if it is no key file.
+// base is the name of the first key's file.
 func keyNumber(name, base string) int {
 	if name == base {
 		return 1
@@ -73,8 +76,8 @@ func keyFiles(names []string, base string) (files []string) {
 	return files
 }
 
-// makeSharedKey makes the first cluster key, unless another host does. Locks may not work between
-// hosts, so it never writes to a file that exists.
+// makeSharedKey creates the first cluster key, unless another host has created it. It never writes
+// to a file that exists, because locks may not work between hosts.
 func makeSharedKey(m fsbackend.FS) error {
 	err := account.CreateKey(m, FirstFile)
 	if !errors.Is(err, fs.ErrExist) {
@@ -113,7 +116,7 @@ func nextKeyFile(m fsbackend.FS) (string, error) {
 	return FirstFile + "-" + strconv.Itoa(number+1), err
 }
 
-// markReady says that a key is durable.
+// markReady creates the empty file that says that the key in the file name is durable.
 func markReady(m fsbackend.FS, name string) error {
 	f, err := m.Create(name + readySuffix)
 	if err != nil {
