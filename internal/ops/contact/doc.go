@@ -1,6 +1,6 @@
 // Package contact finds out over the network which hosts of a cluster are lost. That takes three
 // seconds, while heartbeats on the mount need ten. The result is only a hint: the mount must
-// confirm it (discovery/agent), and ownership depends on neither.
+// confirm it (discovery/agent), and the ownership of services depends on neither of them.
 //
 // Agents exchange a [Report] with each other in rounds. A host is silent from the start of the
 // first call that it has not answered, until it answers or calls.
@@ -20,18 +20,18 @@
 //     Why six rounds: TCP repeats a lost packet several times within them. Why a majority: a host
 //     that has lost its own network finds all others silent.
 //
-//  3. A host is not lost while the report of any other host says that it was heard lately.
+//  3. A host is not lost while the report of any other host says that the host was heard lately.
 //
 //     Why: then it is alive, and only a link is broken.
 //
-//  4. Only a host whose last report has asked for it can be lost in this way.
+//  4. A host can be lost in this way only if its last report has allowed that ([Report.Quick]).
 //
 //     Why: its operator may have chosen a slower profile. And an agent of an older release would
 //     not follow rule 7.
 //
-//  5. A pause of this agent starts all silences anew.
+//  5. After a pause of this agent, all silences count from zero again.
 //
-//     Why: the answers may have arrived long ago.
+//     Why: the answers may have arrived long ago, while the agent could not read them.
 //
 //  6. The hosts that are silent while this agent has no majority get 40 more rounds, counted from
 //     the return of the majority.
@@ -40,7 +40,8 @@
 //
 //  7. An agent that finds a host silent publishes two heartbeats at once ([Tracker.NeedsProof]).
 //
-//     Why: it may be the one that the others cannot hear, and must show on the mount that it lives.
+//     Why: this agent may be the one that the others cannot hear, and must then show on the mount
+//     that it lives.
 //     A lost host may have begun one more heartbeat after its last report, but not two.
 //
 // The package does no I/O, reads no clock, and has no goroutines and no locks.

@@ -12,16 +12,18 @@ import (
 // Loss is a host that a majority has not heard for long enough.
 type Loss struct {
 	Host cluster.HostID
-	// ProofFrom is the lowest number of a heartbeat that proves that the host lives after all.
+	// ProofFrom is the number of the first heartbeat that would prove that the host lives after
+	// all.
 	ProofFrom uint64
-	Client    CephClient // of its mount
-	// Fencer is the host that should fence it: the one with the lowest id among those of the
-	// majority that can. It is 0 if none can, or if the lost host must not be fenced.
+	Client    CephClient // the CephFS client of the lost host's mount
+	// Fencer is the host that should fence the lost host. Among the hosts of the majority that can
+	// fence, it has the lowest id. It is 0 if no host can fence, or if the lost host must not be
+	// fenced.
 	Fencer cluster.HostID
 }
 
-// Losses returns the hosts that are lost now, beginning with the one that fell silent first. own is
-// the report of this host.
+// Losses returns the hosts that are lost now, beginning with the host that fell silent first. own
+// is the report of this host.
 func (t *Tracker) Losses(now time.Duration, own Report) (all []Loss) {
 	for _, id := range slices.Sorted(maps.Keys(t.peers)) {
 		if loss, isLost := t.judge(now, own, id); isLost {
@@ -34,7 +36,8 @@ func (t *Tracker) Losses(now time.Duration, own Report) (all []Loss) {
 	return all
 }
 
-// judge applies rules 2 to 4 to one host.
+// judge decides whether one host is lost, by rules 2 to 4 in doc.go, and chooses the host that
+// should fence it.
 func (t *Tracker) judge(now time.Duration, own Report, id cluster.HostID) (_ Loss, isLost bool) {
 	p := t.peers[id]
 	if !p.report.Quick || p.silentFor(now) < t.rounds(lostAfter) || now < p.excusedUntil {
@@ -58,11 +61,14 @@ func (t *Tracker) judge(now time.Duration, own Report, id cluster.HostID) (_ Los
 			return Loss{}, false
 		}
 		loss.ProofFrom = max(loss.ProofFrom, silence.Heartbeat+ProofHeartbeats)
-		// A machine that refuses connections runs, and a shared client serves a living host too.
+		// Never fence a machine that refuses connections, because it runs. And never fence a CephFS
+		// client that a living host uses too.
 		if silence.Refused || voter.Client.Is(loss.Client) {
 			mayFence = false
 		}
-		if voter.CanFence && silence.Quick && (loss.Fencer == 0 || voter.Host < loss.Fencer) {
+		canFence := voter.CanFence && silence.Quick
+		hasLowestID := loss.Fencer == 0 || voter.Host < loss.Fencer
+		if canFence && hasLowestID {
 			loss.Fencer = voter.Host
 		}
 	}

@@ -12,14 +12,14 @@ import (
 // versions exchange it as JSON, so fields can only be added.
 type Report struct {
 	Host cluster.HostID `json:"host"`
-	// Quick lets other hosts take this one for lost (rule 4).
+	// Quick allows other hosts to declare this host lost after a short silence (rule 4 in doc.go).
 	Quick bool `json:"quick,omitempty"`
 	// Heartbeat is the number of the newest heartbeat that the host has begun to write.
 	Heartbeat uint64 `json:"heartbeat"`
 	// CanFence says that the host is willing and able to fence others.
 	CanFence bool       `json:"can_fence,omitempty"`
-	Client   CephClient `json:"ceph_client,omitzero"` // of the host's mount
-	Silent   []Silence  `json:"silent,omitempty"`     // ascending by host
+	Client   CephClient `json:"ceph_client,omitzero"` // the CephFS client of the host's mount
+	Silent   []Silence  `json:"silent,omitempty"`     // the hosts that this host does not hear, ascending
 }
 
 // CephClient is the client of a mount of CephFS. The zero value stands for any other mount.
@@ -29,19 +29,20 @@ type CephClient struct {
 	Address string `json:"address,omitempty"` // IP:PORT/NONCE, for the blocklist; "" = not known
 }
 
-// Is reports whether two hosts have one client, as two containers on a machine can.
+// Is reports whether two hosts share the same client, as two containers on one machine can.
 func (c CephClient) Is(other CephClient) bool {
 	return c.ID != 0 && c.ID == other.ID && c.Cluster == other.Cluster
 }
 
-// Silence is a host that the sender of a report does not hear.
+// Silence describes a host that the sender of a report does not hear.
 type Silence struct {
 	Host cluster.HostID `json:"host"`
-	// Heartbeat is Report.Heartbeat of the last report that the sender got from that host.
+	// Heartbeat is Report.Heartbeat of the last report that the sender got from the silent host.
 	Heartbeat uint64 `json:"heartbeat"`
-	// Rounds is how long the silence has lasted.
+	// Rounds is how many rounds the silence has lasted.
 	Rounds int `json:"rounds"`
-	// Quick is Report.Quick of that last report. Without it, the sender cannot fence the host.
+	// Quick is Report.Quick of the silent host's last report. If it is false, the sender must not
+	// fence that host.
 	Quick bool `json:"quick,omitempty"`
 	// Refused says that the host has refused a connection in this silence, so its kernel runs.
 	Refused bool `json:"refused,omitempty"`

@@ -13,51 +13,52 @@ func Round(unit time.Duration) time.Duration { return unit / 5 }
 
 // Times in rounds.
 const (
-	// CallLimit is how long a call may take on a connection that exists. After a short outage, a
-	// new connection is quicker than the repetitions of TCP.
+	// CallLimit is the timeout of a call on an existing connection. It is short, because after a
+	// brief outage a new connection is quicker than the retransmissions of TCP.
 	CallLimit = 2
-	// ConnectLimit is how long a call may take that needs a new connection. With less, a very busy
-	// host would do nothing but handshakes that come too late.
+	// ConnectLimit is the timeout of a call that needs a new connection. With a shorter timeout, a
+	// very busy host would do nothing but handshakes that finish too late.
 	ConnectLimit = 8
 
-	namedAfter    = 1   // a host that is silent for so long appears in reports
-	proofAfter    = 2   // rule 7
-	freshFor      = 3   // a report counts for so long
-	minorityAfter = 4   // a host that is silent for so long does not belong to this side (rule 6)
-	voteAfter     = 4   // the silence in the report of another host counts from then on (rule 2)
-	lostAfter     = 6   // rule 2
-	excusedFor    = 40  // rule 6
+	namedAfter    = 1   // a host that is silent for this long appears in reports
+	proofAfter    = 2   // a silence of this length makes this host publish its proof of life (rule 7)
+	freshFor      = 3   // the report of another host counts for this long
+	minorityAfter = 4   // a host that is silent for this long does not count for this host's majority (rule 6)
+	voteAfter     = 4   // a reported silence of this length is a vote for the loss (rule 2)
+	lostAfter     = 6   // a host must be silent for this long at this host to be lost (rule 2)
+	excusedFor    = 40  // silent hosts get this much more time when the majority returns (rule 6)
 	forgetAfter   = 360 // a longer silence causes no more calls than usual
 )
 
 // callsPerRound is the number of hosts that an agent calls in a round without silent hosts.
 const callsPerRound = 4
 
-// Tracker knows which hosts one agent hears. Its callers pass the time since any fixed moment,
-// which must be more than 0.
+// Tracker records which hosts one agent hears. Its methods take the current time as the duration
+// since any fixed moment. That duration must be more than 0.
 type Tracker struct {
 	round   time.Duration
 	peers   map[cluster.HostID]*peer
-	last    cluster.HostID // the last one that was called in turn
+	last    cluster.HostID // the last host that was called in the rotation
 	roundAt time.Duration  // when the last round began
 }
 
 // peer is another host.
 type peer struct {
-	living     bool          // according to the heartbeats
-	report     Report        // the last one; zero if it has sent none
-	reportedAt time.Duration // when that arrived
+	living     bool          // the host lives according to its heartbeats
+	report     Report        // the host's last report; zero if it has sent none
+	reportedAt time.Duration // when the last report arrived
 	calling    bool          // a call is under way
 
 	// Each sign of life resets these fields.
-	silentSince  time.Duration // 0 = it is not silent
-	refused      bool
+	silentSince  time.Duration // 0 = the host is not silent
+	refused      bool          // the host has refused a connection in this silence
 	proven       bool          // NeedsProof has reported this silence
-	excusedUntil time.Duration // rule 6
+	excusedUntil time.Duration // the host does not count as lost before this time (rule 6)
 }
 
-// NewTracker returns a tracker that knows no other hosts yet. Its turns begin with the host after
-// self. If all agents began with the same host, nobody would call most hosts in most rounds.
+// NewTracker returns a tracker that knows no other hosts yet. Its rotation of calls begins with the
+// host after self. If all agents began with the same host, nobody would call most hosts in most
+// rounds.
 func NewTracker(self cluster.HostID, round time.Duration) *Tracker {
 	return &Tracker{last: self, round: round, peers: map[cluster.HostID]*peer{}}
 }
@@ -72,7 +73,7 @@ func (p *peer) silentFor(now time.Duration) time.Duration {
 	return now - p.silentSince
 }
 
-// isNamed reports whether reports name a host as silent.
+// isNamed reports whether a host has been silent for long enough to appear in this host's reports.
 func (t *Tracker) isNamed(now time.Duration, p *peer) bool {
 	return p.silentFor(now) >= t.rounds(namedAfter)
 }
@@ -92,7 +93,8 @@ func (t *Tracker) isFresh(now time.Duration, p *peer) bool {
 // of them lives according to the heartbeats.
 func (t *Tracker) BeginRound(now time.Duration, hosts map[cluster.HostID]bool) (call []cluster.HostID) {
 	t.setHosts(now, hosts)
-	if t.roundAt != 0 && now-t.roundAt > 2*t.round {
+	hasPaused := t.roundAt != 0 && now-t.roundAt > 2*t.round
+	if hasPaused {
 		t.restartSilences(now)
 	}
 	t.roundAt = now
@@ -113,8 +115,8 @@ func (t *Tracker) BeginRound(now time.Duration, hosts map[cluster.HostID]bool) (
 	return call
 }
 
-// setHosts keeps the living hosts, and those that have fallen silent a short time ago. The slower
-// agents still need the votes about these.
+// setHosts updates the set of peers. It keeps the living hosts, and also the hosts that have fallen
+// silent a short time ago, because slower agents still need this host's votes about them.
 func (t *Tracker) setHosts(now time.Duration, hosts map[cluster.HostID]bool) {
 	for id, living := range hosts {
 		if living && t.peers[id] == nil {
@@ -124,13 +126,14 @@ func (t *Tracker) setHosts(now time.Duration, hosts map[cluster.HostID]bool) {
 	for id, p := range t.peers {
 		living, known := hosts[id]
 		p.living = living
-		if !known || !living && !t.isRecentlySilent(now, p) {
+		isNeeded := living || t.isRecentlySilent(now, p)
+		if !known || !isNeeded {
 			delete(t.peers, id)
 		}
 	}
 }
 
-// restartSilences applies rule 5.
+// restartSilences counts all recent silences from now, after this agent has paused (rule 5).
 func (t *Tracker) restartSilences(now time.Duration) {
 	for _, p := range t.peers {
 		if p.silentSince != 0 && p.silentFor(now) < t.rounds(forgetAfter) {
@@ -139,8 +142,9 @@ func (t *Tracker) restartSilences(now time.Duration) {
 	}
 }
 
-// hasMajority reports whether this host and those that it hears are more than half of all hosts.
-// The hosts that have just been suspected count too. Otherwise a minority would become a majority.
+// hasMajority reports whether this host and the hosts that it hears are more than half of all
+// hosts. Hosts that have just been suspected still count in the total. Otherwise a minority would
+// become a majority by suspecting the rest.
 func (t *Tracker) hasMajority(now time.Duration) bool {
 	all := 1
 	heard := 1
@@ -153,7 +157,7 @@ func (t *Tracker) hasMajority(now time.Duration) bool {
 	return 2*heard > all
 }
 
-// excuseSilences applies rule 6.
+// excuseSilences gives the silent hosts more time, because this host has no majority (rule 6).
 func (t *Tracker) excuseSilences(now time.Duration) {
 	for _, p := range t.peers {
 		if p.silentSince != 0 {
@@ -162,7 +166,8 @@ func (t *Tracker) excuseSilences(now time.Duration) {
 	}
 }
 
-// due applies rule 1.
+// due returns the hosts that this round should call: the next four of the rotation, or all hosts
+// while a silence is known (rule 1).
 func (t *Tracker) due(now time.Duration) []cluster.HostID {
 	all := slices.Sorted(maps.Keys(t.peers))
 	if len(all) <= callsPerRound || t.knowsOfSilence(now) {
@@ -192,7 +197,8 @@ func (t *Tracker) knowsOfSilence(now time.Duration) bool {
 	return false
 }
 
-// Answered ends a call that a host has answered. Pass its report to Heard too, if it has sent one.
+// Answered records that a host has answered a call. If the answer has a report, pass that report to
+// Heard too.
 func (t *Tracker) Answered(host cluster.HostID) {
 	if p := t.peers[host]; p != nil {
 		p.calling = false
@@ -200,8 +206,9 @@ func (t *Tracker) Answered(host cluster.HostID) {
 	}
 }
 
-// Failed ends a call without an answer. refused says that the host has refused the connection. That
-// counts until the host answers again, because a starting agent neither refuses nor answers.
+// Failed records that a call has ended without an answer. refused says that the host has refused
+// the connection. The refusal is remembered until the host answers again, because a starting agent
+// neither refuses nor answers.
 func (t *Tracker) Failed(host cluster.HostID, refused bool) {
 	if p := t.peers[host]; p != nil {
 		p.calling = false
@@ -209,7 +216,7 @@ func (t *Tracker) Failed(host cluster.HostID, refused bool) {
 	}
 }
 
-// Heard takes the report of another host, from its call or from its reply.
+// Heard records the report of another host, which came with its call or with its reply.
 func (t *Tracker) Heard(now time.Duration, r Report) {
 	if p := t.peers[r.Host]; p != nil {
 		p.report = r

@@ -12,14 +12,15 @@ import (
 
 const round = 500 * time.Millisecond
 
-// network is the trackers of a cluster, whose calls take no time. The hosts have the ids from 1.
+// network simulates the trackers of a cluster. Its calls take no time. The ids of the hosts begin
+// at 1.
 type network struct {
 	now       time.Duration
 	trackers  map[cluster.HostID]*Tracker
 	reports   map[cluster.HostID]*Report
 	reaches   func(from, to cluster.HostID) bool
-	suspected []cluster.HostID // by the heartbeats of all others
-	refuses   bool             // hosts that are not reached refuse the connection
+	suspected []cluster.HostID // hosts that all others suspect because of missing heartbeats
+	refuses   bool             // a failed call is a refused connection, and not a timeout
 	calls     int
 }
 
@@ -54,6 +55,7 @@ func (n *network) run(rounds int) {
 	}
 }
 
+// callFrom makes one round of calls for a host.
 func (n *network) callFrom(id cluster.HostID) {
 	others := map[cluster.HostID]bool{}
 	for other := range n.trackers {
@@ -90,6 +92,8 @@ func (n *network) wantNoLoss(t *testing.T, rounds int) {
 
 func TestMajorityFindsALostHost(t *testing.T) {
 	t.Parallel()
+	// rounds is the time that the loss may take beyond lostAfter. A large cluster needs longer,
+	// because each round calls only a few hosts.
 	for hosts, rounds := range map[cluster.HostID]int{3: 1, 5: 1, 40: 4} {
 		n := newNetwork(hosts)
 		n.isolate(1)
@@ -123,7 +127,10 @@ func TestNobodyIsLost(t *testing.T) {
 		}},
 		{"the whole network", 3, func(n *network) { n.isolate(1, 2, 3) }},
 		{"one host still hears it", 5, func(n *network) {
-			n.reaches = func(from, to cluster.HostID) bool { return from != 1 && to != 1 || from == 5 || to == 5 }
+			n.reaches = func(from, to cluster.HostID) bool {
+				involves := func(h cluster.HostID) bool { return from == h || to == h }
+				return !involves(1) || involves(5)
+			}
 		}},
 		{"it can call, but cannot be called", 3, func(n *network) {
 			n.reaches = func(_, to cluster.HostID) bool { return to != 1 }
@@ -156,8 +163,8 @@ func TestLastHostAfterAnOutageGetsTime(t *testing.T) {
 	}
 }
 
-// TestOldBrokenLink has a host that one other host has not heard for long. It is lost neither
-// sooner nor later for that.
+// TestOldBrokenLink loses a host that one other host has not heard for a long time, because of a
+// broken link. The loss must be found neither sooner nor later than usual.
 func TestOldBrokenLink(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(3)
@@ -189,14 +196,18 @@ func TestWhoFences(t *testing.T) {
 		want    cluster.HostID
 	}{
 		{"the first one that can", func(n *network) { n.reports[2].CanFence = false }, 3},
-		{"nobody can", func(n *network) { n.reports[2].CanFence, n.reports[3].CanFence = false, false }, 0},
+		{"nobody can", func(n *network) {
+			n.reports[2].CanFence = false
+			n.reports[3].CanFence = false
+		}, 0},
 		{"the first one has never heard it", func(n *network) {
 			n.reaches = func(from, to cluster.HostID) bool { return from == 3 || to == 3 }
 			n.trackers[2] = NewTracker(2, round)
 		}, 3},
 		{"its kernel refuses connections", func(n *network) { n.refuses = true }, 0},
 		{"a living host has its client", func(n *network) {
-			n.reports[1].Client, n.reports[3].Client = client, client
+			n.reports[1].Client = client
+			n.reports[3].Client = client
 		}, 0},
 	} {
 		n := newNetwork(3)
@@ -211,7 +222,7 @@ func TestWhoFences(t *testing.T) {
 }
 
 // TestStartingAgentIsNotFenced has a host whose agent was killed. Its next agent has opened the
-// port, but does not answer yet.
+// port, but does not answer yet. Nobody may fence that host.
 func TestStartingAgentIsNotFenced(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(3)
