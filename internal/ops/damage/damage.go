@@ -26,27 +26,28 @@ import (
 type Options struct {
 	FS             fsbackend.FS
 	Host           cluster.HostID
-	HostName       string // it is only shown
+	HostName       string // only for display
 	Volume, Server cluster.ServiceID
-	HasBackups     bool // without backups, nobody expects a repair to succeed
+	HasBackups     bool // without backups, a failed repair is expected, and not logged as an error
 	Logger         *slog.Logger
 
-	// OpenAudit returns the audit log, and the function that closes it. It is called at the first
-	// repair.
+	// OpenAudit returns the audit log, and the function that closes it. Log calls OpenAudit at the
+	// first repair.
 	OpenAudit func() (*audit.Log, func())
 }
 
-// Log tells people what the scrub and the repairs of one object server find: in the log, the
-// audit log, and the files that ostor status reads. It implements objserver.RepairLog. No repair
-// waits for it to succeed.
+// Log reports what the scrub and the repairs of one object server find. It writes to the log, to
+// the audit log, and to the files that ostor status reads. It implements objserver.RepairLog. A
+// repair goes on even if these writes fail.
 type Log struct {
 	o       Options
 	lossDir loss.Dir
 	log     *slog.Logger
 
-	ioLock chan struct{} // lock, capacity 1: held during I/O. Guards the next two
-	found  []loss.Record // by the running scrub
-	begun  map[*objserver.Repair]string
+	// ioLock is a lock that is held during I/O. It has the capacity 1, and guards found and begun.
+	ioLock chan struct{}
+	found  []loss.Record                // the damaged objects that the running scrub has found
+	begun  map[*objserver.Repair]string // the id of the audit entry of each running repair
 
 	mu         sync.Mutex
 	audit      *audit.Log // nil before the first repair
@@ -86,7 +87,7 @@ func (d *Log) warn(err error) {
 	}
 }
 
-// ScrubFound marks an object that the running scrub has found damaged.
+// ScrubFound adds a loss record for an object that the running scrub has found damaged.
 func (d *Log) ScrubFound(damage objserver.Damage) {
 	defer d.lock()()
 	if len(d.found) >= loss.MaxObjects {
@@ -94,13 +95,15 @@ func (d *Log) ScrubFound(damage objserver.Damage) {
 	}
 	before := len(d.found)
 	d.found = append(d.found, d.lossOf(damage.Object))
-	for _, h := range damage.Holders { // also of its clones
+	// The clones of the object share its blocks, so they are damaged too.
+	for _, h := range damage.Holders {
 		d.found = append(d.found, d.lossOf(h.Object))
 	}
 	d.warn(d.lossDir.Add(d.found[before:]...))
 }
 
-// ScrubEnded removes the records of objects that a whole scrub has found intact.
+// ScrubEnded is called at the end of a scrub. If the scrub has read the whole server, ScrubEnded
+// removes the loss records of the objects that it has found intact.
 func (d *Log) ScrubEnded(whole bool) {
 	defer d.lock()()
 	if whole {
@@ -111,7 +114,8 @@ func (d *Log) ScrubEnded(whole bool) {
 
 // Damaged implements objserver.RepairLog.
 func (d *Log) Damaged() (ids []cluster.ObjectID) {
-	losses, _ := d.lossDir.List() // reads and the scrub find them too
+	// Ignore an error. Reads and the scrub will find the damaged objects again.
+	losses, _ := d.lossDir.List()
 	for _, r := range losses {
 		if d.isOwn(r) {
 			ids = append(ids, r.Object)
@@ -141,17 +145,19 @@ func (d *Log) End(ctx context.Context, repairs []*objserver.Repair) {
 	for _, r := range repairs {
 		id, begun := d.begun[r]
 		delete(d.begun, r)
+		// Without backups, or after the same failure before, a failure is no news.
+		isNews := !r.Again && d.o.HasBackups
 		switch {
-		case r.Err == nil:
+		case r.Err == nil: // The object was intact.
 		case r.Failure == nil:
 			lines = append(lines, d.line(r, id, audit.Done))
 			d.logOf(r).Warn("repaired a damaged object", "from_backup", r.Bytes)
 		case begun:
 			lines = append(lines, d.line(r, id, audit.Failed))
-		case !r.Again && d.o.HasBackups:
+		case isNews:
 			lines = append(lines, d.line(r, cluster.NewObjectID().String(), audit.Failed))
 		}
-		if isLasting(r) && !r.Again && d.o.HasBackups {
+		if isLasting(r) && isNews {
 			d.logOf(r).Error("cannot repair a damaged object", "reason", r.Failure.Error())
 		}
 	}
@@ -159,7 +165,8 @@ func (d *Log) End(ctx context.Context, repairs []*objserver.Repair) {
 	d.warn(errors.Join(d.updateRecord(repairs), d.updateLosses(repairs)))
 }
 
-// isLasting reports whether a repair has failed for a reason that people should know.
+// isLasting reports whether a repair has failed in a way that the operator should know of: the
+// object has a name, and the failure is not just a fault.Stale.
 func isLasting(r *objserver.Repair) bool {
 	return r.Failure != nil && fault.KindOf(r.Failure) != fault.Stale && len(r.Names) > 0
 }
@@ -177,7 +184,8 @@ func (d *Log) logOf(r *objserver.Repair) *slog.Logger {
 		"damage", r.Err.Error())
 }
 
-// maxAuditNames bounds a line. An object can have a thousand clones.
+// maxAuditNames limits the names in one line of the audit log, because an object can have a
+// thousand clones.
 const maxAuditNames = 10
 
 // repairLine is what the audit log says about a repair.
@@ -190,6 +198,7 @@ type repairLine struct {
 	Bytes   int64             `json:"bytesFromBackup"`
 }
 
+// line returns the entry of the audit log for a repair in the given state.
 func (d *Log) line(r *objserver.Repair, id string, state audit.State) audit.Entry {
 	e := audit.Entry{ID: id, State: state, Via: audit.ViaRepair, Address: "ostor@" + d.location(r.File).HostName(),
 		Action: "repair-object", Subject: r.Object.String()}
@@ -202,7 +211,7 @@ func (d *Log) line(r *objserver.Repair, id string, state audit.State) audit.Entr
 	if state == audit.Failed {
 		e.Error = r.Failure.Error()
 	}
-	e.After, _ = json.Marshal(about) // it has only texts and numbers
+	e.After, _ = json.Marshal(about) // Strings and numbers always marshal.
 	return e
 }
 
@@ -226,6 +235,8 @@ func (d *Log) location(file string) discovery.DamageLocation {
 		Time: time.Now().UTC().Truncate(time.Second)}
 }
 
+// updateRecord adds the outcomes of some repairs to the server's repair record on the mount, which
+// ostor status reads.
 func (d *Log) updateRecord(repairs []*objserver.Repair) error {
 	record, err := discovery.ReadRepairRecord(d.o.FS, d.o.Server, time.Now())
 	if err != nil {
@@ -254,7 +265,9 @@ func (d *Log) updateRecord(repairs []*objserver.Repair) error {
 	return record.Publish(d.o.FS, d.o.Host)
 }
 
-// updateLosses adds no record for an error of the mount, which says little about the object.
+// updateLosses adds loss records for corrupt objects that could not be repaired, and removes the
+// records of objects that are intact. It adds no record for an error of the mount, which says
+// little about the object.
 func (d *Log) updateLosses(repairs []*objserver.Repair) error {
 	var damaged []loss.Record
 	intact := map[loss.Record]bool{}
@@ -264,8 +277,10 @@ func (d *Log) updateLosses(repairs []*objserver.Repair) error {
 				damaged = append(damaged, d.lossOf(name.Object))
 			}
 		}
-		for i := 0; r.Failure == nil && i < len(r.Readable); i++ {
-			intact[d.lossOf(r.Readable[i])] = true
+		if r.Failure == nil {
+			for _, id := range r.Readable {
+				intact[d.lossOf(id)] = true
+			}
 		}
 	}
 	d.found = slices.DeleteFunc(d.found, func(r loss.Record) bool { return intact[r] })
