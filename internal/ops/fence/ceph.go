@@ -20,12 +20,13 @@ import (
 //
 // The blocklist needs the address of the client, which a mount does not show. Asking the metadata
 // server for it would need a key with all rights on the file system. So each host asks the monitors
-// for the address of its own client, and tells it to the other hosts.
+// for the address of its own client, and reports that address to the other hosts.
 type Ceph struct {
-	User string // whose key the ceph command uses, without "client."
+	User string // the Ceph user whose key the ceph command uses, without "client."
 }
 
-// ClientOf returns the client of the mount that has a directory, without its address.
+// ClientOf returns the CephFS client of the mount that contains dir. The address of the client is
+// not set.
 func ClientOf(dir string) (contact.CephClient, error) {
 	fsid, err := readAttribute(dir, "ceph.cluster_fsid")
 	if err != nil {
@@ -67,7 +68,9 @@ func (c Ceph) FindAddress(ctx context.Context, client contact.CephClient) (strin
 		return "", fault.New(fault.Invalid, "the ceph command reaches the cluster %s, but the mount belongs to %s",
 			monitors.FSID, client.Cluster)
 	}
-	var failures error // a monitor may be down, and each client is connected to only one
+	// Ask all monitors, because each client is connected to only one. Go on after a failure,
+	// because a monitor may be down.
+	var failures error
 	for _, monitor := range monitors.All {
 		var sessions []session
 		err := ask(ctx, c, &sessions, "tell", "mon."+monitor.Name, "sessions")
@@ -99,7 +102,7 @@ func (s session) address() (string, error) {
 }
 
 // checkAddress accepts only the address of a single client. With the nonce 0, the blocklist would
-// bar the whole machine, and so its servers of Ceph too.
+// bar the whole machine, including any Ceph servers that run there.
 func checkAddress(address string) error {
 	ipAndPort, nonce, _ := strings.Cut(address, "/")
 	parsed, ipErr := netip.ParseAddrPort(ipAndPort)
@@ -137,7 +140,7 @@ func ask[T any](ctx context.Context, c Ceph, answer *T, command ...string) error
 	return nil
 }
 
-// cephTimeout is the number of seconds after which the ceph command gives a monitor up.
+// cephTimeout is the number of seconds that the ceph command waits for a monitor.
 const cephTimeout = "10"
 
 func (c Ceph) run(ctx context.Context, command ...string) ([]byte, error) {

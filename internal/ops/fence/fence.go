@@ -19,7 +19,7 @@ import (
 // Target is a host that is to be fenced.
 type Target struct {
 	Host    cluster.HostID
-	Name    string // "" = not known
+	Name    string // "" if the name is not known
 	Address string // the IP address or name at which its agent has answered
 	Client  contact.CephClient
 }
@@ -33,7 +33,8 @@ func (c Command) Check() error {
 	return err
 }
 
-// Fence runs the program, which finds the target in variables. The exit code 0 means success.
+// Fence runs the program, and describes the target to it in environment variables. The exit code 0
+// means success.
 func (c Command) Fence(ctx context.Context, t Target) error {
 	variables := []string{"FENCE_HOST_ID=" + t.Host.String(), "FENCE_HOST_NAME=" + t.Name,
 		"FENCE_HOST_ADDRESS=" + t.Address}
@@ -44,14 +45,18 @@ func (c Command) Fence(ctx context.Context, t Target) error {
 	return err
 }
 
-// passedVariables are the variables of this process that a program gets. Others can hold secrets.
+// passedVariables are the only environment variables of this process that a program inherits. The
+// other variables can hold secrets.
 var passedVariables = []string{"PATH", "HOME", "LANG", "TMPDIR", "CREDENTIALS_DIRECTORY", "CEPH_CONF", "CEPH_ARGS"}
 
-// run returns the standard output of a program. Its error has the last line of the standard error.
+// run runs a program with some additional environment variables, and returns its standard output.
+// An error includes the last line of the standard error.
 func run(ctx context.Context, variables []string, program string, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir = "/"                              // the working directory of this process may be on the mount
-	cmd.Env = append([]string{}, variables...) // with nil, the program would get all variables
+	// Do not inherit the working directory, because it may be on the mount.
+	cmd.Dir = "/"
+	// Env must not be nil, or the program would inherit all variables.
+	cmd.Env = append([]string{}, variables...)
 	for _, name := range passedVariables {
 		if value, isSet := os.LookupEnv(name); isSet {
 			cmd.Env = append(cmd.Env, name+"="+value)

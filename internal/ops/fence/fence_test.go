@@ -10,8 +10,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// install makes a shell script the program of a name. The script finds a file for its notes in
-// $notes.
+// install puts a shell script on the PATH under the given name. The script can write to the file
+// $notes, and the returned function reads that file.
 func install(t *testing.T, name, script string) (notes func() string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -19,7 +19,7 @@ func install(t *testing.T, name, script string) (notes func() string) {
 	must.Succeed(t, os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\nnotes="+file+"\n"+script), 0o700))
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	return func() string {
-		b, _ := os.ReadFile(file) // the program may not have run
+		b, _ := os.ReadFile(file) // The file is missing if the script has not run.
 		return strings.TrimSpace(string(b))
 	}
 }
@@ -48,7 +48,7 @@ func TestFailedCommandSaysWhy(t *testing.T) {
 	}
 }
 
-// cephScript answers in the forms of Ceph 16. Its first monitor is down.
+// cephScript imitates the ceph command of Ceph 16, for a cluster whose first monitor is down.
 const cephScript = `case "$*" in
 *"mon dump"*) echo '{"fsid": "f", "mons": [{"name": "a"}, {"name": "b"}]}' ;;
 *mon.a*) echo timed out >&2; exit 1 ;;
