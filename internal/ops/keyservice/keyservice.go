@@ -28,8 +28,8 @@ import (
 
 // Options name a key management service.
 type Options struct {
-	Name      string // the URL of Vault's transit engine, or a file with keys; "" = none
-	TokenFile string // for Vault
+	Name      string // the URL of Vault's transit engine, or a file with keys; "" = no service
+	TokenFile string // the file with the token for Vault
 	InStore   bool   // the file with keys is on the mount
 	Log       *slog.Logger
 }
@@ -43,7 +43,9 @@ func Open(o Options) (kms.Service, error) {
 		return nil, nil
 	case !strings.HasPrefix(name, "http://") && !strings.HasPrefix(name, "https://"):
 		keys := kms.File{Path: name}
-		if o.InStore { // requests wait for the mount in any case
+		// A file on the mount needs no protection against hangs, because requests wait for the
+		// mount in any case.
+		if o.InStore {
 			return keys, fault.Wrap(fault.Invalid, keys.Check(), "--kms")
 		}
 		err := stall.Optional(o.Log, "kms", stall.Do(name, keys.Check))
@@ -55,7 +57,7 @@ func Open(o Options) (kms.Service, error) {
 	return kms.Vault{URL: name, TokenFile: token}, fault.Wrap(fault.Invalid, err, "--kms-token")
 }
 
-// keyFile is a file with keys that is unavailable while its file system hangs.
+// keyFile is a file with keys whose calls fail, and do not block, while its file system hangs.
 type keyFile struct{ kms.File }
 
 func (f keyFile) NewKey(ctx context.Context, name string) (kms.Outer, error) {
@@ -63,33 +65,36 @@ func (f keyFile) NewKey(ctx context.Context, name string) (kms.Outer, error) {
 }
 
 func (f keyFile) Open(ctx context.Context, name string, sealed []byte) (sse.Key, error) {
-	sealed = bytes.Clone(sealed) // the call may outlast its request
+	// Copy sealed, because a call that hangs may outlast the request that owns the bytes.
+	sealed = bytes.Clone(sealed)
 	return stall.Call(f.Path, func() (sse.Key, error) { return f.File.Open(ctx, name, sealed) })
 }
 
-// checkToken refuses only what cannot be a file with a token. An agent of Vault may write the file
-// later, and objects without SSE-KMS do not need it.
+// checkToken returns an error only if the path cannot be a token file, because it is too large or a
+// directory. A missing file is accepted: an agent of Vault may write it later, and objects without
+// SSE-KMS do not need it.
 func checkToken(file string) error {
 	if info, err := os.Stat(file); err == nil && info.Mode()&os.ModeNamedPipe != 0 {
-		return nil // it may block
+		return nil // Reading a named pipe could block.
 	}
-	if _, err := parse.ReadFile(file, parse.SecretLimit); errors.Is(err, fault.TooLarge) ||
-		errors.Is(err, syscall.EISDIR) {
+	_, err := parse.ReadFile(file, parse.SecretLimit)
+	if errors.Is(err, fault.TooLarge) || errors.Is(err, syscall.EISDIR) {
 		return err
 	}
 	return nil
 }
 
-// Monitor shows the state of a gateway's key management service: as a metric, and as a problem.
+// Monitor shows the state of a gateway's key management service, as a metric and as a problem for
+// ostor status.
 type Monitor struct {
-	watch *kms.Watch // nil = the gateway has no service
-	away  discovery.GatewayProblem
+	watch *kms.Watch               // nil if the gateway has no such service
+	away  discovery.GatewayProblem // the problem to report while the service cannot be used
 
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 }
 
-// NewMonitor returns the monitor of a service, which may be nil.
+// NewMonitor returns the monitor of a key management service. service may be nil.
 func NewMonitor(service kms.Service, log *slog.Logger) *Monitor {
 	m := &Monitor{away: discovery.VaultAway, cancel: func() {}}
 	if _, ok := service.(kms.Vault); !ok {
@@ -101,7 +106,7 @@ func NewMonitor(service kms.Service, log *slog.Logger) *Monitor {
 	return m
 }
 
-// Service returns what the gateway uses, nil for none.
+// Service returns the monitored service, which the gateway must use, or nil if there is none.
 func (m *Monitor) Service() kms.Service {
 	if m.watch == nil {
 		return nil
@@ -109,7 +114,8 @@ func (m *Monitor) Service() kms.Service {
 	return m.watch
 }
 
-// Start renews the token until Stop. It does not depend on the mount.
+// Start checks the service and renews its token in the background, until Stop. That work does not
+// depend on the mount.
 func (m *Monitor) Start() {
 	if m.watch == nil {
 		return
@@ -133,7 +139,7 @@ func (m *Monitor) Jobs() []worker.Status {
 	return m.watch.Jobs()
 }
 
-// Problem returns what is wrong, "" for nothing.
+// Problem returns what is wrong with the service, or "" if all is well.
 func (m *Monitor) Problem() discovery.GatewayProblem {
 	if m.watch == nil {
 		return ""
@@ -150,7 +156,7 @@ func (m *Monitor) Problem() discovery.GatewayProblem {
 	}
 }
 
-// Changed gets a value when the problem may be another one.
+// Changed returns a channel that receives a value whenever the result of Problem may have changed.
 func (m *Monitor) Changed() <-chan struct{} {
 	if m.watch == nil {
 		return nil
