@@ -1,7 +1,8 @@
-// Package loss keeps what is known about lost contents of a volume, so that its status can say so.
-// Whoever notices a loss adds a record: gateways, the scrub, fsck, and the commands that restore or
-// give up a service. Whoever reports the status first asks the servers which records still hold, so
-// a record ends as soon as its object was uploaded again or deleted.
+// Package loss records which contents of a volume are known to be lost, so that the status can
+// report them. Whoever notices a loss adds a record: gateways, the scrub, fsck, and the commands
+// that restore or give up a service. Whoever reports the status first asks the servers which
+// records are still true. So a record is removed as soon as its object has been uploaded again or
+// deleted.
 //
 // A record is an empty file (discovery/FORMAT.md, "Lost"). Any number of hosts may add and remove
 // records at the same time. The package runs no goroutines.
@@ -23,23 +24,25 @@ type Kind string
 
 // The kinds of records.
 const (
-	// Missing: a name refers to an object that its object server does not have.
+	// Missing says that a name refers to an object that its object server does not have.
 	Missing Kind = "missing"
-	// Damaged: a name refers to an object whose bytes do not match their checksums.
+	// Damaged says that a name refers to an object whose bytes do not match their checksums.
 	Damaged Kind = "damaged"
-	// Incomplete: an object server lacks objects, and they have no records of their own.
+	// Incomplete says that an object server lacks objects that have no records of their own.
 	Incomplete Kind = "incomplete"
-	// Restored: a name server has names of an earlier time, and nobody has searched for the objects
-	// that have moved since. Objects without a name may be such objects.
+	// Restored says that a name server was restored from a backup, and that nobody has searched for
+	// the objects that have moved since that backup. An object without a name may be such a moved
+	// object.
 	Restored Kind = "restored"
-	// Unconfirmed: a name server frees nothing until an administrator confirms its names.
+	// Unconfirmed says that a name server frees no objects until an administrator confirms its
+	// names.
 	Unconfirmed Kind = "unconfirmed"
-	// Copied: files of the volume were copied while their service may have run, and fsck has not
-	// found them whole since. The Service of this record is the volume.
+	// Copied says that files of the volume were copied while their service may have run, and that
+	// fsck has not found them intact since. The Service of this record is the volume.
 	Copied Kind = "copied"
 )
 
-// MaxObjects is how many objects of a volume get records, about.
+// MaxObjects is the approximate limit for the number of objects of a volume that get a record.
 const MaxObjects = 1000
 
 // Record is one fact about a service or an object.
@@ -60,6 +63,7 @@ func (r Record) name() string {
 	return name
 }
 
+// parse returns the record that a file name stands for. ok is false for any other name.
 func parse(name string) (r Record, ok bool) {
 	kind, rest, _ := strings.Cut(name, ".")
 	service, object, _ := strings.Cut(rest, ".")
@@ -77,7 +81,7 @@ func parse(name string) (r Record, ok bool) {
 	return r, err == nil && r.name() == name
 }
 
-// Count returns how many objects cannot be read, at least.
+// Count returns a lower bound for the number of objects that cannot be read.
 func Count(records []Record) (n int) {
 	listed := map[cluster.ServiceID]bool{}
 	for _, r := range records {
@@ -119,8 +123,9 @@ func (d Dir) List() (all []Record, err error) {
 	return all, nil
 }
 
-// Add adds records durably. Beyond MaxObjects, a missing object marks its server as Incomplete, and
-// a damaged object gets no record: the next scrub finds it again.
+// Add adds records durably. Once there are MaxObjects records, a further missing object only marks
+// its server as Incomplete. A further damaged object gets no record, because the next scrub finds
+// it again.
 func (d Dir) Add(records ...Record) error {
 	if len(records) == 0 {
 		return nil
@@ -132,9 +137,11 @@ func (d Dir) Add(records ...Record) error {
 	has := setOf(present)
 	var added []Record
 	for _, r := range records {
-		if full := len(has) >= MaxObjects && !has[r]; full && r.Kind == Damaged {
+		hasNoRoom := len(has) >= MaxObjects && !has[r]
+		if hasNoRoom && r.Kind == Damaged {
 			continue
-		} else if full && r.Kind == Missing {
+		}
+		if hasNoRoom && r.Kind == Missing {
 			r = Record{Kind: Incomplete, Service: r.Service}
 		}
 		if !has[r] {
@@ -167,7 +174,7 @@ func (d Dir) create(records []Record) error {
 	return errors.Join(d.fs.SyncDir(d.dir), d.fs.SyncDir(d.volume))
 }
 
-// Remove removes records. After a power cut they may be back.
+// Remove removes records. It does not sync, so the records may be back after a power cut.
 func (d Dir) Remove(records ...Record) error {
 	for _, r := range records {
 		if err := d.fs.Remove(d.dir + "/" + r.name()); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -186,7 +193,8 @@ func (d Dir) Replace(checked func(Record) bool, found []Record) error {
 	}
 	stays := setOf(found)
 	old = slices.DeleteFunc(old, func(r Record) bool { return stays[r] || !checked(r) })
-	if err := d.Remove(old...); err != nil { // first, to make room
+	// Remove the outdated records first, so that they do not count against MaxObjects.
+	if err := d.Remove(old...); err != nil {
 		return err
 	}
 	return d.Add(found...)

@@ -8,7 +8,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// TestBound adds more marks than a volume keeps. The rest must not be forgotten.
+// TestBound adds more records than a volume keeps. The surplus must show as a record of the kind
+// Incomplete.
 func TestBound(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()

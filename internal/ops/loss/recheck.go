@@ -11,19 +11,19 @@ import (
 	"ostor/internal/fault"
 )
 
-// RecheckFor is how long Recheck asks servers.
+// RecheckFor is the timeout for all calls that one Recheck makes to the servers.
 const RecheckFor = 5 * time.Second
 
-// Servers are the running servers of a volume. A discovery.Topology is that.
+// Servers are the running servers of a volume. *discovery.Topology implements this interface.
 type Servers interface {
 	cluster.ObjectServers
 	EachNameServer(f func(cluster.NameServer) error) error
 	NameWork(ctx context.Context, id cluster.ServiceID) (cluster.NameWork, error)
 }
 
-// Recheck removes the records that the servers prove to be over, and returns the others. A record
-// stays if a server that knows about it does not answer within some seconds. Without records, no
-// server is asked.
+// Recheck removes the records that the servers prove to be outdated, and returns the others. A
+// record stays if a server that could disprove it does not answer within some seconds. Without
+// records, no server is asked.
 func (d Dir) Recheck(ctx context.Context, servers Servers) ([]Record, error) {
 	all, err := d.List()
 	if err != nil || len(all) == 0 {
@@ -48,18 +48,20 @@ func (d Dir) Recheck(ctx context.Context, servers Servers) ([]Record, error) {
 			over = append(over, repaired(ctx, servers, server, some)...)
 		}
 	}
-	for _, r := range all { // last, because it can use up the time
+	// Check whole servers last, because such a check can use up the timeout.
+	for _, r := range all {
 		if r.Kind == Incomplete && isComplete(ctx, servers, r.Service) {
 			over = append(over, r)
 		}
 	}
-	_ = d.Remove(over...) // a user who may only read gets the right answer too
+	// Ignore an error, so that a user who may only read the mount gets the right answer too.
+	_ = d.Remove(over...)
 	ended := setOf(over)
 	return slices.DeleteFunc(all, func(r Record) bool { return ended[r] }), nil
 }
 
-// repaired returns those marks of one object server whose objects have no name any more, or are
-// back.
+// repaired returns those of an object server's records that are outdated, because their object has
+// no name any more, or was missing and is back.
 func repaired(ctx context.Context, servers Servers, server cluster.ServiceID, records []Record) (over []Record) {
 	ids := make([]cluster.ObjectID, len(records))
 	for i, r := range records {
@@ -77,7 +79,10 @@ func repaired(ctx context.Context, servers Servers, server cluster.ServiceID, re
 		return nil
 	}
 	for _, r := range records {
-		if !named[r.Object] || r.Kind == Missing && stat(ctx, servers, server, r.Object) == nil {
+		switch {
+		case !named[r.Object]:
+			over = append(over, r)
+		case r.Kind == Missing && stat(ctx, servers, server, r.Object) == nil:
 			over = append(over, r)
 		}
 	}
@@ -92,8 +97,8 @@ func stat(ctx context.Context, servers Servers, server cluster.ServiceID, id clu
 	return err
 }
 
-// isComplete reports whether an object server has been seen to have the objects of all names. It
-// stops at the first one that is missing.
+// isComplete reports whether an object server has every object that a name refers to. It reports
+// false at the first missing object, and after any error.
 func isComplete(ctx context.Context, servers Servers, server cluster.ServiceID) bool {
 	last := cluster.ObjectID(bytes.Repeat([]byte{0xff}, len(cluster.ObjectID{})))
 	return servers.EachNameServer(func(ns cluster.NameServer) error {
