@@ -12,11 +12,11 @@ import (
 	"ostor/objserver/objrpc"
 )
 
-// Cluster is an ostor directory with its servers. Operations report what happens to a function
-// progress, one line at a time.
+// Cluster is an ostor directory with its servers. Long operations take a function progress, and
+// call it with one line of text for each step.
 type Cluster struct {
 	FS      fsbackend.FS // the ostor directory
-	Path    string       // of that directory, for messages
+	Path    string       // the path of that directory, for messages
 	Servers Servers
 	// Configuration is needed to add and remove services, if the cluster has a configuration.
 	Configuration Configuration
@@ -41,7 +41,7 @@ type Configuration interface {
 // callTimeout limits one call to a server.
 const callTimeout = 10 * time.Second
 
-// OnName calls fn with a running name server.
+// OnName connects to a running name server, calls fn with the connection, and closes it.
 func OnName[R any](ctx context.Context, s Servers, id cluster.ServiceID,
 	fn func(context.Context, cluster.SlotMover) (R, error)) (r R, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
@@ -52,7 +52,8 @@ func OnName[R any](ctx context.Context, s Servers, id cluster.ServiceID,
 	}
 	r, err = fn(ctx, c)
 	if err != nil {
-		_ = c.Close() // callers need the kind of the first error
+		// Do not join an error of Close, because callers decide by the kind of the first error.
+		_ = c.Close()
 		return r, err
 	}
 	return r, c.Close()
@@ -84,7 +85,8 @@ func (c *Cluster) UsedBytes(ctx context.Context, id cluster.ServiceID) (int64, e
 	return server.UsedBytes(ctx)
 }
 
-// WithoutRepeats returns a function that calls tell, unless the text is the same as the last time.
+// WithoutRepeats returns a function that passes each text on to tell, unless the text is the same
+// as the previous one.
 func WithoutRepeats(tell func(string)) func(string) {
 	last := ""
 	return func(text string) {

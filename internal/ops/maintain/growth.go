@@ -13,7 +13,8 @@ import (
 )
 
 // AddServices adds servers to a volume, and to the configuration of the cluster if there is one. It
-// returns their ids. When an earlier command was interrupted between the two, it completes that.
+// returns their ids. If an earlier command was interrupted between these two steps, AddServices
+// only completes that command.
 func (c *Cluster) AddServices(ctx context.Context, volume cluster.ServiceID, g discovery.Growth,
 	progress func(string)) (added []cluster.ServiceID, err error) {
 	_, err = discovery.LoadConfiguration(c.FS)
@@ -55,8 +56,9 @@ func (c *Cluster) AddServices(ctx context.Context, volume cluster.ServiceID, g d
 	return added, nil
 }
 
-// interrupted returns the servers that the configuration does not know, if they are as many as a
-// command would add. Then an earlier one was interrupted.
+// interrupted returns the servers that an interrupted add-services has created, or nil. It assumes
+// an interruption if the volume has exactly as many servers that the configuration does not know as
+// g would add.
 func interrupted(v *discovery.Volume, known []cluster.ServiceID, g discovery.Growth) []cluster.ServiceID {
 	isKnown := func(id cluster.ServiceID) bool { return slices.Contains(known, id) }
 	names := slices.DeleteFunc(slices.Clone(v.Names), isKnown)

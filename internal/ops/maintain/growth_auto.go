@@ -17,10 +17,10 @@ import (
 // GrowEvery is the time between two calls of [Grower.Step].
 const GrowEvery = 10 * time.Minute
 
-// Grower adds object servers to a storage class when its present ones are large. Each object server
-// has a Grower, but only the first server of a class acts. A service has one owner, so only one
-// host does it. While that server is small, a step costs nothing: it is the oldest server, so it
-// has at least as many bytes as the others.
+// Grower adds object servers to a storage class when the present servers are large. Each object
+// server has a Grower, but only the Grower of the first server of a class acts. A service has one
+// owner, so only one host adds servers. While the first server is small, a step asks no other
+// server: the first is the oldest, so it has at least as many bytes as the others.
 type Grower struct {
 	FS       fsbackend.FS
 	Topology *discovery.Topology
@@ -30,14 +30,15 @@ type Grower struct {
 	Size func(context.Context, cluster.ServiceID) (int64, error)
 	// Attributes prepares the attributes of the new servers' files.
 	Attributes func(ctx context.Context, text string) (discovery.Attributes, error)
-	// Client connects to the configuration service. It returns nil if this host is no member.
+	// Client connects to the configuration service. It returns nil if this host has not joined the
+	// cluster.
 	Client func(*configuration.State) (*cfgd.Client, error)
 
 	untold bool // the configuration does not have the new servers yet
 }
 
-// Step adds the object servers that are needed, and tells the configuration. After an error the
-// next step does what is left.
+// Step adds the object servers that are needed, and registers them in the configuration. After an
+// error, the next step does what is left.
 func (g *Grower) Step(ctx context.Context) error {
 	added, err := g.grow(ctx)
 	if len(added) > 0 {
@@ -60,7 +61,7 @@ func (g *Grower) grow(ctx context.Context) (added []cluster.ServiceID, err error
 	if len(servers) == 0 || servers[0] != g.Self || !settings.On(discovery.SettingGrow) {
 		return nil, nil
 	}
-	limit := int64(settings.Number(discovery.SettingMaxSize)) * 1e9
+	limit := int64(settings.Number(discovery.SettingMaxSize)) * 1e9 // The setting is in GB.
 	total, err := g.Size(ctx, g.Self)
 	if err != nil || total <= limit {
 		return nil, err
@@ -68,7 +69,8 @@ func (g *Grower) grow(ctx context.Context) (added []cluster.ServiceID, err error
 	for _, id := range servers[1:] {
 		n, err := g.Size(ctx, id)
 		if fault.KindOf(err) == fault.Unavailable {
-			return nil, nil // it may be new: then there is no need for more yet
+			// A server that does not answer may have just been added, so add no more yet.
+			return nil, nil
 		}
 		if err != nil {
 			return nil, err
@@ -91,14 +93,15 @@ func (g *Grower) grow(ctx context.Context) (added []cluster.ServiceID, err error
 	return added, err
 }
 
-// serversToAdd returns how many object servers a storage class needs more, so that they have at
-// most limit bytes on average.
+// serversToAdd returns how many more object servers a storage class needs, so that its total bytes
+// come to at most limit for each server. The class may have maxCount servers in all, and gets at
+// most atOnce in one step.
 func serversToAdd(total, limit int64, have, maxCount, atOnce int) int {
 	needed := int((total + limit - 1) / limit)
 	return max(0, min(needed-have, maxCount-have, atOnce))
 }
 
-// tellConfiguration adds the services of a volume to the configuration of the cluster, if there is
+// addToConfiguration adds the services of a volume to the configuration of the cluster, if there is
 // one.
 func (g *Grower) tellConfiguration(ctx context.Context, volume cluster.ServiceID) error {
 	s, err := discovery.LoadConfiguration(g.FS)

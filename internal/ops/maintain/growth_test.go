@@ -26,8 +26,8 @@ func TestServersToAdd(t *testing.T) {
 	}
 }
 
-// TestGrowClass fills the object servers of a volume. Only the first one adds others, one at a
-// time, and not before all servers answer.
+// TestGrowClass fills the object servers of a volume. Only the first server may add servers. It
+// adds one at a time, and only when all present servers answer.
 func TestGrowClass(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -36,6 +36,7 @@ func TestGrowClass(t *testing.T) {
 		t.Fatal(err)
 	}
 	sizes := map[cluster.ServiceID]int64{v.Objects()[0]: 900e9, v.Objects()[1]: 900e9}
+	// grow runs the Grower of the server with the index self, and checks how many servers it adds.
 	grow := func(self, want int) {
 		t.Helper()
 		top, err := discovery.New(discovery.Options{FS: fsys, Volume: v.ID})
@@ -71,14 +72,15 @@ func TestGrowClass(t *testing.T) {
 	}
 	set(discovery.SettingGrow, "1")
 	grow(0, 0)
-	sizes[v.Objects()[0]], sizes[v.Objects()[1]] = 2000e9, 1900e9
+	sizes[v.Objects()[0]] = 2000e9
+	sizes[v.Objects()[1]] = 1900e9
 	grow(1, 0)
 	grow(0, 1)
 	grow(0, 0) // the new server does not run yet
 	sizes[v.Objects()[2]] = 0
 	grow(0, 1)
 	sizes[v.Objects()[3]] = 0
-	grow(0, 0) // 975 GB on average
+	grow(0, 0) // The average of 975 GB is below the limit.
 	set(discovery.SettingMaxSize, "100")
 	set(discovery.SettingGrow, "0")
 	grow(0, 0)

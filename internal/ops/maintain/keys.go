@@ -19,11 +19,11 @@ type Keys struct {
 	Caller audit.Entry // who asks for the change
 }
 
-// WithAccounts calls fn with the users of a running volume.
+// WithAccounts calls fn with the accounts of a running volume.
 type WithAccounts func(volume cluster.ServiceID, fn func(*account.Accounts) error) error
 
 // Rotate adds a cluster key while the cluster runs, and encrypts all secrets of all volumes with
-// it. With endSessions, all temporary keys end. After an error, call it again.
+// it. With endSessions, all temporary keys become invalid. After an error, call Rotate again.
 func (k Keys) Rotate(ctx context.Context, with WithAccounts, endSessions bool, progress func(string)) (err error) {
 	volumes, err := discovery.Volumes(k.Store.FS)
 	if err != nil {
@@ -67,8 +67,8 @@ func (k Keys) Rotate(ctx context.Context, with WithAccounts, endSessions bool, p
 type WithNames func(fn func(cluster.Topology) error) error
 
 // ReplaceLost makes a new cluster key for a volume whose key is lost. Nobody can read the secrets
-// that the lost key sealed, so their users get new key pairs. It returns these users, also with an
-// error. After an interruption, the next call continues with the same key.
+// that the lost key encrypted, so their users get new key pairs. ReplaceLost returns these users,
+// even together with an error. After an interruption, the next call continues with the same key.
 func (k Keys) ReplaceLost(ctx context.Context, with WithNames) (changed []account.User, err error) {
 	err = k.Store.ReplaceLost(func(keys [][]byte) error {
 		return with(func(t cluster.Topology) (err error) {
@@ -79,7 +79,8 @@ func (k Keys) ReplaceLost(ctx context.Context, with WithNames) (changed []accoun
 	return changed, err
 }
 
-// replaceUserKeys replaces the secrets that no key opens.
+// replaceUserKeys gives new key pairs to the users whose secrets none of the cluster keys can
+// decrypt.
 func (k Keys) replaceUserKeys(ctx context.Context, t cluster.Topology, keys [][]byte) ([]account.User, error) {
 	accounts, err := account.New(account.Options{Topology: t, Keys: func() ([][]byte, error) { return keys, nil }})
 	if err != nil {

@@ -13,11 +13,11 @@ import (
 
 // RemoveName removes a name server from a volume while clients work. It marks the server as
 // leaving, moves all its slots to others, waits until the server is empty, and changes the
-// descriptor. The server keeps the link index of moved names for 20 minutes, so this takes longer
-// than that. It tells progress, in one line each, what happens.
+// descriptor. The server keeps the link index of moved names for 20 minutes, so the removal takes
+// longer than that. RemoveName calls progress with one line for each step.
 //
-// After an interruption, the next call continues. [discovery.KeepName] cancels a removal, also one
-// that runs: then RemoveName returns fault.Precondition.
+// After an interruption, the next call continues. [discovery.KeepName] cancels a removal, even a
+// running one. RemoveName then returns fault.Precondition.
 func (c *Cluster) RemoveName(ctx context.Context, volume, id cluster.ServiceID, progress func(string)) error {
 	err := discovery.MarkName(c.FS, volume, id)
 	if fault.KindOf(err) == fault.NotFound {
@@ -26,25 +26,29 @@ func (c *Cluster) RemoveName(ctx context.Context, volume, id cluster.ServiceID, 
 	if err != nil {
 		return err
 	}
-	for tell := WithoutRepeats(progress); ; {
+
+	report := WithoutRepeats(progress)
+	for {
 		_, err := c.moveAll(ctx, volume, progress, func(m discovery.SlotMove) bool { return m.From == id })
 		if err != nil {
 			return err
 		}
-		v, err := discovery.LoadVolume(c.FS, volume) // before the server is asked: see DropName
+		// Read the descriptor before asking the server. DropName then fails if the descriptor has
+		// changed since, because the server may have got slots again.
+		v, err := discovery.LoadVolume(c.FS, volume)
 		if err != nil {
 			return err
 		}
-		var now string
+		var status string
 		left, err := c.Leftovers(ctx, id)
 		switch {
 		case fault.KindOf(err) == fault.Unavailable:
-			now = fmt.Sprintf("waiting for name server %s: %v", id, err)
+			status = fmt.Sprintf("waiting for name server %s: %v", id, err)
 		case err != nil:
 			return err
 		case left == cluster.Leftovers{}:
-			now = c.movesTo(ctx, &v, id)
-			if now != "" {
+			status = c.movesTo(ctx, &v, id)
+			if status != "" {
 				break
 			}
 			err := discovery.DropName(c.FS, volume, id, v.Epoch)
@@ -54,19 +58,20 @@ func (c *Cluster) RemoveName(ctx context.Context, volume, id cluster.ServiceID, 
 			if fault.KindOf(err) != fault.Busy {
 				return err
 			}
-			now = "the volume has changed, checking again"
+			status = "the volume has changed, checking again"
 		default:
-			now = describeLeftovers(id, left)
+			status = describeLeftovers(id, left)
 		}
-		tell(now)
+		report(status)
 		if err := pause.For(ctx, time.Second); err != nil {
 			return err
 		}
 	}
 }
 
-// confirmNameLeft completes a removal that was interrupted after the descriptor had lost the name
-// server. A damaged descriptor can lack one that is in use. So it asks the server what it has.
+// confirmNameLeft completes a removal that was interrupted after the name server was dropped from
+// the descriptor. It first checks that the server is empty, because a damaged descriptor can lack a
+// server that is in use.
 func (c *Cluster) confirmNameLeft(ctx context.Context, volume, id cluster.ServiceID) error {
 	left, err := c.Leftovers(ctx, id)
 	if err != nil {
@@ -79,8 +84,9 @@ func (c *Cluster) confirmNameLeft(ctx context.Context, volume, id cluster.Servic
 	return discovery.MarkLeft(c.FS, volume, id)
 }
 
-// movesTo returns "" when no other name server has a move to id. The source of a move must be able
-// to ask its receiver what has become of it. Otherwise it returns for what to wait.
+// movesTo returns "" if no other name server is moving slots to the server id. Otherwise it
+// describes what the removal must wait for. The receiver of a move must stay until the move has
+// ended, because the source must be able to ask it for the outcome.
 func (c *Cluster) movesTo(ctx context.Context, v *discovery.Volume, id cluster.ServiceID) string {
 	for _, other := range v.Names {
 		if other == id {

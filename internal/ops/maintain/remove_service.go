@@ -17,9 +17,9 @@ import (
 // Removal says which server RemoveService removes, and what may be lost with it.
 type Removal struct {
 	Service       cluster.ServiceID // a name server or an object server
-	MaxLoss       int64             // so many objects may be lost; -1 = none, and the server must answer
+	MaxLoss       int64             // how many objects may be lost; -1 = none, and the server must answer
 	DeleteOrphans bool              // also delete objects without a name
-	Profile       lease.Profile     // of the server's lease
+	Profile       lease.Profile     // the profile of the server's lease
 
 	Progress func(string)
 	Moving   func(removal.Progress) // called while the objects of an object server move
@@ -88,12 +88,15 @@ func (c *Cluster) findService(id cluster.ServiceID) (volume cluster.ServiceID, l
 	if err != nil {
 		return 0, false, err
 	}
-	var damaged error // a volume that cannot be read can have the service
+	// Remember the error of an unreadable volume, because that volume may have the service.
+	var damaged error
 	for _, of := range all {
 		v, err := discovery.LoadVolume(c.FS, of)
 		if err != nil {
 			damaged = err
-		} else if slices.Contains(v.Objects(), id) || slices.Contains(v.Names, id) {
+			continue
+		}
+		if slices.Contains(v.Objects(), id) || slices.Contains(v.Names, id) {
 			return of, false, nil
 		}
 	}
@@ -114,7 +117,8 @@ func (c *Cluster) emptyObjectServer(ctx context.Context, volume cluster.ServiceI
 	defer func() { err = errors.Join(err, t.Close()) }()
 	p, err = removal.Server(ctx, removal.Options{FS: c.FS, Topology: t, Server: r.Service,
 		AcceptLoss: r.MaxLoss >= 0, MaxLoss: r.MaxLoss, Report: r.Moving})
-	if fault.KindOf(err) == fault.Exists { // another command has done it
+	// fault.Exists means that another command has removed the server already.
+	if fault.KindOf(err) == fault.Exists {
 		return p, nil
 	}
 	r.Moved(p)
@@ -129,13 +133,16 @@ func (c *Cluster) topology(volume cluster.ServiceID) (*discovery.Topology, error
 	return c.Servers.Topology(v)
 }
 
-// leaveConfiguration gives the volume in the configuration the services that its descriptor has,
-// if the cluster has a configuration. Others may change the list at the same time,
-// from an older descriptor or state. So it looks again after each change.
+// leaveConfiguration makes the volume's list of services in the configuration equal to the list in
+// its descriptor, if the cluster has a configuration. Other commands may change the list at the
+// same time, from an older descriptor or state. So leaveConfiguration compares the lists again
+// after each change.
 func (c *Cluster) leaveConfiguration(ctx context.Context, volume cluster.ServiceID) error {
-	if _, err := discovery.LoadConfiguration(c.FS); fault.KindOf(err) == fault.NotFound {
+	_, err := discovery.LoadConfiguration(c.FS)
+	if fault.KindOf(err) == fault.NotFound {
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	s, err := c.Configuration.State(ctx)
@@ -161,8 +168,8 @@ func (c *Cluster) leaveConfiguration(ctx context.Context, volume cluster.Service
 	return err
 }
 
-// checkOrphans returns an error if the stopped server has objects without a name. Nobody else looks
-// at them before they are deleted.
+// checkOrphans returns an error if a removed object server has objects without a name. It waits
+// until the server has stopped. This is the last check before these objects are deleted.
 func (c *Cluster) checkOrphans(ctx context.Context, id cluster.ServiceID, stopping removal.Stopping) error {
 	const limit = 1_000_000
 	if id.Type() == cluster.TypeName || removal.Deleting(c.FS, id) {

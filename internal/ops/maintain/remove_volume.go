@@ -13,7 +13,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// RemoveVolume deletes an unused volume with everything in it. Its servers have leases of profile.
+// RemoveVolume deletes an unused volume with everything in it. profile is the lease profile of its
+// servers.
 func (c *Cluster) RemoveVolume(ctx context.Context, id cluster.ServiceID, profile lease.Profile,
 	progress func(string)) error {
 	if err := c.CheckUnused(ctx, id); err != nil {
@@ -24,8 +25,8 @@ func (c *Cluster) RemoveVolume(ctx context.Context, id cluster.ServiceID, profil
 		return err
 	}
 	if err == nil {
-		// This also fails if somebody has added a gateway meanwhile.
 		if _, found := known.Volume(id); found {
+			// This change fails if somebody has added a gateway since CheckUnused.
 			_, err := c.Configuration.Change(ctx, &configuration.Change{RemoveVolume: &id})
 			if err != nil && !errors.Is(err, fault.NotFound) {
 				return err
@@ -54,7 +55,7 @@ func (c *Cluster) CheckUnused(ctx context.Context, id cluster.ServiceID) error {
 	}
 	known, err := discovery.LoadConfiguration(c.FS)
 	if errors.Is(err, fault.NotFound) {
-		// Without a configuration nobody knows the gateways. So nothing may run.
+		// Without a configuration, nobody knows the gateways. So demand that no name server runs.
 		for _, s := range v.Names {
 			if c.answers(ctx, s) {
 				return fault.New(fault.Precondition, "name server %s of volume %s runs: stop ostor first", s, id)

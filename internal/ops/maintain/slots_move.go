@@ -14,16 +14,18 @@ import (
 
 const (
 	movePoll = 250 * time.Millisecond
-	// How long a name server may be away before a change gives up. Another host needs 31 s to take
-	// a service over.
+	// nameServerTimeout is how long a name server may be unreachable before an operation gives up.
+	// Another host needs 31 s to take a service over.
 	nameServerTimeout = 90 * time.Second
 )
 
 // MoveSlots moves slots to another name server, and returns when the descriptor of the volume shows
-// it. The move continues when ctx ends. It tells progress, in one line each, what happens.
+// the move. If ctx ends, the servers still continue the move. MoveSlots calls progress with one
+// line for each step.
 func (c *Cluster) MoveSlots(ctx context.Context, volume cluster.ServiceID, m discovery.SlotMove,
 	progress func(string)) (cluster.SlotStatus, error) {
-	if _, err := c.SlotStatus(ctx, m.To); err != nil { // the move would wait for it
+	// Fail early if the receiver does not answer, because the move would wait for it.
+	if _, err := c.SlotStatus(ctx, m.To); err != nil {
 		return cluster.SlotStatus{}, err
 	}
 	_, err := OnName(ctx, c.Servers, m.From, func(ctx context.Context, s cluster.SlotMover) (struct{}, error) {
@@ -33,8 +35,12 @@ func (c *Cluster) MoveSlots(ctx context.Context, volume cluster.ServiceID, m dis
 		return cluster.SlotStatus{}, err
 	}
 	st, err := c.awaitMove(ctx, m.From, progress)
+
+	// The source has finished. Wait until the receiver has published its new slots in the
+	// descriptor.
 	ended := time.Now()
-	for tell := WithoutRepeats(progress); err == nil; {
+	report := WithoutRepeats(progress)
+	for err == nil {
 		var v discovery.Volume
 		v, err = discovery.LoadVolume(c.FS, volume)
 		if err != nil {
@@ -45,7 +51,8 @@ func (c *Cluster) MoveSlots(ctx context.Context, volume cluster.ServiceID, m dis
 			break
 		}
 		waiting := fmt.Sprintf("waiting until %s publishes its new slots", m.To)
-		receiver, _ := c.SlotStatus(ctx, m.To) // only for the reason
+		// The status only explains the wait, so an error of this call does not matter.
+		receiver, _ := c.SlotStatus(ctx, m.To)
 		if receiver.Error != "" {
 			waiting += ": " + receiver.Error
 		}
@@ -56,7 +63,7 @@ func (c *Cluster) MoveSlots(ctx context.Context, volume cluster.ServiceID, m dis
 		case late || v.IsLeaving(m.To):
 			return st, fault.New(fault.Busy, "the move to name server %s was given up", m.To)
 		}
-		tell(waiting)
+		report(waiting)
 		err = pause.For(ctx, movePoll)
 	}
 	return st, err
@@ -65,18 +72,19 @@ func (c *Cluster) MoveSlots(ctx context.Context, volume cluster.ServiceID, m dis
 // awaitMove waits until a name server moves no slots.
 func (c *Cluster) awaitMove(ctx context.Context, from cluster.ServiceID, progress func(string)) (
 	st cluster.SlotStatus, err error) {
-	for tell := WithoutRepeats(progress); ; {
+	report := WithoutRepeats(progress)
+	for {
 		st, err = c.SlotStatus(ctx, from)
 		if err == nil && st.Moving == 0 {
 			return st, nil
 		}
-		now := fmt.Sprintf("%s moves %d slots to %s: %d entries sent", from, st.Moving, st.To, st.Sent)
+		status := fmt.Sprintf("%s moves %d slots to %s: %d entries sent", from, st.Moving, st.To, st.Sent)
 		if err != nil {
-			now = fmt.Sprintf("waiting for name server %s: %v", from, err)
+			status = fmt.Sprintf("waiting for name server %s: %v", from, err)
 		} else if st.Error != "" {
-			now += "; waiting: " + st.Error
+			status += "; waiting: " + st.Error
 		}
-		tell(now)
+		report(status)
 		if err := pause.For(ctx, movePoll); err != nil {
 			return st, err
 		}
@@ -86,13 +94,13 @@ func (c *Cluster) awaitMove(ctx context.Context, from cluster.ServiceID, progres
 // BalanceReport is the result of BalanceSlots.
 type BalanceReport struct {
 	Moves, Slots int
-	Longest      time.Duration // for which nobody answered for moved slots
+	Longest      time.Duration // the longest time for which no server answered for moved slots
 }
 
 // BalanceSlots moves slots until all name servers of a volume have about the same number, and
-// servers that leave have none. With a list of name servers, it only gives these their share. It
-// makes one move after the other, while clients work. After an interruption, the next call
-// continues.
+// servers that are being removed have none. If only is not empty, only the name servers in it
+// receive slots. BalanceSlots makes one move after the other, while clients work. After an
+// interruption, the next call continues.
 func (c *Cluster) BalanceSlots(ctx context.Context, volume cluster.ServiceID, only []cluster.ServiceID,
 	progress func(string)) (BalanceReport, error) {
 	return c.moveAll(ctx, volume, progress, func(m discovery.SlotMove) bool {
@@ -100,7 +108,7 @@ func (c *Cluster) BalanceSlots(ctx context.Context, volume cluster.ServiceID, on
 	})
 }
 
-// moveAll makes the planned moves of a volume that are wanted.
+// moveAll makes those moves of a volume's plan for which wanted returns true.
 func (c *Cluster) moveAll(ctx context.Context, volume cluster.ServiceID, progress func(string),
 	wanted func(discovery.SlotMove) bool) (r BalanceReport, err error) {
 	began := time.Now()
@@ -114,8 +122,8 @@ func (c *Cluster) moveAll(ctx context.Context, volume cluster.ServiceID, progres
 		if len(plan) == 0 {
 			return r, nil
 		}
-		// A name server takes part in one move at a time, and may have begun one by itself. So the
-		// first move that is possible is made, and then there is a new plan.
+		// A name server takes part in one move at a time, and may have begun a move by itself. So
+		// make the first move that is possible, and then plan again.
 		var refused error
 		for _, m := range plan {
 			var st cluster.SlotStatus
@@ -140,9 +148,12 @@ func (c *Cluster) moveAll(ctx context.Context, volume cluster.ServiceID, progres
 			continue
 		}
 		switch fault.KindOf(refused) {
-		case fault.Busy: // another move runs, or a name server still removes what has moved away
+		case fault.Busy:
+			// Another move runs, or a name server is still deleting moved names. Wait without a
+			// timeout.
 			began = time.Now()
-		case fault.Unavailable, fault.Invalid, fault.Precondition: // the plan may be out of date
+		case fault.Unavailable, fault.Invalid, fault.Precondition:
+			// The plan may be out of date, so retry until the timeout.
 			if time.Since(began) > nameServerTimeout {
 				return r, refused
 			}

@@ -10,7 +10,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// SlotServer is a name server in the list of slots.
+// SlotServer describes one name server in the result of ListSlots.
 type SlotServer struct {
 	ID     cluster.ServiceID `json:"name_server"`
 	Slots  int               `json:"slots"`
@@ -30,9 +30,12 @@ func (c *Cluster) ListSlots(ctx context.Context, v *discovery.Volume) (all []Slo
 		if st, err := c.SlotStatus(ctx, id); err != nil {
 			s.Error = err.Error()
 		} else {
-			s.Names, s.Error = st.Names, st.Error
+			s.Names = st.Names
+			s.Error = st.Error
 			if st.Moving > 0 {
-				s.Moving, s.To, s.Sent = st.Moving, st.To.String(), st.Sent
+				s.Moving = st.Moving
+				s.To = st.To.String()
+				s.Sent = st.Sent
 			}
 		}
 		all = append(all, s)
@@ -40,7 +43,8 @@ func (c *Cluster) ListSlots(ctx context.Context, v *discovery.Volume) (all []Slo
 	return all
 }
 
-// PlanMove chooses count slots of a name server for another one. 0 is half of its slots.
+// PlanMove chooses count slots that the name server from should give to the name server to. If
+// count is 0, it chooses half of the slots.
 func PlanMove(v *discovery.Volume, from, to cluster.ServiceID, count int) (m discovery.SlotMove, err error) {
 	if !slices.Contains(v.Names, to) || v.IsLeaving(to) {
 		return m, fault.New(fault.Invalid, "the volume has no name server %s, or it is being removed", to)
@@ -50,7 +54,7 @@ func PlanMove(v *discovery.Volume, from, to cluster.ServiceID, count int) (m dis
 	if count < 1 || count > here.Len() {
 		return m, fault.New(fault.Invalid, "name server %s has %d slots: --count must be 1 to %[2]d", from, here.Len())
 	}
-	// The last slots: most buckets have their slots next to each other.
+	// Take the last slots in one piece, because most buckets have their slots next to each other.
 	var moved cluster.SlotSet
 	skip := here.Len() - count
 	for slot := range here.All() {
