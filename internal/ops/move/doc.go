@@ -1,34 +1,34 @@
 // Package move copies the store of a cluster to another directory while clients work, and then
 // lets the copy take its place. It works on files only. Its caller restarts and stops the servers.
 //
-// A server writes the files of one generation, its home. The files of earlier generations are
-// sealed: they can lose free blocks or be removed, but the bytes in use never change. So a copy of
-// a sealed file stays right, and no modification time is needed to know that.
+// A server writes only the files of one generation, its home generation. The files of earlier
+// generations are sealed: they can lose free blocks or be removed, but the bytes in use never
+// change. So a copy of a sealed file stays valid, and no modification time is needed to know that.
 //
 // # Rules
 //
-//  1. While the store has a [Record], a server that starts takes a new home. So a restart seals all
-//     that the server has written.
+//  1. While the store has a [Record], a server that starts begins a new home generation. So a
+//     restart seals all that the server has written.
 //
-//  2. In the copy, a file that can be sealed gets its name only if it was sealed before it was
-//     read, and after it was synced and read back. Until the move is done, other such files have
-//     the suffix ".open".
+//  2. A file that can be sealed gets its real name in the copy only if the original was sealed
+//     before it was read, and after the copy was synced and read back. Until the move is done,
+//     other copies of such files have the suffix ".open".
 //
-//     Why the suffix: the last step can fail, and the cluster goes on. It changes these files and
-//     seals them later. Their outdated copies must not count then.
+//     Why the suffix: the last step can fail, and the cluster then goes on. It changes these files
+//     and seals them later. Their outdated copies must not pass for copies of the sealed files.
 //
 //  3. The copy lies in a subdirectory until the move is done. So no program takes it for a store.
 //
-//  4. The last step begins when all servers have left a release. It takes the directory of volumes
-//     away from the old store, and then checks that no server was claimed meanwhile.
+//  4. The last step begins when all servers have released their leases. It takes the directory of
+//     volumes away from the old store, and then checks that no server was claimed meanwhile.
 //
 //     Why in this order: a process that claims a server later finds no volume, and cannot serve.
 //     That also holds for releases that know nothing of moves.
 //
-//  5. The move is done when the empty file for that exists. Before, it can be cancelled, and only
-//     the old store can serve. Afterwards it can only be completed, and only the new store can
-//     serve.
+//  5. The move is done when the empty file move.done exists. Until then, the move can be cancelled,
+//     and only the old store can serve. Afterwards the move can only be completed, and only the new
+//     store can serve.
 //
-// FORMAT.md describes the files. A [Move] is for one goroutine, and waits for those that it starts.
-// A lock on a file of the old store keeps two moves apart.
+// FORMAT.md describes the files. Only one goroutine may use a [Move], and its methods wait for the
+// goroutines that they start. A lock on a file of the old store keeps two moves apart.
 package move

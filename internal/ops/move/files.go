@@ -19,8 +19,8 @@ import (
 const partialSuffix = ".copying"
 
 const (
-	chunkBytes = 4 << 20  // are read at once
-	holeBytes  = 64 << 10 // is the shortest run of zeroes that becomes a hole in a copy
+	chunkBytes = 4 << 20  // the size of one read
+	holeBytes  = 64 << 10 // the shortest run of zeroes that becomes a hole in a copy
 )
 
 var (
@@ -34,14 +34,15 @@ type digest struct {
 	sum  uint64
 }
 
-// copyFile copies a file, syncs the copy and reads it back. Only then the copy gets its name.
+// copyFile copies a file, syncs the copy and reads it back. Only then does the copy get its name.
 func (p *pass) copyFile(ctx context.Context, f *file) error {
 	partial := f.to + partialSuffix
 	out, err := p.Target.Create(partial)
 	if err != nil {
 		return err
 	}
-	// Pools and trees have holes where blocks are free. A log needs all of its space.
+	// Pools and trees have holes where blocks are free, and their copies keep these holes. A log
+	// must have all of its space allocated.
 	keepsHoles := matches(f.from, poolFiles, treeFiles)
 	f.read, err = readAll(ctx, p.Source, f.from, func(chunk []byte, offset int64) error {
 		if p.progress != nil {
@@ -70,7 +71,7 @@ func (p *pass) copyFile(ctx context.Context, f *file) error {
 
 // writeWithHoles writes a chunk without its long runs of zeroes.
 func writeWithHoles(out fsbackend.File, chunk []byte, offset int64) error {
-	start := 0 // of the bytes that are not written yet
+	start := 0 // the first byte that is neither written nor skipped yet
 	for at := 0; at+holeBytes <= len(chunk); at += holeBytes {
 		if !bytes.Equal(chunk[at:at+holeBytes], zeroes[:]) {
 			continue
@@ -89,8 +90,8 @@ func writeWithHoles(out fsbackend.File, chunk []byte, offset int64) error {
 	return err
 }
 
-// verify returns fault.Corrupt unless the storage has the wanted content in a file. root is the
-// path of fsys, for the message.
+// verify reads a file past the caches, and returns fault.Corrupt unless it has the wanted content.
+// root is the path of fsys, for the message.
 func verify(ctx context.Context, fsys fsbackend.FS, root, name string, want digest) error {
 	got, err := readAll(ctx, fsys, name, func([]byte, int64) error { return nil })
 	if err == nil && got != want {
@@ -130,7 +131,7 @@ func readAll(ctx context.Context, fsys fsbackend.FS, name string, use func([]byt
 	return digest{}, ctx.Err()
 }
 
-// writeFile makes a small file durable. It appears whole or not at all.
+// writeFile writes a small file durably and atomically.
 func writeFile(fsys fsbackend.FS, name string, content []byte) error {
 	partial := name + partialSuffix
 	if err := fsbackend.RemoveIfExists(fsys, partial); err != nil {
@@ -153,7 +154,7 @@ func writeFile(fsys fsbackend.FS, name string, content []byte) error {
 	return fsys.SyncDir(parentOf(name))
 }
 
-// createEmptyFile makes an empty file durable. The file may exist.
+// createEmptyFile creates an empty file durably. It is no error if the file exists already.
 func createEmptyFile(fsys fsbackend.FS, name string) error {
 	f, err := fsys.Create(name)
 	if err == nil {
@@ -165,7 +166,8 @@ func createEmptyFile(fsys fsbackend.FS, name string) error {
 	return fsys.SyncDir(parentOf(name))
 }
 
-// renameIfExists renames a file or a directory durably. An earlier attempt may have done so.
+// renameIfExists renames a file or a directory durably. A missing source is no error, because an
+// earlier attempt may have renamed it.
 func renameIfExists(fsys fsbackend.FS, from, to string) error {
 	if err := fsys.Rename(from, to); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -31,11 +31,12 @@ const (
 	usageDir    = "usage"
 )
 
-// storeDirs are the directories of a store. The one that makes a directory a store comes last.
+// storeDirs are the top directories of a store. volumesDir comes last, because it is what makes a
+// directory a store.
 var storeDirs = []string{"control", servicesDir, auditDir, usageDir, volumesDir}
 
-// The old store has the retiredNames with retiredSuffix. Without them, a directory is no store, and
-// no storage of a cluster.
+// retiredNames are the names that get retiredSuffix when the old store is retired. Without these
+// names, a directory counts neither as a store nor as the storage of a cluster.
 var retiredNames = []string{volumesDir, "control/storage"}
 
 const retiredSuffix = ".moved"
@@ -46,7 +47,8 @@ type Options struct {
 	Source, Target fsbackend.FS // the directories at these paths
 
 	// SetAttributes gives a directory of Target the redundancy that its original has. If it is nil,
-	// the copy has the default redundancy, and no record of another one.
+	// the copy gets the default redundancy, and the files that record another redundancy are not
+	// copied.
 	SetAttributes func(dir, attributes string) error
 }
 
@@ -66,7 +68,7 @@ func Open(o Options) (_ *Move, err error) {
 	}
 	defer func() {
 		if err != nil {
-			_ = m.Close() // the first error is the cause
+			_ = m.Close() // The first error is the one to report.
 		}
 	}()
 	if err := Check(o); err != nil {
@@ -125,6 +127,7 @@ func Check(o Options) error {
 	return nil
 }
 
+// lock locks the file that keeps two moves of a store apart. Closing the file unlocks it.
 func lock(store fsbackend.FS) (fsbackend.File, error) {
 	f, err := store.Create(lockFile)
 	if errors.Is(err, fs.ErrExist) {
@@ -155,7 +158,8 @@ func (m *Move) Stop() error {
 	if m.stage == Done {
 		return errDone
 	}
-	m.stage = Stopped // also after an error, because the mark may exist
+	// Set the stage first, because the file may exist even if its creation reports an error.
+	m.stage = Stopped
 	if err := createEmptyFile(m.Source, stoppedFile); err != nil {
 		return err
 	}
@@ -183,7 +187,8 @@ func resume(store fsbackend.FS) error {
 	return store.SyncDir("")
 }
 
-// reinstate gives the old store its retired names back, unless the move is done.
+// reinstate undoes the retirement of the old store, by taking retiredSuffix off its retiredNames.
+// It returns errDone if the move is done.
 func reinstate(store fsbackend.FS) error {
 	done, err := fsbackend.Exists(store, doneFile)
 	if err != nil {
@@ -200,13 +205,14 @@ func reinstate(store fsbackend.FS) error {
 	return nil
 }
 
-// CheckReleased returns fault.Busy unless each server has stopped in order.
+// CheckReleased returns fault.Busy unless each server has stopped cleanly.
 func (m *Move) CheckReleased() error {
 	_, err := m.releasedGenerations()
 	return err
 }
 
-// releasedGenerations returns the last generation of each server, if all have left a release.
+// releasedGenerations returns the last generation of each server. It returns fault.Busy if a server
+// has not released its lease.
 func (m *Move) releasedGenerations() (map[cluster.ServiceID]uint64, error) {
 	ids, err := discovery.Services(m.Source)
 	if err != nil {
@@ -228,7 +234,7 @@ func (m *Move) releasedGenerations() (map[cluster.ServiceID]uint64, error) {
 
 // Finish copies and verifies all that the copy lacks, and retires the old store. Call it after
 // Stop, when CheckReleased succeeds. After an error, Stage tells whether Resume is possible.
-// progress gets the bytes as they are copied, from several goroutines.
+// progress is called with the size of each copied chunk, from several goroutines.
 func (m *Move) Finish(ctx context.Context, progress func(bytes int64)) (Copied, error) {
 	before, err := m.releasedGenerations()
 	if err != nil {
@@ -238,6 +244,8 @@ func (m *Move) Finish(ctx context.Context, progress func(bytes int64)) (Copied, 
 	if err != nil {
 		return copied, err
 	}
+
+	// Retire the old store, and only then check that no server has started meanwhile (rule 4).
 	for _, name := range retiredNames {
 		if err := renameIfExists(m.Source, name, name+retiredSuffix); err != nil {
 			return copied, err
@@ -250,7 +258,9 @@ func (m *Move) Finish(ctx context.Context, progress func(bytes int64)) (Copied, 
 	if !maps.Equal(before, after) {
 		return copied, fault.New(fault.Busy, "a server has run while its files were copied")
 	}
-	m.stage = Done // also after an error, because a call that has failed can still happen
+
+	// Set the stage first, because a creation that reports an error can still happen later.
+	m.stage = Done
 	return copied, createEmptyFile(m.Source, doneFile)
 }
 
@@ -259,12 +269,14 @@ func (m *Move) Complete() error {
 	if m.stage != Done {
 		return fault.New(fault.Precondition, "the copy is not finished")
 	}
-	// A creation of the mark that had failed can happen after the old store has resumed.
+	// Refuse if the old store can serve. A creation of doneFile that reported an error can still
+	// happen after the old store has resumed, and the copy is outdated then.
 	if serves, err := fsbackend.Exists(m.Source, volumesDir); serves || err != nil {
 		return errors.Join(err, fault.New(fault.Precondition, "%s may be newer than its copy: remove its file %s, "+
 			"and repeat the command", m.From, doneFile))
 	}
-	if err := createEmptyFile(m.Source, doneFile); err != nil { // its creator may have been killed before the sync
+	// Sync doneFile again, because its creator may have been killed before the sync.
+	if err := createEmptyFile(m.Source, doneFile); err != nil {
 		return err
 	}
 	if err := m.renameOpenFiles(copyDir); err != nil {
@@ -278,10 +290,11 @@ func (m *Move) Complete() error {
 	if isStore, err := fsbackend.Exists(m.Target, volumesDir); !isStore {
 		return errors.Join(err, fault.New(fault.Corrupt, "the copy in %s has lost its directory %s", m.To, volumesDir))
 	}
-	return fsbackend.RemoveAll(context.Background(), m.Target, workDir) // only empty directories and notes
+	// Only empty directories and the notes in identitiesDir are left in workDir.
+	return fsbackend.RemoveAll(context.Background(), m.Target, workDir)
 }
 
-// renameOpenFiles gives the files below a directory of the copy their real names.
+// renameOpenFiles takes openSuffix off the files below a directory of the copy.
 func (m *Move) renameOpenFiles(dir string) error {
 	names, err := fsbackend.ListIfExists(m.Target, dir)
 	if err != nil || len(names) == 0 {
@@ -290,12 +303,11 @@ func (m *Move) renameOpenFiles(dir string) error {
 	for _, base := range names {
 		name := path.Join(dir, base)
 		original, isOpen := strings.CutSuffix(name, openSuffix)
-		if canBeSealed(strings.TrimPrefix(original, copyDir+"/")) {
-			if isOpen {
-				err = m.Target.Rename(name, original)
-			}
-		} else {
+		switch {
+		case !canBeSealed(strings.TrimPrefix(original, copyDir+"/")):
 			err = m.renameBelow(name)
+		case isOpen:
+			err = m.Target.Rename(name, original)
 		}
 		if err != nil {
 			return err
@@ -304,6 +316,7 @@ func (m *Move) renameOpenFiles(dir string) error {
 	return m.Target.SyncDir(dir)
 }
 
+// renameBelow calls renameOpenFiles if name is a directory.
 func (m *Move) renameBelow(name string) error {
 	info, err := m.Target.Stat(name)
 	if err != nil || !info.Dir {
@@ -312,8 +325,8 @@ func (m *Move) renameBelow(name string) error {
 	return m.renameOpenFiles(name)
 }
 
-// Cancel ends a move that is not done, and lets the old store serve again. It deletes the copy if
-// target has it, and reports whether it has done so. target is nil if the directory is gone.
+// Cancel ends a move that is not done, and lets the old store serve again. If target has the copy
+// of this move, Cancel deletes the copy and returns true. target is nil if its directory is gone.
 func Cancel(ctx context.Context, source, target fsbackend.FS) (deleted bool, err error) {
 	sourceLock, err := lock(source)
 	if err != nil {

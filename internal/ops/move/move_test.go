@@ -73,7 +73,8 @@ func TestIsSealed(t *testing.T) {
 	}
 }
 
-// TestOpenRefuses tries the destinations that could lose the files of somebody.
+// TestOpenRefuses checks that Open refuses a second move, and any destination at which it could
+// destroy somebody's files.
 func TestOpenRefuses(t *testing.T) {
 	o := Options{From: "/old", To: "/new", Source: memfs.New(), Target: memfs.New()}
 	running, err := Open(o)

@@ -19,14 +19,15 @@ import (
 	"ostor/internal/fault"
 )
 
-// openSuffix marks the copy of a file that was not sealed yet (rule 2).
+// openSuffix marks the copy of a file that was not sealed yet when it was copied (rule 2 in
+// doc.go).
 const openSuffix = ".open"
 
 // filesAtOnce is how many files a pass copies at the same time.
 const filesAtOnce = 8
 
-// Patterns for files that a copy may do without. A server makes its origin and its reserve when it
-// starts, and the probe exists only for a moment.
+// Patterns for files that a copy can do without. A server creates its file identity and its reserve
+// when it starts, and the probe exists only for a moment.
 const (
 	probeFile      = "control/alive/probe"
 	identityFiles  = servicesDir + "/*/origin"
@@ -45,8 +46,8 @@ type Copied struct {
 }
 
 // CopySealed copies and verifies the sealed files that the copy lacks. The servers may run.
-// progress gets the bytes as they are copied, from several goroutines. total is called before with
-// their number.
+// total is called first, with the number of bytes to copy. progress is called with the size of each
+// copied chunk, from several goroutines.
 func (m *Move) CopySealed(ctx context.Context, total, progress func(bytes int64)) (Copied, error) {
 	if m.stage == Done {
 		return Copied{}, errDone
@@ -57,13 +58,13 @@ func (m *Move) CopySealed(ctx context.Context, total, progress func(bytes int64)
 // pass is one walk over the old store, which brings the copy up to date.
 type pass struct {
 	Options
-	isLast   bool // nothing runs, so the pass copies also the files that are not sealed
+	isLast   bool // no server runs, so the pass also copies the files that are not sealed
 	total    func(int64)
 	progress func(int64)
 
-	listed []listing // of the old store; only in the last pass
-	dirs   []string  // of the copy, parents first
-	files  []*file   // to be copied
+	listed []listing // the directories of the old store; only the last pass records them
+	dirs   []string  // the directories of the copy, parents first
+	files  []*file   // the files to copy
 }
 
 // listing has the names that a walk has found in a directory.
@@ -75,10 +76,11 @@ type listing struct {
 // file is a file that a pass copies.
 type file struct {
 	from, to string
-	size     int64  // as the walk has found it
-	read     digest // of the bytes that were copied
+	size     int64  // the size that the walk has found
+	read     digest // the digest of the bytes that were copied
 }
 
+// run finds the files that the copy lacks, copies them, and syncs the directories of the copy.
 func (p *pass) run(ctx context.Context) (Copied, error) {
 	if err := p.Target.MkdirAll(identitiesDir); err != nil {
 		return Copied{}, err
@@ -96,6 +98,7 @@ func (p *pass) run(ctx context.Context) (Copied, error) {
 		}
 		p.total(sum)
 	}
+
 	var copied Copied
 	var counting sync.Mutex
 	err := inParallel(ctx, p.files, func(ctx context.Context, f *file) error {
@@ -118,6 +121,7 @@ func (p *pass) run(ctx context.Context) (Copied, error) {
 	if err != nil {
 		return copied, err
 	}
+
 	err = inParallel(ctx, p.dirs, func(_ context.Context, dir string) error { return p.Target.SyncDir(dir) })
 	if err != nil || !p.isLast {
 		return copied, err
@@ -125,8 +129,9 @@ func (p *pass) run(ctx context.Context) (Copied, error) {
 	return copied, p.checkUnchanged(ctx)
 }
 
-// checkUnchanged reads again what the last pass has read. A cache of this host can hide the last
-// writes of another host for a moment, and a command can change a store whose servers are stopped.
+// checkUnchanged reads the files and directories of the last pass again, and fails if they have
+// changed. A cache of this host can hide the last writes of another host for a moment, and a
+// command can change a store even while its servers are stopped.
 func (p *pass) checkUnchanged(ctx context.Context) error {
 	err := inParallel(ctx, p.files, func(ctx context.Context, f *file) error {
 		return verify(ctx, p.Source, p.From, f.from, f.read)
@@ -155,8 +160,9 @@ func (p *pass) wasRemoved(name string) bool {
 	return !p.isLast && err == nil && !exists
 }
 
-// walk finds the files below a directory of the old store that must be copied. It removes all that
-// is outdated from the copy. home is the home of the server that has the directory.
+// walk finds the files below a directory of the old store that must be copied, and removes all that
+// is outdated from the copy. home is the home generation of the server to which the directory
+// belongs, or 0.
 func (p *pass) walk(ctx context.Context, dir string, home uint64) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -176,6 +182,8 @@ func (p *pass) walk(ctx context.Context, dir string, home uint64) error {
 	if p.isLast {
 		p.listed = append(p.listed, listing{dir, names})
 	}
+
+	// Plan the copies, and note which existing copies are still valid.
 	copies, err := p.Target.List(copyOfDir)
 	if err != nil {
 		return err
@@ -193,6 +201,8 @@ func (p *pass) walk(ctx context.Context, dir string, home uint64) error {
 			return err
 		}
 	}
+
+	// Remove all other copies.
 	for _, base := range copies {
 		if kept[base] {
 			continue
@@ -204,6 +214,7 @@ func (p *pass) walk(ctx context.Context, dir string, home uint64) error {
 	return nil
 }
 
+// leavesOut reports whether the copy does without a file of the old store.
 func (p *pass) leavesOut(name string) bool {
 	if matches(name, attributeFiles) {
 		return p.SetAttributes == nil
@@ -211,9 +222,11 @@ func (p *pass) leavesOut(name string) bool {
 	return matches(name, identityFiles, reserveFiles, probeFile) || fsbackend.IsClutter(path.Base(name))
 }
 
-// visitSealed plans to copy a sealed file, unless the copy has it. It reports whether the copy has.
+// visitSealed plans to copy a sealed file, unless a complete copy exists. keep says that the
+// existing copy stays.
 func (p *pass) visitSealed(name string, hasCopy bool) (keep bool, err error) {
-	// The last pass must not cost a call for each file. An earlier one has compared the lengths.
+	// The last pass is downtime, so it must not cost a Stat for each file. An earlier pass has
+	// compared the lengths. Only audit logs are compared again.
 	if hasCopy && p.isLast && !matches(name, auditFiles) {
 		return true, nil
 	}
@@ -232,7 +245,8 @@ func (p *pass) visitSealed(name string, hasCopy bool) (keep bool, err error) {
 	return false, nil
 }
 
-// visit is for a name that is not sealed. It reports whether it is a directory, whose copy stays.
+// visit handles a directory, or a file that is not sealed. It walks the directory, and plans to
+// copy the file if this is the last pass. keep is true for a directory, whose copy stays.
 func (p *pass) visit(ctx context.Context, name string, home uint64) (keep bool, err error) {
 	info, err := p.Source.Stat(name)
 	if err != nil {
@@ -256,6 +270,7 @@ func (p *pass) visit(ctx context.Context, name string, home uint64) (keep bool, 
 	return true, p.walk(ctx, name, home)
 }
 
+// nameOfUnsealed returns the name for the copy of a file that is not sealed.
 func nameOfUnsealed(name string) string {
 	if canBeSealed(name) {
 		name += openSuffix
@@ -263,15 +278,17 @@ func nameOfUnsealed(name string) string {
 	return path.Join(copyDir, name)
 }
 
-// enterServer prepares the copy of a server's directory, and returns the server's home. It begins
-// that copy anew if somebody has replaced the directory, because names can then have other bytes.
-// It also does so if the server needs other attributes, because files keep those that they got.
+// enterServer prepares the copy of a server's directory, and returns the server's home generation.
+//
+// It discards the existing copy if somebody has replaced the directory, because the same file names
+// can then have other bytes. It also does so if the server needs other attributes, because a file
+// keeps the attributes with which it was created.
 func (p *pass) enterServer(ctx context.Context, id cluster.ServiceID) (home uint64, err error) {
 	fileID, err := discovery.ReadFileIdentity(p.Source, id)
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return 0, err
 	}
-	fileID.Suspect = false
+	fileID.Suspect = false // Suspect can change although the files stay the same.
 	attributes, err := p.attributesOfCopy(id)
 	if err != nil {
 		return 0, err

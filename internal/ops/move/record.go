@@ -12,7 +12,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// The names in the old store.
+// The names of a move's files in the old store.
 const (
 	recordFile  = "move"
 	lockFile    = "move.lock"
@@ -30,7 +30,7 @@ func IsOwnFile(name string) bool {
 
 var recordKind = control.Kind{Name: "move", Version: 1}
 
-// Record describes a move. The old and the new store have the same one.
+// Record describes a move. The old and the new store have the same record.
 type Record struct {
 	ID   string `json:"id"`   // random
 	From string `json:"from"` // the absolute path of the old store
@@ -81,9 +81,12 @@ func Read(store fsbackend.FS) (Record, Stage, error) {
 	return r, Copying, nil
 }
 
-// IsBegun reports whether a server of the store must take a new home when it starts (rule 1).
+// IsBegun reports whether a move of the store has begun. A server must then begin a new home
+// generation when it starts (rule 1 in doc.go).
 func IsBegun(store fsbackend.FS) bool {
-	begun, _ := fsbackend.Exists(store, recordFile) // after an error, the move restarts the server again
+	// An error counts as false. The move then finds the server's files unsealed, and restarts the
+	// server again.
+	begun, _ := fsbackend.Exists(store, recordFile)
 	return begun
 }
 
@@ -92,7 +95,8 @@ func Arrival(dir fsbackend.FS) (Record, error) { return readRecord(dir, arrivalF
 
 // IsUnfinishedCopy reports whether a move leads to a directory, and has not made it a store yet.
 func IsUnfinishedCopy(dir fsbackend.FS) bool {
-	begun, _ := fsbackend.Exists(dir, arrivalFile) // the caller's next step meets an error
+	// Errors count as false, because the caller's next use of the directory will report them.
+	begun, _ := fsbackend.Exists(dir, arrivalFile)
 	isStore, err := fsbackend.Exists(dir, volumesDir)
 	isRetired, _ := fsbackend.Exists(dir, recordFile)
 	return begun && err == nil && !isStore && !isRetired

@@ -14,7 +14,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// Patterns for the files that make up the size of a store. Each of them is sealed some day.
+// Patterns for the files that make up nearly all bytes of a store. Each such file is sealed sooner
+// or later.
 const (
 	poolFiles  = servicesDir + "/*/" + fsbackend.GenDir + "/*/pool-*"
 	treeFiles  = servicesDir + "/*/" + fsbackend.GenDir + "/*/tree-*"
@@ -34,18 +35,22 @@ func matches(name string, patterns ...string) bool {
 }
 
 // isSealed reports whether the bytes of a file can no longer change. siblings are the sorted names
-// in its directory. home is the home of its server, or 0 if that is not known.
+// in its directory. home is the home generation of its server, or 0 if that is not known.
 func isSealed(name string, siblings []string, home uint64) bool {
 	base := path.Base(name)
 	switch {
 	case matches(name, poolFiles, treeFiles):
+		// The generation must be older than the home generation. Generation names have a fixed
+		// width, so they compare as strings.
 		generation := path.Base(path.Dir(name))
-		first := fsbackend.GenerationName(home)
-		return len(generation) == len(first) && generation < first
+		homeName := fsbackend.GenerationName(home)
+		return len(generation) == len(homeName) && generation < homeName
 	case matches(name, usageFiles):
+		// The sums of a period are final once its log is gone.
 		_, hasLog := slices.BinarySearch(siblings, strings.TrimSuffix(base, ".sum")+".log")
 		return !hasLog
 	case matches(name, auditFiles):
+		// An audit log is final once the log of a later month exists.
 		return slices.ContainsFunc(siblings, func(other string) bool {
 			return other > base && path.Ext(other) == path.Ext(base)
 		})
@@ -53,17 +58,22 @@ func isSealed(name string, siblings []string, home uint64) bool {
 	return false
 }
 
-// Home returns the generation whose files a server writes, or 0 if it has never served. It goes by
-// the generation that has served last, because no later start goes back behind that one.
+// Home returns the generation whose files a server writes, or 0 if the server has never served. It
+// reads the manifest of the generation that has served last, because no later start falls back to
+// an older generation.
 func Home(fsys fsbackend.FS, id cluster.ServiceID) (uint64, error) {
 	var missing error
-	for range 3 { // a new owner can remove the manifest between the two reads
+	// Retry, because a new owner can remove the manifest between the two reads.
+	for range 3 {
 		past, err := discovery.CheckFiles(fsys, id)
-		if errors.Is(err, fault.NotFound) || err == nil && past.Generation == 0 {
+		if errors.Is(err, fault.NotFound) {
 			return 0, nil
 		}
 		if err != nil {
 			return 0, err
+		}
+		if past.Generation == 0 {
+			return 0, nil
 		}
 		manifest, err := store.ReadManifest(fsys, discovery.ServiceDir(id), uint64(past.Generation))
 		if err == nil {
@@ -77,11 +87,11 @@ func Home(fsys fsbackend.FS, id cluster.ServiceID) (uint64, error) {
 	return 0, missing
 }
 
-// Server says how much of a server's data a copy cannot take yet.
+// Server says how much of a server's data is not sealed, and so cannot be copied yet.
 type Server struct {
 	ID       cluster.ServiceID
 	Home     uint64
-	Unsealed int64 // about the bytes of its pools and its tree that a restart would seal
+	Unsealed int64 // roughly the bytes in its pools and its tree that a restart would seal
 }
 
 // Servers returns all servers of a store that have served.
@@ -107,7 +117,7 @@ func Servers(fsys fsbackend.FS) ([]Server, error) {
 		s := Server{ID: id, Home: home}
 		for _, base := range names {
 			if name := path.Join(dir, base); canBeSealed(name) {
-				info, _ := fsys.Stat(name) // the server may have removed it
+				info, _ := fsys.Stat(name) // A file that the server has just removed counts as empty.
 				s.Unsealed += info.Size
 			}
 		}
