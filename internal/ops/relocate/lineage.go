@@ -7,9 +7,9 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Lineage is the random part of an object id. A copy that replaces an object keeps it, so all
-// objects of one lineage have the same bytes. A name from a backup finds its bytes by it, however
-// often they have moved.
+// Lineage is the random part of an object id. A copy that replaces an object keeps that part, so
+// all objects of one lineage have the same bytes. A name from a backup finds its bytes by their
+// lineage, however often they have moved.
 type Lineage [10]byte
 
 // timeBytes is the length of the time at the beginning of an object id.
@@ -18,12 +18,13 @@ const timeBytes = len(cluster.ObjectID{}) - len(Lineage{})
 // LineageOf returns the lineage of an object.
 func LineageOf(id cluster.ObjectID) Lineage { return Lineage(id[timeBytes:]) }
 
-// Successor returns the id for a copy that replaces an object. It has the present time, because the
-// search for orphans examines only ids after the ids of its last run. The time is later than the
-// time of id even if the clock was set back, so a lineage never returns to an id that is queued as
-// garbage.
+// Successor returns the id for a copy that replaces an object. The new id has the present time,
+// because the search for orphans examines only ids after the ids of its last run. That time is
+// later than the time of id even if the clock was set back, so a lineage never returns to an id
+// that is queued as garbage.
 func Successor(id cluster.ObjectID) cluster.ObjectID {
 	ms := max(time.Now().UnixMilli(), id.Made().UnixMilli()+1)
+	// The id begins with the time in big-endian order.
 	for i := range timeBytes {
 		id[i] = byte(ms >> (8 * (timeBytes - 1 - i)))
 	}
@@ -32,7 +33,7 @@ func Successor(id cluster.ObjectID) cluster.ObjectID {
 
 // Content is what a name server knows about the bytes of a version without parts, or of one part.
 type Content struct {
-	Version cluster.VersionID // that it belongs to; zero for a part of a running upload
+	Version cluster.VersionID // the version of this content; zero for a part of a running upload
 	Class   uint8             // storage class of the version or upload
 	Part    int32             // 0 for a version without parts
 
@@ -41,13 +42,13 @@ type Content struct {
 	Checksum cluster.Checksum
 	Envelope []byte // cluster.AttrSSE; nil if the bytes are not encrypted
 
-	Objects []cluster.Piece // that have the bytes, in order, with their stored sizes
+	Objects []cluster.Piece // the objects that have the bytes, in order, with their stored sizes
 }
 
-// Attach gives the name in r the object r.New, which exists and has the bytes of r.Old. Nothing
-// else may refer to r.New.
+// Attach points the name in r at the object r.New, which must exist and have the bytes of r.Old.
+// Nothing else may refer to r.New.
 func Attach(ctx context.Context, names cluster.Keys, r cluster.ReplaceLinkRequest) error {
-	// The guard is not dropped after an error: that would make the only copy garbage.
+	// Do not drop the guard after an error, because that would turn the only copy into garbage.
 	g := cluster.Guard{Bucket: r.Bucket, Key: r.Key, Content: r.New, Timeout: guardTime}
 	if err := names.Guard(ctx, g); err != nil {
 		return err

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	guardTime = 24 * time.Hour   // of a copy, as for uploads of clients
-	dropTime  = 10 * time.Second // to drop a guard. If that fails, the guard expires.
+	guardTime = 24 * time.Hour   // the timeout of a copy's guard, the same as for uploads of clients
+	dropTime  = 10 * time.Second // the timeout for dropping a guard; if that fails, the guard expires
 )
 
 // LossError says that the bytes of an object are missing or damaged. Other errors say nothing about
@@ -49,9 +49,9 @@ func readError(l cluster.Link, err error) error {
 	return err
 }
 
-// Move copies the object r.Old to r.New, and gives the copy to the name in r. want is the result
+// Move copies the object r.Old to r.New, and points the name in r at the copy. want is the result
 // of Stat for r.Old. r.New must have the id that [Successor] returns. After an error, the name
-// still has the old object.
+// still refers to the old object.
 //
 // It returns the errors of Guard and ReplaceLink. When the bytes are lost, it returns a LossError.
 func Move(ctx context.Context, names cluster.Keys, objects cluster.ObjectServers, r cluster.ReplaceLinkRequest,
@@ -65,7 +65,7 @@ func Move(ctx context.Context, names cluster.Keys, objects cluster.ObjectServers
 		err = names.ReplaceLink(ctx, r)
 	}
 	if err != nil {
-		// This has no effect if ReplaceLink was executed and only its reply was lost.
+		// Dropping the guard is harmless if ReplaceLink was executed and only its reply was lost.
 		drop, cancel := context.WithTimeout(context.WithoutCancel(ctx), dropTime)
 		defer cancel()
 		_ = names.DropGuard(drop, []cluster.Link{r.New})
@@ -92,16 +92,18 @@ func copyObject(ctx context.Context, objects cluster.ObjectServers, want cluster
 		read <- err
 	}()
 	got, err := target.CreateObject(ctx, to.Object, want.Size, r)
-	_ = r.CloseWithError(io.ErrClosedPipe) // ends ReadObject if the target has failed
+	_ = r.CloseWithError(io.ErrClosedPipe) // This ends ReadObject if the target has failed.
 	if rerr := <-read; rerr != nil && !errors.Is(rerr, io.ErrClosedPipe) {
 		return readError(from, rerr)
 	}
 	if err != nil {
-		// The target may have found the body damaged. That says nothing about the object.
+		// Report Unavailable even if the target has found the body damaged, because that says
+		// nothing about the original object.
 		return fault.Wrap(fault.Unavailable, err, "copy object %s to %s", from.Object, to.Server)
 	}
 	if got != want {
-		// Its lineage says that it has the right bytes, so it must not wait for the garbage queue.
+		// Delete the wrong copy at once, and do not leave it to the garbage queue. Its lineage
+		// claims that it has the right bytes, so a restored name could pick it.
 		_ = target.DeleteObjects(ctx, []cluster.ObjectID{to.Object})
 		return &LossError{
 			fault.New(fault.Corrupt, "the copy of object %s on %s has %d bytes with checksum %08x, want "+
