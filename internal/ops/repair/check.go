@@ -21,6 +21,7 @@ import (
 // remain. The summary is nil if the check did not end, because its counts would look like a result.
 func CheckVolume(ctx context.Context, e *daemon.Env, o fsck.Options, bar *progress.Bar, found func(fsck.Problem)) (
 	summary *fsck.Summary, err error) {
+	// The progress bar follows the bytes that are read from the mount.
 	counted := *e
 	var read *fsbackend.Counters
 	counted.FS, read = fsbackend.Count(e.FS)
@@ -32,6 +33,7 @@ func CheckVolume(ctx context.Context, e *daemon.Env, o fsck.Options, bar *progre
 		}
 		bar.SetTotal(bytes, bytes > 0)
 	}
+
 	logs := map[cluster.ServiceID]*daemon.DamageLog{}
 	for _, id := range o.Volume.Objects() {
 		logs[id] = e.NewDamageLog(o.Volume.ID, id)
@@ -39,6 +41,7 @@ func CheckVolume(ctx context.Context, e *daemon.Env, o fsck.Options, bar *progre
 	}
 	o.Backups = e.Backups
 	o.RepairLog = func(id cluster.ServiceID) objserver.RepairLog { return logs[id] }
+
 	err = withVolume(ctx, &counted, o, func(o fsck.Options) error {
 		forgetChecks(e, o.Volume.ID)
 		s, err := fsck.Run(ctx, o, found)
@@ -54,8 +57,9 @@ func CheckVolume(ctx context.Context, e *daemon.Env, o fsck.Options, bar *progre
 	return summary, err
 }
 
-// FindMoved follows the restore of the name server id, or of all in its volume. It gives the names
-// the objects that have moved since the backup. All services of the volume must be stopped.
+// FindMoved points restored names at the objects that have moved since the backup. Call it after
+// restoring the name server id, or all name servers of its volume. All services of the volume must
+// be stopped.
 func FindMoved(ctx context.Context, e *daemon.Env, id cluster.ServiceID, step func(string)) (
 	found fsck.Found, err error) {
 	volume, err := discovery.VolumeOf(e.FS, id)
@@ -67,7 +71,9 @@ func FindMoved(ctx context.Context, e *daemon.Env, id cluster.ServiceID, step fu
 		return found, err
 	}
 	polite := *e
-	polite.Config.Takeover = false // it was meant for the restored servers: the others may still run
+	// The option Takeover was meant only for the restored servers. Do not take over the other
+	// servers, which may still run.
+	polite.Config.Takeover = false
 	err = withVolume(ctx, &polite, fsck.Options{Volume: v, Progress: step}, func(o fsck.Options) (err error) {
 		found, err = fsck.FindMoved(ctx, o)
 		return err
@@ -78,18 +84,22 @@ func FindMoved(ctx context.Context, e *daemon.Env, id cluster.ServiceID, step fu
 	return found, err
 }
 
-// withVolume owns all services of o.Volume, and calls fn with options that can open them.
+// withVolume takes the leases of all services of o.Volume, and calls fn with options that can open
+// these services.
 func withVolume(ctx context.Context, e *daemon.Env, o fsck.Options, fn func(fsck.Options) error) (err error) {
 	if err := e.OwnAll(ctx, append(o.Volume.Objects(), o.Volume.Names...)); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, e.DropOwned(ctx)) }()
-	o.FS, o.Logger, o.ObjectKey = e.FS, e.Log, e.ObjectKey()
+	o.FS = e.FS
+	o.Logger = e.Log
+	o.ObjectKey = e.ObjectKey()
 	o.Own = func(ctx context.Context, id cluster.ServiceID) (fsck.Owner, error) { return e.Own(ctx, id) }
 	return fn(o)
 }
 
-// CheckService lets a running service check itself, or opens the files of a stopped one.
+// CheckService checks one service. A running service checks itself. For a stopped service,
+// CheckService opens the files in this process.
 func CheckService(ctx context.Context, e *daemon.Env, id cluster.ServiceID) (
 	problems []string, running bool, err error) {
 	c, running, err := dialChecker(ctx, e, id)
@@ -117,6 +127,8 @@ func CheckService(ctx context.Context, e *daemon.Env, id cluster.ServiceID) (
 	return problems, false, err
 }
 
+// dialChecker connects to a name server or an object server. running is false if the server is
+// stopped.
 func dialChecker(ctx context.Context, e *daemon.Env, id cluster.ServiceID) (c checker, running bool, err error) {
 	dial := func(ctx context.Context, id cluster.ServiceID) (checker, error) { return e.DialObject(ctx, id) }
 	if id.Type() == cluster.TypeName {

@@ -24,16 +24,18 @@ import (
 
 const (
 	saveEvery = time.Second
-	stateLife = 7 * 24 * time.Hour // after which an interrupted check begins anew
+	stateLife = 7 * 24 * time.Hour // an interrupted check that is older than this begins anew
 )
 
-// IsRunning reports whether any server of a volume answers. If none does, the error says why one
-// could not be asked.
+// IsRunning reports whether any server of a volume answers. If none answers, and some server could
+// not be asked, the error says why.
 func IsRunning(ctx context.Context, e *daemon.Env, v discovery.Volume) (bool, error) {
 	var running atomic.Bool
 	ids := append(v.Objects(), v.Names...)
 	err := together.Each(len(ids), len(ids), func(i int) error {
-		if e.IsUnservedCopy(ids[i]) { // its address leads to the original
+		// Skip a server whose files are a fresh copy, because the address in them leads to the
+		// original server.
+		if e.IsUnservedCopy(ids[i]) {
 			return nil
 		}
 		c, ok, err := dialChecker(ctx, e, ids[i])
@@ -49,8 +51,9 @@ func IsRunning(ctx context.Context, e *daemon.Env, v discovery.Volume) (bool, er
 	return false, err
 }
 
-// CheckRunning is CheckVolume for a running volume. It continues an interrupted check of this host
-// with the same options, unless restart is set. note gets sentences for the user.
+// CheckRunning is like CheckVolume, but for a running volume. It continues an interrupted check
+// that this host has begun with the same options, unless restart is set. note is called with
+// messages for the user.
 func CheckRunning(ctx context.Context, e *daemon.Env, o fsck.OnlineOptions, restart bool, note func(string),
 	found func(fsck.Problem)) (*fsck.Summary, error) {
 	name := filepath.Join(e.Config.Local, statePrefix(e, o.Volume)+hashOf(o.Payloads, o.OrphanAge))
@@ -88,11 +91,12 @@ func CheckRunning(ctx context.Context, e *daemon.Env, o fsck.OnlineOptions, rest
 	return &s, nil
 }
 
-// stateFile keeps a fsck.State. A check does not fail for it, because it must work on a full disk.
+// stateFile saves the fsck.State of a running check. Its errors never fail the check, because a
+// check must work on a full disk.
 type stateFile struct {
 	name   string
 	note   func(string)
-	tried  time.Time // to save it
+	tried  time.Time // when save was last called
 	warned bool
 }
 
@@ -127,18 +131,21 @@ func (f *stateFile) save(st *fsck.State) (ok bool) {
 	return err == nil
 }
 
-// forgetChecks removes the states of interrupted checks, whose findings a repair outdates.
+// forgetChecks removes the saved states of interrupted checks, because a repair makes their
+// findings stale.
 func forgetChecks(e *daemon.Env, volume cluster.ServiceID) {
 	files, _ := os.ReadDir(e.Config.Local)
 	for _, f := range files {
 		if strings.HasPrefix(f.Name(), statePrefix(e, volume)) {
-			_ = os.Remove(filepath.Join(e.Config.Local, f.Name())) // --restart still helps
+			// If the removal fails, the user can still discard the state with --restart.
+			_ = os.Remove(filepath.Join(e.Config.Local, f.Name()))
 		}
 	}
 }
 
+// statePrefix returns how the names of the state files for one volume of this store begin.
 func statePrefix(e *daemon.Env, volume cluster.ServiceID) string {
-	path, _ := filepath.Abs(e.Path) // the store was opened by this path
+	path, _ := filepath.Abs(e.Path) // Abs cannot fail, because the store was opened by this path.
 	return "fsck-" + hashOf(path, volume) + "-"
 }
 

@@ -4,7 +4,7 @@
 // A function for one service calls the service if it runs. Otherwise it takes the lease and opens
 // the files, and the service cannot start meanwhile. A function for a stopped volume takes the
 // leases of all its services. All leases are released when the function returns. CheckRunning takes
-// none. Package fsck has the checks.
+// no lease. Package fsck has the checks.
 //
 // No goroutine outlives the function that has started it.
 package repair

@@ -14,7 +14,7 @@ import (
 // because a check must notice that a server has changed.
 type servers struct {
 	env *daemon.Env
-	all sync.Map // a *connection for each service
+	all sync.Map // maps each cluster.ServiceID to its *connection
 }
 
 func (s *servers) Name(id cluster.ServiceID) cluster.NameChecker { return wire.NewNameServer(s.to(id)) }
@@ -37,7 +37,7 @@ func (s *servers) Disconnect() {
 	s.all.Clear()
 }
 
-// connection dials a service at its first call.
+// connection is the connection to one service. It dials at the first call.
 type connection struct {
 	env *daemon.Env
 	id  cluster.ServiceID

@@ -33,8 +33,8 @@ func ListTrash(ctx context.Context, e *daemon.Env, id cluster.ServiceID, fn func
 // TrashChange is cluster.Trash.RestoreTrash or cluster.Trash.EmptyTrash.
 type TrashChange func(cluster.Trash, context.Context, []cluster.ObjectID) (int64, error)
 
-// ChangeTrash changes some objects in the trash of these object servers, or all if it gets no
-// objects. It returns how many it has changed.
+// ChangeTrash applies change to some objects in the trash of the given object servers, or to all of
+// their trash if objects is empty. It returns the number of changed objects.
 func ChangeTrash(ctx context.Context, e *daemon.Env, servers []cluster.ServiceID, change TrashChange,
 	objects []cluster.ObjectID) (total int64, err error) {
 	for _, id := range servers {

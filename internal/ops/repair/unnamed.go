@@ -25,7 +25,8 @@ func DeleteUnnamed(ctx context.Context, e *daemon.Env, v discovery.Volume) error
 	})
 }
 
-// withNames opens stopped name servers, and calls fn with them and those that are open already.
+// withNames opens the stopped name servers ids, and calls fn with all of them. It recurses, and
+// open has the servers that are open so far.
 func withNames(ctx context.Context, e *daemon.Env, ids []cluster.ServiceID, open []*nameserver.Server,
 	fn func([]*nameserver.Server) error) error {
 	if len(ids) == 0 {
@@ -36,6 +37,7 @@ func withNames(ctx context.Context, e *daemon.Env, ids []cluster.ServiceID, open
 	})
 }
 
+// deleteUnnamed deletes the objects of one object server to which none of the name servers refers.
 func deleteUnnamed(ctx context.Context, server cluster.ServiceID, s *objserver.Server,
 	names []*nameserver.Server) error {
 	for after := (cluster.ObjectID{}); ; {
