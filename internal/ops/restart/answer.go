@@ -13,7 +13,7 @@ import (
 type answer struct {
 	Reply
 	member discovery.Member
-	err    error // the agent has not answered
+	err    error // why the agent has not answered; nil if it has
 }
 
 var errStopped = errors.New("its agent is stopped")
@@ -42,6 +42,7 @@ func (r *Rollout) ask(ctx context.Context, id cluster.HostID, q Request) answer 
 	return a
 }
 
+// isTooOld reports whether the agent is of a release that does not know the requests of a rollout.
 func (a answer) isTooOld() bool { return errors.Is(a.err, fault.NotSupported) }
 
 // failure returns why the agent has not performed the request, or nil.

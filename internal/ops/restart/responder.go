@@ -18,7 +18,7 @@ type Action string
 // The actions.
 const (
 	Reserve Action = "reserve"
-	Report  Action = "report"  // say how the host is
+	Report  Action = "report"  // report the state of the host
 	Check   Action = "check"   // find out whether the next process could start with its settings
 	Restart Action = "restart" // begin the restart, and reply at once
 	Release Action = "release"
@@ -29,42 +29,43 @@ const (
 type Request struct {
 	Action   Action `json:"action"`
 	Rollout  string `json:"rollout"`           // a random id
-	Operator string `json:"operator"`          // USER@HOST, for people
-	Process  string `json:"process,omitempty"` // for Restart: the Reply.Process that should end
+	Operator string `json:"operator"`          // USER@HOST, for messages
+	Process  string `json:"process,omitempty"` // for Restart: Reply.Process of the process to end
 }
 
-// Phase says how a host is.
+// Phase says whether a host serves.
 type Phase string
 
 // The phases.
 const (
-	Starting   Phase = "starting" // it does not serve, but may do so by itself
+	Starting   Phase = "starting" // the host does not serve yet, but needs no help
 	Serving    Phase = "serving"
-	Failing    Phase = "failing" // it does not serve until somebody acts
+	Failing    Phase = "failing" // the host will not serve until somebody acts
 	Restarting Phase = "restarting"
 )
 
-// State is how a host is.
+// State describes whether a host and the servers of its cluster serve.
 type State struct {
 	Phase  Phase  `json:"phase,omitempty"`
-	Reason string `json:"reason,omitempty"` // why it does not serve
+	Reason string `json:"reason,omitempty"` // why the host does not serve
 	Away   int    `json:"away,omitempty"`   // how many servers of the cluster serve on no host
 }
 
 // Reply is the answer of an agent.
 type Reply struct {
-	State          // only for Report
+	State          // set only in the reply to Report
 	Process string `json:"process"` // a random id, which changes with each restart
 	Version string `json:"version"`
-	// ReservedBy is the operator of another rollout. If it is set, the agent has done nothing.
+	// ReservedBy is the operator of another rollout that has reserved the agent. If it is set, the
+	// agent has not performed the request.
 	ReservedBy string `json:"reserved_by,omitempty"`
-	// Refusal says why the next process could not start. It is only for Check.
+	// Refusal says why the next process could not start. It is set only in the reply to Check.
 	Refusal string `json:"refusal,omitempty"`
 }
 
 // Host is what a Responder needs of its agent.
 type Host interface {
-	// State returns how the host is now.
+	// State returns the current state of the host.
 	State(ctx context.Context) State
 	// Check returns why the next process could not start, or nil.
 	Check(ctx context.Context) error
@@ -84,7 +85,8 @@ type Responder struct {
 	restarting bool
 }
 
-// NewResponder returns the responder of an agent that has a version.
+// NewResponder returns the responder of an agent. version is the version of ostor that the agent
+// runs.
 func NewResponder(host Host, version string) *Responder {
 	return &Responder{host: host, process: rand.Text(), version: version}
 }
@@ -140,7 +142,7 @@ func (r *Responder) state(ctx context.Context) State {
 	return r.host.State(ctx)
 }
 
-// beginRestart reports whether this is the first request for a restart.
+// beginRestart records that the agent restarts. It returns true only for the first call.
 func (r *Responder) beginRestart() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -23,7 +23,7 @@ import (
 // Times of a rollout.
 const (
 	callLimit  = 5 * time.Second
-	checkLimit = time.Minute // of the action Check, which starts a program
+	checkLimit = time.Minute // the timeout of the action Check, which starts a program
 	pollEvery  = 250 * time.Millisecond
 	renewEvery = reservedFor / 4
 	// settleLimit is how long a rollout waits for a cluster to become healthy. That is enough for
@@ -41,14 +41,14 @@ type Rollout struct {
 	Operator audit.Entry  // who runs the command
 	Progress func(string) // gets a line for each step
 
-	Hosts     []string      // names, addresses or ids of the hosts to restart; none = all
-	Timeout   time.Duration // for each host
+	Hosts     []string      // names, addresses or ids of the hosts to restart; empty = all hosts
+	Timeout   time.Duration // how long the restart of one host may take
 	Force     bool          // go on although the cluster is not healthy
 	SkipCheck bool          // do not ask the hosts whether they could start
-	DryRun    bool          // only check
+	DryRun    bool          // make all checks, but restart nothing
 
 	id      string
-	members []discovery.Member // as they were at the start, ascending by id
+	members []discovery.Member // the hosts at the start of the rollout, ascending by id
 }
 
 // Outcome is what has happened to a host.
@@ -57,9 +57,9 @@ type Outcome string
 // The outcomes.
 const (
 	Restarted  Outcome = "restarted"
-	Failed     Outcome = "failed"      // it could not start, or has not come back
+	Failed     Outcome = "failed"      // the host could not start, or has not come back
 	Unfinished Outcome = "unfinished"  // the rollout was interrupted while this host restarted
-	Pending    Outcome = "pending"     // the rollout has not reached it
+	Pending    Outcome = "pending"     // the rollout has not reached this host
 	TooOld     Outcome = "too-old"     // its agent does not know how to restart
 	NotRunning Outcome = "not-running" // its agent does not answer
 )
@@ -70,7 +70,7 @@ type Result struct {
 	Name    string         `json:"name"`
 	Outcome Outcome        `json:"outcome"`
 	Version string         `json:"version,omitempty"`
-	Seconds float64        `json:"seconds,omitempty"` // that the restart took
+	Seconds float64        `json:"seconds,omitempty"` // how long the restart took
 	Error   string         `json:"error,omitempty"`
 }
 
@@ -80,8 +80,9 @@ var (
 	ErrCannotStart = errors.New("a host could not start with its settings")
 )
 
-// Run restarts the hosts, and stops at the first one that does not come back. It returns a result
-// for each chosen host, also with an error. Hosts that are too old or do not run are no error.
+// Run restarts the hosts, and stops at the first host that does not come back. It returns a result
+// for each chosen host, even together with an error. Hosts that are too old or do not run are no
+// error.
 func (r *Rollout) Run(ctx context.Context) ([]Result, error) {
 	members, err := discovery.Members(r.FS)
 	if err != nil {
@@ -117,6 +118,8 @@ func (r *Rollout) Run(ctx context.Context) ([]Result, error) {
 	if err := r.checkSettings(ctx, due); err != nil || r.DryRun {
 		return results, err
 	}
+
+	// Restart one host after the other, and check the health of the cluster before each.
 	for i, host := range due {
 		found, err := r.settle(ctx)
 		if err != nil {
@@ -132,8 +135,9 @@ func (r *Rollout) Run(ctx context.Context) ([]Result, error) {
 	return results, nil
 }
 
-// hasLeft reports whether a host has stopped, and nothing says that it should run. A host that has
-// only just stopped may be in the middle of a restart.
+// hasLeft reports whether a host has stopped for good: its agent has stopped, and nothing says that
+// it should run. A host that has only just stopped does not count, because it may be in the middle
+// of a restart.
 func hasLeft(m discovery.Member) bool {
 	return !m.Configured && m.Last.Leaving && m.StartError == "" && time.Since(m.Last.Wall) >= settleLimit
 }
@@ -171,7 +175,8 @@ func (r *Rollout) choose(members []discovery.Member) ([]discovery.Member, error)
 	return chosen, nil
 }
 
-// plan returns the first results of the chosen hosts, in the order of their restarts (rule 3).
+// plan returns the initial results of the chosen hosts, in the order of their restarts. Failing
+// hosts come first (rule 3 in doc.go).
 func plan(chosen []discovery.Member, found map[cluster.HostID]answer) []Result {
 	var first, rest []Result
 	for _, m := range chosen {
@@ -193,8 +198,8 @@ func plan(chosen []discovery.Member, found map[cluster.HostID]answer) []Result {
 	return append(first, rest...)
 }
 
-// checkSettings asks each host whether its next process could start. It asks all hosts before any
-// restarts, so that a mistake does not leave the cluster half changed.
+// checkSettings asks each host whether its next process could start. It asks all hosts before it
+// restarts any, so that a mistake does not leave the cluster half changed.
 func (r *Rollout) checkSettings(ctx context.Context, due []*Result) error {
 	if r.SkipCheck {
 		return nil
@@ -217,7 +222,8 @@ func (r *Rollout) checkSettings(ctx context.Context, due []*Result) error {
 	return nil
 }
 
-// settle surveys the hosts until the cluster is healthy, or waiting makes no sense any more.
+// settle surveys the hosts until the cluster is healthy, and returns their last answers. It gives
+// up early if a problem cannot pass by itself, and otherwise after settleLimit.
 func (r *Rollout) settle(ctx context.Context) (map[cluster.HostID]answer, error) {
 	const tellAfter = 2 * time.Second
 	began := time.Now()
@@ -241,7 +247,8 @@ func (r *Rollout) settle(ctx context.Context) (map[cluster.HostID]answer, error)
 	}
 }
 
-// checkHealth returns nil if the cluster can spare a host (rules 2 and 3).
+// checkHealth returns nil if the host next may be restarted. That needs a healthy cluster, unless
+// that host is failing anyway, or Force is set (rules 2 and 3 in doc.go).
 func (r *Rollout) checkHealth(found map[cluster.HostID]answer, next cluster.HostID) error {
 	problems, _ := r.problems(found)
 	if r.Force || found[next].Phase == Failing || len(problems) == 0 {
@@ -319,21 +326,25 @@ func (r *Rollout) restart(ctx context.Context, id cluster.HostID, label string) 
 	began := time.Now()
 	reminded := began
 	for {
-		// The request may get lost, so it is repeated until a new process answers (rule 4).
+		// The request may get lost, so repeat it until a new process answers. The new process
+		// ignores it, because it names the old process (rule 4 in doc.go).
 		a := r.ask(ctx, id, Request{Action: Restart, Process: old.Process})
 		if a.err == nil {
 			a = r.ask(ctx, id, Request{Action: Report})
 		}
 		isNew := a.err == nil && a.Process != old.Process
+		cannotStart := a.err != nil && a.member.StartError != ""
 		waitingFor := a.trouble()
 		switch {
-		case a.isTooOld(): // it was downgraded, and can say no more than that it runs
+		case a.isTooOld():
+			// The agent was downgraded. It answers, but cannot report its state.
 			return "", nil
-		case a.err != nil && a.member.StartError != "", isNew && a.Phase == Failing:
+		case cannotStart, isNew && a.Phase == Failing:
 			return "", errors.New(waitingFor)
-		case isNew && a.Phase == Serving && (a.Away == 0 || r.Force):
-			return a.Version, nil
 		case isNew && a.Phase == Serving:
+			if a.Away == 0 || r.Force {
+				return a.Version, nil
+			}
 			waitingFor = "no host runs " + parse.FormatCount(a.Away, "server")
 		}
 		if time.Since(began) >= r.Timeout {
@@ -349,8 +360,8 @@ func (r *Rollout) restart(ctx context.Context, id cluster.HostID, label string) 
 	}
 }
 
-// survey asks all hosts how they are, and reserves them. It asks in the order of their ids, so that
-// of two rollouts that begin together, one gets all hosts.
+// survey asks all hosts for their state, and reserves them. It asks in the order of their ids, so
+// that of two rollouts that begin together, one gets all hosts.
 func (r *Rollout) survey(ctx context.Context) (map[cluster.HostID]answer, error) {
 	found := map[cluster.HostID]answer{}
 	for _, m := range r.members {
@@ -365,7 +376,8 @@ func (r *Rollout) survey(ctx context.Context) (map[cluster.HostID]answer, error)
 
 // keepReserved renews the reservations until release is called.
 func (r *Rollout) keepReserved(ctx context.Context) (release func()) {
-	// Calls are not cut short, so that no renewal can arrive after the release.
+	// The calls ignore the cancellation of ctx and always finish, so that no renewal can arrive
+	// after the release.
 	calls := context.WithoutCancel(ctx)
 	ctx, cancel := context.WithCancel(ctx)
 	var renewing sync.WaitGroup

@@ -19,7 +19,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// restartTime is how long the agent of a fakeHost is away.
+// restartTime is how long the agent of a fakeHost is down during a restart.
 const restartTime = 30 * time.Second
 
 type fakeCluster struct {
@@ -31,7 +31,7 @@ type fakeCluster struct {
 	restarts []string
 }
 
-// fakeHost is an agent. The lock of its cluster guards it.
+// fakeHost simulates an agent. The lock of its cluster guards it.
 type fakeHost struct {
 	c         *fakeCluster
 	id        cluster.HostID
@@ -40,7 +40,7 @@ type fakeHost struct {
 	old       bool
 	refusal   error
 
-	// These say how the next process is.
+	// These fields describe the process that runs after the next restart.
 	next       State
 	startError string
 }
@@ -161,7 +161,8 @@ func TestRollout(t *testing.T) {
 				r := c.rollout("ann@host1")
 				tc.prepare(r, c.hosts)
 				results, err := r.Run(t.Context())
-				if (err == nil) != (tc.says == "") || !strings.Contains(fmt.Sprint(err), tc.says) {
+				wantsError := tc.says != ""
+				if (err != nil) != wantsError || !strings.Contains(fmt.Sprint(err), tc.says) {
 					t.Errorf("got the error %v, want %q", err, tc.says)
 				}
 				if got := outcomes(results); got != tc.outcomes {
@@ -184,7 +185,8 @@ func TestRollout(t *testing.T) {
 	}
 }
 
-// TestTwoOperators tries a second rollout throughout the first one, and after its interruption.
+// TestTwoOperators checks that a second rollout is refused for as long as the first rollout runs,
+// and succeeds once the first has been interrupted.
 func TestTwoOperators(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *fakeCluster) {
 		ctx, interrupt := context.WithCancel(t.Context())
@@ -204,7 +206,8 @@ func TestTwoOperators(t *testing.T) {
 		}
 		interrupt()
 		first.Wait()
-		// host2 is between two agents now. The next rollout neither forgets nor skips it.
+		// The old agent of host2 has stopped, and its new agent has not started yet. The next
+		// rollout must neither forget nor skip that host.
 		must.Succeed(t, discovery.PublishHeartbeat(c.fs,
 			discovery.Heartbeat{Host: 2, Boot: 1, Seq: 2, Hostname: "host2", Leaving: true, Wall: time.Now().UTC()}))
 		time.AfterFunc(restartTime/2, func() { c.hosts[1].beat(3) })
