@@ -4,9 +4,10 @@
 // fill faster than the others. That host then gives its fullest server away, and takes the emptiest
 // one in return. This moves no bytes, because all hosts have the same files.
 //
-// A trade holds the requests of two servers for a moment. So it happens only if a server has gained
-// a clear lead while it ran on this host. A lead that it had before says nothing about the host: a
-// server that was added last week is emptier than the others on any host.
+// A trade delays the requests of two servers for a moment. So it happens only if a server has
+// gained a clear lead while it ran on this host. A lead is the number of bytes by which one server
+// is fuller than another. A lead that the server had before says nothing about the host: a server
+// that was added last week is emptier than the others on any host.
 //
 // The package does no I/O and reads no clock.
 package trade
@@ -27,44 +28,48 @@ const (
 	mostLead  = 64 << 30
 )
 
-// looksPerLead is how often a host looks at the others while one of its servers grows by a lead.
+// checksPerLead is how often a host asks the other hosts for their sizes while one of its servers
+// grows by the lead that starts a trade.
 const looksPerLead = 4
 
+// leadOf returns the lead that a server of this size must gain to be traded.
 func leadOf(bytes int64) int64 { return min(max(bytes/leadShare, LeastLead), mostLead) }
 
-// Sizes has the bytes of the objects of some object servers.
+// Sizes maps object servers to the total bytes of their objects.
 type Sizes map[cluster.ServiceID]int64
 
 // Trade is an exchange of two object servers.
 type Trade struct {
-	Give cluster.ServiceID // runs on this host
-	Take cluster.ServiceID // runs on another one
+	Give cluster.ServiceID // the fuller server, which runs on this host
+	Take cluster.ServiceID // the emptier server, which runs on another host
 }
 
-// Planner follows the object servers of one host. The zero value is ready for use. It is not safe
-// for concurrent use.
+// Planner tracks the sizes of the object servers of one host, and chooses trades. The zero value is
+// ready for use. It is not safe for concurrent use.
 type Planner struct {
 	servers map[cluster.ServiceID]*history
-	// The last look has found a trade. It may have failed, or there may be a second one.
+	// unsettled says that the last Choose has found a trade. Another Choose is due then, because
+	// that trade may have failed, or there may be a second one.
 	unsettled bool
 }
 
-// history is what a host knows about one of its servers since that has arrived.
+// history is what a host has learnt about one of its servers since the server came to this host.
 type history struct {
-	bytes     int64 // at the last look
-	leastLead Sizes // by how much it was fuller than each other server, at the least
+	bytes     int64 // the size at the last Choose, or a smaller size since then
+	leastLead Sizes // the smallest lead that this server has had over each other server
 }
 
-// Retain forgets all servers but these, which this host could still give away. A server that
-// returns later begins without a lead.
+// Retain forgets all servers except the given ones, which this host could still give away. A
+// forgotten server that returns later begins without a lead.
 func (p *Planner) Retain(servers []cluster.ServiceID) {
 	maps.DeleteFunc(p.servers, func(id cluster.ServiceID, _ *history) bool {
 		return !slices.Contains(servers, id)
 	})
 }
 
-// Due reports whether the host should look at the sizes of the other hosts, and call Choose. own
-// has the servers that this host could give away, as far as they have told their sizes.
+// Due reports whether the host should ask the other hosts for their sizes, and call Choose. own has
+// the sizes of the servers that this host could give away. A server that has not answered is
+// missing from it.
 func (p *Planner) Due(own Sizes) (due bool) {
 	for id, bytes := range own {
 		h := p.servers[id]
@@ -73,13 +78,17 @@ func (p *Planner) Due(own Sizes) (due bool) {
 			continue
 		}
 		h.bytes = min(h.bytes, bytes)
-		due = due || p.unsettled || bytes-h.bytes >= leadOf(bytes)/looksPerLead
+		hasGrown := bytes-h.bytes >= leadOf(bytes)/looksPerLead
+		if hasGrown || p.unsettled {
+			due = true
+		}
 	}
 	return due
 }
 
 // Choose returns the trade that evens the servers out best, if one is worth its cost. others has
-// the servers that other hosts could give away. The servers of a class take the same uploads.
+// the servers that other hosts could give away. Only servers of the same class are traded, because
+// only they take the same uploads.
 func (p *Planner) Choose(own, others Sizes, classes [][]cluster.ServiceID) (best Trade, found bool) {
 	for id, bytes := range own {
 		p.historyOf(id).bytes = bytes
@@ -126,8 +135,8 @@ func pairs(class []cluster.ServiceID, own, others Sizes) (all []Trade) {
 	return all
 }
 
-// hasGainedLead notes the size of another server. It reports whether this one is clearly fuller,
-// and has become so on this host.
+// hasGainedLead records the size of another server. It reports whether the server of this history
+// is clearly fuller than the other server, and has become so on this host.
 func (h *history) hasGainedLead(other cluster.ServiceID, bytes int64) bool {
 	lead := h.bytes - bytes
 	least, known := h.leastLead[other]
@@ -135,5 +144,7 @@ func (h *history) hasGainedLead(other cluster.ServiceID, bytes int64) bool {
 		least = lead
 		h.leastLead[other] = least
 	}
-	return lead-max(least, 0) >= leadOf(h.bytes)
+	// Neither the lead that the server brought along counts, nor catching up from behind.
+	gained := lead - max(least, 0)
+	return gained >= leadOf(h.bytes)
 }

@@ -14,6 +14,7 @@ const (
 // The servers 1 and 2 run on this host, and 3 and 4 elsewhere.
 var oneClass = [][]cluster.ServiceID{{1, 2, 3, 4}}
 
+// reading has the sizes of the servers at one moment.
 type look struct{ own, others Sizes }
 
 func TestChoose(t *testing.T) {
@@ -22,7 +23,7 @@ func TestChoose(t *testing.T) {
 		name    string
 		classes [][]cluster.ServiceID
 		looks   []look
-		want    Trade // at the last look
+		want    Trade // the trade after the last reading
 	}{
 		{"the fullest for the emptiest", oneClass,
 			[]look{empty, {Sizes{1: 2 * gib, 2: 3 * gib}, Sizes{3: gib / 2, 4: 0}}}, Trade{Give: 2, Take: 4}},
@@ -82,8 +83,8 @@ func TestDue(t *testing.T) {
 	}
 }
 
-// TestLeadOutlastsSilence has a server whose size is missing at one look. It keeps its lead if it
-// has stayed on the host, and loses it if it has been away.
+// TestLeadOutlastsSilence has a server whose size is missing from one reading. The server must keep
+// its lead if it has stayed on the host, and lose its lead if it has been on another host.
 func TestLeadOutlastsSilence(t *testing.T) {
 	for _, hasStayed := range []bool{true, false} {
 		var p Planner
