@@ -96,7 +96,7 @@ type Agent struct {
 	wake    chan struct{} // capacity 1; wakes the loop that calls step
 	beat    chan struct{} // capacity 1; asks for a heartbeat soon
 	beatNow chan struct{} // capacity 1; asks for a heartbeat at once
-	lookNow chan struct{} // capacity 1; asks for a poll of heartbeats and claims at once
+	pollNow chan struct{} // capacity 1; asks for a poll of heartbeats and claims at once
 	work    sync.WaitGroup
 
 	mu        sync.Mutex
@@ -110,8 +110,8 @@ type Agent struct {
 	last      discovery.Heartbeat                 // the newest durable heartbeat
 	lastAt    time.Duration                       // when the write of that heartbeat began
 	services  []serviceState                      // result of the last poll; nil before the first poll
-	lookAt    time.Duration                       // when the last successful poll began
-	blind     bool                                // no poll has succeeded for 4N: the mount hangs or fails
+	polledAt  time.Duration                       // when the last successful poll began
+	mountLost bool                                // no poll has succeeded for 4N: the mount hangs or fails
 	trials    startTrials
 	network   network
 	names     newNames
@@ -155,7 +155,7 @@ func New(o Options) (*Agent, error) {
 		wake:     make(chan struct{}, 1),
 		beat:     make(chan struct{}, 1),
 		beatNow:  make(chan struct{}, 1),
-		lookNow:  make(chan struct{}, 1),
+		pollNow:  make(chan struct{}, 1),
 		contacts: contact.NewTracker(o.Host, contact.Round(o.Unit)),
 		accepted: map[cluster.ServiceID]serviceState{},
 		jobs:     map[cluster.ServiceID]*job{},
@@ -272,10 +272,10 @@ func (a *Agent) Answer() (discovery.Heartbeat, error) {
 func (a *Agent) Run(ctx context.Context) error {
 	// The background goroutines outlive ctx, because heartbeats and polls must go on while the
 	// services stop.
-	side, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	background, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	beats := make(chan struct{})
-	looks := make(chan struct{})
+	polls := make(chan struct{})
 	trials := make(chan struct{})
 	view := make(chan struct{})
 	calls := make(chan struct{})
@@ -283,27 +283,27 @@ func (a *Agent) Run(ctx context.Context) error {
 	trades := make(chan struct{})
 	go func() {
 		defer close(beats)
-		a.publishHeartbeats(side)
+		a.publishHeartbeats(background)
 	}()
 	go func() {
-		defer close(looks)
-		a.lookOften(side)
+		defer close(polls)
+		a.pollOften(background)
 	}()
 	go func() {
 		defer close(trials)
-		a.makeTrials(side)
+		a.makeTrials(background)
 	}()
 	go func() {
 		defer close(view)
-		a.tryMountWithOthers(side)
+		a.tryMountWithOthers(background)
 	}()
 	go func() {
 		defer close(calls)
-		a.callOthers(side)
+		a.callOthers(background)
 	}()
 	go func() {
 		defer close(contacts)
-		a.keepContact(side)
+		a.keepContact(background)
 	}()
 	go func() {
 		defer close(trades)
@@ -325,7 +325,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	err := a.stopAll()
 	cancel()
 	a.endOverwrites()
-	return errors.Join(err, a.waitFor(beats, "heartbeat"), a.waitFor(looks, "read of heartbeats and claims"),
+	return errors.Join(err, a.waitFor(beats, "heartbeat"), a.waitFor(polls, "read of heartbeats and claims"),
 		a.waitFor(trials, "trial"), a.waitFor(view, "trial of the mount"),
 		a.waitFor(calls, "call to another host"), a.waitFor(contacts, "fence"),
 		a.waitFor(trades, "trade of object servers"))
@@ -373,12 +373,12 @@ func (a *Agent) step() {
 
 	if a.services != nil {
 		a.logMountLocked(now)
-		d := a.placement.decide(now, a.lookAt, a.services, a.conditionOfLocked)
+		d := a.placement.decide(now, a.polledAt, a.services, a.conditionOfLocked)
 		for _, h := range d.suspected {
 			a.log.Warn("host suspected: no heartbeat", logkey.Host, h.String())
 			// Poll again, because the last poll may have skipped the claims of that host's
 			// services.
-			pause.Wake(a.lookNow)
+			pause.Wake(a.pollNow)
 		}
 		for _, h := range d.changed {
 			a.logAbility(h)
@@ -388,7 +388,7 @@ func (a *Agent) step() {
 		}
 		for _, s := range d.take {
 			// A poll that began before our last process of the service ended has a stale claim.
-			if a.ended[s.id] >= a.lookAt {
+			if a.ended[s.id] >= a.polledAt {
 				continue
 			}
 			// While the dry runs fail on this host, a real start would fail too.
@@ -445,19 +445,19 @@ func (a *Agent) step() {
 
 // logMountLocked logs when this host has lost the mount, and when it can read it again.
 func (a *Agent) logMountLocked(now time.Duration) {
-	since := a.lookAt
+	since := a.polledAt
 	// Do not blame the mount for the time in which the agent itself was paused.
-	if !a.blind {
+	if !a.mountLost {
 		since = max(since, a.wokeAt)
 	}
-	blind := now-since >= suspectAfter*a.opts.Unit
+	mountLost := now-since >= suspectAfter*a.opts.Unit
 	switch {
-	case blind && !a.blind:
-		a.log.Error("the mount does not answer: no services can run on this host", logkey.Duration, now-a.lookAt)
-	case !blind && a.blind:
+	case mountLost && !a.mountLost:
+		a.log.Error("the mount does not answer: no services can run on this host", logkey.Duration, now-a.polledAt)
+	case !mountLost && a.mountLost:
 		a.log.Info("the mount answers again")
 	}
-	a.blind = blind
+	a.mountLost = mountLost
 }
 
 // forever is the retry time of a job whose process is being started.
@@ -514,7 +514,7 @@ func (a *Agent) restartLocked(now time.Duration, j *job) (Start, bool) {
 	}
 	// Wait for a poll that began after the process ended. An earlier poll may not show the new
 	// owner.
-	if a.lookAt <= a.ended[j.id] {
+	if a.polledAt <= a.ended[j.id] {
 		return Start{}, false
 	}
 	s, found := a.serviceLocked(j.id)
@@ -590,6 +590,6 @@ func (a *Agent) stopAll() (err error) {
 func (a *Agent) anyRuns(jobs []*job) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.placement.updateHosts(a.lookAt)
+	a.placement.updateHosts(a.polledAt)
 	return slices.ContainsFunc(jobs, func(j *job) bool { return j.proc != nil && !j.killed })
 }

@@ -55,7 +55,7 @@ func TestNoHandoverOnFullStorage(t *testing.T) {
 				err = fault.NoSpace
 			}
 			b.noteHeartbeat(b.now, err)
-			gives := b.alive(1, hosts, services...).give != 0
+			gives := b.advance(1, hosts, services...).give != 0
 			want := n+1 == lastRefusal+roomFor
 			if gives != want {
 				t.Errorf("%s after %dN: hands over %t, want %t", reason, n+1, gives, want)
@@ -95,16 +95,16 @@ func TestBriefRoom(t *testing.T) {
 	t.Parallel()
 	b := newBench()
 	s := serviceState{id: ns0, generation: 4, host: 2}
-	b.alive(3, running{1: nil, 2: {ns0}}, s)
+	b.advance(3, running{1: nil, 2: {ns0}}, s)
 	for range 10 {
 		b.noteHeartbeat(b.now, fault.NoSpace)
-		b.alive(1, nil, s)
+		b.advance(1, nil, s)
 		b.noteHeartbeat(b.now, nil)
-		if d := b.alive(1, running{1: nil}, s); len(d.take) > 0 {
+		if d := b.advance(1, running{1: nil}, s); len(d.take) > 0 {
 			t.Fatalf("takes %v between two refused heartbeats", d.taken())
 		}
 	}
-	if d := b.alive(suspectAfter, running{1: nil}, s); len(d.take) != 1 {
+	if d := b.advance(suspectAfter, running{1: nil}, s); len(d.take) != 1 {
 		t.Errorf("takes %v with lasting room, want the service of host 2", d.taken())
 	}
 }

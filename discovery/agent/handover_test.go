@@ -178,7 +178,7 @@ func TestStoppingHost(t *testing.T) {
 		s.await("begin", anywhere)
 		time.Sleep(10 * unit)
 		slow := s.hosts[1]
-		slow.drain.Store(int64(10 * unit))
+		slow.stopDelay.Store(int64(10 * unit))
 		slow.cancel()
 		time.Sleep(unit)
 		health, err := ReadHealth(t.Context(), s.fs, time.Now(), 0)

@@ -148,7 +148,7 @@ func (a *Agent) noteLosses() (toFence contact.Loss, isDue bool) {
 			a.log.Warn("another host is lost: a majority does not hear it", logkey.Host, loss.Host.String(),
 				"hostname", s.beat.Hostname)
 			pause.Wake(a.beatNow)
-			pause.Wake(a.lookNow)
+			pause.Wake(a.pollNow)
 		}
 		if loss.Fencer == a.opts.Host && !s.fenceSettled && !a.fencing.runs {
 			a.fencing.runs = true

@@ -41,7 +41,7 @@ func (h *simHost) Fence(_ context.Context, t fence.Target) error {
 	h.s.mu.Lock()
 	defer h.s.mu.Unlock()
 	h.s.fenced = append(h.s.fenced, t.Host)
-	if h.clumsy.Load() {
+	if h.fencesFail.Load() {
 		return errors.New("access denied")
 	}
 	if client := h.s.hosts[t.Host].client; client != nil {
@@ -161,7 +161,7 @@ func TestHostIsFencedWithoutAHoldOnItsDirectory(t *testing.T) {
 func TestNextHostFencesAfterAFailure(t *testing.T) {
 	setup{quick: true, onCephFS: true, fences: true}.inCluster(t, 3, 1, 2, func(s *simulation) {
 		s.settle()
-		s.hosts[1].clumsy.Store(true)
+		s.hosts[1].fencesFail.Store(true)
 		s.hosts[2].cutPower()
 		s.wantTakeoverWithin(s.hosts[2], 5*unit+shortWait)
 		s.wantFenced(2, 2)

@@ -155,19 +155,19 @@ func (a *Agent) report() discovery.Heartbeat {
 
 // pollOften reads the heartbeats and claims on the mount every N/2, and pings the hosts that are
 // late.
-func (a *Agent) lookOften(ctx context.Context) {
-	l := newLooker(a.opts.FS)
+func (a *Agent) pollOften(ctx context.Context) {
+	l := newPoller(a.opts.FS)
 	l.lost = func(id cluster.ServiceID, err error) {
 		a.log.Error("the directory of a service is lost: it cannot run on any host", logkey.Service,
 			id.String(), logkey.Error, err)
 	}
 	for ctx.Err() == nil {
 		begin := a.now()
-		services, err := l.look(a, begin)
+		services, err := l.poll(a, begin)
 		a.mu.Lock()
 		if err == nil {
 			a.services = services
-			a.lookAt = begin
+			a.polledAt = begin
 			a.setPlanLocked(l.plan)
 		} else {
 			a.stats.LookFailures++
@@ -175,7 +175,7 @@ func (a *Agent) lookOften(ctx context.Context) {
 		}
 		// After a slow poll the result may be stale already, so poll again at once.
 		if err == nil && a.now()-begin >= longGap*a.opts.Unit {
-			pause.Wake(a.lookNow)
+			pause.Wake(a.pollNow)
 		}
 		ask := a.placement.hostsToPing(a.now())
 		a.mu.Unlock()
@@ -183,7 +183,7 @@ func (a *Agent) lookOften(ctx context.Context) {
 		a.ping(ctx, ask)
 		select {
 		case <-ctx.Done():
-		case <-a.lookNow:
+		case <-a.pollNow:
 		case <-time.After(a.opts.Unit / 2):
 		}
 	}
@@ -229,10 +229,10 @@ const listEvery = 16
 // only while no living host runs the service, because only then may a host take it. Besides, each
 // poll reads the state of one running service, in rotation. The services themselves are listed only
 // when a volume has changed.
-type looker struct {
+type poller struct {
 	fs       fsbackend.FS
 	changes  *discovery.Changes
-	looks    int
+	polls    int
 	listed   bool                                    // ids and volumeOf are up to date
 	plan     *configuration.State                    // the cluster's configuration; nil if it has none
 	ids      []cluster.ServiceID                     // the services of all volumes, ascending
@@ -246,15 +246,15 @@ type looker struct {
 	runs func(id cluster.ServiceID, known lease.Status) bool
 }
 
-func newLooker(fs fsbackend.FS) looker {
-	return looker{fs: fs, changes: discovery.NewChanges(fs), volumeOf: map[cluster.ServiceID]cluster.ServiceID{},
+func newPoller(fs fsbackend.FS) poller {
+	return poller{fs: fs, changes: discovery.NewChanges(fs), volumeOf: map[cluster.ServiceID]cluster.ServiceID{},
 		silent: map[cluster.HostID]silence{}, known: map[cluster.ServiceID]lease.Status{},
 		reported: map[cluster.ServiceID]bool{}}
 }
 
 // poll passes the new heartbeats of other hosts to an agent, and returns the states of all
 // services. begin is the current time.
-func (l *looker) look(a *Agent, begin time.Duration) ([]serviceState, error) {
+func (l *poller) poll(a *Agent, begin time.Duration) ([]serviceState, error) {
 	hosts, err := discovery.Hosts(l.fs)
 	if err != nil {
 		return nil, err
@@ -286,27 +286,27 @@ func (l *looker) look(a *Agent, begin time.Duration) ([]serviceState, error) {
 
 // isRunning reports whether a living host runs a service whose last known state is s. polledAt is
 // the time when the current poll began.
-func (a *Agent) isRunning(looked time.Duration, id cluster.ServiceID, s lease.Status) bool {
+func (a *Agent) isRunning(polledAt time.Duration, id cluster.ServiceID, s lease.Status) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if j := a.jobs[id]; j != nil {
 		return j.proc != nil && j.serving && j.stopping == 0
 	}
-	return !s.Released && a.placement.runsElsewhere(looked, cluster.HostID(s.Host), id)
+	return !s.Released && a.placement.runsElsewhere(polledAt, cluster.HostID(s.Host), id)
 }
 
 // services returns the state of every service of every volume, ascending by id. Without an error,
 // the slice is never nil.
-func (l *looker) services() ([]serviceState, error) {
+func (l *poller) services() ([]serviceState, error) {
 	if err := l.list(); err != nil {
 		return nil, err
 	}
-	l.looks++
+	l.polls++
 	all := make([]serviceState, 0, len(l.ids))
 	for i, id := range l.ids {
 		s, known := l.known[id]
 		running := known && l.runs != nil && l.runs(id, s)
-		isSpotCheck := i == l.looks%len(l.ids)
+		isSpotCheck := i == l.polls%len(l.ids)
 		if !running || isSpotCheck {
 			var err error
 			s, err = lease.ReadStatus(l.fs, discovery.ServiceDir(id), s)
@@ -333,12 +333,12 @@ func (l *looker) services() ([]serviceState, error) {
 
 // list rereads the configuration and lists the services of all volumes, if they may have changed
 // since the last call.
-func (l *looker) list() error {
+func (l *poller) list() error {
 	changed, newPlan, err := l.changes.Next()
 	if err != nil {
 		return err
 	}
-	isRefreshDue := l.looks%listEvery == 0
+	isRefreshDue := l.polls%listEvery == 0
 	if newPlan || isRefreshDue {
 		if err := l.readPlan(); err != nil {
 			return err
@@ -387,7 +387,7 @@ func (l *looker) list() error {
 
 // removed returns the services that were removed from their volumes. Their directories may still
 // exist.
-func (l *looker) removed(volumes []cluster.ServiceID) (map[cluster.ServiceID]bool, error) {
+func (l *poller) removed(volumes []cluster.ServiceID) (map[cluster.ServiceID]bool, error) {
 	all := map[cluster.ServiceID]bool{}
 	for _, v := range volumes {
 		left, err := discovery.Left(l.fs, v)
@@ -403,7 +403,7 @@ func (l *looker) removed(volumes []cluster.ServiceID) (map[cluster.ServiceID]boo
 
 // readPlan reads the configuration of the cluster. If the configuration is missing, damaged or in
 // an unsupported format, the last good one stays in use.
-func (l *looker) readPlan() error {
+func (l *poller) readPlan() error {
 	plan, err := discovery.LoadConfiguration(l.fs)
 	switch {
 	case err == nil:
@@ -416,7 +416,7 @@ func (l *looker) readPlan() error {
 
 // reportLost reports that the directory of a service is lost, unless the service is just being
 // created.
-func (l *looker) reportLost(id cluster.ServiceID) {
+func (l *poller) reportLost(id cluster.ServiceID) {
 	if l.lost == nil || l.reported[id] {
 		return
 	}

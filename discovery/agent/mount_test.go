@@ -70,7 +70,7 @@ func TestLostMountIsLogged(t *testing.T) {
 			t.Errorf("%d messages after %d units, want %d", got, n, want)
 		}
 	}
-	a.lookAt = 7 * unit
+	a.polledAt = 7 * unit
 	a.logMountLocked(8 * unit)
 	a.logMountLocked(9 * unit)
 	if strings.Count(log.String(), "the mount answers again") != 1 {
@@ -84,7 +84,7 @@ func TestLostMountIsLogged(t *testing.T) {
 func TestLookCost(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "simulates many hosts for a long time")
-	looks := func(hosts, services int) (cost int64) {
+	costOfPolls := func(hosts, services int) (cost int64) {
 		synctest.Test(t, func(t *testing.T) {
 			counted, c := fsbackend.Count(memfs.New())
 			v, err := discovery.CreateVolume(counted, discovery.VolumeSpec{Names: services / 2, Objects: services / 2})
@@ -109,14 +109,14 @@ func TestLookCost(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			l := newLooker(counted)
+			l := newPoller(counted)
 			var seq uint64
 			countOperations := func() int64 {
 				return c.Lists.Load() + c.Stats.Load() + c.Opens.Load() + c.Reads.Load()
 			}
-			look := func() (operations int64, all []serviceState) {
+			poll := func() (operations int64, all []serviceState) {
 				before := countOperations()
-				all, err := l.look(a, a.now())
+				all, err := l.poll(a, a.now())
 				if err != nil || len(all) != services {
 					t.Fatalf("%d services, %v", len(all), err)
 				}
@@ -126,7 +126,7 @@ func TestLookCost(t *testing.T) {
 				for o := range others {
 					others[o].publish()
 				}
-				if n, _ := look(); i > 0 {
+				if n, _ := poll(); i > 0 {
 					cost += n
 				}
 				time.Sleep(2 * unit)
@@ -136,17 +136,17 @@ func TestLookCost(t *testing.T) {
 			if err := a.publish(&seq, false); err != nil {
 				t.Fatal(err)
 			}
-			if n, all := look(); n < int64(2*services) || all[0].running {
+			if n, all := poll(); n < int64(2*services) || all[0].running {
 				t.Errorf("%d operations when the hosts of %d services are gone, want at least 2 for each", n, services)
 			}
 		})
 		return cost
 	}
 	hosts := longtest.Size(t, 10, 100)
-	small := looks(2, 40)
-	large := looks(hosts, 20*hosts)
+	small := costOfPolls(2, 40)
+	large := costOfPolls(hosts, 20*hosts)
 	if small != large || small > 6*listEvery {
-		t.Errorf("%d looks need %d operations with 40 services, and %d with %d", listEvery-1, small, large, 20*hosts)
+		t.Errorf("%d polls need %d operations with 40 services, and %d with %d", listEvery-1, small, large, 20*hosts)
 	}
 }
 
@@ -177,7 +177,7 @@ func TestSignIsLost(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				l := newLooker(fsys)
+				l := newPoller(fsys)
 				host.publish()
 				first, err := fsys.List(alive)
 				if err != nil || len(first) != 1 {
@@ -185,11 +185,11 @@ func TestSignIsLost(t *testing.T) {
 				}
 				// The agent polls every N/2, and the other host publishes a heartbeat every 2N.
 				for i := range 40 {
-					if _, err := l.look(a, a.now()); err != nil {
+					if _, err := l.poll(a, a.now()); err != nil {
 						t.Fatal(err)
 					}
 					if !a.placement.isLiving(2, a.now()) {
-						t.Fatalf("suspected after %d looks", i)
+						t.Fatalf("suspected after %d polls", i)
 					}
 					time.Sleep(unit / 2)
 					if i%4 != 3 {

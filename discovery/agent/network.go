@@ -51,11 +51,11 @@ var ErrNotCalled = errors.New("agent: the other host was not called")
 // network is what this agent knows from its calls to other hosts. It does no I/O and reads no
 // clock.
 type network struct {
-	unit   time.Duration // N
-	noLink bool
-	peers  map[cluster.HostID]*peer
-	last   cluster.HostID // the last host that was called in the rotation
-	mute   bool           // the last call failed with ErrNotCalled
+	unit       time.Duration // N
+	noLink     bool
+	peers      map[cluster.HostID]*peer
+	last       cluster.HostID // the last host that was called in the rotation
+	cannotCall bool           // the last call failed with ErrNotCalled
 }
 
 // peer records the results of the calls to another host.
@@ -401,8 +401,8 @@ func (p *placement) updateCutOff(now time.Duration) (changed []cluster.HostID) {
 		p.own.update(now, p.unit, out[p.self])
 	}
 	for id, s := range p.hosts {
-		if s.strange != strange[id] {
-			s.strange = strange[id]
+		if s.isStranger != strange[id] {
+			s.isStranger = strange[id]
 			p.unchangedSince = now
 		}
 		if cut := members[id].cutOff; cut != s.cutOff {
@@ -423,7 +423,7 @@ func (p *placement) published() bool {
 }
 
 // shouldGiveUpServices reports whether this host is cut off and another host can run its services.
-func (p *placement) isAway() bool {
+func (p *placement) shouldGiveUpServices() bool {
 	s := p.hosts[p.self]
 	return s != nil && s.cutOff &&
 		slices.ContainsFunc(p.usable(), func(h cluster.HostID) bool { return !p.hosts[h].cutOff })
@@ -435,7 +435,7 @@ func (p *placement) isAway() bool {
 func (p *placement) servicesToLeave(now time.Duration, services []serviceState,
 	conditionOf func(cluster.ServiceID) discovery.Condition,
 ) (leave []cluster.ServiceID) {
-	if !p.isAway() || now-p.hosts[p.self].cutOffAt < p.units(leaveAfter) || p.own.answers() {
+	if !p.shouldGiveUpServices() || now-p.hosts[p.self].cutOffAt < p.units(leaveAfter) || p.own.answers() {
 		return nil
 	}
 	for _, one := range services {
@@ -495,14 +495,14 @@ func (a *Agent) callHosts(ctx context.Context, hosts []discovery.Heartbeat) {
 			if err != nil && a.pausedDuring(begin, limit) {
 				return
 			}
-			mute := errors.Is(err, ErrNotCalled)
+			cannotCall := errors.Is(err, ErrNotCalled)
 			a.mu.Lock()
 			defer a.mu.Unlock()
-			if mute && !a.network.mute {
+			if cannotCall && !a.network.cannotCall {
 				a.log.Error("this host cannot call others", logkey.Error, err)
 			}
-			a.network.mute = mute
-			if mute {
+			a.network.cannotCall = cannotCall
+			if cannotCall {
 				return
 			}
 			a.stats.Calls++

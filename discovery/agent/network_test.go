@@ -260,11 +260,11 @@ func TestReturningHostKeepsServices(t *testing.T) {
 	all := running{1: {ns0}, 2: nil, 3: nil}
 	service := serviceState{id: ns0, generation: 1, host: 1}
 	b.conditions[ns0] = discovery.Active
-	b.alive(1, all, service)
+	b.advance(1, all, service)
 	b.own = ownNetwork{cutOff: true, times: 1}
 	for i := range 2 * returnAfter {
 		b.hosts[1].reach = discovery.Unreachable{Host: 1, Seq: b.seq, CutOff: true}
-		if d := b.alive(1, all, service); len(d.leave) > 0 {
+		if d := b.advance(1, all, service); len(d.leave) > 0 {
 			t.Fatalf("after %dN with a network, the host stops %v", i+1, d.leave)
 		}
 	}

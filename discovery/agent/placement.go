@@ -23,7 +23,7 @@ const (
 	balanceAfter      = 16 // the set of hosts must be unchanged for this long before a handover
 	roomFor           = 16 // the storage must have had room for this long before a handover
 	handoverPause     = 8  // the pause between two handovers; it doubles after each failed handover
-	wishPause         = 1  // replaces handoverPause for handovers that the administrator wants
+	requestedPause    = 1  // replaces handoverPause for handovers that the administrator wants
 	maxPauseDoublings = 6
 )
 
@@ -63,10 +63,10 @@ type placement struct {
 	trading          bool          // this host has asked another host for a server (trade.go)
 	awaitsTradeUntil time.Duration // after ceding a server, this host expects one in return until this time
 
-	suspicions uint64
-	failed     bool          // the last heartbeat of this host failed
-	full       bool          // that heartbeat failed because the storage is full
-	tightUntil time.Duration // no handovers before this time, because the next start may find no room
+	suspicions  uint64
+	failed      bool          // the last heartbeat of this host failed
+	full        bool          // that heartbeat failed because the storage is full
+	noRoomUntil time.Duration // no handovers before this time, because the next start may find no room
 
 	plan     *configuration.State // the configuration of the cluster; nil if it has none
 	returned map[cluster.ServiceID]returned
@@ -83,17 +83,17 @@ type hostState struct {
 	asked  bool                // the host has answered a ping at least once
 
 	profile hostProfile
-	excuse  excuse
+	grace   grace
 	answers bool // the host's agent answered the last call of network.go
 
 	silent       bool // the host does not answer the calls of lost.go
 	lost         lostHost
 	fenceSettled bool // the lost host has been fenced, or needs no fence
 
-	reach    discovery.Unreachable // the host's report of the hosts that it cannot reach
-	cutOff   bool                  // the host gives up its services, because it has no network (network.go)
-	cutOffAt time.Duration         // when cutOff last changed
-	strange  bool                  // the host gets no further services; see strangers
+	reach      discovery.Unreachable // the host's report of the hosts that it cannot reach
+	cutOff     bool                  // the host gives up its services, because it has no network (network.go)
+	cutOffAt   time.Duration         // when cutOff last changed
+	isStranger bool                  // the host gets no further services; see strangers
 }
 
 // vacancy is a service that no living host seems to run.
@@ -188,16 +188,16 @@ type decision struct {
 // decide returns the next actions of the agent. services has all services, ascending by id, as the
 // last successful poll found them. polledAt is when that poll began. conditionOf returns the
 // condition of a service on this host, or "" when the agent does not have the service.
-func (p *placement) decide(now, looked time.Duration, services []serviceState,
+func (p *placement) decide(now, polledAt time.Duration, services []serviceState,
 	conditionOf func(cluster.ServiceID) discovery.Condition,
 ) (d decision) {
 	p.noteClaims(services)
-	d.suspected, d.changed = p.updateHosts(looked)
+	d.suspected, d.changed = p.updateHosts(polledAt)
 	d.cutOff = p.updateCutOff(now)
 
 	// Take no service if the last poll is stale, or if this host's heartbeats do not reach the
 	// mount (invariant 1 in doc.go).
-	if now-looked >= p.units(suspectAfter) {
+	if now-polledAt >= p.units(suspectAfter) {
 		return d
 	}
 	if !p.hosts[p.self].alive(now, p.units(suspectAfter)) {
@@ -207,7 +207,7 @@ func (p *placement) decide(now, looked time.Duration, services []serviceState,
 
 	// Find the free services.
 	loads := p.countServices(services, conditionOf)
-	away := p.isAway()
+	givesUpServices := p.shouldGiveUpServices()
 	allRun := true
 	var open []serviceState
 	for _, s := range services {
@@ -216,7 +216,7 @@ func (p *placement) decide(now, looked time.Duration, services []serviceState,
 			continue
 		}
 		ranUnderFormerAgent := s.host == p.self && !s.released && conditionOf(s.id) == ""
-		if ranUnderFormerAgent && !away {
+		if ranUnderFormerAgent && !givesUpServices {
 			d.take = append(d.take, s)
 			loads.add(p.self, s.id.Type(), 1)
 			continue
@@ -256,7 +256,7 @@ func (p *placement) mayHandOver(now time.Duration) bool {
 	if p.hosts[p.self].cutOff || p.handingOver {
 		return false
 	}
-	if now < p.tightUntil {
+	if now < p.noRoomUntil {
 		return false
 	}
 	return len(p.awaited(now)) == 0 && !p.awaitsSuccessor(now)
@@ -273,7 +273,7 @@ func (p *placement) noteHeartbeat(now time.Duration, err error) {
 	p.failed = err != nil
 	p.full = errors.Is(err, fault.NoSpace)
 	if p.full {
-		p.tightUntil = now + p.units(roomFor)
+		p.noRoomUntil = now + p.units(roomFor)
 	}
 }
 
@@ -294,15 +294,15 @@ func (p *placement) ownOnFullStorage(services []serviceState, conditionOf func(c
 // isLiving reports whether a host counts as living. Its silence counts only
 //   - up to the last poll, because this agent could not have seen a later heartbeat, and
 //   - up to the last heartbeat of this host, because that shows that the mount accepts heartbeats.
-func (p *placement) isLiving(id cluster.HostID, looked time.Duration) bool {
+func (p *placement) isLiving(id cluster.HostID, polledAt time.Duration) bool {
 	s := p.hosts[id]
 	own := p.hosts[p.self]
 	switch {
-	case s.alive(looked, p.unitsOf(s, suspectAfter)) && !s.isLost():
+	case s.alive(polledAt, p.unitsOf(s, suspectAfter)) && !s.isLost():
 		return true
 	case s.beat.Leaving || id == p.self:
 		return false
-	case own == nil || min(looked, own.heard) < p.deadline(s):
+	case own == nil || min(polledAt, own.heard) < p.deadline(s):
 		// This host may be at fault for the silence, so keep the last result.
 		return s.live
 	}
@@ -312,23 +312,23 @@ func (p *placement) isLiving(id cluster.HostID, looked time.Duration) bool {
 // runsElsewhere reports whether another host h lives and lists a service. It reports false a little
 // before h is suspected. So the poll reads the claims of the service in time, and the takeover
 // needs no further poll.
-func (p *placement) runsElsewhere(looked time.Duration, h cluster.HostID, id cluster.ServiceID) bool {
+func (p *placement) runsElsewhere(polledAt time.Duration, h cluster.HostID, id cluster.ServiceID) bool {
 	s := p.hosts[h]
-	if s == nil || h == p.self || !p.isLiving(h, looked) || !s.beat.Lists(id) {
+	if s == nil || h == p.self || !p.isLiving(h, polledAt) || !s.beat.Lists(id) {
 		return false
 	}
-	ownHeartbeatsFail := p.failed || !p.hosts[p.self].alive(looked, p.units(suspectAfter))
-	return looked < p.deadline(s) || ownHeartbeatsFail
+	ownHeartbeatsFail := p.failed || !p.hosts[p.self].alive(polledAt, p.units(suspectAfter))
+	return polledAt < p.deadline(s) || ownHeartbeatsFail
 }
 
 // updateHosts updates which hosts live and which of them can start services. It returns the newly
 // suspected hosts, and the heartbeats of the hosts that became able or unable to start services.
-func (p *placement) updateHosts(looked time.Duration) (suspected []cluster.HostID, changed []discovery.Heartbeat) {
+func (p *placement) updateHosts(polledAt time.Duration) (suspected []cluster.HostID, changed []discovery.Heartbeat) {
 	for id, s := range p.hosts {
-		live := p.isLiving(id, looked)
+		live := p.isLiving(id, polledAt)
 		if unable := live && s.beat.Trouble != ""; unable != s.unable {
 			s.unable = unable
-			p.unchangedSince = looked
+			p.unchangedSince = polledAt
 			if live && id != p.self {
 				changed = append(changed, s.beat)
 			}
@@ -337,7 +337,7 @@ func (p *placement) updateHosts(looked time.Duration) (suspected []cluster.HostI
 			continue
 		}
 		s.live = live
-		p.unchangedSince = looked
+		p.unchangedSince = polledAt
 		if !live && !s.beat.Leaving && id != p.self {
 			p.suspicions++
 			suspected = append(suspected, id)
@@ -369,7 +369,7 @@ func (p *placement) fittest(hosts []cluster.HostID) []cluster.HostID {
 		func(h cluster.HostID) bool { return p.hosts[h].unable },
 		func(h cluster.HostID) bool { return !p.isWanted(h) },
 		func(h cluster.HostID) bool { return p.hosts[h].cutOff },
-		func(h cluster.HostID) bool { return p.hosts[h].strange },
+		func(h cluster.HostID) bool { return p.hosts[h].isStranger },
 	} {
 		fit := slices.DeleteFunc(slices.Clone(hosts), unfit)
 		if len(fit) > 0 {
@@ -387,7 +387,7 @@ func (p *placement) isWanted(id cluster.HostID) bool {
 // isFit reports whether a host may get a service that runs well on another host.
 func (p *placement) isFit(id cluster.HostID) bool {
 	s := p.hosts[id]
-	return s != nil && s.live && !s.unable && !s.cutOff && !s.strange && p.isWanted(id)
+	return s != nil && s.live && !s.unable && !s.cutOff && !s.isStranger && p.isWanted(id)
 }
 
 // binding returns the host to which the administrator has bound a service, 0 for none.
@@ -709,7 +709,7 @@ func (l loads) nextHandover(movable loads, givers, receivers []cluster.HostID) (
 func (p *placement) misplacedService(now time.Duration, services []serviceState,
 	conditionOf func(cluster.ServiceID) discovery.Condition,
 ) cluster.ServiceID {
-	pause := doubled(p.units(wishPause), p.failedHandovers, maxPauseDoublings)
+	pause := doubled(p.units(requestedPause), p.failedHandovers, maxPauseDoublings)
 	if p.plan == nil || now-p.handedOverAt < pause {
 		return 0
 	}

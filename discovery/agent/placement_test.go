@@ -51,9 +51,9 @@ func (b *bench) beats(hosts map[cluster.HostID][]cluster.ServiceID) {
 	}
 }
 
-// alive lets n units pass. In each unit the given hosts publish heartbeats, and the placement
-// decides. alive returns the last decision.
-func (b *bench) alive(n int, hosts map[cluster.HostID][]cluster.ServiceID, services ...serviceState) (d decision) {
+// advance lets n units pass. In each unit the given hosts publish heartbeats, and the placement
+// decides. advance returns the last decision.
+func (b *bench) advance(n int, hosts map[cluster.HostID][]cluster.ServiceID, services ...serviceState) (d decision) {
 	for range n {
 		b.now += unit
 		b.beats(hosts)
@@ -105,84 +105,84 @@ func TestDecide(t *testing.T) {
 		want []cluster.ServiceID
 	}{
 		{"never claimed, mine by rank", func(b *bench) decision {
-			return b.alive(3, all, serviceState{id: mine})
+			return b.advance(3, all, serviceState{id: mine})
 		}, []cluster.ServiceID{mine}},
 		{"never claimed, another's by rank", func(b *bench) decision {
-			return b.alive(3, all, serviceState{id: other})
+			return b.advance(3, all, serviceState{id: other})
 		}, nil},
 		{"never claimed, but the others may not have begun yet", func(b *bench) decision {
-			return b.alive(1, all, serviceState{id: mine})
+			return b.advance(1, all, serviceState{id: mine})
 		}, nil},
 		{"left by a former agent of this host", func(b *bench) decision {
-			return b.alive(1, all, serviceState{id: other, generation: 4, host: 1})
+			return b.advance(1, all, serviceState{id: other, generation: 4, host: 1})
 		}, []cluster.ServiceID{other}},
 		{"of a host that lives and lists it", func(b *bench) decision {
-			return b.alive(50, running{1: nil, 2: {mine}, 3: nil}, serviceState{id: mine, generation: 4, host: 2})
+			return b.advance(50, running{1: nil, 2: {mine}, 3: nil}, serviceState{id: mine, generation: 4, host: 2})
 		}, nil},
 		{"of a host silent for less than 4N", func(b *bench) decision {
-			b.alive(1, running{1: nil, 2: {mine}, 3: nil}, serviceState{id: mine, generation: 4, host: 2})
-			return b.alive(3, running{1: nil, 3: nil}, serviceState{id: mine, generation: 4, host: 2})
+			b.advance(1, running{1: nil, 2: {mine}, 3: nil}, serviceState{id: mine, generation: 4, host: 2})
+			return b.advance(3, running{1: nil, 3: nil}, serviceState{id: mine, generation: 4, host: 2})
 		}, nil},
 		{"of a host silent for 4N", func(b *bench) decision {
-			b.alive(1, running{1: nil, 2: {mine}, 3: nil}, serviceState{id: mine, generation: 4, host: 2})
-			return b.alive(4, running{1: nil, 3: nil}, serviceState{id: mine, generation: 4, host: 2})
+			b.advance(1, running{1: nil, 2: {mine}, 3: nil}, serviceState{id: mine, generation: 4, host: 2})
+			return b.advance(4, running{1: nil, 3: nil}, serviceState{id: mine, generation: 4, host: 2})
 		}, []cluster.ServiceID{mine}},
 		{"of a host that leaves", func(b *bench) decision {
-			b.alive(3, running{1: nil, 2: {mine}, 3: nil}, serviceState{id: mine, generation: 4, host: 2})
+			b.advance(3, running{1: nil, 2: {mine}, 3: nil}, serviceState{id: mine, generation: 4, host: 2})
 			b.hear(b.now, discovery.Heartbeat{Host: 2, Boot: 1, Seq: b.seq + 1, Leaving: true})
 			return b.ask(serviceState{id: mine, generation: 4, host: 2, released: true})
 		}, []cluster.ServiceID{mine}},
 		{"released by a living host that lists it no more", func(b *bench) decision {
-			return b.alive(3, all, serviceState{id: mine, generation: 4, host: 2, released: true})
+			return b.advance(3, all, serviceState{id: mine, generation: 4, host: 2, released: true})
 		}, []cluster.ServiceID{mine}},
 		{"a living host does not list it, for 3N", func(b *bench) decision {
-			return b.alive(4, all, serviceState{id: mine, generation: 4, host: 2})
+			return b.advance(4, all, serviceState{id: mine, generation: 4, host: 2})
 		}, nil},
 		{"a living host does not list it, for 4N", func(b *bench) decision {
-			return b.alive(5, all, serviceState{id: mine, generation: 4, host: 2})
+			return b.advance(5, all, serviceState{id: mine, generation: 4, host: 2})
 		}, []cluster.ServiceID{mine}},
 		{"of a host that nobody knows, for 4N", func(b *bench) decision {
-			return b.alive(5, all, serviceState{id: mine, generation: 4, host: 9})
+			return b.advance(5, all, serviceState{id: mine, generation: 4, host: 9})
 		}, []cluster.ServiceID{mine}},
 		{"an unreadable claim counts as somebody's", func(b *bench) decision {
-			return b.alive(4, all, serviceState{id: mine, generation: 4})
+			return b.advance(4, all, serviceState{id: mine, generation: 4})
 		}, nil},
 		{"a claim that came meanwhile begins anew", func(b *bench) decision {
-			b.alive(4, all, serviceState{id: mine, generation: 4, host: 2})
-			return b.alive(4, all, serviceState{id: mine, generation: 5, host: 3})
+			b.advance(4, all, serviceState{id: mine, generation: 4, host: 2})
+			return b.advance(4, all, serviceState{id: mine, generation: 5, host: 3})
 		}, nil},
 		{"the own heartbeats do not reach the mount", func(b *bench) decision {
-			b.alive(1, all, serviceState{id: mine})
-			return b.alive(5, running{2: nil, 3: nil}, serviceState{id: mine})
+			b.advance(1, all, serviceState{id: mine})
+			return b.advance(5, running{2: nil, 3: nil}, serviceState{id: mine})
 		}, nil},
-		{"the last look is old", func(b *bench) decision {
-			b.alive(3, all)
-			looked := b.now
+		{"the last poll is old", func(b *bench) decision {
+			b.advance(3, all)
+			polledAt := b.now
 			b.now += 4 * unit
 			b.beats(all)
-			return b.decide(b.now, looked, []serviceState{{id: mine}}, noCondition)
+			return b.decide(b.now, polledAt, []serviceState{{id: mine}}, noCondition)
 		}, nil},
-		{"silence counts up to the last look", func(b *bench) decision {
-			b.alive(3, running{1: nil, 2: {mine}, 3: nil}, serviceState{id: mine, generation: 4, host: 2})
-			looked := b.now
+		{"silence counts up to the last poll", func(b *bench) decision {
+			b.advance(3, running{1: nil, 2: {mine}, 3: nil}, serviceState{id: mine, generation: 4, host: 2})
+			polledAt := b.now
 			b.now += 3 * unit
 			b.beats(running{1: nil})
-			return b.decide(b.now, looked, []serviceState{{id: mine, generation: 4, host: 2}}, noCondition)
+			return b.decide(b.now, polledAt, []serviceState{{id: mine, generation: 4, host: 2}}, noCondition)
 		}, nil},
 		{"a living host had no time to list it before the mount was full", func(b *bench) decision {
-			b.alive(1, all, serviceState{id: mine, generation: 4, host: 2})
-			b.alive(60, nil, serviceState{id: mine, generation: 4, host: 2})
-			return b.alive(1, all, serviceState{id: mine, generation: 4, host: 2})
+			b.advance(1, all, serviceState{id: mine, generation: 4, host: 2})
+			b.advance(60, nil, serviceState{id: mine, generation: 4, host: 2})
+			return b.advance(1, all, serviceState{id: mine, generation: 4, host: 2})
 		}, nil},
 		{"given up here: another host's turn", func(b *bench) decision {
 			b.conditions[mine] = discovery.Failed
-			return b.alive(6, all, serviceState{id: mine, generation: 4, host: 1})
+			return b.advance(6, all, serviceState{id: mine, generation: 4, host: 1})
 		}, nil},
 		{"another host gave it up: the next by rank, and so on", func(b *bench) decision {
 			b.conditions[other] = ""
 			var d decision
 			for range 40 { // Each host with a higher rank lets its 8N pass.
-				d = b.alive(1, all, serviceState{id: other, generation: 4, host: 9})
+				d = b.advance(1, all, serviceState{id: other, generation: 4, host: 9})
 				if len(d.take) > 0 {
 					break
 				}
@@ -217,11 +217,11 @@ func TestFullMount(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			b := newBench()
 			s := serviceState{id: ns0, generation: 4, host: 2}
-			b.alive(3, running{1: nil, 2: {ns0}}, s)
-			b.alive(tc.earlier, running{1: nil}, s)
+			b.advance(3, running{1: nil, 2: {ns0}}, s)
+			b.advance(tc.earlier, running{1: nil}, s)
 			before := b.suspicions
 			for n := range 60 {
-				d := b.alive(1, nil, s)
+				d := b.advance(1, nil, s)
 				takesUnsuspected := before == 0 && len(d.take) > 0
 				if b.suspicions != before || takesUnsuspected {
 					t.Fatalf("after %dN without heartbeats: %+v", n+1, d)
@@ -233,7 +233,7 @@ func TestFullMount(t *testing.T) {
 				if taken == tc.back {
 					hosts[2] = []cluster.ServiceID{ns0}
 				}
-				if len(b.alive(1, hosts, s).take) > 0 {
+				if len(b.advance(1, hosts, s).take) > 0 {
 					break
 				}
 			}
@@ -268,7 +268,7 @@ func TestShares(t *testing.T) {
 			for h := range all {
 				b := newBench()
 				b.self = h
-				for _, s := range b.alive(3, all, services...).take {
+				for _, s := range b.advance(3, all, services...).take {
 					if had := owner[s.id]; had != 0 {
 						t.Fatalf("%d services on %d hosts: %s taken by %s and %s", total, hosts, s.id, had, h)
 					}
@@ -299,7 +299,7 @@ func TestShares(t *testing.T) {
 				for _, id := range ids {
 					b.conditions[id] = discovery.Active
 				}
-				if d := b.alive(balanceAfter+2, all, services...); d.give != 0 {
+				if d := b.advance(balanceAfter+2, all, services...); d.give != 0 {
 					t.Errorf("%d services on %d hosts: host %s hands %s over: %v", 2*total, hosts, h, d.give, all)
 				}
 			}
@@ -317,12 +317,12 @@ func TestBalance(t *testing.T) {
 	b.setActive(os0, os0+1)
 	given := cluster.ServiceID(0)
 	for n := range 40 {
-		if d := b.alive(1, hosts, three...); d.give != 0 {
+		if d := b.advance(1, hosts, three...); d.give != 0 {
 			if n < balanceAfter-1 {
 				t.Errorf("handed %s over after %dN", d.give, n+1)
 			}
 			given = d.give
-			if b.alive(1, hosts, three...).give != 0 {
+			if b.advance(1, hosts, three...).give != 0 {
 				t.Error("handed a second one over at once")
 			}
 			break
@@ -337,7 +337,7 @@ func TestBalance(t *testing.T) {
 	b.setActive(os0, os0+1)
 	for range 20 {
 		for _, n := range []int{6, 6} {
-			if d := b.alive(n, hosts, three...); d.give != 0 {
+			if d := b.advance(n, hosts, three...); d.give != 0 {
 				t.Fatalf("gave %s to a host that flaps", d.give)
 			}
 			delete(hosts, 3)
@@ -349,7 +349,7 @@ func TestBalance(t *testing.T) {
 	b = newBench()
 	b.conditions[os0] = discovery.Active
 	two := []serviceState{three[0], {id: os0 + 1, generation: 1, host: 2}}
-	d := b.alive(60, running{1: {os0}, 2: {os0 + 1}, 3: nil}, two...)
+	d := b.advance(60, running{1: {os0}, 2: {os0 + 1}, 3: nil}, two...)
 	if d.give != 0 || len(d.take) != 0 {
 		t.Errorf("decided %+v", d)
 	}
@@ -391,7 +391,7 @@ func TestBalanceEnds(t *testing.T) {
 			}
 			next := slices.Clone(services)
 			for h, b := range hosts {
-				d := b.alive(1, all, services...)
+				d := b.advance(1, all, services...)
 				for i, s := range services {
 					switch {
 					case s.id == d.give:
@@ -444,21 +444,21 @@ func TestBalanceEnds(t *testing.T) {
 func TestSuspicions(t *testing.T) {
 	t.Parallel()
 	b := newBench()
-	b.alive(3, running{1: nil, 2: nil})
+	b.advance(3, running{1: nil, 2: nil})
 	silent := 0
 	for range 10 {
-		silent += len(b.alive(1, running{1: nil}).suspected)
+		silent += len(b.advance(1, running{1: nil}).suspected)
 	}
 	if silent != 1 || b.suspicions != 1 {
 		t.Errorf("suspected %d times, counted %d", silent, b.suspicions)
 	}
-	b.alive(1, running{1: nil, 2: nil})
+	b.advance(1, running{1: nil, 2: nil})
 	if got := b.living(); !reflect.DeepEqual(got, []cluster.HostID{1, 2}) {
 		t.Errorf("living: %v", got)
 	}
 	// An old heartbeat, as from a stale view of the mount, is no sign of life.
 	b.hear(b.now, discovery.Heartbeat{Host: 2, Boot: 1, Seq: 1})
-	b.alive(6, running{1: nil})
+	b.advance(6, running{1: nil})
 	if b.suspicions != 2 {
 		t.Errorf("%d suspicions, want 2", b.suspicions)
 	}

@@ -33,14 +33,14 @@ func TestDrainedHost(t *testing.T) {
 	for _, s := range services {
 		b.conditions[s.id] = discovery.Active
 	}
-	if d := b.alive(4, running{1: {ns0, os0}, 2: nil}, services...); d.give != 0 {
+	if d := b.advance(4, running{1: {ns0, os0}, 2: nil}, services...); d.give != 0 {
 		t.Fatalf("host 1 hands over %s, although nobody wants that", d.give)
 	}
 	b.plan = planOf(1, 2)
 	b.plan.Hosts[0].Drained = true
 	var given []cluster.ServiceID // the services that have moved to host 2
 	for range 20 {
-		d := b.alive(1, running{1: nil, 2: given}, services...)
+		d := b.advance(1, running{1: nil, 2: given}, services...)
 		if len(d.take) > 0 {
 			t.Errorf("a drained host takes %v", d.taken())
 		}
@@ -69,7 +69,7 @@ func TestLastHostIsDrained(t *testing.T) {
 	b.plan = planOf(1)
 	b.plan.Hosts[0].Drained = true
 	b.conditions[ns0] = discovery.Active
-	if d := b.alive(40, running{1: {ns0}}, serviceState{id: ns0, generation: 1, host: 1}); d.give != 0 {
+	if d := b.advance(40, running{1: {ns0}}, serviceState{id: ns0, generation: 1, host: 1}); d.give != 0 {
 		t.Errorf("the only host hands over %s", d.give)
 	}
 }
@@ -83,12 +83,12 @@ func TestBinding(t *testing.T) {
 		b.plan = planOf(1, 2)
 		id := ranked(ns0, to != 1, 2) // the rank prefers the other host
 		b.plan.Bindings = []configuration.Binding{{Service: id, Host: to}}
-		d := b.alive(4, running{1: nil, 2: nil}, serviceState{id: id})
+		d := b.advance(4, running{1: nil, 2: nil}, serviceState{id: id})
 		if taken := len(d.take) == 1; taken != (to == 1) {
 			t.Errorf("bound to host %d: host 1 takes %v", to, d.taken())
 		}
 		b.conditions[id] = discovery.Active
-		d = b.alive(1, running{1: {id}, 2: nil}, serviceState{id: id, generation: 1, host: 1})
+		d = b.advance(1, running{1: {id}, 2: nil}, serviceState{id: id, generation: 1, host: 1})
 		if gives := d.give == id; gives != (to == 2) {
 			t.Errorf("bound to host %d: host 1 hands over %v", to, d.give)
 		}
@@ -103,7 +103,7 @@ func TestBoundHostGaveUp(t *testing.T) {
 	b.plan = planOf(1, 2)
 	b.plan.Bindings = []configuration.Binding{{Service: ns0, Host: 1}}
 	b.conditions[ns0] = discovery.Failed
-	if d := b.alive(4, running{1: {ns0}, 2: nil}, serviceState{id: ns0}); len(d.take) > 0 {
+	if d := b.advance(4, running{1: {ns0}, 2: nil}, serviceState{id: ns0}); len(d.take) > 0 {
 		t.Error("host 1 takes the service again")
 	}
 }
@@ -132,7 +132,7 @@ func TestUnwantedHost(t *testing.T) {
 		b := newBench()
 		b.plan = planOf(2)
 		c.change(b.plan)
-		d := b.alive(4, running{1: nil, 2: nil}, serviceState{id: ranked(ns0, true, 2)})
+		d := b.advance(4, running{1: nil, 2: nil}, serviceState{id: ranked(ns0, true, 2)})
 		if takes := len(d.take) > 0; takes != c.takes {
 			t.Errorf("%s: takes the service = %v, want %v", c.name, takes, c.takes)
 		}
@@ -153,10 +153,10 @@ func TestFirstAddedHost(t *testing.T) {
 		}
 	}
 	b.setActive(ns0, os0)
-	b.alive(4, r, services...)
+	b.advance(4, r, services...)
 	b.plan = planOf(2)
 	for range 40 {
-		if d := b.alive(1, r, services...); d.give != 0 {
+		if d := b.advance(1, r, services...); d.give != 0 {
 			t.Fatalf("host 1 hands over %s to the only added host", d.give)
 		}
 	}
@@ -309,12 +309,12 @@ func TestBalanceKeepsReturned(t *testing.T) {
 	for _, failed := range []cluster.ServiceID{ns0, ns0 + 1} {
 		b := newBench()
 		b.setActive(ns0, ns0+1)
-		b.alive(1, running{1: nil, 2: nil}, services...)
+		b.advance(1, running{1: nil, 2: nil}, services...)
 		b.hosts[2].beat.Running = []discovery.Running{{Service: failed, Condition: discovery.Failed}}
 		b.noteTaken(b.now, failed)
 		var given cluster.ServiceID
 		for range givenUpFor - 2 {
-			given = max(given, b.alive(1, running{1: nil, 2: nil}, services...).give)
+			given = max(given, b.advance(1, running{1: nil, 2: nil}, services...).give)
 		}
 		want := ns0
 		if failed == ns0 {

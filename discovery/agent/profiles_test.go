@@ -99,8 +99,8 @@ func TestHostWithoutUnit(t *testing.T) {
 			old := discovery.Heartbeat{Host: 9, Boot: 1, Trouble: "it takes no services"}
 			var seen uint64
 			var heard time.Time
-			for look := range 100 {
-				if look%4 == 0 {
+			for poll := range 100 {
+				if poll%4 == 0 {
 					old.Seq++
 					if err := discovery.PublishHeartbeat(s.fs, old); err != nil {
 						t.Fatal(err)
@@ -126,12 +126,12 @@ func TestUnitFromClaim(t *testing.T) {
 	t.Parallel()
 	b := newBench()
 	slow := serviceState{id: ns0, generation: 4, host: 2, unit: 5 * unit}
-	b.alive(1, running{1: nil, 2: {ns0}}, slow)
+	b.advance(1, running{1: nil, 2: {ns0}}, slow)
 	b.hosts[2].profile.withheld = true
-	if d := b.alive(19, running{1: nil}, slow); len(d.take) != 0 {
+	if d := b.advance(19, running{1: nil}, slow); len(d.take) != 0 {
 		t.Errorf("the service is taken before 4N of its claim")
 	}
-	if d := b.alive(1, running{1: nil}, slow); len(d.take) != 1 {
+	if d := b.advance(1, running{1: nil}, slow); len(d.take) != 1 {
 		t.Errorf("the service is not taken after 4N of its claim")
 	}
 }

@@ -24,7 +24,7 @@ import (
 const (
 	// quietPolls is the number of polls between two listings of a silent host's directory. It is a
 	// prime number, so that these listings do not coincide with other periodic work of a poll.
-	quietLooks = 61
+	quietPolls = 61
 	// forgetAfter is how long an agent must have seen no heartbeat of a host before it removes the
 	// host's directory. It does not depend on clocks.
 	forgetAfter = time.Hour
@@ -41,18 +41,18 @@ type silence struct {
 // skips reports whether this poll can leave out a host, because the host has been silent for long
 // and its entry in the list of living hosts shows nothing new. The host's directory is still listed
 // now and then, because that entry can be missing.
-func (l *looker) skips(begin, unit time.Duration, h cluster.HostID, sign discovery.Sign) bool {
+func (l *poller) skips(begin, unit time.Duration, h cluster.HostID, sign discovery.Sign) bool {
 	s, known := l.silent[h]
 	if !known || sign.Seq > s.seq {
 		return false
 	}
 	isLongSilent := begin-s.since >= 2*suspectAfter*unit
-	isListingDue := (uint64(l.looks)+uint64(h))%quietLooks == 0
+	isListingDue := (uint64(l.polls)+uint64(h))%quietPolls == 0
 	return isLongSilent && !isListingDue
 }
 
 // heard records the number of a host's newest heartbeat. A new number restarts the host's silence.
-func (l *looker) heard(begin time.Duration, h cluster.HostID, seq uint64) {
+func (l *poller) heard(begin time.Duration, h cluster.HostID, seq uint64) {
 	if s, known := l.silent[h]; !known || s.seq != seq {
 		l.silent[h] = silence{begin, seq}
 	}
@@ -60,7 +60,7 @@ func (l *looker) heard(begin time.Duration, h cluster.HostID, seq uint64) {
 
 // dropRemoved forgets what this agent knows about hosts whose directories were removed. When such a
 // host comes back, the numbers of its heartbeats can be lower.
-func (l *looker) dropRemoved(a *Agent, begin time.Duration, hosts []cluster.HostID) {
+func (l *poller) dropRemoved(a *Agent, begin time.Duration, hosts []cluster.HostID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for h, s := range l.silent {
@@ -81,8 +81,8 @@ func (l *looker) dropRemoved(a *Agent, begin time.Duration, hosts []cluster.Host
 //   - It is not in the configuration of the cluster.
 //
 // A host that was only frozen or disconnected makes its directory again.
-func (l *looker) forgetHosts(a *Agent, begin time.Duration, services []serviceState) {
-	if l.looks%quietLooks != 0 {
+func (l *poller) forgetHosts(a *Agent, begin time.Duration, services []serviceState) {
+	if l.polls%quietPolls != 0 {
 		return
 	}
 	owners := map[cluster.HostID]bool{a.opts.Host: true}
@@ -167,7 +167,7 @@ func Forget(ctx context.Context, fsys fsbackend.FS, host string, wait time.Durat
 	} else if err != nil {
 		return nil, err
 	}
-	l := newLooker(fsys)
+	l := newPoller(fsys)
 	services, err := l.services()
 	if err != nil {
 		return nil, err

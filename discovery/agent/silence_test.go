@@ -69,17 +69,17 @@ func TestForgetHosts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l := newLooker(fsys)
+		l := newPoller(fsys)
 		l.plan = &configuration.State{Hosts: []configuration.Host{{ID: planned}}}
 		var seq uint64
-		look := func(n int, every time.Duration) {
+		poll := func(n int, every time.Duration) {
 			t.Helper()
 			for range n {
 				if err := a.publish(&seq, false); err != nil {
 					t.Fatal(err)
 				}
 				a.placement.updateHosts(a.now())
-				if _, err := l.look(a, a.now()); err != nil {
+				if _, err := l.poll(a, a.now()); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(every)
@@ -87,18 +87,18 @@ func TestForgetHosts(t *testing.T) {
 		}
 
 		// Silent hosts cost few listings, and their directories stay at first.
-		look(2, 2*suspectAfter*unit)
+		poll(2, 2*suspectAfter*unit)
 		before := c.Lists.Load()
-		look(quietLooks, unit/2)
-		if n := (c.Lists.Load() - before) / quietLooks; n > 20 {
-			t.Errorf("a look lists %d directories while %d hosts are gone", n, pods)
+		poll(quietPolls, unit/2)
+		if n := (c.Lists.Load() - before) / quietPolls; n > 20 {
+			t.Errorf("a poll lists %d directories while %d hosts are gone", n, pods)
 		}
 		if all, err := discovery.Hosts(fsys); err != nil || len(all) != pods+int(first)-1 {
 			t.Errorf("%d hosts are left at once, %v", len(all), err)
 		}
 
 		// After many hours, only the directories that are still needed remain.
-		look((pods/forgetAtOnce+3)*quietLooks, time.Minute)
+		poll((pods/forgetAtOnce+3)*quietPolls, time.Minute)
 		all, err := discovery.Hosts(fsys)
 		if want := []cluster.HostID{self, crashed, owner, planned}; err != nil || !reflect.DeepEqual(all, want) {
 			t.Errorf("the hosts %v are left, %v; want %v", all, err, want)
@@ -113,7 +113,7 @@ func TestForgetHosts(t *testing.T) {
 			hosts[h].beat.Seq = last
 			hosts[h].beat.Leaving = false
 			hosts[h].publish()
-			look(1, 0)
+			poll(1, 0)
 			a.placement.updateHosts(a.now())
 			if s := a.placement.hosts[h]; s == nil || !s.live || s.beat.Seq != last+1 {
 				t.Errorf("host %s is back, and nobody hears it: %+v", h, s)

@@ -40,7 +40,7 @@ const (
 )
 
 // grace is the extra time that a silent host gets, because this host has had a gap itself.
-type excuse struct {
+type grace struct {
 	gap       time.Duration // the end of the last gap that counted
 	until     time.Duration // the silent host is not suspected before this time
 	answering time.Duration // replaces until while the host's agent answers calls
@@ -53,45 +53,45 @@ func (p *placement) noteSlowHeartbeat(now, took time.Duration) {
 	case took >= p.units(longGap):
 		p.resume(now)
 	case took >= p.units(shortGap):
-		p.excuseHosts(now, 0, false)
+		p.grantGrace(now, 0, false)
 	}
 }
 
 // notePause gives the other hosts more time when a step of the agent is late by a short gap or
 // more.
 func (p *placement) notePause(now, late time.Duration) {
-	p.excuseHosts(now, skewFor, late >= p.units(longGap))
+	p.grantGrace(now, skewFor, late >= p.units(longGap))
 }
 
 // resume is called when heartbeats of this host reach the mount after a long gap. It restarts the
 // timeouts of the hosts that lived before the gap, and of the services that no host listed.
 func (p *placement) resume(now time.Duration) {
-	p.excuseHosts(now, suspectAfter, true)
+	p.grantGrace(now, suspectAfter, true)
 	clear(p.free)
 }
 
-// grantGrace extends the deadlines of the living hosts after a gap. mute is the extension for hosts
-// that answer no calls, in their own units. long says that the gap was a long one. Only long gaps
-// extend the same silence more than once (rule 4).
-func (p *placement) excuseHosts(now time.Duration, mute int, long bool) {
+// grantGrace extends the deadlines of the living hosts after a gap. unanswering is the extension
+// for hosts that answer no calls, in their own units. long says that the gap was a long one. Only
+// long gaps extend the same silence more than once (rule 4).
+func (p *placement) grantGrace(now time.Duration, unanswering int, long bool) {
 	for _, s := range p.hosts {
-		e := &s.excuse
-		if long || s.heard > e.gap {
-			e.gap = now
+		g := &s.grace
+		if long || s.heard > g.gap {
+			g.gap = now
 		}
 		// Allow some slack, because a heartbeat and a step may both report the same gap.
-		if s.live && now-e.gap < p.units(shortGap) {
-			e.until = max(e.until, now+p.unitsOf(s, mute))
-			e.answering = now + p.unitsOf(s, skewFor)
+		if s.live && now-g.gap < p.units(shortGap) {
+			g.until = max(g.until, now+p.unitsOf(s, unanswering))
+			g.answering = now + p.unitsOf(s, skewFor)
 		}
 	}
 }
 
 // deadline returns when the silence of another host makes it a suspect.
 func (p *placement) deadline(s *hostState) time.Duration {
-	end := max(s.heard+p.unitsOf(s, suspectAfter), s.excuse.until)
+	end := max(s.heard+p.unitsOf(s, suspectAfter), s.grace.until)
 	if s.answers {
-		end = max(end, s.excuse.answering)
+		end = max(end, s.grace.answering)
 	}
 	if s.isLost() {
 		return min(end, s.lost.since)

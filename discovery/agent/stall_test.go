@@ -138,7 +138,7 @@ func TestHostStallsAlone(t *testing.T) {
 		h.freeze()
 		time.Sleep(100 * unit)
 		s.await("takeover", notOn(h))
-		if n := len(h.all()); n != 2 {
+		if n := len(h.processes()); n != 2 {
 			t.Errorf("%d processes wait for the mount, want 2", n)
 		}
 		before := s.owners()
@@ -178,12 +178,12 @@ func TestClaimBeforeStall(t *testing.T) {
 	t.Parallel()
 	b := newBench()
 	s := serviceState{id: ranked(ns0, true, 2), generation: 4, host: 2}
-	b.alive(3, running{1: nil, 2: nil}, s)
+	b.advance(3, running{1: nil, 2: nil}, s)
 	b.hosts[2].answers = true
-	b.alive(24, nil, s)
+	b.advance(24, nil, s)
 	for n, hosts := range []running{{1: nil}, {1: nil}, {1: nil}, {1: nil}, {1: nil}, {1: nil}, {1: nil, 2: nil},
 		{1: nil, 2: {s.id}}} {
-		if d := b.alive(1, hosts, s); len(d.take) > 0 {
+		if d := b.advance(1, hosts, s); len(d.take) > 0 {
 			t.Fatalf("takes the service %dN after the stall", n)
 		}
 	}
@@ -196,14 +196,14 @@ func TestNoHandoverToAwaitedHost(t *testing.T) {
 	b := newBench()
 	s := serviceState{id: ns0, generation: 4, host: 1}
 	b.conditions[ns0] = discovery.Active
-	b.alive(3, running{1: {ns0}, 2: nil}, s)
-	b.alive(24, nil, s)
+	b.advance(3, running{1: {ns0}, 2: nil}, s)
+	b.advance(24, nil, s)
 	b.plan = planOf(1, 2)
 	b.plan.Hosts[0].Drained = true
-	if d := b.alive(1, running{1: {ns0}}, s); d.give != 0 {
+	if d := b.advance(1, running{1: {ns0}}, s); d.give != 0 {
 		t.Error("hands over before the other host has returned")
 	}
-	if d := b.alive(1, running{1: {ns0}, 2: nil}, s); d.give != ns0 {
+	if d := b.advance(1, running{1: {ns0}, 2: nil}, s); d.give != ns0 {
 		t.Error("does not hand over afterwards")
 	}
 }

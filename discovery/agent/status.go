@@ -63,7 +63,7 @@ func Status(fsys fsbackend.FS, now time.Time) ([]Row, error) {
 			}
 		}
 	}
-	l := newLooker(fsys)
+	l := newPoller(fsys)
 	services, err := l.services()
 	if err != nil {
 		return nil, err

@@ -26,8 +26,8 @@ import (
 
 // Times in units of N.
 const (
-	weighEvery = 4  // how often an agent asks its own object servers for their sizes
-	arrivalFor = 16 // how long an agent waits for the emptier server, which first finishes its uploads
+	askSizesEvery = 4  // how often an agent asks its own object servers for their sizes
+	arrivalFor    = 16 // how long an agent waits for the emptier server, which first finishes its uploads
 )
 
 // hostsAtOnce is how many hosts an agent asks for their sizes at the same time.
@@ -45,12 +45,12 @@ type Trader interface {
 // Sizes returns the sizes of the object servers that this host could give away. It leaves out a
 // server that does not answer, or whose Process does not implement cluster.Sizer.
 func (a *Agent) Sizes(ctx context.Context) trade.Sizes {
-	return a.weigh(ctx, a.tradableServers())
+	return a.askSizes(ctx, a.tradableServers())
 }
 
 // askSizes asks some object servers for their sizes. It asks them in parallel, so that a server
 // that hangs does not use up the time of the others.
-func (a *Agent) weigh(ctx context.Context, servers map[cluster.ServiceID]cluster.Sizer) trade.Sizes {
+func (a *Agent) askSizes(ctx context.Context, servers map[cluster.ServiceID]cluster.Sizer) trade.Sizes {
 	ctx, cancel := context.WithTimeout(ctx, a.opts.Unit)
 	defer cancel()
 	var calls sync.WaitGroup
@@ -128,8 +128,8 @@ func (a *Agent) isCalmLocked() bool {
 	p := a.placement
 	now := a.now()
 	allRun := len(p.free) == 0 && len(p.awaited(now)) == 0 && !p.handingOver
-	hasRoom := now >= p.tightUntil
-	return allRun && hasRoom && p.hasRested(now) && p.isFit(p.self) && !a.blind
+	hasRoom := now >= p.noRoomUntil
+	return allRun && hasRoom && p.hasRested(now) && p.isFit(p.self) && !a.mountLost
 }
 
 // isTrading reports whether a trade is under way, so that the hosts may have unequal numbers of
@@ -142,14 +142,14 @@ func (a *Agent) tradeServers(ctx context.Context) {
 		return
 	}
 	var planner trade.Planner
-	for pause.For(ctx, weighEvery*a.opts.Unit) == nil {
+	for pause.For(ctx, askSizesEvery*a.opts.Unit) == nil {
 		partners := a.partners()
 		if len(partners) == 0 {
 			continue
 		}
 		servers := a.tradableServers()
 		planner.Retain(slices.Collect(maps.Keys(servers)))
-		own := a.weigh(ctx, servers)
+		own := a.askSizes(ctx, servers)
 		if !planner.Due(own) {
 			continue
 		}

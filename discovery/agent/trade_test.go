@@ -18,8 +18,8 @@ func (p *simProcess) UsedBytes(ctx context.Context) (int64, error) {
 	s := p.host.s
 	s.mu.Lock()
 	size := s.sizes[p.start.Service]
-	isTooBusy := s.tooBusyToWeigh
-	hangs := s.hangsWeighing == p.start.Service
+	isTooBusy := s.sizeCallsFail
+	hangs := s.hangsOnSizeCall == p.start.Service
 	s.mu.Unlock()
 	if hangs {
 		<-ctx.Done()
@@ -130,7 +130,7 @@ func TestBusyServersAreTraded(t *testing.T) {
 		s.await("begin", anywhere)
 		for round := range 20 {
 			s.mu.Lock()
-			s.tooBusyToWeigh = round%2 == 1
+			s.sizeCallsFail = round%2 == 1
 			s.mu.Unlock()
 			s.upload(10, s.hosts[1])
 		}
@@ -150,7 +150,7 @@ func TestSilentServerStopsNoOtherTrade(t *testing.T) {
 		silent := servers[0]
 		other := servers[1]
 		s.mu.Lock()
-		s.hangsWeighing = silent
+		s.hangsOnSizeCall = silent
 		s.mu.Unlock()
 
 		s.upload(170, busy)

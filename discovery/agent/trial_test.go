@@ -16,7 +16,7 @@ func (s *simulation) handovers(h *simHost) (handovers, useless int64) {
 	for _, other := range s.hosts {
 		handovers += other.agent.Load().Stats().Handovers
 	}
-	return handovers, h.starts.Load()
+	return handovers, h.brokenStarts.Load()
 }
 
 // comeBackBroken kills a host, waits for the takeover, and starts the host again in a state in
@@ -77,7 +77,7 @@ func TestHiddenFault(t *testing.T) {
 	longtest.OrRace(t, "simulates many hosts for a long time")
 	inCluster(t, 3, 3, 3, func(s *simulation) {
 		h := s.hosts[2]
-		h.hidden.Store(true)
+		h.passesTrials.Store(true)
 		s.comeBackBroken(h)
 		time.Sleep(300 * unit)
 		moved, _ := s.handovers(h)
@@ -104,7 +104,7 @@ func TestBrokenEverywhere(t *testing.T) {
 		s.owner(s.ids[0]).Kill()
 		time.Sleep(100 * unit)
 		for id, h := range s.hosts {
-			if n := h.starts.Load(); n > 3 {
+			if n := h.brokenStarts.Load(); n > 3 {
 				t.Errorf("host %s started services %d times in vain", id, n)
 			}
 			h.broken.Store(false)
@@ -119,7 +119,7 @@ func TestBrokenEverywhere(t *testing.T) {
 func TestSlowTrial(t *testing.T) {
 	inCluster(t, 2, 1, 1, func(s *simulation) {
 		for _, h := range s.hosts {
-			h.slow.Store(true)
+			h.trialsHang.Store(true)
 		}
 		s.await("begin", anywhere)
 		time.Sleep(40 * unit)
