@@ -87,8 +87,8 @@ func checkToken(file string) error {
 // Monitor shows the state of a gateway's key management service, as a metric and as a problem for
 // ostor status.
 type Monitor struct {
-	watch *kms.Watch               // nil if the gateway has no such service
-	away  discovery.GatewayProblem // the problem to report while the service cannot be used
+	watch         *kms.Watch               // nil if the gateway has no such service
+	outageProblem discovery.GatewayProblem // the problem to report while the service cannot be used
 
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -96,9 +96,9 @@ type Monitor struct {
 
 // NewMonitor returns the monitor of a key management service. service may be nil.
 func NewMonitor(service kms.Service, log *slog.Logger) *Monitor {
-	m := &Monitor{away: discovery.VaultAway, cancel: func() {}}
+	m := &Monitor{outageProblem: discovery.VaultAway, cancel: func() {}}
 	if _, ok := service.(kms.Vault); !ok {
-		m.away = discovery.KeyFileUnusable
+		m.outageProblem = discovery.KeyFileUnusable
 	}
 	if service != nil {
 		m.watch = kms.NewWatch(service, log)
@@ -150,7 +150,7 @@ func (m *Monitor) Problem() discovery.GatewayProblem {
 	case kms.TokenRefused:
 		return discovery.VaultTokenRefused
 	case kms.Away:
-		return m.away
+		return m.outageProblem
 	default:
 		return ""
 	}

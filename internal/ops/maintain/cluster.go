@@ -85,14 +85,14 @@ func (c *Cluster) UsedBytes(ctx context.Context, id cluster.ServiceID) (int64, e
 	return server.UsedBytes(ctx)
 }
 
-// WithoutRepeats returns a function that passes each text on to tell, unless the text is the same
+// WithoutRepeats returns a function that passes each text on to report, unless the text is the same
 // as the previous one.
-func WithoutRepeats(tell func(string)) func(string) {
+func WithoutRepeats(report func(string)) func(string) {
 	last := ""
 	return func(text string) {
 		if text != last {
 			last = text
-			tell(text)
+			report(text)
 		}
 	}
 }

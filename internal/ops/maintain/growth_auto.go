@@ -34,7 +34,7 @@ type Grower struct {
 	// cluster.
 	Client func(*configuration.State) (*cfgd.Client, error)
 
-	untold bool // the configuration does not have the new servers yet
+	unregistered bool // the configuration does not have the new servers yet
 }
 
 // Step adds the object servers that are needed, and registers them in the configuration. After an
@@ -42,12 +42,12 @@ type Grower struct {
 func (g *Grower) Step(ctx context.Context) error {
 	added, err := g.grow(ctx)
 	if len(added) > 0 {
-		g.untold = true
+		g.unregistered = true
 		g.Log.Info("added object servers, because the others are large", logkey.Count, len(added))
 	}
-	if err == nil && g.untold {
-		err = g.tellConfiguration(ctx, g.Topology.Volume().ID)
-		g.untold = err != nil
+	if err == nil && g.unregistered {
+		err = g.addToConfiguration(ctx, g.Topology.Volume().ID)
+		g.unregistered = err != nil
 	}
 	return err
 }
@@ -103,7 +103,7 @@ func serversToAdd(total, limit int64, have, maxCount, atOnce int) int {
 
 // addToConfiguration adds the services of a volume to the configuration of the cluster, if there is
 // one.
-func (g *Grower) tellConfiguration(ctx context.Context, volume cluster.ServiceID) error {
+func (g *Grower) addToConfiguration(ctx context.Context, volume cluster.ServiceID) error {
 	s, err := discovery.LoadConfiguration(g.FS)
 	if fault.KindOf(err) == fault.NotFound {
 		return nil

@@ -112,7 +112,7 @@ func (c *Cluster) BalanceSlots(ctx context.Context, volume cluster.ServiceID, on
 func (c *Cluster) moveAll(ctx context.Context, volume cluster.ServiceID, progress func(string),
 	wanted func(discovery.SlotMove) bool) (r BalanceReport, err error) {
 	began := time.Now()
-	tellWaiting := WithoutRepeats(progress)
+	reportWaiting := WithoutRepeats(progress)
 	for {
 		v, err := discovery.LoadVolume(c.FS, volume)
 		if err != nil {
@@ -160,7 +160,7 @@ func (c *Cluster) moveAll(ctx context.Context, volume cluster.ServiceID, progres
 		default:
 			return r, refused
 		}
-		tellWaiting(fmt.Sprintf("waiting: %v", refused))
+		reportWaiting(fmt.Sprintf("waiting: %v", refused))
 		if err := pause.For(ctx, time.Second); err != nil {
 			return r, err
 		}

@@ -70,11 +70,11 @@ func FindMoved(ctx context.Context, e *daemon.Env, id cluster.ServiceID, step fu
 	if err != nil {
 		return found, err
 	}
-	polite := *e
+	noTakeover := *e
 	// The option Takeover was meant only for the restored servers. Do not take over the other
 	// servers, which may still run.
-	polite.Config.Takeover = false
-	err = withVolume(ctx, &polite, fsck.Options{Volume: v, Progress: step}, func(o fsck.Options) (err error) {
+	noTakeover.Config.Takeover = false
+	err = withVolume(ctx, &noTakeover, fsck.Options{Volume: v, Progress: step}, func(o fsck.Options) (err error) {
 		found, err = fsck.FindMoved(ctx, o)
 		return err
 	})

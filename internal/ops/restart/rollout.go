@@ -383,18 +383,18 @@ func (r *Rollout) keepReserved(ctx context.Context) (release func()) {
 	var renewing sync.WaitGroup
 	renewing.Go(func() {
 		for pause.For(ctx, renewEvery) == nil {
-			r.tellAll(calls, Reserve)
+			r.sendToAll(calls, Reserve)
 		}
 	})
 	return func() {
 		cancel()
 		renewing.Wait()
-		r.tellAll(calls, Release)
+		r.sendToAll(calls, Release)
 	}
 }
 
-// tellAll sends an action to all hosts at once, and ignores their answers.
-func (r *Rollout) tellAll(ctx context.Context, action Action) {
+// sendToAll sends an action to all hosts at once, and ignores their answers.
+func (r *Rollout) sendToAll(ctx context.Context, action Action) {
 	var calls sync.WaitGroup
 	for _, m := range r.members {
 		calls.Go(func() { r.ask(ctx, m.ID, Request{Action: action}) })

@@ -30,7 +30,7 @@ const (
 
 // checksPerLead is how often a host asks the other hosts for their sizes while one of its servers
 // grows by the lead that starts a trade.
-const looksPerLead = 4
+const checksPerLead = 4
 
 // leadOf returns the lead that a server of this size must gain to be traded.
 func leadOf(bytes int64) int64 { return min(max(bytes/leadShare, LeastLead), mostLead) }
@@ -78,7 +78,7 @@ func (p *Planner) Due(own Sizes) (due bool) {
 			continue
 		}
 		h.bytes = min(h.bytes, bytes)
-		hasGrown := bytes-h.bytes >= leadOf(bytes)/looksPerLead
+		hasGrown := bytes-h.bytes >= leadOf(bytes)/checksPerLead
 		if hasGrown || p.unsettled {
 			due = true
 		}

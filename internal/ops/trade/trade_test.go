@@ -15,39 +15,39 @@ const (
 var oneClass = [][]cluster.ServiceID{{1, 2, 3, 4}}
 
 // reading has the sizes of the servers at one moment.
-type look struct{ own, others Sizes }
+type reading struct{ own, others Sizes }
 
 func TestChoose(t *testing.T) {
-	empty := look{Sizes{1: 0, 2: 0}, Sizes{3: 0, 4: 0}}
+	empty := reading{Sizes{1: 0, 2: 0}, Sizes{3: 0, 4: 0}}
 	for _, test := range []struct {
-		name    string
-		classes [][]cluster.ServiceID
-		looks   []look
-		want    Trade // the trade after the last reading
+		name     string
+		classes  [][]cluster.ServiceID
+		readings []reading
+		want     Trade // the trade after the last reading
 	}{
 		{"the fullest for the emptiest", oneClass,
-			[]look{empty, {Sizes{1: 2 * gib, 2: 3 * gib}, Sizes{3: gib / 2, 4: 0}}}, Trade{Give: 2, Take: 4}},
+			[]reading{empty, {Sizes{1: 2 * gib, 2: 3 * gib}, Sizes{3: gib / 2, 4: 0}}}, Trade{Give: 2, Take: 4}},
 		{"a small lead", oneClass,
-			[]look{empty, {Sizes{1: gib - 1, 2: 0}, Sizes{3: 0, 4: 0}}}, Trade{}},
+			[]reading{empty, {Sizes{1: gib - 1, 2: 0}, Sizes{3: 0, 4: 0}}}, Trade{}},
 		{"hosts that grow alike", oneClass,
-			[]look{empty, {Sizes{1: 9 * gib, 2: 9 * gib}, Sizes{3: 9 * gib, 4: 9 * gib}}}, Trade{}},
+			[]reading{empty, {Sizes{1: 9 * gib, 2: 9 * gib}, Sizes{3: 9 * gib, 4: 9 * gib}}}, Trade{}},
 		{"a new server on a host that is as busy", oneClass,
-			[]look{{Sizes{1: tib}, Sizes{3: 0}}, {Sizes{1: 2 * tib}, Sizes{3: tib}}}, Trade{}},
+			[]reading{{Sizes{1: tib}, Sizes{3: 0}}, {Sizes{1: 2 * tib}, Sizes{3: tib}}}, Trade{}},
 		{"a new server on an idle host", oneClass,
-			[]look{{Sizes{1: tib}, Sizes{3: 0}}, {Sizes{1: tib + mostLead}, Sizes{3: 0}}}, Trade{Give: 1, Take: 3}},
+			[]reading{{Sizes{1: tib}, Sizes{3: 0}}, {Sizes{1: tib + mostLead}, Sizes{3: 0}}}, Trade{Give: 1, Take: 3}},
 		{"a server that catches up", oneClass,
-			[]look{{Sizes{1: 0}, Sizes{3: tib}}, {Sizes{1: tib}, Sizes{3: tib}}}, Trade{}},
+			[]reading{{Sizes{1: 0}, Sizes{3: tib}}, {Sizes{1: tib}, Sizes{3: tib}}}, Trade{}},
 		{"a large server needs a larger lead", oneClass,
-			[]look{{Sizes{1: 80 * gib}, Sizes{3: 80 * gib}}, {Sizes{1: 89 * gib}, Sizes{3: 80 * gib}}}, Trade{}},
+			[]reading{{Sizes{1: 80 * gib}, Sizes{3: 80 * gib}}, {Sizes{1: 89 * gib}, Sizes{3: 80 * gib}}}, Trade{}},
 		{"only within a class", [][]cluster.ServiceID{{1, 3}, {2, 4}},
-			[]look{empty, {Sizes{1: 5 * gib, 2: 0}, Sizes{3: gib, 4: 0}}}, Trade{Give: 1, Take: 3}},
+			[]reading{empty, {Sizes{1: 5 * gib, 2: 0}, Sizes{3: gib, 4: 0}}}, Trade{Give: 1, Take: 3}},
 		{"a server that takes no uploads", [][]cluster.ServiceID{{1, 2}},
-			[]look{empty, {Sizes{1: 5 * gib, 2: 0}, Sizes{3: 0, 4: 0}}}, Trade{}},
+			[]reading{empty, {Sizes{1: 5 * gib, 2: 0}, Sizes{3: 0, 4: 0}}}, Trade{}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			var p Planner
 			var got Trade
-			for _, l := range test.looks {
+			for _, l := range test.readings {
 				got, _ = p.Choose(l.own, l.others, test.classes)
 			}
 			if got != test.want {
@@ -64,10 +64,10 @@ func TestDue(t *testing.T) {
 		own  Sizes
 		want bool
 	}{
-		{"the first look", Sizes{1: 0}, true},
+		{"the first reading", Sizes{1: 0}, true},
 		{"an idle host", Sizes{1: 0}, false},
-		{"a little growth", Sizes{1: LeastLead/looksPerLead - 1}, false},
-		{"more growth", Sizes{1: LeastLead / looksPerLead}, true},
+		{"a little growth", Sizes{1: LeastLead/checksPerLead - 1}, false},
+		{"more growth", Sizes{1: LeastLead / checksPerLead}, true},
 		{"a lead", Sizes{1: LeastLead}, true},
 		{"the trade has failed", Sizes{1: LeastLead}, true},
 		{"another server has arrived", Sizes{2: 0}, true},
