@@ -23,7 +23,7 @@ func TestAlarms(t *testing.T) {
 		{Host: 1, Time: now.Add(-time.Minute), Problem: discovery.VaultTokenRefused},
 		{Host: 2, Time: now.Add(time.Minute), Problem: discovery.VaultTokenRefused},
 		{Host: 2, Time: now, Problem: discovery.VaultTokenEnds},
-		{Host: 3, Time: now.Add(-time.Hour), Problem: discovery.VaultAway}, // of a gateway that was killed
+		{Host: 3, Time: now.Add(-time.Hour), Problem: discovery.VaultAway}, // expired; its gateway was killed
 		{Host: 3, Time: now, Problem: "of-a-newer-ostor"},
 		{Host: 1, Time: now, Problem: discovery.TargetFails("a.b")},
 	} {

@@ -9,11 +9,11 @@ import (
 
 // Backup is the state of the whole-store backups.
 type Backup struct {
-	Time    time.Time `json:"time,omitzero"` // of the last good one; zero = there is none
+	Time    time.Time `json:"time,omitzero"` // the time of the last good backup; zero = there is none
 	Age     *int64    `json:"age_seconds,omitempty"`
 	Overdue bool      `json:"overdue"`
 	Damaged bool      `json:"damaged"`
-	Failing bool      `json:"failing"` // a repository is gone, or the last work with it has failed
+	Failing bool      `json:"failing"` // a repository is gone, or the last task on it has failed
 	// Verified is when the repository of the last backup was last verified; zero = never.
 	Verified  time.Time `json:"verified,omitzero"`
 	OnlyNames bool      `json:"only_names"` // there are backups, but none can restore the store

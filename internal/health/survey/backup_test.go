@@ -34,9 +34,15 @@ func TestBackups(t *testing.T) {
 			t.Fatal(err)
 		}
 		h, _, err := Inquiry{}.Read(t.Context(), fsys, now)
-		if err != nil || h.State() != tc.state || !strings.Contains(h.Backup.String(), tc.line) ||
-			tc.advice != "" && !strings.Contains(h.Problems[0].Advice, tc.advice) {
-			t.Errorf("%s: got %v, %+v, %v; want %+v", name, h.Backup, h.Problems, err, tc)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if h.State() != tc.state || !strings.Contains(h.Backup.String(), tc.line) {
+			t.Errorf("%s: got %v, %+v; want %+v", name, h.Backup, h.Problems, tc)
+			continue
+		}
+		if tc.advice != "" && !strings.Contains(h.Problems[0].Advice, tc.advice) {
+			t.Errorf("%s: the advice %q lacks %q", name, h.Problems[0].Advice, tc.advice)
 		}
 	}
 }

@@ -13,16 +13,16 @@ import (
 
 // Files is what a survey has read about the members of a cluster.
 type Files struct {
-	Hosts   []*Host              // that count, without those that have left
-	Plan    *configuration.State // with the hosts and gateways of this storage; empty if there is none
+	Hosts   []*Host              // without the hosts that have left cleanly or are gone for good
+	Plan    *configuration.State // the configuration, reduced to this storage; empty if there is none
 	Volumes []discovery.Volume
-	// Maintenance has the end of the announced maintenance of some hosts.
+	// Maintenance says when the announced maintenance of each host ends.
 	Maintenance map[cluster.HostID]time.Time
 
-	left      []discovery.Heartbeat
-	wholePlan *configuration.State
+	left      []discovery.Heartbeat // the last heartbeats of the hosts that have left cleanly
+	wholePlan *configuration.State  // the configuration with all storages
 	volumeIDs []cluster.ServiceID
-	settings  *discovery.Settings // nil if they can't be read
+	settings  *discovery.Settings // nil if the settings can't be read
 }
 
 // readFiles fills s.Files, and the names of the hosts.
@@ -54,7 +54,9 @@ func (s *survey) readFiles() error {
 	for _, h := range all {
 		s.facts.Names[h.Host] = h.Hostname
 	}
-	for _, h := range s.wholePlan.Hosts { // commands know a host by this name
+	// The name in the configuration wins over the hostname, because commands know a host by that
+	// name.
+	for _, h := range s.wholePlan.Hosts {
 		s.facts.Names[h.ID] = h.Name
 	}
 	s.facts.Configured = s.wholePlan.Changed
@@ -63,6 +65,8 @@ func (s *survey) readFiles() error {
 	return nil
 }
 
+// readPlan returns the configuration of the cluster. If there is none, or it can't be read, the
+// result is empty. Errors go into the facts.
 func (s *survey) readPlan() *configuration.State {
 	plan, err := discovery.LoadConfiguration(s.fs)
 	switch {
@@ -96,7 +100,8 @@ func (s *survey) isGone(h *Host, all []*Host) bool {
 }
 
 // planOfStorage returns the configuration with only the hosts and gateways that use the storage of
-// these volumes. The others send their heartbeats to another storage, so they are not missing here.
+// these volumes. The other hosts send their heartbeats to another storage, so they must not count
+// as missing here.
 func planOfStorage(plan *configuration.State, volumes []cluster.ServiceID) *configuration.State {
 	for _, id := range volumes {
 		here, found := plan.Volume(id)

@@ -14,16 +14,16 @@ type Health struct {
 	Names    health.Count `json:"name_servers"`
 	Objects  health.Count `json:"object_servers"`
 	Gateways health.Count `json:"gateways"`
-	// Unmanaged services run without an agent, for example in `ostor serve`, and accept
-	// connections.
+	// Unmanaged counts the services that accept connections and run without an agent, for example
+	// in `ostor serve`.
 	Unmanaged int                 `json:"unmanaged"`
 	Volumes   []cluster.ServiceID `json:"volumes"`
 	Problems  []health.Problem    `json:"problems"`          // the worst first
-	Notes     []health.Note       `json:"notes,omitempty"`   // they leave the cluster well
-	Backup    *Backup             `json:"backup,omitempty"`  // nil = not known
-	Repairs   *discovery.Repairs  `json:"repairs,omitempty"` // nil = there are none
+	Notes     []health.Note       `json:"notes,omitempty"`   // notes do not change the state
+	Backup    *Backup             `json:"backup,omitempty"`  // nil if the state is not known
+	Repairs   *discovery.Repairs  `json:"repairs,omitempty"` // nil if there are no repairs
 
-	Versions []HostVersion   `json:"host_versions,omitempty"` // by name; only if the hosts were asked
+	Versions []HostVersion   `json:"host_versions,omitempty"` // sorted by name; set if the hosts were asked
 	Excused  []health.Excuse `json:"-"`
 
 	fleeting bool
@@ -45,12 +45,13 @@ func healthOf(v health.Verdict) Health {
 func (h *Health) State() string { return health.StateOf(h.Problems) }
 
 // AddSpace adds a problem when the storage is full or nearly full. size is 0 when the file system
-// does not say it. The space is no part of a survey, because only the path of the mount tells it.
+// does not report it. A survey cannot find the space itself, because that needs the path of the
+// mount.
 func (h *Health) AddSpace(free, size uint64) {
 	h.Problems = health.WithSpace(h.Problems, health.Space{Free: free, Size: size})
 }
 
-// add adds the problems that are new.
+// add adds the problems that h does not have yet, and sorts all problems.
 func (h *Health) add(problems ...health.Problem) {
 	for _, p := range problems {
 		if !slices.Contains(h.Problems, p) {

@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// SilentFor is the age from which the newest heartbeat of a host makes it silent. It compares
-	// the clocks of two hosts, so nothing but the status depends on it.
+	// SilentFor is the age of its newest heartbeat at which a host counts as silent. That age
+	// compares the clocks of two hosts, so only the status may depend on it.
 	SilentFor = 20 * time.Second
-	// GoneAfter is how long a silent host counts.
+	// GoneAfter is how long a silent host still counts as a part of the cluster.
 	GoneAfter = 7 * 24 * time.Hour
-	// StoppingTrouble is the trouble in the heartbeats of an agent that stops its processes. It is
-	// a value of the format (internal/control/FORMAT.md), and so it never changes.
+	// StoppingTrouble is the Heartbeat.Trouble of an agent that is stopping its processes. The text
+	// is a part of the file format (internal/control/FORMAT.md), so it must never change.
 	StoppingTrouble = "its agent is stopping"
 )
 
@@ -26,13 +26,13 @@ const (
 type Host struct {
 	discovery.Heartbeat
 	Silent bool
-	CutOff bool // it hands its services over
-	Apart  bool // most other hosts can't use its services
+	CutOff bool // the host has lost the network, and hands its services over
+	Apart  bool // most other hosts can't use the services of this host
 
-	begun         uint64        // the number of its newest heartbeat file, which may be incomplete
-	skew          time.Duration // between its clock and ours; only known if it is large
+	begun         uint64        // the number of the newest heartbeat file, which may be incomplete
+	skew          time.Duration // how far the host's clock is from ours; known only if it is far
 	reach         discovery.Unreachable
-	fenced        bool // other hosts have fenced it since its last heartbeat
+	fenced        bool // other hosts have fenced this host since its last heartbeat
 	successorLeft bool // a later host with the same name has ended cleanly
 }
 
@@ -45,7 +45,8 @@ func ReadHosts(fsys fsbackend.FS, now time.Time) ([]*Host, error) {
 	return hosts, err
 }
 
-// readHosts is ReadHosts, and also returns the last heartbeats of the other hosts.
+// readHosts is like ReadHosts, but it also returns the last heartbeats of the hosts that have left
+// cleanly.
 func readHosts(fsys fsbackend.FS, now time.Time) (hosts []*Host, left []discovery.Heartbeat, _ error) {
 	ids, err := discovery.Hosts(fsys)
 	if err != nil {
@@ -57,11 +58,13 @@ func readHosts(fsys fsbackend.FS, now time.Time) (hosts []*Host, left []discover
 	}
 	for _, id := range ids {
 		b, begun, err := discovery.LastCompleteHeartbeat(fsys, id)
-		if fault.IsNewer(err) { // its services would look lost
+		// Fail on the heartbeat of a newer ostor. If the host were skipped, its services would look
+		// lost.
+		if fault.IsNewer(err) {
 			return nil, nil, err
 		}
 		if err != nil || b.Seq == 0 {
-			continue // an unreadable heartbeat counts as missing
+			continue // An unreadable heartbeat counts as missing.
 		}
 		if b.Leaving {
 			left = append(left, b)
@@ -69,12 +72,15 @@ func readHosts(fsys fsbackend.FS, now time.Time) (hosts []*Host, left []discover
 		}
 		h := &Host{Heartbeat: b, Silent: now.Sub(b.Wall) >= SilentFor, begun: begun}
 		if h.Silent {
-			h.fenced, _ = discovery.WasFenced(fsys, id, begun) // without it, the advice is only less exact
+			// Ignore an error, which only makes the advice less exact.
+			h.fenced, _ = discovery.WasFenced(fsys, id, begun)
 		}
 		hosts = append(hosts, h)
 		if seq := signs[id].Unreachable; seq != 0 {
 			u, err := discovery.ReadUnreachable(fsys, id, seq)
-			if err == nil && u.Current(b.Seq) { // else it has just been replaced
+			// Ignore a report that is unreadable or outdated, because the agent has just replaced
+			// it.
+			if err == nil && u.Current(b.Seq) {
 				h.reach = u
 				h.CutOff = u.CutOff
 			}
@@ -94,8 +100,9 @@ func IsReplaced(last *discovery.Heartbeat, others []discovery.Heartbeat) bool {
 	})
 }
 
-// LookTwice finds out which hosts are silent although clocks differ. When the newest heartbeat of a
-// host is old or from the future, it waits for the next one.
+// LookTwice corrects Host.Silent for hosts whose clocks differ from ours. If the newest heartbeat
+// of a host is old or from the future, it waits up to wait for the next heartbeat. The host is
+// silent if none arrives.
 func LookTwice(ctx context.Context, fsys fsbackend.FS, hosts []*Host, now time.Time, wait time.Duration) error {
 	doubtful := slices.DeleteFunc(slices.Clone(hosts), func(h *Host) bool {
 		return !h.Silent && now.Sub(h.Wall) > -time.Second
@@ -126,7 +133,8 @@ func LookTwice(ctx context.Context, fsys fsbackend.FS, hosts []*Host, now time.T
 	return nil
 }
 
-// recall gives hosts what LookTwice has found a moment ago, so that nobody waits for them again.
+// recall copies the results of LookTwice from the hosts of an earlier survey, so that the second
+// survey need not wait for heartbeats again.
 func recall(hosts, earlier []*Host) {
 	for _, h := range hosts {
 		for _, was := range earlier {
@@ -138,7 +146,7 @@ func recall(hosts, earlier []*Host) {
 	}
 }
 
-// findApart finds the hosts whose services most others can't use.
+// findApart sets Host.Apart for the hosts whose services most other hosts can't use.
 func findApart(hosts []*Host) {
 	serving := slices.DeleteFunc(slices.Clone(hosts), func(h *Host) bool { return h.Silent || h.CutOff })
 	for _, h := range hosts {

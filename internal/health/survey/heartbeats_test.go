@@ -21,7 +21,7 @@ func publishHeartbeat(t *testing.T, fsys fsbackend.FS, seq uint64) {
 	must.Succeed(t, discovery.PublishHeartbeat(fsys, beat))
 }
 
-// interruptHeartbeat leaves the file of a heartbeat as a power cut does.
+// interruptHeartbeat leaves an incomplete heartbeat file of lostHost, as a power cut does.
 func interruptHeartbeat(t *testing.T, fsys fsbackend.FS, seq uint64, content []byte) {
 	t.Helper()
 	f, err := fsys.Create(discovery.HostsDir + "/" + lostHost.String() + "/" + fsbackend.GenerationName(seq))
@@ -43,12 +43,13 @@ func surveyLostHost(t *testing.T, fsys fsbackend.FS) *Host {
 	return hosts[0]
 }
 
-// A host can lose its power while it writes a heartbeat. The file that stays is no sign of life.
+// TestInterruptedHeartbeat has a host that loses its power while it writes a heartbeat. The
+// incomplete file must not count as a sign of life.
 func TestInterruptedHeartbeat(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name  string
-		files map[uint64][]byte // by sequence number, after the complete heartbeat 10
+		files map[uint64][]byte // the incomplete files by number; the complete heartbeat is 10
 	}{
 		{"none", nil},
 		{"empty", map[uint64][]byte{11: nil}},

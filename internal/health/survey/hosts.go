@@ -43,7 +43,7 @@ func (s *survey) addHosts() {
 	}
 }
 
-// addMove adds whether the hosts are stopped for a move of the store.
+// addMove adds to the facts whether the hosts are stopped for a move of the store.
 func (s *survey) addMove() {
 	record, stage, err := move.Read(s.fs)
 	if err != nil {
@@ -57,6 +57,8 @@ func factsOf(b *discovery.Heartbeat, agent health.AgentState) *health.Host {
 	return &health.Host{ID: b.Host, Agent: agent, LastHeartbeat: b.Wall, Hostname: b.Hostname, Addresses: b.Addresses}
 }
 
+// stoppedHost returns the facts of a configured host whose agent has left cleanly, or has never
+// run.
 func (s *survey) stoppedHost(id cluster.HostID) *health.Host {
 	for i := range s.left {
 		if s.left[i].Host == id {
@@ -66,17 +68,20 @@ func (s *survey) stoppedHost(id cluster.HostID) *health.Host {
 	return &health.Host{ID: id, Agent: health.Stopped}
 }
 
-// ask adds the answers of the hosts that seem to work, or of the processes without an agent.
+// ask asks the hosts that seem to work, and adds their answers to the facts. In a store without
+// agents, it asks the processes of the services.
 func (s *survey) ask(ctx context.Context) {
 	var beats []discovery.Heartbeat
 	for _, h := range s.Hosts {
 		if h.works() && len(h.Addresses) > 0 {
 			beat := h.Heartbeat
-			beat.Hostname = s.facts.Names[h.Host] // so that all problems call a host by one name
+			// Use the name from the facts, so that all problems call a host by the same name.
+			beat.Hostname = s.facts.Names[h.Host]
 			beats = append(beats, beat)
 		}
 	}
-	if s.Ask == nil || len(beats) == 0 && s.unmanaged == 0 { // nothing runs
+	nothingRuns := len(beats) == 0 && s.unmanaged == 0
+	if s.Ask == nil || nothingRuns {
 		return
 	}
 	s.answers = s.Ask(ctx, beats)
@@ -96,17 +101,21 @@ func (s *survey) ask(ctx context.Context) {
 	s.noteAnswers()
 }
 
-// hasBegunToStop reports whether an agent has got its signal since its heartbeat was read.
+// hasBegunToStop reports whether an agent was asked to stop after the survey had read its
+// heartbeat.
 func (s *survey) hasBegunToStop(h *health.Host) bool {
 	if h.NoAnswer == nil {
 		agent := h.AgentFacts()
 		return agent != nil && agent.Leaving
 	}
 	b, _, err := discovery.LastCompleteHeartbeat(s.fs, h.ID)
-	return err == nil && (b.Leaving || b.Trouble == StoppingTrouble)
+	if err != nil {
+		return false
+	}
+	return b.Leaving || b.Trouble == StoppingTrouble
 }
 
-// versions returns the version of each host, also of those that should run and don't.
+// versions returns the version of each host. It is "unknown" for a host that has not answered.
 func (s *survey) versions() (all []HostVersion) {
 	if s.Ask == nil || s.Partial {
 		return nil

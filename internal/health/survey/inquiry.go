@@ -21,10 +21,12 @@ type Inquiry struct {
 	Supervisor health.Supervisor
 	// Wait is how long a host that seems to be silent may take for its next heartbeat.
 	Wait time.Duration
-	// Ask asks the agents of some hosts. Without hosts it asks the processes of the services. It
-	// must return within seconds. nil = only the mount counts.
+	// Ask asks the agents of some hosts for their facts. If hosts is empty, it asks the processes
+	// of the services. It must return within seconds. If Ask is nil, the inquiry reads only the
+	// mount.
 	Ask func(ctx context.Context, hosts []discovery.Heartbeat) []Answer
-	// Partial says that Ask reaches only some processes, so that the others are not missed.
+	// Partial says that Ask reaches only some processes. A service without an answer then does not
+	// count as silent.
 	Partial bool
 	// AskReplicas returns an error or nil for each replica of the configuration. It may be nil.
 	AskReplicas func(ctx context.Context, s *configuration.State) []error
@@ -37,10 +39,10 @@ type Inquiry struct {
 // Answer is what an agent with its services, or a process without an agent, says about itself.
 type Answer struct {
 	Host      cluster.HostID
-	Name      string // "" = not known
-	Err       error  // it did not answer
+	Name      string // "" if the name is not known
+	Err       error  // why the host did not answer; nil if it did
 	Version   string
-	Services  []cluster.ServiceID // that have answered
+	Services  []cluster.ServiceID // the services that have answered
 	Processes []health.Process
 
 	// Problems and Jobs are problems that the function Inquiry.Ask has found with checks of its
@@ -58,8 +60,12 @@ func (q Inquiry) Read(ctx context.Context, fsys fsbackend.FS, now time.Time) (He
 	begun := time.Now()
 	s := &survey{Inquiry: q, fs: fsys}
 	h, err := s.run(ctx, now, nil)
-	if err != nil || !h.fleeting || q.Partial || len(s.answers) == 0 {
+	if err != nil {
 		return h, s.Files, err
+	}
+	isWorthRepeating := h.fleeting && !q.Partial && len(s.answers) > 0
+	if !isWorthRepeating {
+		return h, s.Files, nil
 	}
 	if pause.For(ctx, askAgainAfter) != nil {
 		return h, s.Files, nil //nolint:nilerr // the first survey is a result too
@@ -76,10 +82,11 @@ type survey struct {
 	fs        fsbackend.FS
 	facts     health.Facts
 	answers   []Answer
-	unmanaged int // services that accept connections, and have no agent
+	unmanaged int // the number of services that accept connections and have no agent
 }
 
-// run gathers the facts, and judges them. earlier is the pass before this one, or nil.
+// run gathers the facts, and judges them. earlier is the previous survey of the same inquiry, or
+// nil.
 func (s *survey) run(ctx context.Context, now time.Time, earlier *survey) (Health, error) {
 	begun := time.Now()
 	s.facts = health.Facts{Now: now, Env: health.Environment{Supervisor: s.Supervisor, Dir: s.Dir, Spell: s.Spell}}
@@ -133,7 +140,8 @@ func (s *survey) askReplicas(ctx context.Context) {
 	}
 }
 
-// keepReplicasThatAnswered lets a replica count as mute only if it was asked twice in vain.
+// keepReplicasThatAnswered clears the error of each replica that has answered the earlier survey.
+// So a replica counts as silent only if it has failed twice.
 func (s *survey) keepReplicasThatAnswered(earlier *survey) {
 	for i := range s.facts.Replicas {
 		r := &s.facts.Replicas[i]

@@ -10,8 +10,8 @@ import (
 	"ostor/internal/ops/loss"
 )
 
-// readRecords adds what processes and operators have recorded on the mount. It returns the parts
-// that the status shows even if they are no problem.
+// readRecords adds to the facts what processes and operators have recorded on the mount. It returns
+// the state of backups and repairs, which the status shows even if they are no problem.
 func (s *survey) readRecords() (*Backup, *discovery.Repairs) {
 	var err error
 	s.Maintenance, err = maintenance.Read(s.fs, s.facts.Now)
@@ -26,7 +26,7 @@ func (s *survey) readRecords() (*Backup, *discovery.Repairs) {
 	return s.readBackups(), s.readRepairs()
 }
 
-// note adds the error of a record that can't be read. It accepts nil.
+// note adds the error of a record that can't be read to the facts. It does nothing if err is nil.
 func (s *survey) note(err error) {
 	if err != nil {
 		s.facts.Unreadable = append(s.facts.Unreadable, err)
@@ -56,8 +56,8 @@ func (s *survey) readStartFiles() {
 	}
 }
 
-// readLosses adds what the marks of a volume show. Marks end only when somebody asks the servers,
-// so the callers of a survey do that first (loss.Dir.Recheck).
+// readLosses adds the loss records of a volume to the facts. Outdated records are removed only when
+// somebody asks the servers, so the callers of a survey do that first (loss.Dir.Recheck).
 func (s *survey) readLosses(volume cluster.ServiceID) {
 	losses, err := loss.In(s.fs, discovery.VolumeDir(volume)).List()
 	if err != nil {
@@ -83,13 +83,14 @@ func (s *survey) readBackups() *Backup {
 	backup := &Backup{Time: b.Last.UTC(), Overdue: b.Overdue(now), Damaged: len(b.Damaged) > 0,
 		Failing: b.Failing > 0, Verified: b.Verified.UTC(), OnlyNames: b.OnlyNames}
 	if !b.Last.IsZero() {
-		backup.Age = new(max(now.Unix()-b.Last.Unix(), 0)) // the clocks of hosts differ
+		// The age could be negative, because the clocks of hosts differ.
+		backup.Age = new(max(now.Unix()-b.Last.Unix(), 0))
 	}
 	return backup
 }
 
-// readRepairs returns where damage was found, or nil. A repair is no problem: clients have all
-// their data. What stays damaged is among the losses.
+// readRepairs returns where damage was found, or nil. A repair is no problem, because clients have
+// all their data. Objects that stay damaged are reported as losses.
 func (s *survey) readRepairs() *discovery.Repairs {
 	r, err := discovery.ReadRepairs(s.fs, 0, s.facts.Now)
 	s.note(err)

@@ -19,14 +19,16 @@ import (
 )
 
 const (
-	// maxChecked is for how many absent servers a survey looks at the files, and how many that
-	// don't accept connections it calls.
+	// maxChecked limits the work of a survey when many servers are down. A survey examines the
+	// files of at most this many absent servers, and stops dialing after this many failures.
 	maxChecked = 16
-	callLimit  = time.Second // for a connection to a service
+	// callLimit is the timeout for a connection to a service.
+	callLimit = time.Second
 )
 
-// listed returns the services as the heartbeats list them. If several hosts list a service, the one
-// where it serves wins. Otherwise a host that does not work wins, because that host is the cause.
+// listed returns the services as the heartbeats list them. If several hosts list a service, the
+// host where it serves wins. If it serves nowhere, a host that does not work wins, because that
+// host is the cause.
 func (s *survey) listed() map[cluster.ServiceID]*health.Service {
 	all := map[cluster.ServiceID]*health.Service{}
 	for _, h := range s.Hosts {
@@ -71,6 +73,8 @@ func (s *survey) addServers(ctx context.Context) {
 				checked++
 				s.examine(v, server)
 			}
+
+			// In a store without agents no heartbeat lists the server, so try to connect to it.
 			if server.Condition != health.Absent || len(s.Hosts) > 0 || dead >= maxChecked {
 				continue
 			}
@@ -95,7 +99,8 @@ func (s *survey) readRestore(volume cluster.ServiceID) {
 	}
 }
 
-// examine looks in the files of an absent server for a reason why it can't start.
+// examine searches the files of an absent server for a reason why it can't start, and refines
+// server.Condition.
 func (s *survey) examine(v *discovery.Volume, server *health.Service) {
 	_, err := discovery.CheckFiles(s.fs, server.ID)
 	if errors.Is(err, fault.Precondition) {
@@ -141,7 +146,9 @@ func (s *survey) isUnmanaged(ctx context.Context, id cluster.ServiceID) bool {
 	network, address, _ := strings.Cut(o.Addresses[0], ":")
 	c, err := d.DialContext(ctx, network, address)
 	if err != nil {
-		return errors.Is(err, os.ErrPermission) // the socket of another user
+		// A unix socket that denies access belongs to a server of another user, so that server
+		// counts as running.
+		return errors.Is(err, os.ErrPermission)
 	}
 	return c.Close() == nil
 }
@@ -161,7 +168,8 @@ func (s *survey) addGateways() {
 	}
 }
 
-// noteAnswers checks the services that serve by the heartbeats, which are some seconds old.
+// noteAnswers compares the heartbeats, which are some seconds old, with the answers. A service that
+// serves according to the heartbeats, but has not answered, becomes Mute.
 func (s *survey) noteAnswers() {
 	answered := map[cluster.ServiceID]cluster.HostID{}
 	for _, a := range s.answers {
@@ -181,10 +189,11 @@ func (s *survey) noteAnswers() {
 	}
 }
 
-// findHandovers finds out which servers were stopped on purpose, and when. It looks at those that
-// don't serve, and at those for which a gateway holds requests.
+// findHandovers finds out which servers were stopped on purpose, and when. It checks only the
+// servers that don't serve, and the servers for which a gateway holds requests.
 func (s *survey) findHandovers(now time.Time) {
-	if len(s.Hosts)+len(s.Plan.Hosts) == 0 { // only agents hand servers over
+	// Only agents hand servers over.
+	if len(s.Hosts)+len(s.Plan.Hosts) == 0 {
 		return
 	}
 	awaited := map[cluster.ServiceID]bool{}
@@ -199,12 +208,16 @@ func (s *survey) findHandovers(now time.Time) {
 		}
 	}
 	for _, server := range s.facts.Services {
-		if server.ID.Type() != cluster.TypeGateway && (server.Condition != health.Serving || awaited[server.ID]) {
+		if server.ID.Type() == cluster.TypeGateway {
+			continue
+		}
+		if server.Condition != health.Serving || awaited[server.ID] {
 			s.findHandover(server, now)
 		}
 	}
 }
 
+// findHandover sets server.Released, if the server is in a handover or has just been in one.
 func (s *survey) findHandover(server *health.Service, now time.Time) {
 	dir := discovery.ServiceDir(server.ID)
 	status, err := lease.ReadStatus(s.fs, dir, lease.Status{})
@@ -219,6 +232,8 @@ func (s *survey) findHandover(server *health.Service, now time.Time) {
 		return
 	}
 
+	// The lease is not released. Either its owner is still stopping the server, or a successor has
+	// claimed it already.
 	owner := s.facts.Host(cluster.HostID(status.Host))
 	if owner == nil || owner.Apart {
 		return
@@ -230,7 +245,8 @@ func (s *survey) findHandover(server *health.Service, now time.Time) {
 	switch {
 	case owner.Agent == health.Stopping:
 		server.Released = owner.LastHeartbeat
-	case owner.Agent == health.Running && owner.NoAnswer == nil: // it may be the successor
+	case owner.Agent == health.Running && owner.NoAnswer == nil:
+		// The owner may be the successor, so the previous generation may have a release.
 		server.Released = lease.ReleasedAt(s.fs, dir, status.Generation-1)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"ostor/internal/settings/stored"
 )
 
-// compareSettings adds how the settings of the running agents compare. It leaves silent hosts out,
-// because their silence is the problem.
+// compareSettings adds to the facts how the settings of the running agents differ. It leaves silent
+// hosts out, because their silence is reported as a problem anyway.
 func (s *survey) compareSettings() {
 	if s.settings == nil {
 		return

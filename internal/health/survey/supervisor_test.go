@@ -13,7 +13,7 @@ import (
 )
 
 // TestAdviceFitsThePlace has a store with lost contents, first with nothing that runs, and then
-// with a silent host. The advice must name the tools of its place, and no others.
+// with a silent host. The advice must name the tools of its environment, and no others.
 func TestAdviceFitsThePlace(t *testing.T) {
 	t.Parallel()
 	for s, tc := range map[health.Supervisor]struct{ want, not []string }{
