@@ -7,40 +7,40 @@ import (
 
 // Backups is what backups have recorded in the store.
 type Backups struct {
-	Last         time.Time     // of the last good backup of the whole store; zero = there is none
-	MaxAge       time.Duration // at which that backup is overdue
-	Repositories []Repository  // the one with the newest backup first
+	Last         time.Time     // the time of the last good backup of the whole store; zero = there is none
+	MaxAge       time.Duration // the age at which that backup is overdue
+	Repositories []Repository  // sorted by their last backup, the newest first
 	Failures     []BackupFailure
 	Damage       []BackupDamage
-	// CopiedElsewhere is the operator's word that name backups are enough.
+	// CopiedElsewhere says that the operator has declared name backups to be enough.
 	CopiedElsewhere bool
 }
 
 // Files on the mount that the advice names.
 const (
-	// CopiedElsewhereFile is how an operator sets Backups.CopiedElsewhere.
+	// CopiedElsewhereFile is the file that an operator creates to set Backups.CopiedElsewhere.
 	CopiedElsewhereFile = "control/backups/copied-elsewhere"
 	goodBackupFiles     = "control/backups/good.*"
 )
 
-// Repository is a repository as its last backup has left it.
+// Repository describes a backup repository, as its last backup has recorded it.
 type Repository struct {
 	ID, Location string
-	Runner       *BackupRunner // nil = not known
-	Last         time.Time     // of its last good snapshot
+	Runner       *BackupRunner // nil if the runner is not known
+	Last         time.Time     // the time of its last good snapshot
 	MaxAge       time.Duration
 	Superseded   bool // its schedule has moved on to another repository
 }
 
-// BackupRunner is the process that has used a repository, with the commands that it has left for
-// the advice. They are already quoted.
+// BackupRunner is the process that has used a repository. It has recorded commands for the advice,
+// which are quoted already.
 type BackupRunner struct {
-	Schedule string // ServerSchedule, or the unit or CronJob that starts it; "" = somebody by hand
+	Schedule string // ServerSchedule, or the unit or CronJob that starts the runner; "" = started by hand
 	Every    int64  // seconds between its backups; 0 = not known
-	Mounts   string // its mount namespace
+	Mounts   string // the mount namespace of the runner
 	Store    string // the ostor directory
-	Forget   string // makes the store forget the repository
-	Again    string // repeats the work; "" = the process does so itself
+	Forget   string // the command that makes the store forget the repository
+	Again    string // the command that repeats the work; "" if the runner retries by itself
 }
 
 // ServerSchedule is the BackupRunner.Schedule of the setting backup-every.
@@ -54,7 +54,7 @@ const (
 	TaskBackup     BackupTask = "backup"
 	TaskNameBackup BackupTask = "name-backup"
 	TaskVerify     BackupTask = "verification"
-	TaskLook       BackupTask = "look" // whether the repository is still there
+	TaskLook       BackupTask = "look" // checks whether the repository is still there
 )
 
 // BackupCause is why a task has failed. Each cause has its own advice.
@@ -62,14 +62,15 @@ type BackupCause string
 
 // The causes.
 const (
-	CauseGone        BackupCause = "gone" // emptied, deleted, not mounted, or replaced
+	CauseGone        BackupCause = "gone" // the repository was emptied, deleted, unmounted or replaced
 	CausePassphrase  BackupCause = "passphrase"
 	CauseDenied      BackupCause = "denied"
 	CauseUnreachable BackupCause = "unreachable"
 	CauseHangs       BackupCause = "hangs"
 	CauseFull        BackupCause = "full"
 	CauseOther       BackupCause = "other"
-	// CauseOnlyNames is the result of a name backup that has worked: it cannot restore the store.
+	// CauseOnlyNames is recorded for a successful name backup, because such a backup cannot restore
+	// the store.
 	CauseOnlyNames BackupCause = "only-names"
 )
 
@@ -84,15 +85,15 @@ type BackupFailure struct {
 
 // BackupDamage is damage that a verification has found in a repository.
 type BackupDamage struct {
-	Repository string // its id
-	File       string // that records the damage on the mount
+	Repository string // the id of the repository
+	File       string // the file on the mount that records the damage
 }
 
 // BackupVerdict is the result of the checks of the backups.
 type BackupVerdict struct {
-	Overdue   bool // the last backup of the whole store is
-	Failing   int  // repositories that fail or are overdue, apart from Overdue
-	OnlyNames bool // there are name backups, and none that can restore the store
+	Overdue   bool // the last backup of the whole store is too old
+	Failing   int  // the number of repositories that fail or are overdue, not counting Overdue
+	OnlyNames bool // there are name backups, but no backup that can restore the store
 	Problems  []Problem
 }
 
@@ -107,15 +108,17 @@ func isOverdue(last time.Time, maxAge time.Duration, now time.Time) bool {
 	return !last.IsZero() && now.Sub(last) > maxAge
 }
 
-// failing returns one failure for each repository. A backup knows more about it than a look.
+// failing returns at most one failure for each repository. It prefers the failure of a backup to
+// that of a mere check, because a backup says more about the repository.
 func (b *Backups) failing() (failures []BackupFailure) {
 	for _, task := range []BackupTask{TaskBackup, TaskNameBackup, TaskVerify, TaskLook} {
 		for _, f := range b.Failures {
 			if f.Task != task || f.Cause == CauseOnlyNames || hasLocation(failures, f.Location) {
 				continue
 			}
-			// Ignore the result of a look if the operator has forgotten its repository meanwhile.
-			// Nobody looks at that repository again, so the failure would stay for ever.
+			// Ignore the result of a check if the operator has forgotten its repository meanwhile.
+			// Nobody checks that repository again, so the failure would stay in the status for
+			// ever.
 			isKnown := slices.ContainsFunc(b.Repositories, func(r Repository) bool { return r.Location == f.Location })
 			if task != TaskLook || isKnown {
 				failures = append(failures, f)
@@ -138,15 +141,19 @@ func (b *Backups) onlyNames() []BackupFailure {
 	return b.Failures[at : at+1]
 }
 
-// overdueRepositories returns those that a schedule should still write to, while the store has a
-// newer backup elsewhere.
+// overdueRepositories returns the repositories that a schedule should still write to, but whose
+// last backup is too old. It leaves out failing repositories. It returns none if the whole store's
+// backup is overdue, because another check reports that.
 func (b *Backups) overdueRepositories(now time.Time) []Repository {
 	if isOverdue(b.Last, b.MaxAge, now) {
 		return nil
 	}
 	failing := b.failing()
 	return where(b.Repositories, func(r Repository) bool {
-		isScheduled := r.Runner != nil && (r.Runner.Schedule != "" || r.Runner.Every != 0)
-		return isScheduled && !r.Superseded && !hasLocation(failing, r.Location) && isOverdue(r.Last, r.MaxAge, now)
+		if r.Runner == nil || r.Superseded {
+			return false
+		}
+		isScheduled := r.Runner.Schedule != "" || r.Runner.Every != 0
+		return isScheduled && !hasLocation(failing, r.Location) && isOverdue(r.Last, r.MaxAge, now)
 	})
 }

@@ -8,8 +8,8 @@ type ID string
 // Row is a check whose causes have the type C, such as a host or a failed backup.
 type Row[C any] struct {
 	Info
-	// Find returns one cause for each problem. It is nil if the check is about a store whose facts
-	// can't be gathered: see unread.go.
+	// Find returns one cause for each problem. It is nil for the checks in unread.go, which report
+	// that the facts about a store can't be gathered.
 	Find func(f *Facts) []C
 	// Report describes a cause, and gives the advice for it.
 	Report func(f *Facts, cause C) Finding
@@ -22,12 +22,13 @@ type Info struct {
 	Meaning string // one sentence for the manual
 	Blame   Blame
 
-	// MayBeDown says that a finding can be Down, although State is milder.
+	// MayBeDown says that a single finding can have the state Down, although State is milder.
 	MayBeDown bool
-	// Fleeting says that a busy moment can look like this problem, so it needs a second survey.
+	// Fleeting says that a busy moment can look like this problem, so a second survey must confirm
+	// it.
 	Fleeting bool
-	// Symptom says that the check is skipped while an earlier one has found the store down or
-	// unknown.
+	// Symptom says that the check is skipped if an earlier check has found the store down, or its
+	// state unknown.
 	Symptom bool
 }
 
@@ -35,12 +36,12 @@ type Info struct {
 type Blame int
 
 const (
-	// NoBlame leaves the hosts among those that work.
+	// NoBlame means that the hosts still count as working.
 	NoBlame Blame = iota
-	// Impaired hosts do not count as working. No later check blames them again.
+	// Impaired means that the hosts do not count as working. No later check blames them again.
 	Impaired
-	// Out is like Impaired, and the finding also speaks for the services and the replica of the
-	// host. It is Down if clients miss one of these services.
+	// Out is like Impaired, and the finding also covers the services and the replica of each host.
+	// The finding is Down if clients miss one of these services.
 	Out
 )
 
@@ -48,9 +49,9 @@ const (
 type Finding struct {
 	What   string
 	Advice string
-	Cause  string           // a word for programs, if the check tells several causes apart
-	Hosts  []cluster.HostID // that it is about; their maintenance turns it into a note
-	Down   bool             // needs Info.MayBeDown
+	Cause  string           // a word for programs, if the check distinguishes several causes
+	Hosts  []cluster.HostID // the affected hosts; their maintenance turns the finding into a note
+	Down   bool             // the store is down; allowed only with Info.MayBeDown
 }
 
 // Check is a [Row] with any type of causes.
@@ -101,5 +102,5 @@ func onlyIf[C any](holds bool, cause C) []C {
 	return []C{cause}
 }
 
-// allOf makes one cause of a list, unless it is empty.
+// allOf returns a whole list as a single cause, or no cause if the list is empty.
 func allOf[T any](list []T) [][]T { return onlyIf(len(list) > 0, list) }

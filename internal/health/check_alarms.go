@@ -9,14 +9,14 @@ import (
 // Alarm says that a gateway has a problem with a service outside of ostor.
 type Alarm struct {
 	Host   cluster.HostID
-	KMS    KMSCause // "" = the alarm is about a target
+	KMS    KMSCause // "" if the alarm is about an event target
 	Target string   // the name of an event target that fails
 }
 
 // KMSCause is what is wrong with the keys for SSE-KMS.
 type KMSCause string
 
-// The causes. They are words in the names of files, so they never change.
+// The causes. Their values are part of file names on the mount, so they must never change.
 const (
 	VaultTokenEnds    KMSCause = "token-ends"
 	VaultTokenRefused KMSCause = "token-refused"
@@ -70,7 +70,8 @@ var eventTargetFails = Row[shared[Alarm]]{
 	},
 }
 
-// alarmsThat returns a Row.Find for some alarms. The same alarm of several hosts is one cause.
+// alarmsThat returns a Row.Find that finds the alarms for which holds returns true. The same alarm
+// on several hosts is one cause.
 func alarmsThat(holds func(Alarm) bool) func(*Facts) []shared[Alarm] {
 	return func(f *Facts) (all []shared[Alarm]) {
 		for _, a := range where(f.Alarms, holds) {

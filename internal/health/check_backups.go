@@ -9,8 +9,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// backupChecks are the checks that need only Facts.Backups. It is no problem if there never was a
-// backup, because the store may be copied in another way.
+// backupChecks are the checks that need only Facts.Backups. A store that has never had a backup
+// passes them, because the operator may copy the store in another way.
 var backupChecks = []Check{backupFails, backupOnlyNames, backupOverdue, backupDamaged}
 
 var backupFails = Row[BackupFailure]{
@@ -39,7 +39,8 @@ var backupOnlyNames = Row[BackupFailure]{
 	},
 }
 
-// backupOverdue has a repository as its cause. One without a location stands for the whole store.
+// backupOverdue reports a backup that is too old. Its cause is a Repository, and a Repository
+// without a location stands for the whole store.
 var backupOverdue = Row[Repository]{
 	Info: Info{ID: "backup-overdue", State: Degraded, Meaning: "The last good backup is too old."},
 	Find: func(f *Facts) []Repository {
@@ -73,9 +74,8 @@ var backupDamaged = Row[BackupDamage]{
 		at := slices.IndexFunc(all, func(r Repository) bool { return r.ID == d.Repository && r.Runner != nil })
 		if at < 0 {
 			return Finding{What: what, Advice: "run " + env.OnStore("ostor backup --verify", "REPOSITORY") +
-				" to see " +
-				"the objects. The next backup repairs the damaged objects that the store still has. If you have " +
-				"given up that backup, remove " + d.File + " in the ostor directory"}
+				" to see the objects. The next backup repairs the damaged objects that the store still has. If you " +
+				"have given up that backup, remove " + d.File + " in the ostor directory"}
 		}
 		r := all[at]
 		advice := "the next backup repairs the damaged objects that the store still has"
@@ -104,7 +104,7 @@ func (f *BackupFailure) summary() string {
 	return "the last backup to " + f.Location + " has failed"
 }
 
-// backupRemedies has the first step for each cause.
+// backupRemedies has the first step of the advice for each cause of a failure.
 var backupRemedies = map[BackupCause]string{
 	CauseGone: "mount its disk, or put its files back",
 	CausePassphrase: "give the backup the passphrase with which the repository was created, or no passphrase if " +
@@ -126,7 +126,8 @@ func (f *BackupFailure) advice(env Environment) string {
 	return remedy + ". " + f.next(env) + ". If you have given this repository up, run " + forget
 }
 
-// next says what follows when the cause is removed.
+// next returns the part of the advice that says what happens, or what to do, once the cause is
+// removed.
 func (f *BackupFailure) next(env Environment) string {
 	switch {
 	case f.Runner.Again != "":
@@ -137,7 +138,7 @@ func (f *BackupFailure) next(env Environment) string {
 	return "The backup tries again within a minute"
 }
 
-// resume is the advice for backups that have stopped without a failure. m may be nil.
+// resume returns the advice for backups that have stopped without a failure. The runner may be nil.
 func (m *BackupRunner) resume(env Environment) string {
 	if m == nil {
 		return "look for the cause in journalctl -u 'ostor-backup*', or in the output of " +

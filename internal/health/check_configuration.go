@@ -64,6 +64,7 @@ func (f *Facts) muteReplicas() []Replica {
 	return where(f.Replicas, func(r Replica) bool { return r.NoAnswer != nil })
 }
 
+// hasLostQuorum reports whether half of the replicas or more do not answer.
 func (f *Facts) hasLostQuorum() bool {
 	mute := len(f.muteReplicas())
 	return mute > 0 && 2*mute >= len(f.Replicas)

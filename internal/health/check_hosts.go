@@ -7,7 +7,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// wrongClock is a third of the difference between clocks that signatures tolerate.
+// wrongClock is the difference between two clocks that counts as a problem. It is a third of the 15
+// minutes that signatures tolerate.
 const wrongClock = 5 * time.Minute
 
 var hostStopped = Row[*Host]{
@@ -36,7 +37,7 @@ var hostSilent = Row[*Host]{
 	},
 }
 
-// afterFence says how a host comes back whose client is on the blocklist of Ceph.
+// afterFence is the advice for bringing back a host whose client is on the blocklist of Ceph.
 const afterFence = "unmount the storage on that host with umount -l, and mount it again. ostor then returns by itself"
 
 var hostUnable = Row[*Host]{
@@ -87,13 +88,15 @@ func (h *Host) finding(what, advice string) Finding {
 	return Finding{What: what, Advice: advice, Hosts: []cluster.HostID{h.ID}}
 }
 
-// forgetting says how to end the reports about a host that will not return.
+// adviceToForget returns the advice on how to remove a host that will not return, so that the
+// status stops reporting it.
 func (f *Facts) forgetting(h *Host) string {
 	const gone = "If the host is gone for good, run "
 	if h.ConfiguredAddress != "" {
 		return gone + f.Env.Command("ostor cluster remove", f.Name(h.ID))
 	}
-	command := f.Env.OnStore("ostor cluster remove", h.ID.String()) // several hosts can have its name
+	// Name the host by its id, because several hosts can have the same name.
+	command := f.Env.OnStore("ostor cluster remove", h.ID.String())
 	if f.Env.Supervisor == Kubernetes {
 		return "If you have scaled down, run in another pod: " + command
 	}

@@ -5,7 +5,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// The jobs whose failure has a check of its own.
+// The names of the background jobs whose failure has a check of its own.
 const (
 	ReplicationJob     = "replication"
 	EventsJob          = "events"
@@ -55,14 +55,16 @@ var jobFails = jobRow("job-fails", "Another background job fails. The cause is i
 			env.OnStore("ostor jobs", "--failing")
 	})
 
-// checkOfJob returns the id of the check that reports a failing job of a host, or "" if its failure
-// is no problem of its own.
+// checkOfJob returns the id of the check that reports a failing job of a host. It returns "" if the
+// failure is not reported, because another problem explains it, or because the operator cannot mend
+// it.
 func (f *Facts) checkOfJob(h *Host, j *worker.Status) ID {
-	if j.Cause == worker.CauseCustomer { // an operator could not mend it
+	if j.Cause == worker.CauseCustomer { // An operator could not mend a customer's mistake.
 		return ""
 	}
 	switch j.Name {
-	case "bucket-logs", "inventory": // a customer's policy can refuse them
+	// These jobs can fail because a customer's policy refuses their writes.
+	case "bucket-logs", "inventory":
 		return ""
 	case ReplicationJob:
 		return checkOfDelivery(j, "replication-fails")
@@ -86,25 +88,28 @@ func (f *Facts) checkOfJob(h *Host, j *worker.Status) ID {
 		}
 	}
 	if j.Cause == worker.CauseUnavailable {
-		// A single round may have met a handover. The next round shows whether the failure lasts.
+		// A single failed run may have met a handover. The next run shows whether the failure
+		// lasts.
 		return unless(j.FailuresInARow == 1 || f.hasBrokenLink(h.ID), "job-fails")
 	}
 	return "job-fails"
 }
 
-// checkOfDelivery is checkOfJob for a job that takes changes from the name servers to a
-// destination. It runs on every store, so only a failure of the destination may blame the
-// destination.
+// checkOfDelivery is the part of checkOfJob for a job that delivers changes from the name servers
+// to a destination. Such a job runs even on a store without destinations. So the result is
+// ofDestination only if the destination itself has failed.
 func checkOfDelivery(j *worker.Status, ofDestination ID) ID {
 	switch j.Cause {
 	case worker.CauseDestination:
 		return ofDestination
-	case worker.CauseUnavailable: // the checks of the services report a name server that is away
+	case worker.CauseUnavailable:
+		// A name server is unreachable, which the checks of the services report.
 		return ""
 	}
 	return "job-fails"
 }
 
+// unless returns id, or "" if the failure is explained already.
 func unless(explained bool, id ID) ID {
 	if explained {
 		return ""
@@ -115,11 +120,12 @@ func unless(explained bool, id ID) ID {
 // failingJob is a job that fails on some hosts.
 type failingJob struct {
 	name      string
-	lastError string // on the first of them
+	lastError string // the last error on the first of the hosts
 	hosts     []cluster.HostID
 }
 
-// jobRow returns the check of the jobs that checkOfJob gives an id. what may be "".
+// jobRow returns the check for the failing jobs that checkOfJob assigns to id. what describes the
+// problem. If it is "", the problem names the job instead.
 func jobRow(id ID, meaning, what string, advice func(Environment) string) Row[failingJob] {
 	return Row[failingJob]{
 		Info: Info{ID: id, State: Degraded, Meaning: meaning, Fleeting: true, Symptom: true},
@@ -136,6 +142,8 @@ func jobRow(id ID, meaning, what string, advice func(Environment) string) Row[fa
 	}
 }
 
+// failingJobs returns the failing jobs that the check id reports. The same job on several hosts is
+// one entry.
 func (f *Facts) failingJobs(id ID) (jobs []failingJob) {
 	firstErrors := map[string]string{}
 	names := reported(f, func(h *Host, p *Process) (names []string) {

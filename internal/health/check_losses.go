@@ -8,12 +8,12 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Losses is what the marks of a volume say (package loss).
+// Losses sums up the loss records of a volume (package loss).
 type Losses struct {
 	Volume           cluster.ServiceID
-	Missing, Damaged int                 // objects; there may be more
+	Missing, Damaged int                 // numbers of objects; the true numbers may be higher
 	Incomplete       []cluster.ServiceID // object servers that lack objects
-	Restored         []cluster.ServiceID // name servers with names of an earlier time
+	Restored         []cluster.ServiceID // name servers that were restored from a backup
 	Unconfirmed      []cluster.ServiceID // name servers that may lack names
 	Copied           bool                // the files of the volume are a copy
 }
@@ -86,7 +86,8 @@ func lossesThat(holds func(Losses) bool) func(*Facts) []Losses {
 	return func(f *Facts) []Losses { return where(f.Losses, holds) }
 }
 
-// keepsGarbage reports whether a loss keeps space from being freed. A copy alone does not.
+// keepsGarbage reports whether a recorded loss stops ostor from freeing space. Losses.Copied alone
+// does not stop it.
 func (f *Facts) keepsGarbage() bool {
 	return slices.ContainsFunc(f.Losses, func(l Losses) bool {
 		return l.Missing+l.Damaged+len(l.Incomplete)+len(l.Restored)+len(l.Unconfirmed) > 0

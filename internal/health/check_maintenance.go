@@ -18,17 +18,22 @@ var hostMaintenance = Row[*Host]{
 
 func (f *Facts) inMaintenance(host cluster.HostID) bool { return f.Now.Before(f.Maintenance[host]) }
 
-// isMuted reports whether maintenance turns a problem of some hosts into a note.
+// isMuted reports whether maintenance turns a problem of some hosts into a note. That needs all of
+// these hosts to be in maintenance, and clients to be unaffected.
 func (f *Facts) isMuted(p Problem, hosts []cluster.HostID) bool {
-	if p.Down || len(hosts) == 0 || len(where(hosts, f.inMaintenance)) < len(hosts) {
+	if p.Down || len(hosts) == 0 {
+		return false
+	}
+	allInMaintenance := len(where(hosts, f.inMaintenance)) == len(hosts)
+	if !allInMaintenance {
 		return false
 	}
 	if !p.Unknown {
 		return true
 	}
 
-	// What is not known about a host without servers can't keep clients from their data, as long as
-	// they have a gateway elsewhere.
+	// The state of the hosts is unknown. That cannot affect clients if the hosts run no servers,
+	// and a gateway serves on another host.
 	isThere := func(s *Service) bool { return slices.Contains(hosts, s.Host) }
 	servesElsewhere := func(g *Service) bool { return g.Condition == Serving && !isThere(g) }
 	return !slices.ContainsFunc(f.servers(), isThere) && slices.ContainsFunc(f.gateways(), servesElsewhere)

@@ -5,7 +5,7 @@ import "net"
 // Move is the state of a store that ostor cluster move takes to another directory.
 type Move struct {
 	To      string
-	Stopped bool // its last step has begun
+	Stopped bool // the cluster is stopped for the last step of the move
 	Done    bool // the new directory has replaced this one
 }
 
@@ -35,7 +35,8 @@ var hostAddressGone = Row[*Host]{
 	Info: Info{ID: "host-address-gone", State: Degraded, MayBeDown: true, Blame: Out,
 		Meaning: "A host does not have the IP address with which it has joined."},
 	Find: hostsThat(func(h *Host) bool {
-		// The clone of a host reports that too, in the name of an original that works.
+		// A clone of a host has the same id and another address, so it sets AddressGone too. Ignore
+		// that while the original host works.
 		works := h.Agent == Running && h.NoAnswer == nil && !h.Apart
 		return h.AddressGone && !works
 	}),

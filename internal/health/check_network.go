@@ -64,7 +64,8 @@ var hostNeverReached = Row[*Host]{
 // link is a pair of hosts, of which the first can't reach the second.
 type link struct{ from, to cluster.HostID }
 
-// linkBroken blames no host, so that a host which has just died is still found not to answer.
+// linkBroken reports two hosts that can't reach each other. It blames neither of them, so that the
+// later check hostNoAnswer can still report a host that has just died.
 var linkBroken = Row[link]{
 	Info: Info{ID: "link-broken", State: Degraded,
 		Meaning: "Two hosts can't reach each other. Clients can use all data through the other hosts."},
@@ -75,13 +76,16 @@ var linkBroken = Row[link]{
 				"wait or fail, so send clients to the other hosts",
 			Hosts: []cluster.HostID{l.from, l.to}}
 		if inWork := where(finding.Hosts, f.inMaintenance); len(inWork) > 0 {
-			finding.Hosts = inWork // work on one end explains it
+			// Maintenance of one end explains the broken link, so name only that end. The finding
+			// then becomes a note.
+			finding.Hosts = inWork
 		}
 		return finding
 	},
 }
 
-// brokenLinks returns each pair of hosts once, although both report it.
+// brokenLinks returns the pairs of hosts that can't reach each other. Each pair appears once, even
+// if both hosts report it.
 func (f *Facts) brokenLinks() (links []link) {
 	for _, h := range f.Hosts {
 		if !f.shouldAnswer(h.ID) {
@@ -96,7 +100,8 @@ func (f *Facts) brokenLinks() (links []link) {
 	return links
 }
 
-// shouldAnswer reports whether no earlier check explains why a host can't be reached.
+// shouldAnswer reports whether a host should be reachable: its agent runs, and it reaches most
+// other hosts. For any other host, an earlier check explains why it can't be reached.
 func (f *Facts) shouldAnswer(id cluster.HostID) bool {
 	h := f.Host(id)
 	return h != nil && h.Agent == Running && !h.Apart
@@ -108,11 +113,13 @@ func (f *Facts) hasBrokenLink(id cluster.HostID) bool {
 }
 
 // livesBehindBrokenLink reports whether a broken link explains that a host does not answer. Only
-// its own report counts, because that shows that the host has outlived the fault.
+// the host's own report of the broken link counts, because that report shows that the host was
+// still alive after the link broke.
 func (f *Facts) livesBehindBrokenLink(h *Host) bool {
 	return f.shouldAnswer(h.ID) && slices.ContainsFunc(h.Unreachable, f.shouldAnswer)
 }
 
+// hasOnlySockets reports whether the agent of the host listens only on unix sockets.
 func (h *Host) hasOnlySockets() bool {
 	isNetwork := func(address string) bool { return !strings.HasPrefix(address, "unix:") }
 	return len(h.Addresses) > 0 && !slices.ContainsFunc(h.Addresses, isNetwork)

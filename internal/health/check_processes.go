@@ -71,8 +71,8 @@ var requestsHeld = Row[[]cluster.HostID]{
 	Info: Info{ID: "requests-held", State: Unknown, Fleeting: true, Symptom: true,
 		Meaning: "Gateways hold requests, and neither a handover nor a broken link explains it."},
 	Find: gatewaysThat(func(f *Facts, h *Host, g *Gateway) bool {
-		isOdd := func(id cluster.ServiceID) bool { return !f.explainsWait(h, id) }
-		return g.AwaitsMount || slices.ContainsFunc(g.Awaited, isOdd)
+		isUnexplained := func(id cluster.ServiceID) bool { return !f.explainsWait(h, id) }
+		return g.AwaitsMount || slices.ContainsFunc(g.Awaited, isUnexplained)
 	}),
 	Report: func(f *Facts, hosts []cluster.HostID) Finding {
 		return Finding{Hosts: hosts,
@@ -85,7 +85,8 @@ var requestsHeld = Row[[]cluster.HostID]{
 
 // explainsWait reports whether it is known why a gateway of a host waits for a service.
 func (f *Facts) explainsWait(h *Host, id cluster.ServiceID) bool {
-	if id.Type() == cluster.TypeVolume { // slots move between name servers, which is routine
+	// A gateway waits for a volume while slots move between name servers, which is routine.
+	if id.Type() == cluster.TypeVolume {
 		return true
 	}
 	at := slices.IndexFunc(f.Services, func(s *Service) bool { return s.ID == id })
@@ -93,7 +94,9 @@ func (f *Facts) explainsWait(h *Host, id cluster.ServiceID) bool {
 		return false
 	}
 	s := f.Services[at]
-	if f.isRecent(s.Released, HandoverLimit) { // it may serve again, and the gateway is about to find it
+	// After a recent handover the server may serve again already, and the gateway is about to find
+	// it.
+	if f.isRecent(s.Released, HandoverLimit) {
 		return true
 	}
 	return f.hasBrokenLink(h.ID) && f.hasBrokenLink(s.Host)
@@ -105,7 +108,8 @@ func storesThat(holds func(Store) bool) func(*Facts) []shared[Store] {
 	}
 }
 
-// gatewaysThat returns a Row.Find whose one cause is the hosts of some gateways.
+// gatewaysThat returns a Row.Find with a single cause: the list of all hosts with a gateway that
+// meets a condition.
 func gatewaysThat(holds func(*Facts, *Host, *Gateway) bool) func(*Facts) [][]cluster.HostID {
 	return func(f *Facts) [][]cluster.HostID {
 		return allOf(f.hostsWhere(func(h *Host, p *Process) bool { return p.Gateway != nil && holds(f, h, p.Gateway) }))
@@ -116,6 +120,10 @@ func (f *Facts) serviceOf(s shared[Store]) string {
 	return fmt.Sprintf("service %s on %s", s.cause.Service, f.SomeHosts(s.hosts))
 }
 
-// warning is how long before its end a certificate is a problem, as in the alert. Tools renew a
-// short-lived certificate when a third of its lifetime is left.
-func (c Certificate) warning() time.Duration { return min(14*parse.Day, max(c.End.Sub(c.Start)/3, 0)) }
+// warning returns how long before its expiry a certificate becomes a problem. The alert for
+// Prometheus uses the same rule. The time is 14 days, but at most a third of the lifetime, because
+// tools renew a short-lived certificate only when that third is left.
+func (c Certificate) warning() time.Duration {
+	lifetime := max(c.End.Sub(c.Start), 0)
+	return min(14*parse.Day, lifetime/3)
+}

@@ -18,12 +18,11 @@ var filesLost = Row[*Service]{
 		if s.ID.Type() == cluster.TypeName {
 			restore := env.OnStore("ostor ctl restore", "--service", id, "--backup-dir", "NAMES")
 			advice += env.whileStopped(restore+", then "+env.rebuild()) +
-				". Replace NAMES with the directory of your " +
-				"name backups. docs/reference/repair.md has other ways"
+				". Replace NAMES with the directory of your name backups. docs/reference/repair.md has other ways"
 		} else {
 			advice += env.whileStopped(env.rebuild()) +
-				". If the whole directory is gone, give up the objects that it " +
-				"held with " + env.OnStore("ostor ctl accept-loss", "--service", id)
+				". If the whole directory is gone, give up the objects that it held with " +
+				env.OnStore("ostor ctl accept-loss", "--service", id)
 		}
 		return Finding{What: fmt.Sprintf("the files of service %s are lost: %s", id, s.Evidence), Advice: advice}
 	},
@@ -111,14 +110,14 @@ func (f *Facts) missedServers() []*Service {
 	return where(f.servers(), func(s *Service) bool { return s.Condition == Absent && !f.isMoving(s) })
 }
 
-// hasNoGateway reports whether the cluster has gateways, and all of them are known to be away.
+// hasNoGateway reports whether the cluster has gateways, but all of them are known not to run.
 func (f *Facts) hasNoGateway() bool {
 	gateways := f.gateways()
 	return len(gateways) > 0 && len(where(gateways, is(Absent))) == len(gateways)
 }
 
-// isMissedGateway reports whether a gateway is away, and nothing else tells that. Planned work is
-// no excuse for the last gateway.
+// isMissedGateway reports whether a gateway does not run, and no other problem or note covers that.
+// If no gateway at all runs, planned work is no excuse.
 func (f *Facts) isMissedGateway(g *Service) bool {
 	switch {
 	case g.Condition != Absent, f.isOutByFault(g.Host):
@@ -129,7 +128,8 @@ func (f *Facts) isMissedGateway(g *Service) bool {
 	return !f.isOut(g.Host) && !f.isStarting(g)
 }
 
-// isUnexplainedMute reports whether a service does not answer, and nothing else tells why.
+// isUnexplainedMute reports whether a service does not answer, and no other problem or note
+// explains why.
 func (f *Facts) isUnexplainedMute(s *Service) bool {
 	if s.Condition != Mute || f.isMoving(s) {
 		return false
@@ -139,12 +139,13 @@ func (f *Facts) isUnexplainedMute(s *Service) bool {
 	case h == nil:
 		return true
 	case h.Agent == Stopping:
+		// A stopping agent explains only the silence of its gateways.
 		return !s.isGateway()
 	}
 	return h.NoAnswer == nil
 }
 
-// unavailable says what clients miss without some servers.
+// unavailable returns the text that says what clients can't do while some servers are down.
 func unavailable(servers []*Service) string {
 	var parts []string
 	for _, kind := range []struct {

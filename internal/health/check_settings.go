@@ -10,7 +10,7 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// Settings compares the settings with which the agents run.
+// Settings is the result of comparing the settings with which the agents run.
 type Settings struct {
 	Differences []Difference
 	// Waiting are the hosts on which the settings in Changed apply only after a restart.
@@ -21,17 +21,18 @@ type Settings struct {
 // Difference is a setting that should be equal on all hosts, and that no restart will make equal.
 type Difference struct {
 	Setting *settings.Setting
-	Groups  []SameValue // the largest first
+	Groups  []SameValue // the hosts, grouped by their value; the largest group first
 }
 
 // SameValue is a group of hosts that agree on a setting.
 type SameValue struct {
-	Value string // without secrets; "" = none
+	Value string // the value without secrets; "" if the setting is not set
 	Hosts []cluster.HostID
-	Own   []cluster.HostID // those of the hosts that have made the setting themselves
+	Own   []cluster.HostID // the hosts among Hosts that have set the value locally
 }
 
-// A host that was installed again lacks many settings at once. So all differences are one problem.
+// settingsDiffer reports all differences as one problem, because a host that was reinstalled lacks
+// many settings at once.
 var settingsDiffer = Row[[]Difference]{
 	Info: Info{ID: "settings-differ", State: Degraded,
 		Meaning: "The hosts differ in a setting that should be equal on all of them."},
@@ -50,8 +51,8 @@ var settingsDiffer = Row[[]Difference]{
 	},
 }
 
-// describeDifference returns for example "profile is default on host host1, but fast on host
-// host2".
+// describeDifference describes a difference, as in "profile is default on host host1, but fast on
+// host host2".
 func (f *Facts) describeDifference(d Difference) string {
 	var parts []string
 	for _, group := range d.Groups[:min(len(d.Groups), shownNames)] {
@@ -68,6 +69,7 @@ func (f *Facts) adviseOnDifferences(all []Difference) string {
 	if f.Env.Supervisor == Kubernetes {
 		return "wait until the rollout has replaced all pods. If none runs, give all pods the same settings"
 	}
+	// A shared setting can be set for all hosts at once. Any other must be set on each host.
 	var shareable, ofHosts []string
 	var own []cluster.HostID
 	for _, d := range all {
@@ -107,8 +109,9 @@ var settingsWait = Row[Settings]{
 	},
 }
 
-// clusterCommand returns a command about the whole cluster. Only the members of a configuration
-// know their store, so the others get its directory as an argument.
+// clusterCommand returns a command line that acts on the whole cluster. Only hosts that have joined
+// a configuration know their store. So without a configuration, the command gets the directory of
+// the store as an argument.
 func (f *Facts) clusterCommand(name string, args ...string) string {
 	if f.Configured.IsZero() {
 		return f.Env.OnStore(name, args...)

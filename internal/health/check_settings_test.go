@@ -7,7 +7,7 @@ import (
 	"ostor/internal/settings"
 )
 
-// differ gives host 3 values of its own.
+// differ makes host 3 differ from the other hosts in some settings.
 func (s sample) differ(names ...string) {
 	third := []cluster.HostID{3}
 	for _, name := range names {

@@ -8,30 +8,31 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Space is the size of the storage in bytes. Size is 0 when the file system does not say it.
+// Space has the free and the total bytes of the storage. Size is 0 when the file system does not
+// report it.
 type Space struct{ Free, Size uint64 }
 
 // Limits of the free space.
 const (
-	lowSpace = 10      // per cent; less is a problem
-	noSpace  = 1 << 30 // bytes, or 1 % of a small storage; less counts as full
+	lowSpace = 10      // less free space than this, in percent, is a problem
+	noSpace  = 1 << 30 // the storage is full below this many bytes, or below 1 % if that is less
 )
 
-// PercentFree returns how much of the storage is free.
+// PercentFree returns the free space in percent of the size.
 func (s Space) PercentFree() uint64 { return min(s.Free/max(s.Size/100, 1), 100) }
 
 func (s Space) isFull() bool { return s.Free < min(noSpace, s.Size/100) }
 
 // UnfinishedRestore is a restore that has begun and not ended.
 type UnfinishedRestore struct {
-	Volume cluster.ServiceID // whose name servers it restores; 0 = it restores the whole store
-	To     time.Time         // zero = not known
+	Volume cluster.ServiceID // the volume whose name servers are restored; 0 = the whole store is restored
+	To     time.Time         // the time to which it restores; zero if that is not known
 }
 
 // Problem describes the restore, and says how to finish it.
 func (r UnfinishedRestore) Problem(env Environment) Problem { return restoreUnfinished.report(env, r) }
 
-// DamagedFile is a file that the next start needs.
+// DamagedFile is a damaged file that the next start needs.
 type DamagedFile struct {
 	Name   string
 	Damage string // such as "missing"
@@ -42,6 +43,7 @@ var storageFull = Row[[]cluster.HostID]{
 		Meaning: "Less than 1 GiB and less than 1 % of the storage is free, or a server waits for space."},
 	Find: func(f *Facts) [][]cluster.HostID {
 		if f.Space.isFull() {
+			// Return one cause without hosts, because the storage is full for all of them.
 			return [][]cluster.HostID{nil}
 		}
 		return allOf(f.hostsWhere(func(_ *Host, p *Process) bool {
@@ -129,8 +131,8 @@ func (env Environment) checkFiles() string {
 		" belong to the user of ostor"
 }
 
-// WithSpace returns the problems of a verdict that lacked Facts.Space, together with the problem of
-// that space.
+// WithSpace adds the problem of a full or nearly full storage, if there is one, to problems that
+// were judged without Facts.Space.
 func WithSpace(problems []Problem, s Space) []Problem {
 	if slices.ContainsFunc(problems, func(p Problem) bool { return p.ID == storageFull.ID }) {
 		return problems

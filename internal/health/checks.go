@@ -1,8 +1,8 @@
 package health
 
-// Checks is the table of all checks. Its order matters: the first check that blames a host speaks
-// for that host, and symptoms follow their possible causes. `make docs` copies the table to
-// docs/reference/status.md.
+// Checks is the table of all checks. Its order matters: only the first check that blames a host
+// reports that host, and symptoms must follow their possible causes. `make docs` copies the table
+// to docs/reference/status.md.
 var Checks = []Check{
 	// The store can't be surveyed.
 	mountMissing, mountHangs, storeUnreadable, statusLate, endpointFails,

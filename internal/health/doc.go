@@ -11,13 +11,13 @@
 //
 //     Why: an operator who is woken by each handover stops believing the status.
 //
-//  2. One cause is one problem. The first check that blames a host speaks for its servers, its
-//     gateways and its replica. A symptom is reported only while no cause is known.
+//  2. One cause is one problem. The first check that blames a host also covers the servers, the
+//     gateways and the replica of that host. A symptom is reported only while no cause is known.
 //
 //  3. Maintenance turns the problems of a host into notes, unless clients may be affected.
 //
-//  4. Advice gets its commands from [Environment.Command], which quotes each argument. Nothing is
-//     replaced in finished advice.
+//  4. Advice gets its commands from [Environment.Command], which quotes each argument. No text is
+//     substituted in advice once it is built.
 //
 //     Why: names of hosts and directories are other people's text, and advice is pasted into a
 //     root shell.

@@ -7,12 +7,14 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// Environment is where advice will be followed.
+// Environment describes where the operator will follow the advice, so that its commands work there.
 type Environment struct {
 	Supervisor Supervisor
-	Dir        string // of the store; without it, commands have the word DIR
-	// Spell returns how a shell of this host calls one of our own commands, such as "ostor ctl
-	// fsck". It never gets an argument. nil = as the manual does
+	Dir        string // the directory of the store; if it is empty, commands show the word DIR
+
+	// Spell returns how one of ostor's own commands, such as "ostor ctl fsck", must be written in a
+	// shell of this host. It gets only the name of the command, never an argument. If Spell is nil,
+	// commands are written as in the manual.
 	Spell func(command string) string
 }
 
@@ -29,12 +31,13 @@ func (env Environment) Command(name string, args ...string) string {
 	return strings.Join(words, " ")
 }
 
-// OnStore is Command for a command whose first argument is the directory of the store.
+// OnStore is like Command, but it inserts the directory of the store as the first argument.
 func (env Environment) OnStore(name string, args ...string) string {
 	return env.Command(name, append([]string{cmp.Or(env.Dir, "DIR")}, args...)...)
 }
 
-// recorded returns a command line that another process has quoted and left on the mount.
+// recorded adapts a command line that another process has recorded on the mount. It applies Spell
+// to the name of the command. The arguments are quoted already, and stay as they are.
 func (env Environment) recorded(line string) string {
 	words := strings.SplitN(line, " ", 3)
 	if len(words) < 3 || words[0] != "ostor" {
@@ -43,10 +46,10 @@ func (env Environment) recorded(line string) string {
 	return env.Command(words[0]+" "+words[1]) + " " + words[2]
 }
 
-// store names the directory of the store in a sentence.
+// store returns the quoted directory of the store, for use in a sentence.
 func (env Environment) store() string { return escape.Word(cmp.Or(env.Dir, "DIR")) }
 
-// Supervisor says what starts the processes of ostor, so that advice fits the place.
+// Supervisor says what starts the processes of ostor, so that advice fits the environment.
 type Supervisor int
 
 // The supervisors.
@@ -57,7 +60,7 @@ const (
 	Kubernetes
 )
 
-// Restarts says who starts a service without an agent again.
+// Restarts returns a sentence that says who restarts ostor on a host without an agent.
 func (s Supervisor) Restarts() string {
 	switch s {
 	case SystemdServe:
@@ -68,7 +71,7 @@ func (s Supervisor) Restarts() string {
 	return "if ostor ends, no other host takes over"
 }
 
-// Log says how to read the log of a host. Its name may be "".
+// Log returns the words that say how to read the log of a host. host is its name, or "".
 func (s Supervisor) Log(host string) string {
 	switch s {
 	case SystemdServe:
@@ -81,7 +84,7 @@ func (s Supervisor) Log(host string) string {
 	return "the output of ostor on " + cmp.Or(host, "its host")
 }
 
-// Restart says how to start ostor on a host again, whether it has ended or hangs.
+// Restart returns the advice on how to restart ostor on a host, whether ostor has ended or hangs.
 func (env Environment) Restart(host string) string {
 	switch env.Supervisor {
 	case SystemdServe:
@@ -94,7 +97,7 @@ func (env Environment) Restart(host string) string {
 	return "stop ostor on that host, and start it again"
 }
 
-// start is the advice for a store on which nothing runs.
+// start returns the advice for a store on which nothing runs.
 func (env Environment) start() string {
 	switch env.Supervisor {
 	case SystemdServe:
@@ -123,7 +126,7 @@ func (env Environment) whileStopped(command string) string {
 	return "stop ostor, run " + command + ", and start ostor again"
 }
 
-// acceptMount says how to accept the risk of an unsafe mount.
+// acceptMount returns the advice on how to accept the risk of an unsafe mount.
 func (env Environment) acceptMount(host string) string {
 	const line = "add the line accept-unsafe-mount: true to /etc/ostor/ostor.yaml"
 	switch env.Supervisor {

@@ -14,12 +14,13 @@ type Facts struct {
 	Env Environment
 
 	Hosts    []*Host
-	Names    map[cluster.HostID]string // also of hosts that are not among Hosts
+	Names    map[cluster.HostID]string // the names of hosts, even of some that are not in Hosts
 	Services []*Service                // the servers of all volumes, and then the gateways
-	Replicas []Replica                 // of the configuration; none if they were not asked
-	// Configured is the time of the last change of the configuration. It is zero without one.
+	Replicas []Replica                 // the replicas of the configuration; empty if not asked
+	// Configured is the time of the last change of the configuration. It is zero if the cluster has
+	// no configuration.
 	Configured time.Time
-	// Maintenance has the end of the announced maintenance of some hosts.
+	// Maintenance says when the announced maintenance of each host ends.
 	Maintenance map[cluster.HostID]time.Time
 
 	Space      Space
@@ -27,81 +28,83 @@ type Facts struct {
 	Restores   []UnfinishedRestore
 	Losses     []Losses
 	Alarms     []Alarm
-	StartFiles []DamagedFile // of which ostor has saved the right content
+	StartFiles []DamagedFile // damaged files whose right content ostor has saved
 	Backups    Backups
 	Settings   Settings
 
-	Newer              []error // about files that a newer version of ostor has written
+	Newer              []error // errors about files that a newer version of ostor has written
 	ConfigurationError error   // why the configuration on the mount can't be read
-	Unreadable         []error // about other records on the mount
+	Unreadable         []error // errors about other records on the mount that can't be read
 
 	found found
 }
 
-// Host is a machine that runs ostor, or that the configuration expects to.
+// Host is a machine that runs ostor, or that should run it according to the configuration.
 type Host struct {
 	ID            cluster.HostID
 	Agent         AgentState
-	LastHeartbeat time.Time // by its own clock; zero = there is none
-	Hostname      string    // in that heartbeat; Facts.Name has the name that commands know
-	Addresses     []string  // in that heartbeat, such as tcp:10.0.0.1:2530
+	LastHeartbeat time.Time // by the host's own clock; zero if it has sent no heartbeat
+	Hostname      string    // from the last heartbeat; commands know the host by Facts.Name
+	Addresses     []string  // from the last heartbeat, such as tcp:10.0.0.1:2530
 
-	// ConfiguredAddress is host:port in the configuration, or "" if that does not have the host.
+	// ConfiguredAddress is the host:port of the host in the configuration, or "" if the host is not
+	// in the configuration.
 	ConfiguredAddress string
-	AddressGone       bool // its agent has found that the host lacks that address
-	Spare             bool // the configuration wants no servers there
+	AddressGone       bool // the agent has found that the host lacks ConfiguredAddress
+	Spare             bool // the configuration wants no servers on this host
 
-	Fenced       bool             // other hosts have fenced it since its last heartbeat
-	Trouble      string           // why it can't start services
-	CutOff       bool             // it has lost the network, and hands its services over
-	Apart        bool             // most other hosts can't use its services
-	Unreachable  []cluster.HostID // they have answered it before, and don't now
-	NeverReached []cluster.HostID // they have not answered since its agent began
-	Skew         time.Duration    // between its clock and ours; only known if it is large
+	Fenced       bool             // other hosts have fenced the host since its last heartbeat
+	Trouble      string           // why the host can't start services
+	CutOff       bool             // the host has lost the network, and hands its services over
+	Apart        bool             // most other hosts can't use the services of this host
+	Unreachable  []cluster.HostID // hosts that have answered this host before, and don't now
+	NeverReached []cluster.HostID // hosts that have not answered this host since its agent began
+	Skew         time.Duration    // how far the host's clock is from ours; known only if it is far
 
-	NoAnswer  error     // why the question to the host has failed
-	Processes []Process // that have answered
+	NoAnswer  error     // why the host has not answered the survey
+	Processes []Process // the processes that have answered
 }
 
-// AgentState is how the agent of a host is.
+// AgentState says whether the agent of a host runs.
 type AgentState int
 
 // The states of an agent.
 const (
-	NoAgent  AgentState = iota // the host runs services without one, as ostor serve does
-	Running                    // it sends heartbeats
-	Stopping                   // it was asked to stop, and hands its servers over
-	Stopped                    // it has ended cleanly, or has never run
-	Silent                     // its heartbeats have ended without notice
+	NoAgent  AgentState = iota // the host runs services without an agent, as ostor serve does
+	Running                    // the agent sends heartbeats
+	Stopping                   // the agent was asked to stop, and hands its servers over
+	Stopped                    // the agent has ended cleanly, or has never run
+	Silent                     // the agent's heartbeats have ended without notice
 )
 
 // Service is a name server, an object server or a gateway.
 type Service struct {
 	ID        cluster.ServiceID
 	Condition Condition
-	Host      cluster.HostID // where it runs or ran last; 0 = not known
-	Evidence  string         // for FilesLost: what shows it
+	Host      cluster.HostID // where the service runs or ran last; 0 = not known
+	Evidence  string         // for FilesLost: what shows that the files are lost
 
-	// Crashed says that an agent has had to start it again, or has given it up.
+	// Crashed says that an agent has had to restart the service, or has given it up.
 	Crashed bool
 	// Refused says that a gateway has refused its settings.
 	Refused bool
-	// Released is when its last owner began to stop it on purpose. It is zero if none did, and for
-	// a service that serves without keeping a request waiting.
+	// Released is when the last owner began to stop the service on purpose. It is zero if the
+	// service was not stopped on purpose. It is also zero if the service serves, and no request
+	// waits for it.
 	Released time.Time
 }
 
-// Condition is how a service is.
+// Condition says whether a service serves, and if not, why.
 type Condition int
 
 // The conditions of a service.
 const (
 	Serving   Condition = iota
-	Mute                // the mount says that it serves, but it has not answered
-	Absent              // no working host has it in service
-	New                 // it has never served, so it has nothing that clients could miss
-	FilesLost           // its directory is missing, or is an older copy
-	TooNew              // a newer version of ostor owns it; Facts.Newer has the error
+	Mute                // the mount says that the service serves, but it has not answered
+	Absent              // the service serves on no working host
+	New                 // the service has never served, so it has nothing that clients could miss
+	FilesLost           // the directory of the service is missing, or is an older copy
+	TooNew              // a newer version of ostor owns the service; Facts.Newer has the error
 )
 
 // Replica is a replica of the configuration.
@@ -128,7 +131,8 @@ func (f *Facts) hasAgents() bool {
 	return slices.ContainsFunc(f.Hosts, func(h *Host) bool { return h.Agent != NoAgent && h.Agent != Stopped })
 }
 
-// isCounted reports whether the host should have an agent.
+// isCounted reports whether the host should have a running agent, and so counts among the hosts of
+// the status.
 func (h *Host) isCounted() bool {
 	if h.Agent == Stopped {
 		return !h.Spare

@@ -7,7 +7,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Count says how many of some things work.
+// Count says how many things of one kind work, and how many there are.
 type Count struct {
 	Well int `json:"well"`
 	All  int `json:"all"`
@@ -20,24 +20,24 @@ type Verdict struct {
 
 	Hosts, Names, Objects, Gateways Count
 
-	// Excused are the hosts that may be away: they restart, or are in maintenance.
+	// Excused are the hosts that may be down, because they restart or are in maintenance.
 	Excused []Excuse
 	// Fleeting says that a problem may be gone in a moment, so that a second survey is worthwhile.
 	Fleeting bool
 }
 
-// Excuse says why a host may be away.
+// Excuse says why a host may be down without being a problem.
 type Excuse struct {
 	Host cluster.HostID
 	Name string
-	By   ID // the check that has noted it
+	By   ID // the check that excuses the host
 }
 
-// found is what the checks before the present one have found.
+// found records what the earlier checks have found, for the checks that follow.
 type found struct {
-	blamed map[cluster.HostID]Info // by the first check that has blamed the host
+	blamed map[cluster.HostID]Info // the first check that has blamed each host
 	muted  map[cluster.HostID]bool // maintenance has turned a problem of the host into a note
-	ids    map[ID]bool
+	ids    map[ID]bool             // the checks that have found something
 }
 
 // Judge runs all checks.
@@ -48,7 +48,9 @@ func judge(f *Facts, checks []Check) Verdict {
 	f.found = found{blamed: map[cluster.HostID]Info{}, muted: map[cluster.HostID]bool{}, ids: map[ID]bool{}}
 	for _, check := range checks {
 		info := check.About()
-		if state := StateOf(v.Problems); info.Symptom && (state == Down || state == Unknown) {
+		state := StateOf(v.Problems)
+		hasKnownCause := state == Down || state == Unknown
+		if info.Symptom && hasKnownCause {
 			continue
 		}
 		for _, finding := range check.findings(f) {
@@ -60,7 +62,8 @@ func judge(f *Facts, checks []Check) Verdict {
 	return v
 }
 
-// add makes a problem or a note of a finding.
+// add adds a finding to the verdict, as a problem or as a note. It drops a finding that blames only
+// hosts that an earlier check has blamed.
 func (v *Verdict) add(f *Facts, info Info, finding Finding) {
 	if info.Blame != NoBlame {
 		if !slices.ContainsFunc(finding.Hosts, f.isBlameless) {
@@ -84,7 +87,8 @@ func (v *Verdict) add(f *Facts, info Info, finding Finding) {
 		v.Notes = append(v.Notes, Note{ID: p.ID, What: p.What, Advice: p.Advice, Host: p.Host})
 	case f.isMuted(p, finding.Hosts):
 		v.Notes = append(v.Notes, f.mute(p, finding.Hosts))
-	case !slices.Contains(v.Problems, p): // several processes of a host can report the same
+	// Add each problem only once, although several processes of a host can report it.
+	case !slices.Contains(v.Problems, p):
 		v.Problems = append(v.Problems, p)
 		v.Fleeting = v.Fleeting || info.Fleeting
 	}
@@ -96,7 +100,8 @@ func (i Info) problem(finding Finding) Problem {
 		Unknown: i.State == Unknown && !down}
 }
 
-// addOutage tells in the finding about a host which of its services clients miss.
+// addOutage extends a finding about hosts by the services that clients miss on these hosts. If
+// clients miss any, the finding becomes Down.
 func (f *Facts) addOutage(finding *Finding) {
 	isThere := func(s *Service) bool { return slices.Contains(finding.Hosts, s.Host) }
 	parts := []string{finding.What}
@@ -113,10 +118,12 @@ func (f *Facts) addOutage(finding *Finding) {
 
 func (f *Facts) isBlameless(host cluster.HostID) bool { return f.found.blamed[host].Blame == NoBlame }
 
-// isOut reports whether a problem or a note speaks for the gateways and the replica of a host.
+// isOut reports whether an earlier problem or note about a host also covers its gateways and its
+// replica.
 func (f *Facts) isOut(host cluster.HostID) bool { return f.found.blamed[host].Blame == Out }
 
-// isOutByFault reports whether a problem already tells what clients miss of a host.
+// isOutByFault reports whether an earlier problem, and not just a note, already says which services
+// of a host clients miss.
 func (f *Facts) isOutByFault(host cluster.HostID) bool {
 	return f.isOut(host) && f.found.blamed[host].State != Noted
 }
@@ -126,6 +133,7 @@ func (f *Facts) hasFound(checks ...Check) bool {
 	return slices.ContainsFunc(checks, func(c Check) bool { return f.found.ids[c.About().ID] })
 }
 
+// count counts the working hosts and services, and lists the excused hosts.
 func (v *Verdict) count(f *Facts) {
 	for _, h := range f.Hosts {
 		if h.isCounted() {

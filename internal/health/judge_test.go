@@ -42,7 +42,8 @@ func (s sample) service(t cluster.ServiceType, host cluster.HostID) *Service {
 
 func (s sample) process(host cluster.HostID) *Process { return &s.Host(host).Processes[0] }
 
-// lose takes a host away with all that runs there.
+// lose takes a host down with all its services and its replica. Its last heartbeat was the time ago
+// before now.
 func (s sample) lose(host cluster.HostID, agent AgentState, ago time.Duration) {
 	h := s.Host(host)
 	h.Agent = agent
@@ -52,6 +53,7 @@ func (s sample) lose(host cluster.HostID, agent AgentState, ago time.Duration) {
 	s.set(host, Absent)
 }
 
+// set gives all services of a host the same condition.
 func (s sample) set(host cluster.HostID, c Condition) {
 	for _, service := range s.Services {
 		if service.Host == host {
@@ -69,7 +71,7 @@ func (s sample) takeOver(host cluster.HostID) {
 	}
 }
 
-// release lets the servers of a host have been stopped on purpose.
+// release marks the servers of a host as stopped on purpose, the time ago before now.
 func (s sample) release(host cluster.HostID, ago time.Duration) {
 	for _, server := range s.servers() {
 		if server.Host == host {
@@ -90,8 +92,8 @@ func (s sample) failJob(host cluster.HostID, j worker.Status) {
 
 func (s sample) maintain(host cluster.HostID) { s.Maintenance[host] = now.Add(time.Hour) }
 
-// TestJudge changes the facts of a healthy cluster. It wants the state, the ids of the problems,
-// and then the ids of the notes in brackets.
+// TestJudge changes the facts of a healthy cluster, and checks the verdict. want has the state, the
+// ids of the problems, and then the ids of the notes in parentheses.
 func TestJudge(t *testing.T) {
 	t.Parallel()
 	const ns, gateway = cluster.TypeName, cluster.TypeGateway
@@ -296,7 +298,8 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// TestAdviceQuotes has names that a shell would run, and names with our own words in them.
+// TestAdviceQuotes checks that advice quotes names that a shell would execute, and leaves names
+// alone that contain words of our own commands.
 func TestAdviceQuotes(t *testing.T) {
 	t.Parallel()
 	s := newSample()
@@ -331,12 +334,13 @@ func TestExcusedHosts(t *testing.T) {
 	}
 }
 
-// TestCertificateWarning lets certificates of several lifetimes come near their end.
+// TestCertificateWarning checks how long before their expiry certificates of several lifetimes
+// become a problem.
 func TestCertificateWarning(t *testing.T) {
 	t.Parallel()
 	after := func(t time.Time, days float64) time.Time { return time.Unix(t.Unix()+int64(days*86400), 0) }
 	for _, tc := range []struct {
-		lifetime, left float64 // in days; earlier releases have no lifetime
+		lifetime, left float64 // in days; the lifetime 0 stands for an earlier release, which reports none
 		problems       int
 	}{{6, 6, 0}, {6, 2.1, 0}, {6, 1.9, 1}, {6, -1, 1}, {90, 15, 0}, {90, 13, 1}, {3e6, 13, 1}, {0, 15, 0}, {0, 13, 1}} {
 		c := Certificate{End: after(now, tc.left)}

@@ -10,7 +10,7 @@ import (
 	"ostor/internal/testkit/manualtest"
 )
 
-// TestManualChecks checks the table of checks in the reference.
+// TestManualChecks checks that the table of checks in docs/reference/status.md is up to date.
 func TestManualChecks(t *testing.T) {
 	t.Parallel()
 	rows := [][]string{{"id", "status", "meaning"}}
@@ -25,6 +25,7 @@ func TestManualChecks(t *testing.T) {
 	manualtest.Table(t, "../../docs/reference/status.md", "checks", rows)
 }
 
+// TestRows checks that each check has a unique and well-formed id, a valid state and a meaning.
 func TestRows(t *testing.T) {
 	t.Parallel()
 	wellFormed := regexp.MustCompile(`^[a-z]+(-[a-z]+)+$`)
@@ -41,7 +42,8 @@ func TestRows(t *testing.T) {
 	}
 }
 
-// TestIDsStay fails if a check has lost its id, by which scripts and alerts select.
+// TestIDsStay checks that no released id of a check disappears, because scripts and alerts select
+// by these ids.
 func TestIDsStay(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("testdata/ids")
@@ -59,8 +61,8 @@ func isID(id string) bool {
 	return slices.ContainsFunc(Checks, func(c Check) bool { return c.About().ID == ID(id) })
 }
 
-// TestAlertsHaveIDs checks the ids by which the alerts select, and with which they label
-// themselves.
+// TestAlertsHaveIDs checks that each id in the selectors and labels of the Prometheus alerts
+// belongs to a check.
 func TestAlertsHaveIDs(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../contrib/monitoring/ostor.alerts.yml")

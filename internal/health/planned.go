@@ -10,10 +10,12 @@ import (
 
 // How long planned work may take before it is a problem.
 const (
-	// HandoverLimit is for a server that stops, for a server that its successor starts, and for the
-	// start of a gateway. Gateways hold the requests for a server meanwhile.
+	// HandoverLimit is the time that a server may take to stop, that its successor may take to
+	// start, and that a gateway may take to start. Gateways hold the requests for a server
+	// meanwhile.
 	HandoverLimit = 30 * time.Second
-	// RestartLimit is for a host whose agent has stopped cleanly. It is enough for a reboot.
+	// RestartLimit is how long a host may stay down after its agent has stopped cleanly. It is
+	// enough for a reboot.
 	RestartLimit = 5 * time.Minute
 )
 
@@ -58,8 +60,9 @@ var gatewayStarts = Row[[]*Service]{
 	},
 }
 
-// isRecent reports whether a time is less than a limit ago. The time may be of another host's
-// clock. If that is far ahead, planned work becomes a problem at once, and not late.
+// isRecent reports whether t is less than limit away from now. t may come from the clock of another
+// host, so a t far in the future is not recent either. With a clock that is far ahead, planned work
+// then becomes a problem at once, rather than too late.
 func (f *Facts) isRecent(t time.Time, limit time.Duration) bool {
 	return !t.IsZero() && f.Now.Sub(t).Abs() < limit
 }
@@ -69,8 +72,8 @@ func (f *Facts) hasSuccessor() bool {
 	return slices.ContainsFunc(f.Hosts, func(h *Host) bool { return h.Agent == Running && !h.Apart })
 }
 
-// isRestarting reports whether a host is away on purpose, and not for too long. An agent that stops
-// needs no limit here, because it kills the services that hang.
+// isRestarting reports whether a host is down on purpose, and not for too long yet. A stopping
+// agent needs no time limit here, because it kills the services that hang.
 func (f *Facts) isRestarting(h *Host) bool {
 	switch {
 	case h.Agent == Stopping:
@@ -78,24 +81,28 @@ func (f *Facts) isRestarting(h *Host) bool {
 	case h.Agent != Stopped, !f.hasSuccessor(), f.inMaintenance(h.ID):
 		return false
 	case h.LastHeartbeat.IsZero():
+		// The agent has never run, so the host may have just been added.
 		return f.isRecent(f.Configured, HandoverLimit)
 	}
 	return f.isRecent(h.LastHeartbeat, RestartLimit)
 }
 
-// isMoving reports whether a server is in a handover that is on time.
+// isMoving reports whether a server is in a handover that has not taken too long yet.
 func (f *Facts) isMoving(s *Service) bool {
-	isAway := s.Condition == Mute || s.Condition == Absent
-	if !isAway || s.Crashed {
+	isDown := s.Condition == Mute || s.Condition == Absent
+	if !isDown || s.Crashed {
 		return false
 	}
 	return f.isRecent(s.Released, HandoverLimit) && f.hasSuccessor()
 }
 
-// isStarting reports whether a gateway makes its first start, and is on time.
+// isStarting reports whether a gateway is making its first start, and has not taken too long yet.
 func (f *Facts) isStarting(g *Service) bool {
+	if g.Condition != Absent || g.Crashed {
+		return false
+	}
 	h := f.Host(g.Host)
-	if g.Condition != Absent || g.Crashed || h == nil || h.Agent != Running || f.isOut(h.ID) {
+	if h == nil || h.Agent != Running || f.isOut(h.ID) {
 		return false
 	}
 	return h.hasJustStarted() || f.isRecent(f.Configured, HandoverLimit)

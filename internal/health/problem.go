@@ -7,23 +7,24 @@ const (
 	Well     = "well"
 	Degraded = "degraded" // clients can use all data, but something is wrong
 	Down     = "down"     // clients can't use a part of their data, or can't write
-	Unknown  = "unknown"  // a part can't be asked, so it may be down
+	Unknown  = "unknown"  // a part of the store can't be asked, so it may be down
 )
 
-// Noted is the state of a check that only makes notes. It leaves the store well.
+// Noted is the state of a check whose findings are only notes. They leave the state of the store at
+// Well.
 const Noted = "note"
 
-// Problem is something that an administrator should do.
+// Problem is something that needs the action of an administrator.
 type Problem struct {
 	What   string `json:"what"`
 	Advice string `json:"advice"`
 	Down   bool   `json:"down"` // clients can't use a part of their data now
-	// Unknown says that a part could not be asked, so that clients may be affected.
+	// Unknown says that a part of the store could not be asked, so clients may be affected.
 	Unknown bool `json:"unknown,omitempty"`
 
-	ID    ID     `json:"id,omitempty"`    // of the check; a gateway before 0.6.0 sends none
-	Cause string `json:"cause,omitempty"` // see Finding
-	Host  string `json:"host,omitempty"`  // its name, if the problem is about one host
+	ID    ID     `json:"id,omitempty"`    // the id of the check; a gateway before 0.6.0 sends none
+	Cause string `json:"cause,omitempty"` // see Finding.Cause
+	Host  string `json:"host,omitempty"`  // the name of the host, if the problem is about one host
 }
 
 // State returns the state of a store that has only this problem.
@@ -43,14 +44,14 @@ type Note struct {
 	ID     ID     `json:"id"`
 	What   string `json:"what"`
 	Advice string `json:"advice,omitempty"`
-	Host   string `json:"host,omitempty"` // its name, if the note is about one host
+	Host   string `json:"host,omitempty"` // the name of the host, if the note is about one host
 }
 
 // worstFirst orders the states of problems.
 var worstFirst = []string{Down, Unknown, Degraded}
 
-// StateOf returns the state of a store with some problems. Every verdict comes from here, so that
-// it agrees with its problems.
+// StateOf returns the state of a store, which is the state of its worst problem. Every state that
+// ostor shows is computed here, so that it always agrees with the list of problems.
 func StateOf(problems []Problem) string {
 	for _, state := range worstFirst {
 		if slices.ContainsFunc(problems, func(p Problem) bool { return p.State() == state }) {

@@ -8,23 +8,24 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Process is what a process knows about itself, and the mount does not show. Processes of different
-// versions exchange it as JSON, so fields can only be added.
+// Process is what a process knows about itself, and what the mount does not show. Processes of
+// different versions exchange it as JSON, so fields can only be added.
 type Process struct {
 	Version      string          `json:"version"`
-	Agent        *Agent          `json:"agent,omitempty"`   // nil = it is none
-	Gateway      *Gateway        `json:"gateway,omitempty"` // nil = it has none
-	Stores       []Store         `json:"stores,omitempty"`  // of its name servers and object servers
+	Agent        *Agent          `json:"agent,omitempty"`   // nil if the process is no agent
+	Gateway      *Gateway        `json:"gateway,omitempty"` // nil if the process has no gateway
+	Stores       []Store         `json:"stores,omitempty"`  // one for each server in the process
 	Certificates []Certificate   `json:"certificates,omitempty"`
-	Hazards      []string        `json:"hazards,omitempty"`      // ids of package mounts, unless accepted
-	FailingJobs  []worker.Status `json:"failing_jobs,omitempty"` // of the process and of its services
+	Hazards      []string        `json:"hazards,omitempty"`      // ids of the mount's unaccepted hazards
+	FailingJobs  []worker.Status `json:"failing_jobs,omitempty"` // jobs of the process and its services
 }
 
 // Agent is what an agent knows about itself.
 type Agent struct {
-	Uptime  time.Duration `json:"uptime"`            // 0 = not known
-	Leaving bool          `json:"leaving,omitempty"` // it stops, even if no heartbeat says so yet
-	// Stopping says for how long it has waited for each service that it has asked to stop.
+	Uptime  time.Duration `json:"uptime"`            // 0 if the uptime is not known
+	Leaving bool          `json:"leaving,omitempty"` // the agent is stopping, even if no heartbeat says so yet
+	// Stopping has the services that the agent has asked to stop, and for how long it has waited
+	// for each.
 	Stopping map[cluster.ServiceID]time.Duration `json:"stopping,omitempty"`
 
 	LateNames       bool `json:"late_names,omitempty"`       // the mount shows new files of other hosts late
@@ -33,26 +34,26 @@ type Agent struct {
 
 // Gateway is what a gateway knows about itself.
 type Gateway struct {
-	ID cluster.ServiceID `json:"id,omitzero"` // as its agent knows it
-	// Awaited are the services for which it holds requests.
+	ID cluster.ServiceID `json:"id,omitzero"` // the id by which the agent knows the gateway
+	// Awaited are the services for which the gateway holds requests.
 	Awaited     []cluster.ServiceID `json:"awaited,omitempty"`
 	AwaitsMount bool                `json:"awaits_mount,omitempty"`
-	CutOff      bool                `json:"cut_off,omitempty"` // from the storage or from the servers
+	CutOff      bool                `json:"cut_off,omitempty"` // it can't reach the storage or the servers
 	KeyMissing  bool                `json:"key_missing,omitempty"`
 }
 
-// Store is the engine of a name server or an object server.
+// Store is the state of the storage engine of a name server or an object server.
 type Store struct {
 	Service cluster.ServiceID `json:"service"`
-	Damaged bool              `json:"damaged,omitempty"` // it has met a damaged page
+	Damaged bool              `json:"damaged,omitempty"` // the engine has met a damaged page
 	Failed  bool              `json:"failed,omitempty"`  // a write or a sync has failed
-	Full    bool              `json:"full,omitempty"`    // it waits for free space
+	Full    bool              `json:"full,omitempty"`    // the engine waits for free space
 }
 
 // Certificate is a certificate that a process uses.
 type Certificate struct {
-	Setting string    `json:"setting"` // that names its file
-	Start   time.Time `json:"start"`   // zero = not known
+	Setting string    `json:"setting"` // the setting that names the certificate's file
+	Start   time.Time `json:"start"`   // zero if the start is not known
 	End     time.Time `json:"end"`
 }
 
@@ -67,7 +68,8 @@ func (p *Process) Services() (ids []cluster.ServiceID) {
 	return ids
 }
 
-// Await notes that the gateway holds requests for a service. The service 0 is the mount.
+// Await notes that the gateway holds requests for a service. The id 0 means that it waits for the
+// mount.
 func (g *Gateway) Await(id cluster.ServiceID) {
 	if id == 0 {
 		g.AwaitsMount = true
@@ -86,13 +88,14 @@ func (h *Host) AgentFacts() *Agent {
 	return nil
 }
 
-// shared is a cause that several hosts can have. It is one problem.
+// shared is a cause with all hosts that have it. Together they make one problem.
 type shared[C any] struct {
 	cause C
 	hosts []cluster.HostID
 }
 
-// reported returns the causes that some function finds in the processes, each with its hosts.
+// reported calls find for each process of each host. It returns the distinct causes, each with the
+// hosts that have it.
 func reported[C comparable](f *Facts, find func(*Host, *Process) []C) (all []shared[C]) {
 	for _, h := range f.Hosts {
 		for i := range h.Processes {
@@ -104,7 +107,8 @@ func reported[C comparable](f *Facts, find func(*Host, *Process) []C) (all []sha
 	return all
 }
 
-// share adds a host to those that have a cause.
+// share adds a host to the entry of a cause in all, creates that entry if it is missing, and
+// returns the updated list.
 func share[C comparable](all []shared[C], cause C, host cluster.HostID) []shared[C] {
 	at := slices.IndexFunc(all, func(s shared[C]) bool { return s.cause == cause })
 	if at < 0 {
@@ -118,8 +122,12 @@ func share[C comparable](all []shared[C], cause C, host cluster.HostID) []shared
 
 // hostsWhere returns the hosts with a process for which a condition holds.
 func (f *Facts) hostsWhere(holds func(*Host, *Process) bool) (ids []cluster.HostID) {
-	for _, s := range reported(f, func(h *Host, p *Process) []bool { return onlyIf(holds(h, p), true) }) {
-		ids = s.hosts
+	for _, h := range f.Hosts {
+		for i := range h.Processes {
+			if holds(h, &h.Processes[i]) && !slices.Contains(ids, h.ID) {
+				ids = append(ids, h.ID)
+			}
+		}
 	}
 	return ids
 }

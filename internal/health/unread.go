@@ -7,8 +7,9 @@ import (
 	"ostor/internal/fault"
 )
 
-// The checks in this file are about a store whose facts can't be gathered. So Judge never finds
-// them. Whoever has tried to gather the facts reports one of them as the only problem.
+// The checks in this file are about a store whose facts can't be gathered, so Judge never reports
+// them. Instead, the code that has failed to gather the facts reports one of these checks as the
+// only problem.
 
 var mountMissing = Row[error]{
 	Info: Info{ID: "mount-missing", State: Unknown,
@@ -35,7 +36,8 @@ var storeUnreadable = Row[error]{
 		if fault.IsNewer(err) {
 			return Finding{What: err.Error(), Advice: updateAdvice, Cause: "newer-version"}
 		}
-		if errors.Is(err, syscall.ESHUTDOWN) { // so CephFS answers a client that is on its blocklist
+		// CephFS returns ESHUTDOWN to a client that is on its blocklist.
+		if errors.Is(err, syscall.ESHUTDOWN) {
 			return Finding{What: "the file system has cut this host off: " + err.Error(), Cause: "fenced",
 				Advice: "this host was fenced, or was silent for too long. As root, " + afterFence}
 		}
@@ -74,9 +76,11 @@ func StoreUnreadable(env Environment, err error) Problem { return storeUnreadabl
 // StatusLate is the problem of a verdict that is too old to promise that all is well.
 func StatusLate() Problem { return statusLate.report(Environment{}, struct{}{}) }
 
-// EndpointFails is the problem of a gateway that was asked for its verdict in vain.
+// EndpointFails is the problem of a gateway that does not answer the request for its verdict, or
+// refuses it.
 func EndpointFails(env Environment, err error) Problem { return endpointFails.report(env, err) }
 
+// report returns the problem for one cause, without any facts about the store.
 func (r Row[C]) report(env Environment, cause C) Problem {
 	return r.problem(r.Report(&Facts{Env: env}, cause))
 }

@@ -9,10 +9,10 @@ import (
 	"ostor/internal/cluster"
 )
 
-// shownNames is how many hosts or services a problem names.
+// shownNames is the most hosts or services that a problem lists by name.
 const shownNames = 3
 
-// listOf joins the first names.
+// listOf joins up to shownNames names with commas, and shortens a longer list with "...".
 func listOf(names []string) string {
 	if len(names) > shownNames {
 		return strings.Join(names[:shownNames], ", ") + ", ..."
@@ -45,7 +45,7 @@ func (f *Facts) onlyName(ids []cluster.HostID) string {
 	return f.Names[ids[0]]
 }
 
-// onHosts returns a preposition with the hosts of some services, or "" if none is known.
+// onHosts returns preposition followed by the hosts of some services, or "" if no host is known.
 func (f *Facts) onHosts(preposition string, services []*Service) string {
 	hosts := hostsOf(services)
 	if len(hosts) == 0 {
@@ -63,7 +63,8 @@ func hostsOf(services []*Service) (hosts []cluster.HostID) {
 	return hosts
 }
 
-// plural returns for example "2 gateways (8000000000000001, 8000000000000002)".
+// plural names some services, as in "gateway 8000000000000001" or "2 gateways (8000000000000001,
+// 8000000000000002)".
 func plural(ids []cluster.ServiceID, noun string) string {
 	if len(ids) == 1 {
 		return fmt.Sprintf("%s %s", noun, ids[0])
@@ -75,7 +76,7 @@ func plural(ids []cluster.ServiceID, noun string) string {
 	return fmt.Sprintf("%d %ss (%s)", len(ids), noun, listOf(names))
 }
 
-// someServices is plural for services.
+// someServices is like plural, but it takes services instead of ids.
 func someServices(services []*Service, noun string) string {
 	var ids []cluster.ServiceID
 	for _, s := range services {
@@ -84,7 +85,7 @@ func someServices(services []*Service, noun string) string {
 	return plural(ids, noun)
 }
 
-// servicesAre is someServices with the verb that follows.
+// servicesAre returns the result of someServices, followed by "is" or "are".
 func servicesAre(services []*Service, noun string) string {
 	if len(services) == 1 {
 		return someServices(services, noun) + " is"
@@ -92,5 +93,5 @@ func servicesAre(services []*Service, noun string) string {
 	return someServices(services, noun) + " are"
 }
 
-// localTime prints a time as the other lines of the status do.
+// localTime formats a time in the same way as the other lines of the status.
 func localTime(t time.Time) string { return t.Local().Format(time.DateTime) }

@@ -1,9 +1,10 @@
 // Package maintenance stores until when operators have announced work on hosts. Package health
 // turns the problems of these hosts into notes.
 //
-// An announcement is an empty file on the mount, whose name has the host and the end
-// (discovery/FORMAT.md). It needs no configuration service, which the work may take away. It ends
-// by itself, so a forgotten one hides nothing for long. The package has no goroutines and no locks.
+// An announcement is an empty file on the mount, whose name has the host and the end time
+// (discovery/FORMAT.md). So it does not need the configuration service, which may be down during
+// the work. An announcement expires by itself, so a forgotten one hides nothing for long. The
+// package has no goroutines and no locks.
 package maintenance
 
 import (
@@ -21,13 +22,14 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Dir has the announcements.
+// Dir is the directory on the mount that has the announcements.
 const Dir = "control/maintenance"
 
-// Longest is how long one announcement may last. The alerts remember a host for as long.
+// Longest is how long one announcement may last. The Prometheus alerts remember a host for the same
+// time.
 const Longest = 7 * parse.Day
 
-// Check returns fault.Invalid unless an announcement may last so long.
+// Check returns fault.Invalid unless d is a permitted duration for an announcement.
 func Check(d time.Duration) error {
 	if d < time.Second || d > Longest {
 		return fault.New(fault.Invalid, "maintenance lasts from 1s to %s: announce it again if the work takes longer",
@@ -36,7 +38,8 @@ func Check(d time.Duration) error {
 	return nil
 }
 
-// Read returns the end of each maintenance that has not ended yet. It costs one listing.
+// Read returns when the maintenance of each host ends, and leaves out expired announcements. It
+// costs one listing.
 func Read(fsys fsbackend.FS, now time.Time) (map[cluster.HostID]time.Time, error) {
 	all, err := list(fsys)
 	ends := map[cluster.HostID]time.Time{}
@@ -77,7 +80,7 @@ func create(fsys fsbackend.FS, name string) error {
 	return fsys.SyncDir(path.Dir(Dir))
 }
 
-// remove removes the files of a host but one, and syncs their directory.
+// remove removes all announcements of a host except the file named keep, and syncs their directory.
 func remove(fsys fsbackend.FS, host cluster.HostID, keep string) error {
 	all, err := list(fsys)
 	if err != nil || len(all) == 0 {

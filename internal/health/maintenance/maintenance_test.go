@@ -14,7 +14,8 @@ func TestAnnouncements(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
 	now := time.Unix(1700000000, 0)
-	hour, day := now.Add(time.Hour), now.Add(24*time.Hour)
+	hour := now.Add(time.Hour)
+	day := now.Add(24 * time.Hour)
 	want := func(what string, at time.Time, ends map[cluster.HostID]time.Time) {
 		t.Helper()
 		if got, err := Read(fsys, at); err != nil || !maps.Equal(got, ends) {

@@ -22,7 +22,8 @@ import (
 	"ostor/internal/observe/metrics"
 )
 
-// AskFor is how long processes may take to answer. An agent waits 2 s for a frozen server.
+// AskFor is how long processes may take to answer. It includes the 2 s for which an agent waits for
+// a frozen server.
 const AskFor = 4 * time.Second
 
 // Ask implements survey.Inquiry.Ask. It also returns the replies, which have the metrics about held
@@ -32,7 +33,9 @@ func Ask(ctx context.Context, c live.Cluster, beats []discovery.Heartbeat) ([]su
 	defer cancel()
 	var owners []discovery.Owner
 	if len(beats) == 0 {
-		owners, _ = live.OwnersWithoutAgent(c.FS, nil) // without them, no service has answered
+		// If the owners can't be read, nobody is asked, and so no service counts as having
+		// answered.
+		owners, _ = live.OwnersWithoutAgent(c.FS, nil)
 	}
 	replies := c.Ask(ctx, beats, owners, append([]string{envelope}, earlierMetrics...))
 	var answers []survey.Answer
@@ -61,11 +64,16 @@ func answerOf(reply live.Host) survey.Answer {
 	if reply.Err != nil {
 		return a
 	}
-	described := map[cluster.ServiceID]bool{} // 0 stands for the process that was asked
+
+	// described has the services that have sent their facts. The id 0 stands for the process that
+	// was asked.
+	described := map[cluster.ServiceID]bool{}
 	for _, series := range reply.Families[envelope].GetMetric() {
 		var p health.Process
 		if json.Unmarshal([]byte(labelOf(series, factsLabel)), &p) != nil {
-			continue // its metrics still tell something
+			// Skip facts that can't be decoded. earlierProcesses still uses the metrics of that
+			// process.
+			continue
 		}
 		child := serviceOf(series)
 		if child != 0 && p.Gateway != nil {
@@ -78,7 +86,9 @@ func answerOf(reply live.Host) survey.Answer {
 	}
 	a.Processes = append(a.Processes, earlierProcesses(reply, described)...)
 
-	var versions []string // a service that starts after an upgrade is newer than its agent
+	// A host can run several versions, because a service that starts after an upgrade is newer than
+	// its agent.
+	var versions []string
 	for _, p := range a.Processes {
 		a.Services = append(a.Services, p.Services()...)
 		if p.Version != "" {
@@ -92,7 +102,7 @@ func answerOf(reply live.Host) survey.Answer {
 
 // serviceOf returns the service that a series is about, or 0.
 func serviceOf(series *dto.Metric) cluster.ServiceID {
-	id, _ := cluster.ParseID(labelOf(series, metrics.ServiceLabel)) // 0 without the label
+	id, _ := cluster.ParseID(labelOf(series, metrics.ServiceLabel)) // id is 0 if the label is missing.
 	return cluster.ServiceID(id)
 }
 

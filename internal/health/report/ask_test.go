@@ -42,8 +42,8 @@ func TestFactsArriveAsTheyAre(t *testing.T) {
 	}
 }
 
-// TestHostInAnUpgrade has an agent and a gateway of 0.5.0, and a name server that has started since
-// the package was replaced.
+// TestHostInAnUpgrade decodes the reply of a host with mixed versions. Its agent and its gateway
+// are of 0.5.0, and its name server has started since the package was replaced.
 func TestHostInAnUpgrade(t *testing.T) {
 	t.Parallel()
 	text := ""

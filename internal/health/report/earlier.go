@@ -15,9 +15,9 @@ import (
 	"ostor/internal/observe/live"
 )
 
-// The releases up to 0.5.0 send only metrics. This file is the format of their replies, which a
-// rolling upgrade needs. Those releases can't change, so neither can the names and texts here. New
-// facts do not belong into this file.
+// The releases up to 0.5.0 send only metrics, and no health.Process. This file decodes their
+// replies, which a rolling upgrade needs. Those releases can't change, so the names and texts here
+// can't change either. New facts do not belong in this file.
 
 // lastWithoutVersion is the last release that does not report its version.
 const lastWithoutVersion = "0.2.0"
@@ -27,7 +27,8 @@ var earlierMetrics = []string{"ostor_build_info", "ostor_ns_guards", "ostor_os_o
 	"ostor_ns_store_damaged", "ostor_os_store_damaged", "ostor_ns_store_failed", "ostor_os_store_failed",
 	"ostor_ns_store_full", "ostor_os_store_full", jobs.Details}
 
-// earlierProcesses describes the services of a host that have not described themselves.
+// earlierProcesses builds a health.Process from the metrics of each process of a host that has not
+// sent one itself.
 func earlierProcesses(reply live.Host, described map[cluster.ServiceID]bool) (all []health.Process) {
 	processes := map[cluster.ServiceID]*health.Process{}
 	processOf := func(id cluster.ServiceID) *health.Process {
@@ -56,6 +57,7 @@ func earlierProcesses(reply live.Host, described map[cluster.ServiceID]bool) (al
 	return all
 }
 
+// addSeries adds what one series of a metric says to the description of a process.
 func addSeries(p *health.Process, name string, series *dto.Metric) {
 	value := series.GetGauge().GetValue()
 	switch name {
@@ -67,13 +69,16 @@ func addSeries(p *health.Process, name string, series *dto.Metric) {
 			c.Setting = "tls-cert"
 		}
 		p.Certificates = append(p.Certificates, c)
-	case "ostor_ns_guards", "ostor_os_objects", "ostor_s3gw_in_flight": // each service that serves has one
+	case "ostor_ns_guards", "ostor_os_objects", "ostor_s3gw_in_flight":
+		// Each service that serves has one of these metrics, so they show which services run.
 		if id := serviceOf(series); id.Type() == cluster.TypeGateway {
 			p.Gateway = &health.Gateway{ID: id}
 		} else {
 			p.Stores = []health.Store{{Service: id}}
 		}
 	}
+
+	// The other metrics show a problem if their value is not 0.
 	switch {
 	case value == 0:
 	case p.Gateway != nil:
@@ -86,7 +91,7 @@ func addSeries(p *health.Process, name string, series *dto.Metric) {
 func addToGateway(g *health.Gateway, name string, series *dto.Metric) {
 	switch name {
 	case "ostor_s3gw_held_requests":
-		id, _ := cluster.ParseID(labelOf(series, "waits_for")) // 0 is the mount
+		id, _ := cluster.ParseID(labelOf(series, "waits_for")) // The id 0 stands for the mount.
 		g.Await(cluster.ServiceID(id))
 	case "ostor_s3gw_outlook":
 		g.CutOff = labelOf(series, "state") != "connected"
@@ -106,8 +111,8 @@ func addToStore(s *health.Store, name string) {
 	}
 }
 
-// earlierCause returns the cause of a job that fails. Those releases mark it by the first words of
-// the error.
+// earlierCause returns the cause of a failing job of an earlier release. Such releases show the
+// cause only in the first words of the error.
 func earlierCause(j *worker.Status) worker.Cause {
 	switch {
 	case j.Name == health.EventsJob:

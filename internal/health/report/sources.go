@@ -14,21 +14,23 @@ import (
 	"ostor/internal/observe/metrics"
 )
 
-// The label factsLabel of the series envelope has a health.Process as JSON. It changes all the
-// time, so the endpoint for Prometheus leaves the series out.
+// The facts of a process travel in a series with the name envelope. Its label factsLabel has a
+// health.Process as JSON. That label changes all the time, so the endpoint for Prometheus leaves
+// the series out.
 const (
 	envelope   = "ostor_process_facts"
 	factsLabel = "facts"
 )
 
-// Sources are the parts of a process that know facts about it. It is a prometheus.Collector.
+// Sources collects the facts of a process from its parts. It is a prometheus.Collector.
 type Sources struct {
 	mu  sync.Mutex
 	all []func(*health.Process)
 }
 
 // Add adds a function that writes its facts into the description of the process. The function must
-// not wait for the mount. A nil Sources ignores it, because nobody can ask such a process.
+// not wait for the mount. Add does nothing on a nil Sources, which a process has if nobody can ask
+// it.
 func (s *Sources) Add(source func(*health.Process)) {
 	if s == nil {
 		return
@@ -45,18 +47,27 @@ func (*Sources) Describe(chan<- *prometheus.Desc) {}
 func (s *Sources) Collect(ch chan<- prometheus.Metric) { collect(ch, s.describe()) }
 
 // Brief returns a gatherer of only the facts, so that a busy host can answer a survey in time.
-// While the gateway of the process holds requests, it gathers all instead, which tells how many
-// they are.
+// While the gateway of the process holds requests, the gatherer returns the metrics of all instead,
+// because they have the number of held requests.
 func (s *Sources) Brief(all prometheus.Gatherer) prometheus.Gatherer {
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		p := s.describe()
-		if g := p.Gateway; g != nil && (g.CutOff || g.AwaitsMount || len(g.Awaited) > 0) {
+		if holdsRequests(p.Gateway) {
 			return all.Gather()
 		}
 		registry := prometheus.NewRegistry()
 		registry.MustRegister(metrics.Func(func(ch chan<- prometheus.Metric) { collect(ch, p) }))
 		return registry.Gather()
 	})
+}
+
+// holdsRequests reports whether a gateway may be holding requests. g is nil if the process has no
+// gateway.
+func holdsRequests(g *health.Gateway) bool {
+	if g == nil {
+		return false
+	}
+	return g.CutOff || g.AwaitsMount || len(g.Awaited) > 0
 }
 
 // IsSurvey reports whether a request of the call METRICS comes from [Ask].
@@ -73,13 +84,15 @@ func (s *Sources) describe() (p health.Process) {
 }
 
 func collect(ch chan<- prometheus.Metric, p health.Process) {
-	if facts, err := json.Marshal(p); err == nil { // only a time after the year 9999 fails
+	// Marshal can fail only for a time after the year 9999.
+	if facts, err := json.Marshal(p); err == nil {
 		metrics.Collect(ch, nil, metrics.Sample{Name: envelope, Kind: metrics.Gauge, Value: 1,
 			Labels: prometheus.Labels{factsLabel: string(facts)}, Help: "what a process tells ostor status"})
 	}
 }
 
-// Failing returns the jobs that fail. Of a job that was started again, only the last start counts.
+// Failing returns the jobs that fail. If a job was started several times, only its last start
+// counts.
 func Failing(jobs []worker.Status) (failing []worker.Status) {
 	for i, j := range jobs {
 		isRestarted := slices.ContainsFunc(jobs[i+1:], func(later worker.Status) bool { return later.Name == j.Name })

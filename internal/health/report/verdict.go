@@ -18,15 +18,16 @@ import (
 	"ostor/internal/observe/metrics"
 )
 
-// Watcher is a process that exports the verdict on its store. Prometheus asks each host itself, so
-// the watcher reads the mount and the facts of this host, and asks no other agent.
+// Watcher exports the verdict on the store from one process. Prometheus scrapes each host itself,
+// so the watcher reads only the mount and the facts of this host, and asks no other agent.
 type Watcher struct {
 	FS      fsbackend.FS
 	Host    cluster.HostID
-	Metrics prometheus.Gatherer // with the facts of this process, and of its children
+	Metrics prometheus.Gatherer // has the facts of this process and of its children
 	Space   func() (free, size uint64, err error)
 
-	// These are as in survey.Inquiry. Prometheus does not ask the replicas of the configuration.
+	// Wait and AskReplicas are as in survey.Inquiry. The watcher asks the replicas of the
+	// configuration, because Prometheus does not.
 	Wait        time.Duration
 	AskReplicas func(context.Context, *configuration.State) []error
 }
@@ -50,10 +51,11 @@ func (w Watcher) read() survey.Health {
 	return h
 }
 
+// askSelf implements survey.Inquiry.Ask with the metrics of this process alone.
 func (w Watcher) askSelf(context.Context, []discovery.Heartbeat) []survey.Answer {
 	reply := live.Host{Host: w.Host, Families: map[string]*dto.MetricFamily{}}
-	reply.Name, _ = os.Hostname()     // the id names a host without one
-	families, _ := w.Metrics.Gather() // the scrape reports the error
+	reply.Name, _ = os.Hostname()     // A host without a name is shown by its id.
+	families, _ := w.Metrics.Gather() // The scrape of these metrics reports an error.
 	for _, f := range families {
 		reply.Families[f.GetName()] = f
 	}
