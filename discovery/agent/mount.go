@@ -156,19 +156,19 @@ func (a *Agent) report() discovery.Heartbeat {
 // pollOften reads the heartbeats and claims on the mount every N/2, and pings the hosts that are
 // late.
 func (a *Agent) pollOften(ctx context.Context) {
-	l := newPoller(a.opts.FS)
-	l.lost = func(id cluster.ServiceID, err error) {
+	p := newPoller(a.opts.FS)
+	p.lost = func(id cluster.ServiceID, err error) {
 		a.log.Error("the directory of a service is lost: it cannot run on any host", logkey.Service,
 			id.String(), logkey.Error, err)
 	}
 	for ctx.Err() == nil {
 		begin := a.now()
-		services, err := l.poll(a, begin)
+		services, err := p.poll(a, begin)
 		a.mu.Lock()
 		if err == nil {
 			a.services = services
 			a.polledAt = begin
-			a.setPlanLocked(l.plan)
+			a.setPlanLocked(p.plan)
 		} else {
 			a.stats.LookFailures++
 			a.log.Warn("cannot read the states of hosts and services", logkey.Error, err)
@@ -254,32 +254,32 @@ func newPoller(fs fsbackend.FS) poller {
 
 // poll passes the new heartbeats of other hosts to an agent, and returns the states of all
 // services. begin is the current time.
-func (l *poller) poll(a *Agent, begin time.Duration) ([]serviceState, error) {
-	hosts, err := discovery.Hosts(l.fs)
+func (p *poller) poll(a *Agent, begin time.Duration) ([]serviceState, error) {
+	hosts, err := discovery.Hosts(p.fs)
 	if err != nil {
 		return nil, err
 	}
-	alive, err := discovery.Alive(l.fs)
+	alive, err := discovery.Alive(p.fs)
 	if err != nil {
 		return nil, err
 	}
-	l.dropRemoved(a, begin, hosts)
+	p.dropRemoved(a, begin, hosts)
 	for _, h := range hosts {
-		if h == a.opts.Host || l.skips(begin, a.opts.Unit, h, alive[h]) {
+		if h == a.opts.Host || p.skips(begin, a.opts.Unit, h, alive[h]) {
 			continue
 		}
 		seq, err := a.hear(h, alive[h])
 		if err != nil {
 			return nil, err
 		}
-		l.heard(begin, h, seq)
+		p.heard(begin, h, seq)
 		a.hearUnit(h, alive[h])
 		a.hearUnreachable(h, alive[h])
 	}
-	l.runs = func(id cluster.ServiceID, known lease.Status) bool { return a.isRunning(begin, id, known) }
-	services, err := l.services()
+	p.runs = func(id cluster.ServiceID, known lease.Status) bool { return a.isRunning(begin, id, known) }
+	services, err := p.services()
 	if err == nil {
-		l.forgetHosts(a, begin, services)
+		p.forgetHosts(a, begin, services)
 	}
 	return services, err
 }
@@ -297,27 +297,27 @@ func (a *Agent) isRunning(polledAt time.Duration, id cluster.ServiceID, s lease.
 
 // services returns the state of every service of every volume, ascending by id. Without an error,
 // the slice is never nil.
-func (l *poller) services() ([]serviceState, error) {
-	if err := l.list(); err != nil {
+func (p *poller) services() ([]serviceState, error) {
+	if err := p.list(); err != nil {
 		return nil, err
 	}
-	l.polls++
-	all := make([]serviceState, 0, len(l.ids))
-	for i, id := range l.ids {
-		s, known := l.known[id]
-		running := known && l.runs != nil && l.runs(id, s)
-		isSpotCheck := i == l.polls%len(l.ids)
+	p.polls++
+	all := make([]serviceState, 0, len(p.ids))
+	for i, id := range p.ids {
+		s, known := p.known[id]
+		running := known && p.runs != nil && p.runs(id, s)
+		isSpotCheck := i == p.polls%len(p.ids)
 		if !running || isSpotCheck {
 			var err error
-			s, err = lease.ReadStatus(l.fs, discovery.ServiceDir(id), s)
+			s, err = lease.ReadStatus(p.fs, discovery.ServiceDir(id), s)
 			if errors.Is(err, fault.NotFound) { // the directory is gone
-				l.listed = false
+				p.listed = false
 				continue
 			}
 			if err != nil {
 				return nil, err
 			}
-			l.known[id] = s
+			p.known[id] = s
 		}
 		all = append(all, serviceState{
 			id:         id,
@@ -333,64 +333,64 @@ func (l *poller) services() ([]serviceState, error) {
 
 // list rereads the configuration and lists the services of all volumes, if they may have changed
 // since the last call.
-func (l *poller) list() error {
-	changed, newPlan, err := l.changes.Next()
+func (p *poller) list() error {
+	changed, newPlan, err := p.changes.Next()
 	if err != nil {
 		return err
 	}
-	isRefreshDue := l.polls%listEvery == 0
+	isRefreshDue := p.polls%listEvery == 0
 	if newPlan || isRefreshDue {
-		if err := l.readPlan(); err != nil {
+		if err := p.readPlan(); err != nil {
 			return err
 		}
 	}
 	if changed || isRefreshDue {
-		l.listed = false
+		p.listed = false
 	}
-	if l.listed {
+	if p.listed {
 		return nil
 	}
 
-	volumes, err := discovery.Volumes(l.fs)
+	volumes, err := discovery.Volumes(p.fs)
 	if err != nil {
 		return err
 	}
-	ids, err := discovery.Services(l.fs)
+	ids, err := discovery.Services(p.fs)
 	if err != nil {
 		return err
 	}
-	removed, err := l.removed(volumes)
+	removed, err := p.removed(volumes)
 	if err != nil {
 		return err
 	}
-	l.ids = l.ids[:0]
+	p.ids = p.ids[:0]
 	for _, id := range ids {
 		isServer := id.Type() == cluster.TypeName || id.Type() == cluster.TypeObject
 		if removed[id] || !isServer {
 			continue
 		}
-		if _, ok := l.volumeOf[id]; !ok {
-			v, err := discovery.VolumeOf(l.fs, id)
+		if _, ok := p.volumeOf[id]; !ok {
+			v, err := discovery.VolumeOf(p.fs, id)
 			if err != nil {
-				l.reportLost(id)
+				p.reportLost(id)
 				continue
 			}
-			l.volumeOf[id] = v
+			p.volumeOf[id] = v
 		}
-		if _, ok := slices.BinarySearch(volumes, l.volumeOf[id]); ok {
-			l.ids = append(l.ids, id)
+		if _, ok := slices.BinarySearch(volumes, p.volumeOf[id]); ok {
+			p.ids = append(p.ids, id)
 		}
 	}
-	l.listed = true
+	p.listed = true
 	return nil
 }
 
 // removed returns the services that were removed from their volumes. Their directories may still
 // exist.
-func (l *poller) removed(volumes []cluster.ServiceID) (map[cluster.ServiceID]bool, error) {
+func (p *poller) removed(volumes []cluster.ServiceID) (map[cluster.ServiceID]bool, error) {
 	all := map[cluster.ServiceID]bool{}
 	for _, v := range volumes {
-		left, err := discovery.Left(l.fs, v)
+		left, err := discovery.Left(p.fs, v)
 		if err != nil {
 			return nil, err
 		}
@@ -403,11 +403,11 @@ func (l *poller) removed(volumes []cluster.ServiceID) (map[cluster.ServiceID]boo
 
 // readPlan reads the configuration of the cluster. If the configuration is missing, damaged or in
 // an unsupported format, the last good one stays in use.
-func (l *poller) readPlan() error {
-	plan, err := discovery.LoadConfiguration(l.fs)
+func (p *poller) readPlan() error {
+	plan, err := discovery.LoadConfiguration(p.fs)
 	switch {
 	case err == nil:
-		l.plan = plan
+		p.plan = plan
 	case !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Corrupt) && !errors.Is(err, fault.NotSupported):
 		return err
 	}
@@ -416,13 +416,13 @@ func (l *poller) readPlan() error {
 
 // reportLost reports that the directory of a service is lost, unless the service is just being
 // created.
-func (l *poller) reportLost(id cluster.ServiceID) {
-	if l.lost == nil || l.reported[id] {
+func (p *poller) reportLost(id cluster.ServiceID) {
+	if p.lost == nil || p.reported[id] {
 		return
 	}
-	if _, err := discovery.CheckFiles(l.fs, id); errors.Is(err, fault.Precondition) {
-		l.reported[id] = true
-		l.lost(id, err)
+	if _, err := discovery.CheckFiles(p.fs, id); errors.Is(err, fault.Precondition) {
+		p.reported[id] = true
+		p.lost(id, err)
 	}
 }
 

@@ -109,14 +109,14 @@ func TestLookCost(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			l := newPoller(counted)
+			p := newPoller(counted)
 			var seq uint64
 			countOperations := func() int64 {
 				return c.Lists.Load() + c.Stats.Load() + c.Opens.Load() + c.Reads.Load()
 			}
 			poll := func() (operations int64, all []serviceState) {
 				before := countOperations()
-				all, err := l.poll(a, a.now())
+				all, err := p.poll(a, a.now())
 				if err != nil || len(all) != services {
 					t.Fatalf("%d services, %v", len(all), err)
 				}
@@ -177,7 +177,7 @@ func TestSignIsLost(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				l := newPoller(fsys)
+				p := newPoller(fsys)
 				host.publish()
 				first, err := fsys.List(alive)
 				if err != nil || len(first) != 1 {
@@ -185,7 +185,7 @@ func TestSignIsLost(t *testing.T) {
 				}
 				// The agent polls every N/2, and the other host publishes a heartbeat every 2N.
 				for i := range 40 {
-					if _, err := l.poll(a, a.now()); err != nil {
+					if _, err := p.poll(a, a.now()); err != nil {
 						t.Fatal(err)
 					}
 					if !a.placement.isLiving(2, a.now()) {

@@ -41,31 +41,31 @@ type silence struct {
 // skips reports whether this poll can leave out a host, because the host has been silent for long
 // and its entry in the list of living hosts shows nothing new. The host's directory is still listed
 // now and then, because that entry can be missing.
-func (l *poller) skips(begin, unit time.Duration, h cluster.HostID, sign discovery.Sign) bool {
-	s, known := l.silent[h]
+func (p *poller) skips(begin, unit time.Duration, h cluster.HostID, sign discovery.Sign) bool {
+	s, known := p.silent[h]
 	if !known || sign.Seq > s.seq {
 		return false
 	}
 	isLongSilent := begin-s.since >= 2*suspectAfter*unit
-	isListingDue := (uint64(l.polls)+uint64(h))%quietPolls == 0
+	isListingDue := (uint64(p.polls)+uint64(h))%quietPolls == 0
 	return isLongSilent && !isListingDue
 }
 
 // heard records the number of a host's newest heartbeat. A new number restarts the host's silence.
-func (l *poller) heard(begin time.Duration, h cluster.HostID, seq uint64) {
-	if s, known := l.silent[h]; !known || s.seq != seq {
-		l.silent[h] = silence{begin, seq}
+func (p *poller) heard(begin time.Duration, h cluster.HostID, seq uint64) {
+	if s, known := p.silent[h]; !known || s.seq != seq {
+		p.silent[h] = silence{begin, seq}
 	}
 }
 
 // dropRemoved forgets what this agent knows about hosts whose directories were removed. When such a
 // host comes back, the numbers of its heartbeats can be lower.
-func (l *poller) dropRemoved(a *Agent, begin time.Duration, hosts []cluster.HostID) {
+func (p *poller) dropRemoved(a *Agent, begin time.Duration, hosts []cluster.HostID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for h, s := range l.silent {
+	for h, s := range p.silent {
 		if _, found := slices.BinarySearch(hosts, h); !found && begin-s.since >= 2*suspectAfter*a.opts.Unit {
-			delete(l.silent, h)
+			delete(p.silent, h)
 			delete(a.placement.hosts, h)
 		}
 	}
@@ -81,8 +81,8 @@ func (l *poller) dropRemoved(a *Agent, begin time.Duration, hosts []cluster.Host
 //   - It is not in the configuration of the cluster.
 //
 // A host that was only frozen or disconnected makes its directory again.
-func (l *poller) forgetHosts(a *Agent, begin time.Duration, services []serviceState) {
-	if l.polls%quietPolls != 0 {
+func (p *poller) forgetHosts(a *Agent, begin time.Duration, services []serviceState) {
+	if p.polls%quietPolls != 0 {
 		return
 	}
 	owners := map[cluster.HostID]bool{a.opts.Host: true}
@@ -99,12 +99,12 @@ func (l *poller) forgetHosts(a *Agent, begin time.Duration, services []serviceSt
 		beats = append(beats, h.beat)
 	}
 	var gone []cluster.HostID
-	for h, s := range l.silent {
+	for h, s := range p.silent {
 		if begin-s.since < forgetAfter || owners[h] || slices.Contains(living, h) {
 			continue
 		}
-		if l.plan != nil {
-			if _, planned := l.plan.Host(h); planned {
+		if p.plan != nil {
+			if _, planned := p.plan.Host(h); planned {
 				continue
 			}
 		}
@@ -123,7 +123,7 @@ func (l *poller) forgetHosts(a *Agent, begin time.Duration, services []serviceSt
 		return
 	}
 	for _, h := range gone[:min(len(gone), forgetAtOnce)] {
-		if err := discovery.ForgetHost(l.fs, h); err != nil {
+		if err := discovery.ForgetHost(p.fs, h); err != nil {
 			a.log.Warn("cannot remove the directory of a host that is gone", logkey.Host, h.String(), logkey.Error, err)
 			return
 		}
@@ -167,8 +167,8 @@ func Forget(ctx context.Context, fsys fsbackend.FS, host string, wait time.Durat
 	} else if err != nil {
 		return nil, err
 	}
-	l := newPoller(fsys)
-	services, err := l.services()
+	p := newPoller(fsys)
+	services, err := p.services()
 	if err != nil {
 		return nil, err
 	}

@@ -69,8 +69,8 @@ func TestForgetHosts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l := newPoller(fsys)
-		l.plan = &configuration.State{Hosts: []configuration.Host{{ID: planned}}}
+		p := newPoller(fsys)
+		p.plan = &configuration.State{Hosts: []configuration.Host{{ID: planned}}}
 		var seq uint64
 		poll := func(n int, every time.Duration) {
 			t.Helper()
@@ -79,7 +79,7 @@ func TestForgetHosts(t *testing.T) {
 					t.Fatal(err)
 				}
 				a.placement.updateHosts(a.now())
-				if _, err := l.poll(a, a.now()); err != nil {
+				if _, err := p.poll(a, a.now()); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(every)

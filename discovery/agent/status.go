@@ -63,8 +63,8 @@ func Status(fsys fsbackend.FS, now time.Time) ([]Row, error) {
 			}
 		}
 	}
-	l := newPoller(fsys)
-	services, err := l.services()
+	p := newPoller(fsys)
+	services, err := p.services()
 	if err != nil {
 		return nil, err
 	}
