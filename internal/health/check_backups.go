@@ -139,21 +139,21 @@ func (f *BackupFailure) next(env Environment) string {
 }
 
 // resume returns the advice for backups that have stopped without a failure. The runner may be nil.
-func (m *BackupRunner) resume(env Environment) string {
-	if m == nil {
+func (r *BackupRunner) resume(env Environment) string {
+	if r == nil {
 		return "look for the cause in journalctl -u 'ostor-backup*', or in the output of " +
 			env.Command("ostor jobs") + ". If you have given up these backups, remove " + goodBackupFiles +
 			" in the ostor directory"
 	}
-	advice := "run " + env.recorded(m.Again)
+	advice := "run " + env.recorded(r.Again)
 	switch {
-	case m.Schedule == ServerSchedule:
+	case r.Schedule == ServerSchedule:
 		advice = "start ostor with backup-every again. If that setting is still in place, see what the backup is " +
-			"doing with " + env.Command("ostor jobs") + " " + m.Store
-	case m.Again == "":
+			"doing with " + env.Command("ostor jobs") + " " + r.Store
+	case r.Again == "":
 		advice = "look for the cause in the log of the backup's container, and start that container again"
-	case m.Schedule == "ostor-backup.service":
-		advice = "run systemctl enable --now ostor-backup.timer && " + m.Again
+	case r.Schedule == "ostor-backup.service":
+		advice = "run systemctl enable --now ostor-backup.timer && " + r.Again
 	}
-	return advice + ". If you have given up these backups, run " + env.recorded(m.Forget)
+	return advice + ". If you have given up these backups, run " + env.recorded(r.Forget)
 }

@@ -17,7 +17,7 @@ var hostStopped = Row[*Host]{
 	Find: hostsThat(func(h *Host) bool { return h.Agent == Stopped && h.isCounted() }),
 	Report: func(f *Facts, h *Host) Finding {
 		return h.finding("the agent of host "+f.Name(h.ID)+" does not run",
-			"on that host, run systemctl start ostor-agentd. "+f.forgetting(h))
+			"on that host, run systemctl start ostor-agentd. "+f.adviceToForget(h))
 	},
 }
 
@@ -30,10 +30,11 @@ var hostSilent = Row[*Host]{
 		what := "host " + name + " sends no heartbeats: its last sign of life was at " + localTime(h.LastHeartbeat)
 		if h.Fenced {
 			return h.finding(what+". The other hosts have fenced it",
-				"check that the host runs. If it has not rebooted, "+afterFence+". "+f.forgetting(h))
+				"check that the host runs. If it has not rebooted, "+afterFence+". "+f.adviceToForget(h))
 		}
 		return h.finding(what,
-			"check that the host runs and mounts the storage. If it does, "+f.Env.Restart(name)+". "+f.forgetting(h))
+			"check that the host runs and mounts the storage. If it does, "+f.Env.Restart(name)+". "+
+				f.adviceToForget(h))
 	},
 }
 
@@ -90,7 +91,7 @@ func (h *Host) finding(what, advice string) Finding {
 
 // adviceToForget returns the advice on how to remove a host that will not return, so that the
 // status stops reporting it.
-func (f *Facts) forgetting(h *Host) string {
+func (f *Facts) adviceToForget(h *Host) string {
 	const gone = "If the host is gone for good, run "
 	if h.ConfiguredAddress != "" {
 		return gone + f.Env.Command("ostor cluster remove", f.Name(h.ID))
