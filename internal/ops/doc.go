@@ -8,6 +8,8 @@
 //   - damage records what scrubs and repairs find.
 //   - relocate moves the bytes of an object to another object server.
 //   - move copies a store to another directory while clients work.
+//   - restart restarts the agents, one host after the other.
+//   - trade decides when two hosts exchange object servers.
 //   - loss records which contents are lost.
 //   - contact finds lost hosts over the network, and fence cuts them off.
 package ops
