@@ -6,11 +6,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// chooseOpener returns the best way to open names below the directory root. Linux has openat2 since
-// version 5.6, and gVisor does not have it. Seccomp filters answer it with ENOSYS or EPERM: the
-// filters of older container runtimes, and of systemd's RestrictSUIDSGID.
+// chooseOpener returns the best way to open names below the directory root: openat2 if it works,
+// and otherwise one openat for each part of the name. Linux has openat2 since version 5.6, and
+// gVisor does not have it. The seccomp filters of older container runtimes, and of systemd's
+// RestrictSUIDSGID, answer it with ENOSYS or EPERM.
 //
-// The choice is made once, because a later EPERM can be the answer for one file.
+// The choice is made once. A later EPERM could also mean that one file is forbidden.
 func chooseOpener(root int) opener {
 	fd, err := retryInterrupted(func() (int, error) { return openAtOnce(root, ".", openDirFlags, 0) })
 	if err != nil {
@@ -20,7 +21,7 @@ func chooseOpener(root int) opener {
 	return openAtOnce
 }
 
-// openAtOnce is an opener with one system call.
+// openAtOnce is an opener that resolves the whole name in one system call, openat2.
 func openAtOnce(root int, name string, flags int, mode uint32) (int, error) {
 	return unix.Openat2(root, name, &unix.OpenHow{
 		Flags:   uint64(flags | unix.O_CLOEXEC | unix.O_NOFOLLOW),
@@ -29,9 +30,10 @@ func openAtOnce(root int, name string, flags int, mode uint32) (int, error) {
 	})
 }
 
-// openInSteps is an opener that opens each part of the name in the descriptor of the part before
-// it. No part is looked up twice, so a link that replaces a directory meanwhile is not followed.
-// os.Root does not serve here: it follows links that stay below its root.
+// openInSteps is an opener that opens the parts of the name one by one, each relative to the
+// descriptor of its parent. No part is looked up twice, so a link that replaces a directory
+// meanwhile is not followed. os.Root cannot do this job, because it follows links that stay below
+// its root.
 func openInSteps(root int, name string, flags int, mode uint32) (int, error) {
 	part, rest, more := strings.Cut(name, "/")
 	if !more {
@@ -39,7 +41,8 @@ func openInSteps(root int, name string, flags int, mode uint32) (int, error) {
 	}
 	dir, err := unix.Openat(root, part, openDirFlags|unix.O_CLOEXEC|unix.O_NOFOLLOW, 0)
 	if err == unix.ENOTDIR && isLink(root, part) {
-		err = unix.ELOOP // as openat2 says; callers take ENOTDIR for a stray file
+		// Report a link as openat2 does. Callers would take ENOTDIR to mean a stray file.
+		err = unix.ELOOP
 	}
 	if err != nil {
 		return -1, err
@@ -50,5 +53,8 @@ func openInSteps(root int, name string, flags int, mode uint32) (int, error) {
 
 func isLink(dir int, name string) bool {
 	var st unix.Stat_t
-	return unix.Fstatat(dir, name, &st, unix.AT_SYMLINK_NOFOLLOW) == nil && st.Mode&unix.S_IFMT == unix.S_IFLNK
+	if unix.Fstatat(dir, name, &st, unix.AT_SYMLINK_NOFOLLOW) != nil {
+		return false
+	}
+	return st.Mode&unix.S_IFMT == unix.S_IFLNK
 }

@@ -22,7 +22,8 @@ func TestWithoutNewSystemCalls(t *testing.T) {
 // TestOpeners checks that both openers refuse the same names with the same errors.
 func TestOpeners(t *testing.T) {
 	t.Parallel()
-	dir, outside := t.TempDir(), t.TempDir()
+	dir := t.TempDir()
+	outside := t.TempDir()
 	if err := errors.Join(os.MkdirAll(filepath.Join(dir, "a/b"), 0o700),
 		os.WriteFile(filepath.Join(dir, "a/b/file"), nil, 0o600),
 		os.WriteFile(filepath.Join(outside, "file"), nil, 0o600),

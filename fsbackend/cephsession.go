@@ -3,19 +3,20 @@ package fsbackend
 import "golang.org/x/sys/unix"
 
 // A client of CephFS answers listings and look-ups from its cache for as long as it believes that
-// its session is alive. Normally it stops believing that before the metadata server gives the
-// session up. But a client that is blocklisted while it cannot reach the servers does not know it,
-// and other hosts change its directories at once. So whoever draws a conclusion from a missing name
-// must first make sure that the session is still alive.
+// its session is alive. Normally the client stops using the cache before the metadata server gives
+// the session up. But a client that is blocklisted while it cannot reach the servers does not learn
+// of that, and other hosts may change the cached directories at once. So code that draws a
+// conclusion from a missing name must first confirm that the session is still alive.
 
 const cephKernel = "ceph"
 
-// sessionAttribute is an attribute of each directory that both clients of CephFS always fetch from
-// the metadata server. That server needs nothing of other clients for it, so a lost host cannot
-// block the answer.
+// sessionAttribute is an extended attribute of every directory on CephFS. Both the kernel client
+// and ceph-fuse always fetch it from the metadata server. That server answers without asking other
+// clients, so a lost host cannot block the answer.
 const sessionAttribute = "ceph.dir.rfiles"
 
-// SessionConfirmer is an FS that behaves like CephFS. Tests implement it.
+// SessionConfirmer is implemented by an FS that behaves like CephFS. Tests implement it. See
+// [ConfirmSession].
 type SessionConfirmer interface {
 	ConfirmSession(dir string) error
 }
@@ -35,6 +36,8 @@ func ConfirmSession(fsys FS, dir string) error {
 	return confirmer.ConfirmSession(dir)
 }
 
+// confirmerOf returns the SessionConfirmer of the FS that fsys is or wraps. It returns nil if that
+// FS is neither on CephFS nor behaves like it.
 func confirmerOf(fsys FS) SessionConfirmer {
 	for {
 		switch f := fsys.(type) {
@@ -63,7 +66,7 @@ func (s cephSession) ConfirmSession(dir string) error {
 		return pathError("open", dir, err)
 	}
 	defer func() { _ = unix.Close(fd) }()
-	var value [32]byte // for a decimal number
+	var value [32]byte // The attribute's value is a decimal number.
 	err = retry(func() error {
 		_, err := unix.Fgetxattr(fd, sessionAttribute, value[:])
 		return err

@@ -9,7 +9,7 @@ import (
 // with Load at any time.
 type Counters struct {
 	Reads        atomic.Int64 // calls of ReadAt, ReadDirectAt and ReadUncachedAt
-	ReadNanos    atomic.Int64 // time that these calls took together
+	ReadNanos    atomic.Int64 // total duration of the calls that Reads counts
 	Writes       atomic.Int64 // calls of WriteAt and WriteDirectAt
 	Datasyncs    atomic.Int64 // calls of Datasync
 	Syncs        atomic.Int64 // calls of File.Sync
@@ -19,7 +19,7 @@ type Counters struct {
 	Opens        atomic.Int64 // files created or opened
 	Lists        atomic.Int64 // calls of List
 	Stats        atomic.Int64 // calls of Stat
-	Errors       atomic.Int64 // failed WriteAt, Datasync, Sync and SyncDir
+	Errors       atomic.Int64 // failed calls of WriteAt, Datasync, Sync and SyncDir
 }
 
 // Count returns an FS that counts every operation and passes it to fs. It costs one or two atomic
@@ -41,6 +41,8 @@ func (f *countFS) Create(name string) (File, error)   { return f.file(f.FS.Creat
 func (f *countFS) Open(name string) (File, error)     { return f.file(f.FS.Open(name)) }
 func (f *countFS) OpenRead(name string) (File, error) { return f.file(f.FS.OpenRead(name)) }
 
+// file takes the result of an open or create. If that succeeded, it counts the call and wraps the
+// file.
 func (f *countFS) file(file File, err error) (File, error) {
 	if err != nil {
 		return nil, err

@@ -17,13 +17,13 @@ type DirectWriter interface {
 	WriteDirectAt(p []byte, off int64) (n int, err error)
 }
 
-// WriteDirectAt is f.WriteAt for large pieces that will not be read again soon. It promises the
-// same. When the file and the mount support it, the bytes go to the disk without a copy in the page
-// cache.
+// WriteDirectAt is f.WriteAt for large pieces that will not be read again soon. It makes the same
+// promises as WriteAt. When the file and the mount support it, the bytes go to the disk without a
+// copy in the page cache.
 //
 // Copying into fresh pages is most of the CPU time of a large buffered write: on ext4, 16 MiB in
-// pieces of 1 MiB cost 19 to 29 ms of CPU buffered and 2 ms direct. Direct writes
-// are faster from about 128 KiB on. p should come from [AlignedBuffer].
+// pieces of 1 MiB cost 19 to 29 ms of CPU buffered and 2 ms direct. Direct writes are faster from
+// about 128 KiB on. p should come from [AlignedBuffer].
 func WriteDirectAt(f File, p []byte, off int64) (n int, err error) {
 	if d, ok := f.(DirectWriter); ok {
 		return d.WriteDirectAt(p, off)
@@ -38,9 +38,9 @@ type DirectReader interface {
 	ReadDirectAt(p []byte, off int64) (n int, err error)
 }
 
-// ReadDirectAt is f.ReadAt for large pieces that will not be read again soon. It promises the
-// same. When the file and the mount support it, the bytes neither come from the page cache nor
-// stay there, which saves a copy and fresh pages. p should come from [AlignedBuffer].
+// ReadDirectAt is f.ReadAt for large pieces that will not be read again soon. It makes the same
+// promises as ReadAt. When the file and the mount support it, the bytes neither come from the page
+// cache nor stay there, which saves a copy and fresh pages. p should come from [AlignedBuffer].
 func ReadDirectAt(f File, p []byte, off int64) (n int, err error) {
 	if d, ok := f.(DirectReader); ok {
 		return d.ReadDirectAt(p, off)
@@ -54,9 +54,9 @@ func OnLocalDisk(fsys FS) bool {
 	return o != nil && slices.Contains([]string{"ext4", "xfs", "btrfs", "f2fs", "overlay"}, o.kind)
 }
 
-// QueuesWrites reports whether a file of fsys takes only one write or sync at a time. Linux does
-// that for FUSE: it holds the lock of the inode until the answer comes. Another FS can tell with a
-// method of this name.
+// QueuesWrites reports whether a file of fsys takes only one write or sync at a time. That is true
+// of FUSE mounts, because Linux holds the inode's lock until the FUSE server answers. An FS that
+// has its own method QueuesWrites gives the answer itself.
 func QueuesWrites(fsys FS) bool {
 	if f, ok := fsys.(interface{ QueuesWrites() bool }); ok {
 		return f.QueuesWrites()
@@ -65,9 +65,10 @@ func QueuesWrites(fsys FS) bool {
 	return o != nil && strings.HasPrefix(o.kind, "fuse")
 }
 
-// CacheHidesDirectWrites reports whether a buffered read on this mount returned old bytes after a
-// direct write of the same host. Since then, all writes are buffered. The first direct write of a
-// file checks this, so call CacheHidesDirectWrites after one.
+// CacheHidesDirectWrites reports whether a buffered read on this mount has returned old bytes after
+// a direct write of the same host. Once that has happened, all writes are buffered. The first
+// direct write of a file checks for this fault, so the answer is only meaningful after a direct
+// write.
 func CacheHidesDirectWrites(fsys FS) bool {
 	o := osOf(fsys)
 	return o != nil && o.staleAfterDirect.Load()
@@ -90,12 +91,13 @@ func osOf(fsys FS) *osFS {
 // AlignedBuffer returns n zero bytes whose address is a multiple of DirectAlign.
 func AlignedBuffer(n int) []byte {
 	b := make([]byte, n+DirectAlign)
-	skip := (DirectAlign - int(uintptr(unsafe.Pointer(unsafe.SliceData(b)))%DirectAlign)) % DirectAlign
+	pastBoundary := int(uintptr(unsafe.Pointer(unsafe.SliceData(b))) % DirectAlign)
+	skip := (DirectAlign - pastBoundary) % DirectAlign
 	return b[skip : skip+n : skip+n]
 }
 
 // isAligned reports whether direct I/O can use p at off.
 func isAligned(p []byte, off int64) bool {
-	return len(p) > 0 && uintptr(unsafe.Pointer(unsafe.SliceData(p)))%DirectAlign == 0 && off%DirectAlign == 0 &&
-		len(p)%DirectAlign == 0
+	address := uintptr(unsafe.Pointer(unsafe.SliceData(p)))
+	return len(p) > 0 && address%DirectAlign == 0 && off%DirectAlign == 0 && len(p)%DirectAlign == 0
 }

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// TestReadDirect reads bytes that are only in the page cache so far, up to an odd end of the file.
+// TestReadDirect checks that direct reads see bytes that have not been synced yet. The file ends
+// within a page.
 func TestReadDirect(t *testing.T) {
 	t.Parallel()
 	plain, err := NewOS(t.TempDir())
@@ -26,13 +27,22 @@ func TestReadDirect(t *testing.T) {
 	if _, err := f.WriteAt(data, 0); err != nil {
 		t.Fatal(err)
 	}
-	cases := [][2]int{{0, 2 * DirectAlign}, {4 * DirectAlign, 2 * DirectAlign}, {6 * DirectAlign, DirectAlign}, {1, 99}}
+	cases := []struct{ off, n int }{
+		{0, 2 * DirectAlign},
+		{4 * DirectAlign, 2 * DirectAlign}, // across the end of the file
+		{6 * DirectAlign, DirectAlign},     // beyond the end of the file
+		{1, 99},                            // not aligned
+	}
 	for _, c := range cases {
-		b := AlignedBuffer(c[1])
-		want := data[min(c[0], len(data)):min(c[0]+c[1], len(data))]
-		n, err := ReadDirectAt(f, b, int64(c[0]))
-		if !bytes.Equal(b[:n], want) || errors.Is(err, io.EOF) != (n < len(b)) || n == len(b) && err != nil {
-			t.Errorf("%d bytes at %d: got %d and %v, want %d", c[1], c[0], n, err, len(want))
+		b := AlignedBuffer(c.n)
+		want := data[min(c.off, len(data)):min(c.off+c.n, len(data))]
+		var wantErr error
+		if len(want) < c.n {
+			wantErr = io.EOF
+		}
+		n, err := ReadDirectAt(f, b, int64(c.off))
+		if !bytes.Equal(b[:n], want) || !errors.Is(err, wantErr) {
+			t.Errorf("%d bytes at %d: got %d and %v, want %d", c.n, c.off, n, err, len(want))
 		}
 	}
 	if n := counted.Reads.Load(); n != int64(len(cases)) {

@@ -80,7 +80,8 @@ func TestReadUncachedAt(t *testing.T) {
 	for i := range want {
 		want[i] = byte(i * i >> 7)
 	}
-	if _, err := f.WriteAt(want, 0); err != nil { // not synced: uncached reads must see dirty pages too
+	// The write is not synced, because uncached reads must see dirty pages too.
+	if _, err := f.WriteAt(want, 0); err != nil {
 		t.Fatal(err)
 	}
 	end := len(want)
@@ -92,7 +93,8 @@ func TestReadUncachedAt(t *testing.T) {
 		cached := make([]byte, r.n)
 		n, err := f.ReadUncachedAt(uncached, int64(r.off))
 		m, _ := f.ReadAt(cached, int64(r.off))
-		if n != m || !bytes.Equal(uncached[:n], cached[:m]) || n < r.n != errors.Is(err, io.EOF) {
+		isShort := n < r.n
+		if n != m || !bytes.Equal(uncached[:n], cached[:m]) || isShort != errors.Is(err, io.EOF) {
 			t.Errorf("%d bytes at %d: got %d, %v; ReadAt returns %d", r.n, r.off, n, err, m)
 		}
 	}

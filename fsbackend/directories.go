@@ -42,6 +42,7 @@ func RemoveAll(ctx context.Context, fsys FS, name string) error {
 	return RemoveIfExists(fsys, name)
 }
 
+// unlessMissing returns nil if err says that a name does not exist, and otherwise err.
 func unlessMissing(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

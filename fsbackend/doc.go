@@ -2,9 +2,9 @@
 // about durability.
 //
 // A service keeps everything in files of an [FS]. [NewOS] returns an FS on a directory of the
-// operating system, such as a cluster mount or a local disk. The folders of fstest hold others for
-// tests. All of them pass the conformance suite in fstest, which checks the promises in these
-// comments.
+// operating system, such as a cluster mount or a local disk. The packages below fstest have other
+// implementations, for tests. All implementations pass the conformance suite in fstest, which
+// checks the promises in these comments.
 //
 // # Durability
 //
@@ -17,9 +17,9 @@
 //   - A crash may keep any part of everything else. A write can be torn at any multiple of 512
 //     bytes.
 //
-// After Datasync or Sync failed, the state of all earlier writes is unknown. Do not retry it. Close
-// the file for good and recover by reading it. After SyncDir failed, any name in the directory may
-// be lost, and a second SyncDir may succeed all the same. See [FinalDirSyncs].
+// After Datasync or Sync failed, the state of all earlier writes is unknown. Do not retry the sync.
+// Close the file for good and recover by reading it. After SyncDir failed, any name in the
+// directory may be lost, even if a second SyncDir succeeds. See [FinalDirSyncs].
 //
 // A full disk or quota is the one exception. Some mounts report it only when a file is synced, and
 // also for bytes that are overwritten in place. After fault.NoSpace from a write or a sync, all
@@ -34,7 +34,8 @@
 //
 // So one rule holds for every call that changes a file or a name: nothing is stored where a call
 // that is in doubt could destroy it. A [Quarantine] enforces that within a process. An owner that
-// has a call in doubt leaves no release, so its successor writes new files (package lease).
+// has a call in doubt does not release its lease, so its successor writes new files (see package
+// lease).
 //
 // # Other hosts
 //
@@ -50,8 +51,9 @@
 //  1. When the bytes cannot prove that they are the newest, use [File.ReadUncachedAt], or
 //     [ReadFile] for a small file. Examples are the end of a log, a ring of roots and a small
 //     record.
-//  2. When a checksum that is stored elsewhere proves it, read as usual. Examples are a page of a
-//     tree and a block of an object. Read again with ReadUncachedAt before you report damage.
+//  2. When a checksum that is stored elsewhere proves that the bytes are the newest, read as usual.
+//     Examples are a page of a tree and a block of an object. Read again with ReadUncachedAt before
+//     you report damage.
 //
 // # Names
 //

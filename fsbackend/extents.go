@@ -2,14 +2,16 @@ package fsbackend
 
 // btrfs joins neighbouring bytes that it writes at the same time into one extent of up to 128 MiB,
 // and frees an extent only when the file uses none of it. A hole or a truncation then lowers
-// st_blocks, but gives no space back. So a file whose pieces are freed one by one is written apart:
-// each piece gets its own extent. Compression and the checksums of btrfs work as usual.
+// st_blocks, but gives no space back. So a file whose pieces are freed one by one is "written
+// apart", which means that each piece gets its own extent. Compression and the checksums of btrfs
+// work as usual.
 
-// Extents controls the extents of a file on a file system that frees them only whole. A File offers
-// it with a method Extents, which returns nil on other file systems.
+// Extents controls the extents of a file on a file system that can only free whole extents. A File
+// provides it through a method Extents, which returns nil on other file systems.
 type Extents interface {
-	// Isolate calls write, which writes to the piece with this index. Each piece has pieceBytes.
-	// The bytes share no extent with other pieces.
+	// Isolate calls write, and makes sure that the written bytes share no extent with other pieces
+	// of the file. write must write only to the piece with this index. All pieces are pieceBytes
+	// long.
 	Isolate(index, pieceBytes int64, write func() error) error
 	// Mark records that the file is written apart. A copy of the file does not count as marked.
 	Mark() error
@@ -32,7 +34,8 @@ func extentsOf(f File) Extents {
 }
 
 // WriteApart writes p at off, so that a hole in any aligned piece of pieceBytes frees the space of
-// that piece. writeAt is File.WriteAt or WriteDirectAt. Most file systems need one call of it.
+// that piece. writeAt is File.WriteAt or WriteDirectAt. On btrfs it is called once for each piece,
+// and on other file systems only once.
 func WriteApart(f File, writeAt func(File, []byte, int64) (int, error), p []byte, off, pieceBytes int64) error {
 	extents := extentsOf(f)
 	if extents == nil {
@@ -41,7 +44,10 @@ func WriteApart(f File, writeAt func(File, []byte, int64) (int, error), p []byte
 	}
 	for len(p) > 0 {
 		n := min(int64(len(p)), pieceBytes-off%pieceBytes)
-		piece, at := p[:n], off // if the closure used p and off, every call would allocate them
+		// The closure uses copies, because capturing p and off would make every call of WriteApart
+		// allocate them on the heap.
+		piece := p[:n]
+		at := off
 		err := extents.Isolate(at/pieceBytes, pieceBytes, func() error {
 			_, err := writeAt(f, piece, at)
 			return err
@@ -56,15 +62,16 @@ func WriteApart(f File, writeAt func(File, []byte, int64) (int, error), p []byte
 }
 
 // MarkApart records that an empty file will get its space piece by piece, from WriteApart or from
-// one Allocate for each piece. If that fails, SharesExtents is only more cautious than it need be.
+// one Allocate for each piece. It ignores errors: without the mark, SharesExtents is only more
+// cautious than necessary.
 func MarkApart(f File) {
 	if extents := extentsOf(f); extents != nil {
 		_ = extents.Mark()
 	}
 }
 
-// SharesExtents reports whether a hole in f may free nothing, although Info.Alloc says that it has.
-// On btrfs this holds for the files of ostor 0.5.0 and earlier, and for copied files.
+// SharesExtents reports whether a hole in f may free no space, even if Info.Alloc goes down. On
+// btrfs this is true of the files of ostor 0.5.0 and earlier, and of copied files.
 func SharesExtents(f File) bool {
 	extents := extentsOf(f)
 	return extents != nil && !extents.Marked()

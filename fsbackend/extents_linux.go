@@ -10,15 +10,19 @@ import (
 	"ostor/internal/fault"
 )
 
-// apartAttribute is the extended attribute of MarkApart. Its value is the number of the inode,
-// because `cp -a` copies the attribute, but gives the copy large extents.
+// apartAttribute is the extended attribute that MarkApart sets. Its value is the file's inode
+// number, so that the mark is invalid in a copy: `cp -a` copies the attribute, but gives the copy
+// large extents.
 const apartAttribute = "user.ostor.apart"
 
 // btrfsExtents is the Extents of a file on btrfs.
 type btrfsExtents struct {
 	f *osFile
-	// Each lock stands for the border before a piece, by its index modulo their number. A writer
-	// holds both borders of its piece. It takes them before the locks of f, the lower one first.
+
+	// borders keeps neighbouring pieces from being written at the same time. The border between
+	// pieces i-1 and i has the lock borders[i%len(borders)]. A writer holds the locks of both
+	// borders of its piece. It takes the lock with the lower index first, and both before the locks
+	// of f.
 	borders [32]sync.Mutex
 }
 
@@ -30,11 +34,13 @@ func newExtents(f *osFile) Extents {
 	return &btrfsExtents{f: f}
 }
 
-// Isolate starts the writeback of the piece before a neighbour can be written. btrfs makes an
-// extent of the dirty pages that it finds side by side at that moment.
+// Isolate writes the piece, and starts its writeback before a neighbouring piece can be written.
+// That gives the piece its own extent, because btrfs makes one extent of the dirty pages that are
+// adjacent when the writeback starts.
 func (e *btrfsExtents) Isolate(index, pieceBytes int64, write func() error) error {
 	count := int64(len(e.borders))
-	before, after := index%count, (index+1)%count
+	before := index % count
+	after := (index + 1) % count
 	for _, border := range [...]int64{min(before, after), max(before, after)} {
 		e.borders[border].Lock()
 		defer e.borders[border].Unlock()
@@ -45,7 +51,8 @@ func (e *btrfsExtents) Isolate(index, pieceBytes int64, write func() error) erro
 	err := e.call("start writeback", func(fd int) error {
 		return unix.SyncFileRange(fd, index*pieceBytes, pieceBytes, unix.SYNC_FILE_RANGE_WRITE)
 	})
-	if errors.Is(err, fault.NotSupported) || errors.Is(err, unix.EPERM) { // a seccomp filter forbids the call
+	// The writeback is optional. Some kernels lack the call, and a seccomp filter may forbid it.
+	if errors.Is(err, fault.NotSupported) || errors.Is(err, unix.EPERM) {
 		return nil
 	}
 	return err
@@ -62,12 +69,13 @@ func (e *btrfsExtents) Mark() error {
 }
 
 func (e *btrfsExtents) Marked() (marked bool) {
-	_ = e.call("get attribute", func(fd int) error { // after an error the file counts as not marked
+	// After an error, the file counts as not marked.
+	_ = e.call("get attribute", func(fd int) error {
 		inode, err := inodeNumber(fd)
 		if err != nil {
 			return err
 		}
-		var value [20]byte
+		var value [20]byte // A uint64 has at most 20 decimal digits.
 		n, err := unix.Fgetxattr(fd, apartAttribute, value[:])
 		marked = err == nil && string(value[:n]) == inode
 		return err

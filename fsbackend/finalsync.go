@@ -8,12 +8,12 @@ import (
 )
 
 // FinalDirSyncs returns an FS whose SyncDir never succeeds again for a directory after it has
-// failed once. Only a full disk is not final.
+// failed once. The exception is a failure for lack of space.
 //
 // All packages that create names in the same directory must share this FS. A mount reports a lost
-// name to one caller of SyncDir only, and the name may belong to another caller, whose own SyncDir
-// then succeeds. So calls for the same directory also wait for each other: one that begins while
-// another fails must fail, too.
+// name to only one caller of SyncDir. The name may belong to another caller, whose own SyncDir
+// would then succeed. For the same reason, calls for one directory run one at a time: a call that
+// begins while another call is failing must fail, too.
 func FinalDirSyncs(fsys FS) FS { return &finalFS{FS: fsys, dirs: make(map[string]*finalDir)} }
 
 type finalFS struct {
@@ -23,8 +23,8 @@ type finalFS struct {
 }
 
 type finalDir struct {
-	lock   chan struct{} // a lock: holds a token while SyncDir runs; guards failed
-	failed error         // why each further SyncDir fails; nil = it does not
+	lock   chan struct{} // holds a token while SyncDir runs; guards failed
+	failed error         // returned by every further SyncDir; nil until a SyncDir has failed for good
 }
 
 // Unwrap returns the FS that does the operations.

@@ -12,7 +12,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// reportsOnce is a mount that has lost a name and tells one caller of SyncDir, after a second.
+// reportsOnce is a mount that has lost a name. Only the first SyncDir reports the loss, and that
+// call takes a second.
 type reportsOnce struct {
 	fsbackend.FS
 	lost error
@@ -27,6 +28,8 @@ func (r *reportsOnce) SyncDir(string) error {
 	return err
 }
 
+// TestFinalDirSyncs checks that a failed SyncDir also fails a concurrent SyncDir of the same
+// directory. Other directories are not affected, and a full disk is not final.
 func TestFinalDirSyncs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -36,7 +39,9 @@ func TestFinalDirSyncs(t *testing.T) {
 		for range 2 {
 			go func() { errs <- f.SyncDir("a") }()
 		}
-		if a, b := <-errs, <-errs; !errors.Is(a, syscall.EIO) || !errors.Is(b, syscall.EIO) {
+		a := <-errs
+		b := <-errs
+		if !errors.Is(a, syscall.EIO) || !errors.Is(b, syscall.EIO) {
 			t.Errorf("two syncs at the same time, after a name was lost: %v, %v", a, b)
 		}
 		if err := f.SyncDir("b"); err != nil {
@@ -52,7 +57,8 @@ func TestFinalDirSyncs(t *testing.T) {
 	})
 }
 
-// TestFinalDirSyncsApart lets the sync of one directory hang. Others must not wait for it.
+// TestFinalDirSyncsApart lets the sync of one directory hang. The sync of another directory must
+// not wait for it.
 func TestFinalDirSyncsApart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

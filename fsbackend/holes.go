@@ -8,7 +8,7 @@ import (
 
 // NextHole returns where the first hole at or after an offset begins. The end of the file counts as
 // a hole. Holes within a file are found only on a local disk, because elsewhere each call could
-// cost a round trip. A hole is no proof of damage: a file system may store zeros as one.
+// cost a round trip. A hole is no proof of damage, because a file system may store zeros as a hole.
 func NextHole(file File, off int64) (int64, error) {
 	for {
 		wrapper, wraps := file.(interface{ Unwrap() File })
@@ -26,7 +26,9 @@ func NextHole(file File, off int64) (int64, error) {
 	return max(size, off), err
 }
 
-// seekHole moves the offset of the descriptor, which no other operation uses.
+// seekHole asks the kernel for the first hole at or after off. known is false if the file is not on
+// a local disk, or if the call fails. The call moves the descriptor's offset, which is harmless
+// because no other operation uses that offset.
 func (f *osFile) seekHole(off int64) (hole int64, known bool) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()

@@ -8,10 +8,11 @@ import (
 	"ostor/internal/fault"
 )
 
-// openDirFlags open a directory only to reach the names in it.
+// openDirFlags are the flags for opening a directory only to reach the names in it.
 const openDirFlags = unix.O_RDONLY | unix.O_DIRECTORY
 
-// chooseOpener returns the one opener of macOS, which needs version 11.
+// chooseOpener always returns the same opener on macOS. It uses O_NOFOLLOW_ANY, which needs macOS
+// 11.
 func chooseOpener(int) opener {
 	return func(root int, name string, flags int, mode uint32) (int, error) {
 		return unix.Openat(root, name, flags|unix.O_CLOEXEC|unix.O_NOFOLLOW_ANY, mode)
@@ -32,16 +33,17 @@ func checkMount(root int, _ string) (writeFlags int, err error) {
 	return 0, nil
 }
 
-// Datasync is Sync. That uses os.File.Sync, which calls fcntl(F_FULLFSYNC) on macOS: fsync(2)
-// leaves the bytes in the cache of the disk there, where a power failure can destroy them.
+// Datasync calls Sync, because os.File.Sync uses fcntl(F_FULLFSYNC) on macOS. A plain fsync(2)
+// would leave the bytes in the disk's cache, where a power failure can destroy them.
 func (f *osHandle) Datasync() error { return f.Sync() }
 
 // allocate is not supported. F_PREALLOCATE does not extend the file, and ftruncate(2) would cut off
 // bytes that another goroutine appends at the same time.
 func allocate(int, int64, int64) error { return unix.ENOTSUP }
 
-// punchHole needs a range that consists of whole blocks of the file system. F_PUNCHHOLE takes an
-// fpunchhole_t, whose fields are the first four of Fstore_t: flags, reserved, offset and length.
+// punchHole frees a range, which must consist of whole blocks of the file system. It passes an
+// Fstore_t where F_PUNCHHOLE expects an fpunchhole_t. That works because the first four fields of
+// Fstore_t have the layout of fpunchhole_t: flags, reserved, offset and length.
 func punchHole(fd int, off, length int64) error {
 	return unix.FcntlFstore(uintptr(fd), unix.F_PUNCHHOLE, &unix.Fstore_t{Offset: off, Length: length})
 }
@@ -65,7 +67,8 @@ func openDirect(f *osHandle, fd int) (int, error) {
 	if err == nil {
 		err = unix.Fstat(direct, &got)
 	}
-	if err == nil && (want.Dev != got.Dev || want.Ino != got.Ino) {
+	sameFile := want.Dev == got.Dev && want.Ino == got.Ino
+	if err == nil && !sameFile {
 		err = unix.ESTALE
 	}
 	if err == nil {
@@ -78,8 +81,9 @@ func openDirect(f *osHandle, fd int) (int, error) {
 	return direct, nil
 }
 
-// asUser is not available, so root gives a new name away in a second step.
+// asUser is not available on macOS. So root creates a new file or directory as itself, and then
+// changes its owner.
 func asUser(int, int, func() error) error { return errors.ErrUnsupported }
 
-// bypassPageCache is only needed for a mount that checkMount refuses.
+// bypassPageCache is never called on macOS. Only ceph-fuse needs it, and checkMount refuses that.
 func bypassPageCache(int) error { return unix.ENOTSUP }

@@ -6,17 +6,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// openDirFlags open a directory only to reach the names in it.
+// openDirFlags are the flags for opening a directory only to reach the names in it.
 const openDirFlags = unix.O_PATH | unix.O_DIRECTORY
 
 // checkMount returns the additional flags with which files of this mount must be opened for
 // writing, so that a lost write is always reported.
 //
-// GlusterFS answers a write before its servers have the bytes. If the quota is full by then, the
-// next sync of any descriptor reports the loss, and only that one. So when another program closes
+// GlusterFS needs O_DSYNC, with which a write waits for the servers. Without that flag, GlusterFS
+// answers a write before its servers have the bytes. If the quota is full by then, only the next
+// sync of the file reports the loss, whichever descriptor it uses. So when another program closes
 // the same file at that moment, that program gets the error. The writer's fdatasync then returns
-// success although the bytes are lost. This happened for 2 of 25 writes with four readers. With
-// O_DSYNC the write itself waits for the servers.
+// success although the bytes are lost. This happened for 2 of 25 writes with four readers.
 func checkMount(_ int, kind string) (writeFlags int, err error) {
 	if kind == "fuse.glusterfs" {
 		return unix.O_DSYNC, nil
@@ -32,8 +32,9 @@ func punchHole(fd int, off, length int64) error {
 	return fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, length)
 }
 
-// fallocate takes the EPERM of a seccomp filter for a missing feature. An immutable file gives
-// EPERM too, and refuses the writes that callers then make.
+// fallocate calls fallocate(2), and turns EPERM into ENOTSUP, because a seccomp filter forbids the
+// call with EPERM. An immutable file gives EPERM too. That error is not hidden for long: callers
+// fall back to writes, which such a file also refuses.
 func fallocate(fd int, mode uint32, off, length int64) error {
 	err := unix.Fallocate(fd, mode, off, length)
 	if err == unix.EPERM {
@@ -58,9 +59,9 @@ func openDirect(_ *osHandle, fd int) (int, error) {
 	return unix.Open(fmt.Sprintf("/proc/self/fd/%d", fd), mode, 0)
 }
 
-// bypassPageCache keeps a file of ceph-fuse out of the kernel's cache. ceph-fuse goes on using its
-// own cache, because it looks only at the flags with which the file was opened. FUSE demands no
-// alignment.
+// bypassPageCache keeps a file of ceph-fuse out of the kernel's cache, by setting O_DIRECT on the
+// open descriptor. ceph-fuse goes on using its own cache, because it looks only at the flags with
+// which the file was opened. On FUSE, O_DIRECT does not require aligned I/O.
 func bypassPageCache(fd int) error {
 	_, err := unix.FcntlInt(uintptr(fd), unix.F_SETFL, unix.O_DIRECT)
 	return err

@@ -17,7 +17,7 @@ func mountSmall(t *testing.T) FS {
 	t.Helper()
 	dir := t.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=64k"); err != nil {
-		t.Skipf("cannot mount a small file system: %v", err) // needs root
+		t.Skipf("cannot mount a small file system: %v", err) // Mounting needs root.
 	}
 	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
 	fsys, err := NewOS(dir)
@@ -57,7 +57,9 @@ func TestReopenAfterNoSpace(t *testing.T) {
 		return f.(*osFile)
 	}
 	page := bytes.Repeat([]byte{7}, 4<<10)
-	filler, f, locked := create("filler"), create("a"), create("locked")
+	filler := create("filler")
+	f := create("a")
+	locked := create("locked")
 	if err := locked.Lock(); err != nil {
 		t.Fatal(err)
 	}
@@ -66,6 +68,8 @@ func TestReopenAfterNoSpace(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// Fill the disk, so that the next write to each file is refused.
 	if _, err := filler.WriteAt(make([]byte, 128<<10), 0); !errors.Is(err, fault.NoSpace) {
 		t.Fatalf("write to a full disk: %v", err)
 	}
@@ -76,6 +80,8 @@ func TestReopenAfterNoSpace(t *testing.T) {
 			t.Fatalf("write to a full disk: %v", err)
 		}
 	}
+
+	// Free the space again.
 	if err := fsys.Remove("filler"); err != nil {
 		t.Fatal(err)
 	}

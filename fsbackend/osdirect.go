@@ -14,17 +14,19 @@ import (
 // directFile is a second descriptor of a file, for direct I/O. It is opened when it is first
 // needed. When the mount does not support it, all I/O goes through the cache.
 type directFile struct {
-	mu       sync.Mutex // held while open is set
+	mu       sync.Mutex // serialises the changes of the field open
 	open     atomic.Pointer[os.File]
-	disabled atomic.Bool // closed, or not supported by the mount
-	visible  atomic.Bool // a buffered read has seen a direct write of this file
+	disabled atomic.Bool // The file is closed, or the mount does not support direct I/O.
+	visible  atomic.Bool // A buffered read has seen a direct write of this file.
 
-	// Once a read has found the end of the file, the file is no longer than its writer has made it.
+	// end is the furthest offset up to which this handle has written, allocated or truncated the
+	// file. sawEnd is set once a read has hit the end of the file. From then on, the file is known
+	// to be no longer than end, so a write at or after end appends.
 	sawEnd atomic.Bool
-	end    atomic.Int64 // of the furthest write or other growth
+	end    atomic.Int64
 }
 
-// grow notes that the file may reach up to end. It returns what was noted before.
+// grow raises d.end to end, unless it is higher already. It returns the previous value.
 func (d *directFile) grow(end int64) (before int64) {
 	for {
 		before = d.end.Load()
@@ -34,7 +36,7 @@ func (d *directFile) grow(end int64) (before int64) {
 	}
 }
 
-// WriteDirectAt implements [DirectWriter]. All later writes of the file are buffered in two cases:
+// WriteDirectAt implements [DirectWriter]. In two cases it falls back to buffered writes for good:
 //
 //   - The mount refuses a direct write (EINVAL).
 //   - The cache does not show a direct write. Later buffered reads on the same host could return
@@ -47,18 +49,23 @@ func (f *osHandle) WriteDirectAt(p []byte, off int64) (int, error) {
 	if d == nil {
 		return f.WriteAt(p, off)
 	}
-	appends := f.direct.grow(off+int64(len(p))) <= off && f.direct.sawEnd.Load()
+	// Check that the cache shows direct writes, unless that is proven already. An appending write
+	// needs no check, because the cache has no old bytes for its range.
+	endBefore := f.direct.grow(off + int64(len(p)))
+	appends := endBefore <= off && f.direct.sawEnd.Load()
 	if !appends && !f.direct.visible.Load() {
 		return f.writeDirectChecked(d, p, off)
 	}
 	return f.writeDirect(d, p, off)
 }
 
+// writeDirect writes p through the descriptor d. If the mount refuses that, or d is closed, it
+// disables direct I/O for the file and writes through the cache.
 func (f *osHandle) writeDirect(d *os.File, p []byte, off int64) (int, error) {
 	n, err := d.WriteAt(p, off)
 	if errors.Is(err, unix.EINVAL) || errors.Is(err, os.ErrClosed) {
 		f.direct.disabled.Store(true)
-		return f.WriteAt(p, off) // all of p, also bytes that the direct write has written
+		return f.WriteAt(p, off) // Write all of p again, even if a part has been written.
 	}
 	return n, pathError("write", f.name, err)
 }
@@ -67,8 +74,9 @@ func (f *osHandle) writeDirect(d *os.File, p []byte, off int64) (int, error) {
 // the write, so that the page is cached, and again after it. If the second read returns the old
 // bytes, it writes p again through the cache.
 //
-// A write behind the end of the file, or of the same bytes, proves nothing. Then the next write is
-// checked too, unless it is known to append: each check costs a round trip.
+// The check proves nothing if the write is beyond the end of the file, or does not change the first
+// page. Then the next write is checked too. Writes that are known to append are not checked,
+// because each check costs a round trip.
 func (f *osHandle) writeDirectChecked(d *os.File, p []byte, off int64) (int, error) {
 	var before, after [DirectAlign]byte
 	if _, err := f.f.ReadAt(before[:], off); err != nil || bytes.Equal(before[:], p[:DirectAlign]) {
@@ -124,7 +132,8 @@ func (f *osHandle) ReadUncachedAt(p []byte, off int64) (n int, err error) {
 	if off < 0 || len(p) == 0 {
 		return f.ReadAt(p, off)
 	}
-	// Drop the pages in any case, so that later buffered reads see the storage too.
+	// Drop the cached pages in any case, so that later buffered reads see the storage too. The
+	// range is widened to whole pages.
 	from := off &^ (DirectAlign - 1)
 	length := (off + int64(len(p)) - from + DirectAlign - 1) &^ (DirectAlign - 1)
 	_ = f.call("drop cache", func(fd int) error { return dropCache(fd, from, length) })
@@ -132,13 +141,17 @@ func (f *osHandle) ReadUncachedAt(p []byte, off int64) (n int, err error) {
 	if d == nil {
 		return f.ReadAt(p, off)
 	}
+
+	// Direct reads must be aligned, but p and off need not be. So read whole pages into an aligned
+	// buffer, and copy the wanted bytes from there.
 	buf := uncachedBuffers.Get().(*[]byte)
 	defer uncachedBuffers.Put(buf)
 	for n < len(p) {
 		at := off + int64(n)
 		skip := int(at % DirectAlign)
 		want := min(len(p)-n, uncachedBufferBytes-skip)
-		b := (*buf)[:(skip+want+DirectAlign-1)/DirectAlign*DirectAlign]
+		wholePages := (skip + want + DirectAlign - 1) / DirectAlign * DirectAlign
+		b := (*buf)[:wholePages]
 		got, err := readAtLeast(d, b, at-int64(skip), skip+want)
 		if errors.Is(err, unix.EINVAL) {
 			f.direct.disabled.Store(true)
@@ -171,7 +184,9 @@ func readAtLeast(f *os.File, b []byte, off int64, want int) (n int, err error) {
 			}
 			n += got
 			if n%DirectAlign != 0 {
-				return // the end of the file, from where no direct read can go on
+				// A read that stops within a page has hit the end of the file. Another direct read
+				// from that offset would not be aligned.
+				return
 			}
 		}
 	})

@@ -16,15 +16,15 @@ import (
 type osFile struct {
 	name    string
 	extents Extents     // nil on most file systems
-	refused atomic.Bool // a write or sync was refused for lack of space
+	refused atomic.Bool // A write or sync was refused for lack of space.
 
-	// Lock order: writes, then mu. Operations that can be refused hold writes shared, and reopen
-	// holds both exclusively. All other operations hold mu shared, so that reads do not wait for
-	// writes.
+	// Lock order: writes, then mu. Operations that can be refused for lack of space take a read
+	// lock on writes. All other operations take a read lock on mu, so that reads do not wait for
+	// writes. reopen takes both locks exclusively.
 	writes sync.RWMutex
 	mu     sync.RWMutex // guards the fields below
 	h      *osHandle
-	locked bool // the descriptors must stay, because the lock would end with them
+	locked bool // Lock has succeeded. reopen must keep the descriptors, because closing them would unlock the file.
 	closed bool
 }
 
@@ -37,7 +37,7 @@ func newOSFile(h *osHandle, err error) (File, error) {
 	return f, nil
 }
 
-// Extents is for [WriteApart].
+// Extents returns what [WriteApart] needs to control the file's extents. It is nil except on btrfs.
 func (f *osFile) Extents() Extents { return f.extents }
 
 func (f *osFile) Name() string { return f.name }
@@ -115,16 +115,18 @@ func (f *osFile) reopen() {
 	f.writes.Lock()
 	defer f.writes.Unlock()
 	if !f.refused.Load() || f.closed {
-		return // another write has done it
+		return // Another write has reopened the file, or the file is closed.
 	}
 	if f.locked {
 		f.refused.Store(false)
 		return
 	}
-	_ = f.h.Datasync() // otherwise Close would write the data below, while reads wait
+	// Flush before taking mu. Otherwise the Close below would write the dirty pages while all reads
+	// wait for mu.
+	_ = f.h.Datasync()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	_ = f.h.Close() // returns the same refusal again
+	_ = f.h.Close() // Close would only report the lack of space again.
 	h, err := f.h.fs.open(f.name, f.h.writable)
 	if err == nil {
 		f.h = h
@@ -141,7 +143,9 @@ func (f *osFile) Size() (int64, error) {
 func (f *osFile) Lock() error {
 	defer f.exclude()()
 	err := f.h.Lock()
-	f.locked = f.locked || err == nil
+	if err == nil {
+		f.locked = true
+	}
 	return err
 }
 
@@ -150,7 +154,7 @@ func (f *osFile) Close() error {
 	f.closed = true
 	err := f.h.Close()
 	if f.refused.Load() && errors.Is(err, fault.NoSpace) {
-		return nil // the write or sync that was refused has returned this error already
+		return nil // The refused write or sync has returned this error already.
 	}
 	return err
 }

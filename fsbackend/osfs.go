@@ -20,9 +20,11 @@ import (
 
 // osFS is an FS on a directory of the operating system.
 type osFS struct {
-	root *os.File // keeps the directory, even if its path is renamed or another mount covers it
+	// root stays open, so that the FS keeps its directory even if the path is renamed or another
+	// mount covers it.
+	root *os.File
 	path string
-	kind string // see TypeOf
+	kind string // the type of the file system; see TypeOf
 
 	openBeneath opener
 	writeFlags  int // open flags for writing; see checkMount
@@ -58,6 +60,8 @@ func NewOS(root string) (FS, error) {
 		return nil, pathError("use", root, err)
 	}
 	o.writeFlags = unix.O_RDWR | syncFlags
+
+	// Check that the opener works on this directory.
 	probe, err := o.openat("", openDirFlags, 0)
 	if err != nil {
 		return nil, pathError("open", root, err)
@@ -72,7 +76,10 @@ func TypeOf(path string) string { return mountinfo.Of(path).Type }
 
 // ValidName reports whether name follows the rules of the package comment.
 func ValidName(name string) bool {
-	return name == "" || name != "." && fs.ValidPath(name) && strings.IndexByte(name, 0) < 0
+	if name == "" {
+		return true // "" is the root directory.
+	}
+	return name != "." && fs.ValidPath(name) && strings.IndexByte(name, 0) < 0
 }
 
 // retryInterrupted repeats a system call while signals interrupt it.
@@ -91,8 +98,8 @@ func retry(call func() error) error {
 	return err
 }
 
-// pathError adds the operation and the name to err, in place of those that err may have already. It
-// gives a full disk and a missing feature their fault kinds.
+// pathError adds the operation and the name to err. If err has an operation and a name already,
+// they are replaced. A full disk becomes fault.NoSpace, and a missing feature fault.NotSupported.
 func pathError(op, name string, err error) error {
 	if err == nil {
 		return nil
@@ -111,7 +118,8 @@ func pathError(op, name string, err error) error {
 	return pe
 }
 
-// openat opens name below the root by the rules of an opener. The caller closes the descriptor.
+// openat opens name below the root, without following symbolic links. The caller closes the
+// descriptor.
 func (o *osFS) openat(name string, flags int, mode uint32) (int, error) {
 	if !ValidName(name) {
 		return -1, unix.EINVAL
@@ -143,10 +151,12 @@ func (o *osFS) Create(name string) (File, error) {
 		return nil, pathError("create", name, unix.EINVAL)
 	}
 	var fd int
-	err := o.createForOwner(func() (err error) {
+	create := func() (err error) {
 		fd, err = o.openat(name, o.writeFlags|unix.O_CREAT|unix.O_EXCL, 0o600)
 		return err
-	}, func(user, group int) error { return unix.Fchown(fd, user, group) })
+	}
+	chown := func(user, group int) error { return unix.Fchown(fd, user, group) }
+	err := o.createForOwner(create, chown)
 	if err != nil {
 		return nil, pathError("create", name, err)
 	}
@@ -202,6 +212,8 @@ func (o *osFS) Remove(name string) error {
 		if err != unix.EISDIR && err != unix.EPERM {
 			return err
 		}
+		// The name may be a directory, for which Linux returns EISDIR and macOS EPERM. If it turns
+		// out to be none, the first error is the right one.
 		if e := unix.Unlinkat(dir, base, unix.AT_REMOVEDIR); e != unix.ENOTDIR {
 			return e
 		}
@@ -217,6 +229,7 @@ func (o *osFS) MkdirAll(name string) error {
 	if name != "" {
 		err := o.mkdir(name)
 		if parent := path.Dir(name); err != nil && parent != "." {
+			// A parent may be missing. Make the parents, and try again.
 			if err := o.MkdirAll(parent); err != nil {
 				return err
 			}
@@ -226,7 +239,9 @@ func (o *osFS) MkdirAll(name string) error {
 			return pathError("mkdir", name, err)
 		}
 	}
-	fd, err := o.openat(name, openDirFlags, 0) // fails if the name that exists is a file
+
+	// mkdir accepts any existing name. Opening the name fails unless it is a directory.
+	fd, err := o.openat(name, openDirFlags, 0)
 	if err != nil {
 		return pathError("mkdir", name, err)
 	}
@@ -237,12 +252,15 @@ func (o *osFS) MkdirAll(name string) error {
 // mkdir makes one directory, unless the name exists.
 func (o *osFS) mkdir(name string) error {
 	return o.inParent(name, func(dir int, base string) error {
-		err := o.createForOwner(func() error { return unix.Mkdirat(dir, base, 0o700) },
-			func(user, group int) error { return unix.Fchownat(dir, base, user, group, unix.AT_SYMLINK_NOFOLLOW) })
+		create := func() error { return unix.Mkdirat(dir, base, 0o700) }
+		chown := func(user, group int) error { return unix.Fchownat(dir, base, user, group, unix.AT_SYMLINK_NOFOLLOW) }
+		err := o.createForOwner(create, chown)
 		if err != unix.EEXIST {
 			return err
 		}
-		if user, group, ok := o.heir(); ok { // its creator may not have taken the second step
+		// The directory exists. If root made it, that process may have been killed before it
+		// changed the owner, or may not have got that far yet.
+		if user, group, ok := o.heir(); ok {
 			_ = giveEmptyDir(dir, base, user, group)
 		}
 		return nil

@@ -207,7 +207,7 @@ func TestCount(t *testing.T) {
 		{"syncs", &c.Syncs, 1},
 		{"directory syncs", &c.DirSyncs, 1},
 		{"opens", &c.Opens, 1},
-		{"errors", &c.Errors, 1}, // of Datasync after Close
+		{"errors", &c.Errors, 1}, // The Datasync after Close has failed.
 	} {
 		if got := tc.counter.Load(); got != tc.want {
 			t.Errorf("%s: got %d, want %d", tc.name, got, tc.want)
@@ -215,7 +215,8 @@ func TestCount(t *testing.T) {
 	}
 }
 
-// TestOwners: root creates files for the owner of the directory, who could not read them otherwise.
+// TestOwners checks that the files that root creates belong to the owner of the directory, who
+// could not read them otherwise.
 func TestOwners(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
@@ -243,15 +244,16 @@ func TestOwners(t *testing.T) {
 	}
 }
 
-// TestOwnerPlantsLinks: while root gives a tree to its owner, the owner replaces a directory by a
-// link. Files behind the link still belong to root.
+// TestOwnerPlantsLinks lets the owner of a tree replace a directory by a symbolic link while root
+// gives the tree to that owner. The files that the link leads to must still belong to root.
 func TestOwnerPlantsLinks(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root")
 	}
 	const user = 4711
-	dir, outside := t.TempDir(), t.TempDir()
+	dir := t.TempDir()
+	outside := t.TempDir()
 	if err := errors.Join(os.Chown(dir, user, user), os.MkdirAll(dir+"/tree/d", 0o700),
 		os.WriteFile(dir+"/tree/d/file", nil, 0o600), os.WriteFile(outside+"/file", nil, 0o600),
 		os.Symlink(outside, dir+"/link")); err != nil {
@@ -266,7 +268,7 @@ func TestOwnerPlantsLinks(t *testing.T) {
 	done := make(chan bool)
 	go func() {
 		defer close(done)
-		for range swaps { // the directory and the link change places
+		for range swaps { // Swap the directory and the link.
 			_ = unix.Renameat2(unix.AT_FDCWD, dir+"/tree/d", unix.AT_FDCWD, dir+"/link", unix.RENAME_EXCHANGE)
 		}
 	}()
@@ -276,8 +278,9 @@ func TestOwnerPlantsLinks(t *testing.T) {
 			running = false
 		default:
 		}
-		_ = fsbackend.InheritOwner(dir + "/tree")  // fails when it finds the link
-		if err := inside.Chown(0, 0); err != nil { // there is something to do again
+		_ = fsbackend.InheritOwner(dir + "/tree") // It fails when it finds the link.
+		// Give the file back to root, so that the next InheritOwner has something to change.
+		if err := inside.Chown(0, 0); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -11,8 +11,9 @@ import (
 	"ostor/internal/fault"
 )
 
-// osHandle holds the descriptors of an open file. os.File guards them: a Close waits for the other
-// calls in progress, so these never use a descriptor number that belongs to a new file.
+// osHandle holds the descriptors of an open file. Each descriptor is wrapped in an os.File, whose
+// Close waits for the calls in progress. So no call can use a descriptor number that the kernel has
+// reused for another file.
 type osHandle struct {
 	fs       *osFS
 	f        *os.File
@@ -38,7 +39,10 @@ func (o *osFS) newHandle(fd int, name string, writable bool) (*osHandle, error) 
 // call runs a system call on the descriptor.
 func (f *osHandle) call(op string, do func(fd int) error) error {
 	var err error
-	if e := f.raw.Control(func(fd uintptr) { err = retry(func() error { return do(int(fd)) }) }); e != nil {
+	closed := f.raw.Control(func(fd uintptr) {
+		err = retry(func() error { return do(int(fd)) })
+	})
+	if closed != nil {
 		err = fs.ErrClosed
 	}
 	return pathError(op, f.name, err)

@@ -11,15 +11,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The services of a cluster need not run as root, but administrators run commands as root. What
-// root makes in a directory of another user therefore goes to that user. Otherwise the services
-// could not read it.
+// The services of a cluster need not run as root, but administrators run commands as root. So a
+// file or directory that root makes in a directory of another user gets that user as its owner.
+// Otherwise the services could not read it.
+//
+// Where it can, root creates the name as that user. Elsewhere it takes two steps: it creates the
+// name as root, and then changes the owner. A process can be killed between these steps.
 
 // InheritOwner gives path, and everything below it, the owner of the directory that path is in. It
 // does nothing unless this process runs as root.
 //
-// That owner may change the directory meanwhile. With os.Root, a link that they put there does not
-// give them files outside of it.
+// That owner may change the directory meanwhile. InheritOwner uses os.Root, so that the owner
+// cannot obtain files outside of the directory by planting a symbolic link.
 func InheritOwner(path string) error {
 	if os.Geteuid() != 0 {
 		return nil
@@ -36,8 +39,8 @@ func InheritOwner(path string) error {
 	return giveTree(dir, filepath.Base(path), user, group)
 }
 
-// GiveDir gives a directory to a user, with all that is below some of its names. The directory
-// comes last, so its owner shows that the rest is done.
+// GiveDir makes user the owner of the directory path, and of the trees with the given names in it.
+// The directory itself changes its owner last, so its owner shows whether the work is complete.
 func GiveDir(path string, names []string, user int) error {
 	dir, err := os.OpenRoot(path)
 	if err != nil {
@@ -49,20 +52,23 @@ func GiveDir(path string, names []string, user int) error {
 			return err
 		}
 	}
-	if now, _, err := owner(dir, "."); err != nil || now == user {
+	if current, _, err := owner(dir, "."); err != nil || current == user {
 		return err
 	}
 	return dir.Lchown(".", user, -1)
 }
 
-// giveTree skips files that are gone, because services may run.
+// giveTree changes the owner of top and of everything below it. It skips files that disappear
+// meanwhile, because services may be running.
 func giveTree(dir *os.Root, top string, user, group int) error {
 	return fs.WalkDir(dir.FS(), top, func(name string, _ fs.DirEntry, err error) error {
-		now := user
+		current := user
 		if err == nil {
-			now, _, err = owner(dir, name)
+			current, _, err = owner(dir, name)
 		}
-		if err == nil && now != user { // on some mounts, all files have one owner that cannot change
+		// Skip files that have the right owner. On some mounts, all files have the same owner,
+		// which cannot be changed.
+		if err == nil && current != user {
 			err = dir.Lchown(name, user, group)
 		}
 		if errors.Is(err, fs.ErrNotExist) {
@@ -81,8 +87,8 @@ func owner(dir *os.Root, name string) (user, group int, err error) {
 	return int(st.Uid), int(st.Gid), nil
 }
 
-// MakeHostDir makes one directory (0700) outside the mount, and fails like os.Mkdir. Under root,
-// the directory appears with the owner of its parent.
+// MakeHostDir makes one directory (0700) outside the mount, and fails like os.Mkdir. If this
+// process runs as root, the directory gets the owner of its parent.
 func MakeHostDir(path string) error {
 	return makeOnHost("mkdir", path, func(dir int, name string) error { return unix.Mkdirat(dir, name, 0o700) })
 }
@@ -98,13 +104,16 @@ func MakeHostFile(path string) error {
 	})
 }
 
-// OpenHostFile opens a file outside the mount for reading and writing. It makes a missing one with
-// MakeHostFile, and takes the second step if the file's creator was killed before it.
+// OpenHostFile opens a file outside the mount for reading and writing. It creates a missing file
+// with MakeHostFile. Under root, it also gives an existing file the owner of its directory, because
+// the file's creator may have been killed before it did that.
 func OpenHostFile(path string) (*os.File, error) {
 	if err := MakeHostFile(path); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}
-	f, err := os.OpenFile(path, os.O_RDWR, 0) // refuses a directory, whose files must not be given away
+	// Open the file before changing its owner. This fails for a directory, whose contents
+	// InheritOwner would give away too.
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -115,6 +124,8 @@ func OpenHostFile(path string) (*os.File, error) {
 	return f, nil
 }
 
+// makeOnHost creates path by calling makeAt. Under root, the new name gets the owner of its parent.
+// op names the operation in errors.
 func makeOnHost(op, path string, makeAt func(dir int, name string) error) error {
 	path = filepath.Clean(path)
 	create := func(dir int, name string) error {
@@ -127,7 +138,7 @@ func makeOnHost(op, path string, makeAt func(dir int, name string) error) error 
 	if !ok {
 		return create(unix.AT_FDCWD, path)
 	}
-	// The owner may be unable to reach the parent by its path.
+	// Open the parent as root, because the new owner may not be allowed to reach it by its path.
 	parent, err := unix.Open(filepath.Dir(path), openDirFlags|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return &fs.PathError{Op: op, Path: path, Err: err}
@@ -137,7 +148,8 @@ func makeOnHost(op, path string, makeAt func(dir int, name string) error) error 
 		func() error { return InheritOwner(path) })
 }
 
-// heirIn returns who gets what this process makes in dir, if that is another user.
+// heirIn returns the owner that new names in dir must get, which is the owner of dir. ok is true
+// only if this process runs as root and dir belongs to another user.
 func heirIn(dir string) (user, group int, ok bool) {
 	var st unix.Stat_t
 	if os.Geteuid() != 0 || unix.Stat(dir, &st) != nil {
@@ -146,8 +158,10 @@ func heirIn(dir string) (user, group int, ok bool) {
 	return int(st.Uid), int(st.Gid), st.Uid != 0
 }
 
-// FinishHostDir takes the second step of a MakeHostDir that was killed, or that another process is
-// still in. Call it before the first use of a directory that only ostor makes.
+// FinishHostDir gives an empty directory of root the owner of its parent. That completes a
+// MakeHostDir that has created the directory as root, but was killed before it changed the owner,
+// or is still running in another process. Call it before the first use of a directory that only
+// ostor makes.
 func FinishHostDir(path string) error {
 	user, group, ok := heirIn(filepath.Dir(path))
 	if !ok {
@@ -159,13 +173,15 @@ func FinishHostDir(path string) error {
 	return nil
 }
 
-// giveEmptyDir gives a directory of root to a user if it is empty, and leaves all else alone. The
-// user could remove and make such a directory, so they gain nothing by renaming one to this name.
+// giveEmptyDir makes user the owner of name if that is an empty directory that belongs to root. It
+// leaves anything else alone. The user could remove an empty directory and make a new one anyway,
+// so they gain nothing by renaming one of root's directories to this name.
 func giveEmptyDir(dir int, name string, user, group int) error {
 	fd, err := retryInterrupted(func() (int, error) {
 		return unix.Openat(dir, name, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	})
 	if err != nil {
+		// Either the name is a link, which must be left alone, or the caller's next step fails too.
 		return nil //nolint:nilerr // a link, or the caller's next step meets the error
 	}
 	f := os.NewFile(uintptr(fd), name)
@@ -180,8 +196,9 @@ func giveEmptyDir(dir int, name string, user, group int) error {
 	return retry(func() error { return unix.Fchown(fd, user, group) })
 }
 
-// createForOwner creates a file or directory that must get the owner of the FS's root directory. A
-// file system without owners refuses chown, and needs no change.
+// createForOwner calls create, and makes sure that the new file or directory gets the owner of the
+// FS's root directory. It ignores an error of chown: a file system without owners refuses chown,
+// and needs no change.
 func (o *osFS) createForOwner(create func() error, chown func(user, group int) error) error {
 	user, group, ok := o.heir()
 	if !ok {
@@ -193,7 +210,8 @@ func (o *osFS) createForOwner(create func() error, chown func(user, group int) e
 	})
 }
 
-// heir is heirIn for the FS's root directory.
+// heir returns the owner that new names in this FS must get. It is heirIn for the FS's root
+// directory.
 func (o *osFS) heir() (user, group int, ok bool) {
 	var st unix.Stat_t
 	if os.Geteuid() != 0 || unix.Fstat(int(o.root.Fd()), &st) != nil {
@@ -202,8 +220,9 @@ func (o *osFS) heir() (user, group int, ok bool) {
 	return int(st.Uid), int(st.Gid), st.Uid != 0
 }
 
-// createFor lets root create a name as another user, so that no kill can leave the name with root.
-// Where only root may create it, as on a FUSE mount that admits nobody else, it takes two steps.
+// createFor lets root call create as another user, so that the name never belongs to root, even if
+// the process is killed. Where only root may create the name, as on a FUSE mount that admits nobody
+// else, createFor calls create as root and then giveAway.
 func createFor(user, group int, create, giveAway func() error) error {
 	if err := asUser(user, group, create); err == nil || errors.Is(err, fs.ErrExist) {
 		return err

@@ -8,15 +8,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// changingUser guards the process's flag "dumpable", which each change of a thread's ids clears.
+// changingUser guards the process's flag "dumpable". The kernel clears that flag whenever a thread
+// changes its ids, and setFileIDs restores it.
 var changingUser sync.Mutex
 
-// asUser calls create on a thread that file systems take for another user. It returns
-// errors.ErrUnsupported without calling create if the process may not do that.
+// asUser calls create on a thread that accesses files as another user. It returns
+// errors.ErrUnsupported without calling create if the process may not change its ids.
 func asUser(user, group int, create func() error) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	if unix.Gettid() == unix.Getpid() { // the first thread would lose its signal for the parent's death
+	// Do not use the process's main thread. A change of its ids would clear the signal that the
+	// process gets when its parent dies. While this goroutine is locked to the main thread, a new
+	// goroutine must run on another thread.
+	if unix.Gettid() == unix.Getpid() {
 		done := make(chan error)
 		go func() { done <- asUser(user, group, create) }()
 		return <-done
@@ -28,14 +32,16 @@ func asUser(user, group int, create func() error) error {
 	return create()
 }
 
-// setFileIDs sets the ids with which this thread uses files, and reports whether it has them.
+// setFileIDs sets the user and group ids with which this thread accesses files, and reports whether
+// that worked.
 func setFileIDs(user, group int) bool {
 	changingUser.Lock()
 	defer changingUser.Unlock()
 	if dumpable, _ := unix.PrctlRetInt(unix.PR_GET_DUMPABLE, 0, 0, 0, 0); dumpable == 1 {
 		defer func() { _ = unix.Prctl(unix.PR_SET_DUMPABLE, 1, 0, 0, 0) }()
 	}
-	// These calls report no refusal. They return the id from before, and -1 changes nothing.
+	// Setfsgid and Setfsuid do not report a refusal, so read the ids back. A call with -1 changes
+	// nothing, and returns the current id.
 	_ = unix.Setfsgid(group)
 	_ = unix.Setfsuid(user)
 	groupNow, _ := unix.SetfsgidRetGid(-1)

@@ -34,8 +34,9 @@ var creators = map[string]func(f FS, dir string) error{
 	},
 }
 
-// makeForUser calls a creator in a directory of someUser, who must get what it makes. It reports
-// whether the owner was changed in a second step.
+// makeForUser calls a creator in a directory that belongs to someUser and has the given mode. It
+// checks that the new name belongs to someUser too. It reports whether the owner was changed after
+// the creation, which it learns from inotify.
 func makeForUser(t *testing.T, creator func(FS, string) error, mode fs.FileMode) (isChanged bool) {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -69,8 +70,9 @@ func makeForUser(t *testing.T, creator func(FS, string) error, mode fs.FileMode)
 	return n > 0
 }
 
-// TestAppearsWithOwner: no kill and no other process can meet a new name that is still root's. It
-// is not parallel, because it reads a flag of the process.
+// TestAppearsWithOwner checks that a new name has the right owner from the start, so that neither a
+// kill nor another process can catch it while it belongs to root. The test is not parallel, because
+// it reads the flag "dumpable" of the whole process.
 func TestAppearsWithOwner(t *testing.T) {
 	for name, creator := range creators {
 		t.Run(name, func(t *testing.T) {
@@ -84,7 +86,8 @@ func TestAppearsWithOwner(t *testing.T) {
 	}
 }
 
-// TestOwnerMayNotWrite: root still can, and gives the new name away afterwards.
+// TestOwnerMayNotWrite makes a directory read-only for its owner. Root must still be able to create
+// a name there, and must change its owner afterwards.
 func TestOwnerMayNotWrite(t *testing.T) {
 	for name, creator := range creators {
 		t.Run(name, func(t *testing.T) {
@@ -95,8 +98,9 @@ func TestOwnerMayNotWrite(t *testing.T) {
 	}
 }
 
-// TestSecondStepIsTakenLater: root finds a directory of root where a killed process made one. It
-// gives that away, but nothing that the user has renamed or linked to this name for its contents.
+// TestSecondStepIsTakenLater lets root find an empty directory that belongs to root, as a killed
+// process would leave it. Root must give that directory to the user. It must not give away a
+// directory with contents, or the target of a link, which the user could have put there.
 func TestSecondStepIsTakenLater(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
@@ -106,7 +110,8 @@ func TestSecondStepIsTakenLater(t *testing.T) {
 		"FinishHostDir": func(_ FS, dir, name string) error { return FinishHostDir(filepath.Join(dir, name)) },
 		"MkdirAll":      func(f FS, _, name string) error { return f.MkdirAll(name) },
 	} {
-		dir, outside := t.TempDir(), t.TempDir()
+		dir := t.TempDir()
+		outside := t.TempDir()
 		f, err := NewOS(dir)
 		err = errors.Join(err, os.Chown(dir, someUser, someUser), os.Mkdir(dir+"/empty", 0o700),
 			os.MkdirAll(dir+"/full/secret", 0o700), os.Symlink(outside, dir+"/link"))

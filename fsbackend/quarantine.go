@@ -14,9 +14,9 @@ import (
 	"ostor/internal/fault"
 )
 
-// refusals are the errors with which the storage, or the kernel, says that it will not do a call.
-// EROFS and EBADF are not among them, because a cluster mount also returns them for a call that has
-// reached only some of its servers.
+// refusals are the errors that prove that a call will never take effect. EROFS and EBADF are not
+// among them, because a cluster mount also returns these for a call that has reached only some of
+// its servers.
 var refusals = []error{
 	fault.NoSpace, syscall.ENOSPC, syscall.EDQUOT, fault.NotSupported, errors.ErrUnsupported,
 	fs.ErrExist, fs.ErrNotExist, fs.ErrPermission, fs.ErrClosed,
@@ -44,15 +44,15 @@ func MayStillHappen(err error) bool {
 // A late Create, MkdirAll, Allocate or SyncDir destroys nothing, so it causes no refusal. Reads,
 // and calls that only free space, are never refused.
 //
-// A Quarantine ends with its process. So while [Quarantine.Err] is set, no later process may
-// continue to write these files.
+// A Quarantine lives only in memory, so the next process does not know which calls are in doubt. If
+// [Quarantine.Err] returns an error, no later process may therefore continue to write these files.
 type Quarantine struct {
 	FS
-	first atomic.Pointer[error] // of the changes in doubt; nil = there is none
+	first atomic.Pointer[error] // the error of the first change in doubt; nil if there is none
 
 	mu     sync.RWMutex      // guards the maps
-	names  map[string]bool   // that may still be removed or replaced
-	ranges map[string][]span // of files, whose bytes may still change
+	names  map[string]bool   // the names that a late call may still remove or replace
+	ranges map[string][]span // for each file, the bytes that a late call may still change
 }
 
 // span is the bytes from off to end-1 of a file.
@@ -60,8 +60,8 @@ type span struct{ off, end int64 }
 
 var wholeFile = span{0, math.MaxInt64}
 
-// NewQuarantine wraps fsys, unless that is a Quarantine. All packages that write the files of one
-// owner must share the result.
+// NewQuarantine wraps fsys in a Quarantine. If fsys is a Quarantine already, it returns fsys. All
+// packages that write the files of one owner must share the result.
 func NewQuarantine(fsys FS) *Quarantine {
 	if q, ok := fsys.(*Quarantine); ok {
 		return q
@@ -126,7 +126,8 @@ func (q *Quarantine) MkdirAll(name string) error {
 // SyncDir implements FS.
 func (q *Quarantine) SyncDir(dir string) error { return q.noteNames(q.FS.SyncDir(dir)) }
 
-// noteNames takes the result of a change that removes or replaces some names, and returns it.
+// noteNames records a failed call if err leaves it in doubt. names are those that the call would
+// remove or replace, if any. It returns err unchanged.
 func (q *Quarantine) noteNames(err error, names ...string) error {
 	if !MayStillHappen(err) {
 		return err
@@ -140,7 +141,8 @@ func (q *Quarantine) noteNames(err error, names ...string) error {
 	return err
 }
 
-// noteRange takes the result of a change of some bytes, and returns it.
+// noteRange records a failed call if err leaves it in doubt. s is the part of the file that the
+// call would change. It returns err unchanged.
 func (q *Quarantine) noteRange(err error, name string, s span) error {
 	if !MayStillHappen(err) {
 		return err
@@ -148,7 +150,8 @@ func (q *Quarantine) noteRange(err error, name string, s span) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.first.CompareAndSwap(nil, new(err))
-	if !slices.Contains(q.ranges[name], s) { // a hole that keeps failing takes no more memory
+	// Record each span only once, so that a PunchHole that keeps failing does not use up memory.
+	if !slices.Contains(q.ranges[name], s) {
 		q.ranges[name] = append(q.ranges[name], s)
 	}
 	return err
@@ -169,7 +172,8 @@ func (q *Quarantine) checkNames(name string) error {
 	return nil
 }
 
-// checkRange returns an error if some bytes may still change, or lose their file.
+// checkRange returns an error if a call in doubt may still change bytes of s, or remove or replace
+// the file.
 func (q *Quarantine) checkRange(name string, s span) error {
 	if q.first.Load() == nil {
 		return nil

@@ -38,7 +38,9 @@ func TestMayStillHappen(t *testing.T) {
 	}
 }
 
-// TestQuarantine lets each change fail once, and then tries to store bytes in several places.
+// TestQuarantine lets each kind of change fail once, and then tries several writes and new names.
+// After EIO, exactly those that the failed change could destroy must be refused. After ENOSPC, none
+// may be refused.
 func TestQuarantine(t *testing.T) {
 	t.Parallel()
 	type change func(fsbackend.FS, fsbackend.File) error

@@ -50,7 +50,7 @@ func ReadVerified[T any](read func(ReadFunc) (T, error)) (T, error) {
 	return ReadVerifiedBy(File.ReadAt, read)
 }
 
-// ReadVerifiedBy is ReadVerified with another function for the first call.
+// ReadVerifiedBy is like ReadVerified, but the first attempt reads with the function first.
 func ReadVerifiedBy[T any](first ReadFunc, read func(ReadFunc) (T, error)) (T, error) {
 	v, err := read(first)
 	if err == nil || !errors.Is(err, fault.Corrupt) {

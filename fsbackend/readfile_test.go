@@ -28,7 +28,7 @@ func TestReadVerified(t *testing.T) {
 		{broken, nil, broken, 1},
 		{damaged, nil, nil, 2},
 		{damaged, damaged, damaged, 2},
-		{damaged, broken, broken, 2}, // the bytes in the storage are unknown
+		{damaged, broken, broken, 2}, // Without the uncached read, the damage is not proven.
 	} {
 		reads := 0
 		_, err := fsbackend.ReadVerified(func(readAt fsbackend.ReadFunc) (int, error) {

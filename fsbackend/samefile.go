@@ -3,9 +3,10 @@ package fsbackend
 import "golang.org/x/sys/unix"
 
 // SameFile reports whether two open files of one FS are the same file, and not just files with the
-// same name. It returns true if their FS cannot tell.
+// same name. It returns true if their FS cannot tell files apart.
 //
-// A file tells with a method Identity() any. A file that wraps another has a method Unwrap() File.
+// Another implementation of File can take part by having a method Identity() any. A File that wraps
+// another File needs a method Unwrap() File.
 func SameFile(a, b File) (bool, error) {
 	first, err := identityOf(a)
 	if err != nil {
@@ -18,7 +19,8 @@ func SameFile(a, b File) (bool, error) {
 	return first == second, nil
 }
 
-// identityOf returns a value that no other open file has, or nil if the file does not say.
+// identityOf returns a value that differs between different files while they are open. It returns
+// nil if the implementation has no such value.
 func identityOf(file File) (any, error) {
 	for {
 		switch f := file.(type) {

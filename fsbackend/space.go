@@ -7,20 +7,20 @@ import (
 	"ostor/internal/base/hostdisk"
 )
 
-// Space says how much room a file system has. It is old as soon as it is known, and leaves out some
-// quotas. So it can only tell that a write is not worth trying, or that space should be saved.
+// Space says how much room a file system has. The numbers are stale at once, and ignore some
+// quotas. So use them only as a hint that a write is not worth trying, or that space should be
+// saved.
 type Space struct {
-	FreeBytes uint64 // for this process
+	FreeBytes uint64 // the bytes that this process may use
 	FreeFiles uint64 // inodes; math.MaxUint64 if the file system has no such limit
 
-	// Local is set for a file system of this kernel that overwrites bytes in place: ext4, XFS,
-	// tmpfs and overlays. Its locks work, and it performs no write of a process after the end of
-	// that process.
+	// Local is set for a local file system that overwrites bytes in place: ext4, XFS, tmpfs and
+	// overlays. Its locks work, and it never performs a write after the writing process has ended.
 	Local bool
 
-	// CopyOnWrite is set in place of Local for a file system of this kernel that needs free space
-	// even to overwrite bytes: btrfs, ZFS and bcachefs. Its locks and writes are as reliable. Space
-	// that it has just freed may be missing from FreeBytes for half a minute.
+	// CopyOnWrite is set instead of Local for a local file system that needs free space even to
+	// overwrite bytes: btrfs, ZFS and bcachefs. Its locks and writes are as reliable as with Local.
+	// Space that it has just freed may be missing from FreeBytes for half a minute.
 	CopyOnWrite bool
 }
 
@@ -28,7 +28,8 @@ type Space struct {
 // so for any network or FUSE mount.
 func (s Space) OfThisKernel() bool { return s.Local || s.CopyOnWrite }
 
-// SpaceOf returns the room of the file system below fsys. ok is false if it does not say.
+// SpaceOf returns the free space of the file system that fsys is on. ok is false if that is
+// unknown.
 func SpaceOf(fsys FS) (s Space, ok bool) {
 	for {
 		switch f := fsys.(type) {
@@ -42,7 +43,7 @@ func SpaceOf(fsys FS) (s Space, ok bool) {
 	}
 }
 
-// Space is for [SpaceOf].
+// Space returns the free space of the file system. [SpaceOf] calls it.
 func (o *osFS) Space() (Space, bool) {
 	defer runtime.KeepAlive(o)
 	disk, err := hostdisk.OfDescriptor(int(o.root.Fd()))
@@ -50,30 +51,34 @@ func (o *osFS) Space() (Space, bool) {
 		return Space{}, false
 	}
 	s := Space{FreeBytes: uint64(disk.Free), FreeFiles: disk.FreeFiles}
-	if o.kind == "9p" { // its statfs shows the type of the server's file system
+	// On 9p, statfs shows the type of the server's file system, which would be mistaken for a local
+	// one.
+	if o.kind == "9p" {
 		return s, true
 	}
 	s.Local = disk.Overwrites == hostdisk.InPlace
 	s.CopyOnWrite = disk.Overwrites == hostdisk.CopyOnWrite
-	if s.Local && os.Geteuid() == 0 { // ext4 keeps some blocks for root
+	if s.Local && os.Geteuid() == 0 { // ext4 reserves some blocks for root.
 		s.FreeBytes = uint64(disk.FreeForRoot)
 	}
 	return s, true
 }
 
-// overwriteBytes is what large allocations leave free on a file system that copies on write, so
-// that logs can go on.
+// overwriteBytes is the space that large allocations must leave free on a copy-on-write file
+// system, so that logs can still be written.
 const overwriteBytes = 1 << 20
 
-// Lacks reports whether a local file system has no room for so many new bytes. Ask before a large
-// allocation that is tried again and again: while it fails, it takes the last bytes from smaller
-// writes.
+// Lacks reports whether fsys is on a local file system that has no room for this number of new
+// bytes. Call it before a large allocation that is retried often: each failed try takes the last
+// free bytes for a moment, so that smaller writes fail too.
 func Lacks(fsys FS, bytes int64) bool {
 	s, ok := SpaceOf(fsys)
 	switch {
 	case !ok:
 		return false
-	case s.CopyOnWrite && bytes > overwriteBytes: // a smaller one may fit into space that was just freed
+	case s.CopyOnWrite && bytes > overwriteBytes:
+		// Only large allocations are judged here. A small one may fit into space that was just
+		// freed, and that FreeBytes does not show yet.
 		return s.FreeBytes < uint64(bytes+overwriteBytes)
 	}
 	return s.Local && s.FreeBytes < uint64(bytes)
