@@ -30,21 +30,22 @@ attributes, and on MooseFS a storage class. Other file systems have no attribute
 // Attributes are what a file system should do with the files of a directory. Zero values leave the
 // choice to the file system.
 type Attributes struct {
-	Replicas, MinReplicas   int    // copies, and how many a write needs
-	Data, Parity, MinPieces int    // pieces of an erasure code, and how many a write needs
-	FailureDomain           string // one of domains
-	Tier                    string // 0 to 3
-	Policy                  string // a name that the file system knows
+	Replicas, MinReplicas   int    // the number of copies, and how many of them a write needs
+	Data, Parity, MinPieces int    // the pieces of an erasure code, and how many of them a write needs
+	FailureDomain           string // "disk", "host", "rack", "row" or "room"
+	Tier                    string // the group of disks, "0" to "3"
+	Policy                  string // a data pool of CephFS, or a storage class of MooseFS
 }
 
-// domains are the failure domains, from the smallest one. Their index is their number.
+// domains lists the failure domains, from the smallest to the largest. Users may give a domain's
+// index instead of its name.
 var domains = []string{"disk", "host", "rack", "row", "room"}
 
 const (
 	maxReplicas = 15
-	maxPieces   = 64 // of an erasure code
+	maxPieces   = 64 // limit for the data pieces of an erasure code, and for its parity pieces
 	maxTier     = 3
-	maxPolicy   = 128 // bytes of a name
+	maxPolicy   = 128 // length of a policy's name, in bytes
 )
 
 // Parse reads attributes. It returns fault.Invalid for unknown, repeated and contradictory ones.
@@ -72,16 +73,17 @@ func Parse(text string) (a Attributes, err error) {
 	return a, nil
 }
 
-// set reads one attribute. It returns false if that is invalid.
+// set parses one attribute and stores it in a. It returns false if the attribute is invalid.
 func (a *Attributes) set(key, value string) bool {
 	switch key {
 	case "replicas":
-		norm, least, hasLeast := strings.Cut(value, ":")
-		a.Replicas = number(norm, 1, maxReplicas)
+		replicas, least, hasLeast := strings.Cut(value, ":")
+		a.Replicas = number(replicas, 1, maxReplicas)
 		if hasLeast {
 			a.MinReplicas = number(least, 1, a.Replicas)
+			return a.Replicas > 0 && a.MinReplicas > 0
 		}
-		return a.Replicas > 0 && (!hasLeast || a.MinReplicas > 0)
+		return a.Replicas > 0
 	case "encoding":
 		code, missing, hasMissing := strings.Cut(value, "/")
 		data, parity, _ := strings.Cut(code, "+")
@@ -109,7 +111,8 @@ func (a *Attributes) set(key, value string) bool {
 	return false
 }
 
-// number returns a decimal number from least to most, or -1.
+// number parses a decimal number. It returns -1 unless the number is between least and most,
+// inclusive, and is written without a sign or leading zeros.
 func number(text string, least, most int) int {
 	n, err := strconv.Atoi(text)
 	if err != nil || n < least || n > most || strconv.Itoa(n) != text {
@@ -119,7 +122,8 @@ func number(text string, least, most int) int {
 }
 
 // With returns the attributes after a change. Attributes that the change does not name stay as they
-// are. A policy replaces all of them, and is replaced by any change.
+// are. A policy cannot be combined with other attributes: if a or change has a policy, the result
+// is change alone.
 func (a Attributes) With(change Attributes) Attributes {
 	if a.Policy != "" || change.Policy != "" {
 		return change

@@ -45,25 +45,26 @@ func TestParse(t *testing.T) {
 // TestWith checks that a change of some attributes keeps the others.
 func TestWith(t *testing.T) {
 	t.Parallel()
-	for _, c := range [][3]string{
+	for _, c := range []struct{ before, change, want string }{
 		{"failure-domain=host,tier=0,replicas=3", "replicas=2", "failure-domain=host,tier=0,replicas=2"},
 		{"tier=0,replicas=3:2", "replicas=2", "tier=0,replicas=2"},
 		{"replicas=3:2", "tier=0,failure-domain=rack", "failure-domain=rack,tier=0,replicas=3:2"},
 		{"replicas=3", "policy=fast", "policy=fast"},
 		{"policy=fast", "replicas=3", "replicas=3"},
 	} {
-		before, err := Parse(c[0])
+		before, err := Parse(c.before)
 		if err != nil {
 			t.Fatal(err)
 		}
-		change, err := Parse(c[1])
-		if got := before.With(change).String(); err != nil || got != c[2] {
-			t.Errorf("%s with %s: %s, %v; want %s", c[0], c[1], got, err, c[2])
+		change, err := Parse(c.change)
+		if got := before.With(change).String(); err != nil || got != c.want {
+			t.Errorf("%s with %s: %s, %v; want %s", c.before, c.change, got, err, c.want)
 		}
 	}
 }
 
-// tool puts a shell script into a new directory in front of the path.
+// tool installs a shell script as the command name, in a new directory at the front of $PATH. It
+// returns that directory.
 func tool(t *testing.T, name, script string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -74,8 +75,8 @@ func tool(t *testing.T, name, script string) (dir string) {
 	return dir
 }
 
-// TestCephPools chooses among pools that Ceph describes. The answers come from Ceph 16, without
-// fields that are not read.
+// TestCephPools checks which data pool is chosen for which attributes, with a fake ceph command.
+// Its answers come from Ceph 16, without the fields that ostor does not read.
 func TestCephPools(t *testing.T) {
 	tool(t, "ceph", `case "$*" in
 "fs ls --format=json") echo '[{"name":"cfs","data_pools":["data","three","racks","coded","inrack","pairs"]}]';;
@@ -121,26 +122,33 @@ esac`)
 			t.Fatal(err)
 		}
 		got, err := findPool(t.Context(), a)
-		if err != nil {
-			got = err.Error()
+		if err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %q, want %q", text, err, want)
 		}
-		if got != want && (err == nil || !strings.Contains(got, want)) {
+		if err == nil && got != want {
 			t.Errorf("%s: %q, want %q", text, got, want)
 		}
 	}
+
+	// The files are in the pool "three". want is a part of the error, or "" if the change is
+	// accepted.
 	for text, want := range map[string]string{"replicas=3": "", "tier=0,replicas=3,failure-domain=host": "",
 		"replicas=2": "ceph osd pool set three size N", "policy=three": "", "policy=data": "can't move files"} {
 		a, err := Parse(text)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := checkPool(t.Context(), "three", a); (err == nil) != (want == "") ||
-			err != nil && !strings.Contains(err.Error(), want) {
+		err = checkPool(t.Context(), "three", a)
+		if (err == nil) != (want == "") {
+			t.Errorf("files in three, change to %s: %v, want %q", text, err, want)
+		} else if err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("files in three, change to %s: %v, want %q", text, err, want)
 		}
 	}
 }
 
+// TestVirtuozzoStorage checks how a fake vstorage command is called, and that attributes which it
+// does not apply are reported.
 func TestVirtuozzoStorage(t *testing.T) {
 	dir := tool(t, "vstorage", `echo "$@" >> $(dirname $0)/calls
 case "$*" in

@@ -10,12 +10,12 @@ import (
 	"ostor/internal/fault"
 )
 
-// cephPool is a data pool with what its CRUSH rule says.
+// cephPool describes a data pool of CephFS, including the failure domain of its CRUSH rule.
 type cephPool struct {
 	name            string
-	replicas, least int // copies or pieces, and how many a write needs
-	data, parity    int // of an erasure code; 0 = copies
-	domain          int // index in domains; -1 = unknown
+	replicas, least int // the number of copies or pieces, and how many of them a write needs
+	data, parity    int // the pieces of an erasure code; 0 for a replicated pool
+	domain          int // the failure domain, as an index in domains; -1 if it is unknown
 }
 
 // findPool returns the data pool that has the attributes. It asks the monitors, as the ceph command
@@ -48,7 +48,8 @@ func checkPool(ctx context.Context, name string, a Attributes) error {
 	return nil
 }
 
-// choosePool returns the only pool that fits.
+// choosePool returns the name of the pool that has the attributes. It fails unless exactly one pool
+// has them.
 func choosePool(pools []cephPool, a Attributes) (string, error) {
 	if a.Tier != "" && a.Tier != "0" {
 		return "", fault.New(fault.NotSupported, "CephFS has no tiers: make a data pool on these disks, and give "+
@@ -72,12 +73,15 @@ func choosePool(pools []cephPool, a Attributes) (string, error) {
 		strings.Join(fit, ", "))
 }
 
-// has reports whether a pool has the attributes. A larger failure domain than wanted is good too.
+// has reports whether a pool has the attributes. A larger failure domain than the wanted one is
+// accepted too.
 func (p *cephPool) has(a Attributes) bool {
+	hasReplicas := p.data <= 0 && p.replicas == a.Replicas
+	hasEncoding := p.data == a.Data && p.parity == a.Parity
 	switch {
-	case a.Replicas > 0 && (p.data > 0 || p.replicas != a.Replicas),
+	case a.Replicas > 0 && !hasReplicas,
 		a.MinReplicas > 0 && p.least != a.MinReplicas,
-		a.Data > 0 && (p.data != a.Data || p.parity != a.Parity),
+		a.Data > 0 && !hasEncoding,
 		a.MinPieces > 0 && p.least != a.MinPieces:
 		return false
 	}
@@ -141,7 +145,7 @@ func readPools(ctx context.Context) (list []cephPool, err error) {
 	return list, nil
 }
 
-// askCeph runs a command of the monitors, and decodes its answer.
+// askCeph runs the ceph command with the given arguments, and decodes its JSON output into answer.
 func askCeph(ctx context.Context, answer any, command ...string) error {
 	out, err := run(ctx, "ceph", append(command, "--format=json")...)
 	if err != nil {
@@ -154,13 +158,14 @@ func askCeph(ctx context.Context, answer any, command ...string) error {
 type cephRule struct {
 	ID    int `json:"rule_id"`
 	Steps []struct {
-		Type string `json:"type"` // each copy is in another item of this type
+		Type string `json:"type"` // what the step chooses, such as racks or hosts
 	} `json:"steps"`
 }
 
-// domainOf returns the failure domain of a rule as an index in domains, or -1. Each step chooses
-// within the items of the step before, so the last one separates the copies. For example 1 rack,
-// and in it N hosts.
+// domainOf returns the failure domain of the rule with this id as an index in domains, or -1. Each
+// step of a rule chooses within what the previous step has chosen, so the last choice is the one
+// that separates the copies. For example, a rule that chooses 1 rack and then N hosts in it has the
+// failure domain "host".
 func domainOf(rules []cephRule, id int) int {
 	for _, r := range rules {
 		if r.ID != id {

@@ -21,8 +21,9 @@ import (
 type Setter struct {
 	Attributes Attributes
 	set        func(ctx context.Context, dir string) error
-	// change also changes the files that are in a directory. nil: the file system can't, and
-	// instead says what to do.
+
+	// change is like set, but also changes the files that are in the directory already. It is nil
+	// if the file system cannot do that. Then instead holds advice for the administrator.
 	change  func(ctx context.Context, dir string) error
 	instead string
 }
@@ -30,9 +31,9 @@ type Setter struct {
 // commandTimeout is how long a tool of a file system may take for one directory.
 const commandTimeout = 30 * time.Second
 
-// NewSetter finds out how the file system of root gives attributes to directories, and tries it
-// with a directory that it removes again. It returns fault.NotSupported if the file system can't do
-// it. Then the message says what to do instead.
+// NewSetter finds out how the file system of root gives attributes to directories, and tries that
+// on a temporary directory. It returns fault.NotSupported if the file system has no such
+// attributes. The message then says what to do instead.
 func NewSetter(ctx context.Context, root string, a Attributes) (*Setter, error) {
 	s := &Setter{Attributes: a}
 	var err error
@@ -58,8 +59,8 @@ func NewSetter(ctx context.Context, root string, a Attributes) (*Setter, error) 
 	return s, nil
 }
 
-// NewChanger returns a Setter for Change. On CephFS the administrator changes the data pool. Then
-// Change checks that the pool of a directory has the attributes.
+// NewChanger returns a Setter on which to call Change. On CephFS, only the administrator can change
+// a data pool. There, Change only checks that the directory's pool has the attributes.
 func NewChanger(ctx context.Context, root string, a Attributes) (*Setter, error) {
 	if mounts.Judge(root).Scheme != "cephfs" {
 		return NewSetter(ctx, root, a)
@@ -123,6 +124,7 @@ func run(ctx context.Context, name string, args ...string) (string, error) {
 	return out.String(), nil
 }
 
+// refusePolicy returns an error if the attributes have a policy, which the named file system lacks.
 func (s *Setter) refusePolicy(system string) error {
 	if s.Attributes.Policy != "" {
 		return fault.New(fault.NotSupported, "%s has no named policies: give replicas, failure-domain and tier", system)
@@ -130,9 +132,11 @@ func (s *Setter) refusePolicy(system string) error {
 	return nil
 }
 
+// vstorage sets s up for Virtuozzo Storage, whose command vstorage sets the attributes.
 func (s *Setter) vstorage() error {
 	s.set = func(ctx context.Context, dir string) error {
-		for _, item := range s.Attributes.list() { // its manual has one attribute in each call
+		// The manual of vstorage only shows calls with one attribute, so set them one by one.
+		for _, item := range s.Attributes.list() {
 			if _, err := run(ctx, "vstorage", "set-attr", "-R", dir, item); err != nil {
 				return err
 			}
@@ -147,32 +151,37 @@ func (s *Setter) vstorage() error {
 	return s.refusePolicy("Virtuozzo Storage")
 }
 
-// compare returns an error if a line of "vstorage get-attr" differs from an attribute. Versions
-// that do not show an attribute are trusted.
+// compare returns an error if the output of "vstorage get-attr" contradicts a. Some versions of
+// vstorage do not show every attribute. An attribute that is not shown counts as correct.
 func (a Attributes) compare(shown string) error {
 	var has Attributes
 	for line := range strings.Lines(shown) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		has.set(key, value)
 	}
+
+	// Ignore the minimums that a leaves to the file system.
 	if a.MinReplicas == 0 {
 		has.MinReplicas = 0
 	}
 	if a.MinPieces == 0 {
 		has.MinPieces = 0
 	}
-	if a.Replicas > 0 && has.Replicas > 0 && (has.Replicas != a.Replicas || has.MinReplicas != a.MinReplicas) ||
-		a.Data > 0 && has.Data > 0 &&
-			(has.Data != a.Data || has.Parity != a.Parity || has.MinPieces != a.MinPieces) ||
-		a.FailureDomain != "" && has.FailureDomain != "" && has.FailureDomain != a.FailureDomain ||
-		a.Tier != "" && has.Tier != "" && has.Tier != a.Tier {
+
+	sameReplicas := has.Replicas == a.Replicas && has.MinReplicas == a.MinReplicas
+	sameEncoding := has.Data == a.Data && has.Parity == a.Parity && has.MinPieces == a.MinPieces
+	wrongReplicas := a.Replicas > 0 && has.Replicas > 0 && !sameReplicas
+	wrongEncoding := a.Data > 0 && has.Data > 0 && !sameEncoding
+	wrongDomain := a.FailureDomain != "" && has.FailureDomain != "" && has.FailureDomain != a.FailureDomain
+	wrongTier := a.Tier != "" && has.Tier != "" && has.Tier != a.Tier
+	if wrongReplicas || wrongEncoding || wrongDomain || wrongTier {
 		return fault.New(fault.NotSupported, "vstorage accepts the attributes, but then shows %s", has)
 	}
 	return nil
 }
 
-// simulator is for mounts of ostor-fuse, which has the attributes of Virtuozzo Storage as extended
-// attributes.
+// simulator sets s up for a mount of ostor-fuse, which offers the attributes of Virtuozzo Storage
+// as extended attributes.
 func (s *Setter) simulator() error {
 	s.instead = "make another storage class, and copy the objects to it"
 	s.set = func(_ context.Context, dir string) error {
@@ -192,8 +201,8 @@ func (s *Setter) simulator() error {
 	return s.refusePolicy("ostor-fuse")
 }
 
-// ceph puts the files of a directory into a data pool. The pool has the copies, the failure domain
-// and the disks.
+// ceph sets s up for CephFS, where a directory's files are assigned to a data pool. The pool
+// determines the number of copies, the failure domain and the disks.
 func (s *Setter) ceph(ctx context.Context) error {
 	s.instead = "change the data pool with ceph osd pool set POOL size N"
 	pool := s.Attributes.Policy
@@ -219,8 +228,9 @@ func (s *Setter) ceph(ctx context.Context) error {
 	return nil
 }
 
-// moosefs gives a directory a storage class. The classes N (MooseFS 3) and NCP (MooseFS 4) have N
-// copies on different servers.
+// moosefs sets s up for MooseFS, where a directory gets a storage class. Without a policy, it uses
+// the built-in class for N copies on different servers. That class is named "N" in MooseFS 3 and
+// "NCP" in MooseFS 4.
 func (s *Setter) moosefs(ctx context.Context, root string) error {
 	a := s.Attributes
 	classes := []string{fmt.Sprint(a.Replicas), fmt.Sprintf("%dCP", a.Replicas)}
@@ -243,7 +253,8 @@ func (s *Setter) moosefs(ctx context.Context, root string) error {
 	for _, class := range classes {
 		err = try(root, func(dir string) error { return use(class)(ctx, dir) })
 		if err == nil {
-			s.set, s.change = use(class), use(class, "-r")
+			s.set = use(class)
+			s.change = use(class, "-r")
 			return nil
 		}
 	}

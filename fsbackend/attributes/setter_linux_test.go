@@ -10,7 +10,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestSimilarType mounts a file system whose type contains that of MooseFS, "mfs".
+// TestSimilarType checks that ramfs is not taken for MooseFS, although its name contains the type
+// of MooseFS, "mfs".
 func TestSimilarType(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
