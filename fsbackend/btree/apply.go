@@ -15,13 +15,13 @@ import (
 type Change struct {
 	Key    []byte // at most MaxKeyBytes
 	Value  []byte // at most MaxValueBytes
-	Delete bool   // deleting a missing key changes nothing
+	Delete bool   // Deleting a missing key changes nothing.
 }
 
 // Apply merges changes into the tree and makes the result durable as the state at lsn. The changes
 // must ascend strictly by key, and lsn must not be below the current root's. Each leaf with changes
 // is written once. Keys and values must stay unmodified until Apply returns; they are not kept.
-// Apply walks changes twice, at the same time.
+// Apply iterates over changes twice, from two goroutines at the same time.
 //
 // After an error the tree has its old root, and a later Apply may succeed: after fault.NoSpace when
 // there is room again, after fault.Invalid with valid changes. Errors of SyncDir are final, and so
@@ -29,14 +29,16 @@ type Change struct {
 // Every later Apply fails, and reads continue from the old root. After a write that may still
 // happen, another Apply is safe only if Options.FS is a fsbackend.Quarantine.
 //
-// ctx can end an Apply until it begins to write its root. One Apply runs at a time, others wait.
+// Cancelling ctx stops an Apply unless it has begun to write its root. One Apply runs at a time,
+// and the others wait.
 func (t *Tree) Apply(ctx context.Context, lsn uint64, changes iter.Seq[Change]) error {
 	t.applying <- struct{}{}
 	defer func() { <-t.applying }()
 	return t.apply(ctx, lsn, changes, false)
 }
 
-// apply is Apply, or with moves a step of Compact. applying must be held.
+// apply does the work of Apply. If compacting is set, it does a step of Compact instead, in which
+// the changes only name the leaves to be rewritten. The caller must hold t.applying.
 func (t *Tree) apply(ctx context.Context, lsn uint64, changes iter.Seq[Change], moves bool) error {
 	if t.failed != nil {
 		return t.failed
@@ -65,7 +67,9 @@ func (t *Tree) apply(ctx context.Context, lsn uint64, changes iter.Seq[Change], 
 	}
 	t.writeBuf = t.writeBuf[:0]
 	if err != nil {
-		t.endCompaction() // the next try may need all free pages
+		// A compaction keeps new pages out of some files, but the next attempt may need all free
+		// pages.
+		t.endCompaction()
 		if retained := t.space.abort(a.quarantine); len(retained) > 0 {
 			t.pending = append(t.pending, release{tx: a.tx, pages: retained})
 		}
@@ -81,36 +85,39 @@ func (t *Tree) apply(ctx context.Context, lsn uint64, changes iter.Seq[Change], 
 }
 
 // applier is one run of Apply. It walks the old tree from left to right. Pages without changes are
-// kept. The entries of the others go into one builder for each level, which writes new pages.
+// kept. The entries of changed pages go into one builder for each level, which writes new pages.
 //
 // Invariant: for each level, take the pages written so far, then the items of its builder, then the
-// items of the builders below it. They are in key order, and they are the new tree up to the place
-// that the walk has reached.
+// items of the builders below it. Together they are in key order, and form the new tree up to the
+// key that the walk has reached.
 type applier struct {
 	t     *Tree
 	ctx   context.Context
 	tx    TxID
 	space *space
-	moves bool // the changes only name leaves: see moveLeaf
+	moves bool // The changes only name the leaves to be rewritten; see moveLeaf.
 
 	next  func() (Change, bool)
 	cur   Change // the next change; valid when more is true
 	more  bool
-	ahead *readAhead // leaves with changes
+	ahead *readAhead // reads the leaves that have changes before merge needs them
 
 	levels  [maxLevels + 1]builder
-	begun   [maxLevels + 1]bool // the level already has an entry, so its next page is not the leftmost
+	begun   [maxLevels + 1]bool // The level has an entry already, so its next page is not the leftmost.
 	entries uint64
-	scratch [maxLevels][]item // entries of the old page that is being merged at each level
-	leafBuf []byte            // for each new leaf; nil = new leaves go into the cache
+	scratch [maxLevels][]item // for each level, the entries of the old page that is being merged
+
+	// leafBuf is reused for each new leaf if new leaves bypass the cache. Otherwise it is nil.
+	leafBuf []byte
 
 	out        output
 	dirPages   []PageID
-	quarantine bool // the ring may hold this attempt's root
-	fatal      bool // a sync failed
+	quarantine bool // The ring of roots may hold this attempt's root, even if the attempt fails.
+	fatal      bool // A sync has failed for good, so no further Apply is allowed.
 }
 
-// run writes the pages of the new tree and returns its root. LSN and directory are not set yet.
+// run writes the leaves and branches of the new tree, and returns its root. The caller still has to
+// fill in the root's LSN and its new directory.
 func (a *applier) run(old Root, changes iter.Seq[Change]) (Root, error) {
 	next, stop := iter.Pull(changes)
 	defer stop()
@@ -152,8 +159,8 @@ func (a *applier) run(old Root, changes iter.Seq[Change]) (Root, error) {
 
 // advance moves to the next change and validates it.
 func (a *applier) advance() error {
-	last := a.cur.Key
-	had := a.more
+	previous := a.cur.Key
+	hasPrevious := a.more
 	a.cur, a.more = a.next()
 	if !a.more {
 		return nil
@@ -163,19 +170,24 @@ func (a *applier) advance() error {
 		return fault.New(fault.Invalid, "key of %d bytes, at most %d", len(a.cur.Key), MaxKeyBytes)
 	case len(a.cur.Value) > MaxValueBytes && !a.cur.Delete:
 		return fault.New(fault.Invalid, "value of %d bytes, at most %d", len(a.cur.Value), MaxValueBytes)
-	case had && bytes.Compare(last, a.cur.Key) >= 0:
-		return fault.New(fault.Invalid, "changes out of order: key %q after %q", a.cur.Key, last)
+	case hasPrevious && bytes.Compare(previous, a.cur.Key) >= 0:
+		return fault.New(fault.Invalid, "changes out of order: key %q after %q", a.cur.Key, previous)
 	}
 	return nil
 }
 
-// inRange reports whether the next change is below hi.
+// inRange reports whether there is another change, and its key is below hi. If bounded is false,
+// there is no upper limit.
 func (a *applier) inRange(hi []byte, bounded bool) bool {
-	return a.more && (!bounded || bytes.Compare(a.cur.Key, hi) < 0)
+	if !a.more {
+		return false
+	}
+	return !bounded || bytes.Compare(a.cur.Key, hi) < 0
 }
 
-// merge adds page e of a level to the new tree, together with the changes in its range. When
-// bounded, the range of e ends before hi.
+// merge adds the old page that e refers to, at the given level, to the new tree, together with the
+// changes in the page's range of keys. That range ends before hi, or has no end if bounded is
+// false.
 func (a *applier) merge(e item, level int, hi []byte, bounded bool) error {
 	if !a.inRange(hi, bounded) {
 		return a.keep(e, level)
@@ -193,6 +205,8 @@ func (a *applier) merge(e item, level int, hi []byte, bounded bool) error {
 		}
 		return a.mergeLeaf(e, p, hi, bounded)
 	}
+
+	// A branch with changes is replaced. Merge each of its children.
 	p, err := a.read(e.child, level)
 	if err != nil {
 		return err
@@ -202,13 +216,13 @@ func (a *applier) merge(e item, level int, hi []byte, bounded bool) error {
 	children := p.items(a.scratch[level][:0], e.key)
 	a.scratch[level] = children
 	for i, c := range children {
-		h := hi
-		b := bounded
+		childHi := hi
+		childBounded := bounded
 		if i+1 < len(children) {
-			h = children[i+1].key
-			b = true
+			childHi = children[i+1].key
+			childBounded = true
 		}
-		if err := a.merge(c, level-1, h, b); err != nil {
+		if err := a.merge(c, level-1, childHi, childBounded); err != nil {
 			return err
 		}
 	}
@@ -220,12 +234,12 @@ func (a *applier) merge(e item, level int, hi []byte, bounded bool) error {
 func (a *applier) mergeLeaf(e item, p *page, hi []byte, bounded bool) error {
 	for a.inRange(hi, bounded) {
 		i, found := p.seek(a.cur.Key)
-		same := a.cur.Delete && !found
+		noEffect := a.cur.Delete && !found
 		if found && !a.cur.Delete {
 			v, big := p.value(i)
-			same = big.size == 0 && bytes.Equal(v, a.cur.Value)
+			noEffect = big.size == 0 && bytes.Equal(v, a.cur.Value)
 		}
-		if !same {
+		if !noEffect {
 			a.space.free(e.child.id)
 			return a.mergeItems(p, e.key, hi, bounded)
 		}
@@ -237,7 +251,7 @@ func (a *applier) mergeLeaf(e item, p *page, hi []byte, bounded bool) error {
 }
 
 // mergeItems merges the entries of leaf p with the changes below hi and adds the result to level 0.
-// p may be nil.
+// p is nil if the old tree is empty.
 func (a *applier) mergeItems(p *page, low, hi []byte, bounded bool) error {
 	if err := a.ctx.Err(); err != nil {
 		return err
@@ -251,20 +265,23 @@ func (a *applier) mergeItems(p *page, low, hi []byte, bounded bool) error {
 		items = p.items(a.scratch[0][:0], low)
 		a.scratch[0] = items[:0]
 	}
+
 	for a.inRange(hi, bounded) {
-		c := 1 // compares the next old key with the change's key
+		// Keep the old entries that sort before the change.
+		replaces := false
 		for len(items) > 0 {
-			c = bytes.Compare(items[0].key, a.cur.Key)
-			if c >= 0 {
+			if c := bytes.Compare(items[0].key, a.cur.Key); c >= 0 {
+				replaces = c == 0
 				break
 			}
 			if err := a.add(0, items[0]); err != nil {
 				return err
 			}
 			items = items[1:]
-			c = 1
 		}
-		if c == 0 {
+
+		// Drop the old entry with the change's key, and add the new one.
+		if replaces {
 			a.freeOverflow(items[0].big)
 			items = items[1:]
 			a.entries--
@@ -283,6 +300,8 @@ func (a *applier) mergeItems(p *page, low, hi []byte, bounded bool) error {
 			return err
 		}
 	}
+
+	// Keep the old entries that sort after the last change.
 	for _, it := range items {
 		if err := a.add(0, it); err != nil {
 			return err
@@ -320,9 +339,10 @@ func (a *applier) freeOverflow(o overflow) {
 	}
 }
 
-// keep adds page e of a level to the new tree without a copy. Items that wait in the builders
-// belong to the left of e, so they are written first. When they are too few for a page, they are
-// merged with the entries of e instead.
+// keep adds the unchanged page that e refers to, at the given level, to the new tree without
+// copying it. The items that wait in the builders sort before that page, so they are written first.
+// If they are too few for a page of their own, they are merged with the entries of e's page
+// instead.
 func (a *applier) keep(e item, level int) error {
 	for l := 0; l <= level; l++ {
 		b := &a.levels[l]
@@ -337,12 +357,12 @@ func (a *applier) keep(e item, level int) error {
 		}
 	}
 	for l := range level + 1 {
-		a.begun[l] = true // e has entries at all levels up to its own
+		a.begun[l] = true // The subtree of e has entries at all levels up to its own.
 	}
 	return a.add(level+1, e)
 }
 
-// unfold frees page e and adds its entries one by one.
+// unfold frees the page that e refers to, and adds its entries to the new tree one by one.
 func (a *applier) unfold(e item, level int) error {
 	p, err := a.read(e.child, level)
 	if err != nil {
@@ -376,7 +396,7 @@ func (a *applier) add(level int, it item) error {
 	}
 	b := &a.levels[level]
 	if level > 0 && !a.begun[level] {
-		it.key = nil // the leftmost page has no lower bound
+		it.key = nil // The leftmost page has no lower bound.
 	}
 	a.begun[level] = true
 	b.push(it)
@@ -424,6 +444,8 @@ func (a *applier) emit(level, n int) error {
 	if cached {
 		a.t.pager.cache.put(p)
 	}
+
+	// The parent's entry needs the lower bound of the page's keys.
 	up := item{key: b.low, child: ref{id, p.crc}}
 	if level > 0 {
 		up.key = b.items[0].key
@@ -439,14 +461,13 @@ func (a *applier) emit(level, n int) error {
 func (a *applier) finish() (ref, int, error) {
 	for l := 0; l <= maxLevels; l++ {
 		b := &a.levels[l]
-		if !a.above(l) { // the builder has all of this level
-			switch {
-			case b.empty() && l == 0:
-				return ref{}, 0, nil
-			case l > 0 && len(b.items) == 1:
-				return b.items[0].child, l, nil
-			}
-		} else if !b.empty() && b.size() < pageSmall {
+		hasItemsAbove := a.above(l)
+		switch {
+		case !hasItemsAbove && l == 0 && b.empty():
+			return ref{}, 0, nil // The tree is empty.
+		case !hasItemsAbove && l > 0 && len(b.items) == 1:
+			return b.items[0].child, l, nil // The only page of the level below is the root.
+		case hasItemsAbove && !b.empty() && b.size() < pageSmall:
 			if err := a.borrow(l); err != nil {
 				return ref{}, 0, err
 			}
@@ -458,7 +479,7 @@ func (a *applier) finish() (ref, int, error) {
 	return ref{}, 0, fault.New(fault.Internal, "tree of more than %d levels", maxLevels)
 }
 
-// above reports whether a builder above level l has items.
+// hasItemsAbove reports whether a builder above level l has items.
 func (a *applier) above(l int) bool {
 	for k := l + 1; k <= maxLevels; k++ {
 		if !a.levels[k].empty() {
@@ -468,8 +489,8 @@ func (a *applier) above(l int) bool {
 	return false
 }
 
-// borrow moves the entries of the last page of level l back into the level's builder, because its
-// own items are too few for a page.
+// borrow moves the entries of the last finished page of level l back into that level's builder. It
+// is called when the builder's own items are too few for a page.
 func (a *applier) borrow(l int) error {
 	up := &a.levels[l+1]
 	if up.empty() {
@@ -480,6 +501,8 @@ func (a *applier) borrow(l int) error {
 			return err
 		}
 	}
+
+	// Take the last page of level l out of its parent's builder.
 	last := len(up.items) - 1
 	e := up.items[last]
 	up.items = up.items[:last]
@@ -489,6 +512,8 @@ func (a *applier) borrow(l int) error {
 		return err
 	}
 	a.space.free(e.child.id)
+
+	// Put that page's entries in front of the builder's items.
 	b := &a.levels[l]
 	b.low = e.key
 	b.items = append(p.items(make([]item, 0, p.n+len(b.items)), e.key), b.items...)

@@ -12,8 +12,8 @@ import (
 	"ostor/fsbackend"
 )
 
-// figures loads keys in batches into a tree in a directory of the operating system. It reports µs
-// and bytes written for each key.
+// figures loads keys in batches into a new tree on the local disk. It logs the time and the bytes
+// written per key.
 func figures(b *testing.B, name string, batches, perBatch int, key func(i int) []byte) (*Tree, *fsbackend.Counters) {
 	disk, err := fsbackend.NewOS(b.TempDir())
 	if err != nil {
@@ -58,6 +58,7 @@ func changesOf(keys [][]byte, value []byte) iter.Seq[Change] {
 	}
 }
 
+// scattered returns the key with number i. Consecutive numbers are spread over the whole tree.
 func scattered(i int) []byte {
 	return binary.BigEndian.AppendUint64([]byte("bucket/directory/"), uint64(i)*0x9e3779b97f4a7c15)
 }
@@ -74,6 +75,7 @@ func BenchmarkLoad(b *testing.B) {
 	}
 }
 
+// benchTree returns a snapshot of a tree with scattered keys, and the number of its keys.
 func benchTree(b *testing.B) (*Snapshot, int) {
 	tr, _ := figures(b, "scattered", 10, 100_000, scattered)
 	s := tr.Snapshot()
@@ -84,7 +86,7 @@ func benchTree(b *testing.B) (*Snapshot, int) {
 func BenchmarkGet(b *testing.B) {
 	s, n := benchTree(b)
 	rng := rand.New(rand.NewPCG(1, 2))
-	const hot = 512 // leaves that fit the processor's caches
+	const hot = 512 // Few keys are read, so that their leaves fit into the processor's caches.
 	keys := make([][]byte, hot)
 	for i := range keys {
 		keys[i] = scattered(rng.IntN(n))

@@ -9,12 +9,12 @@ import (
 //
 //  1. items ascend strictly by key.
 //  2. low is at or below the first key, and above every key of the page to the left.
-//  3. size is the length of a page with all items. It grows with each item. A part of the items
-//     never needs a longer page than all of them.
+//  3. size returns the length of a page that holds all items. It grows with each item, so a subset
+//     of the items never needs a longer page.
 
 const (
 	pageFull  = PageBytes
-	pageSmall = PageBytes / 3 // smaller pages are merged with a neighbour when they are rewritten
+	pageSmall = PageBytes / 3 // When a smaller page is rewritten, it is merged with a neighbour.
 )
 
 // item is an entry that waits to be written to a page. Entries of a leaf have val or big, entries
@@ -30,16 +30,20 @@ type item struct {
 type builder struct {
 	level int
 	items []item
-	low   []byte // lower bound of the first item; leaves only: a branch uses the key of its first item
 
-	lcp  int // length of the prefix that all stored keys share
-	keys int // number of stored keys: all of a leaf, all but the first of a branch
-	raw  int // bytes of slots, cells and keys with their prefix
+	// low is the lower bound of the next leaf's keys. Branches do not use it: their lower bound is
+	// the key of their first item.
+	low []byte
+
+	lcp  int // length of the longest common prefix of the stored keys
+	keys int // number of stored keys: a leaf stores all keys, a branch all but the first
+	raw  int // total bytes of slots, cells and whole keys, before prefix compression
 }
 
 func (b *builder) empty() bool { return len(b.items) == 0 }
 
-// skip returns how many items at the front have keys that a page does not store.
+// skip returns the number of leading items whose keys a page does not store: 1 for a branch, and 0
+// for a leaf.
 func (b *builder) skip() int {
 	if b.level > 0 {
 		return 1
@@ -47,7 +51,7 @@ func (b *builder) skip() int {
 	return 0
 }
 
-// cost returns the bytes of an item in a page without its key.
+// cost returns the bytes that an item takes in a page, not counting its key.
 func (b *builder) cost(it *item) int {
 	switch {
 	case b.level > 0:
@@ -79,7 +83,13 @@ func (b *builder) account(i int) {
 	b.keys++
 }
 
-func (b *builder) size() int { return pageHeaderBytes + b.raw - b.keys*b.lcp + b.lcp }
+// size returns the length of a page that holds all items.
+func (b *builder) size() int { return pageSize(b.raw, b.keys, b.lcp) }
+
+// pageSize returns the length of a page whose entries take raw bytes with their whole keys. The
+// page
+// stores the common prefix of lcp bytes once, instead of once for each key.
+func pageSize(raw, keys, lcp int) int { return pageHeaderBytes + raw - keys*lcp + lcp }
 
 // recount computes the size again after items changed.
 func (b *builder) recount() {
@@ -117,7 +127,7 @@ func (b *builder) fill() int {
 			keys++
 			raw += len(it.key)
 		}
-		if pageHeaderBytes+raw-keys*lcp+lcp > pageFull {
+		if pageSize(raw, keys, lcp) > pageFull {
 			return i
 		}
 	}
@@ -128,8 +138,11 @@ func (b *builder) fill() int {
 // possible. When two pages are not enough, it returns the number that fits into one. There must be
 // at least two items.
 func (b *builder) halve() int {
-	n, skip := len(b.items), b.skip()
-	right := make([]int, n+1) // right[i] is the size of a page with items [i, n)
+	n := len(b.items)
+	skip := b.skip()
+
+	// Compute the size of the right page for each split: right[i] is for the items [i, n).
+	right := make([]int, n+1)
 	lcp := 0
 	keys := 0
 	raw := 0
@@ -140,12 +153,14 @@ func (b *builder) halve() int {
 		raw += b.cost(it)
 		if skip == 0 {
 			lcp, keys, raw = b.widen(i, n, lcp, keys, raw)
-			right[i] = pageHeaderBytes + raw - keys*lcp + lcp
+			right[i] = pageSize(raw, keys, lcp)
 		} else {
-			right[i] = pageHeaderBytes + raw - keys*lcp + lcp
+			right[i] = pageSize(raw, keys, lcp)
 			lcp, keys, raw = b.widen(i, n, lcp, keys, raw)
 		}
 	}
+
+	// Among the splits with which both pages fit, choose the one whose longer page is shortest.
 	best := 0
 	bestMax := 0
 	left := builder{level: b.level, items: b.items}
@@ -155,7 +170,8 @@ func (b *builder) halve() int {
 			break
 		}
 		longer := max(left.size(), right[i])
-		if right[i] <= pageFull && (best == 0 || longer < bestMax) {
+		isBest := best == 0 || longer < bestMax
+		if right[i] <= pageFull && isBest {
 			best = i
 			bestMax = longer
 		}
@@ -166,7 +182,8 @@ func (b *builder) halve() int {
 	return best
 }
 
-// widen adds the key of item i to the size of a page that ends with item n-1.
+// widen returns lcp, keys and raw (see builder) after the key of item i is added at the front of a
+// page that ends with item n-1.
 func (b *builder) widen(i, n, lcp, keys, raw int) (int, int, int) {
 	key := b.items[i].key
 	if keys == 0 {
@@ -177,9 +194,12 @@ func (b *builder) widen(i, n, lcp, keys, raw int) (int, int, int) {
 	return lcp, keys + 1, raw + len(key)
 }
 
-// encode returns a page with the first n items, which must fit. buf has PageBytes zeroes.
+// encode writes the first n items into buf as a page, and returns that page. The items must fit,
+// and buf must consist of PageBytes zeroes.
 func (b *builder) encode(buf []byte, n int, id PageID, tx TxID) *page {
-	items, skip, le := b.items[:n], b.skip(), binary.LittleEndian
+	le := binary.LittleEndian
+	items := b.items[:n]
+	skip := b.skip()
 	var prefix []byte
 	if n > skip {
 		first := items[skip].key
@@ -198,6 +218,9 @@ func (b *builder) encode(buf []byte, n int, id PageID, tx TxID) *page {
 	if b.level > 0 {
 		p.kind = kindBranch
 	}
+
+	// Each item gets a slot, which holds the offset of its cell. The cells follow the slots, and
+	// FORMAT.md has their layout.
 	at := p.slots + n*slotBytes
 	for i := range items {
 		it := &items[i]
@@ -233,6 +256,7 @@ func (b *builder) encode(buf []byte, n int, id PageID, tx TxID) *page {
 	return p
 }
 
+// commonPrefix returns the length of the longest common prefix of a and b.
 func commonPrefix(a, b []byte) int {
 	n := min(len(a), len(b))
 	i := 0

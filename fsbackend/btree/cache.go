@@ -4,27 +4,32 @@ import "sync"
 
 const cacheShards = 16
 
-// cache holds verified pages up to a number of bytes. It has shards, which evict pages by the CLOCK
-// algorithm: the hand passes a page that was used since the last time, and evicts it otherwise. It
-// passes branches branchStay times, because each of them is on the way to hundreds of leaves, and a
-// tree may have far more leaves than the cache can hold. The address and the checksum together find
-// a page. So an old copy of a page that was rewritten is not found, and nothing has to be
-// invalidated.
+// cache holds verified pages up to a number of bytes.
+//
+// It has shards, which evict pages by the CLOCK algorithm: a hand moves around a ring of pages, and
+// evicts the first page that has not been used since the hand last passed it. A branch survives
+// branchCredit passes of the hand instead of one, because each branch is on the way to hundreds of
+// leaves, and a tree may have far more leaves than the cache can hold.
+//
+// A lookup must match both the address and the checksum of a page. So an old copy of a rewritten
+// page is never found, and nothing has to be invalidated.
 type cache struct {
 	shards [cacheShards]shard
 }
 
 type shard struct {
 	mu    sync.RWMutex
-	pages map[PageID]int // index in ring
+	pages map[PageID]int // each page's index in ring
 	ring  []*page
-	limit int // pages
+	limit int // the largest number of pages in ring
 	hand  int
 	_     [64]byte // puts the next shard's lock into another cache line
 }
 
+// branchCredit is the number of passes of the cache's hand that an unused branch survives.
 const branchStay = 16
 
+// fullCredit returns how many passes of the cache's hand the page survives after it was used.
 func (p *page) mostStay() int32 {
 	if p.level > 0 {
 		return branchStay
@@ -41,6 +46,8 @@ func newCache(budgetBytes int64) *cache {
 	return c
 }
 
+// shard returns the shard of a page. It uses Fibonacci hashing, whose top 4 bits choose among the
+// 16 shards.
 func (c *cache) shard(id PageID) *shard {
 	return &c.shards[(uint64(id)*0x9e3779b97f4a7c15)>>60]
 }
@@ -58,8 +65,9 @@ func (c *cache) get(r ref) *page {
 	if p == nil || p.crc != r.crc {
 		return nil
 	}
-	if most := p.mostStay(); p.stay.Load() != most { // most calls need not write
-		p.stay.Store(most)
+	// Store the credit only if it has changed, so that most hits write no shared memory.
+	if full := p.mostStay(); p.stay.Load() != full {
+		p.stay.Store(full)
 	}
 	return p
 }
@@ -81,6 +89,8 @@ func (c *cache) put(p *page) {
 		s.ring = append(s.ring, p)
 		return
 	}
+
+	// The shard is full. Move the hand to the first page without credit, and replace that page.
 	for s.ring[s.hand].stay.Add(-1) >= 0 {
 		s.hand = (s.hand + 1) % len(s.ring)
 	}
@@ -93,8 +103,8 @@ func (c *cache) put(p *page) {
 // retire makes a page the first one to be evicted, unless somebody uses it again.
 func (p *page) retire() { p.stay.Store(0) }
 
-// dwarfedBy reports whether a tree of so many pages is much larger than the cache. Then the leaves
-// that a checkpoint writes would only push out the branches.
+// dwarfedBy reports whether a tree with this number of pages is much larger than the cache. In such
+// a tree, caching the leaves that a checkpoint writes would only evict the branches.
 func (c *cache) dwarfedBy(pages uint64) bool { return pages > 4*cacheShards*uint64(c.shards[0].limit) }
 
 // bytes returns the size of all pages in the cache.

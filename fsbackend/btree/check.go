@@ -21,7 +21,7 @@ type Report struct {
 	Leaves        uint64
 	Branches      uint64
 	OverflowPages uint64
-	SpacePages    uint64 // maps and directory
+	SpacePages    uint64 // map pages and directory pages
 	Files         int
 	UsedBytes     uint64 // used bytes of leaves and branches, out of (Leaves+Branches)*PageBytes
 	SmallPages    uint64 // leaves and branches that are less than a third full; they are merged when rewritten
@@ -38,8 +38,8 @@ func (r Report) Pages() uint64 { return r.Leaves + r.Branches + r.OverflowPages 
 //   - no page is reached twice
 //   - maps and directory agree with the pages that are reached, and all counts are right
 //
-// It also verifies the state of the space in memory. The tree may change meanwhile: Apply only
-// waits for this last step.
+// It also verifies the in-memory record of used and free pages. The tree may change during a Check,
+// because only this last step blocks Apply.
 func (t *Tree) Check(ctx context.Context, workers int) error {
 	sn := t.Snapshot()
 	defer sn.Release()
@@ -54,9 +54,11 @@ func (t *Tree) Check(ctx context.Context, workers int) error {
 	return t.checkMemory()
 }
 
-// checkMemory verifies the invariants of the space between transactions.
+// checkMemory verifies the invariants at the top of space.go. No transaction may be running.
 func (t *Tree) checkMemory() error {
 	s := t.space
+
+	// Collect the pages that wait for their release.
 	awaiting := make(map[fileKey]bitset)
 	for _, r := range t.pending {
 		for _, id := range r.pages {
@@ -71,13 +73,18 @@ func (t *Tree) checkMemory() error {
 			b.set(id.index())
 		}
 	}
+
+	// In each file of the home generation, a page must be busy exactly if it is live or waits for
+	// its release.
 	var live uint64
 	for _, f := range s.files {
 		live += uint64(f.liveCount)
 		if !f.home {
 			continue
 		}
-		if f.live.count() != f.liveCount || f.busy.count() != f.busyCount || f.fresh.count() != 0 || f.dirty {
+		countsMatch := f.live.count() == f.liveCount && f.busy.count() == f.busyCount
+		hasUncommitted := f.fresh.count() != 0 || f.dirty
+		if !countsMatch || hasUncommitted {
 			return fault.New(fault.Internal, "btree: check: counts of %s differ from its bits", f.key.name(t.opts.Dir))
 		}
 		b := awaiting[f.key]
@@ -106,8 +113,8 @@ func (t *Tree) checkMemory() error {
 	return nil
 }
 
-// checkWorkers is the number of pages that are read at the same time. On a cluster mount each page
-// is a round trip.
+// checkWorkers is the default number of pages that a check reads at the same time. On a cluster
+// mount, each read is a round trip.
 const checkWorkers = 16
 
 // checker walks one root.
@@ -117,7 +124,7 @@ type checker struct {
 
 	mu    sync.Mutex // guards the fields below
 	r     Report
-	reach map[fileKey]bitset
+	reach map[fileKey]bitset // for each file, the pages that the walk has reached
 }
 
 // check verifies all that root reaches.
@@ -132,8 +139,10 @@ func check(ctx context.Context, g *pager, root Root, workers int) (Report, error
 func (c *checker) run(ctx context.Context, workers int) error {
 	if c.root.Page != 0 {
 		group, ctx := errgroup.WithContext(ctx)
-		group.SetLimit(cmp.Or(workers, checkWorkers) - 1) // this goroutine is the last one
+		group.SetLimit(cmp.Or(workers, checkWorkers) - 1) // This goroutine is a worker too.
 		err := c.walk(ctx, group, c.root.page(), c.root.Height-1, nil, nil, false)
+		// If a worker has failed, the walk above only reports its cancellation. Prefer the worker's
+		// error.
 		if werr := group.Wait(); err == nil || errors.Is(err, context.Canceled) {
 			err = cmp.Or(werr, err)
 		}
@@ -148,13 +157,15 @@ func (c *checker) run(ctx context.Context, workers int) error {
 	return c.space()
 }
 
-// mark records that a page is reached.
+// mark records that the walk has reached a page. Reaching a page twice is corruption.
 func (c *checker) mark(id PageID, kind uint8) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	b := c.reach[id.file()]
 	if b == nil {
-		b = make(bitset, bitsetWords+1) // an address can have page 65535, although no file has that many
+		// The extra word makes room for page 65535. No file is that long, but a damaged address can
+		// name that page.
+		b = make(bitset, bitsetWords+1)
 		c.reach[id.file()] = b
 	}
 	if b.has(id.index()) {
@@ -164,8 +175,9 @@ func (c *checker) mark(id PageID, kind uint8) error {
 	return nil
 }
 
-// walk verifies a subtree whose keys are in [low, high). If bounded is not set, there is no upper
-// limit. So the keys of all subtrees together are in order, too. It leaves some subtrees to group.
+// walk verifies a subtree whose keys must be in [low, high). These bounds ensure that keys are also
+// in order across subtrees. If bounded is false, there is no upper limit. Leaves are verified in
+// goroutines of group while group has idle workers.
 func (c *checker) walk(ctx context.Context, group *errgroup.Group, r ref, level int, low, high []byte,
 	bounded bool) error {
 	if err := ctx.Err(); err != nil {
@@ -185,7 +197,9 @@ func (c *checker) walk(ctx context.Context, group *errgroup.Group, r ref, level 
 		if i > 0 && !ascending(items[i-1].key, it.key) {
 			return c.g.corrupt(r.id, kind, "ascending keys", fmt.Sprintf("entry %d not after the one before", i))
 		}
-		if bytes.Compare(it.key, low) < 0 || bounded && !ascending(it.key, high) {
+		tooLow := bytes.Compare(it.key, low) < 0
+		tooHigh := bounded && !ascending(it.key, high)
+		if tooLow || tooHigh {
 			return c.g.corrupt(r.id, kind, "keys in the range that the parent gives",
 				fmt.Sprintf("entry %d outside", i))
 		}
@@ -195,13 +209,13 @@ func (c *checker) walk(ctx context.Context, group *errgroup.Group, r ref, level 
 			return c.g.corrupt(r.id, kind, "a root with two children at least", fmt.Sprint(p.n))
 		}
 		for i, it := range items {
-			h := high
-			b := bounded
+			childHigh := high
+			childBounded := bounded
 			if i+1 < len(items) {
-				h = items[i+1].key
-				b = true
+				childHigh = items[i+1].key
+				childBounded = true
 			}
-			child := func() error { return c.walk(ctx, group, it.child, level-1, it.key, h, b) }
+			child := func() error { return c.walk(ctx, group, it.child, level-1, it.key, childHigh, childBounded) }
 			if level == 1 && group.TryGo(child) {
 				continue
 			}
@@ -268,6 +282,7 @@ func (c *checker) leaf(p *page, items []item) error {
 
 // space compares the maps and the directory with the pages that were reached.
 func (c *checker) space() error {
+	// The directory and the maps are reachable pages too, so mark them first.
 	entries, pages, err := c.g.directory(c.root.directory())
 	if err != nil {
 		return err
@@ -293,6 +308,8 @@ func (c *checker) space() error {
 		}
 		maps[e.key] = decodeMap(p.buf[pageHeaderBytes:])
 	}
+
+	// Each file's count and map must match the pages that were reached in it.
 	known := make(map[fileKey]bool)
 	for _, e := range entries {
 		known[e.key] = true
@@ -312,7 +329,9 @@ func (c *checker) space() error {
 					fmt.Sprintf("%#x: a page is lost, or both free and reached", word))
 			}
 		}
-		if (e.bits.id != 0) != (e.key.generation() == c.root.Generation) {
+		hasMap := e.bits.id != 0
+		needsMap := e.key.generation() == c.root.Generation
+		if hasMap != needsMap {
 			return fault.New(fault.Corrupt, "%s has no map, or has one although it needs none", e.key.name(c.g.dir))
 		}
 	}

@@ -18,7 +18,7 @@ func TestCheckFindsOurMistakes(t *testing.T) {
 	home := func(tr *Tree) *fileSpace { return tr.space.files[0] }
 	tests := []struct {
 		name  string
-		spoil func(tr *Tree) // before the last Apply
+		spoil func(tr *Tree) // corrupts the tree's state in memory, before the last Apply
 		want  string
 	}{
 		{
@@ -31,18 +31,22 @@ func TestCheckFindsOurMistakes(t *testing.T) {
 			"reachable pages, the directory says",
 		},
 		{"page free and reached", func(tr *Tree) {
-			i := tr.root.Page.index() // the next Apply moves the root page, so take a page that stays
+			// Swap the bits of a live page and a free page, so that the counts stay right. The live
+			// page must be one that the next Apply does not replace.
+			f := home(tr)
 			for j := range tr.space.perFile {
-				if f := home(tr); f.live.has(j) && j != i && f.key.page(j) != f.bits.id &&
-					f.key.page(j) != tr.root.Directory {
-					f.live.clear(j)
-					for k := range tr.space.perFile {
-						if !f.busy.has(k) {
-							f.busy.set(k)
-							f.busyCount++
-							f.live.set(k)
-							return
-						}
+				id := f.key.page(j)
+				isReplaced := j == tr.root.Page.index() || id == f.bits.id || id == tr.root.Directory
+				if !f.live.has(j) || isReplaced {
+					continue
+				}
+				f.live.clear(j)
+				for k := range tr.space.perFile {
+					if !f.busy.has(k) {
+						f.busy.set(k)
+						f.busyCount++
+						f.live.set(k)
+						return
 					}
 				}
 			}
@@ -72,15 +76,16 @@ func TestCheckFindsOurMistakes(t *testing.T) {
 			if err == nil || !errors.Is(err, fault.Corrupt) || !strings.Contains(err.Error(), tc.want) {
 				t.Errorf("check returned %v, want a message with %q", err, tc.want)
 			}
-			if err := tr.Close(); err != nil { // the Check in the test's cleanup would fail
+			// Close the tree, so that the test's cleanup does not check it again and fail.
+			if err := tr.Close(); err != nil {
 				t.Fatal(err)
 			}
 		})
 	}
 }
 
-// TestConcurrentReaders checks that readers see one root each while Apply replaces it and reuses
-// pages. The cache has room for a small part of the tree.
+// TestConcurrentReaders checks that each snapshot shows one consistent state while Apply replaces
+// the root and reuses pages. The cache has room for only a small part of the tree.
 func TestConcurrentReaders(t *testing.T) {
 	t.Parallel()
 	tr := openTree(t, newFS(t), func(o *Options) { o.CacheBytes = 256 << 10 })
@@ -93,6 +98,7 @@ func TestConcurrentReaders(t *testing.T) {
 				edits[fmt.Sprintf("%06d", i)] = &v
 			}
 		}
+		// The key "mark" tells a reader which round its snapshot must show.
 		mark := fmt.Sprint(round)
 		edits["mark"] = &mark
 		if err := tr.Apply(t.Context(), uint64(round), sorted(edits)); err != nil {

@@ -36,43 +36,52 @@ func (a *applier) commit(root *Root) error {
 		return fmt.Errorf("write root: %w", err)
 	}
 	if err := t.ring.Datasync(); err != nil {
-		a.fatal = !errors.Is(err, fault.NoSpace) // when the disk is full, the next attempt writes the same slot again
+		// A full disk is not final, because the next attempt writes the same slot again.
+		a.fatal = !errors.Is(err, fault.NoSpace)
 		return fmt.Errorf("sync root: %w", err)
 	}
 	return nil
 }
 
-// writeSpace writes the directory and the maps that changed. A map page needs a place in a file,
-// and allocating it changes a map. So first all places are found, and then the pages are written.
-// Each map moves at most once.
+// writeSpace writes the directory and the maps that have changed. Each new map needs a page, and
+// allocating a page changes a map in turn. So writeSpace first allocates all pages, and writes them
+// only afterwards. Each map gets at most one new page.
 func (a *applier) writeSpace(root *Root) error {
 	s := a.t.space
 	for _, id := range a.dirPages {
 		s.free(id)
 	}
 	a.dirPages = nil
-	for _, f := range s.files { // older generations need no maps: their free pages are never reused
+
+	// Older generations need no maps, because their free pages are never reused.
+	for _, f := range s.files {
 		if !f.home && f.bits.id != 0 {
 			s.freeMap(f)
 		}
 	}
-	// All maps that will change give up their pages before any map gets a new one. A file that had
-	// no other page is then empty: it needs no map and can be removed. An empty file can still have
-	// a map, when alloc chose a page in it before the file became empty. It loses the map here,
-	// too.
+
+	// Free the pages of all maps that will change, before any map gets a new page. A file that had
+	// no other page is then empty, so it needs no map and can be removed. An empty file can still
+	// have a map, if alloc chose a page in it before the file became empty. That map is freed here,
+	// too. Freeing a map can change another file, so repeat until nothing changes.
 	for settled := false; !settled; {
 		settled = true
 		for _, f := range s.files {
-			if f.home && f.bits.id != 0 && (f.dirty || f.liveCount == 0) {
+			hasMap := f.home && f.bits.id != 0
+			isOutdated := f.dirty || f.liveCount == 0
+			if hasMap && isOutdated {
 				s.freeMap(f)
 				settled = false
 			}
 		}
 	}
+
+	// Allocate pages for the new maps and for the directory. Each allocation can change another
+	// file, so repeat until nothing changes.
 	moved := make(map[*fileSpace]bool)
 	for settled := false; !settled; {
 		settled = true
-		for _, f := range slices.Clone(s.files) { // alloc may add a file
+		for _, f := range slices.Clone(s.files) { // The list is cloned, because alloc may add a file.
 			if !f.home || !f.dirty || moved[f] {
 				continue
 			}
@@ -81,7 +90,9 @@ func (a *applier) writeSpace(root *Root) error {
 				settled = false
 			}
 			if f.liveCount == 0 {
-				continue // an empty file needs no map; if a page is allocated in it later, the loop comes back to it
+				// An empty file needs no map. If a page is allocated in it later, the outer loop
+				// comes back to it.
+				continue
 			}
 			id, err := a.alloc(1)
 			if err != nil {
@@ -100,6 +111,8 @@ func (a *applier) writeSpace(root *Root) error {
 			settled = false
 		}
 	}
+
+	// Write the maps and the directory.
 	var entries []dirEntry
 	for _, f := range s.files {
 		if moved[f] {
@@ -144,6 +157,7 @@ func (a *applier) writeDirectory(root *Root, entries []dirEntry) error {
 	return nil
 }
 
+// appendLink appends the reference to the next directory page, which takes dirLinkBytes.
 func appendLink(b []byte, next ref) []byte {
 	b = binary.LittleEndian.AppendUint64(b, uint64(next.id))
 	b = binary.LittleEndian.AppendUint32(b, next.crc)
@@ -179,8 +193,8 @@ func (t *Tree) finish(root Root, dirPages []PageID, written int) {
 }
 
 // reclaim releases pages and removes files that neither the durable root nor a snapshot needs. It
-// calls Check first, but only if there is something to free. applying must be held, and no
-// transaction may be running.
+// calls Options.Check first, but only if there is something to free. The caller must hold
+// t.applying, and no transaction may be running.
 func (t *Tree) reclaim() error {
 	oldest := t.oldestPin()
 	pages := 0
@@ -188,8 +202,8 @@ func (t *Tree) reclaim() error {
 		pages++
 	}
 	ready := func(d deadFile) bool { return d.tx <= oldest }
-	clean := !t.cleaned && t.Root().Generation == t.opts.Home
-	if pages == 0 && !slices.ContainsFunc(t.dead, ready) && !clean {
+	hasLeftovers := !t.cleaned && t.Root().Generation == t.opts.Home
+	if pages == 0 && !slices.ContainsFunc(t.dead, ready) && !hasLeftovers {
 		return nil
 	}
 	if err := t.opts.Check(); err != nil {
@@ -201,25 +215,26 @@ func (t *Tree) reclaim() error {
 	}
 	t.pending = slices.Delete(t.pending, 0, pages)
 	t.dead = slices.DeleteFunc(t.dead, func(d deadFile) bool { return ready(d) && t.unlink(d.key) })
-	if clean {
+	if hasLeftovers {
 		t.removeLeftovers()
 	}
 	return nil
 }
 
-// unlink removes a file that still has no pages in use. It returns false when the file must wait
-// for a later call.
+// unlink removes a dead file, unless it has come into use again. It returns false if the file can
+// only be removed by a later call.
 func (t *Tree) unlink(k fileKey) (settled bool) {
 	f := t.space.byKey[k]
 	if f == nil || f.liveCount > 0 || f.bits.id != 0 {
-		return true // in use again
+		return true // The file is in use again, or is gone already.
 	}
 	if f.busyCount > 0 {
-		return false // some of its pages are not released yet
+		return false // Some pages of the file are not released yet.
 	}
 	t.space.removeFile(k)
 	t.pager.forget(k)
-	if h, err := t.opts.FS.Open(k.name(t.opts.Dir)); err == nil { // MooseFS would keep its space in the trash
+	// Truncate the file first. Otherwise MooseFS would keep its space in the trash.
+	if h, err := t.opts.FS.Open(k.name(t.opts.Dir)); err == nil {
 		_ = h.Truncate(0)
 		_ = h.Close()
 	}
@@ -250,19 +265,24 @@ func (t *Tree) removeLeftovers() {
 		}
 		dir := fsbackend.GenerationDir(t.opts.Dir, g)
 		files, err := t.opts.FS.List(dir)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a former owner may have removed it
+		// A missing directory is no error, because a former owner may have removed it.
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			t.log.Warn("cannot look for unused tree files", logkey.File, dir, logkey.Error, err)
 			continue
 		}
 		for _, n := range files {
 			number, isTree := ParseFileName(n)
-			if isTree && t.space.byKey[makeFileKey(g, number)] == nil || n == RootsName && g < t.opts.Home {
+			isUnknownTree := isTree && t.space.byKey[makeFileKey(g, number)] == nil
+			isOldRing := n == RootsName && g < t.opts.Home
+			if isUnknownTree || isOldRing {
 				t.remove(dir + "/" + n)
 			}
 		}
 	}
 }
 
+// parseGeneration returns the number in the name of a generation's directory, and whether name is
+// such a name.
 func parseGeneration(name string) (uint64, bool) {
 	var g uint64
 	for _, c := range name {

@@ -9,27 +9,29 @@ import (
 	"ostor/fsbackend"
 )
 
-// Holes free only runs of unused pages in the home generation. The rest of the unused space comes
-// back by a compaction: it marks files as leaving, so that they get no new pages, and writes their
-// pages again. Each step is a usual transaction, and an empty file is removed as always. So a crash
-// or an error at any point only ends the compaction.
+// Trim can only free long runs of unused pages in the home generation. A compaction recovers the
+// rest of the unused space. It marks some files as "leaving", so that they get no new pages, and
+// copies their live pages to other files. Each step is a normal transaction, and a file that has
+// become empty is removed in the normal way. So a crash or an error at any point only stops the
+// compaction.
 
 const (
-	stepPages   = 1024 // that one step reads or writes, about
-	minWaste    = 32   // pages: for less, no compaction begins
-	fillSamples = 64
+	stepPages   = 1024 // roughly the number of pages that one step reads or writes
+	minWaste    = 32   // in pages; an idle tree that wastes no more than this does not count as wasteful
+	fillSamples = 64   // the number of leaves from which hasSparseLeaves estimates how full all leaves are
 )
 
 // compaction is the state of Compact. Guarded by Tree.applying.
 type compaction struct {
 	running bool
-	from    []byte // the next step begins at this key
-	deep    bool   // this is the second pass, which reads all leaves to find long values
-	peak    uint64 // largest number of entries since the leaves were last packed
-	planned planState
+	from    []byte    // the key at which the next step begins
+	deep    bool      // This is the second pass, which reads all leaves to find long values in leaving files.
+	peak    uint64    // the largest number of entries since the leaves were last packed
+	planned planState // the state of the tree when the last compaction ended, or none was needed
 }
 
-// planState has all that a plan depends on.
+// planState is the state of the tree that a plan depends on. While it stays the same, Compact does
+// not plan again.
 type planState struct {
 	tx      TxID
 	pending int
@@ -38,16 +40,21 @@ type planState struct {
 
 // Compact does one step of emptying files that waste space, and reports whether there is more to
 // do. A step makes a new root with the same entries and the same LSN. Unless idle is set, it only
-// empties files of older generations. It fails like Apply, and begins again after the next Apply.
+// empties files of older generations. It fails like Apply. After an error, the compaction begins
+// again after the next Apply.
 func (t *Tree) Compact(ctx context.Context, idle bool) (more bool, err error) {
 	t.applying <- struct{}{}
 	defer func() { <-t.applying }()
-	c := &t.compaction
-	state := func() planState { return planState{t.Root().TxID, len(t.pending), idle} }
-	if t.failed != nil || t.opts.Keep || t.Root().Generation != t.opts.Home || !c.running && c.planned == state() {
+	if t.failed != nil || t.opts.Keep || t.Root().Generation != t.opts.Home {
 		return false, nil
 	}
+
+	c := &t.compaction
+	state := func() planState { return planState{t.Root().TxID, len(t.pending), idle} }
 	if !c.running {
+		if c.planned == state() {
+			return false, nil
+		}
 		err = t.planCompaction(idle)
 	}
 	if c.running {
@@ -60,7 +67,8 @@ func (t *Tree) Compact(ctx context.Context, idle bool) (more bool, err error) {
 	return more, err
 }
 
-// planCompaction chooses the files that leave.
+// planCompaction chooses the files to be emptied. If there are any, it marks them as leaving and
+// starts the compaction.
 func (t *Tree) planCompaction(idle bool) error {
 	leaving := slices.Concat(t.smallOldFiles(), t.wastefulFiles(idle))
 	sparse := false
@@ -74,12 +82,15 @@ func (t *Tree) planCompaction(idle bool) error {
 	if sparse {
 		leaving = t.space.files
 	}
-	var moves uint64
+
+	// Require room for twice the pages that will be copied. The leaving files keep their space
+	// until the end, and clients need room too.
+	var copyBytes uint64
 	for _, f := range leaving {
-		moves += uint64(f.liveCount) * PageBytes
+		copyBytes += uint64(f.liveCount) * PageBytes
 	}
-	if room, ok := fsbackend.SpaceOf(t.opts.FS); ok && room.FreeBytes < 2*moves {
-		return nil // the old files stay until the end, and clients need room too
+	if room, ok := fsbackend.SpaceOf(t.opts.FS); ok && room.FreeBytes < 2*copyBytes {
+		return nil
 	}
 	for _, f := range leaving {
 		f.leaving = true
@@ -91,8 +102,8 @@ func (t *Tree) planCompaction(idle bool) error {
 	return nil
 }
 
-// smallOldFiles returns the files of older generations that have few pages, so that restarts do not
-// add up to many files.
+// smallOldFiles returns the files of older generations that have few live pages. Emptying them
+// keeps the number of files from growing with each restart.
 func (t *Tree) smallOldFiles() (files []*fileSpace) {
 	for _, f := range t.space.files {
 		if !f.home && f.liveCount > 0 && f.liveCount <= t.space.perFile/8 {
@@ -102,22 +113,26 @@ func (t *Tree) smallOldFiles() (files []*fileSpace) {
 	return files
 }
 
-// wastefulFiles returns the files of older generations that are half unused. In an idle tree that
-// wastes a tenth of its size, it returns all files that have their share in that.
+// wastefulFiles returns the files of older generations that are more than half unused. If the tree
+// is idle and wastes more than a tenth of its size, it instead returns the files of all generations
+// whose waste is more than a sixteenth of their live pages.
 func (t *Tree) wastefulFiles(idle bool) []*fileSpace {
 	var halfUnused, wasteful []*fileSpace
 	total := 0
 	for _, f := range t.space.files {
-		if f.liveCount == 0 || f.home && !idle {
+		if f.liveCount == 0 {
+			continue
+		}
+		if f.home && !idle {
 			continue
 		}
 		info, err := t.opts.FS.Stat(f.key.name(t.opts.Dir))
 		if err != nil {
-			continue // reads report it
+			continue // Reads of the file will report the error.
 		}
 		taken := min(info.Alloc, info.Size)
 		if file, err := t.pager.file(f.key); err == nil && fsbackend.SharesExtents(file) {
-			taken = info.Size // its holes may have freed nothing
+			taken = info.Size // The holes in this file may have freed nothing.
 		}
 		waste := int(taken/PageBytes) - max(f.liveCount, f.busyCount)
 		total += waste
@@ -134,8 +149,9 @@ func (t *Tree) wastefulFiles(idle bool) []*fileSpace {
 	return halfUnused
 }
 
-// hasSparseLeaves reports whether deletions have thinned the leaves out. Leaves that splits have
-// left half full do not count: once they were packed, the next insertions would split them again.
+// hasSparseLeaves reports whether deletions have left the leaves mostly empty, judging by a random
+// sample. Leaves that are half full because of splits do not count: if they were packed, the next
+// insertions would split them again.
 func (t *Tree) hasSparseLeaves() (bool, error) {
 	root := t.Root()
 	if root.Height < 2 || root.Pages < 4*minWaste {
@@ -157,20 +173,28 @@ func (t *Tree) hasSparseLeaves() (bool, error) {
 			}
 		}
 	}
-	percent := 100 * used / (fillSamples * PageBytes)
-	return percent < 45 || percent < 90 && root.Entries < t.compaction.peak/10*9, nil
+
+	percentFull := 100 * used / (fillSamples * PageBytes)
+	if percentFull < 45 {
+		return true, nil // Splits alone would leave the leaves about half full.
+	}
+	hasShrunkByATenth := root.Entries < t.compaction.peak/10*9
+	return percentFull < 90 && hasShrunkByATenth, nil
 }
 
-// compactSome moves the next pages out of the files that leave.
+// compactSome does one step of a compaction: it copies the next pages out of the leaving files.
 func (t *Tree) compactSome(ctx context.Context) (more bool, err error) {
-	c, root := &t.compaction, t.Root()
+	c := &t.compaction
+	root := t.Root()
 	search := leafSearch{t: t, budget: stepPages}
 	if root.Page != 0 {
 		if err := search.visit(ctx, item{child: root.page()}, root.Height-1, false); err != nil {
 			return false, err
 		}
 	}
-	if len(search.found) > 0 || search.next == nil { // at last, for the maps and the directory
+	// The last step of a pass runs even without leaves, because maps and the directory must move
+	// too.
+	if len(search.found) > 0 || search.next == nil {
 		if err := t.apply(ctx, root.LSN, slices.Values(search.found), true); err != nil {
 			return false, err
 		}
@@ -179,8 +203,11 @@ func (t *Tree) compactSome(ctx context.Context) (more bool, err error) {
 	if c.from != nil {
 		return true, nil
 	}
-	left := slices.ContainsFunc(t.space.files, func(f *fileSpace) bool { return f.leaving && f.liveCount > 0 })
-	more = left && !c.deep
+
+	// The pass is complete. If the first pass has left live pages in leaving files, a second pass
+	// looks for long values there.
+	pagesRemain := slices.ContainsFunc(t.space.files, func(f *fileSpace) bool { return f.leaving && f.liveCount > 0 })
+	more = pagesRemain && !c.deep
 	c.deep = true
 	return more, nil
 }
@@ -195,16 +222,17 @@ func (t *Tree) endCompaction() {
 	}
 }
 
-// leafSearch finds the leaves that a step writes again.
+// leafSearch finds the leaves that one step of a compaction must rewrite.
 type leafSearch struct {
 	t      *Tree
-	budget int      // pages
-	found  []Change // a key in the range of each leaf
-	next   []byte   // where the budget has ended; nil if it has not
+	budget int      // the number of pages that this step may still read
+	found  []Change // for each leaf to be rewritten, a key in its range
+	next   []byte   // the key at which the budget ran out; nil if it has not
 }
 
-// visit searches below page e. With force it chooses the first leaf in any case, because a branch
-// above must move.
+// visit searches the subtree of e for leaves to be rewritten. If force is set, it chooses the
+// subtree's first leaf in any case: a branch above it is in a leaving file, and a branch is only
+// rewritten together with one of its leaves.
 func (s *leafSearch) visit(ctx context.Context, e item, level int, force bool) error {
 	c := &s.t.compaction
 	space := s.t.space
@@ -235,7 +263,7 @@ func (s *leafSearch) visit(ctx context.Context, e item, level int, force bool) e
 	children := p.items(nil, e.key)
 	for i, child := range children {
 		if i+1 < len(children) && bytes.Compare(children[i+1].key, c.from) <= 0 {
-			continue
+			continue // An earlier step has handled this child.
 		}
 		if s.budget <= 0 && bytes.Compare(child.key, c.from) > 0 {
 			s.next = bytes.Clone(child.key)
@@ -258,11 +286,12 @@ func (s *leafSearch) warm(leaves []item) {
 		return !s.t.compaction.deep && !s.t.space.isLeaving(e.child.id)
 	})
 	parallel(len(leaves), func(i int) {
-		_, _ = s.t.pager.get(leaves[i].child, kindLeaf, 0, true) // visit reports errors
+		_, _ = s.t.pager.get(leaves[i].child, kindLeaf, 0, true) // visit reads the leaf again, and reports the error.
 	})
 }
 
-// moveLeaf is mergeLeaf for a compaction, whose change only names the leaf.
+// moveLeaf rewrites a leaf for a compaction, with the same entries. It also moves the leaf's long
+// values out of leaving files. The current change only names the leaf, and is skipped.
 func (a *applier) moveLeaf(e item, p *page) (err error) {
 	a.space.free(e.child.id)
 	if a.levels[0].empty() {
@@ -292,10 +321,13 @@ func (s *space) isLeaving(id PageID) bool {
 	return f != nil && f.leaving
 }
 
-// moveMaps makes the running transaction write the directory, and the maps that must leave.
+// moveMaps makes the running transaction rewrite the directory, and every map that is stored in a
+// leaving file.
 func (s *space) moveMaps() {
 	s.changed = true
 	for _, f := range s.files {
-		f.dirty = f.dirty || f.bits.id != 0 && s.isLeaving(f.bits.id)
+		if f.bits.id != 0 && s.isLeaving(f.bits.id) {
+			f.dirty = true
+		}
 	}
 }

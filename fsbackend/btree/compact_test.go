@@ -12,6 +12,7 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
+// compactAll calls Compact until there is nothing more to do.
 func compactAll(t *testing.T, tr *Tree, idle bool) {
 	t.Helper()
 	for range 100 {
@@ -24,13 +25,15 @@ func compactAll(t *testing.T, tr *Tree, idle bool) {
 	t.Fatal("the compaction does not end")
 }
 
-// thinned returns a tree of which four in ten keys were deleted, and its state at LSN 2.
+// thinned returns a tree from which four in ten keys were deleted. Element 2 of the returned slice
+// is the tree's content, because the tree is at LSN 2.
 func thinned(t *testing.T, fs *memfs.FS, keys int) (*Tree, []model) {
 	if err := errors.Join(fs.SyncDir(""), fs.SyncDir(testDir)); err != nil {
 		t.Fatal(err)
 	}
 	tr := openTree(t, fs, func(o *Options) { o.FileBytes = 4 << 20 })
-	// Apply itself packs neighbouring leaves. So each batch deletes from leaves that lie apart.
+	// The first batch puts all keys, and the other eight delete. Apply would merge neighbouring
+	// leaves that it thins out, so each batch deletes only from leaves that lie apart.
 	batches := []map[string]*string{{}, {}, {}, {}, {}, {}, {}, {}, {}}
 	for i := range keys {
 		k := fmt.Sprintf("bucket/%06d", i)
@@ -57,7 +60,8 @@ func thinned(t *testing.T, fs *memfs.FS, keys int) (*Tree, []model) {
 func TestCompact(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "builds large trees")
-	fs, fresh := newFS(t), newFS(t)
+	fs := newFS(t)
+	fresh := newFS(t)
 	tr, after := thinned(t, fs, 40_000)
 	left := map[string]*string{}
 	for k, v := range after[2] {
@@ -86,6 +90,8 @@ func TestCompact(t *testing.T) {
 	mustBe(t, fs.CrashClone(memfs.Nothing), after, 2, 2)
 }
 
+// TestCompactCrash cuts the power before and after each sync of a compaction. The tree must keep
+// its content.
 func TestCompactCrash(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "builds large trees")
@@ -124,7 +130,8 @@ func TestCompactNoSpace(t *testing.T) {
 	equal(t, snap, after[2])
 }
 
-// TestCompactRandom empties random files between random changes and takeovers.
+// TestCompactRandom compares a tree with its model while compactions empty random files, between
+// random changes and takeovers.
 func TestCompactRandom(t *testing.T) {
 	t.Parallel()
 	rng := testseed.Rand(t)
@@ -135,7 +142,7 @@ func TestCompactRandom(t *testing.T) {
 	if longtest.On(t) {
 		steps = 300
 	}
-	var leaving []*fileSpace
+	var leaving *fileSpace // the file that the test has told the running compaction to empty
 	for lsn := range steps {
 		if rng.IntN(8) == 0 {
 			base := tr.Root()
@@ -143,7 +150,10 @@ func TestCompactRandom(t *testing.T) {
 			if err := tr.Close(); err != nil {
 				t.Fatal(err)
 			}
-			tr = openTree(t, fs, func(o *Options) { o.Home, o.Base = home, base })
+			tr = openTree(t, fs, func(o *Options) {
+				o.Home = home
+				o.Base = base
+			})
 			leaving = nil
 		}
 		edits := m.randomEdits(rng)
@@ -152,8 +162,9 @@ func TestCompactRandom(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !tr.compaction.running && len(tr.space.files) > 0 && rng.IntN(2) == 0 {
-			f := tr.space.files[rng.IntN(len(tr.space.files))]
-			f.leaving, tr.compaction.running, leaving = true, true, []*fileSpace{f}
+			leaving = tr.space.files[rng.IntN(len(tr.space.files))]
+			leaving.leaving = true
+			tr.compaction.running = true
 		}
 		more, err := tr.Compact(t.Context(), rng.IntN(2) == 0)
 		err = errors.Join(err, tr.Check(t.Context(), 0))
@@ -161,7 +172,7 @@ func TestCompactRandom(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !more && leaving != nil {
-			if n := leaving[0].liveCount; n > 0 {
+			if n := leaving.liveCount; n > 0 {
 				t.Fatalf("%d pages are left in a file that should be empty", n)
 			}
 			leaving = nil

@@ -17,8 +17,8 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// workload returns some batches with the state after each: long values, overwrites, deletes, and a
-// batch that empties the tree.
+// workload returns batches with long values, overwrites and deletes. The last batch also deletes
+// all keys of the earlier batches. after[i] is the tree's content after i batches.
 func workload(steps int) (batches []map[string]*string, after []model) {
 	m := model{}
 	after = append(after, maps.Clone(m))
@@ -47,8 +47,8 @@ func workload(steps int) (batches []map[string]*string, after []model) {
 	return batches, after
 }
 
-// mustBe opens the tree, checks it, and compares it with the states lo to hi: it must equal one of
-// them. Then it applies one more batch.
+// mustBe opens and checks the tree in fs. Its LSN must be between lo and hi, and its content must
+// be after[LSN]. Then mustBe checks that the tree accepts another batch.
 func mustBe(t *testing.T, fs fsbackend.FS, after []model, lo, hi int) {
 	t.Helper()
 	tr, err := Open(t.Context(), Options{FS: fs, Dir: testDir, Home: 1, FileBytes: 1 << 20})
@@ -76,6 +76,7 @@ func mustBe(t *testing.T, fs fsbackend.FS, after []model, lo, hi int) {
 	}
 }
 
+// equal fails the test unless the snapshot has exactly the entries of m.
 func equal(t *testing.T, s *Snapshot, m model) {
 	t.Helper()
 	n := 0
@@ -104,7 +105,8 @@ func TestCrashEverywhere(t *testing.T) {
 	acked := 0
 	crashes := 0
 	crash := func(string, string) {
-		some, other := memfs.Some(rng.Uint64()), memfs.Some(rng.Uint64())
+		some := memfs.Some(rng.Uint64())
+		other := memfs.Some(rng.Uint64())
 		for _, keep := range []memfs.Keep{memfs.Nothing, memfs.Everything, some, other} {
 			crashes++
 			mustBe(t, fs.CrashClone(keep), after, acked, acked+1)
@@ -121,19 +123,20 @@ func TestCrashEverywhere(t *testing.T) {
 	}
 	fs.OnSync(nil)
 	fs.BeforeSync(nil)
+	// Each of the 7 batches syncs at least twice. Each sync has 4 crashes before it and 4 after it.
 	if crashes < 7*4*4 {
 		t.Errorf("only %d crashes", crashes)
 	}
 }
 
-// failFS makes one operation fail: the n-th of those that match.
+// failFS makes one operation fail: the nth operation that match accepts.
 type failFS struct {
 	fsbackend.FS
-	n     atomic.Int64 // operations until the failure; negative = none fails
+	n     atomic.Int64 // number of operations until the failure; if it is negative, none fails
 	match func(op string) bool
-	tear  bool // a failing write writes its first half
+	tear  bool // A failing write still writes its first half.
 	err   error
-	hit   atomic.Pointer[string]
+	hit   atomic.Pointer[string] // the kind of operation that has failed
 }
 
 func (f *failFS) fail(op string) error {
@@ -200,8 +203,9 @@ func (f *failFile) Datasync() error {
 	return f.File.Datasync()
 }
 
-// TestEveryOperationFails lets the n-th operation fail, for each n. The tree keeps its old root. It
-// can be used further unless a sync failed, and it is intact after a crash.
+// TestEveryOperationFails lets the nth operation on the file system fail, for each n. The tree must
+// keep its old root, and must be intact after a crash. Unless a sync has failed, it must also
+// accept the same batch again.
 func TestEveryOperationFails(t *testing.T) {
 	t.Parallel()
 	batches, after := workload(6)
@@ -247,7 +251,7 @@ func TestEveryOperationFails(t *testing.T) {
 				}
 				break
 			}
-			i-- // again
+			i-- // Retry the same batch.
 		}
 		fs.n.Store(-1)
 		if tr.failed == nil {
@@ -305,8 +309,8 @@ func TestNoSpace(t *testing.T) {
 	}
 }
 
-// TestFlippedBits flips one bit in each page in turn. Reads of that page return a corruption with
-// its place. All other reads return the right data.
+// TestFlippedBits flips one bit in each page in turn. Inspect must report a corruption with the
+// page's file and offset. Each Get must either return the right value or report corruption.
 func TestFlippedBits(t *testing.T) {
 	t.Parallel()
 	rng := testseed.Rand(t)
@@ -341,17 +345,24 @@ func TestFlippedBits(t *testing.T) {
 		if _, err := f.WriteAt(flip, off); err != nil {
 			t.Fatal(err)
 		}
+
 		_, err := Inspect(t.Context(), fs, testDir, root)
 		var bad *fault.Corruption
-		if !errors.As(err, &bad) || bad.File != name ||
-			bad.Offset != int64(i)*PageBytes && !strings.HasPrefix(bad.What, "overflow") {
+		if !errors.As(err, &bad) || bad.File != name {
 			t.Fatalf("page %d flipped at %d: check returned %v", i, off, err)
+		}
+		// A damaged long value may be reported at its first page.
+		if bad.Offset != int64(i)*PageBytes && !strings.HasPrefix(bad.What, "overflow") {
+			t.Fatalf("page %d flipped at %d: check reports the wrong offset: %v", i, off, err)
 		}
 		caught++
 		s := &Snapshot{g: newPager(fs, testDir, noHome, 1<<20), root: root}
 		for k, want := range m {
 			v, ok, err := s.Get([]byte(k))
-			if err == nil && (!ok || string(v) != want) || err != nil && !errors.Is(err, fault.Corrupt) {
+			if errors.Is(err, fault.Corrupt) {
+				continue
+			}
+			if err != nil || !ok || string(v) != want {
 				t.Fatalf("page %d flipped: get %q: %v %v", i, k, ok, err)
 			}
 		}
@@ -368,8 +379,8 @@ func TestFlippedBits(t *testing.T) {
 	}
 }
 
-// TestFileOfFailedAttempt checks the name of a file that a failed Apply created and a later one
-// uses. It must be durable before the root that needs the file.
+// TestFileOfFailedAttempt lets an Apply fail after it has created a file, which the next Apply then
+// uses. The file's name must be durable before the root that needs the file.
 func TestFileOfFailedAttempt(t *testing.T) {
 	t.Parallel()
 	mem := newFS(t)

@@ -9,25 +9,28 @@ import (
 // entry. It is not safe for concurrent use. It need not be closed.
 type Cursor struct {
 	s     *Snapshot
-	path  [maxLevels]step // path[l] is the page at level l; valid up to the root's level when open
-	open  bool            // path[0] is at an entry
-	begun bool            // path has pages
+	path  [maxLevels]step // path[l] is the cursor's position at level l, up to the root's level.
+	open  bool            // The cursor is at an entry, and path is valid.
+	begun bool            // A seek has loaded pages into path.
 	key   []byte
-	plen  int // bytes of key that are the prefix of path[0].p
+	plen  int // length of the current leaf's common prefix, with which key begins
 	value []byte
 	err   error
 
 	ahead []*page // leaves that were read ahead, in the order of their keys
-	slow  bool    // the last leaf that came from a file took longer than slowRead
-	next  int     // pages to read ahead next time
+	slow  bool    // The last read of a leaf from a file took longer than slowRead.
+	next  int     // number of pages in the last read-ahead; the next one doubles it
 
-	warmed   PageID // the last branch whose children warmBranches has read, up to child warmedTo
+	// warmed is the last branch whose children warmBranches has read. warmedTo is the index of the
+	// first child that it has not read.
+	warmed   PageID
 	warmedTo int
 }
 
+// step is a cursor's position at one level of the tree.
 type step struct {
 	p *page
-	i int // entry of p
+	i int // index of an entry in p
 }
 
 // Cursor returns a new cursor.
@@ -65,10 +68,13 @@ func (c *Cursor) Seek(key []byte) bool {
 	return c.show()
 }
 
-// shared returns the lowest level whose page on the path certainly covers key, or the root's level.
+// levelCovering returns the lowest level at which the cursor's current page is certain to cover
+// key. If there is none, it returns the root's level.
 func (c *Cursor) shared(key []byte) int {
 	if p := c.path[0].p; p != nil {
-		if i, found := p.seek(key); found || i > 0 && i < p.n {
+		i, found := p.seek(key)
+		isBetweenEntries := i > 0 && i < p.n
+		if found || isBetweenEntries {
 			return 0
 		}
 	}
@@ -102,8 +108,8 @@ func (c *Cursor) load(level int, r ref, key []byte) bool {
 	return true
 }
 
-// page returns a page that was read ahead, or one of the snapshot. It measures how long a leaf
-// takes.
+// page returns a page, from the leaves that were read ahead or else from the snapshot. When it
+// reads a leaf from a file, it notes in c.slow whether the read was slow.
 func (c *Cursor) page(r ref, level int, key []byte) (*page, error) {
 	for len(c.ahead) > 0 && level == 0 {
 		p := c.ahead[0]
@@ -125,13 +131,13 @@ func (c *Cursor) page(r ref, level int, key []byte) (*page, error) {
 }
 
 const (
-	slowRead  = 500 * time.Microsecond // local disks and page caches are faster
-	mostAhead = readsAtOnce            // pages that a cursor reads at a time
+	slowRead  = 500 * time.Microsecond // Local disks and page caches are faster than this.
+	mostAhead = readsAtOnce            // the largest number of pages that a cursor reads at a time
 )
 
-// readAhead reads child i of p and its next siblings at the same time. On a slow mount a walk over
-// many leaves would otherwise take as many reads, one after the other. The number grows with the
-// length of the walk, so that a short one reads little in vain.
+// readAhead reads child i of p and its next siblings concurrently. Otherwise a scan on a slow mount
+// would wait for each leaf in turn. The number of leaves doubles with each call, so that a short
+// scan reads few leaves in vain.
 func (c *Cursor) readAhead(p *page, i int) {
 	if len(c.ahead) > 0 || c.s.g.cached(p.child(i), 0) != nil {
 		return
@@ -139,7 +145,7 @@ func (c *Cursor) readAhead(p *page, i int) {
 	c.next = min(max(2*c.next, 2), mostAhead)
 	c.ahead = make([]*page, min(c.next, p.n-i))
 	parallel(len(c.ahead), func(k int) {
-		// page reads it again after an error, and reports that.
+		// Ignore errors. Cursor.page reads a missing leaf again, and reports the error.
 		c.ahead[k], _ = c.s.page(p.child(i+k), 0, nil)
 	})
 }
@@ -170,6 +176,8 @@ func (c *Cursor) Next() bool {
 // nextLeaf moves to the first entry of the next leaf.
 func (c *Cursor) nextLeaf() bool {
 	c.open = false
+
+	// Climb to the lowest branch that has a further child.
 	level := 1
 	for ; level < c.s.root.Height; level++ {
 		if at := &c.path[level]; at.i+1 < at.p.n {
@@ -180,6 +188,8 @@ func (c *Cursor) nextLeaf() bool {
 	if level >= c.s.root.Height {
 		return false
 	}
+
+	// Descend to the first leaf below that child.
 	for ; level > 0; level-- {
 		at := &c.path[level]
 		if level == 1 && c.slow && c.s.missing == nil {
@@ -195,7 +205,8 @@ func (c *Cursor) nextLeaf() bool {
 	return c.show()
 }
 
-// show builds the key of the current entry.
+// enterEntry makes the entry at path[0] the current one, and builds its key. It always returns
+// true.
 func (c *Cursor) show() bool {
 	leaf := &c.path[0]
 	c.key = append(c.key[:c.plen], leaf.p.leafSuffix(leaf.i)...)

@@ -5,22 +5,23 @@ import (
 	"context"
 )
 
-// Diff gets what Snapshot.Diff finds, in key order. Slices are valid during the call.
+// Diff holds the callbacks of Snapshot.Diff, which calls them in key order. Their arguments are
+// only valid during the call.
 type Diff struct {
-	// Put gets an entry of a page that was written since.
+	// Put is called for each entry of a leaf that was written after the older transaction.
 	Put func(key, value []byte) error
-	// Keep gets the first and the last key of a part of the tree that has not changed since. The
-	// older tree has these two keys, and exactly the same entries between them.
+	// Keep is called with the first and the last key of an unchanged part of the tree. The older
+	// tree has these two keys, and exactly the same entries between them.
 	Keep func(first, last []byte) error
 }
 
 // Diff compares the keys in [from, to) with the tree as it was after transaction since, which must
-// be an earlier state of this tree. Keys of the older tree that are in no call of Put or Keep do
-// not exist any more. With since = 0 every entry is put.
+// be an earlier state of this tree. A key of the older tree has been deleted if no call of Put or
+// Keep covers it. With since = 0, Put is called for every entry.
 //
-// A page says which transaction wrote it, and everything below it is at least as old. So Diff reads
-// the branches that have changed, and their children. It does not read below the others, except for
-// their first and last keys.
+// Each page records the transaction that wrote it, and all pages below it are at least as old. So
+// Diff reads only the branches that have changed, and their children. Of an unchanged subtree, it
+// reads only the first and the last key.
 func (s *Snapshot) Diff(ctx context.Context, since TxID, from, to []byte, d Diff) error {
 	if s.root.Page == 0 {
 		return nil
@@ -45,17 +46,19 @@ func (w *differ) page(r ref, level int) (*page, error) {
 	return w.g.get(r, kindAt(level), uint8(level), false)
 }
 
-// walk compares a page. Its keys are in [low, high); a nil high is no limit.
+// walk compares the subtree of p, whose keys are in [low, high). A nil high means no upper limit.
 func (w *differ) walk(p *page, low, high []byte) error {
 	if err := w.ctx.Err(); err != nil {
 		return err
 	}
 	old := p.tx() <= w.since
 	items := p.items(nil, low)
-	switch {
-	case p.level == 0:
+	if p.level == 0 {
 		return w.leaf(items, old)
-	case old && bytes.Compare(low, w.from) >= 0 && high != nil && bytes.Compare(high, w.to) <= 0:
+	}
+	startsInRange := bytes.Compare(low, w.from) >= 0
+	endsInRange := high != nil && bytes.Compare(high, w.to) <= 0
+	if old && startsInRange && endsInRange {
 		return w.keepAll(p)
 	}
 	return w.children(p, items, high)
@@ -91,7 +94,7 @@ func (w *differ) leaf(items []item, old bool) error {
 	return nil
 }
 
-// keepAll keeps everything below an unchanged branch.
+// keepAll reports the whole subtree of an unchanged branch with one call of Keep.
 func (w *differ) keepAll(p *page) error {
 	first, err := w.edge(p, func(*page) int { return 0 })
 	if err != nil {
@@ -104,7 +107,7 @@ func (w *differ) keepAll(p *page) error {
 	return w.d.Keep(first, last)
 }
 
-// edge returns the key that one finds below p by taking the same side of each page.
+// edge returns the first or the last key below p. side chooses the entry to follow in each page.
 func (w *differ) edge(p *page, side func(*page) int) (key []byte, err error) {
 	for p.level > 0 {
 		p, err = w.page(p.child(side(p)), int(p.level)-1)
@@ -115,16 +118,20 @@ func (w *differ) edge(p *page, side func(*page) int) (key []byte, err error) {
 	return p.items(nil, nil)[side(p)].key, nil
 }
 
-// children walks the children of a branch that have keys in [from, to). It reads several at the
-// same time, because each one can be a round trip.
+// children walks those children of a branch that have keys in [from, to). It reads several children
+// at the same time, because each read can be a round trip.
 func (w *differ) children(p *page, items []item, high []byte) error {
+	// end returns the upper bound of child i.
 	end := func(i int) []byte {
 		if i+1 < len(items) {
 			return items[i+1].key
 		}
 		return high
 	}
-	first, last := 0, len(items)
+
+	// Narrow the children down to [first, last), which overlap the range of the diff.
+	first := 0
+	last := len(items)
 	for first < last && end(first) != nil && bytes.Compare(end(first), w.from) <= 0 {
 		first++
 	}

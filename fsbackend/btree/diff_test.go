@@ -11,8 +11,9 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// patch returns the state that a diff makes of an older one. It compares the tree in one to three
-// ranges.
+// patch applies the diff between transaction since and the snapshot to m, which is the content at
+// that transaction. It returns the resulting content. It splits the keys into one to three random
+// ranges, and calls Diff for each.
 func (m model) patch(t testing.TB, s *Snapshot, since TxID, rng *rand.Rand) model {
 	t.Helper()
 	keys := slices.Sorted(maps.Keys(m))
@@ -24,6 +25,7 @@ func (m model) patch(t testing.TB, s *Snapshot, since TxID, rng *rand.Rand) mode
 	slices.Sort(bounds)
 	bounds = append(bounds, "\xff")
 	last := ""
+	// next checks that the callbacks come in key order.
 	next := func(k []byte) {
 		if string(k) <= last {
 			t.Fatalf("key %q comes after %q", k, last)
@@ -129,7 +131,9 @@ func TestDiffReadsLittle(t *testing.T) {
 		if !maps.Equal(m.patch(t, s, since, rand.New(rand.NewPCG(seed, 1))), now) {
 			t.Errorf("seed %d: the diff gives another state", seed)
 		}
-		if read, pages := tr.Stats().CacheMisses-before, int64(tr.Root().Pages); read*2 > pages {
+		read := tr.Stats().CacheMisses - before
+		pages := int64(tr.Root().Pages)
+		if read*2 > pages {
 			t.Errorf("seed %d: the diff reads %d of %d pages", seed, read, pages)
 		}
 	}

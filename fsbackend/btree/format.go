@@ -21,18 +21,18 @@ const (
 
 	pageMagic        = 0x3154424f // "OBT1"
 	pageHeaderBytes  = 40
-	maxInlineBytes   = PageBytes / 4 // longer values are in overflow pages
-	slotBytes        = 2
-	leafCellBytes    = 4  // before the key: key length, value length
-	branchCellBytes  = 14 // before the key: key length, child, checksum of the child
-	overflowRef      = 16 // first page, length, checksum of the value
-	overflowSentinel = 0xffff
+	maxInlineBytes   = PageBytes / 4               // Longer values are stored in overflow pages.
+	slotBytes        = 2                           // A slot holds the offset of a cell in its page.
+	leafCellBytes    = 4                           // header of a leaf's cell: key length, value length
+	branchCellBytes  = 14                          // header of a branch's cell: key length, child, its checksum
+	overflowRef      = 16                          // reference to a long value: first page, length, checksum
+	overflowSentinel = 0xffff                      // the value length that marks a long value
 	overflowBytes    = PageBytes - pageHeaderBytes // payload of an overflow page
 	maxRunPages      = (MaxValueBytes + overflowBytes - 1) / overflowBytes
 
-	maxFilePages   = 65024 // pages of one file: as many as a map page has bits
+	maxFilePages   = 65024 // The pages of one file must not outnumber the bits of a map page.
 	dirEntryBytes  = 32
-	dirLinkBytes   = 16 // next directory page and its checksum, before the entries
+	dirLinkBytes   = 16 // reference to the next directory page, which precedes the entries
 	dirPageEntries = (PageBytes - pageHeaderBytes - dirLinkBytes) / dirEntryBytes
 
 	maxGeneration = 1<<24 - 1
@@ -48,8 +48,14 @@ const (
 	RingCopyOffset = 2048 // offset of the second copy of the root in its slot, in another sector
 )
 
-// These lines compile only if a branch page holds two of the longest separators, a map page has a
-// bit for each page of a file, and offsets in a page fit 16 bits.
+// These lines check the sizes at compile time, because a negative constant cannot be converted to
+// uint. In this order:
+//
+//   - A branch holds two of the longest separators.
+//   - A leaf holds the longest key with the longest inline value.
+//   - A map page has a bit for each page of a file.
+//   - Offsets in a page fit into 16 bits.
+//   - The second copy of a root fits into its slot.
 const (
 	_ = uint(PageBytes - pageHeaderBytes - 3*(slotBytes+branchCellBytes) - 2*MaxKeyBytes)
 	_ = uint(PageBytes - pageHeaderBytes - slotBytes - leafCellBytes - MaxKeyBytes - maxInlineBytes)
@@ -69,8 +75,8 @@ const (
 
 var kindNames = [...]string{"?", "leaf", "branch", "overflow", "map", "directory"}
 
-// TxID is the number of an attempt to write a root. Each Apply takes the next one. 0 is the empty
-// tree before the first.
+// TxID is the number of a transaction, which is an attempt to write a root. Each Apply takes the
+// next number. 0 stands for the empty tree before the first Apply.
 type TxID uint64
 
 // PageID is the address of a page: 24 bits for the generation, 24 bits for the number of the file
@@ -132,9 +138,9 @@ type ref struct {
 
 // Root is one state of the tree. The zero Root is the empty tree before the first Apply.
 type Root struct {
-	Generation uint64 // generation whose ring of roots it was written to
+	Generation uint64 // the generation whose ring of roots holds this root
 	TxID       TxID
-	LSN        uint64 // of the last Apply: the tree contains every change up to it
+	LSN        uint64 // The tree contains every change up to this log sequence number.
 	Page       PageID // root page of the tree; 0 = no entries
 	Directory  PageID // first page of the directory of files; 0 = no files
 	Entries    uint64 // keys in the tree
@@ -203,9 +209,9 @@ func DecodeRoot(b []byte) (Root, error) {
 }
 
 func (r Root) validate() error {
-	if r.Height > maxLevels || (r.Height == 0) != (r.Page == 0) || r.Generation > maxGeneration ||
-		(r.Page != 0 && r.Entries == 0) ||
-		(r.Page == 0 && r.Entries != 0) {
+	isEmpty := r.Page == 0
+	isConsistent := (r.Height == 0) == isEmpty && (r.Entries == 0) == isEmpty
+	if !isConsistent || r.Height > maxLevels || r.Generation > maxGeneration {
 		return fault.New(fault.Corrupt,
 			"btree: root of transaction %d contradicts itself: height %d, page %v, %d entries", r.TxID, r.Height,
 			r.Page, r.Entries)
@@ -213,11 +219,11 @@ func (r Root) validate() error {
 	return nil
 }
 
-// dirEntry is the directory's entry of one file.
+// dirEntry describes one tree file in the directory of files.
 type dirEntry struct {
 	key  fileKey
-	live uint32 // pages that the root reaches
-	bits ref    // map page; zero for a file of an older generation
+	live uint32 // the number of the file's pages that the root reaches
+	bits ref    // the file's map page; zero for a file of an older generation
 }
 
 func (e dirEntry) append(b []byte) []byte {

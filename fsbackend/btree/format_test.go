@@ -50,6 +50,7 @@ func goldenFS(t *testing.T) (fs *memfs.FS, names []string) {
 	return fs, append(names, ringName(testDir, 2))
 }
 
+// goldenName returns the path of the golden file for a file of the tree.
 func goldenName(name string) string {
 	return filepath.Join(goldenDir, strings.ReplaceAll(strings.TrimPrefix(name, testDir+"/gen/"), "/", "-"))
 }
@@ -136,6 +137,8 @@ func TestGoldenDecode(t *testing.T) {
 	}
 }
 
+// TestRootEncoding checks that a root survives encoding, and that damaged and truncated roots are
+// refused.
 func TestRootEncoding(t *testing.T) {
 	want := Root{
 		Generation: 3,
@@ -173,8 +176,8 @@ func TestRootEncoding(t *testing.T) {
 	}
 }
 
-// TestTornRootSlots damages one copy of the newest root, and then both. NewestRoot returns the
-// newest valid root.
+// TestTornRootSlots damages one copy of the newest root, and then both copies. NewestRoot must
+// return the newest root that still has a valid copy.
 func TestTornRootSlots(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
@@ -207,7 +210,8 @@ func TestTornRootSlots(t *testing.T) {
 			t.Fatalf("%s: newest root %+v, %v, %v; want transaction %d", step.name, r, ok, err, step.want)
 		}
 	}
-	// A slot with the root of another generation or another slot is not valid.
+
+	// A slot is invalid if its root belongs to another generation or to another slot.
 	other := newest
 	other.Generation = 2
 	other.TxID = 28
@@ -237,8 +241,8 @@ func FuzzDecodeRoot(f *testing.F) {
 	})
 }
 
-// FuzzDecodePage gives each page a valid checksum, so that the fuzzer gets past it. It reads every
-// entry of pages that decodePage accepts.
+// FuzzDecodePage reads every entry of the pages that decodePage accepts. It gives each input a
+// valid magic number, address and checksum, so that the fuzzer gets past these checks.
 func FuzzDecodePage(f *testing.F) {
 	for _, name := range []string{"0000000001-tree-001", "0000000002-tree-001"} {
 		b, err := os.ReadFile(filepath.Join(goldenDir, name))
@@ -260,7 +264,10 @@ func FuzzDecodePage(f *testing.F) {
 		copy(b[8:], []byte{7, 0, 0, 0, 0, 1, 0, 0})
 		seal(b)
 		p, _, _ := decodePage(b, id)
-		if p == nil || p.kind != kindLeaf && p.kind != kindBranch {
+		if p == nil {
+			return
+		}
+		if p.kind != kindLeaf && p.kind != kindBranch {
 			return
 		}
 		items := p.items(nil, nil)

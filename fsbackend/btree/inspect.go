@@ -16,6 +16,7 @@ func Inspect(ctx context.Context, fs fsbackend.FS, dir string, root Root) (Repor
 	return check(ctx, g, root, 0)
 }
 
+// noHome is the home generation of a pager that only reads.
 const noHome = ^uint64(0)
 
 // IsPage reports whether b begins like a page of a tree file.
@@ -24,8 +25,8 @@ func IsPage(b []byte) bool { return len(b) >= 4 && binary.LittleEndian.Uint32(b)
 // IsRoot reports whether b begins like a root in a ring of roots.
 func IsRoot(b []byte) bool { return len(b) >= 4 && binary.LittleEndian.Uint32(b) == rootMagic }
 
-// PeekPageID returns the address in the header of a page, which has [PeekBytes]. It checks nothing
-// else. ok is false when b does not begin like a page.
+// PeekPageID returns the address in the header of a page. b needs only the first [PeekBytes] of the
+// page, and only the magic number is verified. ok is false when b does not begin like a page.
 func PeekPageID(b []byte) (id PageID, ok bool) {
 	if len(b) < PeekBytes || !IsPage(b) {
 		return 0, false

@@ -10,8 +10,9 @@ import (
 	"ostor/internal/fault"
 )
 
-// InspectRing returns fault.Corrupt unless the ring of roots of a home generation is there, and has
-// root or a later one. The caller has an open tree in that home, and root is from a snapshot.
+// InspectRing returns fault.Corrupt unless the home generation's ring of roots exists, and holds
+// root or a later root. The caller must have the tree open in that generation, and take root from a
+// snapshot.
 func InspectRing(fsys fsbackend.FS, dir string, home uint64, root Root) error {
 	slots, err := ReadRing(fsys, dir, home)
 	if err != nil {
@@ -22,7 +23,7 @@ func InspectRing(fsys fsbackend.FS, dir string, home uint64, root Root) error {
 		return fault.Wrap(fault.Corrupt, fs.ErrNotExist, "%s is missing or empty", name)
 	}
 	if root.Generation != home {
-		return nil // The manifest has this root.
+		return nil // A root of an older generation is in the manifest, and not in this ring.
 	}
 	for _, s := range slots {
 		if s.Err == nil && s.Root.TxID >= root.TxID {
@@ -55,7 +56,9 @@ func (g *pager) inspectFiles(root Root) error {
 		if e.live == 0 {
 			continue
 		}
-		pages := int64(e.live) // Files of older generations have no map that says more.
+		// Find the least number of pages that the file must have. A file of an older generation has
+		// no map, so only the number of its live pages is known.
+		pages := int64(e.live)
 		if e.bits.id != 0 {
 			p, err := g.read(e.bits, kindMap, 0)
 			if err != nil {

@@ -9,8 +9,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestFailedHoleLandsLate checks that the tree goes on without the pages of a hole that may still
-// happen.
+// TestFailedHoleLandsLate lets PunchHole fail, and take effect only after further changes. The tree
+// must be intact, because it must not have reused the pages of these holes.
 func TestFailedHoleLandsLate(t *testing.T) {
 	t.Parallel()
 	batches, after := thinOut(t, 3, 2000)

@@ -15,6 +15,7 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
+// names returns the names in the directory of generation g.
 func names(t *testing.T, fsys fsbackend.FS, g uint64) []string {
 	t.Helper()
 	n, err := fsys.List(fsbackend.GenerationDir(testDir, g))
@@ -24,8 +25,8 @@ func names(t *testing.T, fsys fsbackend.FS, g uint64) []string {
 	return n
 }
 
-// TestGenerations checks that each generation starts from the root of the one before, and writes
-// its own files only. Old files are removed when no page in them is reached.
+// TestGenerations checks that each generation starts from the root of the previous generation, and
+// writes only its own files. Old files must be removed when none of their pages is reachable.
 func TestGenerations(t *testing.T) {
 	t.Parallel()
 	rng := testseed.Rand(t)
@@ -34,6 +35,7 @@ func TestGenerations(t *testing.T) {
 	base := Root{}
 	lsn := uint64(0)
 	for g := uint64(1); g <= 4; g++ {
+		// Remember the files of older generations, which must not change.
 		old := make(map[string]string)
 		for o := uint64(1); o < g; o++ {
 			for _, n := range names(t, fsys, o) {
@@ -76,10 +78,11 @@ func TestGenerations(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// After every key was rewritten, the old files have no live pages. They are removed once Check
-	// allows it.
+
+	// Once every key has been rewritten, the old files have no live pages. They must be removed
+	// only when Options.Check allows it.
 	allowed := false
-	passes := 0
+	passes := 0 // how many more calls of Check succeed although allowed is false
 	denied := fault.New(fault.Stale, "not the owner any more")
 	tr := openTree(t, fsys, func(o *Options) {
 		o.Home = 5
@@ -100,7 +103,8 @@ func TestGenerations(t *testing.T) {
 	before := len(names(t, fsys, 4))
 	err := tr.Apply(t.Context(), lsn+1, sorted(edits))
 	if errors.Is(err, fault.Stale) {
-		// Generation 4 already had a file without live pages (seed 1771369716), which goes first.
+		// Generation 4 may have had a file without live pages already (as with seed 1771369716).
+		// Apply removes that file before it begins, so let one call of Check pass.
 		passes = 1
 		err = tr.Apply(t.Context(), lsn+1, sorted(edits))
 		before = len(names(t, fsys, 4))
@@ -154,8 +158,8 @@ func TestOrphans(t *testing.T) {
 	}
 }
 
-// TestSpaceIsReused makes 100 checkpoints that each rewrite a tenth of the keys. The files stay at
-// about twice the size of the tree.
+// TestSpaceIsReused makes many checkpoints that each rewrite a tenth of the keys. The files must
+// stay at about twice the size of the tree.
 func TestSpaceIsReused(t *testing.T) {
 	t.Parallel()
 	rng := testseed.Rand(t)
@@ -220,6 +224,8 @@ func TestSnapshotPins(t *testing.T) {
 	}
 }
 
+// TestBadChanges checks that Apply refuses invalid changes without changing the tree, and accepts
+// keys and values of the largest sizes.
 func TestBadChanges(t *testing.T) {
 	t.Parallel()
 	tr := openTree(t, newFS(t), nil)
@@ -276,11 +282,11 @@ func TestNothingChanges(t *testing.T) {
 	if err := tr.Apply(t.Context(), 1, sorted(batches[0])); err != nil {
 		t.Fatal(err)
 	}
-	tr2 := tr.Stats().PagesWritten
+	writtenBefore := tr.Stats().PagesWritten
 	if err := tr.Apply(t.Context(), 2, sorted(map[string]*string{"absent": nil, "one": &v})); err != nil {
 		t.Fatal(err)
 	}
-	if got := tr.Stats().PagesWritten - tr2; got > 4 {
+	if got := tr.Stats().PagesWritten - writtenBefore; got > 4 {
 		t.Errorf("%d pages written for no change", got)
 	}
 }

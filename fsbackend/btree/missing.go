@@ -16,19 +16,19 @@ import "ostor/internal/fault"
 //		missing.Load()
 //	}
 //
-// A read that needs a page from a file fails, and Missing remembers the page. Load reads it, and
-// everything below it that the same read will need. The pages stay here, so that each round gets
-// further, even when the cache evicts them. The zero value is ready for use.
+// A read that needs a page from a file fails, and Missing remembers the page. Load reads that page,
+// and all pages below it that the same read will need. Missing keeps the loaded pages, so that each
+// round gets further even if the cache evicts them. The zero value is ready for use.
 type Missing struct {
 	g       *pager
 	fetches []fetch
-	ahead   int                 // leaves that a cursor gets at once; doubles each time
+	ahead   int                 // number of leaves in the last read-ahead; the next one doubles it
 	pages   map[PageID]*page    // pages that Load has read
 	values  map[overflow][]byte // long values that Load has read
 }
 
-// fetch is a page to be read, together with the pages below it on the way to key. An empty key
-// leads to the leftmost leaf. With a value, it is a long value instead.
+// fetch is a request to read a page, together with the pages below it on the way to key. An empty
+// key leads to the leftmost leaf. If value is set, it is a request to read that long value instead.
 type fetch struct {
 	page  ref
 	level int
@@ -36,13 +36,14 @@ type fetch struct {
 	value overflow
 }
 
-const maxAhead = 32 // leaves that a cursor gets at once
+// maxAhead is the largest number of leaves that Missing reads ahead for a cursor.
+const maxAhead = 32
 
 var errNotInMemory = fault.New(fault.Unavailable, "btree: a page is not in memory")
 
-// InMemory returns a view of the snapshot that reads no files. It must not be released, and is
-// valid as long as the snapshot. Missing gets the pages that it needs. It must be used by one
-// goroutine.
+// InMemory returns a view of the snapshot that reads no files. A read that needs a page from a file
+// fails, and notes the page in m. The view must not be released, and is valid as long as the
+// snapshot. Only one goroutine may use it.
 func (s *Snapshot) InMemory(m *Missing) Snapshot {
 	m.g = s.g
 	return Snapshot{g: s.g, root: s.root, missing: m}
@@ -102,7 +103,8 @@ func (g *pager) fetch(f fetch) (pages []*page, value []byte, err error) {
 	return pages, nil, nil
 }
 
-// get returns a page from memory.
+// get returns a page that Load has read or that is in the cache. Otherwise it notes the page for
+// the next Load, and fails.
 func (m *Missing) get(r ref, level int, key []byte) (*page, error) {
 	if p := m.pages[r.id]; p != nil && p.crc == r.crc {
 		return p, nil
@@ -114,8 +116,8 @@ func (m *Missing) get(r ref, level int, key []byte) (*page, error) {
 	return nil, errNotInMemory
 }
 
-// readAhead adds the pages of a level that follow child i of p, because a cursor will need them
-// soon. get has just missed child i.
+// readAhead is called when get has just missed child i of p. It also notes the following children
+// for the next Load, because the cursor will need them soon. level is the level of the children.
 func (m *Missing) readAhead(p *page, i, level int) {
 	m.ahead = min(max(2*m.ahead, 1), maxAhead)
 	for j := i + 1; j < min(i+m.ahead, p.n); j++ {
@@ -125,7 +127,8 @@ func (m *Missing) readAhead(p *page, i, level int) {
 	}
 }
 
-// overflow returns a long value that Load has read.
+// overflow returns a long value that Load has read. Otherwise it notes the value for the next Load,
+// and fails.
 func (m *Missing) overflow(o overflow) ([]byte, error) {
 	if v, ok := m.values[o]; ok {
 		return v, nil

@@ -26,10 +26,15 @@ func (o *output) init(a *applier) {
 	}
 }
 
-// write adds a page to the buffer. flush writes it to its file. buf is not kept.
+// write copies a page into the write buffer. It flushes the buffer first if that is full, or if the
+// page does not follow the buffered pages in their file.
 func (o *output) write(id PageID, buf []byte) error {
 	t := o.a.t
-	if n := len(t.writeBuf); n > 0 && (n+len(buf) > cap(t.writeBuf) || id != o.start+PageID(n/PageBytes)) {
+	buffered := len(t.writeBuf)
+	fits := buffered+len(buf) <= cap(t.writeBuf)
+	follows := id == o.start+PageID(buffered/PageBytes)
+	canJoin := fits && follows
+	if buffered > 0 && !canJoin {
 		if err := o.flush(); err != nil {
 			return err
 		}
@@ -64,8 +69,8 @@ func (o *output) flush() error {
 	return nil
 }
 
-// newFile creates a tree file in the home generation. When a crash left a file with that name, no
-// root refers to it, and it is used again.
+// newFile creates a tree file in the home generation. If a crash has left a file with that name,
+// newFile reuses it, which is safe because no root refers to it.
 func (o *output) newFile() error {
 	t := o.a.t
 	if t.space.next > maxFileNumber {
@@ -84,7 +89,8 @@ func (o *output) newFile() error {
 	t.pager.add(k, f)
 	t.space.addFile(k)
 	t.fileN.Store(int64(len(t.space.files)))
-	t.unsynced = true // stays true for the next Apply when this one fails before its sync
+	// The flag is in the Tree, so that the next Apply syncs the directory if this one fails early.
+	t.unsynced = true
 	return nil
 }
 

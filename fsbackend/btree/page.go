@@ -17,14 +17,14 @@ type page struct {
 	crc   uint32
 	kind  uint8
 	level uint8        // 0 for leaves
-	n     int          // entries
+	n     int          // number of entries
 	plen  int          // length of the prefix that all stored keys share; a branch does not store its first key
 	slots int          // offset of the slot array
-	stay  atomic.Int32 // how often the cache will still pass the page when it evicts; see cache
+	stay  atomic.Int32 // how many more passes of the cache's hand the page survives; see cache
 }
 
 // decodePage verifies one page: its magic, checksum and address, and that every length and offset
-// in it stays inside the page. It does not verify the order of the keys, which Check does. It keeps
+// in it stays inside the page. Only Check verifies the order of the keys. The returned page keeps
 // b. When the page is invalid, want and got describe the difference, for a fault.Corruption.
 func decodePage(b []byte, id PageID) (p *page, want, got string) {
 	le := binary.LittleEndian
@@ -34,7 +34,8 @@ func decodePage(b []byte, id PageID) (p *page, want, got string) {
 	if m := le.Uint32(b); m != pageMagic {
 		return nil, fmt.Sprintf("magic %#x", uint32(pageMagic)), fmt.Sprintf("%#x", m)
 	}
-	if sum, stored := checksum.CRC32C(b[8:]), le.Uint32(b[4:]); sum != stored {
+	stored := le.Uint32(b[4:])
+	if sum := checksum.CRC32C(b[8:]); sum != stored {
 		return nil, fmt.Sprintf("checksum %#x", stored), fmt.Sprintf("%#x", sum)
 	}
 	if at := PageID(le.Uint64(b[8:])); at != id {
@@ -56,8 +57,8 @@ func decodePage(b []byte, id PageID) (p *page, want, got string) {
 	return p, "", ""
 }
 
-// bounds describes the first length or offset that reaches outside the page. It returns "" when
-// there is none.
+// findOutOfBounds describes the first length or offset that reaches outside the page. It returns ""
+// when there is none.
 func (p *page) bounds() string {
 	le := binary.LittleEndian
 	used := int(le.Uint16(p.buf[30:]))
@@ -76,7 +77,9 @@ func (p *page) bounds() string {
 	default:
 		return fmt.Sprintf("kind %d", p.kind)
 	}
-	if p.n == 0 || (p.kind == kindLeaf) != (p.level == 0) || p.plen > MaxKeyBytes {
+
+	levelFitsKind := (p.kind == kindLeaf) == (p.level == 0)
+	if p.n == 0 || !levelFitsKind || p.plen > MaxKeyBytes {
 		return fmt.Sprintf("a %s of level %d with %d entries and a prefix of %d bytes", kindNames[p.kind], p.level, p.n,
 			p.plen)
 	}
@@ -105,7 +108,9 @@ func (p *page) bounds() string {
 			return fmt.Sprintf("entry %d to %d", i, end)
 		}
 		if p.kind == kindLeaf {
-			if _, o := p.value(i); o.ref.id != 0 && (o.size <= maxInlineBytes || o.size > MaxValueBytes) {
+			_, o := p.value(i)
+			isLong := o.size > maxInlineBytes && o.size <= MaxValueBytes
+			if o.ref.id != 0 && !isLong {
 				return fmt.Sprintf("entry %d of %d bytes in overflow pages", i, o.size)
 			}
 		}
@@ -113,6 +118,7 @@ func (p *page) bounds() string {
 	return ""
 }
 
+// tx returns the transaction that wrote the page.
 func (p *page) tx() TxID { return TxID(binary.LittleEndian.Uint64(p.buf[16:])) }
 
 // used returns how many bytes of the page are used, from its start.
@@ -140,13 +146,14 @@ func (p *page) branchSuffix(i int) []byte {
 
 // overflow says where a long value is. The zero overflow means that there is none.
 type overflow struct {
-	ref  ref // first page of a run in one file; crc is the checksum of the value
+	ref  ref // the first of the consecutive overflow pages, and the checksum of the whole value
 	size int // length of the value in bytes
 }
 
 func (o overflow) pages() int { return (o.size + overflowBytes - 1) / overflowBytes }
 
-// value returns the value of entry i of a leaf, or the place of its overflow pages.
+// value returns the value of entry i of a leaf. For a long value, it returns the reference to its
+// overflow pages instead.
 func (p *page) value(i int) ([]byte, overflow) {
 	le := binary.LittleEndian
 	o := p.cell(i)
@@ -167,9 +174,9 @@ func (p *page) child(i int) ref {
 	return ref{PageID(binary.LittleEndian.Uint64(p.buf[o+2:])), binary.LittleEndian.Uint32(p.buf[o+10:])}
 }
 
-// cut compares key with the page's prefix. It returns 0 when key begins with the prefix, and rest
-// is the part after it. Otherwise it returns -1 or 1 when key sorts before or after all keys with
-// the prefix.
+// cut compares key with the page's prefix. If key begins with the prefix, side is 0 and rest is the
+// remainder of key. Otherwise side is -1 if key sorts before all keys with the prefix, and 1 if it
+// sorts after them.
 func (p *page) cut(key []byte) (rest []byte, side int) {
 	if p.plen == 0 {
 		return key, 0
@@ -220,7 +227,8 @@ func (p *page) route(key []byte) int {
 	if side > 0 {
 		return p.n - 1
 	}
-	lo, hi := 1, p.n // first separator after key
+	// Search for the first separator that is above key. The child before it covers key.
+	lo, hi := 1, p.n
 	for lo < hi {
 		m := int(uint(lo+hi) >> 1)
 		if bytes.Compare(p.branchSuffix(m), rest) <= 0 {
@@ -237,6 +245,8 @@ func (p *page) route(key []byte) int {
 // new buffer.
 func (p *page) items(dst []item, low []byte) []item {
 	leaf := p.kind == kindLeaf
+
+	// The page stores its keys without their common prefix. One buffer holds all the whole keys.
 	var arena []byte
 	if p.plen > 0 {
 		total := 0
@@ -272,13 +282,14 @@ func putHeader(b []byte, id PageID, tx TxID, kind, level uint8, n, plen, used in
 	le.PutUint32(b, pageMagic)
 	le.PutUint64(b[8:], uint64(id))
 	le.PutUint64(b[16:], uint64(tx))
-	b[24], b[25] = kind, level
+	b[24] = kind
+	b[25] = level
 	le.PutUint16(b[26:], uint16(n))
 	le.PutUint16(b[28:], uint16(plen))
 	le.PutUint16(b[30:], uint16(used))
 }
 
-// seal computes the checksum of a filled page.
+// seal computes the checksum of a finished page, stores it in the page's header, and returns it.
 func seal(b []byte) uint32 {
 	crc := checksum.CRC32C(b[8:])
 	binary.LittleEndian.PutUint32(b[4:], crc)

@@ -19,11 +19,14 @@ import (
 type pager struct {
 	fs    fsbackend.FS
 	dir   string // service directory
-	home  uint64 // files of this generation are opened for writing; ^0 = none
+	home  uint64 // Files of this generation are opened for writing. noHome means none.
 	cache *cache
 
 	hits, misses atomic.Int64
-	damaged      atomic.Uint64 // the last page that was found damaged, until it is read intact; 0 = none
+
+	// damaged is the PageID of the last page that was found damaged. It is 0 if there is none, or
+	// if that page has been read intact since.
+	damaged atomic.Uint64
 
 	mu     sync.RWMutex
 	files  map[fileKey]fsbackend.File
@@ -116,7 +119,8 @@ func (g *pager) cached(r ref, level int) *page {
 	return p
 }
 
-// read reads a page from its file.
+// read reads a page from its file, without using the cache, and verifies it against r, kind and
+// level.
 func (g *pager) read(r ref, kind, level uint8) (_ *page, err error) {
 	defer func() { g.noteRead(r.id, err) }()
 	return fsbackend.ReadVerified(func(readAt fsbackend.ReadFunc) (*page, error) {
@@ -152,7 +156,8 @@ func (g *pager) load(id PageID, kind uint8, readAt fsbackend.ReadFunc) (*page, e
 	}
 	buf := make([]byte, PageBytes)
 	n, err := readAt(f, buf, id.Offset())
-	if err != nil && !(errors.Is(err, io.EOF) && n < len(buf)) && n < len(buf) {
+	// A file that ends within the page is damaged, which decodePage reports.
+	if err != nil && n < len(buf) && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("btree: read page %v: %w", id, err)
 	}
 	p, want, got := decodePage(buf[:n], id)
@@ -168,8 +173,8 @@ func (g *pager) load(id PageID, kind uint8, readAt fsbackend.ReadFunc) (*page, e
 // readsAtOnce is the number of parallel reads that one caller makes at most.
 const readsAtOnce = 16
 
-// parallel calls read with each number below n, at most readsAtOnce calls at the same time. On a
-// slow mount n pages take hardly longer than one.
+// parallel calls read for each number from 0 to n-1, with at most readsAtOnce calls at the same
+// time. On a slow mount, reading several pages in this way takes hardly longer than reading one.
 func parallel(n int, read func(i int)) {
 	if n == 1 {
 		read(0)
@@ -186,15 +191,26 @@ func parallel(n int, read func(i int)) {
 	_ = reads.Wait()
 }
 
-// undecodable returns the error for bytes that decodePage has refused. The last byte of the magic
-// is the version, as a digit.
+// undecodable returns the error for bytes that decodePage has refused. They are damaged, unless
+// they are a page of a newer format.
 func (g *pager) undecodable(b []byte, id PageID, kind uint8, want, got string) error {
-	le := binary.LittleEndian
-	if len(b) == PageBytes && le.Uint32(b)<<8 == pageMagic&0xffffff<<8 && '0'+formatVersion < b[3] && b[3] <= '9' &&
-		checksum.CRC32C(b[8:]) == le.Uint32(b[4:]) {
+	if isNewerPage(b) {
 		return fmt.Errorf("%s+%d: %w", id.file().name(g.dir), id.Offset(), fault.Newer("the page", b[3]-'0'))
 	}
 	return g.corrupt(id, kind, want, got)
+}
+
+// isNewerPage reports whether b is an intact page of a newer format version. The magic number of a
+// page is "OBT", followed by the version as a digit.
+func isNewerPage(b []byte) bool {
+	if len(b) != PageBytes {
+		return false
+	}
+	const letters = 0xffffff // the first three bytes of the magic number
+	le := binary.LittleEndian
+	hasMagic := le.Uint32(b)&letters == pageMagic&letters
+	isNewer := '0'+formatVersion < b[3] && b[3] <= '9'
+	return hasMagic && isNewer && checksum.CRC32C(b[8:]) == le.Uint32(b[4:])
 }
 
 func (g *pager) corrupt(id PageID, kind uint8, want, got string) error {

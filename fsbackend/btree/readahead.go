@@ -7,11 +7,11 @@ import (
 	"ostor/internal/base/invariant"
 )
 
-// readAhead reads the leaves that an Apply will change before Apply comes to them, many at a time.
-// On a mount whose reads take milliseconds, one read after the other would take minutes.
+// readAhead reads the leaves that an Apply will change, many at a time, before Apply needs them. On
+// a mount whose reads take milliseconds, reading them one by one would take minutes.
 //
-// It has one goroutine that walks the changes, and one for each leaf that is being read. stop ends
-// them.
+// It runs one goroutine that walks the changes, and one for each leaf that is being read. stop
+// waits for all of them to exit.
 type readAhead struct {
 	leaves chan *leafRead // in the order of their keys
 	quit   chan struct{}
@@ -26,7 +26,8 @@ type leafRead struct {
 	err  error
 }
 
-// leavesAhead bounds the leaves that are read at the same time, and those that wait for Apply.
+// leavesAhead limits the number of leaves that are being read, or have been read and wait for
+// Apply.
 const leavesAhead = 128
 
 // newReadAhead begins to read the leaves of root that have changes. The walk over changes runs in
@@ -40,13 +41,14 @@ func newReadAhead(g *pager, root Root, changes iter.Seq[Change]) *readAhead {
 	return r
 }
 
+// walk finds the leaf of each change, and starts one read for each of these leaves.
 func (r *readAhead) walk(g *pager, root Root, changes iter.Seq[Change]) {
 	cursor := (&Snapshot{g: g, root: root}).Cursor()
 	var last ref
 	for c := range changes {
 		leaf, err := cursor.leaf(c.Key)
 		if err != nil {
-			return // Apply meets the same error when it reads the branch
+			return // Apply meets the same error when it reads the branch.
 		}
 		if leaf == last {
 			continue
@@ -65,8 +67,8 @@ func (r *readAhead) walk(g *pager, root Root, changes iter.Seq[Change]) {
 	}
 }
 
-// next returns the next leaf with changes, which must be want. ok is false when the walk has met an
-// error.
+// next returns the next leaf with changes, which must be the leaf want. ok is false if the walk has
+// stopped because of an error. The caller must then read the leaf itself.
 func (r *readAhead) next(want ref) (p *page, ok bool, err error) {
 	l := <-r.leaves
 	if l == nil {
@@ -77,14 +79,14 @@ func (r *readAhead) next(want ref) (p *page, ok bool, err error) {
 	return l.page, true, l.err
 }
 
-// stop ends the goroutines.
+// stop tells the goroutines to exit, and waits for them.
 func (r *readAhead) stop() {
 	close(r.quit)
 	r.work.Wait()
 }
 
-// warmBranches reads child i of p into the cache, unless it is there. When it is near the child
-// that was missing last, the following ones are read at the same time.
+// warmBranches reads child i of p, which is a branch, into the cache unless it is there. If the
+// previous miss was a nearby child of p, it also reads the following children, concurrently.
 func (c *Cursor) warmBranches(p *page, i, level int) {
 	g := c.s.g
 	if g.cached(p.child(i), level) != nil {
@@ -97,7 +99,8 @@ func (c *Cursor) warmBranches(p *page, i, level int) {
 	c.warmed = p.id
 	c.warmedTo = min(i+c.next, p.n)
 	parallel(c.warmedTo-i, func(k int) {
-		_, _ = g.get(p.child(i+k), kindBranch, uint8(level), true) // load reports errors
+		// Ignore errors. Cursor.load reads the page again, and reports the error.
+		_, _ = g.get(p.child(i+k), kindBranch, uint8(level), true)
 	})
 }
 

@@ -20,8 +20,10 @@ type Slot struct {
 
 // NewestRoot reads the ring of roots of a generation and returns the root of the highest
 // transaction. ok is false when there is none, because no Apply of the generation has succeeded. It
-// ignores a slot that is not valid: its owner died while it wrote the slot. A root of a newer
-// ostor is an error, because the others may be outdated. It writes nothing.
+// writes nothing.
+//
+// It ignores an invalid slot, which is what an owner leaves that dies while it writes the slot. A
+// root of a newer ostor is an error, because the readable roots may then be outdated.
 func NewestRoot(fsys fsbackend.FS, dir string, generation uint64) (root Root, ok bool, err error) {
 	slots, err := ReadRing(fsys, dir, generation)
 	if err != nil {
@@ -70,15 +72,17 @@ func ReadRing(fsys fsbackend.FS, dir string, generation uint64) ([]Slot, error) 
 		if c.Err == nil && c.Root.TxID > s.Root.TxID && !fault.IsNewer(s.Err) {
 			s = c
 		}
-		if n < (i+1)*RingSlotBytes && s.Err == nil && s.Root.IsZero() {
-			break // the owner stopped while it created the ring
+		isBeyondEnd := n < (i+1)*RingSlotBytes
+		if isBeyondEnd && s.Err == nil && s.Root.IsZero() {
+			break // The owner stopped while it created the ring.
 		}
 		slots = append(slots, s)
 	}
 	return slots, nil
 }
 
-// readRing returns the bytes of all slots, and how many of them the file has.
+// readRing returns a buffer for all slots, filled from the file, and the number of bytes that were
+// read.
 func readRing(f fsbackend.File, readAt fsbackend.ReadFunc) (b []byte, n int, err error) {
 	b = make([]byte, RingSlots*RingSlotBytes)
 	n, err = readAt(f, b, 0)
@@ -103,7 +107,8 @@ func decodeSlot(b []byte, i int, generation uint64) Slot {
 		if fault.IsNewer(err) {
 			return Slot{Index: i, Offset: s.Offset, Err: err}
 		}
-		if err == nil && (r.Generation != generation || slotOf(r.TxID) != i) {
+		belongsHere := r.Generation == generation && slotOf(r.TxID) == i
+		if err == nil && !belongsHere {
 			err = fmt.Errorf("root of generation %d, transaction %d in slot %d of generation %d", r.Generation, r.TxID,
 				i, generation)
 		}
@@ -132,9 +137,9 @@ func encodeSlot(r Root) []byte {
 	return b
 }
 
-// openRing opens the ring of roots of the home generation and creates it when it is missing. Then
-// the file is durable and has its full length, so that writing a slot never needs space. created
-// says that the ring has no root.
+// openRing opens the ring of roots of the home generation, and creates it if it is missing. On
+// return the file is durable and has its full length, so that writing a slot never needs space.
+// created reports that the file is new, and so has no root.
 func openRing(fsys fsbackend.FS, dir string, home uint64) (f fsbackend.File, created bool, err error) {
 	gen := fsbackend.GenerationDir(dir, home)
 	name := ringName(dir, home)
@@ -154,7 +159,9 @@ func openRing(fsys fsbackend.FS, dir string, home uint64) (f fsbackend.File, cre
 		_, err = f.WriteAt(make([]byte, RingSlots*RingSlotBytes-size), size)
 	}
 	if err == nil {
-		err = f.Sync() // a killed owner may have written a root without a sync; from now on it counts
+		// A killed owner may have written a root without syncing it. This process is about to rely
+		// on that root, so make it durable.
+		err = f.Sync()
 	}
 	if err == nil {
 		err = fsbackend.SyncDirs(fsys, gen, dir+"/"+fsbackend.GenDir, dir)

@@ -9,11 +9,12 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// headroomPages is the number of free pages whose space Shrink leaves to the next Apply: 2 MiB.
+// headroomPages is the number of free pages (2 MiB) that Shrink does not punch, so that the next
+// Apply finds space.
 const headroomPages = 256
 
-// Shrink is Trim for a full file system. It also gives back single pages, and those pages of older
-// generations that were freed since Open. That costs a call for each hole.
+// Shrink is a more thorough Trim, for a full file system. It also gives back single pages, and the
+// pages of older generations that were freed since Open. Each hole costs a call to the file system.
 func (t *Tree) Shrink(ctx context.Context) {
 	t.applying <- struct{}{}
 	defer func() { <-t.applying }()
@@ -23,11 +24,16 @@ func (t *Tree) Shrink(ctx context.Context) {
 	err := t.reclaim()
 	t.updateStats()
 	keep := headroomPages
-	if room, _ := fsbackend.SpaceOf(t.opts.FS); room.CopyOnWrite { // the next Apply could not reuse their space
+	// On a copy-on-write file system, headroom is useless, because overwriting a page needs new
+	// space.
+	if room, _ := fsbackend.SpaceOf(t.opts.FS); room.CopyOnWrite {
 		keep = 0
 	}
 	for _, f := range t.space.files {
-		if err == nil && (f.home || !t.opts.Keep) {
+		if err != nil {
+			break
+		}
+		if f.home || !t.opts.Keep {
 			err = t.shrinkFile(ctx, f, &keep)
 		}
 	}
@@ -39,8 +45,8 @@ func (t *Tree) Shrink(ctx context.Context) {
 	}
 }
 
-// shrinkFile punches the unused pages of a file. In the home generation it leaves out the first
-// *keep of them, and counts these down.
+// shrinkFile punches holes for the unused pages of a file. In a file of the home generation, it
+// spares the first *keep unused pages, and subtracts them from *keep.
 func (t *Tree) shrinkFile(ctx context.Context, f *fileSpace, keep *int) error {
 	if !f.home && f.unused == nil {
 		return nil
@@ -66,6 +72,8 @@ func (t *Tree) shrinkFile(ctx context.Context, f *fileSpace, keep *int) error {
 			*keep--
 			continue
 		}
+
+		// Punch one hole for the whole run of unused pages.
 		first := i
 		for i < pages && f.wastes(i) {
 			i++
@@ -95,7 +103,7 @@ func (f *fileSpace) wastes(i int) bool {
 func (s *space) releaseOld(ids []PageID) {
 	for _, id := range ids {
 		f := s.byKey[id.file()]
-		if f == nil {
+		if f == nil { // The whole file has been removed.
 			continue // the whole file was removed
 		}
 		if f.unused == nil {

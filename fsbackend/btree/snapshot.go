@@ -8,12 +8,12 @@ import (
 // Snapshot is one root of the tree. It can be read until Release. It is safe for concurrent use,
 // but its cursors are not.
 type Snapshot struct {
-	t    *Tree // nil = nothing is pinned
+	t    *Tree // nil for a view or an internal snapshot, which pins nothing
 	g    *pager
 	root Root
 
-	missing *Missing  // of InMemory; nil = reads may wait for files
-	reads   *trace.IO // of Traced; nil = nobody counts the reads of files
+	missing *Missing  // set by InMemory; if it is nil, reads may wait for files
+	reads   *trace.IO // set by Traced; if it is nil, reads of files are not counted
 }
 
 // Snapshot returns the current root and pins its pages until Release.
@@ -24,8 +24,8 @@ func (t *Tree) Snapshot() *Snapshot {
 	return &Snapshot{t: t, g: t.pager, root: t.root}
 }
 
-// Traced returns a view of the snapshot that adds its reads of files to reads. It must not be
-// released, and is valid as long as the snapshot.
+// Traced returns a view of the snapshot that counts its reads from files in reads. The view must
+// not be released, and is valid as long as the snapshot.
 func (s *Snapshot) Traced(reads *trace.IO) *Snapshot {
 	return &Snapshot{g: s.g, root: s.root, reads: reads}
 }

@@ -10,17 +10,17 @@ import (
 
 // Invariants of the space:
 //
-//  1. live pages are those that the root being written reaches, or the current root between
+//  1. A page is "live" if the root that is being written reaches it. Between transactions, the
+//     current root counts.
+//  2. A "busy" page cannot be allocated. Every live page of the home generation is busy. A page
+//     that is not live is busy for one of two reasons: an older root reaches it and it has not been
+//     released yet, or it belongs to an attempt that failed while its root was written.
+//  3. A page is "fresh" if the running transaction has allocated it. No page is fresh between
 //     transactions.
-//  2. Every live page of the home generation is busy. A busy page that is not live has one of two
-//     reasons: an older root reaches it and was not released yet, or it belongs to an attempt that
-//     failed while its root was written.
-//  3. fresh pages are those that the running transaction allocated. There are none between
-//     transactions.
-//  4. liveCount is the number of live pages. In the home generation it equals the bits that are
-//     set.
-//  5. When the holes of a file are known (sized), no busy page is in one.
-//  6. No page is allocated whose hole has failed and may still be punched.
+//  4. liveCount is the number of live pages. In the home generation, it equals the number of bits
+//     that are set in live.
+//  5. Once the holes of a file are known (holesKnown), no busy page is in a hole.
+//  6. A page is never allocated after a PunchHole for it has failed and may still take effect.
 
 // bitset has one bit for each page of a file.
 type bitset []uint64
@@ -43,44 +43,56 @@ const bitsetWords = (maxFilePages + 63) / 64
 type fileSpace struct {
 	key     fileKey
 	home    bool
-	leaving bool // it gets no new pages: see Compact
+	leaving bool // A compaction is emptying the file, so it gets no new pages.
 
-	liveCount         int
-	busyCount         int // home generation only, like the bitsets
+	liveCount int
+
+	// Only files of the home generation have busyCount and the three bitsets. The invariants above
+	// explain the words.
+	busyCount         int
 	live, busy, fresh bitset
-	bits              ref  // the map page; zero = none; older generations lose theirs in the first transaction
-	dirty             bool // live changed since the map page was written
 
-	// For Trim, in the home generation only.
-	holes bitset // groups of pages without space in the file system: never written, or given back
-	sized bool   // holes is right; false for a file that an earlier process has written
+	// mapPage refers to the file's map, or is zero. The files of older generations lose their maps
+	// in the first transaction after Open.
+	bits  ref
+	dirty bool // live has changed since the map was written.
 
-	inDoubt bitset // free pages whose hole has failed, and may still be punched; nil = none
+	// Trim uses these fields, in the home generation only. holes has one bit for each group of
+	// groupPages pages. The bit is set if the group takes no space in the file system, because it
+	// was never written or has been punched. holes is only valid once findHoles has set holesKnown,
+	// because an earlier process may have written the file.
+	holes bitset
+	sized bool
 
-	// For Shrink; nil until they are needed.
-	punched bitset // free pages whose space it has given back
-	unused  bitset // of an older generation: pages that were released since Open
+	// inDoubt marks the free pages for which a PunchHole has failed and may still take effect. It
+	// is nil if there are none.
+	inDoubt bitset
 
-	undoCount int // liveCount before the running transaction
+	// Shrink uses these bitsets. They are nil until they are needed.
+	punched bitset // free pages for which Shrink has punched holes
+	unused  bitset // in a file of an older generation, the pages that were released since Open
+
+	// abort restores liveCount and mapPage from these copies, which begin makes.
+	undoCount int
 	undoBits  ref
 }
 
 // space knows which pages of which files are in use. Guarded by Tree.applying.
 type space struct {
 	home    uint64
-	perFile int          // pages of a full file
+	perFile int          // number of pages in a full file
 	files   []*fileSpace // ascending by key
 	byKey   map[fileKey]*fileSpace
-	next    uint32 // number of the next file
-	at      int    // index in files where the search for free pages continues
-	pos     int    // page in that file
+	next    uint32 // the number that the next new file gets
+	at      int    // index of the file in which the search for free pages continues
+	pos     int    // index of the page at which the search for free pages continues
 	live    uint64 // number of live pages in all files
 
 	freed  []PageID // pages of the home generation that the running transaction freed
-	old    []PageID // pages of older generations that it freed
-	undone uint64   // live before the running transaction
+	old    []PageID // pages of older generations that the running transaction freed
+	undone uint64   // the value of live before the running transaction
 
-	changed bool // the running transaction allocated or freed a page
+	changed bool // The running transaction has allocated or freed a page.
 }
 
 func newSpace(home uint64, fileBytes int64) *space {
@@ -162,14 +174,17 @@ func (s *space) take(n int) (id PageID, ok bool) {
 			s.changed = true
 			return f.key.page(i), true
 		}
-		if n > 1 { // this file may still have single pages
+		// This file has no run of n free pages, but may have single ones. Keep the search position
+		// in it for later calls.
+		if n > 1 {
 			return s.takeBeyond(n)
 		}
 	}
 	return 0, false
 }
 
-// takeBeyond looks for n pages in the files after the current one. The current place stays.
+// takeBeyond allocates n pages in the files after the current one, without moving the search
+// position.
 func (s *space) takeBeyond(n int) (PageID, bool) {
 	at := s.at
 	pos := s.pos
@@ -185,11 +200,13 @@ func (s *space) takeBeyond(n int) (PageID, bool) {
 func (f *fileSpace) find(from, n, limit int) int {
 	run := 0
 	for i := from; i < limit; {
+		// Skip 64 busy pages at once.
 		if i&63 == 0 && run == 0 && f.busy[i>>6] == ^uint64(0) {
 			i += 64
 			continue
 		}
-		if f.busy.has(i) || f.inDoubt != nil && f.inDoubt.has(i) {
+		inDoubt := f.inDoubt != nil && f.inDoubt.has(i)
+		if f.busy.has(i) || inDoubt {
 			run = 0
 		} else {
 			run++
@@ -208,8 +225,8 @@ func (s *space) touched() bool {
 	return s.changed || slices.ContainsFunc(s.files, func(f *fileSpace) bool { return !f.home && f.bits.id != 0 })
 }
 
-// free removes a page from the live ones. A page that the running transaction allocated can be used
-// again at once. Others stay busy until release.
+// free marks a page as not live. A page that the running transaction allocated can be reused at
+// once. Any other page stays busy until release is called for it.
 func (s *space) free(id PageID) {
 	f := s.byKey[id.file()]
 	invariant.Assert(f != nil && f.liveCount > 0, "free of %v in a file without live pages", id)
@@ -260,8 +277,8 @@ func (s *space) commit() []PageID {
 	return freed
 }
 
-// abort undoes the transaction. With quarantine, a root on disk may reach the pages that it
-// allocated: they stay busy, and abort returns them.
+// abort undoes the running transaction. If rootInDoubt is set, a root on disk may reach the pages
+// that the transaction allocated. These pages then stay busy, and abort returns them.
 func (s *space) abort(quarantine bool) (retained []PageID) {
 	for _, f := range s.files {
 		f.liveCount = f.undoCount
@@ -270,6 +287,8 @@ func (s *space) abort(quarantine bool) (retained []PageID) {
 		if !f.home {
 			continue
 		}
+
+		// The pages that the transaction allocated are not live any more.
 		for w, word := range f.fresh {
 			if word == 0 {
 				continue
@@ -286,6 +305,8 @@ func (s *space) abort(quarantine bool) (retained []PageID) {
 		}
 		clear(f.fresh)
 	}
+
+	// The pages that the transaction freed are live again.
 	for _, id := range s.freed {
 		s.byKey[id.file()].live.set(id.index())
 	}
@@ -294,7 +315,7 @@ func (s *space) abort(quarantine bool) (retained []PageID) {
 	return retained
 }
 
-// release lets pages be reused that no root needs any more.
+// release makes pages available for reuse. No root may need them any more.
 func (s *space) release(ids []PageID) {
 	for _, id := range ids {
 		f := s.byKey[id.file()]

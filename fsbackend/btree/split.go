@@ -12,6 +12,8 @@ func (s *Snapshot) Split(lo, hi []byte, n int) (keys [][]byte, err error) {
 	if s.root.Page == 0 {
 		return nil, nil
 	}
+
+	// Descend level by level, until at least n pages overlap the range.
 	pages := []item{{child: s.root.page()}}
 	for level := s.root.Height - 1; level > 0 && len(pages) < n; level-- {
 		var children []item
@@ -22,7 +24,7 @@ func (s *Snapshot) Split(lo, hi []byte, n int) (keys [][]byte, err error) {
 			}
 			children = p.items(children, it.key)
 		}
-		// A child ends where the next one begins.
+		// Keep only the children that overlap [lo, hi). Each child ends where the next one begins.
 		first := 0
 		for first+1 < len(children) && bytes.Compare(children[first+1].key, lo) <= 0 {
 			first++
@@ -33,6 +35,8 @@ func (s *Snapshot) Split(lo, hi []byte, n int) (keys [][]byte, err error) {
 		}
 		pages = children[first:end]
 	}
+
+	// Choose evenly spaced pages, and return their lower bounds.
 	for i := 1; i < n; i++ {
 		if at := i * len(pages) / n; at > 0 {
 			keys = append(keys, pages[at].key)

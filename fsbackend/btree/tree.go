@@ -17,7 +17,7 @@ import (
 type Options struct {
 	FS   fsbackend.FS
 	Dir  string // service directory
-	Home uint64 // generation whose directory is written; all others are only read
+	Home uint64 // Only this generation's directory is written. All others are only read.
 
 	// Base is the root to start from when Home's ring of roots has no newer one. The zero Root is
 	// the empty tree.
@@ -27,11 +27,12 @@ type Options struct {
 	FileBytes  int64 // largest size of a tree file, at most 508 MiB; may change between two Opens; 0 = 256 MiB
 
 	// Check is called before pages are reused and before files are removed, after the root that no
-	// longer needs them is durable. An error forbids it. nil = always allowed.
+	// longer needs them is durable. If it returns an error, nothing is reused or removed. If it is
+	// nil, reuse is always allowed.
 	Check func() error
 
-	// Keep leaves tree files alone that the root does not know, because another tree may still need
-	// them.
+	// Keep prevents the removal of tree files that the root does not know, because another tree may
+	// still need them.
 	Keep bool
 
 	Logger *slog.Logger // nil = no log
@@ -59,18 +60,23 @@ type Tree struct {
 	pager *pager
 	ring  fsbackend.File
 
-	applying chan struct{} // a lock: holds a token while an Apply or a Check runs; capacity 1; guards the fields below
+	// applying is a lock, which holds a token while it is taken. It serialises Apply with all other
+	// work on the space, and guards the fields from here to compaction.
+	applying chan struct{}
 	space    *space
 	dirPages []PageID   // pages of the current root's directory
-	failed   error      // why every further Apply fails; nil = it does not
+	failed   error      // returned by every further Apply; nil while the tree can be changed
 	pending  []release  // pages that will be released, ascending by tx
 	dead     []deadFile // files that will be removed
-	cleaned  bool       // removeLeftovers has run since Open
+	cleaned  bool       // removeLeftovers has run since Open, or must not run.
 	closed   bool
-	unsynced bool   // a file was created, and the directory was not synced after that
-	noHoles  bool   // the mount cannot punch holes
-	recent   int    // pages that an Apply has written; falls by a quarter with each that wrote fewer
-	writeBuf []byte // of the running Apply
+	unsynced bool   // A file was created, and its directory has not been synced since.
+	noHoles  bool   // The mount cannot punch holes.
+	writeBuf []byte // pages that the running Apply has not yet written to their file
+
+	// recentWritten estimates how many pages the next Apply will write. It is the number that the
+	// last Apply wrote, but falls by at most a quarter with each Apply.
+	recent int
 
 	compaction compaction
 
@@ -79,20 +85,21 @@ type Tree struct {
 	pins map[TxID]int // number of snapshots for each root
 
 	applies  atomic.Int64
-	written  atomic.Int64 // pages
-	freeable atomic.Int64 // pages that will be released
+	written  atomic.Int64 // number of pages written since Open
+	freeable atomic.Int64 // number of pages that will be released
 	fileN    atomic.Int64
 	busyN    atomic.Int64
 }
 
-// release lists pages that older roots reach, but root tx and later ones do not.
+// release lists pages that only roots older than transaction tx reach. They can be released once no
+// snapshot has such a root.
 type release struct {
 	tx    TxID
-	pages []PageID // of the home generation
-	old   []PageID // of older generations
+	pages []PageID // pages of the home generation
+	old   []PageID // pages of older generations
 }
 
-// deadFile is a file in which root tx reaches no page.
+// deadFile is a file in which the root of transaction tx reaches no page.
 type deadFile struct {
 	tx  TxID
 	key fileKey
@@ -210,7 +217,8 @@ func (g *pager) directory(r ref) (entries []dirEntry, pages []PageID, err error)
 		body := p.buf[pageHeaderBytes:]
 		for i := range p.n {
 			e := decodeDirEntry(body[dirLinkBytes+i*dirEntryBytes:])
-			if n := len(entries); n > 0 && entries[n-1].key >= e.key || e.key.number() == 0 {
+			outOfOrder := len(entries) > 0 && entries[len(entries)-1].key >= e.key
+			if outOfOrder || e.key.number() == 0 {
 				return nil, nil, g.corrupt(r.id, kindDirectory, "files in order", "file "+e.key.name(g.dir))
 			}
 			entries = append(entries, e)
@@ -232,7 +240,7 @@ type Stats struct {
 	Entries      uint64 // keys
 	Height       int    // levels
 	Pages        uint64 // pages that the root reaches
-	BusyPages    int64  // pages that may not be written: the root reaches them, or they will be released
+	BusyPages    int64  // pages that may not be written: live pages, and those that wait for release
 	PendingPages int64  // pages that will be released
 	Files        int64  // tree files, of all generations
 	Applies      int64  // since Open
@@ -240,8 +248,8 @@ type Stats struct {
 	CacheHits    int64  // since Open
 	CacheMisses  int64  // since Open
 	CacheBytes   int64
-	Snapshots    int  // not released yet
-	Damaged      bool // a read has met a damaged page
+	Snapshots    int  // snapshots that have not been released
+	Damaged      bool // A read has found a damaged page.
 }
 
 // Stats returns the tree's counters and sizes.
@@ -270,7 +278,8 @@ func (t *Tree) Stats() Stats {
 	}
 }
 
-// updateStats copies the figures of the space to where Stats reads them. applying must be held.
+// updateStats copies the space's counts to the atomic fields that Stats reads. The caller must hold
+// t.applying.
 func (t *Tree) updateStats() {
 	busy := 0
 	pending := 0

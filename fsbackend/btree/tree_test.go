@@ -60,7 +60,7 @@ func openTree(t testing.TB, fs fsbackend.FS, edit func(*Options)) *Tree {
 // model is a map with the expected contents of a tree.
 type model map[string]string
 
-// sorted yields edits as changes in key order. nil means a delete.
+// sorted yields edits as changes in key order. A nil value deletes its key.
 func sorted(edits map[string]*string) iter.Seq[Change] {
 	return func(yield func(Change) bool) {
 		for _, k := range slices.Sorted(maps.Keys(edits)) {
@@ -113,17 +113,27 @@ func (m model) compare(t testing.TB, s *Snapshot, rng *rand.Rand) {
 		if v, ok, err := s.Get([]byte(k)); !ok || err != nil || string(v) != m[k] {
 			t.Fatalf("get %q: found %v, %v", k, ok, err)
 		}
+
+		// Look up a key that is probably missing, and seek to it.
 		miss := k + string(rune('a'+rng.IntN(26)))
 		_, want := m[miss]
 		if _, ok, err := s.Get([]byte(miss)); ok != want || err != nil {
 			t.Fatalf("get %q: found %v, %v; want %v", miss, ok, err, want)
 		}
 		at, _ := slices.BinarySearch(keys, miss)
-		if ok := c.Seek([]byte(miss)); ok != (at < len(keys)) || ok && string(c.Key()) != keys[at] {
-			t.Fatalf("seek %q: %v %q", miss, ok, c.Key())
+		ok := c.Seek([]byte(miss))
+		if ok != (at < len(keys)) {
+			t.Fatalf("seek %q: found %v", miss, ok)
 		}
-		if ok := c.Next(); ok != (at+1 < len(keys)) || ok && string(c.Key()) != keys[at+1] {
-			t.Fatalf("next after seek %q: %v %q", miss, ok, c.Key())
+		if ok && string(c.Key()) != keys[at] {
+			t.Fatalf("seek %q: at %q, want %q", miss, c.Key(), keys[at])
+		}
+		ok = c.Next()
+		if ok != (at+1 < len(keys)) {
+			t.Fatalf("next after seek %q: found %v", miss, ok)
+		}
+		if ok && string(c.Key()) != keys[at+1] {
+			t.Fatalf("next after seek %q: at %q, want %q", miss, c.Key(), keys[at+1])
 		}
 	}
 }
@@ -170,6 +180,9 @@ func (m model) randomEdits(rng *rand.Rand) map[string]*string {
 	return edits
 }
 
+// TestRandomAgainstModel applies random batches, and compares the tree and its old snapshots with a
+// map. It reopens the tree now and then. At the end it checks that an emptied tree gives up its
+// pages.
 func TestRandomAgainstModel(t *testing.T) {
 	t.Parallel()
 	rng := testseed.Rand(t)
@@ -237,8 +250,9 @@ func TestRandomAgainstModel(t *testing.T) {
 	if err := tr.Apply(t.Context(), uint64(steps), sorted(all)); err != nil {
 		t.Fatal(err)
 	}
-	// While the empty root is written, the pages of the tree before it are still busy. So the new
-	// directory and maps are in several files: each file with a page has a map.
+	// The Apply that empties the tree cannot reuse the old tree's pages, which are still busy. So
+	// the new directory and maps may be spread over several files, and each of these files has a
+	// map.
 	r := tr.Root()
 	st := tr.Stats()
 	if r.Page != 0 || r.Entries != 0 || r.Height != 0 || r.Pages != uint64(st.Files)+1 {
@@ -251,7 +265,9 @@ func TestRandomAgainstModel(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if r, st := tr.Root(), tr.Stats(); r.Pages != 2 || st.Files != 1 {
+	r = tr.Root()
+	st = tr.Stats()
+	if r.Pages != 2 || st.Files != 1 {
 		t.Errorf("emptied tree, two checkpoints later: %d pages in %d files, want a directory and a map in one",
 			r.Pages, st.Files)
 	}

@@ -15,14 +15,14 @@ const groupPages = 64
 // maxHoles is the number of holes that one Trim punches at most.
 const maxHoles = 64
 
-// Trim gives the space of unused pages back to the file system. It punches holes into the files of
-// the home generation, under the same rules by which Apply may write to these pages: no durable
-// root, no snapshot and no interrupted attempt reaches them, and Options.Check has passed after
-// that. So it does no harm when a crash undoes a hole.
+// Trim gives the space of unused pages back to the file system, by punching holes into the files of
+// the home generation. It punches only pages that Apply could overwrite: no durable root, no
+// snapshot and no interrupted attempt reaches them, and Options.Check has passed after that. So it
+// does no harm when a crash undoes a hole.
 //
-// The next Apply needs pages, too. So Trim leaves the space of as many unused pages as recent ones
-// have written, unless idle is set. It reports whether there is more to give back, since the number
-// of holes in one call is bounded.
+// The next Apply needs pages, too. So unless idle is set, Trim spares as many unused pages as
+// recent calls of Apply have written. One call punches a limited number of holes, and reports
+// whether there is more to give back.
 func (t *Tree) Trim(idle bool) (more bool) {
 	t.applying <- struct{}{}
 	defer func() { <-t.applying }()
@@ -43,6 +43,8 @@ func (t *Tree) Trim(idle bool) (more bool) {
 	return more && err == nil
 }
 
+// punchHoles does the work of Trim. It punches whole groups of free pages, from the end of the last
+// file backwards.
 func (t *Tree) punchHoles(idle bool) (more bool, err error) {
 	if err := t.findHoles(); err != nil {
 		return false, err
@@ -77,8 +79,8 @@ func (t *Tree) punchHoles(idle bool) (more bool, err error) {
 	return true, nil
 }
 
-// punch gives the space of n free pages back. If the hole fails and may still happen, the pages are
-// never used again.
+// punch punches a hole for n free pages. If the call fails and may still take effect, these pages
+// are never used again.
 func (f *fileSpace) punch(file fsbackend.File, first, n int) error {
 	err := file.PunchHole(int64(first)*PageBytes, int64(n)*PageBytes)
 	if !fsbackend.MayStillHappen(err) {
@@ -93,8 +95,8 @@ func (f *fileSpace) punch(file fsbackend.File, first, n int) error {
 	return err
 }
 
-// findHoles finds out how long the files are that an earlier process has written. Their free pages
-// may have space.
+// findHoles initialises holes for each file of the home generation, from the file's length. An
+// earlier process may have written the file, so all groups up to its end are assumed to take space.
 func (t *Tree) findHoles() error {
 	for _, f := range t.space.files {
 		if !f.home || f.sized {
@@ -108,7 +110,9 @@ func (t *Tree) findHoles() error {
 		if err != nil {
 			return err
 		}
-		for g := range min(int((size+PageBytes-1)/PageBytes+groupPages-1)/groupPages, bitsetWords) {
+		pages := int((size + PageBytes - 1) / PageBytes)
+		groups := (pages + groupPages - 1) / groupPages
+		for g := range min(groups, bitsetWords) {
 			f.holes.clear(g)
 		}
 		f.sized = true
@@ -116,7 +120,8 @@ func (t *Tree) findHoles() error {
 	return nil
 }
 
-// spare returns the number of free pages that have space, without those in groups that are in use.
+// spare returns the number of pages that Trim could give back. These are the pages of all groups
+// that are entirely free and still take space.
 func (s *space) spare() (pages int) {
 	for _, f := range s.files {
 		for g, busy := range f.busy {
@@ -128,9 +133,9 @@ func (s *space) spare() (pages int) {
 	return pages
 }
 
-// lastSpare returns the last neighbouring groups of a file whose pages are all free and have space,
-// at most limit. Apply takes free pages from the first file on, so it will need the last ones
-// least.
+// lastSpare returns the last run of at most limit groups that are entirely free and still take
+// space. It takes the last run, because Apply allocates from the start of the first file, and so
+// needs the last pages least.
 func (s *space) lastSpare(limit int) (f *fileSpace, first, n int) {
 	for i := len(s.files) - 1; i >= 0 && limit > 0; i-- {
 		f := s.files[i]
@@ -138,7 +143,9 @@ func (s *space) lastSpare(limit int) (f *fileSpace, first, n int) {
 			if f.busy[g] != 0 || f.holes.has(g) {
 				continue
 			}
-			for n = 1; n < min(limit, g+1) && f.busy[g-n] == 0 && !f.holes.has(g-n); n++ {
+			n = 1
+			for n < min(limit, g+1) && f.busy[g-n] == 0 && !f.holes.has(g-n) {
+				n++
 			}
 			return f, g - n + 1, n
 		}

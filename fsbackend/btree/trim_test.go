@@ -14,8 +14,8 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// thinOut returns batches that by turns put many long values and delete nine of ten keys, with
-// the state after each. So hundreds of neighbouring pages become free.
+// thinOut returns batches that alternately put many large values and delete nine in ten keys, so
+// that hundreds of neighbouring pages become free. after[i] is the tree's content after i batches.
 func thinOut(t *testing.T, steps, keys int) (batches []map[string]*string, after []model) {
 	rng := testseed.Rand(t)
 	m := model{}
@@ -39,8 +39,8 @@ func thinOut(t *testing.T, steps, keys int) (batches []map[string]*string, after
 	return batches, after
 }
 
-// TestTrim checks that the space of deleted entries goes back to the file system, except for pages
-// that a snapshot needs, and what the next Apply will need.
+// TestTrim checks that the space of deleted entries goes back to the file system, except for the
+// pages that a snapshot needs and those that the next Apply will need.
 func TestTrim(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
@@ -63,14 +63,15 @@ func TestTrim(t *testing.T) {
 	snap.Release()
 
 	tr.Trim(false)
-	if used, keep := fs.Used(), int64(tr.recent)*PageBytes; used < keep || used >= full {
+	needed := int64(tr.recent) * PageBytes
+	if used := fs.Used(); used < needed || used >= full {
 		t.Errorf("%d KiB used after the release, want at least the %d that the next Apply needs, and less than %d",
-			used>>10, keep>>10, full>>10)
+			used>>10, needed>>10, full>>10)
 	}
 	for tr.Trim(true) {
 	}
 	live := int64(tr.Root().Pages) * PageBytes
-	if used, most := fs.Used(), live+4*groupPages*PageBytes; used > most {
+	if used := fs.Used(); used > live+4*groupPages*PageBytes {
 		t.Errorf("%d KiB used by a tree of %d KiB, %d when it was full", used>>10, live>>10, full>>10)
 	}
 	if err := tr.Check(t.Context(), 0); err != nil {
@@ -81,7 +82,8 @@ func TestTrim(t *testing.T) {
 	equal(t, snap, after[2])
 }
 
-// TestTrimAfterRestart checks that space is given back that an earlier process has left.
+// TestTrimAfterRestart checks that Trim gives back the space of pages that an earlier process has
+// freed.
 func TestTrimAfterRestart(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
@@ -173,7 +175,8 @@ func TestCrashAfterTrim(t *testing.T) {
 			t.Fatal(err)
 		}
 		acked = i + 1
-		tr.Trim(i != 3)
+		idle := i != 3 // One Trim spares pages for the next Apply.
+		tr.Trim(idle)
 		crash("", "")
 	}
 	mem.OnSync(nil)

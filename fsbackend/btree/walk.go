@@ -30,17 +30,18 @@ func (p *page) info() PageInfo {
 // page's first child may be missing.
 type PageEntry struct {
 	Key      []byte
-	Value    []byte // of a leaf; nil for a long value whose overflow pages are damaged
-	Child    PageID // of a branch
-	Overflow PageID // first page of a long value; 0 = the value is in the leaf
+	Value    []byte // in a leaf only; nil for a long value whose overflow pages are damaged
+	Child    PageID // in a branch only
+	Overflow PageID // first page of a long value; 0 if the value is in the leaf
 	Bytes    int    // length of the value
 }
 
-// Pages are the functions that Walk calls. They may be nil. Slices are valid during the call.
+// Pages holds the callbacks of Walk. Each may be nil. Their arguments are only valid during the
+// call.
 type Pages struct {
-	Page   func(PageInfo, []PageEntry) error // has entries for leaves and branches only
-	Reach  func(PageID)                      // called for every page that the root reaches, also for a damaged one
-	Damage func(error)                       // called for each damage; the walk continues after it
+	Page   func(PageInfo, []PageEntry) error // called for each leaf and branch, with its entries
+	Reach  func(PageID)                      // called for every page that the root reaches, even a damaged one
+	Damage func(error)                       // called for each page that cannot be read; the walk continues
 }
 
 // Walk reads the pages that a root reaches with keys in [from, to), in key order, then the
@@ -87,6 +88,7 @@ func (w *walker) damage(err error) {
 	}
 }
 
+// reach reports n consecutive pages, from id on, to the callback Reach.
 func (w *walker) reach(id PageID, n int) {
 	for i := 0; i < n && w.fn.Reach != nil; i++ {
 		w.fn.Reach(id + PageID(i))
@@ -117,8 +119,9 @@ func (w *walker) walk(r ref, level int, low []byte) error {
 		return nil
 	}
 	for i, it := range items {
-		if w.to != nil && bytes.Compare(it.key, w.to) >= 0 ||
-			i+1 < len(items) && bytes.Compare(items[i+1].key, w.from) <= 0 {
+		startsAfterRange := w.to != nil && bytes.Compare(it.key, w.to) >= 0
+		endsBeforeRange := i+1 < len(items) && bytes.Compare(items[i+1].key, w.from) <= 0
+		if startsAfterRange || endsBeforeRange {
 			continue
 		}
 		if err := w.walk(it.child, level-1, it.key); err != nil {
@@ -128,7 +131,8 @@ func (w *walker) walk(r ref, level int, low []byte) error {
 	return nil
 }
 
-// entries returns the entries of a page. It reads long values, too.
+// entries converts the items of a page for tools. It reads each long value, and passes the value's
+// pages to reach. errs has the errors of these reads.
 func (g *pager) entries(p *page, items []item, reach func(PageID, int)) (list []PageEntry, errs []error) {
 	list = make([]PageEntry, len(items))
 	for i, it := range items {
@@ -191,8 +195,9 @@ func ScanFile(
 		if p.kind == kindLeaf || p.kind == kindBranch {
 			items = p.items(nil, nil)
 		}
-		list, errs := g.entries(p, items, func(PageID, int) {})
-		_ = errs // the overflow pages of an unreached page may have been reused; its long values are nil then
+		// Ignore errors of long values, which then stay nil. If no root reaches this page, its
+		// overflow pages may have been reused.
+		list, _ := g.entries(p, items, func(PageID, int) {})
 		if err := fn(p.info(), list, nil); err != nil {
 			return err
 		}
