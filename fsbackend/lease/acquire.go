@@ -23,13 +23,14 @@ const localDir = "lease" // directory of the lock files in Options.Local
 //
 //   - fault.Exists if a process on this host owns the service. The error describes it;
 //   - fault.Unavailable if an owner on another host may still be running and Takeover is not set,
-//     if another process won the race for the same generation, or if the newest generation is not
-//     Over;
+//   - fault.Unavailable if an owner on another host may still be running and Takeover is not set,
+//     if another process won the race for the same generation, or if the newest generation differs
+//     from Options.Over;
 //   - Options.NoTakeover or fault.NotSupported if a takeover is needed, and the mount is not safe
 //     for it;
 //   - fs.ErrNotExist if the service's directory does not exist;
 //   - fault.Stale if a higher claim appeared during the wait;
-//   - the error of ctx if it ended.
+//   - the error of ctx if ctx is cancelled.
 //
 // If it fails after its claim, it leaves a release, so that the next owner need not wait for it.
 //
@@ -51,6 +52,8 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 			}
 		}
 	}()
+
+	// Prepare the directories.
 	if err := o.Local.MkdirAll(localDir); err != nil {
 		return nil, err
 	}
@@ -92,20 +95,24 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 	if err := l.waitForFormerOwners(ctx, s, claimed); err != nil {
 		return nil, err
 	}
+
+	// Decide whether this owner may continue the files of the previous one (rule 5 in doc.go).
 	if last := len(s.old) - 1; last >= 0 {
 		prior := s.old[last]
-		manifest := s.manifest == prior.generation
-		if !manifest || !l.FollowsRelease(prior.generation) { // it may have written its manifest meanwhile
-			manifest, err = o.syncManifest(prior.generation)
+		hasManifest := s.manifest == prior.generation
+		if !hasManifest || !l.FollowsRelease(prior.generation) {
+			// The previous owner may have written its manifest since gen/ was read.
+			hasManifest, err = o.syncManifest(prior.generation)
 			if err != nil {
 				return nil, err
 			}
 		}
-		// Rule 5.
-		l.inherits = manifest && l.FollowsRelease(prior.generation) && prior.claim.host == o.Host
+		l.inherits = hasManifest && l.FollowsRelease(prior.generation) && prior.claim.host == o.Host
 	}
+
+	// Remove old files in the background, because that reads many claims and no request needs it.
 	l.tidied = make(chan struct{})
-	go func() { // it reads many claims, and no request needs it
+	go func() {
 		defer close(l.tidied)
 		l.tidy(l.running, s)
 	}()
@@ -113,10 +120,11 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 }
 
 // FollowsRelease reports whether g is the generation just before this one, and has left a release.
-// Then nobody writes its files any more (rule 6).
+// A release proves that no more writes to that generation's files can arrive (rule 6).
 func (l *Lease) FollowsRelease(g uint64) bool { return l.afterRelease && g+1 == l.claim.generation }
 
-// handOut is the last step of Acquire. It closes a lease that has ended meanwhile.
+// handOut is the last step of Acquire. It returns the lease if that is valid, and enables OnLost.
+// If the ownership has ended meanwhile, it closes the lease and returns the reason.
 func (l *Lease) handOut(ctx context.Context) (*Lease, error) {
 	err := l.await(ctx)
 	l.mu.Lock()
@@ -143,8 +151,12 @@ func (o *Options) readGenerations(ctx context.Context) (generations, error) {
 	until := o.Clock.Now() + o.Profile.N
 	for {
 		s, err := o.readGenerationsOnce()
-		if err != nil || len(s.old) == 0 || s.old[len(s.old)-1].readable || o.Clock.Now() >= until {
+		if err != nil {
 			return s, err
+		}
+		newestIsUnreadable := len(s.old) > 0 && !s.old[len(s.old)-1].readable
+		if !newestIsUnreadable || o.Clock.Now() >= until {
+			return s, nil
 		}
 		if err := pause.For(ctx, o.Profile.N/10); err != nil {
 			return generations{}, err
@@ -188,12 +200,14 @@ func (l *Lease) claimNext(ctx context.Context) (generations, time.Duration, erro
 // checkPermitted refuses a claim if a former owner runs on this host, or may run on another host
 // and takeover is false.
 //
-// If this host has made a claim before, that claim was permitted to take the service from all older
-// owners. So these are no reason to refuse the new claim, even if the earlier takeover failed
-// before it served. The new claim waits for them again.
+// If this host has made one of the claims, it had permission then to take the service from all
+// older owners. So those older owners are no reason to refuse the new claim, even if the earlier
+// takeover failed before it served. The new owner still waits for them again.
 func (o *Options) checkPermitted(s generations, takeover bool) error {
 	for _, f := range slices.Backward(s.old) {
-		takeover = takeover || f.readable && f.claim.host == o.Host
+		if f.readable && f.claim.host == o.Host {
+			takeover = true
+		}
 		if f.hadRelease {
 			continue
 		}
@@ -213,10 +227,9 @@ func (o *Options) checkPermitted(s generations, takeover bool) error {
 	return nil
 }
 
-// wait returns how long former owners may still reply after a new claim is durable. It depends on
-// the largest N of all owners, because each owner uses its own N for its deadline. A claim that
-// cannot be read may have any N that a process with the profile own can meet. The wait is at least
-// the wait of least.
+// wait returns how long former owners may still reply after a new claim is durable. That depends on
+// the largest N of these owners, because each owner computes its deadline with its own N. An
+// unreadable claim counts as having the N of own.Slowest(). The result is at least least.Wait().
 func (s generations) wait(least, own Profile) time.Duration {
 	p := least
 	for _, f := range s.old {
@@ -239,7 +252,7 @@ func (l *Lease) createClaim(g uint64) (time.Duration, error) {
 	o := &l.opts
 	l.claim = record{kind: kindClaim, service: serviceID(o.Dir), generation: g, host: o.Host, boot: o.Boot,
 		n: o.replyProfile().N, wall: time.Now(), info: o.Info}
-	rand.Read(l.claim.nonce[:]) // never returns an error
+	rand.Read(l.claim.nonce[:]) // rand.Read never returns an error.
 	lock, err := o.Local.Create(lockName(l.claim.nonce))
 	if err != nil {
 		return 0, err
@@ -250,19 +263,24 @@ func (l *Lease) createClaim(g uint64) (time.Duration, error) {
 	}
 	h, err := writeRecord(o.FS, o.claimName(g), &l.claim)
 	if err != nil {
-		// An empty claim would keep every later process from resuming. Its generation has done
-		// nothing, so this is like a power cut before the sync.
+		// A full local disk may have left the claim empty, which would keep every later process
+		// from resuming. So remove it. That is as safe as a power cut before the sync, because its
+		// generation has done nothing.
 		withdrawn := errors.Is(err, errEmptyRecord) && l.local && o.FS.Remove(o.claimName(g)) == nil
 		if errors.Is(err, fs.ErrExist) || withdrawn {
+			// No claim refers to the host-local file, so remove it.
 			l.files = l.files[:len(l.files)-1]
-			_, _ = lock.Close(), o.Local.Remove(lock.Name()) // no claim refers to it
+			_ = lock.Close()
+			_ = o.Local.Remove(lock.Name())
 		}
 		return 0, err
 	}
 	l.files = append(l.files, h)
 	l.claimFile = h
-	// Ownership does not depend on this lock. On many mounts it works on this host only, and the
-	// lock of a dead host may stay for a while.
+
+	// Lock the claim too, but ignore a failure, because ownership does not depend on this lock. On
+	// many mounts the lock works on this host only, and the lock of a dead host may stay for a
+	// while.
 	if err := h.Lock(); err != nil && !errors.Is(err, fault.NotSupported) {
 		o.Logger.Warn("cannot lock the claim", logkey.Generation, g, logkey.Error, err)
 	}
@@ -276,7 +294,8 @@ func (l *Lease) start(ctx context.Context) error {
 	l.renewFrom.Store(notOnDemand)
 	l.mu.Lock()
 	l.renewed = l.moment()
-	l.lapseAt = l.renewed.total + l.opts.Profile.Validity() // only the first renewal permits replies
+	// l.deadline stays zero, so no reply is permitted until the first renewal.
+	l.lapseAt = l.renewed.total + l.opts.Profile.Validity()
 	l.watchdog = time.AfterFunc(l.opts.Profile.Validity(), l.watchDeadline)
 	l.mu.Unlock()
 	if err := l.renew(); err != nil {
@@ -303,7 +322,8 @@ func (l *Lease) waitForFormerOwners(ctx context.Context, s generations, claimed 
 			if err != nil {
 				return err
 			}
-			if p == released && f.generation+1 == l.claim.generation { // Options.After may skip numbers
+			// Compare the numbers, because Options.After may have made this claim skip some.
+			if p == released && f.generation+1 == l.claim.generation {
 				l.afterRelease = true
 			}
 			if p == unproven || p == stillRunning {

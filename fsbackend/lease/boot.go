@@ -15,12 +15,13 @@ import (
 
 // Boot is a boot of a host.
 type Boot struct {
-	Number uint64 // from 1
-	ID     string // from the kernel
+	Number uint64 // counts the boots of the host, from 1
+	ID     string // the kernel's boot id
 }
 
-// UnknownBoot is the number of a boot whose kernel shows no id, as in gVisor. No boot has a
-// higher number, so none proves the end of its processes (rule 4).
+// UnknownBoot is the number of a boot whose kernel shows no id, as in gVisor. Only a higher boot
+// number proves that a process has ended (rule 4). No number is higher than this one, so such a
+// boot's processes never get that proof.
 const UnknownBoot = math.MaxUint64
 
 // RegisterBoot returns this boot of a host. All processes of a boot get the same number, and later
@@ -28,9 +29,9 @@ const UnknownBoot = math.MaxUint64
 // does not exist yet. hostDir is the directory of the host on the mount, control/hosts/<16hex>. It
 // must exist.
 //
-// The directory may have been removed while the host was away. So the host remembers in its local
-// directory what RegisterBoot returned last. That is last, and the zero value if there is none.
-// [UnknownBoot] gets no file, and is not to be remembered.
+// The host's directory may have been removed while the host was down. So the caller must remember
+// the result in a host-local directory, and pass it as last next time. last is the zero value if
+// there is no earlier result. [UnknownBoot] gets no file, and must not be remembered.
 func RegisterBoot(fsys fsbackend.FS, hostDir string, last Boot) (Boot, error) {
 	id, err := bootID()
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
@@ -61,30 +62,34 @@ func registerBoot(fsys fsbackend.FS, hostDir, id string, last Boot) (uint64, err
 	}
 	highest := uint64(0)
 	for _, name := range names {
-		k, of, ok := parseBoot(name)
-		if ok && of == id {
-			return k, fsys.SyncDir(hostDir) // the process that created the name may not have synced it yet
+		number, listedID, ok := parseBoot(name)
+		if !ok {
+			continue
 		}
-		if ok {
-			highest = max(highest, k)
+		if listedID == id {
+			// The process that created the name may not have synced it yet.
+			return number, fsys.SyncDir(hostDir)
 		}
+		highest = max(highest, number)
 	}
 	next := max(highest, last.Number) + 1
-	if last.ID == id && last.Number > highest { // the file of this boot was removed
+	// If this boot had a file that has been removed since, keep its number.
+	if last.ID == id && last.Number > highest {
 		next = last.Number
 	}
 	h, err := fsys.Create(fmt.Sprintf("%s/boot-%d.%s", hostDir, next, id))
 	if err == nil {
 		err = errors.Join(h.Sync(), h.Close())
 	}
-	// Without the file, other hosts only lack a proof. All processes of this boot still get the
-	// same number.
+	// A full disk is no error. Without the file, other hosts only lack a proof that earlier boots
+	// have ended. All processes of this boot still get the same number.
 	if err != nil && !errors.Is(err, fs.ErrExist) && !errors.Is(err, fault.NoSpace) {
 		return 0, err
 	}
 	return next, fsys.SyncDir(hostDir)
 }
 
+// parseBoot parses a file name of the form boot-<number>.<id>.
 func parseBoot(name string) (k uint64, id string, ok bool) {
 	rest, ok := strings.CutPrefix(name, "boot-")
 	if !ok {

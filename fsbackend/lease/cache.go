@@ -12,9 +12,10 @@ import (
 )
 
 // Ownership needs a mount that shows new names at once. This file has the defences against mounts
-// that answer from a cache instead (rules 13 and 14).
+// that answer from a cache instead (rules 13 and 14 in doc.go).
 
-// listPastCache returns the names in gen/ for a renewal (rule 13).
+// listPastCache returns the names in gen/ for a renewal. On a mount that may cache, it changes the
+// directory before it lists, and also looks up the next generation's claim by name (rule 13).
 func (l *Lease) listPastCache() ([]string, error) {
 	o := &l.opts
 	if !o.MayCache {
@@ -56,8 +57,8 @@ func (l *Lease) changeDirectory() error {
 	return nil
 }
 
-// checkMountForTakeover applies rule 14 if the next claim would be a takeover. It returns
-// fs.ErrExist if there is a newer generation than s shows.
+// checkMountForTakeover checks that the mount shows new names at once, if the next claim would be a
+// takeover (rule 14). It returns fs.ErrExist if it finds a newer generation than s shows.
 func (o *Options) checkMountForTakeover(s generations) error {
 	needed, err := o.needsTakeover(s)
 	if err != nil || !needed {
@@ -95,16 +96,17 @@ func (o *Options) needsTakeover(s generations) (bool, error) {
 	return false, nil
 }
 
-// listWithNewName returns the names in gen/ while that directory has a new file. It returns
-// fault.NotSupported if the mount does not show the file at once.
+// listWithNewName creates a file in gen/, lists the directory, and removes the file again. It
+// returns fault.NotSupported if the mount does not show the file at once.
 func (o *Options) listWithNewName(name string) ([]string, error) {
 	file := o.gen() + "/" + name
-	_, _ = o.FS.Stat(file) // a mount that caches absent names now has this one
+	// Look the name up first, so that a mount that caches missing names remembers it as missing.
+	_, _ = o.FS.Stat(file)
 	h, err := o.FS.Create(file)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = o.FS.Remove(file) }() // a later owner removes a file that stays
+	defer func() { _ = o.FS.Remove(file) }() // If this fails, a later owner removes the file.
 	if err := h.Close(); err != nil {
 		return nil, err
 	}

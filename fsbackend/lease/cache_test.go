@@ -17,12 +17,12 @@ import (
 // cachingMount is a host's view of gen/ through caches that never expire.
 type cachingMount struct {
 	fsbackend.FS
-	keepsListing bool // even when this host creates a name
-	addsOwnNames bool // to the listing that it keeps
-	keepsAbsent  bool // a name that was absent once stays absent
+	keepsListing bool // The cached listing stays even when this host creates a name.
+	addsOwnNames bool // Names that this host creates are added to the cached listing.
+	keepsAbsent  bool // A name that was once missing stays missing.
 
 	mu      sync.Mutex
-	listing []string // nil = none is cached
+	listing []string // the cached listing, or nil
 	absent  []string
 }
 
@@ -77,7 +77,8 @@ func (w *world) wantInGen(want string) {
 	}
 }
 
-// TestOwnerSeesPastCache checks rule 13. The last row shows that the cache would hide the claim.
+// TestOwnerSeesPastCache checks that with MayCache, an owner notices its successor's claim although
+// its mount caches (rule 13). The last case shows that the cache would otherwise hide the claim.
 func TestOwnerSeesPastCache(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -108,7 +109,8 @@ func TestOwnerSeesPastCache(t *testing.T) {
 	}
 }
 
-// TestUnsafeTakeoverIsRefused checks rule 14: the owner goes on, and nothing is left behind.
+// TestUnsafeTakeoverIsRefused checks that a host whose mount caches names does not take a service
+// over (rule 14). The owner must keep its lease, and no file may be left behind.
 func TestUnsafeTakeoverIsRefused(t *testing.T) {
 	t.Parallel()
 	errKnown := errors.New("the mount is known to cache listings")
@@ -139,8 +141,9 @@ func TestUnsafeTakeoverIsRefused(t *testing.T) {
 	}
 }
 
-// TestNoTakeoverPermitsProvenEnd checks that a mount that caches can still be used by one host
-// after the other, as the Helm chart does it.
+// TestNoTakeoverPermitsProvenEnd checks that NoTakeover does not prevent a claim if the former
+// owner is proven to have ended. So hosts can still use a caching mount one after the other, as the
+// Helm chart does.
 func TestNoTakeoverPermitsProvenEnd(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		start := func(host uint64) *Lease {
@@ -150,7 +153,7 @@ func TestNoTakeoverPermitsProvenEnd(t *testing.T) {
 			w.writeManifest(l)
 			return l
 		}
-		if err := start(1).Close(); err != nil { // as if it was killed
+		if err := start(1).Close(); err != nil { // Close without a release is like a kill.
 			t.Fatal(err)
 		}
 		if err := start(1).Release(t.Context()); err != nil {

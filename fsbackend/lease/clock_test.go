@@ -15,12 +15,12 @@ import (
 	"ostor/internal/fault"
 )
 
-// oddClock differs from the timers of the process. It returns half of their time if it is slow.
+// oddClock is a Clock that disagrees with the timers of the process.
 type oddClock struct {
 	start     time.Time
-	suspended atomic.Int64 // time in which timers stood still
-	slow      bool
-	bound     time.Duration // the upper bound is later than the time by this
+	suspended atomic.Int64  // how long the machine has slept, which timers do not count
+	slow      bool          // The clock runs at half the speed of timers.
+	bound     time.Duration // how much later UpperBound is than Now
 }
 
 func (c *oddClock) Now() time.Duration {
@@ -78,7 +78,8 @@ func TestSlowClock(t *testing.T) {
 	})
 }
 
-// TestUpperBoundIsNoDeadline: the lease is valid until the exact time has passed its deadline.
+// TestUpperBoundIsNoDeadline checks that a lease stays valid until the exact time has reached its
+// deadline, even if the clock's upper bound is past it.
 func TestUpperBoundIsNoDeadline(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		f, freeze, thaw := w.freezable()
@@ -114,8 +115,9 @@ func TestLocalErrorProvesNothing(t *testing.T) {
 	})
 }
 
-// TestLocalErrors makes each operation in the host-local directory fail. The former owner, of the
-// same host, has ended.
+// TestLocalErrors makes each operation in the host-local directory fail, after the former owner on
+// the same host has ended. Acquire must fail exactly if an operation did, and the next Acquire must
+// succeed.
 func TestLocalErrors(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		fresh := func() fsbackend.FS {
@@ -142,20 +144,31 @@ func TestLocalErrors(t *testing.T) {
 	})
 }
 
-// TestNames: files with other names in the directories of claims and boots do not count.
+// TestNames checks which names in the directories of claims and of boots are recognised. A wanted
+// number of 0 means that the name must be ignored.
 func TestNames(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]uint64{
 		"0000000007": 7, "0000000007.claim": 7, "0000000007.release": 7,
 		"7": 0, "7.claim": 0, "0000000000": 0, "000000000x": 0, "tmp": 0,
 	} {
-		if g, ok := generationOf(name); ok != (want != 0) || ok && g != want {
+		g, ok := generationOf(name)
+		if ok != (want != 0) {
+			t.Errorf("%s is a generation: %v, want generation %d", name, ok, want)
+		} else if ok && g != want {
 			t.Errorf("%s is generation %d, want %d", name, g, want)
 		}
 	}
 	for name, want := range map[string]uint64{"boot-7.a": 7, "boot-70000000000.a": 70000000000, "boot-0.a": 0,
 		"boot-x.a": 0, "boot-99999999999999999999.a": 0, "boot-7": 0, "7.a": 0} {
-		if k, id, ok := parseBoot(name); ok != (want != 0) || ok && (k != want || id != "a") {
+		k, id, ok := parseBoot(name)
+		if ok != (want != 0) {
+			t.Errorf("%s is a boot: %v, want boot %d", name, ok, want)
+		}
+		if !ok {
+			continue
+		}
+		if k != want || id != "a" {
 			t.Errorf("%s is boot %d of %q, want %d", name, k, id, want)
 		}
 	}
@@ -164,7 +177,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// TestOtherNames has names in gen/ that are no generations. They must not count as claims.
+// TestOtherNames puts names into gen/ that are not generations. They must not count as claims.
 func TestOtherNames(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		for _, name := range []string{"7.claim", "99999999999999999999.claim", "tmp"} {
@@ -201,7 +214,7 @@ func TestDescribe(t *testing.T) {
 	}
 }
 
-// TestDecodeRefuses has records that are wrong although their checksum is right.
+// TestDecodeRefuses checks that decode refuses invalid records even if their checksum is right.
 func TestDecodeRefuses(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(r *record, b []byte){
@@ -219,6 +232,8 @@ func TestDecodeRefuses(t *testing.T) {
 		if _, err := decode(r.encode()); err != nil {
 			t.Errorf("an N of an hour: %v", err)
 		}
+		// Each change modifies either the record or its bytes. So call it before encoding, with
+		// dummy bytes, and again afterwards.
 		change(&r, make([]byte, 16))
 		b := r.encode()
 		change(&r, b)

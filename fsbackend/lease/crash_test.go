@@ -22,26 +22,27 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// TestCrashAtEverySync cuts the power before and after each sync of three owners, who sleep for
-// every length of time. Of the data that was not synced, random parts remain. The next owner on the
-// host must always succeed. Its generation must be higher than any that has served, and it may
-// inherit only after a release.
+// TestCrashAtEverySync runs three owners one after the other, and cuts the power before and after
+// each of their syncs. Each owner's machine also sleeps for each of the times in pauses. Random
+// parts of the unsynced data survive a cut. The next owner on the host must always succeed. Its
+// generation must be higher than any that has served, and it may inherit only after a release.
 func TestCrashAtEverySync(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		fsys, local := memfs.New(), memfs.New()
+		fsys := memfs.New()
+		local := memfs.New()
 		if err := errors.Join(fsys.MkdirAll(dir), fsys.SyncDir(""), fsys.SyncDir("services")); err != nil {
 			t.Fatal(err)
 		}
 		opts := Options{FS: fsys, Dir: dir, Host: 1, Boot: 1, Local: local,
 			Clock: upForAnHour()}
-		served := uint64(0)
-		releasing := false
+		served := uint64(0) // the last generation that has served
+		releasing := false  // That generation has begun or finished its release.
 		points := 0
-		round := make(chan struct{}, 1) // directories are synced at the same time
-		at := func(string, string) {
-			round <- struct{}{}
-			defer func() { <-round }()
+		lock := make(chan struct{}, 1) // serialises the crashes, because directories are synced concurrently
+		crash := func(string, string) {
+			lock <- struct{}{}
+			defer func() { <-lock }()
 			points++
 			for seed := range uint64(6) {
 				keep := memfs.Some(seed)
@@ -61,7 +62,9 @@ func TestCrashAtEverySync(t *testing.T) {
 					t.Errorf("point %d, seed %d: generation %d, but %d has already served",
 						points, seed, l.Generation(), served)
 				}
-				if prior, ok := l.Inherits(); ok && (!releasing || prior != served) {
+				prior, inherits := l.Inherits()
+				mayInherit := releasing && prior == served
+				if inherits && !mayInherit {
 					t.Errorf("point %d, seed %d: inherits %d without a release", points, seed, prior)
 				}
 				if err := l.Close(); err != nil {
@@ -69,10 +72,10 @@ func TestCrashAtEverySync(t *testing.T) {
 				}
 			}
 		}
-		fsys.BeforeSync(at)
-		fsys.OnSync(at)
+		fsys.BeforeSync(crash)
+		fsys.OnSync(crash)
 		for range 3 {
-			releasing = served > 0 // the former owner ended cleanly
+			releasing = served > 0 // The former owner has left a release.
 			o := opts
 			clock := &oddClock{start: time.Now()}
 			o.Clock = clock
@@ -111,7 +114,9 @@ func TestNthIOFails(t *testing.T) {
 	t.Run("changes", func(t *testing.T) { nthIOFails(t, faultfs.Changes|faultfs.OpList, true) })
 }
 
-func nthIOFails(t *testing.T, ops faultfs.Op, told bool) {
+// nthIOFails lets each operation of the kinds ops fail in turn. If mustReport is set, every failure
+// must make Acquire or Release return an error.
+func nthIOFails(t *testing.T, ops faultfs.Op, mustReport bool) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := upForAnHour()
 		var under, local *memfs.FS
@@ -143,9 +148,15 @@ func nthIOFails(t *testing.T, ops faultfs.Op, told bool) {
 				}
 				_ = l.Close()
 			}
-			if fired := f.Fired() > 0; !fired && err != nil || told && fired && err == nil {
-				t.Errorf("operation %d failed: %v, error returned: %v", n, fired, err)
+			fired := f.Fired() > 0
+			if !fired && err != nil {
+				t.Errorf("operation %d did not fail, but got %v", n, err)
 			}
+			if mustReport && fired && err == nil {
+				t.Errorf("operation %d failed, but no error was returned", n)
+			}
+
+			// The third owner may inherit from the second one only after its release.
 			l, err = Acquire(t.Context(), Options{FS: under, Dir: dir, Host: 1, Boot: 1, Local: local, Clock: clock})
 			if err != nil {
 				t.Errorf("after operation %d failed: %v", n, err)
@@ -162,6 +173,7 @@ func nthIOFails(t *testing.T, ops faultfs.Op, told bool) {
 	})
 }
 
+// hasRelease reports whether generation 2 has a release.
 func hasRelease(f *memfs.FS) bool {
 	_, err := f.Stat(dir + "/gen/0000000002.release")
 	return err == nil
@@ -189,7 +201,7 @@ func neverTwoOwners(t *testing.T, seed uint64) {
 		f     *faultfs.FS
 		stuck *faultfs.Stuck
 		local *memfs.FS
-		busy  bool
+		busy  bool // Acquire is running.
 		lease *Lease
 		stop  context.CancelFunc
 	}
@@ -197,6 +209,7 @@ func neverTwoOwners(t *testing.T, seed uint64) {
 	for i := range hosts {
 		hosts[i] = &host{f: faultfs.New(fsys, seed), stuck: &faultfs.Stuck{Hang: true}, local: memfs.New()}
 	}
+	// valid counts the hosts that may reply now.
 	valid := func() (n int) {
 		for _, h := range hosts {
 			if h.lease != nil && !h.lease.Lapsed() && h.lease.Check() == nil {
@@ -228,6 +241,8 @@ func neverTwoOwners(t *testing.T, seed uint64) {
 		if n := valid(); n > 1 {
 			t.Fatalf("SEED=%d: %d owners", seed, n)
 		}
+
+		// Do something random to a random host: claim, freeze, thaw, exit, or cancel its claim.
 		i := r.IntN(len(hosts))
 		h := hosts[i]
 		switch action := r.IntN(6); {
@@ -249,7 +264,7 @@ func neverTwoOwners(t *testing.T, seed uint64) {
 			h.f.Add(faultfs.Rule{Ops: faultfs.OpList, Stuck: h.stuck})
 		case action == 3:
 			thaw(h)
-		case action == 4 && h.lease != nil: // the process exits, cleanly if it can
+		case action == 4 && h.lease != nil: // The process exits, with or without a release.
 			thaw(h)
 			if r.IntN(2) == 0 {
 				_ = h.lease.Release(t.Context())
@@ -261,7 +276,9 @@ func neverTwoOwners(t *testing.T, seed uint64) {
 			h.stop()
 		}
 	}
-	for _, h := range hosts { // Without faults and other claimers, a claim must succeed.
+
+	// Without faults and other claimers, a claim must succeed.
+	for _, h := range hosts {
 		thaw(h)
 		if h.stop != nil {
 			h.stop()
@@ -289,6 +306,7 @@ func neverTwoOwners(t *testing.T, seed uint64) {
 // TestKilledProcess kills a real process on a real directory. The kernel releases its lock, so the
 // next owner needs no wait.
 func TestKilledProcess(t *testing.T) {
+	// The test runs itself as the child, which acquires the lease and waits to be killed.
 	if root := os.Getenv("OSTOR_LEASE_CHILD"); root != "" {
 		if _, err := Acquire(context.Background(), realOptions(t, root)); err != nil {
 			fmt.Println("error", err)

@@ -3,14 +3,15 @@
 //
 // Every owner has a generation, a number that it gets by creating the file gen/<g>.claim below the
 // service's directory exclusively. The owner with the highest number counts, and no number counts
-// twice. A file is written only by the generation that created it, or by the next one under rule 5,
-// or by a later one under rule 8.
+// twice. A file is written only by the generation that created it, by the next generation under
+// rule 5, or by a later generation under rule 8.
 //
 // # Rules
 //
-// In these rules, g is the generation of an owner, and N is the unit of all times ([Profile]). The
-// randomised model in integration/model checks rules 1 to 7, 9, 10 and 15 to 18. It also breaks
-// each of them on purpose and shows what goes wrong.
+// In these rules, g is the generation of an owner, and N is the unit of all times ([Profile]).
+// Comments in this package refer to the rules by number. The randomised model in integration/model
+// checks rules 1 to 7, 9, 10 and 15 to 18. It also breaks each of them on purpose and shows what
+// goes wrong.
 //
 //  1. Every 2N, an owner renews its lease: it notes the time t0 and lists gen/. If there is any
 //     claim above g, its ownership ends. Otherwise its deadline becomes t0 + 8N. A passed deadline
@@ -97,10 +98,10 @@
 //     Why: a new generation needs new files, so a full disk would allow only so many starts.
 //
 //     Why only on a local file system: there the kernel has finished all writes of a process before
-//     it releases its locks, so rule 5 has nothing to fear.
+//     it releases its locks, so the late writes that rule 5 guards against cannot happen.
 //
-//     Why in this order: a claimer looks for proofs after it has made its claim. So either it finds
-//     none and waits, or the renewal finds its claim.
+//     Why in this order: another process looks for proofs only after it has made its claim. So
+//     either it finds no proof and waits, or the renewal of the resuming process finds that claim.
 //
 //  9. Past its deadline a lease has lapsed. Check waits, so the owner replies to nothing and
 //     destroys nothing. It renews at once. It goes on when a renewal has given it a deadline that
@@ -111,7 +112,8 @@
 //     that. No proof shortens its wait, because this process runs. So the files are as this owner
 //     left them, and its writes that were under way are as good as any others.
 //
-//     Why not after every renewal: one that began before a pause has seen the claims of that time.
+//     Why not simply after any renewal: a renewal that began before a pause has only seen the
+//     claims of that time.
 //
 //  10. A renewal that begins during a lapse does two things before it lists. It reads its claim
 //     past the cache: the content must be what it wrote, and the file the one that it has open.
@@ -121,8 +123,8 @@
 //     a new directory or a copy in its place. The listing can look the same, but the owner would
 //     acknowledge writes to files that nobody opens again.
 //
-//     Why the name: while a machine sleeps, the timers of its mount stand still. Afterwards the
-//     mount would answer from a cache that seems a moment old.
+//     Why the name: while a machine sleeps, the timers of its mount stop. Afterwards the mount
+//     would answer from a cache that seems only a moment old.
 //
 //  11. A lease that has lapsed ends when its renewals have returned errors for 6N, or 2N after
 //     [Lease.Hurry].
@@ -139,9 +141,10 @@
 //     Why that is safe: a process that has slept may create a removed claim again. But its first
 //     renewal finds a higher one, because the highest claim is never removed.
 //
-//     Why the wait, or the second look: a slow listing may miss both the claims that are made and
-//     those that are removed while it runs. After the wait, such a listing is too old to give a
-//     deadline. And whoever has removed a higher claim has removed the lister's claim before.
+//     Why the wait, or the second look-up: a slow listing may miss both the claims that are made
+//     and the claims that are removed while it runs. After the wait, such a listing is too old to
+//     give a deadline. On a local file system, the lister notices the removals, because its own
+//     claim is removed before any higher one.
 //
 //     Why the slowest profile: the lister may be an owner from before the manifest, whose N is in
 //     none of the claims that rule 2 reads.
@@ -186,8 +189,9 @@
 //     Why compare again: a listing that takes longer than 8L prevents a lapse, but a successor may
 //     be serving when it returns.
 //
-//  17. If the machine has slept since the last renewal, the next renewal takes the steps of
-//     rule 10. A sleep counts if it is longer than L and a tenth of the time since then.
+//  17. If the machine has slept since the last renewal, the next renewal takes the steps of rule
+//
+//  10. A sleep counts if it is longer than L plus a tenth of the time since the last renewal.
 //
 //     Why: a successor can make its claim during a sleep that is too short for a lapse. The mount
 //     could then answer from a cache that seems a moment old. That also holds for a long lease.
@@ -216,9 +220,9 @@
 //
 // # Goroutines
 //
-// Each lease has a goroutine that renews it, and at first one that removes old files.
-// Close waits for them. A timer notices a passed deadline when nobody calls Check. OnLost is called
-// in a goroutine of its own. Lease.mu is the only lock. It is not held during I/O, or while Check
-// waits. A renewal needs nothing from the callers of Check, so they may hold their own locks while
-// they wait.
+// Each lease has a goroutine that renews it. At first it has a second goroutine, which removes old
+// files. Close waits for both. A timer notices a passed deadline when nobody calls Check. OnLost is
+// called in a goroutine of its own. Lease.mu is the only lock. It is not held during I/O, or while
+// Check waits. A renewal needs nothing from the callers of Check, so they may hold their own locks
+// while they wait.
 package lease

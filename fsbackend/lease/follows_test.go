@@ -6,10 +6,17 @@ import "testing"
 // enough: writes of that process may still arrive.
 func TestFollowsRelease(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		for i, step := range []struct{ follows, releases bool }{{false, true}, {true, false}, {false, true}} {
+		steps := []struct{ follows, releases bool }{
+			{follows: false, releases: true},
+			{follows: true, releases: false},
+			{follows: false, releases: true},
+		}
+		for i, step := range steps {
 			l := w.acquire(w.options(1))
+			previous := uint64(i)
 			for g := range l.Generation() {
-				if got, want := l.FollowsRelease(g), step.follows && g == uint64(i); got != want {
+				want := step.follows && g == previous
+				if got := l.FollowsRelease(g); got != want {
 					t.Errorf("generation %d follows a release of %d: %t, want %t", l.Generation(), g, got, want)
 				}
 			}

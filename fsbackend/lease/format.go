@@ -13,7 +13,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// Sizes in bytes; see FORMAT.md.
+// The format of claims and releases. Sizes are in bytes. See FORMAT.md.
 const (
 	magic        = "OSTLEASE"
 	version      = 1
@@ -21,7 +21,7 @@ const (
 	crcBytes     = 4
 	maxInfoBytes = 1024
 
-	maxRecordBytes = 64 << 10 // of all versions
+	maxRecordBytes = 64 << 10 // No version of the format may have longer records.
 )
 
 const (
@@ -39,12 +39,12 @@ type record struct {
 	host       uint64
 	boot       uint64
 	nonce      nonce
-	n          time.Duration
-	wall       time.Time // for messages
-	info       string    // for messages
+	n          time.Duration // the owner's unit of time, from which successors compute their wait
+	wall       time.Time     // time of day at which the record was written, for messages
+	info       string        // describes the owner, for messages
 }
 
-// encode returns the record in the format of FORMAT.md. It cuts an info that is too long.
+// encode returns the record in the format of FORMAT.md. It truncates r.info to maxInfoBytes.
 func (r *record) encode() []byte {
 	info := r.info[:min(len(r.info), maxInfoBytes)]
 	b := make([]byte, 0, headerBytes+len(info)+crcBytes)
@@ -72,6 +72,7 @@ func decode(b []byte) (record, error) {
 		return record{}, fmt.Errorf("magic %q, want %q", b[:8], magic)
 	}
 	if v := binary.LittleEndian.Uint16(b[8:]); v != version {
+		// With a valid checksum, this is a record of another version. Otherwise it is damaged.
 		if body := b[:len(b)-crcBytes]; checksum.CRC32C(body) == binary.LittleEndian.Uint32(b[len(body):]) {
 			return record{}, fault.UnknownVersion("the lease record", v)
 		}
@@ -129,7 +130,8 @@ func readRecord(fsys fsbackend.FS, name string, kind uint16, service, generation
 	if fault.IsNewer(err) {
 		return record{}, fmt.Errorf("%s: %w", name, err)
 	}
-	if err == nil && (r.kind != kind || r.service != service || r.generation != generation) {
+	isExpected := r.kind == kind && r.service == service && r.generation == generation
+	if err == nil && !isExpected {
 		err = fmt.Errorf("kind %d, service %016x, generation %d; want kind %d, service %016x, generation %d",
 			r.kind, r.service, r.generation, kind, service, generation)
 	}
@@ -140,8 +142,8 @@ func readRecord(fsys fsbackend.FS, name string, kind uint16, service, generation
 	return r, nil
 }
 
-// errEmptyRecord is in the error of writeRecord when it has created the file, but a full storage
-// has refused the content.
+// errEmptyRecord is wrapped in the error of writeRecord when the file was created, but a full disk
+// has refused its content.
 var errEmptyRecord = errors.New("the file stays empty")
 
 // writeRecord creates a file with a record, and makes its content and name durable. The file stays

@@ -81,14 +81,16 @@ func TestDecodeRefusesDamage(t *testing.T) {
 	if got, err := decode(b); err != nil || len(got.info) != maxInfoBytes {
 		t.Errorf("long info: %d bytes, %v", len(got.info), err)
 	}
-	b = append(b[:len(b)-crcBytes], 'x') // a byte more than an info may have, with the right checksum
+	// Make the info one byte longer than allowed, with a valid checksum.
+	b = append(b[:len(b)-crcBytes], 'x')
 	binary.LittleEndian.PutUint32(b[12:], maxInfoBytes+1)
 	if _, err := decode(binary.LittleEndian.AppendUint32(b, checksum.CRC32C(b))); err == nil {
 		t.Error("an info that is too long: no error")
 	}
 }
 
-// TestMisplacedRecord expects that a valid record in the file of another one is refused.
+// TestMisplacedRecord checks that readRecord refuses a valid record of another kind, service or
+// generation than expected.
 func TestMisplacedRecord(t *testing.T) {
 	f := memfs.New()
 	if err := f.MkdirAll("d"); err != nil {
@@ -129,6 +131,8 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
+// TestRegisterBoot checks that each boot id keeps its number, that new ids get higher numbers, and
+// that the numbers are durable.
 func TestRegisterBoot(t *testing.T) {
 	f := memfs.New()
 	if err := f.MkdirAll("h"); err != nil {
@@ -142,9 +146,12 @@ func TestRegisterBoot(t *testing.T) {
 			t.Errorf("%d: boot %s is %d, %v; want %d", i, c.id, k, err, c.want)
 		}
 	}
+
+	// registerBoot does not sync the name of the directory h. That is the duty of whoever creates
+	// h.
 	g := f.CrashClone(memfs.Nothing)
 	if names, err := g.List(""); err != nil || len(names) != 0 {
-		t.Errorf("names %q, %v", names, err) // h was never synced. That is the duty of its creator
+		t.Errorf("names %q, %v", names, err)
 	}
 	if err := f.SyncDir(""); err != nil {
 		t.Fatal(err)
@@ -157,7 +164,9 @@ func TestRegisterBoot(t *testing.T) {
 			t.Errorf("id %q: no error", id)
 		}
 	}
-	for _, name := range []string{"boot-x.d", "boot-99999999999999999999.e", "tmp"} { // these are no boots
+
+	// These names are not boots, and must be ignored.
+	for _, name := range []string{"boot-x.d", "boot-99999999999999999999.e", "tmp"} {
 		if _, err := f.Create("h/" + name); err != nil {
 			t.Fatal(err)
 		}
@@ -172,8 +181,8 @@ func TestRegisterBoot(t *testing.T) {
 	}
 }
 
-// TestBootOfForgottenHost removes the directory of a host while it is away. The same boot must keep
-// its number, and the next one must get a higher one.
+// TestBootOfForgottenHost registers a boot after the host's directory was emptied. The same boot
+// must keep its number, and a new boot must get a higher one.
 func TestBootOfForgottenHost(t *testing.T) {
 	t.Parallel()
 	for id, want := range map[string]uint64{"same": 7, "next": 8} {
@@ -181,7 +190,7 @@ func TestBootOfForgottenHost(t *testing.T) {
 		if err := f.MkdirAll("h"); err != nil {
 			t.Fatal(err)
 		}
-		for range 2 { // the second process finds the file of the first one
+		for range 2 { // The second call finds the file that the first call has made.
 			if k, err := registerBoot(f, "h", id, Boot{7, "same"}); err != nil || k != want {
 				t.Errorf("%s boot: got %d, %v; want %d", id, k, err, want)
 			}
@@ -189,8 +198,8 @@ func TestBootOfForgottenHost(t *testing.T) {
 	}
 }
 
-// TestRegisterBootFails makes each operation fail. There must be no number then: another process
-// could get another one for the same boot.
+// TestRegisterBootFails makes each operation fail. registerBoot must then return an error and no
+// number, because another process could get a different number for the same boot.
 func TestRegisterBootFails(t *testing.T) {
 	t.Parallel()
 	for _, id := range []string{"known", "new"} {

@@ -22,7 +22,7 @@ const (
 	releaseSuffix = ".release"
 	awakeSuffix   = ".awake"
 
-	maxRemovedLocks = 64 // per call of removeOldLocks
+	maxRemovedLocks = 64 // the number of claims that one call of removeOldLocks examines at most
 )
 
 // generationOf returns the generation in a name of gen/, which is a claim, a release or a
@@ -37,18 +37,23 @@ func generationOf(name string) (g uint64, ok bool) {
 type formerOwner struct {
 	generation uint64
 	claim      record
-	listed     bool // gen/ has the name of its claim
-	readable   bool // if false, claim is empty
-	// It had a release when gen/ was read. That permits a claim, but is no proof: the generation
-	// can be resumed until the claim exists (rule 8).
+	listed     bool // The listing of gen/ contains the claim's name.
+	readable   bool // The claim could be read. Otherwise the field claim is zero.
+
+	// hadRelease says that the generation had a release when gen/ was read. That permits a new
+	// claim, but does not prove that the owner has ended: until the new claim exists, another
+	// process can still resume the generation (rule 8).
 	hadRelease bool
 }
 
 // generations is the content of gen/ at one time.
 type generations struct {
 	highest  uint64
-	manifest uint64        // newest generation with a manifest, 0 if there is none
-	old      []formerOwner // all generations from manifest (or 1) to highest, ascending, also those without a claim
+	manifest uint64 // newest generation with a manifest, 0 if there is none
+
+	// old has every generation from manifest (or 1) to highest in ascending order, even those
+	// without a claim.
+	old []formerOwner
 }
 
 // readGenerationsOnce reads gen/ and the claims since the newest manifest.
@@ -65,6 +70,8 @@ func (o *Options) readGenerationsOnce() (generations, error) {
 			s.highest = max(s.highest, g)
 		}
 	}
+
+	// Read the generations from the newest backwards, up to the first one that has a manifest.
 	for g := s.highest; g > 0 && s.manifest == 0; g-- {
 		var f formerOwner
 		var manifest bool
@@ -132,8 +139,9 @@ func (o *Options) syncManifest(g uint64) (bool, error) {
 		return false, err
 	}
 	err = errors.Join(together.Do(h.Sync, func() error { return fsbackend.SyncDirs(o.FS, dir, o.gen()) }), h.Close())
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ESTALE) { // ESTALE is how NFS says it
-		return false, nil // a later owner has just removed the generation
+	// A later owner may have just removed the generation. NFS reports that as ESTALE.
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ESTALE) {
+		return false, nil
 	}
 	return err == nil, err
 }
@@ -143,18 +151,18 @@ type proof uint8
 
 const (
 	unproven     proof = iota
-	stillRunning       // its process runs on this host
-	released           // it left a release
-	exited             // its host-local file is not locked any more
-	rebooted           // its host has a later boot
+	stillRunning       // The owner's process is running on this host.
+	released           // The owner has left a release.
+	exited             // The owner's host-local file is not locked any more.
+	rebooted           // The owner's host has booted again.
 )
 
 func (p proof) String() string {
 	return [...]string{"none", "running on this host", "release", "proven exit", "later boot"}[p]
 }
 
-// findProof looks for a proof that f has ended. It looks for a release first, which is the
-// strongest one.
+// findProof looks for a proof that f has ended. It looks for a release first, because that is the
+// strongest proof.
 func (o *Options) findProof(f formerOwner) (proof, error) {
 	if !f.readable {
 		return unproven, nil
@@ -170,7 +178,8 @@ func (o *Options) findProof(f formerOwner) (proof, error) {
 		case locked:
 			return stillRunning, nil
 		case o.Boot == UnknownBoot || f.claim.boot == UnknownBoot:
-			// A sandbox has locks of its own: the owner may run in another one.
+			// A sandbox does not see the locks of other sandboxes, so the owner may still run in
+			// another sandbox.
 		case exists:
 			return exited, nil
 		case o.Boot > f.claim.boot:
@@ -179,7 +188,8 @@ func (o *Options) findProof(f formerOwner) (proof, error) {
 		return unproven, nil
 	}
 	if boot := newestBoot(o.FS, o.Hosts, f.claim.host); boot > f.claim.boot {
-		// A process of the later boot may have resumed the generation since its claim was read.
+		// Read the claim again. A process of the later boot may have resumed the generation
+		// meanwhile, and written its boot into the claim.
 		now, err := readRecord(o.FS, o.claimName(f.generation), kindClaim, serviceID(o.Dir), f.generation)
 		if err == nil && boot > now.boot {
 			return rebooted, nil
@@ -215,8 +225,9 @@ func (o *Options) tryLock(name string) (locked, exists bool, err error) {
 }
 
 // removeOldLocks removes the host-local lock files of this host's claims before the newest
-// manifest. No claimer looks for a proof of their end any more. It starts at the newest one and
-// stops at the first one whose file is already removed, or after maxRemovedLocks claims.
+// manifest, because nobody needs a proof that these owners have ended. It works backwards from the
+// newest such claim. It stops at the first claim whose file is missing or still locked, or after
+// maxRemovedLocks claims.
 func (o *Options) removeOldLocks(s generations) {
 	for g, n := s.manifest, 0; g > 1 && n < maxRemovedLocks; n++ {
 		g--
@@ -228,7 +239,7 @@ func (o *Options) removeOldLocks(s generations) {
 		if err != nil || locked || !exists {
 			return
 		}
-		_ = o.Local.Remove(lockName(c.nonce)) // a file that remains does no harm
+		_ = o.Local.Remove(lockName(c.nonce)) // A file that remains does no harm.
 	}
 }
 

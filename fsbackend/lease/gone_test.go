@@ -10,7 +10,7 @@ import (
 )
 
 // TestManifestDisappears lets a later owner remove a generation whose manifest a contender has just
-// opened.
+// opened. The contender must see no manifest, and no error.
 func TestManifestDisappears(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.writeManifest(w.acquire(w.options(1)))

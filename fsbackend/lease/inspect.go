@@ -22,7 +22,7 @@ type Description struct {
 	Boot       uint64
 	Nonce      string // 32 hex digits
 	N          time.Duration
-	Wall       time.Time // time of day of the claimer
+	Wall       time.Time // when the record was written, by its host's clock
 	Info       string
 }
 
@@ -45,9 +45,9 @@ func Describe(b []byte) (Description, error) {
 // nothing. Agents use it to decide which services to start. That is safe because Acquire looks for
 // proofs itself.
 type Status struct {
-	Generation uint64 // of the newest claim; 0 if the service was never claimed
-	Host       uint64 // of the newest claim; 0 if the claim is unreadable
-	Released   bool   // the newest claim has a release
+	Generation uint64 // the generation of the newest claim; 0 if the service was never claimed
+	Host       uint64 // the host that made the newest claim; 0 if the claim is unreadable
+	Released   bool   // The newest claim has a release.
 	// Profile is the profile of the newest claim. It is zero if the claim is unreadable.
 	Profile Profile
 }
@@ -69,6 +69,8 @@ func ReadStatus(fsys fsbackend.FS, dir string, known Status) (Status, error) {
 	if err != nil {
 		return Status{}, fmt.Errorf("lease: read the status of %s: %w", dir, err)
 	}
+
+	// Find the newest generation, and whether it has a release file.
 	var s Status
 	released := false
 	for _, name := range names {
@@ -100,7 +102,8 @@ func ReadStatus(fsys fsbackend.FS, dir string, known Status) (Status, error) {
 // FindNewer returns an error if a newer ostor has written the newest claim of the service in dir,
 // or its release. Then this program cannot own the service.
 func FindNewer(fsys fsbackend.FS, dir string) error {
-	s, _ := ReadStatus(fsys, dir, Status{}) // without a status there is no claim of generation 0
+	// After an error, s.Generation is 0. That generation has no files, so the result is nil.
+	s, _ := ReadStatus(fsys, dir, Status{})
 	o := Options{FS: fsys, Dir: dir}
 	_, err := readRecord(fsys, o.claimName(s.Generation), kindClaim, serviceID(dir), s.Generation)
 	if !fault.IsNewer(err) {

@@ -15,7 +15,7 @@ import (
 func TestReadStatus(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var known Status
-		look := func(when string, want Status) {
+		wantStatus := func(when string, want Status) {
 			t.Helper()
 			for _, k := range []Status{{}, known} {
 				if got, err := ReadStatus(w.fs, dir, k); err != nil || got != want {
@@ -27,36 +27,39 @@ func TestReadStatus(t *testing.T) {
 		if _, err := ReadStatus(memfs.New(), dir, Status{}); !errors.Is(err, fault.NotFound) {
 			t.Errorf("missing service: got %v, want fault.NotFound", err)
 		}
-		look("never claimed", Status{})
+		wantStatus("never claimed", Status{})
 		l := w.acquire(w.options(1))
-		look("claimed", Status{1, 1, false, Default})
+		wantStatus("claimed", Status{1, 1, false, Default})
 		w.writeManifest(l)
 		if err := l.Release(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		look("released", Status{1, 1, true, Default})
+		wantStatus("released", Status{1, 1, true, Default})
 		w.acquire(w.options(2))
-		look("claimed by another host", Status{2, 2, false, Default})
+		wantStatus("claimed by another host", Status{2, 2, false, Default})
 		// A damaged claim, or one that is not complete yet, counts as taken by an unknown host.
 		h, err := w.fs.Create(dir + "/gen/0000000003.claim")
 		if err != nil {
 			t.Fatal(err)
 		}
-		look("empty claim", Status{3, 0, false, Profile{}})
+		wantStatus("empty claim", Status{3, 0, false, Profile{}})
 		r := record{kind: kindClaim, service: serviceID(dir), generation: 3, host: 3, boot: 1, nonce: nonce{1}, n: 1}
 		if _, err := h.WriteAt(r.encode(), 0); err != nil {
 			t.Fatal(err)
 		}
-		look("complete claim", Status{3, 3, false, Profile{1}})
+		wantStatus("complete claim", Status{3, 3, false, Profile{1}})
 		f := faultfs.New(w.fs, 1)
 		if got, err := ReadStatus(f, dir, known); err != nil || got != known || f.Seen(faultfs.OpRead) != 0 {
 			t.Errorf("with the known status: got %+v, %v, and %d reads", got, err, f.Seen(faultfs.OpRead))
 		}
-		r.kind, r.nonce = kindRelease, nonce{2} // a release of another claim
+
+		// A release with another nonce belongs to another claim.
+		r.kind = kindRelease
+		r.nonce = nonce{2}
 		if _, err := writeRecord(w.fs, dir+"/gen/0000000003.release", &r); err != nil {
 			t.Fatal(err)
 		}
-		look("release of another claim", Status{3, 3, false, Profile{1}})
+		wantStatus("release of another claim", Status{3, 3, false, Profile{1}})
 	})
 }
 
@@ -101,7 +104,7 @@ func TestOver(t *testing.T) {
 }
 
 // TestAfter acquires a service whose older generations are known only from Options.After. The new
-// generation must be higher than those, and inherit nothing.
+// generation must be higher than After, and must inherit nothing.
 func TestAfter(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		first := w.acquire(w.options(1))

@@ -12,13 +12,14 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// lapse is a time in which the deadline has passed and no renewal has decided yet (rule 9).
+// lapse is the state of a lease whose deadline has passed, until a renewal shows whether the
+// process is still the owner (rule 9 in doc.go).
 type lapse struct {
-	giveUpAt time.Duration // on Clock; set only after Hurry
+	giveUpAt time.Duration // the time on Clock at which the ownership ends; set only after Hurry
 }
 
-// await is Check for a lease that may need a renewal, or may have ended. It also returns when ctx
-// ends.
+// await is the slow path of Check. It waits until the lease is valid or the ownership has ended, or
+// until ctx is cancelled.
 func (l *Lease) await(ctx context.Context) error {
 	for {
 		decided, err := l.nextDecision()
@@ -26,7 +27,8 @@ func (l *Lease) await(ctx context.Context) error {
 			return err
 		}
 		select {
-		case <-decided: // look at the clock again, because this goroutine may have paused since
+		case <-decided:
+			// Check the clock again, because this goroutine may have been paused since the renewal.
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -38,7 +40,9 @@ func (l *Lease) await(ctx context.Context) error {
 func (l *Lease) nextDecision() (<-chan struct{}, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now := l.opts.Clock.Now() // before the lapse is looked for, so that a passed deadline has caused it
+	// Read the time before noticeDeadlineLocked does. If now is past the time of the lapse, that
+	// call is then sure to notice it.
+	now := l.opts.Clock.Now()
 	l.noticeDeadlineLocked()
 	if l.ended != nil {
 		return nil, l.ended
@@ -64,7 +68,10 @@ func (l *Lease) LapsedWithin(d time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.noticeDeadlineLocked()
-	return l.lapse != nil || l.wentOn != 0 && l.opts.Clock.Now()-l.wentOn < d
+	if l.lapse != nil {
+		return true
+	}
+	return l.wentOn != 0 && l.opts.Clock.Now()-l.wentOn < d
 }
 
 // Hurry says that the process wants to stop. From then on a lapse that lasts for longer than
@@ -92,19 +99,23 @@ func (l *Lease) noticeDeadlineLocked() {
 	if l.hurried {
 		l.limitLapseLocked()
 	}
+	// Renew at once. The renewal timer may not be due yet, because it does not count the time in
+	// which the machine slept.
 	select {
-	case l.renewNow <- struct{}{}: // its timer has not counted the time in which the machine slept
+	case l.renewNow <- struct{}{}:
 	default:
 	}
 	l.opts.Logger.Warn("lease lapsed, requests wait for its renewal", logkey.Generation, l.claim.generation)
 }
 
+// limitLapseLocked makes the current lapse end the ownership if it lasts for another renewal
+// interval.
 func (l *Lease) limitLapseLocked() {
 	l.lapse.giveUpAt = l.opts.Clock.Now() + l.opts.Profile.Renewal()
 	l.watchdog.Reset(l.opts.Profile.Renewal())
 }
 
-// wakeWaitersLocked lets the callers of await look at the lease again.
+// wakeWaitersLocked wakes the goroutines that wait in await, so that they check the lease again.
 func (l *Lease) wakeWaitersLocked() {
 	if l.decided != nil {
 		close(l.decided)
@@ -112,8 +123,8 @@ func (l *Lease) wakeWaitersLocked() {
 	}
 }
 
-// watchDeadline runs when the watchdog fires. It notices a deadline although nobody calls Check,
-// and ends a lapse after Hurry.
+// watchDeadline runs when the watchdog fires. It notices a passed deadline even if nobody calls
+// Check. After Hurry, it also ends the ownership when a lapse has lasted too long.
 func (l *Lease) watchDeadline() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -121,9 +132,11 @@ func (l *Lease) watchDeadline() {
 	now := l.opts.Clock.Now()
 	switch {
 	case l.ended != nil:
+		// There is nothing left to watch.
 	case l.lapse == nil:
 		l.watchdog.Reset(max(l.lapseAt-now, time.Millisecond))
 	case !l.hurried:
+		// Without Hurry, the watchdog sets no limit to a lapse.
 	case now < l.lapse.giveUpAt:
 		l.watchdog.Reset(max(l.lapse.giveUpAt-now, time.Millisecond))
 	default:
@@ -157,9 +170,10 @@ func (l *Lease) confirmClaim() error {
 	return err
 }
 
-// refreshListing changes gen/ durably, so that the next listing is not from a cache (rule 10). A
-// refusal for lack of space comes from the storage too. Any other failed sync returns fault.Stale,
-// because it may have lost a name that the store has made.
+// refreshListing changes gen/ and syncs it, so that the next listing does not come from a cache
+// (rule 10). A refusal for lack of space is no error, because it shows that the storage was
+// reached. Any other failed sync returns fault.Stale, because it may have lost a name that package
+// store has created in gen/.
 func (l *Lease) refreshListing() error {
 	o := &l.opts
 	if err := l.changeDirectory(); err != nil {

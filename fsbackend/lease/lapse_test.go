@@ -15,7 +15,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// pauses are shorter than a renewal, around the deadline, around a successor's wait, and very long.
+// pauses are the lengths of sleeps and stalls that the tests try: shorter than a renewal interval,
+// around the deadline, around a successor's wait, and very long.
 var pauses = []time.Duration{time.Second, 20*time.Second - 1, 20 * time.Second, wait - 1, wait, wait + time.Second,
 	time.Minute, 3 * time.Hour}
 
@@ -40,7 +41,7 @@ func (w *world) newSleeper() *sleeper {
 	return s
 }
 
-// sleep lets time pass that no timer notices.
+// sleep suspends the owner's machine for d. The lease's clock advances, but timers do not.
 func (s *sleeper) sleep(d time.Duration) { s.clock.suspended.Add(int64(d)) }
 
 // stall makes the mount hang until end is called.
@@ -53,7 +54,7 @@ func (s *sleeper) stall() (end func()) {
 	}
 }
 
-// beginCheck calls Check in the background, and returns when it has returned or waits.
+// beginCheck calls Check in a new goroutine. It returns once that call has returned or is blocked.
 func (s *sleeper) beginCheck() <-chan error {
 	result := make(chan error, 1)
 	go func() { result <- s.Check() }()
@@ -61,6 +62,8 @@ func (s *sleeper) beginCheck() <-chan error {
 	return result
 }
 
+// wantLost checks that the ownership has ended, and that OnLost was called once with an error that
+// contains why.
 func (s *sleeper) wantLost(t *testing.T, why string) {
 	t.Helper()
 	check(t, s.Lease, fault.Stale)
@@ -73,12 +76,15 @@ func (s *sleeper) wantLost(t *testing.T, why string) {
 	}
 }
 
+// eachPause runs a subtest in a new world for each of the pauses.
 func eachPause(t *testing.T, run func(t *testing.T, w *world, pause time.Duration)) {
 	for _, pause := range pauses {
 		t.Run(pause.String(), func(t *testing.T) { inWorld(t, func(t *testing.T, w *world) { run(t, w, pause) }) })
 	}
 }
 
+// TestSleepIsAPause checks that an owner whose machine has slept, for any time, renews its lease at
+// once and goes on.
 func TestSleepIsAPause(t *testing.T) {
 	eachPause(t, func(t *testing.T, w *world, pause time.Duration) {
 		s := w.newSleeper()
@@ -100,27 +106,32 @@ func TestSleepIsAPause(t *testing.T) {
 	})
 }
 
+// TestStallIsAPause lets the mount hang. Past the deadline Check must wait, and afterwards the
+// owner must go on.
 func TestStallIsAPause(t *testing.T) {
 	eachPause(t, func(t *testing.T, w *world, pause time.Duration) {
 		s := w.newSleeper()
 		end := s.stall()
 		time.Sleep(pause)
 		result := s.beginCheck()
-		if waits, want := len(result) == 0, pause >= Default.Validity(); waits != want || s.Lapsed() != want {
-			t.Errorf("Check waits: %t, want %t", waits, want)
+		waits := len(result) == 0
+		wantLapse := pause >= Default.Validity()
+		if waits != wantLapse || s.Lapsed() != wantLapse {
+			t.Errorf("Check waits: %t, want %t", waits, wantLapse)
 		}
 		end()
 		if err := <-result; err != nil || len(s.lost) > 0 {
 			t.Errorf("Check: %v; OnLost was called %d times", err, len(s.lost))
 		}
 		time.Sleep(time.Minute)
-		if s.LapsedWithin(time.Minute) || s.LapsedWithin(2*time.Minute) != (pause >= Default.Validity()) {
+		if s.LapsedWithin(time.Minute) || s.LapsedWithin(2*time.Minute) != wantLapse {
 			t.Error("LapsedWithin is wrong a minute after the stall")
 		}
 	})
 }
 
-// TestSuccessorDuringAStall: the stall holds up a renewal that has read its names before the claim.
+// TestSuccessorDuringAStall delays the answer to a renewal's listing, which was read before a
+// successor made its claim. That stale listing must not keep the old owner's lease valid.
 func TestSuccessorDuringAStall(t *testing.T) {
 	eachPause(t, func(t *testing.T, w *world, pause time.Duration) {
 		mount := &slowAnswers{FS: w.fs, delay: make(chan time.Duration, 1)}
@@ -138,7 +149,8 @@ func TestSuccessorDuringAStall(t *testing.T) {
 	})
 }
 
-// slowAnswers holds back the result of a listing for a delay that it finds.
+// slowAnswers is an FS that lists a directory at once, but delays the result if the test has sent a
+// duration to delay.
 type slowAnswers struct {
 	fsbackend.FS
 	delay chan time.Duration
@@ -154,7 +166,7 @@ func (f *slowAnswers) List(dir string) ([]string, error) {
 	return names, err
 }
 
-// cachedListings repeats the last listing until this mount changes a name.
+// cachedListings is an FS that repeats its last listing until it creates a name itself.
 type cachedListings struct {
 	fsbackend.FS
 	names []string
@@ -172,6 +184,8 @@ func (f *cachedListings) Create(name string) (fsbackend.File, error) {
 	return f.FS.Create(name)
 }
 
+// TestCachedListingAfterASleep checks that the first renewal after a sleep gets past the mount's
+// cache, and finds a higher claim.
 func TestCachedListingAfterASleep(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		clock := &oddClock{start: time.Now()}
@@ -200,6 +214,8 @@ func (w *world) put(name string, content []byte) {
 	}
 }
 
+// TestDirectoryChangesDuringASleep changes gen/ in various ways while the owner's machine sleeps.
+// Each change must end the ownership, with the right reason.
 func TestDirectoryChangesDuringASleep(t *testing.T) {
 	const claim = dir + "/gen/0000000001.claim"
 	overwrite := func(change func(*record)) func(*world, record) {
@@ -240,7 +256,8 @@ func TestDirectoryChangesDuringASleep(t *testing.T) {
 	}
 }
 
-// TestPausedOwnerStillRuns: its host neither claims nor resumes the service.
+// TestPausedOwnerStillRuns checks that while an owner's lease has lapsed, another process on its
+// host can neither claim nor resume the service.
 func TestPausedOwnerStillRuns(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		s := w.newSleeper()
@@ -259,6 +276,8 @@ func TestPausedOwnerStillRuns(t *testing.T) {
 	})
 }
 
+// TestErrorsAreNoPause checks that a mount that returns errors, unlike one that hangs, ends the
+// ownership at the deadline.
 func TestErrorsAreNoPause(t *testing.T) {
 	for _, errno := range []error{syscall.ENOTCONN, syscall.ESTALE, syscall.EIO, syscall.ENOENT} {
 		t.Run(errno.Error(), func(t *testing.T) {
@@ -277,12 +296,13 @@ func TestErrorsAreNoPause(t *testing.T) {
 	}
 }
 
-// TestErrorsAfterASleep fails each operation of the first renewal. The network of a laptop needs a
-// moment too. Only a failed sync is final.
+// TestErrorsAfterASleep fails each kind of operation in the first renewal after a sleep. The lease
+// must survive a few errors, because a laptop's network needs a moment after waking. Errors that do
+// not stop must end it, and so must a single failed sync.
 func TestErrorsAfterASleep(t *testing.T) {
 	for _, op := range []faultfs.Op{faultfs.OpOpen, faultfs.OpSize, faultfs.OpRead, faultfs.OpCreate, faultfs.OpRemove,
 		faultfs.OpSyncDir, faultfs.OpList} {
-		for _, count := range []int{3, 0} {
+		for _, count := range []int{3, 0} { // A count of 0 fails every call.
 			t.Run(fmt.Sprint(op, count), func(t *testing.T) {
 				inWorld(t, func(t *testing.T, w *world) {
 					s := w.newSleeper()
@@ -312,13 +332,14 @@ func TestSleepOnAFullDisk(t *testing.T) {
 	})
 }
 
-// TestStopDuringAStall: whatever stops a service, nobody waits for ever.
+// TestStopDuringAStall stops an owner in various ways while its mount hangs. Each way must end the
+// lease after a bounded time, without a release.
 func TestStopDuringAStall(t *testing.T) {
 	release := func(l *Lease) { _ = l.Release(context.Background()) }
 	for name, test := range map[string]struct {
-		after time.Duration // from the begin of the stall
+		after time.Duration // the time from the start of the stall to the stop
 		stop  func(*Lease)
-		want  time.Duration // from the stop until the lease ends
+		want  time.Duration // the time from the stop to the end of the lease
 	}{
 		"Hurry before the deadline": {time.Second, (*Lease).Hurry, 24 * time.Second},
 		"Hurry":                     {time.Hour, (*Lease).Hurry, 5 * time.Second},
@@ -347,7 +368,7 @@ func TestStopDuringAStall(t *testing.T) {
 	}
 }
 
-// TestStopAfterASleep: a process that is told to stop while it pauses stops cleanly.
+// TestStopAfterASleep checks that an owner whose machine sleeps after Hurry still leaves a release.
 func TestStopAfterASleep(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		s := w.newSleeper()

@@ -17,8 +17,8 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// Profile sets the unit of all times of a lease. With a longer one, owners survive longer pauses of
-// the mount, and successors wait longer.
+// Profile sets the unit of all times of a lease. With a longer unit, owners survive longer pauses
+// of the mount, and successors wait longer.
 type Profile struct {
 	N time.Duration // the unit of all deadlines
 }
@@ -40,9 +40,9 @@ func (p Profile) Validity() time.Duration { return 8 * p.N }
 // Wait returns how long a new owner waits if a former owner is not proven to have ended: 8N*1.05+N.
 func (p Profile) Wait() time.Duration { return p.Validity()*105/100 + p.N }
 
-// Slowest returns the profile that a process with p must assume for another process whose profile
-// it cannot find out. That is Safe, except in tests: a profile that is quicker than Fast assumes
-// itself.
+// Slowest returns the profile that a process with profile p must assume for another process whose
+// profile is unknown. That is Safe, or p if p is even slower. A profile that is quicker than Fast
+// is for tests, and Slowest returns it unchanged.
 func (p Profile) Slowest() Profile {
 	if p.N < Fast.N {
 		return p
@@ -59,8 +59,8 @@ type Options struct {
 
 	Local   fsbackend.FS // host-local directory. Its file locks must work between processes
 	Hosts   string       // directory on the mount with the boots of all hosts; default control/hosts
-	Profile Profile      // default Default
-	Clock   Clock        // default CLOCK_BOOTTIME
+	Profile Profile      // The default is Default.
+	Clock   Clock        // The default is CLOCK_BOOTTIME.
 
 	// Takeover permits a claim although an owner on another host may still be running. Acquire then
 	// waits until that owner can no longer reply. Without Takeover, Acquire refuses such a claim,
@@ -71,12 +71,12 @@ type Options struct {
 	// it instead of taking the service from another host whose owner may still run (rule 14).
 	NoTakeover error
 
-	// NewFiles keeps this owner from inheriting the files of the last one (rule 5), so that these
-	// stay as they are.
+	// NewFiles keeps this owner from inheriting the files of the previous owner (rule 5), so that
+	// those files stay as they are.
 	NewFiles bool
 
 	// MayCache is set for a mount that is not known to show the new names of other hosts at once.
-	// Each renewal then takes the additional steps of rule 13.
+	// Each renewal then takes additional steps to get past the mount's caches (rule 13).
 	MayCache bool
 
 	// Over is the newest generation that the caller has seen. If there is another one by now,
@@ -90,10 +90,10 @@ type Options struct {
 	// again, so that no number is used twice. 0 if gen/ shows all generations.
 	After uint64
 
-	// Resume makes Acquire resume the newest generation instead of claiming the next one. Where
-	// rule 8 forbids that, Acquire returns ErrCannotResume. Set it only on a local file system
-	// (fsbackend.Space.Local) that is full. It returns the newest generation with a valid manifest,
-	// 0 if there is none. May be nil.
+	// If Resume is not nil, Acquire resumes the newest generation instead of claiming the next one.
+	// Where rule 8 forbids that, Acquire returns ErrCannotResume. Set it only on a local file
+	// system (fsbackend.Space.Local) that is full. The function must return the newest generation
+	// with a valid manifest, or 0 if there is none.
 	Resume func() uint64
 
 	// MayLapse makes a passed deadline a pause instead of the end (rule 9): Check waits until a
@@ -158,42 +158,50 @@ func (o *Options) releaseName(g uint64) string {
 type Lease struct {
 	opts      Options
 	claim     record
-	claimFile fsbackend.File // one of files
+	claimFile fsbackend.File // the open claim; it is also in files
 	inherits  bool
-	local     bool // fsbackend.Space.Local
+	local     bool // The mount is a local file system; see fsbackend.Space.Local.
+
 	// afterRelease says that the generation before this one has left a release.
 	afterRelease bool
-	// resumedFrom is the generation whose files this owner continues under rule 8; 0 = it has made
-	// its claim itself.
+
+	// resumedFrom is the generation whose files this owner continues after it has resumed a
+	// generation (rule 8). It is 0 if the owner has made its own claim.
 	resumedFrom uint64
 
-	deadline  atomic.Int64 // on Clock; the lease is valid before it. endedAt once ownership has ended
-	renewFrom atomic.Int64 // on Clock; from then on, Check asks for a renewal (rule 16)
+	// deadline is the time on Clock before which the owner may reply. It is endedAt once the
+	// ownership has ended.
+	deadline atomic.Int64
 
-	// Release removes the claims before this generation (rule 12); 0 = none.
+	// renewFrom is the time on Clock from which Check asks for an early renewal of a short lease
+	// (rule 16).
+	renewFrom atomic.Int64
+
+	// If removeAtRelease is not 0, Release removes the claims before that generation (rule 12).
 	removeAtRelease atomic.Uint64
 
 	mu       sync.Mutex
-	ended    error         // why ownership ended, nil while it lasts
-	lapseAt  time.Duration // on Clock; later than deadline only for a short lease
-	renewed  moment        // the start of the last renewal that has counted
-	decided  chan struct{} // closed at the next renewal, or at the end; nil = nobody waits for that
-	lapse    *lapse        // nil before lapseAt, and after the end of the ownership
-	wentOn   time.Duration // on Clock, when the last lapse ended; 0 = there was none
-	hurried  bool
-	watchdog *time.Timer // calls watchDeadline
-	onLost   func(error) // nil until Acquire succeeds
+	ended    error         // why the ownership has ended; nil while it lasts
+	lapseAt  time.Duration // when the lease lapses, on Clock; later than deadline only for a short lease
+	renewed  moment        // the start of the last renewal that has extended the lease
+	decided  chan struct{} // closed at the next renewal or when the ownership ends; nil if nobody waits
+	lapse    *lapse        // not nil while the lease has lapsed
+	wentOn   time.Duration // when the last lapse ended, on Clock; 0 if there was none
+	hurried  bool          // Hurry has been called.
+	watchdog *time.Timer   // calls watchDeadline
+	onLost   func(error)   // nil until Acquire succeeds
 	files    []fsbackend.File
 	closed   bool
 
-	renewNow chan struct{}   // cuts the wait of the renewal goroutine short
-	opened   chan struct{}   // capacity 1: RemoveOldClaims was called
-	running  context.Context // ends with cancel
+	renewNow chan struct{}   // wakes the renewal goroutine early
+	opened   chan struct{}   // gets a token when RemoveOldClaims is called
+	running  context.Context // the context of the lease's goroutines, which cancel cancels
 	cancel   context.CancelFunc
 	done     chan struct{} // closed when the renewal goroutine has returned
-	tidied   chan struct{} // closed when tidy has returned; nil if it was not started
+	tidied   chan struct{} // closed when tidy has returned; nil if tidy was not started
 }
 
+// endedAt is the deadline of a lease whose ownership has ended. It is before every time.
 const endedAt = math.MinInt64
 
 var (
@@ -234,8 +242,9 @@ func (l *Lease) Check() error {
 	return nil
 }
 
-// latestTime returns the time, or a cheaper upper bound of it. So Check notices every passed
-// deadline. If only the bound has passed the deadline, await reads the exact time.
+// latestTime returns the time, or an upper bound of it if that is cheaper. With an upper bound,
+// Check can never miss a passed deadline. If only the bound has passed the deadline, await reads
+// the exact time.
 func (l *Lease) latestTime() time.Duration {
 	if c, ok := l.opts.Clock.(upperBounder); ok {
 		return c.UpperBound()
@@ -253,13 +262,13 @@ func (l *Lease) errClaimGone() error {
 		l.claim.generation, l.opts.Dir)
 }
 
-// Fail ends the ownership at once because of an I/O error. Nobody knows then what the files
-// contain, so there will be no release, and the next owner reads them and does not continue them.
+// Fail ends the ownership at once because of an I/O error. The content of the files is then
+// unknown. So no release is written, and the next owner only reads these files and writes new ones.
 func (l *Lease) Fail(err error) {
 	l.lose(fault.Wrap(fault.Stale, err, "lease: generation %d of %s has failed", l.claim.generation, l.opts.Dir))
 }
 
-// lose ends the ownership for a reason, unless it has ended.
+// lose ends the ownership for a reason and calls OnLost, unless the ownership has ended already.
 func (l *Lease) lose(reason error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -315,7 +324,9 @@ func (l *Lease) renew() error {
 	}
 	now := l.opts.Clock.Now()
 	if now >= t0.total+l.opts.Profile.Validity() {
-		return nil // the listing is too old to prove anything, and the next renewal is due
+		// The listing took so long that its deadline has passed already. The next renewal is due at
+		// once.
+		return nil
 	}
 	lapsedFor := now - l.lapseAt
 	l.extendLocked(t0.total)
@@ -331,8 +342,9 @@ func (l *Lease) renew() error {
 	return nil
 }
 
-// lookForSuccessor is the I/O of a renewal. It returns fault.Stale if the service is not this
-// owner's any more.
+// lookForSuccessor does the I/O of a renewal. It returns fault.Stale if this process is not the
+// owner any more. afterPause says that the lease has lapsed or the machine has slept, which needs
+// additional checks (rule 10).
 func (l *Lease) lookForSuccessor(afterPause bool) error {
 	if afterPause {
 		if err := l.confirmClaim(); err != nil {
@@ -342,7 +354,9 @@ func (l *Lease) lookForSuccessor(afterPause bool) error {
 			return err
 		}
 	}
-	if err := fsbackend.ConfirmSession(l.opts.FS, l.opts.gen()); err != nil { // rule 18
+
+	// A blocklisted client of CephFS would answer the listing from its cache (rule 18).
+	if err := fsbackend.ConfirmSession(l.opts.FS, l.opts.gen()); err != nil {
 		return err
 	}
 	names, err := l.listPastCache()
@@ -350,18 +364,18 @@ func (l *Lease) lookForSuccessor(afterPause bool) error {
 		return err
 	}
 	highest := uint64(0)
-	own := false
+	ownIsListed := false
 	for _, name := range names {
 		if g, ok := generationOf(name); ok {
 			highest = max(highest, g)
-			own = own || g == l.claim.generation
+			ownIsListed = ownIsListed || g == l.claim.generation
 		}
 	}
 	switch {
 	case highest > l.claim.generation:
 		return fault.New(fault.Stale, "lease: generation %d of %s was superseded by generation %d",
 			l.claim.generation, l.opts.Dir, highest)
-	case !own:
+	case !ownIsListed:
 		return l.errClaimGone()
 	}
 	return l.confirmListing()
@@ -391,11 +405,14 @@ func (l *Lease) renewUntilEnd(ctx context.Context) {
 			failingSince = now
 		}
 		failing = err != nil
+		keepsFailing := failing && now-failingSince >= p.Validity()-p.Renewal()
 		next = p.Renewal()
 		switch {
 		case errors.Is(err, fault.Stale):
 			return
-		case failing && now-failingSince >= p.Validity()-p.Renewal() && l.Lapsed(): // rule 11
+		case keepsFailing && l.Lapsed():
+			// A mount that keeps answering with errors has usually lost its client for good (rule
+			// 11).
 			l.lose(fault.Wrap(fault.Stale, err, "lease: the deadline has passed, and renewals keep failing"))
 			return
 		case failing:
@@ -403,6 +420,7 @@ func (l *Lease) renewUntilEnd(ctx context.Context) {
 				logkey.Generation, l.claim.generation, logkey.Error, err)
 			next = p.N / 2
 		}
+		// The interval counts from the start of this renewal.
 		next = max(next-(now-begin), 0)
 	}
 }
@@ -414,7 +432,8 @@ func (l *Lease) renewUntilEnd(ctx context.Context) {
 //
 // If the lease has lapsed, Release waits for a renewal as long as [Lease.Hurry] permits.
 //
-// A full storage is no error. Then there is no release, as after a kill.
+// A full disk is no error. Release then writes no release, and the next owner proceeds as after a
+// kill.
 func (l *Lease) Release(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -435,7 +454,9 @@ func (l *Lease) Release(ctx context.Context) error {
 	l.mu.Unlock()
 
 	if l.resumedFrom != 0 && l.resumedFrom != l.claim.generation {
-		return nil // the generation has no valid manifest, so there is nothing to inherit
+		// The resumed generation has no valid manifest of its own, so the next owner could inherit
+		// nothing from it.
+		return nil
 	}
 	note := l.claim
 	note.kind = kindRelease
@@ -453,14 +474,14 @@ func (l *Lease) Release(ctx context.Context) error {
 	return h.Close()
 }
 
-// Abandon is Release and Close for an owner that has not opened its service, or has closed it again
-// after an error. cause is that error, or nil. It also works when ctx has ended. It leaves no
-// release if
+// Abandon calls Release and Close, for an owner that has not opened its service, or has closed it
+// again after an error. cause is that error, or nil. Abandon works even if ctx is cancelled. It
+// leaves no release if
 //
 //   - the ownership has ended, as after Fail;
 //   - the storage is full, because a write may have been cut short (rule 6);
-//   - the generation was resumed: its last process may have been killed, and nobody has synced its
-//     files. The next owner runs on this host, and has the proven exit.
+//   - the generation was resumed, because its previous process may have been killed, and nobody has
+//     synced its files. The next owner runs on this host, so it has a proof of the exit anyway.
 func (l *Lease) Abandon(ctx context.Context, cause error) (err error) {
 	if l.resumedFrom == 0 && !errors.Is(cause, fault.NoSpace) {
 		err = l.Release(context.WithoutCancel(ctx))
@@ -500,7 +521,8 @@ func (l *Lease) Close() error {
 	if err == nil && l.tidied != nil {
 		select {
 		case <-l.tidied:
-		case <-limit: // it only removes what nobody needs
+		case <-limit:
+			// That is no error, because tidy only removes files that nobody needs.
 		}
 	}
 	return errors.Join(err, closeFiles(files))

@@ -96,6 +96,7 @@ func (w *world) exists(name string) bool {
 	return err == nil
 }
 
+// check reports an error unless the result of l.Check matches want.
 func check(t *testing.T, l *Lease, want error) {
 	t.Helper()
 	if err := l.Check(); !errors.Is(err, want) {
@@ -103,6 +104,7 @@ func check(t *testing.T, l *Lease, want error) {
 	}
 }
 
+// wantInherits checks that l inherits the files of generation want, or no files if want is 0.
 func wantInherits(t *testing.T, l *Lease, want uint64) {
 	t.Helper()
 	if prior, ok := l.Inherits(); prior != want || ok != (want != 0) {
@@ -110,8 +112,8 @@ func wantInherits(t *testing.T, l *Lease, want uint64) {
 	}
 }
 
-// freezable returns an FS on which all operations hang between freeze and thaw. Its owner cannot
-// renew its lease and sees no claims.
+// freezable returns an FS on which all operations hang between freeze and thaw. Meanwhile, an owner
+// that uses this FS cannot renew its lease and sees no claims.
 func (w *world) freezable() (f *faultfs.FS, freeze, thaw func()) {
 	stuck := &faultfs.Stuck{Hang: true}
 	f = faultfs.New(w.fs, 1)
@@ -121,7 +123,8 @@ func (w *world) freezable() (f *faultfs.FS, freeze, thaw func()) {
 	}
 }
 
-const wait = 23500 * time.Millisecond // 8N*1.05+N of the default profile
+// wait is how long a successor waits with the default profile: 8N*1.05+N.
+const wait = 23500 * time.Millisecond
 
 func TestFirstOwner(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
@@ -131,7 +134,7 @@ func TestFirstOwner(t *testing.T) {
 		}
 		wantInherits(t, l, 0)
 		check(t, l, nil)
-		time.Sleep(time.Hour) // the lease is renewed all the time
+		time.Sleep(time.Hour) // The lease is renewed all the time.
 		check(t, l, nil)
 		if err := l.Close(); err != nil {
 			t.Error(err)
@@ -163,7 +166,7 @@ func TestSecondProcessOfTheHostIsRefused(t *testing.T) {
 }
 
 // TestClustersShareAHost uses the same service id in two clusters that share a host and its local
-// directory.
+// directory. The two leases must not disturb each other.
 func TestClustersShareAHost(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		l := w.acquire(w.options(1))
@@ -177,8 +180,8 @@ func TestClustersShareAHost(t *testing.T) {
 	})
 }
 
-// race acquires a service in one process for each of the hosts at the same time. It returns how
-// many of them own it in the end.
+// race lets one process for each of the hosts try to acquire the service, all at the same time. It
+// returns how many of them own the service in the end.
 func (w *world) race(hosts ...uint64) (valid int) {
 	var wg sync.WaitGroup
 	leases := make([]*Lease, len(hosts))
@@ -222,7 +225,8 @@ func TestClaimRaceOfOneHost(t *testing.T) {
 	})
 }
 
-// TestHalfWrittenClaim expects that a process waits for a claim that is just being written.
+// TestHalfWrittenClaim checks that a process that finds an empty claim waits for its content, and
+// so learns that the owner is running.
 func TestHalfWrittenClaim(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		f := faultfs.New(w.fs, 1)
@@ -240,8 +244,8 @@ func TestHalfWrittenClaim(t *testing.T) {
 	})
 }
 
-// TestLostClaim loses the race for a generation. The loser must return an error, and the winner
-// must remain the owner.
+// TestLostClaim lets a process lose the race for a generation. The loser must return an error, and
+// the winner must remain the owner.
 func TestLostClaim(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var other *Lease
@@ -249,7 +253,8 @@ func TestLostClaim(t *testing.T) {
 		f.Add(faultfs.Rule{Ops: faultfs.OpList, Name: "gen", Count: 1, Delay: time.Nanosecond,
 			Then: func() { other = w.acquire(w.options(2)) }})
 		o := w.options(1)
-		o.FS, o.Takeover = f, true // must not matter, because the winner is alive
+		o.FS = f
+		o.Takeover = true // Even with Takeover, the loser must not take the service from the winner.
 		if _, err := Acquire(t.Context(), o); !errors.Is(err, fault.Unavailable) {
 			t.Errorf("got %v, want fault.Unavailable", err)
 		}
@@ -262,8 +267,8 @@ func TestLostClaim(t *testing.T) {
 func TestRenewalSeesHigherClaim(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		o := w.options(1)
-		var told []error
-		o.OnLost = func(err error) { told = append(told, err) }
+		var lost []error
+		o.OnLost = func(err error) { lost = append(lost, err) }
 		l := w.acquire(o)
 		w.writeManifest(l)
 		o2 := w.options(2)
@@ -276,9 +281,9 @@ func TestRenewalSeesHigherClaim(t *testing.T) {
 		check(t, l2, nil)
 		wantInherits(t, l2, 0)
 		synctest.Wait()
-		if len(told) != 1 || !errors.Is(told[0], fault.Stale) ||
-			!strings.Contains(told[0].Error(), "superseded by generation 2") {
-			t.Errorf("OnLost got %v", told)
+		if len(lost) != 1 || !errors.Is(lost[0], fault.Stale) ||
+			!strings.Contains(lost[0].Error(), "superseded by generation 2") {
+			t.Errorf("OnLost got %v", lost)
 		}
 		if err := l.Release(t.Context()); !errors.Is(err, fault.Stale) {
 			t.Errorf("Release of a superseded owner: %v", err)
@@ -294,29 +299,31 @@ func TestDeadline(t *testing.T) {
 		defer thaw()
 		o := w.options(1)
 		o.FS = f
-		var told atomic.Int32
-		o.OnLost = func(error) { told.Add(1) }
+		var lost atomic.Int32
+		o.OnLost = func(error) { lost.Add(1) }
 		l := w.acquire(o)
-		time.Sleep(5 * time.Second) // one renewal, at 2N
+		time.Sleep(5 * time.Second) // One renewal happens, at 2N.
 		synctest.Wait()
 		freeze()
 		time.Sleep(20*time.Second - 1)
 		check(t, l, nil)
 		time.Sleep(time.Nanosecond)
 		synctest.Wait()
-		if told.Load() != 1 {
-			t.Errorf("OnLost was called %d times before any call of Check, want 1", told.Load())
+		if lost.Load() != 1 {
+			t.Errorf("OnLost was called %d times before any call of Check, want 1", lost.Load())
 		}
 		check(t, l, fault.Stale)
-		thaw() // the mount works again, but too late
+		thaw() // The mount works again, but too late.
 		time.Sleep(time.Minute)
 		check(t, l, fault.Stale)
-		if told.Load() != 1 {
-			t.Errorf("OnLost was called %d times, want 1", told.Load())
+		if lost.Load() != 1 {
+			t.Errorf("OnLost was called %d times, want 1", lost.Load())
 		}
 	})
 }
 
+// TestRenewalFails checks that a lease survives a few failed renewals, and ends if they keep
+// failing.
 func TestRenewalFails(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		f := faultfs.New(w.fs, 1)
@@ -417,7 +424,8 @@ func TestCloseWhileMountHangs(t *testing.T) {
 	})
 }
 
-// TestCleanEnd releases and closes a lease. OnLost is only for an owner that loses its service.
+// TestCleanEnd checks that Release and Close do not call OnLost, which is only for an owner that
+// loses its service.
 func TestCleanEnd(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		o := w.options(1)
@@ -442,8 +450,8 @@ func TestCleanEnd(t *testing.T) {
 func TestCancelledAcquire(t *testing.T) {
 	for name, tc := range map[string]struct {
 		prepare func(w *world)
-		after   time.Duration
-		claims  bool
+		after   time.Duration // when the context is cancelled
+		claims  bool          // Acquire has made its claim by then.
 	}{
 		"before": {func(*world) {}, 0, false},
 		"while it reads an unreadable claim again": {func(w *world) {
@@ -479,8 +487,9 @@ func TestCancelledAcquire(t *testing.T) {
 	}
 }
 
-// TestLostRaceForFreeService loses the race for a generation to a process that ends at once. Then
-// the next generation is free, and no file of the first try may remain.
+// TestLostRaceForFreeService lets a process lose the race for a generation to another process that
+// stops at once. The loser must then get the next generation, and no file of its first try may
+// remain.
 func TestLostRaceForFreeService(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		f := faultfs.New(w.fs, 1)

@@ -11,15 +11,16 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// foreignClaims is for how many generations the claim of another host stays. That host needs it to
-// find its host-local file, if it owns the service again.
+// foreignClaims is the number of generations for which the claim of another host is kept. If that
+// host owns the service again, it needs its old claim to find and remove its host-local lock file.
 const foreignClaims = 6
 
 // RemoveOldClaims lets the lease remove the claims and releases that nobody needs any more, in the
 // background (rule 12). Call it when the manifest of this generation is durable.
 func (l *Lease) RemoveOldClaims() { pause.Wake(l.opened) }
 
-// tidy removes what the owners before s.manifest have left.
+// tidy removes the lock files, claims and releases of the owners before the generation s.manifest
+// (rule 12 in doc.go).
 func (l *Lease) tidy(ctx context.Context, s generations) {
 	o := &l.opts
 	o.removeOldLocks(s)
@@ -28,6 +29,7 @@ func (l *Lease) tidy(ctx context.Context, s generations) {
 	case <-ctx.Done():
 		return
 	}
+	// On a shared mount, wait until no listing that may miss the removals can still extend a lease.
 	if !l.local && pause.For(ctx, s.wait(o.Profile.Slowest(), o.Profile)) != nil {
 		return
 	}
@@ -38,12 +40,14 @@ func (l *Lease) tidy(ctx context.Context, s generations) {
 	l.tryToRemoveClaims(ctx, s.manifest)
 }
 
-// maxWaitingNames is how many names gen/ may have while old claims wait for the release. It matters
-// for a service that never stops cleanly.
+// maxWaitingNames is the largest number of names in gen/ for which the removal of old claims is
+// postponed until the release. Without this limit, claims would pile up for a service that never
+// stops cleanly.
 const maxWaitingNames = 128
 
-// canWaitForRelease reports whether the old claims stay for as long as this owner replies. On
-// CephFS, their removal waits for any lost host that has listed gen/, and holds up the renewals.
+// canWaitForRelease reports whether to postpone the removal of old claims until the release. That
+// is done on CephFS, where a removal waits for any lost host that has listed gen/, and would block
+// the renewals meanwhile.
 func (l *Lease) canWaitForRelease() bool {
 	if !fsbackend.OnCephFS(l.opts.FS) {
 		return false
@@ -52,8 +56,9 @@ func (l *Lease) canWaitForRelease() bool {
 	return err != nil || len(names) <= maxWaitingNames
 }
 
-// removePostponedClaims removes the claims that have waited for the release. It touches the mount
-// only with a valid lease, because a call to a mount that hangs would never return.
+// removePostponedClaims removes the old claims whose removal was postponed until the release. It
+// first waits for a valid lease, which shows that the mount answers. A call to a mount that hangs
+// would never return.
 func (l *Lease) removePostponedClaims(ctx context.Context) error {
 	end := l.removeAtRelease.Load()
 	if end == 0 {
@@ -66,7 +71,8 @@ func (l *Lease) removePostponedClaims(ctx context.Context) error {
 	return nil
 }
 
-// tryToRemoveClaims is removeClaims without an error. What stays is left to the next owner.
+// tryToRemoveClaims calls removeClaims, and only logs an error. The next owner removes what
+// remains.
 func (l *Lease) tryToRemoveClaims(ctx context.Context, end uint64) {
 	if err := l.removeClaims(ctx, end); err != nil && ctx.Err() == nil {
 		l.opts.Logger.Debug("cannot remove old claims", logkey.Error, err)
@@ -86,7 +92,9 @@ func (l *Lease) removeClaims(ctx context.Context, end uint64) error {
 		if !ok || g >= end || !isLeaseFile(suffix) {
 			continue
 		}
-		if suffix == claimSuffix && g+foreignClaims >= l.claim.generation && !o.claimedHere(g, g+1) {
+		// Keep a recent claim of another host. Claims must be removed in order, so stop there.
+		isRecentClaim := suffix == claimSuffix && g+foreignClaims >= l.claim.generation
+		if isRecentClaim && !o.claimedHere(g, g+1) {
 			return nil
 		}
 		if err := errors.Join(ctx.Err(), l.await(ctx)); err != nil {
@@ -99,12 +107,14 @@ func (l *Lease) removeClaims(ctx context.Context, end uint64) error {
 	return nil
 }
 
-// isLeaseFile reports whether this package makes the names in gen/ that have a suffix.
+// isLeaseFile reports whether a name in gen/ with this suffix is one that this package creates.
 func isLeaseFile(suffix string) bool {
 	return suffix == claimSuffix || suffix == releaseSuffix || strings.HasSuffix(suffix, awakeSuffix)
 }
 
-// confirmListing checks that the claim of this owner has outlasted a listing of gen/ (rule 12).
+// confirmListing checks, on a local file system, that this owner's claim still exists after a
+// listing of gen/. Otherwise the listing may have missed a higher claim that was removed while it
+// ran (rule 12).
 func (l *Lease) confirmListing() error {
 	if !l.local {
 		return nil

@@ -15,7 +15,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// localFS is a local file system. listed changes its listings, if it is set.
+// localFS is an FS that claims to be a local file system. If listed is set, it is called with each
+// listing and may change it.
 type localFS struct {
 	fsbackend.FS
 	listed func([]string) []string
@@ -31,7 +32,7 @@ func (f localFS) List(dir string) ([]string, error) {
 	return names, err
 }
 
-// serve owns the service for some time, and stops cleanly.
+// serve acquires the service, owns it for the time d, and stops cleanly.
 func (w *world) serve(o Options, d time.Duration) {
 	w.t.Helper()
 	l, took := w.timeAcquire(o)
@@ -43,6 +44,7 @@ func (w *world) serve(o Options, d time.Duration) {
 	}
 }
 
+// wantRecords checks that gen/ has n claims and releases in all.
 func (w *world) wantRecords(n int) {
 	w.t.Helper()
 	names, err := w.fs.List(dir + "/gen")
@@ -52,8 +54,10 @@ func (w *world) wantRecords(n int) {
 	}
 }
 
+// TestOldClaims checks when owners remove the claims and releases of earlier owners.
 func TestOldClaims(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
+		// On a shared mount, only an owner that outlasts the slowest profile's wait removes them.
 		for range 10 {
 			w.serve(w.options(1), Safe.Wait()-time.Second)
 		}
@@ -61,6 +65,7 @@ func TestOldClaims(t *testing.T) {
 		w.serve(w.options(1), Safe.Wait()+time.Second)
 		w.wantRecords(4)
 
+		// On a local file system, each owner removes them at once.
 		local := w.options(1)
 		local.FS = localFS{FS: w.fs}
 		for range 10 {
@@ -68,6 +73,7 @@ func TestOldClaims(t *testing.T) {
 		}
 		w.wantRecords(4)
 
+		// When hosts take turns, a few claims of other hosts stay, and lock files do not pile up.
 		for i := range uint64(30) {
 			w.serve(w.options(1+i%3), time.Minute)
 		}
@@ -80,7 +86,8 @@ func TestOldClaims(t *testing.T) {
 	})
 }
 
-// TestRemovedClaimIsMadeAgain lets a claimer sleep until its number is free again.
+// TestRemovedClaimIsMadeAgain delays a claimer until the claim with its number has been made and
+// removed by others. It then creates that claim again, but must not become the owner.
 func TestRemovedClaimIsMadeAgain(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.serve(w.options(1), time.Minute)
@@ -106,7 +113,9 @@ func TestRemovedClaimIsMadeAgain(t *testing.T) {
 	})
 }
 
-// TestListingMissesHigherClaims has a listing that shows the own claim, and then misses all others.
+// TestListingMissesHigherClaims imitates a slow listing that shows the owner's claim, but misses
+// the claim of a successor. That successor removes the owner's claim before the listing returns.
+// The owner must notice the removal, and lose its lease.
 func TestListingMissesHigherClaims(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		o := w.options(1)
@@ -155,7 +164,8 @@ func TestOldClaimsWaitForNoLostHost(t *testing.T) {
 	})
 }
 
-// TestOldClaimsDoNotDelayAStopOnAHungMount stops an owner whose lease has lapsed.
+// TestOldClaimsDoNotDelayAStopOnAHungMount stops an owner whose mount hangs while the removal of
+// old claims is postponed. Release must give up, and not wait for the mount.
 func TestOldClaimsDoNotDelayAStopOnAHungMount(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.serve(w.options(1), time.Second)
@@ -182,7 +192,8 @@ func TestOldClaimsDoNotDelayAStopOnAHungMount(t *testing.T) {
 	})
 }
 
-// uncached is a client of CephFS that has dropped its listings.
+// uncached is a client of CephFS without cached listings, so that each listing needs the metadata
+// server.
 type uncached struct{ *cephlike.Mount }
 
 func (u uncached) List(dir string) ([]string, error) {
@@ -192,7 +203,8 @@ func (u uncached) List(dir string) ([]string, error) {
 	return u.Mount.List(dir)
 }
 
-// TestOldClaimsStayFewWithoutReleases kills all owners of a service on CephFS.
+// TestOldClaimsStayFewWithoutReleases kills every owner of a service on CephFS, so that there is
+// never a release. Old claims must still be removed once many have piled up.
 func TestOldClaimsStayFewWithoutReleases(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		o := w.options(1)

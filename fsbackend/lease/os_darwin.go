@@ -19,7 +19,7 @@ func newSystemClock() Clock { return continuousClock{} }
 func (continuousClock) Now() time.Duration {
 	var ts unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC_RAW, &ts); err != nil {
-		panic(fmt.Sprintf("lease: clock_gettime(CLOCK_MONOTONIC_RAW): %v", err)) // exists since macOS 10.12
+		panic(fmt.Sprintf("lease: clock_gettime(CLOCK_MONOTONIC_RAW): %v", err)) // The clock exists since macOS 10.12.
 	}
 	return time.Duration(ts.Nano())
 }

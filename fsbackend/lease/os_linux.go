@@ -29,8 +29,8 @@ func bootID() (string, error) {
 // suspension or somebody set the time of day. Then, and when the last read is anchorMaxAge old,
 // UpperBound reads CLOCK_BOOTTIME again.
 type bootClock struct {
-	read   func() (day, monotonic time.Duration)
-	boot   func() time.Duration
+	read   func() (day, monotonic time.Duration) // reads the time of day and Go's monotonic time
+	boot   func() time.Duration                  // reads CLOCK_BOOTTIME
 	anchor atomic.Pointer[anchor]
 }
 
@@ -38,10 +38,12 @@ type bootClock struct {
 type anchor struct{ day, monotonic, boot time.Duration }
 
 const (
-	// anchorMaxAge is how long an anchor is used. A suspension stays unnoticed when somebody sets
-	// the time of day back by the length of the suspension. This limit bounds how long.
+	// anchorMaxAge is how long an anchor is used. A suspension stays unnoticed if somebody sets the
+	// time of day back by the length of the suspension, but at most for this long.
 	anchorMaxAge = 50 * time.Millisecond
-	// anchorSlack is how much the two readings may differ. UpperBound adds it to its result.
+
+	// anchorSlack is how much the advances of the time of day and of the monotonic time may differ
+	// while an anchor stays in use. UpperBound adds it to its result.
 	anchorSlack = time.Millisecond
 )
 
@@ -58,7 +60,7 @@ func newBootClock() *bootClock {
 func bootTime() time.Duration {
 	var ts unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {
-		panic(fmt.Sprintf("lease: clock_gettime(CLOCK_BOOTTIME): %v", err)) // exists since Linux 2.6.39
+		panic(fmt.Sprintf("lease: clock_gettime(CLOCK_BOOTTIME): %v", err)) // The clock exists since Linux 2.6.39.
 	}
 	return time.Duration(ts.Nano())
 }
@@ -73,7 +75,9 @@ func (c *bootClock) UpperBound() time.Duration {
 	if a := c.anchor.Load(); a != nil {
 		passed := monotonic - a.monotonic
 		step := day - a.day - passed // how much further the time of day advanced
-		if passed >= 0 && passed < anchorMaxAge && step > -anchorSlack && step < anchorSlack {
+		isRecent := passed >= 0 && passed < anchorMaxAge
+		clocksAgree := step > -anchorSlack && step < anchorSlack
+		if isRecent && clocksAgree {
 			return a.boot + passed + anchorSlack
 		}
 	}

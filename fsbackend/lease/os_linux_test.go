@@ -35,17 +35,17 @@ func TestUpperBound(t *testing.T) {
 		boot += d
 		stepped := true
 		switch rng.IntN(1000) {
-		case 0: // the machine was suspended
+		case 0: // The machine was suspended.
 			s := time.Duration(rng.Int64N(int64(time.Minute)))
 			day += s
 			boot += s
-		case 1: // the time of day was set
+		case 1: // Somebody set the time of day.
 			day += time.Duration(rng.Int64N(int64(time.Hour))) - 30*time.Minute
-		case 2: // both happened between two calls, but the second did not hide the first
+		case 2: // The machine was suspended, and the time of day was set back by half as much.
 			s := 10*time.Millisecond + time.Duration(rng.Int64N(int64(time.Minute)))
 			boot += s
 			day += s - s/2
-		case 3: // suspended for less than the slack; this adds up
+		case 3: // The machine was suspended for less than the slack. Such suspensions add up.
 			s := time.Duration(rng.Int64N(int64(anchorSlack)))
 			day += s
 			boot += s
@@ -64,13 +64,13 @@ func TestUpperBound(t *testing.T) {
 	}
 }
 
-// TestUpperBoundAfterSteps has one change of the clocks in each case, and checks the result
-// exactly.
+// TestUpperBoundAfterSteps changes the clocks once in each case, and checks exactly when UpperBound
+// reads boot time again.
 func TestUpperBoundAfterSteps(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		passed, asleep, set time.Duration // set is how far somebody changed the time of day
-		read                bool          // boot time must be read
+		passed, asleep, set time.Duration // set is how far somebody changed the time of day.
+		read                bool          // UpperBound must read boot time again.
 	}{
 		"soon after":                        {passed: anchorMaxAge - 1},
 		"old":                               {passed: anchorMaxAge, read: true},

@@ -22,7 +22,7 @@ func TestProvenExitNeedsNoWait(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		l := w.acquire(w.options(1))
 		w.writeManifest(l)
-		_ = l.Close() // the kernel does the same for a killed process
+		_ = l.Close() // The kernel closes the files of a killed process in the same way.
 		l2, took := w.timeAcquire(w.options(1))
 		if took != 0 || l2.Generation() != 2 {
 			t.Errorf("generation %d after %v, want 2 at once", l2.Generation(), took)
@@ -48,7 +48,10 @@ func TestReleaseOnTheSameHostInherits(t *testing.T) {
 			t.Errorf("took %v, want no wait", took)
 		}
 		wantInherits(t, l2, 1)
-		_ = l2.Close() // without a manifest. So generation 1 has the newest one, but is not the last claim
+
+		// Generation 2 ends without a manifest. So generation 1 has the newest manifest, but is not
+		// the last claim, and generation 3 must not inherit from it.
+		_ = l2.Close()
 		wantInherits(t, w.acquire(w.options(1)), 0)
 	})
 }
@@ -84,7 +87,7 @@ func TestOtherHostWithoutProof(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		l := w.acquire(w.options(1))
 		w.writeManifest(l)
-		_ = l.Close() // only host 1 can notice this
+		_ = l.Close() // Only host 1 can notice this exit.
 		_, err := Acquire(t.Context(), w.options(2))
 		if !errors.Is(err, fault.Unavailable) || !strings.Contains(fmt.Sprint(err), "host 0000000000000001") ||
 			!strings.Contains(fmt.Sprint(err), "takeover") {
@@ -115,7 +118,8 @@ func TestReleaseDuringTheWait(t *testing.T) {
 	})
 }
 
-// TestStopDuringTheWait expects a release that speaks only for the owner that was stopped.
+// TestStopDuringTheWait stops a successor while it waits for the former owner. Its release must not
+// shorten the next successor's wait, unless the former owner has left a release too.
 func TestStopDuringTheWait(t *testing.T) {
 	for _, formerEnds := range []bool{false, true} {
 		t.Run(fmt.Sprint("former owner ends: ", formerEnds), func(t *testing.T) {
@@ -172,15 +176,18 @@ func TestUnreadableClaimCountsAsTaken(t *testing.T) {
 					t.Fatal(err)
 				}
 				_, _ = h.WriteAt([]byte(content), 0)
-				// A release and a boot that match an empty record prove nothing.
+				// An unreadable claim reads as a zero record. A release and a boot that match the
+				// zero record must prove nothing.
 				empty := record{kind: kindRelease, service: serviceID(dir), generation: 7, n: 1}
-				_, released := writeRecord(w.fs, dir+"/gen/0000000007.release", &empty)
-				if err := errors.Join(released,
-					w.fs.MkdirAll("control/hosts/0000000000000000/boot-1.a")); err != nil {
+				_, releaseErr := writeRecord(w.fs, dir+"/gen/0000000007.release", &empty)
+				bootErr := w.fs.MkdirAll("control/hosts/0000000000000000/boot-1.a")
+				if err := errors.Join(releaseErr, bootErr); err != nil {
 					t.Fatal(err)
 				}
 				l, took := w.timeAcquire(w.options(1))
-				want := Safe.Wait() + Default.N // the owner of that claim may have the slowest profile
+				// Acquire retries the read for N, and then assumes the slowest profile for that
+				// claim.
+				want := Safe.Wait() + Default.N
 				if l.Generation() != 8 || took != want {
 					t.Errorf("generation %d after %v, want 8 after %v", l.Generation(), took, want)
 				}
@@ -192,8 +199,8 @@ func TestUnreadableClaimCountsAsTaken(t *testing.T) {
 func TestFailedOwnerLeavesNoRelease(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		o := w.options(1)
-		var told atomic.Int32
-		o.OnLost = func(error) { told.Add(1) }
+		var lost atomic.Int32
+		o.OnLost = func(error) { lost.Add(1) }
 		l := w.acquire(o)
 		w.writeManifest(l)
 		l.Fail(syscall.EIO)
@@ -205,8 +212,8 @@ func TestFailedOwnerLeavesNoRelease(t *testing.T) {
 		}
 		_ = l.Close()
 		synctest.Wait()
-		if told.Load() != 1 {
-			t.Errorf("OnLost was called %d times, want 1", told.Load())
+		if lost.Load() != 1 {
+			t.Errorf("OnLost was called %d times, want 1", lost.Load())
 		}
 		if w.exists(dir + "/gen/0000000001.release") {
 			t.Error("a failed owner wrote a release")
@@ -239,7 +246,7 @@ func TestMissingLockFileProvesNothing(t *testing.T) {
 		l := w.acquire(w.options(1))
 		w.writeManifest(l)
 		_ = l.Close()
-		w.local[1] = memfs.New() // the local directory was emptied
+		w.local[1] = memfs.New() // Somebody has emptied the local directory.
 		if _, took := w.timeAcquire(w.options(1)); took != wait {
 			t.Errorf("took %v, want %v", took, wait)
 		}
@@ -263,12 +270,15 @@ func TestLaterBootIsProof(t *testing.T) {
 		l := w.acquire(o)
 		w.writeManifest(l)
 		_ = l.Close()
-		// The boot in the claim itself proves nothing.
+
+		// The boot that the claim itself names proves nothing.
 		if _, err := Acquire(t.Context(), w.options(2)); !errors.Is(err, fault.Unavailable) {
 			t.Errorf("got %v, want fault.Unavailable", err)
 		}
+
+		// Another host takes the later boot as a proof.
 		k := boot("two")
-		l2, took := w.timeAcquire(w.options(2)) // another host sees the later boot
+		l2, took := w.timeAcquire(w.options(2))
 		if took != 0 {
 			t.Errorf("took %v, want no wait", took)
 		}
@@ -276,13 +286,15 @@ func TestLaterBootIsProof(t *testing.T) {
 		if err := l2.Release(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+
+		// Host 1 itself also takes its later boot as a proof, when its lock files are gone.
 		l3 := w.acquire(o)
 		w.writeManifest(l3)
 		_ = l3.Close()
 		w.local[1] = memfs.New()
 		o = w.options(1)
 		o.Boot = k
-		l4, took := w.timeAcquire(o) // the host itself uses it too, without its local directory
+		l4, took := w.timeAcquire(o)
 		if took != 0 {
 			t.Errorf("took %v, want no wait", took)
 		}
@@ -290,8 +302,8 @@ func TestLaterBootIsProof(t *testing.T) {
 	})
 }
 
-// TestProofCoversEveryGeneration: the end of generation 2 proves nothing about generation 1. The
-// model calls this flaw F3.
+// TestProofCoversEveryGeneration checks that the end of generation 2 does not count as a proof for
+// generation 1. The model in integration/model calls that flaw F3.
 func TestProofCoversEveryGeneration(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		f, freeze, thaw := w.freezable()
@@ -300,29 +312,35 @@ func TestProofCoversEveryGeneration(t *testing.T) {
 		o.FS = f
 		w.writeManifest(w.acquire(o))
 		freeze()
+
+		// Generation 2 makes its claim, and is stopped while it waits.
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, cancel)
 		o = w.options(2)
 		o.Takeover = true
-		if _, err := Acquire(ctx, o); !errors.Is(err, context.Canceled) { // claims, waits, and is killed
+		if _, err := Acquire(ctx, o); !errors.Is(err, context.Canceled) {
 			t.Fatal(err)
 		}
-		l, took := w.timeAcquire(o) // there is a proof for generation 2, but not for 1
+
+		// There is a proof for generation 2, but not for 1, so generation 3 must wait.
+		l, took := w.timeAcquire(o)
 		if took != wait || l.Generation() != 3 {
 			t.Errorf("generation %d after %v, want 3 after %v", l.Generation(), took, wait)
 		}
+
+		// Once generation 3 has a manifest, generations 1 and 2 need no proof.
 		w.writeManifest(l)
 		_ = l.Close()
 		_, took = w.timeAcquire(o)
-		if took != 0 { // generation 3 has a manifest, so 1 and 2 need no proof
+		if took != 0 {
 			t.Errorf("took %v, want no wait", took)
 		}
 	})
 }
 
-// TestTakeoverFailsOnce: a host has taken a service over but cannot open it, for example because a
-// read failed. It must be able to try again without Takeover. Agents do not set Takeover then,
-// because the newest claim is the host's own.
+// TestTakeoverFailsOnce lets a host take a service over and then fail to open it, as after a failed
+// read. The host must be able to try again without Takeover. Agents do not set Takeover in that
+// case, because the newest claim is the host's own.
 func TestTakeoverFailsOnce(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		lost := w.acquire(w.options(1))
@@ -402,7 +420,8 @@ func TestDirectoryWithoutClaimCountsAsTaken(t *testing.T) {
 
 func TestOldLockFilesAreRemoved(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		for i := range uint64(25) { // after three owners on one host, there are three on the other one
+		// Hosts 1 and 2 alternate, with three owners each.
+		for i := range uint64(25) {
 			l := w.acquire(w.options(1 + i/3%2))
 			if i%3 == 2 {
 				w.writeManifest(l)
@@ -412,14 +431,14 @@ func TestOldLockFilesAreRemoved(t *testing.T) {
 			}
 		}
 		names, err := w.local[1].List("lease")
-		if err != nil || len(names) != 1 { // of the last owner
+		if err != nil || len(names) != 1 { // Only the last owner's file may remain.
 			t.Errorf("host-local files: %q, %v", names, err)
 		}
 	})
 }
 
-// TestManifestIsDurable finds a manifest whose writer was killed before it was durable. The new
-// owner relies on it, so a power cut must not remove it any more.
+// TestManifestIsDurable lets a new owner find a manifest whose writer was killed before it synced
+// the manifest. The new owner relies on that manifest, so it must make it durable.
 func TestManifestIsDurable(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		_ = w.acquire(w.options(1)).Close()
@@ -457,8 +476,9 @@ func TestReadErrorsProveNothing(t *testing.T) {
 	}
 }
 
-// TestLockedDuringTheWait locks the host-local file of a former owner after the new claim, as
-// another claimer does for a moment. A locked file is no proof, so the new owner must look again.
+// TestLockedDuringTheWait briefly locks the host-local file of a former owner after the new claim
+// is made, as another claimer does when it tests the lock. A locked file is no proof, so the new
+// owner must check again later.
 func TestLockedDuringTheWait(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		l := w.acquire(w.options(1))
@@ -480,8 +500,8 @@ func TestLockedDuringTheWait(t *testing.T) {
 	})
 }
 
-// TestUnsyncedClaim has a claim whose sync failed. Its host-local file must remain, because it
-// proves that the process has ended.
+// TestUnsyncedClaim lets the sync of a claim fail. The claim's host-local file must remain, because
+// it proves to the next owner that the process has ended.
 func TestUnsyncedClaim(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		o := w.options(1)
@@ -495,15 +515,16 @@ func TestUnsyncedClaim(t *testing.T) {
 	})
 }
 
-// TestSupersededBeforeTheEnd claims the service for another host after Acquire has finished its
-// wait, while it still reads files. It must not return a lease that has ended.
+// TestSupersededBeforeTheEnd lets another host claim the service after Acquire has finished its
+// wait, while Acquire still reads files. Acquire must not return a lease that has ended.
 func TestSupersededBeforeTheEnd(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		l := w.acquire(w.options(1))
 		w.writeManifest(l)
 		_ = l.Close()
 		o := w.options(1)
-		o.FS = faultfs.New(w.fs, 1, // the second look at the manifest is after the wait
+		// Delay the second open of the manifest, which comes after the wait.
+		o.FS = faultfs.New(w.fs, 1,
 			faultfs.Rule{Ops: faultfs.OpOpen, Name: "manifest", Skip: 1, Count: 1, Delay: 2 * Default.Renewal()})
 		time.AfterFunc(Default.N, func() {
 			o := w.options(2)

@@ -17,9 +17,9 @@ import (
 // ErrCannotResume is the error of Acquire when rule 8 forbids Options.Resume. Nothing has changed.
 var ErrCannotResume error = fault.New(fault.Precondition, "lease: the newest generation cannot be resumed")
 
-// Resumed returns 0 if this owner has made its claim itself. Otherwise it has resumed the
-// generation of a process that has ended (rule 8), and the result is higher than the result in
-// every earlier process of the generation. Use it to keep apart what these processes count from 0.
+// Resumed returns 0 if this owner has made its own claim. Otherwise this owner has resumed the
+// generation of a process that has ended (rule 8), and the result is higher than in every earlier
+// process of that generation. So it tells apart counters that each of these processes starts at 0.
 func (l *Lease) Resumed() uint32 {
 	if l.resumedFrom == 0 {
 		return 0
@@ -27,8 +27,8 @@ func (l *Lease) Resumed() uint32 {
 	return uint32(l.claim.wall.Unix())
 }
 
-// resume makes this process the owner of the newest generation. It needs no new file and no new
-// byte.
+// resume makes this process the owner of the newest generation (rule 8 in doc.go). It needs no free
+// space on the mount.
 func (l *Lease) resume(ctx context.Context) error {
 	o := &l.opts
 	s, err := o.readGenerations(ctx)
@@ -48,7 +48,7 @@ func (l *Lease) resume(ctx context.Context) error {
 		return err
 	}
 
-	// 1. Take the locks. From now on this host shows that the generation runs.
+	// 1. Take the locks. From then on, other processes on this host see the generation as running.
 	claimFile, err := l.lockAgain(s.old[len(s.old)-1].claim)
 	if err != nil {
 		return err
@@ -57,21 +57,26 @@ func (l *Lease) resume(ctx context.Context) error {
 	if from == 0 || from > s.highest || !o.claimedHere(from, s.manifest) {
 		return ErrCannotResume
 	}
-	// Another process may have resumed the generation and ended since the first look.
+	// Read the claim again. Another process may have resumed the generation, and ended, since gen/
+	// was read.
 	c, err := readRecord(o.FS, o.claimName(s.highest), kindClaim, serviceID(o.Dir), s.highest)
 	if err != nil {
 		return err
 	}
 
-	// 2. Withdraw the other proofs of its end: the release, and the number of an earlier boot.
+	// 2. Withdraw the other proofs that the generation has ended: its release, and the earlier boot
+	//    number in its claim.
 	if err := o.FS.Remove(o.releaseName(c.generation)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if err := o.FS.SyncDir(o.gen()); err != nil {
 		return err
 	}
-	c.boot, c.wall = o.Boot, slices.MaxFunc([]time.Time{time.Now(), c.wall.Add(time.Second)}, time.Time.Compare)
-	c.info = (o.Info + strings.Repeat(" ", len(c.info)))[:len(c.info)] // the file keeps its length
+	c.boot = o.Boot
+	// The time must grow by at least a second, because Resumed derives its result from it.
+	c.wall = slices.MaxFunc([]time.Time{time.Now(), c.wall.Add(time.Second)}, time.Time.Compare)
+	// Pad or truncate the info, so that the file keeps its length.
+	c.info = (o.Info + strings.Repeat(" ", len(c.info)))[:len(c.info)]
 	if _, err := claimFile.WriteAt(c.encode(), 0); err != nil {
 		return err
 	}
@@ -79,12 +84,14 @@ func (l *Lease) resume(ctx context.Context) error {
 		return err
 	}
 
-	// 3. Look for higher claims. A process that makes one later finds no proof, and waits.
+	// 3. Renew the lease, which looks for higher claims. A process that makes its claim after that
+	//    finds no proof, and waits.
 	l.claim = c
 	l.claimFile = claimFile
 	l.resumedFrom = from
 	if !o.Short {
-		o.Profile.N = min(o.Profile.N, c.n) // others take the length of their wait from the claim
+		// Successors compute their wait from the N in the claim, so do not use a larger N.
+		o.Profile.N = min(o.Profile.N, c.n)
 	}
 	if err := l.start(ctx); err != nil {
 		return err
@@ -107,8 +114,8 @@ func (o *Options) checkEndedHere(s generations) error {
 	return nil
 }
 
-// claimedHere reports whether this host has made the claims from first to end-1. They matter when
-// the newest manifest, of generation end, is torn.
+// claimedHere reports whether this host has made the claims of all generations from first to end-1.
+// resume needs that when the newest manifest, which is of generation end, is torn.
 func (o *Options) claimedHere(first, end uint64) bool {
 	for g := first; g < end; g++ {
 		c, err := readRecord(o.FS, o.claimName(g), kindClaim, serviceID(o.Dir), g)

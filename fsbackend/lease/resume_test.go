@@ -14,7 +14,8 @@ import (
 func (w *world) resuming(host uint64) Options {
 	o := w.options(host)
 	full := faultfs.Rule{Ops: faultfs.OpCreate, Err: fault.NoSpace}
-	o.FS, o.Local = faultfs.New(o.FS, 1, full), faultfs.New(o.Local, 1, full)
+	o.FS = faultfs.New(o.FS, 1, full)
+	o.Local = faultfs.New(o.Local, 1, full)
 	o.Resume = func() uint64 { return 1 }
 	w.fs.SetCapacity(w.fs.Used())
 	return o
@@ -49,7 +50,7 @@ func TestResume(t *testing.T) {
 }
 
 // TestResumeWithdrawsProofs resumes a generation that was released in an earlier boot. Another host
-// must not take either for a proof that the new process has ended.
+// must take neither the release nor the later boot as a proof that the resuming process has ended.
 func TestResumeWithdrawsProofs(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		first := w.acquire(w.options(1))
@@ -74,7 +75,8 @@ func TestResumeWithdrawsProofs(t *testing.T) {
 	})
 }
 
-// TestCannotResume has generations whose writes may still arrive, or whose number is too low.
+// TestCannotResume checks that a generation is not resumed if its writes may still arrive, its
+// number is too low, or it has no valid manifest. The refusal must leave the release in place.
 func TestCannotResume(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		first := w.acquire(w.options(1))
@@ -97,7 +99,7 @@ func TestCannotResume(t *testing.T) {
 	})
 }
 
-// TestBootWithoutRoom numbers a boot on a disk that takes no new file.
+// TestBootWithoutRoom checks that a boot gets its number even if the disk is too full for its file.
 func TestBootWithoutRoom(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		if k, err := registerBoot(w.resuming(1).FS, dir, "new", Boot{4, "old"}); k != 5 || err != nil {

@@ -8,8 +8,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestUnknownBoot checks that a free lock and a higher boot prove nothing if the former owner or
-// the new one runs in a sandbox. A release does.
+// TestUnknownBoot checks that a free lock and a higher boot number prove nothing if the former
+// owner or the new one runs in a sandbox. A release is still a proof.
 func TestUnknownBoot(t *testing.T) {
 	for _, boots := range [][2]uint64{{UnknownBoot, UnknownBoot}, {1, UnknownBoot}, {UnknownBoot, 2}} {
 		t.Run(fmt.Sprint(boots), func(t *testing.T) {

@@ -8,7 +8,8 @@ import (
 )
 
 // A short lease permits replies for a much shorter time after each renewal than its profile says,
-// so a successor waits much less. All other times of the profile stay as they are (rules 15 to 17).
+// so a successor waits much less. All other times of the profile stay as they are (rules 15 to 17
+// in doc.go).
 
 // Short returns the times of a short lease with this profile. Only Validity and Wait of the result
 // have a meaning.
@@ -23,7 +24,8 @@ func (o *Options) replyProfile() Profile {
 	return o.Profile
 }
 
-// notOnDemand is Lease.renewFrom while no caller of Check needs to ask for a renewal.
+// notOnDemand is the value of Lease.renewFrom while Check must not ask for a renewal: the lease is
+// a long one, or another call of Check has asked already.
 const notOnDemand = math.MaxInt64
 
 // validity returns how long this owner may reply after the start of a renewal. It follows from the
@@ -32,7 +34,8 @@ func (l *Lease) validity() time.Duration {
 	return min(l.opts.replyProfile().Validity(), Profile{l.claim.n}.Validity())
 }
 
-// extendLocked sets both deadlines after a renewal that began at t0 (rules 1 and 15).
+// extendLocked sets the deadline for replies and the time of the lapse, after a renewal that began
+// at t0 (rules 1 and 15).
 func (l *Lease) extendLocked(t0 time.Duration) {
 	l.deadline.Store(int64(t0 + l.validity()))
 	l.lapseAt = t0 + l.opts.Profile.Validity()
@@ -59,15 +62,16 @@ func (l *Lease) Waits() bool {
 	return l.ended == nil && int64(l.opts.Clock.Now()) >= l.deadline.Load()
 }
 
-// moment is a time on the clock of the lease, and on Go's clock, which stands still while the
-// machine sleeps.
+// moment is one point in time on two clocks. total is on the lease's clock, which continues while
+// the machine sleeps. awake is on Go's clock, which stops during a sleep.
 type moment struct {
 	total time.Duration
 	awake time.Time
 }
 
-// awakeClock is a Clock that replaces Go's clock too. In the simulation, all hosts share Go's
-// clock, so it cannot stand still for one of them.
+// awakeClock is a Clock that also provides the time without sleeps, in place of Go's clock. The
+// simulation needs that, because all its hosts share Go's clock, which cannot stop for just one
+// host.
 type awakeClock interface{ Awake() time.Time }
 
 func (l *Lease) moment() moment {

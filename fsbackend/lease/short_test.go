@@ -22,7 +22,7 @@ func (w *world) shortOptions(host uint64) Options {
 	return o
 }
 
-// sleeperOn returns an owner on a mount.
+// sleeperOn acquires the service through the given mount, and returns its owner as a sleeper.
 func (w *world) sleeperOn(mount fsbackend.FS, o Options) *sleeper {
 	s := &sleeper{fs: faultfs.New(mount, 1), clock: &oddClock{start: time.Now().Add(-time.Hour)}}
 	o.FS = s.fs
@@ -36,7 +36,7 @@ func TestWaitFollowsTheLongerLease(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		name             string
-		owner, successor bool // has a short lease
+		owner, successor bool // true means a short lease
 		want             time.Duration
 	}{
 		{"both are short", true, true, short.Wait()},
@@ -45,8 +45,10 @@ func TestWaitFollowsTheLongerLease(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				first, second := w.shortOptions(1), w.shortOptions(2)
-				first.Short, second.Short = test.owner, test.successor
+				first := w.shortOptions(1)
+				first.Short = test.owner
+				second := w.shortOptions(2)
+				second.Short = test.successor
 				owner := w.acquire(first)
 				w.writeManifest(owner)
 				if _, took := w.timeAcquire(second); took != test.want {
@@ -98,6 +100,8 @@ func TestShortLeaseIsRenewedOnDemand(t *testing.T) {
 	})
 }
 
+// TestHiccupDelaysRepliesAndWritesNothing stalls the mount for longer than a short lease is valid,
+// but not until a lapse. Check must wait, and the renewal afterwards must only list.
 func TestHiccupDelaysRepliesAndWritesNothing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		counted, count := fsbackend.Count(w.fs)
@@ -120,6 +124,8 @@ func TestHiccupDelaysRepliesAndWritesNothing(t *testing.T) {
 	})
 }
 
+// TestSlowListingGivesAShortLeaseNoTime delays a listing until a successor is serving. That listing
+// must not let the old owner reply.
 func TestSlowListingGivesAShortLeaseNoTime(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		slow := &slowAnswers{FS: w.fs, delay: make(chan time.Duration, 1)}
@@ -143,7 +149,9 @@ func TestShortSleepDropsACachedListing(t *testing.T) {
 	})
 }
 
-// The sleep is too short for a lapse, but the lease would outlast the wait of the successor.
+// TestLongLeaseNoticesAShortSleep lets a successor claim the service during a sleep that is too
+// short for a lapse. The next renewal must still bypass the cache, or the lease would outlast the
+// successor's wait.
 func TestLongLeaseNoticesAShortSleep(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		s := w.sleeperOn(&cachedListings{FS: w.fs}, w.options(1))
@@ -154,12 +162,16 @@ func TestLongLeaseNoticesAShortSleep(t *testing.T) {
 	})
 }
 
+// TestEvictedClientRenewsNothingFromItsCache blocklists the owner's client of CephFS, which goes on
+// showing its cached listing. The owner must not reply while its successor serves.
 func TestEvictedClientRenewsNothingFromItsCache(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		ceph := cephlike.New(w.fs)
-		first, second := w.shortOptions(1), w.shortOptions(2)
 		mount := ceph.Mount()
-		first.FS, second.FS = mount, ceph.Mount()
+		first := w.shortOptions(1)
+		first.FS = mount
+		second := w.shortOptions(2)
+		second.FS = ceph.Mount()
 		owner := w.acquire(first)
 		w.writeManifest(owner)
 		mount.Evict()
