@@ -37,6 +37,7 @@ func benchLog(b *testing.B) *Log {
 	return l
 }
 
+// appendWait appends a record and waits until it is durable. Now and then it recycles old segments.
 func (l *Log) appendWait(b *testing.B, p Payload) {
 	l.mu.Lock()
 	lsn, err := l.Append(p, false)
@@ -52,8 +53,8 @@ func (l *Log) appendWait(b *testing.B, p Payload) {
 	}
 }
 
-// BenchmarkAppend measures how many writers append records of 500 bytes in a directory of the
-// operating system.
+// BenchmarkAppend measures appends of 500 bytes on the local disk, with various numbers of
+// concurrent writers.
 func BenchmarkAppend(b *testing.B) {
 	for _, writers := range []int{1, 2, 16, 64, 256} {
 		b.Run(fmt.Sprintf("writers=%d", writers), func(b *testing.B) {
@@ -63,28 +64,31 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// BenchmarkPut does the work of a PUT of an object: some CPU work, a commit in one log, more work,
-// a commit in another log.
+// BenchmarkPut imitates the PUT of an object: some CPU work, a commit in the object server's log,
+// more work, and a commit in the name server's log.
 func BenchmarkPut(b *testing.B) {
 	for _, writers := range []int{1, 16, 64, 256} {
 		b.Run(fmt.Sprintf("writers=%d", writers), func(b *testing.B) {
-			os, ns := benchLog(b), benchLog(b)
-			measure(b, writers, []*Log{os, ns}, func(int) {
+			objectLog := benchLog(b)
+			nameLog := benchLog(b)
+			measure(b, writers, []*Log{objectLog, nameLog}, func(int) {
 				spin(70 * time.Microsecond)
-				os.appendWait(b, make(bytesPayload, 4400))
+				objectLog.appendWait(b, make(bytesPayload, 4400))
 				spin(30 * time.Microsecond)
-				ns.appendWait(b, make(bytesPayload, 400))
+				nameLog.appendWait(b, make(bytesPayload, 400))
 			})
 		})
 	}
 }
 
-// spin uses the CPU like a request.
+// spin keeps the CPU busy for the time d, as the work of a request would.
 func spin(d time.Duration) {
 	for start := time.Now(); time.Since(start) < d; {
 	}
 }
 
+// measure calls op b.N times from a number of concurrent writers, and reports the fdatasyncs and
+// the CPU time per call.
 func measure(b *testing.B, writers int, logs []*Log, op func(i int)) {
 	work := make(chan int, 4096)
 	var wg sync.WaitGroup

@@ -18,33 +18,36 @@ import (
 //  3. A group is in one segment. The first group of a segment also has the segment's header.
 
 const (
-	hurryBytes   = 1 << 20 // this many bytes of lazy records start a commit
-	keepBufBytes = 8 << 20 // buffers with this many bytes together are kept for reuse
-	probeEvery   = 8       // one plan out of this many waits for more writers than were seen
+	hurryBytes   = 1 << 20 // A group of this size starts a commit, even if all its records are lazy.
+	keepBufBytes = 8 << 20 // the total size of the buffers that are kept for reuse
+	probeEvery   = 8       // Every 8th plan waits for more writers than were seen; see gather.plan.
 
-	minQuiet = 500 * time.Microsecond // shortest quiet time of plan
+	// minQuiet is the shortest time for which a commit waits for the next one of many writers.
+	minQuiet = 500 * time.Microsecond
 
-	firstRetry = 50 * time.Millisecond // pause between two tries while the storage is full; doubles up to lastRetry
+	// While the storage is full, the pause between two tries doubles from firstRetry to lastRetry.
+	firstRetry = 50 * time.Millisecond
 	lastRetry  = time.Second
 )
 
-// gather decides when a commit starts (docs/design/storage.md). It is guarded by
-// Log.mu.
+// gather decides when a commit starts, so that concurrent writers share it
+// (docs/design/storage.md). A "waiter" is a record that is not lazy. gather is guarded by Log.mu.
 type gather struct {
 	maxDelay  time.Duration
-	urgent    bool          // somebody waits for a record in the queue
-	lazyUntil time.Time     // when lazy records must be written; zero = there are none
+	urgent    bool          // Somebody waits for a record in the queue.
+	lazyUntil time.Time     // when the queued lazy records must be written; zero if there are none
 	expect    float64       // estimated number of concurrent writers
 	syncTime  time.Duration // average time of a write with its fdatasync
-	sleeping  bool          // the committer waits for kick
-	target    int           // number of waiters that ends the delay; 0 = no delay runs
-	rounds    uint32        // number of plans made
+	sleeping  bool          // The committer is waiting on Log.kick.
+	target    int           // the number of waiters for which the committer delays a commit; 0 if it does not
+	rounds    uint32        // number of plans made for three or more writers
 }
 
 func (a *gather) init(o *Options) { a.maxDelay = max(o.MaxDelay, 0) }
 
-// observe updates the estimates after a commit. The commit had records of waiters writers, and
-// queued more came while it ran.
+// observe updates the estimates after a commit. waiters is the number of writers that the commit
+// served, and queued is the number that arrived while it ran. The expected number of writers rises
+// at once, but falls slowly.
 func (a *gather) observe(waiters, queued int, took time.Duration) {
 	seen := float64(waiters + queued)
 	if seen > a.expect {
@@ -58,13 +61,14 @@ func (a *gather) observe(waiters, queued int, took time.Duration) {
 	a.syncTime += (took - a.syncTime) / 8
 }
 
-// plan returns how many waiters the next commit should have, how long to wait for them at most
-// (budget), and how long to wait when none comes (quiet).
+// plan returns the number of waiters that the next commit should collect (target), the longest
+// total wait for them (budget), and the longest wait for the next one (quiet).
 //
-// Writers can fall into two groups, each of which waits while the other commits. Then only half of
-// them are seen. So now and then plan asks for twice as many waiters. One such wait joins the
-// groups.
+// The writers can split into two sets, each of which waits while the other commits. Then observe
+// sees only half of them. So now and then plan asks for twice as many waiters. One such wait merges
+// the two sets.
 func (a *gather) plan() (target int, budget, quiet time.Duration) {
+	// For one or two writers, wait no longer than a commit of their own would take.
 	if a.expect < 3 {
 		budget = min(a.maxDelay, max(a.syncTime, 100*time.Microsecond))
 		return int(a.expect + 0.5), budget, budget
@@ -77,9 +81,9 @@ func (a *gather) plan() (target int, budget, quiet time.Duration) {
 	return target, a.maxDelay, max(2*a.syncTime, minQuiet)
 }
 
-// gatherLocked waits for more writers as planned. The wait ends when there are as many as expected,
-// when the budget is used up, or when none came for the quiet time. Mu is released during the wait.
-// It returns false when the log stopped.
+// gatherLocked delays a commit to wait for more writers. The wait ends when as many writers as
+// planned have arrived, when the budget is used up, or when no writer has arrived for the quiet
+// time. Mu is released during the wait. It returns false if the log has stopped.
 func (l *Log) gatherLocked(timer *time.Timer) bool {
 	target, budget, quiet := l.gather.plan()
 	n := l.waitersLocked()
@@ -89,7 +93,7 @@ func (l *Log) gatherLocked(timer *time.Timer) bool {
 	l.gather.target = target
 	defer func() { l.gather.target = 0 }()
 	l.counters.delays.Add(1)
-	last := l.opts.now() // when the newest writer came
+	last := l.opts.now() // when the latest writer arrived
 	for end := last.Add(budget); n < target && !l.closing; {
 		now := l.opts.now()
 		left := min(end.Sub(now), last.Add(quiet).Sub(now))
@@ -115,20 +119,26 @@ func (l *Log) waitersLocked() (n int) {
 	return n
 }
 
-// hurryLocked starts a commit as soon as possible.
+// hurryLocked asks for a commit as soon as possible. It does not wake a committer that is still
+// waiting for more writers, unless the log is closing.
 func (l *Log) hurryLocked() {
 	l.gather.urgent = true
-	if l.gather.sleeping && (l.gather.target == 0 || l.closing || l.waitersLocked() >= l.gather.target) {
+	if !l.gather.sleeping {
+		return
+	}
+	isIdle := l.gather.target == 0
+	if isIdle || l.closing || l.waitersLocked() >= l.gather.target {
 		l.kickLocked()
 	}
 }
 
-// lazyLocked makes sure that the lazy record in g is written in time.
+// lazyLocked is called after a lazy record was added to g. It makes sure that a commit starts
+// within LazyDelay, or at once if g has become large.
 func (l *Log) lazyLocked(g *group) {
 	if l.gather.lazyUntil.IsZero() {
 		l.gather.lazyUntil = l.opts.now().Add(l.opts.LazyDelay)
 		if l.gather.sleeping && l.gather.target == 0 {
-			l.kickLocked() // so that the committer sets its timer
+			l.kickLocked() // The committer must set its timer.
 		}
 	}
 	if len(g.buf) >= hurryBytes {
@@ -155,7 +165,8 @@ func (l *Log) commitLoop() {
 			l.fail(err)
 			return
 		}
-		g.begun, g.ended = start, l.opts.now()
+		g.begun = start
+		g.ended = l.opts.now()
 		l.finish(g)
 	}
 }
@@ -191,6 +202,8 @@ func (l *Log) nextGroup(timer *time.Timer) *group {
 		if l.err != nil {
 			return nil
 		}
+
+		// Sleep until somebody waits for a record, or the lazy records are due.
 		if len(l.queue) == 0 {
 			l.gather.urgent = false
 			l.gather.lazyUntil = time.Time{}
@@ -226,8 +239,8 @@ func (l *Log) nextGroup(timer *time.Timer) *group {
 	return g
 }
 
-// write makes a group durable. While the storage is full, it tries again. It writes the same bytes
-// to the same place each time, so the result of an earlier try does not matter.
+// write makes a group durable. While the storage is full, it keeps retrying. Each try writes the
+// same bytes to the same offset, so the result of an earlier try does not matter.
 func (l *Log) write(g *group) error {
 	for b := g.buf[g.headerBytes:]; len(b) > 0; {
 		b = sealRecord(b, g.seg.seed)
@@ -235,6 +248,8 @@ func (l *Log) write(g *group) error {
 	err := l.tryWrite(g)
 	retry := worker.Backoff{First: firstRetry, Max: lastRetry}
 	for errors.Is(err, fault.NoSpace) {
+		// Let the caller free space, and retry at once. The log counts as full only if that fails
+		// too.
 		if l.opts.OnFull != nil {
 			l.opts.OnFull(err)
 		}
@@ -266,7 +281,7 @@ func (l *Log) noteFull(err error) (fail bool) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.signalRoomLocked() // wakes callers that wait for a segment
+	l.signalRoomLocked() // Wake the callers that wait for a segment.
 	return l.noWait || l.closing
 }
 
@@ -288,6 +303,7 @@ func (l *Log) StopWaiting() {
 	l.noWait = true
 }
 
+// tryWrite writes and syncs a group once.
 func (l *Log) tryWrite(g *group) error {
 	if _, err := g.seg.file.WriteAt(g.buf, g.off); err != nil {
 		return fault.Wrap(kindOf(err), err, "redolog: write records %d to %d to %s", g.first, g.last, g.seg.file.Name())
@@ -304,7 +320,8 @@ func (l *Log) finish(g *group) {
 	l.counters.countCommit(took)
 	l.counters.writtenBytes.Add(uint64(len(g.buf)))
 	l.mu.Lock()
-	if l.err != nil { // fail has woken them with the error
+	// If the log has failed meanwhile, fail wakes the group's waiters with the error.
+	if l.err != nil {
 		l.mu.Unlock()
 		return
 	}
@@ -319,7 +336,9 @@ func (l *Log) finish(g *group) {
 	if l.opts.OnDurable != nil {
 		l.opts.OnDurable(g.last)
 	}
-	l.durable.Store(g.last) // after OnDurable, because Wait reads it without the lock
+	// Publish the LSN only after OnDurable, because Wait reads it without the lock and returns at
+	// once.
+	l.durable.Store(g.last)
 	l.mu.Unlock()
 	close(g.done)
 }

@@ -22,8 +22,8 @@ func (l *Log) put(t testing.TB) {
 	_ = l.Recycle(lsn)
 }
 
-// puts lets n writers put rounds records each, with some work before each. It returns how many
-// commits that took.
+// puts lets n writers put rounds records each. Before each record, a writer sleeps for the time
+// that work returns. puts returns how many commits that took.
 func (l *Log) puts(t testing.TB, n, rounds int, work func(writer int) time.Duration) uint64 {
 	before := l.Stats().Commits
 	var wg sync.WaitGroup
@@ -39,7 +39,7 @@ func (l *Log) puts(t testing.TB, n, rounds int, work func(writer int) time.Durat
 	return l.Stats().Commits - before
 }
 
-// syncTime is the duration of an fdatasync in a bubble. Other writers queue meanwhile, which is how
+// syncTime is the simulated duration of an fdatasync. Other writers queue meanwhile, which is how
 // the log learns their number.
 const syncTime = 300 * time.Microsecond
 
@@ -58,6 +58,7 @@ func (f slowFile) Datasync() error {
 	return f.File.Datasync()
 }
 
+// bubble calls f in simulated time, with a log on a slowFS.
 func bubble(t *testing.T, f func(l *Log)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := mustOpen(t, testOptions(slowFS{newFS(t)}))
@@ -79,7 +80,7 @@ func TestLoneWriterIsNotDelayed(t *testing.T) {
 }
 
 // TestWritersShareCommits checks that writers share groups although their work takes different
-// times. The differences are shorter than the quiet time.
+// times. The differences are shorter than the time for which a commit waits for the next writer.
 func TestWritersShareCommits(t *testing.T) {
 	bubble(t, func(l *Log) {
 		const writers, rounds = 16, 50
@@ -91,8 +92,9 @@ func TestWritersShareCommits(t *testing.T) {
 	})
 }
 
-// TestWaitEndsWhenNobodyComes checks the cost of an estimate that is too high: the quiet time, not
-// the longest wait. The log soon corrects the estimate.
+// TestWaitEndsWhenNobodyComes lets the log expect many writers when only one is left. That writer
+// must wait only for the quiet time of gather.plan, and not for MaxDelay. The log must soon correct
+// its estimate.
 func TestWaitEndsWhenNobodyComes(t *testing.T) {
 	bubble(t, func(l *Log) {
 		l.puts(t, 64, 5, func(int) time.Duration { return 0 })

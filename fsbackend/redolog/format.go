@@ -10,10 +10,10 @@ import (
 	"ostor/internal/fault"
 )
 
-// Sizes in FORMAT.md.
+// The sizes of the format, in bytes. FORMAT.md has the layout.
 const (
-	HeaderBytes        = 4096 // room for the segment header; records begin here
-	SegmentHeaderBytes = 64   // used bytes of the header
+	HeaderBytes        = 4096 // room for the segment header; the first record begins at this offset
+	SegmentHeaderBytes = 64   // the part of that room that the header uses
 	RecordHeaderBytes  = 40
 	recordAlign        = 8
 
@@ -37,18 +37,19 @@ const (
 	_ = uint(RecordHeaderBytes%recordAlign - 0)
 )
 
-// LSN is the number of a record. The first record of a service has 1, and each next one has one
-// more, over all segments and generations.
+// LSN is a log sequence number, the number of a record. A service's records are numbered
+// consecutively from 1, across all segments and generations.
 type LSN = uint64
 
-// SegmentHeader identifies one use of a segment file.
+// SegmentHeader identifies one use of a segment file. A file gets a new header each time it is
+// reused.
 type SegmentHeader struct {
 	Home       uint64 // generation in whose directory the file lies
 	Number     uint64 // number in the file's name
-	Sequence   uint64 // counts the uses of all segments of the home; never used twice
+	Sequence   uint64 // numbers the uses of all segments of the home generation; never repeats
 	SizeBytes  uint64 // length of the file
 	Generation uint64 // generation that began this use
-	First      LSN    // of the first record
+	First      LSN    // LSN of the first record
 }
 
 // SegmentName returns the file name of segment n.
@@ -101,15 +102,15 @@ func DecodeSegmentHeader(b []byte) (SegmentHeader, error) {
 }
 
 func (h *SegmentHeader) validate() error {
-	if h.SizeBytes < MinSegmentBytes || h.SizeBytes > 1<<40 || h.Sequence == 0 || h.First == 0 ||
-		h.Generation < h.Home {
+	isSizeValid := h.SizeBytes >= MinSegmentBytes && h.SizeBytes <= 1<<40
+	if !isSizeValid || h.Sequence == 0 || h.First == 0 || h.Generation < h.Home {
 		return fault.New(fault.Corrupt, "segment header: impossible values %+v", *h)
 	}
 	return nil
 }
 
-// seed returns the start value for the checksum of each record. So the checksum is wrong for a
-// record of another segment or of an earlier use of this one.
+// seed returns the initial value for the checksum of each record in this use of the segment. A
+// record of another segment, or of an earlier use of this segment, therefore fails its checksum.
 func (h *SegmentHeader) seed() uint32 {
 	var b [24]byte
 	binary.LittleEndian.PutUint64(b[0:], h.Home)
@@ -122,8 +123,8 @@ func (h *SegmentHeader) seed() uint32 {
 type Record struct {
 	LSN        LSN
 	Generation uint64 // generation that wrote it
-	Durable    LSN    // every record up to this LSN was durable before this one was written
-	Lazy       bool   // nobody waited until it was durable
+	Durable    LSN    // Every record up to this LSN was durable before this record was written.
+	Lazy       bool   // Nobody waited for this record to become durable.
 	Payload    []byte
 }
 
@@ -165,8 +166,8 @@ func PeekRecord(b []byte) (lsn LSN, generation uint64, ok bool) {
 }
 
 // decodeRecord decodes the first record in b, and returns its size. seed is the segment's seed.
-// The payload points into b. ok is false when there is no valid record: the log ends here, or the
-// record is damaged. The records after it tell which.
+// The payload points into b. ok is false when there is no valid record, either because the log ends
+// here or because the record is damaged. Only the records after it can show which is the case.
 func decodeRecord(b []byte, seed uint32) (r Record, size int, ok bool) {
 	if len(b) < RecordHeaderBytes || binary.LittleEndian.Uint32(b) != recordMagic {
 		return r, 0, false

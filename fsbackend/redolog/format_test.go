@@ -30,6 +30,8 @@ func goldenSegment() []byte {
 	return b
 }
 
+// TestGolden checks that the encoder still produces the golden segment, and that this segment can
+// be read.
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	name := filepath.Join("testdata", "golden", "v1", "segment")
@@ -60,13 +62,21 @@ func TestGolden(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.Header.Sequence != 7 || s.Last != 42 || s.End != int64(len(want)) || len(got) != 2 ||
-		string(got[0].Payload) != "first record" || got[0].Lazy ||
-		string(got[1].Payload) != "second" || !got[1].Lazy || got[1].Durable != 40 || got[1].Generation != 2 {
-		t.Errorf("got %+v %+v", s, got)
+	if s.Header.Sequence != 7 || s.Last != 42 || s.End != int64(len(want)) {
+		t.Errorf("segment: got %+v", s)
+	}
+	if len(got) != 2 {
+		t.Fatalf("got %d records, want 2", len(got))
+	}
+	if r := got[0]; string(r.Payload) != "first record" || r.Lazy {
+		t.Errorf("first record: got %+v", r)
+	}
+	if r := got[1]; string(r.Payload) != "second" || !r.Lazy || r.Durable != 40 || r.Generation != 2 {
+		t.Errorf("second record: got %+v", r)
 	}
 }
 
+// putSegment creates the file of segment n, with size bytes that begin with content.
 func putSegment(t testing.TB, fsys *memfs.FS, n uint64, content []byte, size int64) {
 	t.Helper()
 	f, err := fsys.Create(testDir + "/" + SegmentName(n))
@@ -102,9 +112,13 @@ func TestFlippedBits(t *testing.T) {
 			n++
 			return nil
 		})
+
+		// No checksum covers the padding after a record.
+		within := func(start, length int) bool { return off >= start && off < start+length }
 		inHeader := off < SegmentHeaderBytes
-		inRecord := off >= HeaderBytes && off != HeaderBytes+52 && (off < HeaderBytes+52 || off >= HeaderBytes+56) &&
-			off < HeaderBytes+56+46
+		inFirst := within(HeaderBytes, RecordHeaderBytes+len("first record"))
+		inSecond := within(HeaderBytes+RecordBytes(len("first record")), RecordHeaderBytes+len("second"))
+		inRecord := inFirst || inSecond
 		switch {
 		case err != nil && !errors.Is(err, fault.Corrupt) && !errors.Is(err, fault.NotSupported):
 			t.Errorf("offset %d: %v", off, err)
@@ -121,11 +135,14 @@ func FuzzDecodeRecord(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte, sequence uint64) {
 		h := SegmentHeader{Home: 1, Number: 3, Sequence: sequence}
 		r, size, ok := decodeRecord(b, h.seed())
-		if ok && (size > len(b) || size < RecordHeaderBytes+len(r.Payload) || r.LSN == 0 || r.Durable >= r.LSN) {
-			t.Errorf("impossible record %+v of %d bytes in %d", r, size, len(b))
-		}
 		if !ok {
 			return
+		}
+		if size > len(b) || size < RecordHeaderBytes+len(r.Payload) {
+			t.Errorf("record %+v has the impossible size %d, in %d bytes", r, size, len(b))
+		}
+		if r.LSN == 0 || r.Durable >= r.LSN {
+			t.Errorf("record %+v has impossible LSNs", r)
 		}
 		again := make([]byte, RecordBytes(len(r.Payload)))
 		putRecordHeader(again, &r, len(r.Payload))

@@ -26,17 +26,18 @@ type Payload interface {
 type Options struct {
 	FS         fsbackend.FS
 	Dir        string // directory of the home generation; must exist
-	Home       uint64 // generation whose directory that is
+	Home       uint64 // the home generation, which owns Dir
 	Generation uint64 // generation of the writer; at least Home
 
-	SegmentBytes int64 // size of new segments; 0 = 16 MiB
-	MaxSegments  int   // largest number of segment files, including Existing; at least 3; 0 = 4
-	Next         LSN   // LSN of the first record to append; all records before it are durable
-	Existing     []Segment
-	Obsolete     LSN // segments in Existing without records above this LSN may be reused at once
+	SegmentBytes int64     // size of new segments; 0 = 16 MiB
+	MaxSegments  int       // largest number of segment files, including Existing; at least 3; 0 = 4
+	Next         LSN       // LSN of the first record to append; all records before it are durable
+	Existing     []Segment // the segments that Dir has already
+	Obsolete     LSN       // Segments in Existing without records above this LSN may be reused at once.
 
-	// FirstBytes is the size of the segment that Open creates, if a whole one would take too long
-	// or has no room. Larger records wait for the next segment. 0 = SegmentBytes.
+	// FirstBytes is the size of the segment that Open creates. Set it if a segment of SegmentBytes
+	// would take too long to create, or has no room. Records that do not fit into this first
+	// segment wait for the next one. 0 means SegmentBytes.
 	FirstBytes int64
 
 	// Resume says that Existing was written by a process of the same generation, which may have
@@ -45,12 +46,25 @@ type Options struct {
 
 	Mu *sync.Mutex // the log's lock; must be held for Append and the methods named ...Locked
 
-	// The log calls these functions. They may be nil.
-	OnGroupEnd func(last LSN)  // record last ends a group: later records are in later groups. Mu is held
-	OnDurable  func(last LSN)  // every record up to last is durable; called before waiters are woken. Mu is held
-	OnFail     func(err error) // a write or sync failed, and the log is closed. Called once, without Mu
-	OnFull     func(err error) // the storage is full: makes room before the log tries again. Called without Mu
-	Check      func() error    // called before a segment is reused or removed; an error forbids it
+	// The log calls the following functions. Each may be nil.
+
+	// OnGroupEnd is called with Mu held when a group takes no more records. last is the group's
+	// last record.
+	OnGroupEnd func(last LSN)
+
+	// OnDurable is called with Mu held when every record up to last is durable, before the waiters
+	// are woken.
+	OnDurable func(last LSN)
+
+	// OnFail is called once, without Mu, when a failed write or sync has closed the log.
+	OnFail func(err error)
+
+	// OnFull is called without Mu when the storage is full. It should free space, because the log
+	// retries afterwards.
+	OnFull func(err error)
+
+	// Check is called before a segment is reused or removed. An error forbids that.
+	Check func() error
 
 	Logger    *slog.Logger     // nil = slog.Default
 	MaxDelay  time.Duration    // longest wait for more writers; 0 = 6 ms, negative = none
@@ -94,33 +108,33 @@ type Log struct {
 	log      *slog.Logger
 	kick     chan struct{} // wakes the committer; capacity 1
 	prepare  chan struct{} // wakes the preparer; capacity 1
-	growing  chan struct{} // holds a token while the preparer creates a segment, or must not; capacity 1
+	growing  chan struct{} // a lock, held while the preparer creates a segment and during PauseGrowth
 	stop     chan struct{} // closed by Close and by fail
 	stopOnce sync.Once
 	wg       sync.WaitGroup
-	durable  atomic.Uint64         // LSN; written under mu
-	full     atomic.Pointer[error] // why the storage refuses the group that is being written; nil = it does not
+	durable  atomic.Uint64         // the highest durable LSN; written under mu
+	full     atomic.Pointer[error] // why the storage has no room for the current group; nil if it has
 	counters counters
 
 	mu       *sync.Mutex
-	err      error         // why the log is closed; nil = open
-	closing  bool          // no more appends; the committer writes the queue and ends
-	noWait   bool          // fail when the storage is full: see StopWaiting
+	err      error         // why the log has failed; nil while it works
+	closing  bool          // Close was called: appends are refused, and the queue is being written.
+	noWait   bool          // A full storage makes the log fail; see StopWaiting.
 	next     LSN           // LSN of the next record
-	tail     int64         // where the next record begins in cur
+	tail     int64         // offset in cur at which the next record begins
 	cur      *segment      // the segment that records are appended to; nil before the first append
 	used     []*segment    // segments with records that are still needed, oldest first; cur is the last one
 	free     []*segment    // segments that are ready for use
 	files    int           // number of files: used, free, and one that is being created
 	sequence uint64        // sequence number for the next use of a segment
-	number   uint64        // number of the next new file
+	number   uint64        // the number that the next new file gets
 	noSpace  error         // why the last new segment could not be created
 	room     chan struct{} // closed and replaced when a segment becomes free
 	queue    []*group      // groups to write, oldest first; the last one may still grow
 	inflight *group        // the group that is being written
 	gather   gather
 	spareBuf [][]byte // buffers of finished groups, for reuse
-	spareCap int      // their bytes, at most keepBufBytes
+	spareCap int      // total capacity of spareBuf, at most keepBufBytes
 }
 
 // group is a list of records that one write and one fdatasync make durable. It is in one segment.
@@ -131,13 +145,13 @@ type group struct {
 	headerBytes int // length of the segment header in buf: HeaderBytes in the first group of a segment, otherwise 0
 	first, last LSN
 	waiters     int  // number of records that are not lazy
-	cut         bool // takes no more records
+	cut         bool // The group takes no more records.
 	err         error
 	done        chan struct{} // closed when the group is durable or the log has failed
 
 	// These are set before done is closed, unless the log has failed.
-	begun, ended time.Time // when the group was written
-	size         int       // bytes that were written
+	begun, ended time.Time // when the group's write began, and when its sync ended
+	size         int       // number of bytes written
 }
 
 // Open starts a log after the existing records. It creates a segment when no existing one can be
@@ -180,8 +194,7 @@ func Open(ctx context.Context, opts Options) (*Log, error) {
 	return l, nil
 }
 
-// errNoRoomLocked returns Append's error for a log whose segments all have records that are still
-// needed.
+// errNoRoomLocked returns the error of Append for a log that has no free segment.
 func (l *Log) errNoRoomLocked() error {
 	if l.noSpace != nil {
 		return fault.Wrap(fault.NoSpace, l.noSpace, "redolog: no free segment")
@@ -259,8 +272,9 @@ func (l *Log) openGroupLocked(size int) (*group, error) {
 	return l.newGroupLocked(), nil
 }
 
-// freeForLocked returns the index of the first free segment for a record of size bytes, or -1. A
-// record that is too large for every segment counts as fitting a whole one: Append refuses it.
+// freeForLocked returns the index of the first free segment with room for a record of size bytes,
+// or -1. A record that is too large for any segment counts as fitting into a segment of full size,
+// so that callers do not wait for room but get the refusal of Append.
 func (l *Log) freeForLocked(size int) int {
 	need := min(HeaderBytes+int64(size), l.opts.SegmentBytes)
 	return slices.IndexFunc(l.free, func(s *segment) bool { return s.sizeBytes >= need })
@@ -299,7 +313,7 @@ func (l *Log) newGroupLocked() *group {
 	return g
 }
 
-// cutLocked ends the last group of the queue, if it may still grow.
+// cutLocked closes the last group in the queue to further records, unless it is closed already.
 func (l *Log) cutLocked() {
 	if n := len(l.queue); n > 0 && !l.queue[n-1].cut {
 		g := l.queue[n-1]
@@ -321,6 +335,7 @@ func (l *Log) Wait(ctx context.Context, lsn LSN) error {
 	l.mu.Lock()
 	g := l.groupLocked(lsn)
 	if g == nil {
+		// No group has the record, so either it has just become durable or the log has failed.
 		err := l.err
 		l.mu.Unlock()
 		if l.durable.Load() >= lsn {
@@ -349,8 +364,9 @@ func (l *Log) Wait(ctx context.Context, lsn LSN) error {
 	return g.err
 }
 
-// addTo shows in a trace that a request has waited for the group since begin. So it can be seen
-// whether it waited for the disk, or for other writers and the group before.
+// addTo records in a trace that a request has waited for the group since begin. The group's write
+// gets its own span, so that the trace shows how much of the wait was for the disk, and how much
+// for other writers and the previous group.
 func (g *group) addTo(span *trace.Span, begin time.Time) {
 	commit := span.Past("group commit", begin)
 	if g.err == nil {
@@ -362,7 +378,8 @@ func (g *group) addTo(span *trace.Span, begin time.Time) {
 	commit.End(g.err)
 }
 
-// groupLocked returns the group with a record that is not durable yet, or nil.
+// groupLocked returns the group that holds the record lsn, which must not be durable yet. It
+// returns nil if there is no such group.
 func (l *Log) groupLocked(lsn LSN) *group {
 	if l.inflight != nil && lsn <= l.inflight.last {
 		return l.inflight

@@ -59,6 +59,7 @@ func mustOpen(t testing.TB, o Options) *Log {
 	return l
 }
 
+// add is Append with the log's lock.
 func (l *Log) add(p []byte, lazy bool) (LSN, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -68,7 +69,8 @@ func (l *Log) add(p []byte, lazy bool) (LSN, error) {
 // payload returns the content of record n in these tests.
 func payload(n LSN) []byte { return fmt.Appendf(nil, "record %d %0*d", n, int(n*7%300), 0) }
 
-// readAllRecords reads the records above after, as a new owner does.
+// readAllRecords reads and verifies the records with an LSN above after, as a new owner does. It
+// returns the LSN of the last one.
 func readAllRecords(t testing.TB, fsys fsbackend.FS, after LSN) (last LSN, err error) {
 	t.Helper()
 	all, err := List(fsys, testDir, 1)
@@ -107,17 +109,19 @@ func TestCrashAtEverySync(t *testing.T) {
 	fsys := newFS(t)
 	type crash struct {
 		fsys           *memfs.FS
-		durable, after LSN
+		durable, after LSN // the newest durable record and the newest recycled record, at the crash
 	}
 	var mu sync.Mutex
 	var crashes []crash
 	var l *Log
 	var recycled LSN
-	keep := rand.New(rand.NewPCG(r.Uint64(), 1)) // guarded by mu, because the log's goroutines call OnSync
+	// The log's goroutines call the OnSync hook, so it has its own random source, which mu guards.
+	keep := rand.New(rand.NewPCG(r.Uint64(), 1))
 	fsys.OnSync(func(op, name string) {
 		mu.Lock()
 		defer mu.Unlock()
-		some, other := memfs.Some(keep.Uint64()), memfs.Some(keep.Uint64())
+		some := memfs.Some(keep.Uint64())
+		other := memfs.Some(keep.Uint64())
 		for _, k := range []memfs.Keep{memfs.Nothing, memfs.Everything, some, other} {
 			var durable LSN
 			if l != nil {
@@ -131,6 +135,8 @@ func TestCrashAtEverySync(t *testing.T) {
 	mu.Lock()
 	l = opened
 	mu.Unlock()
+
+	// Append records, and recycle all segments whenever the log is full.
 	var last LSN
 	for last < 600 {
 		lsn, err := l.add(payload(last+1), r.IntN(3) == 0)
@@ -198,6 +204,8 @@ func waitRoom(t testing.TB, l *Log) {
 	}
 }
 
+// TestLazyRidesWithNext checks that lazy records start no commit, and are written with the next
+// record that is not lazy.
 func TestLazyRidesWithNext(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
@@ -226,7 +234,8 @@ func TestLazyRidesWithNext(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := l.Wait(t.Context(), lsn); err != nil { // waiting for a lazy record starts a commit
+	// Waiting for a lazy record starts a commit.
+	if err := l.Wait(t.Context(), lsn); err != nil {
 		t.Fatal(err)
 	}
 	if err := l.Close(t.Context()); err != nil {
@@ -234,6 +243,8 @@ func TestLazyRidesWithNext(t *testing.T) {
 	}
 }
 
+// TestLazyIsBounded checks that a lazy record is committed after LazyDelay, even if nobody waits
+// for it.
 func TestLazyIsBounded(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
@@ -289,7 +300,8 @@ func TestAppendErrors(t *testing.T) {
 // TestManyWriters checks order and durability with concurrent writers, and that they share commits.
 func TestManyWriters(t *testing.T) {
 	t.Parallel()
-	const tries = 10 // the number of shared commits depends on scheduling, so the best of several runs counts
+	// The number of shared commits depends on scheduling, so the best of several runs counts.
+	const tries = 10
 	for try := 1; ; try++ {
 		s := manyWriters(t)
 		if s.Commits <= s.Records/4 {
@@ -301,6 +313,8 @@ func TestManyWriters(t *testing.T) {
 	}
 }
 
+// manyWriters lets concurrent writers append to a new log, checks the callbacks and the records,
+// and returns the log's statistics.
 func manyWriters(t *testing.T) Stats {
 	t.Helper()
 	fsys := newFS(t)

@@ -19,9 +19,9 @@ type Segment struct {
 	Dir       string // directory of the file
 	Number    uint64
 	SizeBytes int64
-	Valid     bool          // the header is valid, so the segment was in use
+	Valid     bool          // The header is valid, so the segment has been in use.
 	Header    SegmentHeader // zero unless Valid
-	End       int64         // length of the header and the valid records; 0 = not read yet
+	End       int64         // length of the header and the valid records; 0 until they have been read
 	Last      LSN           // LSN of the last valid record; Header.First-1 when there is none
 	CRC       uint32        // CRC32C of [0, End)
 }
@@ -30,8 +30,8 @@ type Segment struct {
 func (s *Segment) Name() string { return s.Dir + "/" + SegmentName(s.Number) }
 
 // List returns the segments in the directory of generation home. It reads their headers only.
-// Segments in use come first, by sequence number. It returns fault.Corrupt when two have the same
-// sequence number.
+// Segments with a valid header come first, ordered by sequence number. It returns fault.Corrupt
+// when two segments have the same sequence number.
 func List(fsys fsbackend.FS, dir string, home uint64) ([]Segment, error) {
 	names, err := fsys.List(dir)
 	if err != nil {
@@ -77,13 +77,16 @@ func List(fsys fsbackend.FS, dir string, home uint64) ([]Segment, error) {
 	return segs, nil
 }
 
-// How many segments a recovery reads at the same time. Requests wait for it, and each operation is
-// a round trip on a cluster mount.
+// These are the numbers of segment headers and of whole segments that a recovery reads at the same
+// time. The reads are concurrent because requests wait for the recovery, and each read is a round
+// trip on a cluster mount.
 const (
 	headersAtOnce = 16
 	wholeAtOnce   = readySegments
 )
 
+// readHeader reads the size and the header of the segment into s. A missing or damaged header is no
+// error, and leaves s.Valid false.
 func (s *Segment) readHeader(fsys fsbackend.FS, home uint64) error {
 	f, err := fsys.OpenRead(s.Name())
 	if err != nil {
@@ -99,7 +102,9 @@ func (s *Segment) readHeader(fsys fsbackend.FS, home uint64) error {
 		return fault.Wrap(fault.NotSupported, err, "redolog: %s", s.Name())
 	}
 	if errors.Is(err, fault.Corrupt) {
-		return nil // not in use, or its header was not written completely; see CheckUnused
+		// The segment is unused, or its header is incomplete. CheckUnused finds out whether the
+		// header is damaged instead.
+		return nil
 	}
 	if err != nil {
 		return fault.Wrap(fault.Unavailable, err, "redolog: read %s", s.Name())
@@ -118,8 +123,8 @@ func (s *Segment) readHeader(fsys fsbackend.FS, home uint64) error {
 	return nil
 }
 
-// newestHeader reads a segment's header twice, from the storage and through this host's cache. It
-// returns the header of the later use.
+// newestHeader reads a segment's header twice, from the storage and through this host's cache,
+// because either read may be stale. It returns the valid header with the higher sequence number.
 func newestHeader(f fsbackend.File) (h SegmentHeader, err error) {
 	for _, readAt := range [...]fsbackend.ReadFunc{fsbackend.File.ReadUncachedAt, fsbackend.File.ReadAt} {
 		var b [SegmentHeaderBytes]byte
@@ -140,9 +145,10 @@ func newestHeader(f fsbackend.File) (h SegmentHeader, err error) {
 	return h, err
 }
 
-// Relevant returns the segments of List that may have records above after, oldest first. It returns
-// fault.Corrupt when a segment between them is missing.
+// Relevant takes the result of List, and returns the segments that may have records with an LSN
+// above after, oldest first. It returns fault.Corrupt when such a segment is missing.
 func Relevant(segs []Segment, after LSN) ([]Segment, error) {
+	// Drop the unused segments, and those that end at or before the LSN after.
 	for i := range segs {
 		if !segs[i].Valid {
 			segs = segs[:i]
@@ -173,16 +179,16 @@ func Relevant(segs []Segment, after LSN) ([]Segment, error) {
 	return segs, nil
 }
 
-// CheckUnused checks the segments of List that have no valid header. home is their generation, and
-// last is the newest record of the log. A segment may have a valid record that was written when
-// records after last were already durable. Then its header is damaged, not just incomplete, and
-// CheckUnused returns fault.Corrupt.
+// CheckUnused checks that the segments without a valid header are really unused. segs is the result
+// of List, home is their generation, and last is the newest record that was found in the log. If
+// such a segment has a valid record that was written when records after last were already durable,
+// its header is damaged and not just incomplete. Then CheckUnused returns fault.Corrupt.
 func CheckUnused(fsys fsbackend.FS, segs []Segment, home uint64, last LSN) error {
 	return CheckUnusedDuring(fsys, segs, home, func() (LSN, error) { return last, nil })
 }
 
 // CheckUnusedDuring is CheckUnused for a caller that has yet to read the log. It calls readLog,
-// which returns the newest record, and reads the unused segments at the same time.
+// which must return the LSN of the newest record, and reads the unused segments at the same time.
 func CheckUnusedDuring(fsys fsbackend.FS, segs []Segment, home uint64, readLog func() (LSN, error)) error {
 	var newest uint64
 	for ; len(segs) > 0 && segs[0].Valid; segs = segs[1:] {
@@ -190,7 +196,7 @@ func CheckUnusedDuring(fsys fsbackend.FS, segs []Segment, home uint64, readLog f
 	}
 	var last LSN
 	var logErr error
-	logRead := make(chan struct{}) // closed when they are set
+	logRead := make(chan struct{}) // closed once last and logErr are set
 	check := func(i int) error {
 		s := &segs[i]
 		b, free, err := readAll(fsys, s.Name(), s.SizeBytes)
@@ -202,6 +208,7 @@ func CheckUnusedDuring(fsys fsbackend.FS, segs []Segment, home uint64, readLog f
 		if logErr != nil {
 			return logErr
 		}
+		// If the segment was in use, it had the next sequence number.
 		h := SegmentHeader{Home: home, Number: s.Number, Sequence: newest + 1}
 		if off, r, found := findDurable(b, HeaderBytes, h.seed(), last+1); found {
 			return &fault.Corruption{File: s.Name(), What: "segment header", Want: "a valid header",
@@ -216,7 +223,8 @@ func CheckUnusedDuring(fsys fsbackend.FS, segs []Segment, home uint64, readLog f
 	}, func() error { return together.Each(len(segs), wholeAtOnce, check) })
 }
 
-// findDurable looks in b[from:] for a valid record that was written when LSN expect was durable.
+// findDurable looks in b[from:] for a valid record that was written when the LSN expect was durable
+// already.
 func findDurable(b []byte, from int, seed uint32, expect LSN) (off int, r Record, found bool) {
 	for off = from; off+RecordHeaderBytes <= len(b); off += recordAlign {
 		if binary.LittleEndian.Uint32(b[off:]) != recordMagic {
@@ -229,8 +237,8 @@ func findDurable(b []byte, from int, seed uint32, expect LSN) (off int, r Record
 	return 0, Record{}, false
 }
 
-// buffers has buffers for whole segments. A recovery reads wholeAtOnce unused ones at a time,
-// beside one in use.
+// buffers is a pool of buffers for whole segments. A recovery needs up to wholeAtOnce of them for
+// unused segments, and one for the segment whose records it reads.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // readAll reads a file from the storage, not from this host's cache. free releases the buffer.
@@ -238,6 +246,7 @@ func readAll(fsys fsbackend.FS, name string, size int64) (_ []byte, free func(),
 	return readAllBy(fsbackend.File.ReadUncachedAt, fsys, name, size)
 }
 
+// readAllBy is readAll with a given read function.
 func readAllBy(
 	readAt fsbackend.ReadFunc, fsys fsbackend.FS, name string, size int64,
 ) (_ []byte, free func(), err error) {
@@ -263,7 +272,8 @@ func readAllBy(
 	return b[:n], free, nil
 }
 
-// readPieces fills b from the start of f, and returns how many bytes the file has for it.
+// readPieces fills b from the start of f, with several concurrent reads. It returns the number of
+// bytes read, which is less than len(b) if the file is shorter.
 func readPieces(readAt fsbackend.ReadFunc, f fsbackend.File, b []byte) (n int, err error) {
 	const pieceBytes, piecesAtOnce = 1 << 20, 8
 	got := make([]int, (len(b)+pieceBytes-1)/pieceBytes)
@@ -284,10 +294,11 @@ func readPieces(readAt fsbackend.ReadFunc, f fsbackend.File, b []byte) (n int, e
 	return n, err
 }
 
-// secondView reads the part of a segment from off again, now through this host's cache. On some
-// mounts, one way of reading shows a write later than the other. b has the bytes that came directly
-// from the storage. When the cache shows the next record at off, secondView replaces b[off:].
-// [File.ReadUncachedAt] has just removed the file from the cache, so this is a new read.
+// secondView checks whether the log really ends at off, by reading there again through this host's
+// cache. On some mounts, one way of reading shows a write later than the other. b has the bytes
+// that came directly from the storage. If the cached read shows the next record at off, secondView
+// replaces b[off:] with what it has read. ReadUncachedAt has just dropped the file from the cache,
+// so this read fetches the bytes anew.
 func (s *Segment) secondView(fsys fsbackend.FS, b []byte, off int) error {
 	if off+RecordHeaderBytes > len(b) {
 		return nil
@@ -321,12 +332,13 @@ func (s *Segment) secondView(fsys fsbackend.FS, b []byte, off int) error {
 var ErrChanged = fault.New(fault.Unavailable, "redolog: the files changed while they were read")
 
 // Read reads the valid records of a segment in order and sets s.End, s.Last and s.CRC. It calls fn
-// for each record; fn may be nil. A payload is valid during the call. limit is the number of bytes
-// to read, 0 = all: later bytes arrived after the segment was sealed.
+// for each record; fn may be nil. A payload is only valid during the call. If limit is not 0, Read
+// ignores the bytes from that offset on, such as those that arrived after the segment was sealed.
 //
-// Read returns fault.Corrupt when the records end too early, because a durable record is damaged. A
-// valid record after the end shows that: it says how far the log was durable. Records up to
-// obsolete may be damaged, because the segment may have been about to be reused.
+// Read returns fault.Corrupt when the records end too early, because a durable record is damaged.
+// It detects that from a valid record further on, since each record says how far the log was
+// durable. Damage to records up to the LSN obsolete is no error, because a reuse of the segment may
+// have begun to overwrite them.
 func (s *Segment) Read(fsys fsbackend.FS, limit int64, obsolete LSN, fn func(*Record) error) error {
 	size := s.SizeBytes
 	if limit > 0 {
@@ -337,7 +349,10 @@ func (s *Segment) Read(fsys fsbackend.FS, limit int64, obsolete LSN, fn func(*Re
 		return err
 	}
 	defer free()
-	if h, err := DecodeSegmentHeader(b); err != nil || h != s.Header { // List found the header through the cache
+
+	// If the storage shows another header than List found, List may have got it through the cache.
+	// So read the segment that way too.
+	if h, err := DecodeSegmentHeader(b); err != nil || h != s.Header {
 		other, freeOther, err := readAllBy(fsbackend.File.ReadAt, fsys, s.Name(), int64(len(b)))
 		if err != nil {
 			return err
@@ -367,19 +382,22 @@ func (s *Segment) read(fsys fsbackend.FS, b []byte, obsolete LSN, fn func(*Recor
 		s.End = int64(len(b))
 		return nil
 	}
+
+	// Read records up to the first one that is invalid or out of order. There, try once whether a
+	// read through the cache shows more.
 	seed := s.Header.seed()
 	off := HeaderBytes
 	generation := s.Header.Generation
-	for looked := false; ; {
+	for triedCache := false; ; {
 		r, size, ok := decodeRecord(b[off:], seed)
 		if !ok || r.LSN != s.Last+1 || r.Generation < generation {
-			if looked {
+			if triedCache {
 				break
 			}
 			if err := s.secondView(fsys, b, off); err != nil {
 				return err
 			}
-			looked = true
+			triedCache = true
 			continue
 		}
 		generation = r.Generation
@@ -393,6 +411,8 @@ func (s *Segment) read(fsys fsbackend.FS, b []byte, obsolete LSN, fn func(*Recor
 	}
 	s.End = int64(off)
 	s.CRC = checksum.CRC32C(b[:off])
+
+	// A later record may prove that the first invalid record had been durable.
 	if at, r, found := findDurable(b, off, seed, max(s.Last, obsolete)+1); found {
 		return &fault.Corruption{
 			File:   s.Name(),
@@ -406,7 +426,8 @@ func (s *Segment) read(fsys fsbackend.FS, b []byte, obsolete LSN, fn func(*Recor
 }
 
 // ReadSealed reads a segment whose End, Last and CRC are known. It returns fault.Corrupt when the
-// bytes have changed. It reads them from the storage, and if they differ, through the cache.
+// bytes have changed. It reads from the storage first, and tries this host's cache if the checksum
+// does not match.
 func (s *Segment) ReadSealed(fsys fsbackend.FS, fn func(*Record) error) error {
 	b, free, err := readAll(fsys, s.Name(), s.End)
 	if err != nil {
@@ -418,11 +439,11 @@ func (s *Segment) ReadSealed(fsys fsbackend.FS, fn func(*Record) error) error {
 		if err != nil {
 			return err
 		}
-		if n, got := int64(len(b)), checksum.CRC32C(b); int64(len(other)) != s.End || checksum.CRC32C(other) != s.CRC {
+		if int64(len(other)) != s.End || checksum.CRC32C(other) != s.CRC {
 			freeOther()
 			return &fault.Corruption{File: s.Name(), What: "sealed segment",
 				Want: fmt.Sprintf("%d bytes with checksum %08x", s.End, s.CRC),
-				Got:  fmt.Sprintf("%d bytes with checksum %08x", n, got)}
+				Got:  fmt.Sprintf("%d bytes with checksum %08x", len(b), checksum.CRC32C(b))}
 		}
 		free()
 		b = other

@@ -6,12 +6,13 @@ import (
 	"ostor/internal/fault"
 )
 
-// resume prepares the segments of a process that had the same generation, and may have been killed.
-// The newest segment becomes the current one, so that a start needs no other. resume returns the
-// rest of Options.Existing.
+// resume prepares the segments of an earlier process that had the same generation, and may have
+// been killed. It returns the newest segment as cur, to be continued, so that a start needs no free
+// segment. cur is nil if that is impossible. rest has the other segments of Options.Existing.
 //
-// A power cut can leave valid records after the end of the log. Usually the higher generation of
-// the next writer keeps them from being taken for successors of its records. Here they are erased.
+// A power cut can leave valid records after the end of the log. Usually the next writer has a
+// higher generation, which keeps these stale records from being read as a continuation of its own.
+// Here the generation stays the same, so resume erases them.
 func (l *Log) resume() (rest []Segment, cur *segment, err error) {
 	o := &l.opts
 	rest = slices.Clone(o.Existing)
@@ -23,12 +24,15 @@ func (l *Log) resume() (rest []Segment, cur *segment, err error) {
 			sequence = e.Header.Sequence
 		}
 	}
+
+	// The killed process may have begun to reuse a free segment, with a write that was torn. Erase
+	// such records, because they carry the sequence number that this process will use next.
 	for i := range rest {
 		e := &rest[i]
-		if i == newest || e.Valid && e.Last > o.Obsolete {
+		isNeeded := e.Valid && e.Last > o.Obsolete
+		if i == newest || isNeeded {
 			continue
 		}
-		// The first write of the next use may have been torn.
 		next := SegmentHeader{Home: o.Home, Number: e.Number, Sequence: sequence + 1}
 		if err := l.eraseRecords(e, HeaderBytes, next.seed()); err != nil {
 			return nil, nil, err
@@ -41,7 +45,9 @@ func (l *Log) resume() (rest []Segment, cur *segment, err error) {
 	if err := e.Read(o.FS, 0, o.Obsolete, nil); err != nil {
 		return nil, nil, err
 	}
-	if e.Last != o.Next-1 { // the tree has its records, and a torn reuse has damaged them
+	if e.Last != o.Next-1 {
+		// The newest segment does not end where the log does, so it cannot be continued. Its
+		// records are in the tree already, and a torn reuse has damaged them.
 		next := SegmentHeader{Home: o.Home, Number: e.Number, Sequence: sequence + 1}
 		return rest, nil, l.eraseRecords(&e, HeaderBytes, next.seed())
 	}
@@ -59,8 +65,8 @@ func (l *Log) resume() (rest []Segment, cur *segment, err error) {
 	return slices.Delete(rest, newest, newest+1), cur, nil
 }
 
-// eraseRecords overwrites a segment with zeroes from an offset on, if it has a valid record of the
-// use with this seed there.
+// eraseRecords overwrites a segment with zeroes from the offset from to its end, but only if that
+// part has a record that is valid with this seed.
 func (l *Log) eraseRecords(e *Segment, from int64, seed uint32) error {
 	b, free, err := readAll(l.opts.FS, e.Name(), e.SizeBytes)
 	if err != nil {

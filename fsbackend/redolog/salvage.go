@@ -17,9 +17,10 @@ const maxGuesses = 1 << 12
 // dir is the generation's directory. The records come in no particular order. A payload is valid
 // during the call. An error of fn ends Salvage, and so does a segment of a newer ostor.
 //
-// The checksum of a record depends on the use of its segment. When a header is damaged, Salvage
-// tries the sequence numbers that no other segment has. It returns the number of lost segments:
-// they could not be read, or have neither a header nor a record.
+// The checksum of a record depends on the sequence number in its segment's header. When a header is
+// damaged, Salvage tries the sequence numbers that no other segment has. It returns the number of
+// lost segments, which could not be read, or have content but neither a valid header nor a valid
+// record.
 func Salvage(fsys fsbackend.FS, dir string, home uint64, fn func(*Record) error) (lost int, err error) {
 	names, err := fsys.List(dir)
 	if err != nil {
@@ -49,6 +50,8 @@ func Salvage(fsys fsbackend.FS, dir string, home uint64, fn func(*Record) error)
 			newest = max(newest, s.Header.Sequence)
 		}
 	}
+
+	// Segments with damaged headers may be newer than all the others.
 	newest += uint64(len(segs))
 	for i := range segs {
 		n, err := segs[i].salvage(fsys, home, newest, used, fn)
@@ -60,7 +63,9 @@ func Salvage(fsys fsbackend.FS, dir string, home uint64, fn func(*Record) error)
 	return lost, nil
 }
 
-// salvage calls fn for every valid record of one segment.
+// salvage calls fn for every valid record of one segment. newest is the highest sequence number
+// that the segment can have, and used has the numbers of other segments. lost is 1 if the segment
+// is lost, and otherwise 0.
 func (s *Segment) salvage(
 	fsys fsbackend.FS, home, newest uint64, used map[uint64]bool, fn func(*Record) error,
 ) (lost int, err error) {
@@ -69,7 +74,13 @@ func (s *Segment) salvage(
 		return 1, nil //nolint:nilerr // counted as lost; other segments may be readable
 	}
 	defer free()
-	if !s.Valid && (len(b) <= HeaderBytes || !s.guess(b, home, newest, used)) {
+
+	hasHeader := s.Valid
+	if !hasHeader && len(b) > HeaderBytes {
+		hasHeader = s.guess(b, home, newest, used)
+	}
+	if !hasHeader {
+		// A segment that has only zeroes was never used, so nothing is lost.
 		if len(bytes.TrimLeft(b, "\x00")) > 0 {
 			lost++
 		}
@@ -82,7 +93,9 @@ func (s *Segment) salvage(
 			off += recordAlign
 			continue
 		}
-		found := r // only this one goes to the heap: most offsets of a segment have no record
+		// Pass a copy, so that r does not escape to the heap. That would cost an allocation for
+		// each offset, and most offsets have no record.
+		found := r
 		if err := fn(&found); err != nil {
 			return lost, err
 		}
@@ -92,7 +105,9 @@ func (s *Segment) salvage(
 	return lost, nil
 }
 
-// guess looks for the newest sequence number for which one of the first records is valid.
+// guessHeader reconstructs a damaged header in s.Header. It tries sequence numbers from newest
+// downwards, until one of the segment's first records is valid. It reports whether it has found
+// one.
 func (s *Segment) guess(b []byte, home, newest uint64, used map[uint64]bool) bool {
 	var at []int
 	for off := HeaderBytes; off+RecordHeaderBytes <= len(b) && len(at) < 4; off += recordAlign {

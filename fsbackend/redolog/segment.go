@@ -18,10 +18,10 @@ import (
 type segment struct {
 	number    uint64
 	sizeBytes int64
-	file      fsbackend.File // nil for a segment of an earlier owner that was not reused yet
+	file      fsbackend.File // nil for a segment of an earlier owner, until it is reused
 	header    SegmentHeader  // header of the current use
 	seed      uint32
-	last      LSN // LSN of its newest record; set when the segment is no longer the current one
+	last      LSN // LSN of the segment's newest record; only reliable once the segment is not the current one
 }
 
 // counters are read by Stats.
@@ -35,7 +35,8 @@ type counters struct {
 // CommitClasses is the number of classes in Stats.CommitTimes.
 const CommitClasses = 20
 
-// CommitLimit is the upper limit of a class of commit times. The last class has none.
+// CommitLimit returns the upper limit of the commit times in a class of Stats.CommitTimes. The last
+// class has no limit.
 func CommitLimit(class int) time.Duration { return 64 * time.Microsecond << class }
 
 // countCommit counts a commit in the class of its time.
@@ -49,17 +50,17 @@ func (c *counters) countCommit(took time.Duration) {
 // Stats are counts since Open, and the current state.
 type Stats struct {
 	Records      uint64 // appended records
-	RecordBytes  uint64 // their bytes, including headers
+	RecordBytes  uint64 // bytes of the appended records, including their headers
 	Commits      uint64 // writes, each with its fdatasync
 	WrittenBytes uint64
-	CommitTimes  [CommitClasses]uint64 // the same commits by time (CommitLimit)
-	CommitTime   time.Duration         // spent on them
+	CommitTimes  [CommitClasses]uint64 // histogram of the commits' durations; see CommitLimit
+	CommitTime   time.Duration         // total duration of the commits
 	Delays       uint64                // commits that waited for more writers
 	Segments     uint64                // number of times that a segment was begun
-	Used, Free   int                   // segment files with needed records, and those ready for use
+	Used, Free   int                   // numbers of segments with needed records, and of segments ready for use
 	Next         LSN
 	Durable      LSN
-	NoSpace      bool // the last new segment could not be created
+	NoSpace      bool // The last attempt to create a segment failed for lack of space.
 }
 
 // Stats returns the log's counts and state.
@@ -88,8 +89,8 @@ func (l *Log) Stats() Stats {
 	}
 }
 
-// adopt takes over the home's existing segments. It keeps those with needed records. The others are
-// reused, or removed when they have another size.
+// adopt takes over the existing segments of the home generation. It keeps the segments whose
+// records are still needed. The others are reused, or removed if their size is not SegmentBytes.
 func (l *Log) adopt() (err error) {
 	existing := l.opts.Existing
 	if l.opts.Resume {
@@ -101,7 +102,8 @@ func (l *Log) adopt() (err error) {
 	if l.cur != nil {
 		l.number = l.cur.number + 1
 		l.files++
-		defer func() { l.used = append(l.used, l.cur) }() // after the older ones
+		// The current segment must be the last in l.used, so add it after the older segments.
+		defer func() { l.used = append(l.used, l.cur) }()
 	}
 	for i := range existing {
 		e := &existing[i]
@@ -120,7 +122,8 @@ func (l *Log) adopt() (err error) {
 	return nil
 }
 
-// freeSegment prepares an unneeded segment for reuse. It removes a segment of another size.
+// freeSegment makes an unneeded segment available for reuse. If its size is not SegmentBytes, it
+// removes the file instead.
 func (l *Log) freeSegment(s *segment) error {
 	if l.opts.Check != nil {
 		if err := l.opts.Check(); err != nil {
@@ -161,8 +164,7 @@ func (l *Log) freeSegment(s *segment) error {
 func (l *Log) Recycle(upTo LSN) error {
 	for {
 		l.mu.Lock()
-		if l.err != nil || len(l.used) == 0 || l.used[0] == l.cur || l.used[0].last > upTo ||
-			l.used[0].last > l.durable.Load() {
+		if l.err != nil || !l.canRecycleOldestLocked(upTo) {
 			err := l.err
 			l.mu.Unlock()
 			return err
@@ -177,6 +179,16 @@ func (l *Log) Recycle(upTo LSN) error {
 	}
 }
 
+// canRecycleOldestLocked reports whether the oldest segment in use is finished, and all its records
+// are durable and at or below upTo.
+func (l *Log) canRecycleOldestLocked(upTo LSN) bool {
+	if len(l.used) == 0 {
+		return false
+	}
+	oldest := l.used[0]
+	return oldest != l.cur && oldest.last <= upTo && oldest.last <= l.durable.Load()
+}
+
 // UsedBytesLocked returns the size of the segments with needed records. Mu must be held.
 func (l *Log) UsedBytesLocked() (n int64) {
 	for _, s := range l.used {
@@ -189,15 +201,18 @@ func (l *Log) UsedBytesLocked() (n int64) {
 // last keep free segments. Mu must be held.
 func (l *Log) FitsLocked(n, keep int) bool {
 	size := RecordBytes(n)
-	return l.cur != nil && l.tail+int64(size) <= l.cur.sizeBytes || len(l.free) > keep && l.freeForLocked(size) >= 0
+	if l.cur != nil && l.tail+int64(size) <= l.cur.sizeBytes {
+		return true // The record fits into the current segment.
+	}
+	return len(l.free) > keep && l.freeForLocked(size) >= 0
 }
 
 // RoomLocked returns a channel that is closed when FitsLocked may have changed. err is
 // fault.NoSpace when the last new segment could not be created. Mu must be held.
 func (l *Log) RoomLocked() (changed <-chan struct{}, err error) { return l.room, l.noSpace }
 
-// GrowsLocked reports whether a new segment is being created. Then RoomLocked's channel will be
-// closed. Mu must be held.
+// GrowsLocked reports whether a new segment is being created. If so, the channel of RoomLocked will
+// be closed when that has succeeded or failed. Mu must be held.
 func (l *Log) GrowsLocked() bool {
 	return l.err == nil && l.noSpace == nil && len(l.free) < readySegments && l.files < l.opts.MaxSegments
 }
@@ -215,7 +230,7 @@ func (l *Log) wakePreparer() {
 const retryDelay = 250 * time.Millisecond
 
 // readySegments is the number of free segments that the preparer keeps ready. One is for the next
-// records. The caller may keep the other for batches that free space.
+// records. The caller may reserve the second one for batches that free space (see FitsLocked).
 const readySegments = 2
 
 // prepareLoop is the preparer goroutine. It keeps readySegments segments ready, as long as there
@@ -226,7 +241,8 @@ func (l *Log) prepareLoop() {
 	defer timer.Stop()
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	go func() { // ends with the preparer
+	// Cancel ctx when the log stops. This goroutine exits with the preparer at the latest.
+	go func() {
 		select {
 		case <-l.stop:
 			cancel()
@@ -262,6 +278,7 @@ func (l *Log) PauseGrowth() (resume func()) {
 	return func() { <-l.growing }
 }
 
+// prepareOne creates one more free segment, if one is needed and allowed.
 func (l *Log) prepareOne(ctx context.Context) error {
 	select {
 	case l.growing <- struct{}{}:
@@ -269,7 +286,8 @@ func (l *Log) prepareOne(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if err := l.Full(); err != nil { // the records need the free space first
+	// On a full storage, leave any freed space to the records that are waiting for it.
+	if err := l.Full(); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -278,7 +296,7 @@ func (l *Log) prepareOne(ctx context.Context) error {
 		return nil
 	}
 	number := l.number
-	l.number++ // each number is used once, so a file that could not be removed does no harm
+	l.number++ // Each number is used once, so a leftover of a failed attempt does no harm.
 	l.files++
 	l.mu.Unlock()
 
@@ -297,7 +315,7 @@ func (l *Log) prepareOne(ctx context.Context) error {
 	} else {
 		l.noSpace = nil
 		l.free = append(l.free, s)
-		l.wakePreparer() // it may have to create another one
+		l.wakePreparer() // Another segment may be needed.
 	}
 	l.signalRoomLocked()
 	return err
@@ -305,8 +323,9 @@ func (l *Log) prepareOne(ctx context.Context) error {
 
 var zeroes [1 << 20]byte
 
-// zeroPieceBytes is the size of the extents of a new segment on btrfs. Records go to new space
-// there, and the zeroes of an extent keep theirs until records have replaced all of them.
+// zeroPieceBytes is the size of the extents of a new segment on btrfs. btrfs writes records to new
+// space, and frees an extent of zeroes only when records have replaced all of it. Small extents are
+// freed sooner.
 const zeroPieceBytes = 256 << 10
 
 // newSegment creates a zero-filled segment and makes it durable. It writes zeroes instead of only
@@ -323,7 +342,7 @@ func (l *Log) newSegment(ctx context.Context, number uint64, size int64) (s *seg
 	defer func() {
 		if err != nil {
 			f.Close()
-			_ = l.opts.FS.Remove(name) // if it stays, it does no harm: it has no header
+			_ = l.opts.FS.Remove(name) // If the file stays, it does no harm, because it has no header.
 		}
 	}()
 	for off := int64(0); off < size; off += int64(len(zeroes)) {

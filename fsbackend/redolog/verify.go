@@ -35,14 +35,15 @@ func (l *Log) writtenSegments() (all []written) {
 	return all
 }
 
-// hasOnlyOldUses reports whether the home has had segments in use, and has none now.
+// hasOnlyOldUses reports whether segments of the home generation have been used before, and none is
+// in use now.
 func (l *Log) hasOnlyOldUses() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.used) == 0 && l.sequence > 1
 }
 
-// VerifyBytes returns about how many bytes Verify reads if it reads the records.
+// VerifyBytes returns roughly how many bytes Verify reads if it is asked to read the records.
 func (l *Log) VerifyBytes() (n int64) {
 	for _, w := range l.writtenSegments() {
 		n += w.end
@@ -68,7 +69,7 @@ func (l *Log) AwaitWrite(ctx context.Context) error {
 }
 
 // Verify opens the files of the log anew, and compares the segments in use with what the log has
-// written. It reads their headers, and their records if the caller wants that. It returns
+// written. It reads their headers, and also their records if records is set. It returns
 // fault.Corrupt for damage, together with fs.ErrNotExist if a segment is gone. Appends may run at
 // the same time.
 func (l *Log) Verify(records bool) error {
@@ -78,7 +79,8 @@ func (l *Log) Verify(records bool) error {
 	if err != nil {
 		return err
 	}
-	// A start takes a home without any valid segment for one that has lost its log.
+	// Even if no records are needed, one valid header must remain. Otherwise the next start would
+	// conclude that the log is lost.
 	if wasUsed && !slices.ContainsFunc(found, func(s Segment) bool { return s.Valid }) {
 		return &fault.Corruption{File: l.opts.Dir + "/" + SegmentName(1), What: "log",
 			Want: "a segment with a valid header", Got: "none"}
@@ -88,7 +90,8 @@ func (l *Log) Verify(records bool) error {
 		if err == nil {
 			continue
 		}
-		// A segment that has been recycled meanwhile may have any content.
+		// Report the error only if the segment is still in use. If it has been recycled meanwhile,
+		// it may have any content.
 		if slices.ContainsFunc(l.writtenSegments(), func(now written) bool { return now.header == w.header }) {
 			return err
 		}
@@ -110,7 +113,8 @@ func (l *Log) verifySegment(w written, found []Segment, records bool) error {
 	if !records {
 		return nil
 	}
-	// Records that are being written can look damaged, so only the last valid record counts.
+	// Ignore the damage that Read reports, because records that are being written can look damaged.
+	// It only matters that the valid records reach the last durable one.
 	if err := seg.Read(l.opts.FS, w.end, 0, nil); err != nil && !errors.Is(err, fault.Corrupt) {
 		return err
 	}
