@@ -39,7 +39,7 @@ func (t *Tree) Apply(ctx context.Context, lsn uint64, changes iter.Seq[Change]) 
 
 // apply does the work of Apply. If compacting is set, it does a step of Compact instead, in which
 // the changes only name the leaves to be rewritten. The caller must hold t.applying.
-func (t *Tree) apply(ctx context.Context, lsn uint64, changes iter.Seq[Change], moves bool) error {
+func (t *Tree) apply(ctx context.Context, lsn uint64, changes iter.Seq[Change], compacting bool) error {
 	if t.failed != nil {
 		return t.failed
 	}
@@ -50,12 +50,12 @@ func (t *Tree) apply(ctx context.Context, lsn uint64, changes iter.Seq[Change], 
 	if err := t.reclaim(); err != nil {
 		return fmt.Errorf("btree: reuse pages: %w", err)
 	}
-	a := &applier{t: t, ctx: ctx, tx: old.TxID + 1, entries: old.Entries, space: t.space, moves: moves}
+	a := &applier{t: t, ctx: ctx, tx: old.TxID + 1, entries: old.Entries, space: t.space, compacting: compacting}
 	for l := range a.levels {
 		a.levels[l].level = l
 	}
 	t.space.begin()
-	if moves {
+	if compacting {
 		t.space.moveMaps()
 	}
 	t.compaction.peak = max(t.compaction.peak, old.Entries)
@@ -70,7 +70,7 @@ func (t *Tree) apply(ctx context.Context, lsn uint64, changes iter.Seq[Change], 
 		// A compaction keeps new pages out of some files, but the next attempt may need all free
 		// pages.
 		t.endCompaction()
-		if retained := t.space.abort(a.quarantine); len(retained) > 0 {
+		if retained := t.space.abort(a.rootInDoubt); len(retained) > 0 {
 			t.pending = append(t.pending, release{tx: a.tx, pages: retained})
 		}
 		if a.fatal {
@@ -91,11 +91,11 @@ func (t *Tree) apply(ctx context.Context, lsn uint64, changes iter.Seq[Change], 
 // items of the builders below it. Together they are in key order, and form the new tree up to the
 // key that the walk has reached.
 type applier struct {
-	t     *Tree
-	ctx   context.Context
-	tx    TxID
-	space *space
-	moves bool // The changes only name the leaves to be rewritten; see moveLeaf.
+	t          *Tree
+	ctx        context.Context
+	tx         TxID
+	space      *space
+	compacting bool // The changes only name the leaves to be rewritten; see moveLeaf.
 
 	next  func() (Change, bool)
 	cur   Change // the next change; valid when more is true
@@ -110,10 +110,10 @@ type applier struct {
 	// leafBuf is reused for each new leaf if new leaves bypass the cache. Otherwise it is nil.
 	leafBuf []byte
 
-	out        output
-	dirPages   []PageID
-	quarantine bool // The ring of roots may hold this attempt's root, even if the attempt fails.
-	fatal      bool // A sync has failed for good, so no further Apply is allowed.
+	out         output
+	dirPages    []PageID
+	rootInDoubt bool // The ring of roots may hold this attempt's root, even if the attempt fails.
+	fatal       bool // A sync has failed for good, so no further Apply is allowed.
 }
 
 // run writes the leaves and branches of the new tree, and returns its root. The caller still has to
@@ -200,7 +200,7 @@ func (a *applier) merge(e item, level int, hi []byte, bounded bool) error {
 		if err != nil {
 			return err
 		}
-		if a.moves {
+		if a.compacting {
 			return a.moveLeaf(e, p)
 		}
 		return a.mergeLeaf(e, p, hi, bounded)
@@ -461,7 +461,7 @@ func (a *applier) emit(level, n int) error {
 func (a *applier) finish() (ref, int, error) {
 	for l := 0; l <= maxLevels; l++ {
 		b := &a.levels[l]
-		hasItemsAbove := a.above(l)
+		hasItemsAbove := a.hasItemsAbove(l)
 		switch {
 		case !hasItemsAbove && l == 0 && b.empty():
 			return ref{}, 0, nil // The tree is empty.
@@ -480,7 +480,7 @@ func (a *applier) finish() (ref, int, error) {
 }
 
 // hasItemsAbove reports whether a builder above level l has items.
-func (a *applier) above(l int) bool {
+func (a *applier) hasItemsAbove(l int) bool {
 	for k := l + 1; k <= maxLevels; k++ {
 		if !a.levels[k].empty() {
 			return true
@@ -494,7 +494,7 @@ func (a *applier) above(l int) bool {
 func (a *applier) borrow(l int) error {
 	up := &a.levels[l+1]
 	if up.empty() {
-		if !a.above(l + 1) {
+		if !a.hasItemsAbove(l + 1) {
 			return nil
 		}
 		if err := a.borrow(l + 1); err != nil {

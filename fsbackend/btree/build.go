@@ -57,7 +57,7 @@ func (b *builder) cost(it *item) int {
 	case b.level > 0:
 		return slotBytes + branchCellBytes
 	case it.big.size > 0:
-		return slotBytes + leafCellBytes + overflowRef
+		return slotBytes + leafCellBytes + overflowRefBytes
 	}
 	return slotBytes + leafCellBytes + len(it.val)
 }
@@ -207,13 +207,13 @@ func (b *builder) encode(buf []byte, n int, id PageID, tx TxID) *page {
 	}
 	copy(buf[pageHeaderBytes:], prefix)
 	p := &page{
-		buf:   buf,
-		id:    id,
-		level: uint8(b.level),
-		kind:  kindLeaf,
-		n:     n,
-		plen:  len(prefix),
-		slots: pageHeaderBytes + len(prefix),
+		buf:       buf,
+		id:        id,
+		level:     uint8(b.level),
+		kind:      kindLeaf,
+		n:         n,
+		prefixLen: len(prefix),
+		slots:     pageHeaderBytes + len(prefix),
 	}
 	if b.level > 0 {
 		p.kind = kindBranch
@@ -243,7 +243,7 @@ func (b *builder) encode(buf []byte, n int, id PageID, tx TxID) *page {
 			le.PutUint64(buf[at:], uint64(it.big.ref.id))
 			le.PutUint32(buf[at+8:], uint32(it.big.size))
 			le.PutUint32(buf[at+12:], it.big.ref.crc)
-			at += overflowRef
+			at += overflowRefBytes
 		default:
 			le.PutUint16(buf[at+2:], uint16(len(it.val)))
 			at += leafCellBytes
@@ -251,7 +251,7 @@ func (b *builder) encode(buf []byte, n int, id PageID, tx TxID) *page {
 			at += copy(buf[at:], it.val)
 		}
 	}
-	putHeader(buf, id, tx, p.kind, p.level, n, p.plen, at)
+	putHeader(buf, id, tx, p.kind, p.level, n, p.prefixLen, at)
 	p.crc = seal(buf)
 	return p
 }

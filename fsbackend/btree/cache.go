@@ -27,12 +27,12 @@ type shard struct {
 }
 
 // branchCredit is the number of passes of the cache's hand that an unused branch survives.
-const branchStay = 16
+const branchCredit = 16
 
 // fullCredit returns how many passes of the cache's hand the page survives after it was used.
-func (p *page) mostStay() int32 {
+func (p *page) fullCredit() int32 {
 	if p.level > 0 {
-		return branchStay
+		return branchCredit
 	}
 	return 1
 }
@@ -66,8 +66,8 @@ func (c *cache) get(r ref) *page {
 		return nil
 	}
 	// Store the credit only if it has changed, so that most hits write no shared memory.
-	if full := p.mostStay(); p.stay.Load() != full {
-		p.stay.Store(full)
+	if full := p.fullCredit(); p.credit.Load() != full {
+		p.credit.Store(full)
 	}
 	return p
 }
@@ -75,7 +75,7 @@ func (c *cache) get(r ref) *page {
 // put adds p and replaces an older page with the same address.
 func (c *cache) put(p *page) {
 	if p.level > 0 {
-		p.stay.Store(branchStay)
+		p.credit.Store(branchCredit)
 	}
 	s := c.shard(p.id)
 	s.mu.Lock()
@@ -91,7 +91,7 @@ func (c *cache) put(p *page) {
 	}
 
 	// The shard is full. Move the hand to the first page without credit, and replace that page.
-	for s.ring[s.hand].stay.Add(-1) >= 0 {
+	for s.ring[s.hand].credit.Add(-1) >= 0 {
 		s.hand = (s.hand + 1) % len(s.ring)
 	}
 	delete(s.pages, s.ring[s.hand].id)
@@ -101,7 +101,7 @@ func (c *cache) put(p *page) {
 }
 
 // retire makes a page the first one to be evicted, unless somebody uses it again.
-func (p *page) retire() { p.stay.Store(0) }
+func (p *page) retire() { p.credit.Store(0) }
 
 // dwarfedBy reports whether a tree with this number of pages is much larger than the cache. In such
 // a tree, caching the leaves that a checkpoint writes would only evict the branches.

@@ -97,7 +97,7 @@ func (t *Tree) checkMemory() error {
 				}
 				want |= b[w]
 			}
-			if f.sized && f.busy[w] != 0 && f.holes.has(w) {
+			if f.holesKnown && f.busy[w] != 0 && f.holes.has(w) {
 				return fault.New(fault.Internal, "btree: check: a page of %s is busy but in a hole",
 					f.key.name(t.opts.Dir))
 			}
@@ -295,14 +295,14 @@ func (c *checker) space() error {
 	}
 	maps := make(map[fileKey]bitset)
 	for _, e := range entries {
-		if e.bits.id == 0 {
+		if e.mapPage.id == 0 {
 			continue
 		}
 		c.r.SpacePages++
-		if err := c.mark(e.bits.id, kindMap); err != nil {
+		if err := c.mark(e.mapPage.id, kindMap); err != nil {
 			return err
 		}
-		p, err := c.g.read(e.bits, kindMap, 0)
+		p, err := c.g.read(e.mapPage, kindMap, 0)
 		if err != nil {
 			return err
 		}
@@ -324,12 +324,12 @@ func (c *checker) space() error {
 		}
 		for w, word := range maps[e.key] {
 			if reached.word(w) != word {
-				return c.g.corrupt(e.bits.id, kindMap,
+				return c.g.corrupt(e.mapPage.id, kindMap,
 					fmt.Sprintf("bits %#x of pages from %d as reached", reached.word(w), w*64),
 					fmt.Sprintf("%#x: a page is lost, or both free and reached", word))
 			}
 		}
-		hasMap := e.bits.id != 0
+		hasMap := e.mapPage.id != 0
 		needsMap := e.key.generation() == c.root.Generation
 		if hasMap != needsMap {
 			return fault.New(fault.Corrupt, "%s has no map, or has one although it needs none", e.key.name(c.g.dir))

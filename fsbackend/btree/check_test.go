@@ -36,7 +36,7 @@ func TestCheckFindsOurMistakes(t *testing.T) {
 			f := home(tr)
 			for j := range tr.space.perFile {
 				id := f.key.page(j)
-				isReplaced := j == tr.root.Page.index() || id == f.bits.id || id == tr.root.Directory
+				isReplaced := j == tr.root.Page.index() || id == f.mapPage.id || id == tr.root.Directory
 				if !f.live.has(j) || isReplaced {
 					continue
 				}

@@ -31,7 +31,7 @@ func (a *applier) commit(root *Root) error {
 	}
 	// From here on, the ring may hold this root, even after an error. So the pages of this attempt
 	// are kept until a later root is durable.
-	a.quarantine = true
+	a.rootInDoubt = true
 	if _, err := t.ring.WriteAt(encodeSlot(*root), int64(slotOf(root.TxID))*RingSlotBytes); err != nil {
 		return fmt.Errorf("write root: %w", err)
 	}
@@ -55,7 +55,7 @@ func (a *applier) writeSpace(root *Root) error {
 
 	// Older generations need no maps, because their free pages are never reused.
 	for _, f := range s.files {
-		if !f.home && f.bits.id != 0 {
+		if !f.home && f.mapPage.id != 0 {
 			s.freeMap(f)
 		}
 	}
@@ -67,7 +67,7 @@ func (a *applier) writeSpace(root *Root) error {
 	for settled := false; !settled; {
 		settled = true
 		for _, f := range s.files {
-			hasMap := f.home && f.bits.id != 0
+			hasMap := f.home && f.mapPage.id != 0
 			isOutdated := f.dirty || f.liveCount == 0
 			if hasMap && isOutdated {
 				s.freeMap(f)
@@ -85,7 +85,7 @@ func (a *applier) writeSpace(root *Root) error {
 			if !f.home || !f.dirty || moved[f] {
 				continue
 			}
-			if f.bits.id != 0 {
+			if f.mapPage.id != 0 {
 				s.freeMap(f)
 				settled = false
 			}
@@ -98,7 +98,7 @@ func (a *applier) writeSpace(root *Root) error {
 			if err != nil {
 				return err
 			}
-			f.bits = ref{id: id}
+			f.mapPage = ref{id: id}
 			moved[f] = true
 			settled = false
 		}
@@ -120,8 +120,8 @@ func (a *applier) writeSpace(root *Root) error {
 				return err
 			}
 		}
-		if f.liveCount > 0 || f.bits.id != 0 {
-			entries = append(entries, dirEntry{key: f.key, live: uint32(f.liveCount), bits: f.bits})
+		if f.liveCount > 0 || f.mapPage.id != 0 {
+			entries = append(entries, dirEntry{key: f.key, live: uint32(f.liveCount), mapPage: f.mapPage})
 		}
 	}
 	return a.writeDirectory(root, entries)
@@ -130,9 +130,9 @@ func (a *applier) writeSpace(root *Root) error {
 func (a *applier) writeMap(f *fileSpace) error {
 	buf := make([]byte, PageBytes)
 	f.encodeMap(buf[pageHeaderBytes:])
-	putHeader(buf, f.bits.id, a.tx, kindMap, 0, 0, 0, PageBytes)
-	f.bits.crc = seal(buf)
-	return a.out.write(f.bits.id, buf)
+	putHeader(buf, f.mapPage.id, a.tx, kindMap, 0, 0, 0, PageBytes)
+	f.mapPage.crc = seal(buf)
+	return a.out.write(f.mapPage.id, buf)
 }
 
 // writeDirectory writes the chain of directory pages. It begins with the last one, because each
@@ -171,7 +171,7 @@ func decodeLink(b []byte) ref {
 // finish makes a durable root the current one, and frees the pages and files that no root needs any
 // more.
 func (t *Tree) finish(root Root, dirPages []PageID, written int) {
-	t.recent = max(written, t.recent-t.recent/4)
+	t.recentWritten = max(written, t.recentWritten-t.recentWritten/4)
 	freed := t.space.commit()
 	t.dirPages = dirPages
 	if len(freed)+len(t.space.old) > 0 {
@@ -225,7 +225,7 @@ func (t *Tree) reclaim() error {
 // only be removed by a later call.
 func (t *Tree) unlink(k fileKey) (settled bool) {
 	f := t.space.byKey[k]
-	if f == nil || f.liveCount > 0 || f.bits.id != 0 {
+	if f == nil || f.liveCount > 0 || f.mapPage.id != 0 {
 		return true // The file is in use again, or is gone already.
 	}
 	if f.busyCount > 0 {

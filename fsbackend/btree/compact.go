@@ -326,7 +326,7 @@ func (s *space) isLeaving(id PageID) bool {
 func (s *space) moveMaps() {
 	s.changed = true
 	for _, f := range s.files {
-		if f.bits.id != 0 && s.isLeaving(f.bits.id) {
+		if f.mapPage.id != 0 && s.isLeaving(f.mapPage.id) {
 			f.dirty = true
 		}
 	}

@@ -8,18 +8,18 @@ import (
 // Cursor walks the entries of a snapshot in ascending order of keys. It starts before the first
 // entry. It is not safe for concurrent use. It need not be closed.
 type Cursor struct {
-	s     *Snapshot
-	path  [maxLevels]step // path[l] is the cursor's position at level l, up to the root's level.
-	open  bool            // The cursor is at an entry, and path is valid.
-	begun bool            // A seek has loaded pages into path.
-	key   []byte
-	plen  int // length of the current leaf's common prefix, with which key begins
-	value []byte
-	err   error
+	s         *Snapshot
+	path      [maxLevels]step // path[l] is the cursor's position at level l, up to the root's level.
+	atEntry   bool            // The cursor is at an entry, and path is valid.
+	begun     bool            // A seek has loaded pages into path.
+	key       []byte
+	prefixLen int // length of the current leaf's common prefix, with which key begins
+	value     []byte
+	err       error
 
-	ahead []*page // leaves that were read ahead, in the order of their keys
-	slow  bool    // The last read of a leaf from a file took longer than slowRead.
-	next  int     // number of pages in the last read-ahead; the next one doubles it
+	ahead      []*page // leaves that were read ahead, in the order of their keys
+	slow       bool    // The last read of a leaf from a file took longer than slowRead.
+	aheadCount int     // number of pages in the last read-ahead; the next one doubles it
 
 	// warmed is the last branch whose children warmBranches has read. warmedTo is the index of the
 	// first child that it has not read.
@@ -48,7 +48,7 @@ func (c *Cursor) Seek(key []byte) bool {
 	}
 	level := c.s.root.Height - 1
 	if c.begun {
-		level = c.shared(key)
+		level = c.levelCovering(key)
 	} else if !c.load(level, c.s.root.page(), key) {
 		return false
 	}
@@ -65,12 +65,12 @@ func (c *Cursor) Seek(key []byte) bool {
 	if leaf.i == leaf.p.n {
 		return c.nextLeaf()
 	}
-	return c.show()
+	return c.enterEntry()
 }
 
 // levelCovering returns the lowest level at which the cursor's current page is certain to cover
 // key. If there is none, it returns the root's level.
-func (c *Cursor) shared(key []byte) int {
+func (c *Cursor) levelCovering(key []byte) int {
 	if p := c.path[0].p; p != nil {
 		i, found := p.seek(key)
 		isBetweenEntries := i > 0 && i < p.n
@@ -103,7 +103,7 @@ func (c *Cursor) load(level int, r ref, key []byte) bool {
 	c.path[level] = step{p: p}
 	if level == 0 {
 		c.key = append(c.key[:0], p.prefix()...)
-		c.plen = p.plen
+		c.prefixLen = p.prefixLen
 	}
 	return true
 }
@@ -142,8 +142,8 @@ func (c *Cursor) readAhead(p *page, i int) {
 	if len(c.ahead) > 0 || c.s.g.cached(p.child(i), 0) != nil {
 		return
 	}
-	c.next = min(max(2*c.next, 2), mostAhead)
-	c.ahead = make([]*page, min(c.next, p.n-i))
+	c.aheadCount = min(max(2*c.aheadCount, 2), mostAhead)
+	c.ahead = make([]*page, min(c.aheadCount, p.n-i))
 	parallel(len(c.ahead), func(k int) {
 		// Ignore errors. Cursor.page reads a missing leaf again, and reports the error.
 		c.ahead[k], _ = c.s.page(p.child(i+k), 0, nil)
@@ -152,7 +152,7 @@ func (c *Cursor) readAhead(p *page, i int) {
 
 func (c *Cursor) fail(err error) bool {
 	c.err = err
-	c.open = false
+	c.atEntry = false
 	c.begun = false
 	return false
 }
@@ -162,20 +162,20 @@ func (c *Cursor) Next() bool {
 	if !c.begun {
 		return c.First()
 	}
-	if !c.open {
+	if !c.atEntry {
 		return false
 	}
 	leaf := &c.path[0]
 	leaf.i++
 	if leaf.i < leaf.p.n {
-		return c.show()
+		return c.enterEntry()
 	}
 	return c.nextLeaf()
 }
 
 // nextLeaf moves to the first entry of the next leaf.
 func (c *Cursor) nextLeaf() bool {
-	c.open = false
+	c.atEntry = false
 
 	// Climb to the lowest branch that has a further child.
 	level := 1
@@ -202,15 +202,15 @@ func (c *Cursor) nextLeaf() bool {
 			return false
 		}
 	}
-	return c.show()
+	return c.enterEntry()
 }
 
 // enterEntry makes the entry at path[0] the current one, and builds its key. It always returns
 // true.
-func (c *Cursor) show() bool {
+func (c *Cursor) enterEntry() bool {
 	leaf := &c.path[0]
-	c.key = append(c.key[:c.plen], leaf.p.leafSuffix(leaf.i)...)
-	c.open = true
+	c.key = append(c.key[:c.prefixLen], leaf.p.leafSuffix(leaf.i)...)
+	c.atEntry = true
 	c.value = nil
 	return true
 }
@@ -218,7 +218,7 @@ func (c *Cursor) show() bool {
 // Key returns the key of the current entry, or nil when there is none. It is valid until the cursor
 // moves.
 func (c *Cursor) Key() []byte {
-	if !c.open {
+	if !c.atEntry {
 		return nil
 	}
 	return c.key
@@ -228,7 +228,7 @@ func (c *Cursor) Key() []byte {
 // Value reads long values from the file. It returns nil when there is no current entry, and after
 // an error, which Err returns.
 func (c *Cursor) Value() []byte {
-	if !c.open {
+	if !c.atEntry {
 		return nil
 	}
 	leaf := &c.path[0]
@@ -251,4 +251,4 @@ func (c *Cursor) Value() []byte {
 func (c *Cursor) Err() error { return c.err }
 
 // ValidFor reports whether the current entry's key begins with prefix.
-func (c *Cursor) ValidFor(prefix []byte) bool { return c.open && bytes.HasPrefix(c.key, prefix) }
+func (c *Cursor) ValidFor(prefix []byte) bool { return c.atEntry && bytes.HasPrefix(c.key, prefix) }

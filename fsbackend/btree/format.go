@@ -25,7 +25,7 @@ const (
 	slotBytes        = 2                           // A slot holds the offset of a cell in its page.
 	leafCellBytes    = 4                           // header of a leaf's cell: key length, value length
 	branchCellBytes  = 14                          // header of a branch's cell: key length, child, its checksum
-	overflowRef      = 16                          // reference to a long value: first page, length, checksum
+	overflowRefBytes = 16                          // reference to a long value: first page, length, checksum
 	overflowSentinel = 0xffff                      // the value length that marks a long value
 	overflowBytes    = PageBytes - pageHeaderBytes // payload of an overflow page
 	maxRunPages      = (MaxValueBytes + overflowBytes - 1) / overflowBytes
@@ -221,16 +221,16 @@ func (r Root) validate() error {
 
 // dirEntry describes one tree file in the directory of files.
 type dirEntry struct {
-	key  fileKey
-	live uint32 // the number of the file's pages that the root reaches
-	bits ref    // the file's map page; zero for a file of an older generation
+	key     fileKey
+	live    uint32 // the number of the file's pages that the root reaches
+	mapPage ref    // the file's map page; zero for a file of an older generation
 }
 
 func (e dirEntry) append(b []byte) []byte {
 	le := binary.LittleEndian
 	b = le.AppendUint64(b, uint64(e.key))
-	b = le.AppendUint64(b, uint64(e.bits.id))
-	b = le.AppendUint32(b, e.bits.crc)
+	b = le.AppendUint64(b, uint64(e.mapPage.id))
+	b = le.AppendUint32(b, e.mapPage.crc)
 	b = le.AppendUint32(b, e.live)
 	return le.AppendUint64(b, 0)
 }
@@ -238,8 +238,8 @@ func (e dirEntry) append(b []byte) []byte {
 func decodeDirEntry(b []byte) dirEntry {
 	le := binary.LittleEndian
 	return dirEntry{
-		key:  fileKey(le.Uint64(b)),
-		bits: ref{PageID(le.Uint64(b[8:])), le.Uint32(b[16:])},
-		live: le.Uint32(b[20:]),
+		key:     fileKey(le.Uint64(b)),
+		mapPage: ref{PageID(le.Uint64(b[8:])), le.Uint32(b[16:])},
+		live:    le.Uint32(b[20:]),
 	}
 }

@@ -59,8 +59,8 @@ func (g *pager) inspectFiles(root Root) error {
 		// Find the least number of pages that the file must have. A file of an older generation has
 		// no map, so only the number of its live pages is known.
 		pages := int64(e.live)
-		if e.bits.id != 0 {
-			p, err := g.read(e.bits, kindMap, 0)
+		if e.mapPage.id != 0 {
+			p, err := g.read(e.mapPage, kindMap, 0)
 			if err != nil {
 				return err
 			}

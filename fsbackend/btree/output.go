@@ -88,7 +88,7 @@ func (o *output) newFile() error {
 	fsbackend.MarkApart(f)
 	t.pager.add(k, f)
 	t.space.addFile(k)
-	t.fileN.Store(int64(len(t.space.files)))
+	t.fileCount.Store(int64(len(t.space.files)))
 	// The flag is in the Tree, so that the next Apply syncs the directory if this one fails early.
 	t.unsynced = true
 	return nil

@@ -12,15 +12,15 @@ import (
 // page is a verified page in memory. Its bytes never change, so callers may keep slices of them,
 // also after the page left the cache.
 type page struct {
-	buf   []byte // PageBytes long
-	id    PageID
-	crc   uint32
-	kind  uint8
-	level uint8        // 0 for leaves
-	n     int          // number of entries
-	plen  int          // length of the prefix that all stored keys share; a branch does not store its first key
-	slots int          // offset of the slot array
-	stay  atomic.Int32 // how many more passes of the cache's hand the page survives; see cache
+	buf       []byte // PageBytes long
+	id        PageID
+	crc       uint32
+	kind      uint8
+	level     uint8        // 0 for leaves
+	n         int          // number of entries
+	prefixLen int          // length of the prefix that all stored keys share; a branch does not store its first key
+	slots     int          // offset of the slot array
+	credit    atomic.Int32 // how many more passes of the cache's hand the page survives; see cache
 }
 
 // decodePage verifies one page: its magic, checksum and address, and that every length and offset
@@ -42,16 +42,16 @@ func decodePage(b []byte, id PageID) (p *page, want, got string) {
 		return nil, "page " + id.String(), "page " + at.String()
 	}
 	p = &page{
-		buf:   b,
-		id:    id,
-		crc:   le.Uint32(b[4:]),
-		kind:  b[24],
-		level: b[25],
-		n:     int(le.Uint16(b[26:])),
-		plen:  int(le.Uint16(b[28:])),
+		buf:       b,
+		id:        id,
+		crc:       le.Uint32(b[4:]),
+		kind:      b[24],
+		level:     b[25],
+		n:         int(le.Uint16(b[26:])),
+		prefixLen: int(le.Uint16(b[28:])),
 	}
-	p.slots = pageHeaderBytes + p.plen
-	if got := p.bounds(); got != "" {
+	p.slots = pageHeaderBytes + p.prefixLen
+	if got := p.findOutOfBounds(); got != "" {
 		return nil, "entries inside the page", got
 	}
 	return p, "", ""
@@ -59,7 +59,7 @@ func decodePage(b []byte, id PageID) (p *page, want, got string) {
 
 // findOutOfBounds describes the first length or offset that reaches outside the page. It returns ""
 // when there is none.
-func (p *page) bounds() string {
+func (p *page) findOutOfBounds() string {
 	le := binary.LittleEndian
 	used := int(le.Uint16(p.buf[30:]))
 	if used < pageHeaderBytes || used > PageBytes {
@@ -79,9 +79,9 @@ func (p *page) bounds() string {
 	}
 
 	levelFitsKind := (p.kind == kindLeaf) == (p.level == 0)
-	if p.n == 0 || !levelFitsKind || p.plen > MaxKeyBytes {
+	if p.n == 0 || !levelFitsKind || p.prefixLen > MaxKeyBytes {
 		return fmt.Sprintf("a %s of level %d with %d entries and a prefix of %d bytes", kindNames[p.kind], p.level, p.n,
-			p.plen)
+			p.prefixLen)
 	}
 	cells := p.slots + p.n*slotBytes
 	if cells > used {
@@ -99,7 +99,7 @@ func (p *page) bounds() string {
 		end := off + head + int(le.Uint16(p.buf[off:]))
 		if p.kind == kindLeaf {
 			if v := int(le.Uint16(p.buf[off+2:])); v == overflowSentinel {
-				end += overflowRef
+				end += overflowRefBytes
 			} else {
 				end += v
 			}
@@ -178,19 +178,19 @@ func (p *page) child(i int) ref {
 // remainder of key. Otherwise side is -1 if key sorts before all keys with the prefix, and 1 if it
 // sorts after them.
 func (p *page) cut(key []byte) (rest []byte, side int) {
-	if p.plen == 0 {
+	if p.prefixLen == 0 {
 		return key, 0
 	}
-	if len(key) < p.plen {
+	if len(key) < p.prefixLen {
 		if bytes.Compare(key, p.prefix()) < 0 {
 			return nil, -1
 		}
 		return nil, 1
 	}
-	if c := bytes.Compare(key[:p.plen], p.prefix()); c != 0 {
+	if c := bytes.Compare(key[:p.prefixLen], p.prefix()); c != 0 {
 		return nil, c
 	}
-	return key[p.plen:], 0
+	return key[p.prefixLen:], 0
 }
 
 // seek returns the first entry of a leaf at or after key, or p.n when there is none, and whether
@@ -248,10 +248,10 @@ func (p *page) items(dst []item, low []byte) []item {
 
 	// The page stores its keys without their common prefix. One buffer holds all the whole keys.
 	var arena []byte
-	if p.plen > 0 {
+	if p.prefixLen > 0 {
 		total := 0
 		for i := range p.n {
-			total += p.plen + int(binary.LittleEndian.Uint16(p.buf[p.cell(i):]))
+			total += p.prefixLen + int(binary.LittleEndian.Uint16(p.buf[p.cell(i):]))
 		}
 		arena = make([]byte, 0, total)
 	}
@@ -266,7 +266,7 @@ func (p *page) items(dst []item, low []byte) []item {
 		}
 		if !leaf && i == 0 {
 			it.key = low
-		} else if p.plen > 0 {
+		} else if p.prefixLen > 0 {
 			start := len(arena)
 			arena = append(append(arena, p.prefix()...), it.key...)
 			it.key = arena[start:len(arena):len(arena)]
@@ -277,7 +277,7 @@ func (p *page) items(dst []item, low []byte) []item {
 }
 
 // putHeader fills the header of a page except for the checksum, which seal computes.
-func putHeader(b []byte, id PageID, tx TxID, kind, level uint8, n, plen, used int) {
+func putHeader(b []byte, id PageID, tx TxID, kind, level uint8, n, prefixLen, used int) {
 	le := binary.LittleEndian
 	le.PutUint32(b, pageMagic)
 	le.PutUint64(b[8:], uint64(id))
@@ -285,7 +285,7 @@ func putHeader(b []byte, id PageID, tx TxID, kind, level uint8, n, plen, used in
 	b[24] = kind
 	b[25] = level
 	le.PutUint16(b[26:], uint16(n))
-	le.PutUint16(b[28:], uint16(plen))
+	le.PutUint16(b[28:], uint16(prefixLen))
 	le.PutUint16(b[30:], uint16(used))
 }
 

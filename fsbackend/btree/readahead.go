@@ -93,11 +93,11 @@ func (c *Cursor) warmBranches(p *page, i, level int) {
 		return
 	}
 	if c.warmed != p.id || i > c.warmedTo+mostAhead/4 {
-		c.next = 0
+		c.aheadCount = 0
 	}
-	c.next = min(max(2*c.next, 1), mostAhead)
+	c.aheadCount = min(max(2*c.aheadCount, 1), mostAhead)
 	c.warmed = p.id
-	c.warmedTo = min(i+c.next, p.n)
+	c.warmedTo = min(i+c.aheadCount, p.n)
 	parallel(c.warmedTo-i, func(k int) {
 		// Ignore errors. Cursor.load reads the page again, and reports the error.
 		_, _ = g.get(p.child(i+k), kindBranch, uint8(level), true)
@@ -113,7 +113,7 @@ func (c *Cursor) leaf(key []byte) (ref, error) {
 	}
 	level := top
 	if c.begun {
-		level = c.shared(key)
+		level = c.levelCovering(key)
 	} else if !c.load(top, c.s.root.page(), key) {
 		return ref{}, c.err
 	}

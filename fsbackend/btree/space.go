@@ -54,15 +54,15 @@ type fileSpace struct {
 
 	// mapPage refers to the file's map, or is zero. The files of older generations lose their maps
 	// in the first transaction after Open.
-	bits  ref
-	dirty bool // live has changed since the map was written.
+	mapPage ref
+	dirty   bool // live has changed since the map was written.
 
 	// Trim uses these fields, in the home generation only. holes has one bit for each group of
 	// groupPages pages. The bit is set if the group takes no space in the file system, because it
 	// was never written or has been punched. holes is only valid once findHoles has set holesKnown,
 	// because an earlier process may have written the file.
-	holes bitset
-	sized bool
+	holes      bitset
+	holesKnown bool
 
 	// inDoubt marks the free pages for which a PunchHole has failed and may still take effect. It
 	// is nil if there are none.
@@ -73,8 +73,8 @@ type fileSpace struct {
 	unused  bitset // in a file of an older generation, the pages that were released since Open
 
 	// abort restores liveCount and mapPage from these copies, which begin makes.
-	undoCount int
-	undoBits  ref
+	undoCount   int
+	undoMapPage ref
 }
 
 // space knows which pages of which files are in use. Guarded by Tree.applying.
@@ -88,9 +88,9 @@ type space struct {
 	pos     int    // index of the page at which the search for free pages continues
 	live    uint64 // number of live pages in all files
 
-	freed  []PageID // pages of the home generation that the running transaction freed
-	old    []PageID // pages of older generations that the running transaction freed
-	undone uint64   // the value of live before the running transaction
+	freed    []PageID // pages of the home generation that the running transaction freed
+	old      []PageID // pages of older generations that the running transaction freed
+	undoLive uint64   // the value of live before the running transaction
 
 	changed bool // The running transaction has allocated or freed a page.
 }
@@ -137,12 +137,12 @@ func (s *space) begin() {
 	s.at = 0
 	s.pos = 0
 	s.freed = nil
-	s.undone = s.live
+	s.undoLive = s.live
 	s.changed = false
 	s.old = nil
 	for _, f := range s.files {
 		f.undoCount = f.liveCount
-		f.undoBits = f.bits
+		f.undoMapPage = f.mapPage
 	}
 }
 
@@ -222,7 +222,7 @@ func (f *fileSpace) find(from, n, limit int) int {
 // touched reports whether the directory must be written again: the running transaction changed
 // something, or files of older generations still have maps.
 func (s *space) touched() bool {
-	return s.changed || slices.ContainsFunc(s.files, func(f *fileSpace) bool { return !f.home && f.bits.id != 0 })
+	return s.changed || slices.ContainsFunc(s.files, func(f *fileSpace) bool { return !f.home && f.mapPage.id != 0 })
 }
 
 // free marks a page as not live. A page that the running transaction allocated can be reused at
@@ -252,8 +252,8 @@ func (s *space) free(id PageID) {
 
 // freeMap frees the page of f's map.
 func (s *space) freeMap(f *fileSpace) {
-	id := f.bits.id
-	f.bits = ref{}
+	id := f.mapPage.id
+	f.mapPage = ref{}
 	s.free(id)
 }
 
@@ -279,10 +279,10 @@ func (s *space) commit() []PageID {
 
 // abort undoes the running transaction. If rootInDoubt is set, a root on disk may reach the pages
 // that the transaction allocated. These pages then stay busy, and abort returns them.
-func (s *space) abort(quarantine bool) (retained []PageID) {
+func (s *space) abort(rootInDoubt bool) (retained []PageID) {
 	for _, f := range s.files {
 		f.liveCount = f.undoCount
-		f.bits = f.undoBits
+		f.mapPage = f.undoMapPage
 		f.dirty = false
 		if !f.home {
 			continue
@@ -294,7 +294,7 @@ func (s *space) abort(quarantine bool) (retained []PageID) {
 				continue
 			}
 			f.live[w] &^= word
-			if !quarantine {
+			if !rootInDoubt {
 				f.busy[w] &^= word
 				f.busyCount -= bits.OnesCount64(word)
 				continue
@@ -311,7 +311,7 @@ func (s *space) abort(quarantine bool) (retained []PageID) {
 		s.byKey[id.file()].live.set(id.index())
 	}
 	s.freed = nil
-	s.live = s.undone
+	s.live = s.undoLive
 	return retained
 }
 

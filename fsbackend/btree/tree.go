@@ -76,7 +76,7 @@ type Tree struct {
 
 	// recentWritten estimates how many pages the next Apply will write. It is the number that the
 	// last Apply wrote, but falls by at most a quarter with each Apply.
-	recent int
+	recentWritten int
 
 	compaction compaction
 
@@ -84,11 +84,11 @@ type Tree struct {
 	root Root
 	pins map[TxID]int // number of snapshots for each root
 
-	applies  atomic.Int64
-	written  atomic.Int64 // number of pages written since Open
-	freeable atomic.Int64 // number of pages that will be released
-	fileN    atomic.Int64
-	busyN    atomic.Int64
+	applies      atomic.Int64
+	written      atomic.Int64 // number of pages written since Open
+	pendingPages atomic.Int64 // number of pages that will be released
+	fileCount    atomic.Int64
+	busyPages    atomic.Int64
 }
 
 // release lists pages that only roots older than transaction tx reach. They can be released once no
@@ -172,12 +172,12 @@ func (t *Tree) load(ctx context.Context, newRing bool) (err error) {
 		}
 		f := t.space.addFile(e.key)
 		f.liveCount = int(e.live)
-		f.bits = e.bits
+		f.mapPage = e.mapPage
 		t.space.live += uint64(e.live)
 		if !f.home {
 			continue
 		}
-		p, err := t.pager.read(e.bits, kindMap, 0)
+		p, err := t.pager.read(e.mapPage, kindMap, 0)
 		if err != nil {
 			return fmt.Errorf("btree: read the map of a file: %w", err)
 		}
@@ -185,7 +185,7 @@ func (t *Tree) load(ctx context.Context, newRing bool) (err error) {
 		f.busy = slices.Clone(f.live)
 		f.busyCount = f.live.count()
 		if f.busyCount != f.liveCount {
-			return t.pager.corrupt(e.bits.id, kindMap, fmt.Sprintf("%d bits as the directory says", e.live),
+			return t.pager.corrupt(e.mapPage.id, kindMap, fmt.Sprintf("%d bits as the directory says", e.live),
 				fmt.Sprint(f.busyCount))
 		}
 	}
@@ -265,9 +265,9 @@ func (t *Tree) Stats() Stats {
 		Entries:      r.Entries,
 		Height:       r.Height,
 		Pages:        r.Pages,
-		BusyPages:    t.busyN.Load(),
-		PendingPages: t.freeable.Load(),
-		Files:        t.fileN.Load(),
+		BusyPages:    t.busyPages.Load(),
+		PendingPages: t.pendingPages.Load(),
+		Files:        t.fileCount.Load(),
 		Applies:      t.applies.Load(),
 		PagesWritten: t.written.Load(),
 		CacheHits:    t.pager.hits.Load(),
@@ -293,9 +293,9 @@ func (t *Tree) updateStats() {
 	for _, r := range t.pending {
 		pending += len(r.pages)
 	}
-	t.busyN.Store(int64(busy))
-	t.freeable.Store(int64(pending))
-	t.fileN.Store(int64(len(t.space.files)))
+	t.busyPages.Store(int64(busy))
+	t.pendingPages.Store(int64(pending))
+	t.fileCount.Store(int64(len(t.space.files)))
 }
 
 // Close closes the files. It waits for a running Apply. All snapshots must have been released.

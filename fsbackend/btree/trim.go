@@ -51,7 +51,7 @@ func (t *Tree) punchHoles(idle bool) (more bool, err error) {
 	}
 	spare := t.space.spare()
 	if !idle {
-		spare -= t.recent
+		spare -= t.recentWritten
 	}
 	if spare < groupPages {
 		return false, nil
@@ -99,7 +99,7 @@ func (f *fileSpace) punch(file fsbackend.File, first, n int) error {
 // earlier process may have written the file, so all groups up to its end are assumed to take space.
 func (t *Tree) findHoles() error {
 	for _, f := range t.space.files {
-		if !f.home || f.sized {
+		if !f.home || f.holesKnown {
 			continue
 		}
 		file, err := t.pager.file(f.key)
@@ -115,7 +115,7 @@ func (t *Tree) findHoles() error {
 		for g := range min(groups, bitsetWords) {
 			f.holes.clear(g)
 		}
-		f.sized = true
+		f.holesKnown = true
 	}
 	return nil
 }

@@ -63,7 +63,7 @@ func TestTrim(t *testing.T) {
 	snap.Release()
 
 	tr.Trim(false)
-	needed := int64(tr.recent) * PageBytes
+	needed := int64(tr.recentWritten) * PageBytes
 	if used := fs.Used(); used < needed || used >= full {
 		t.Errorf("%d KiB used after the release, want at least the %d that the next Apply needs, and less than %d",
 			used>>10, needed>>10, full>>10)

@@ -23,7 +23,7 @@ type PageInfo struct {
 }
 
 func (p *page) info() PageInfo {
-	return PageInfo{p.id, kindNames[p.kind], int(p.level), p.tx(), p.n, p.used(), p.plen, p.crc}
+	return PageInfo{p.id, kindNames[p.kind], int(p.level), p.tx(), p.n, p.used(), p.prefixLen, p.crc}
 }
 
 // PageEntry is one entry of a leaf (Key and Value) or of a branch (Key and Child). The key of a
@@ -64,11 +64,11 @@ func Walk(ctx context.Context, fs fsbackend.FS, dir string, root Root, from, to 
 		w.reach(id, 1)
 	}
 	for _, e := range files {
-		if e.bits.id == 0 {
+		if e.mapPage.id == 0 {
 			continue
 		}
-		w.reach(e.bits.id, 1)
-		if _, err := g.read(e.bits, kindMap, 0); err != nil {
+		w.reach(e.mapPage.id, 1)
+		if _, err := g.read(e.mapPage, kindMap, 0); err != nil {
 			w.damage(err)
 		}
 	}
