@@ -71,7 +71,7 @@ func (l *Lease) LapsedWithin(d time.Duration) bool {
 	if l.lapse != nil {
 		return true
 	}
-	return l.wentOn != 0 && l.opts.Clock.Now()-l.wentOn < d
+	return l.lapseEndedAt != 0 && l.opts.Clock.Now()-l.lapseEndedAt < d
 }
 
 // Hurry says that the process wants to stop. From then on a lapse that lasts for longer than

@@ -180,18 +180,18 @@ type Lease struct {
 	// If removeAtRelease is not 0, Release removes the claims before that generation (rule 12).
 	removeAtRelease atomic.Uint64
 
-	mu       sync.Mutex
-	ended    error         // why the ownership has ended; nil while it lasts
-	lapseAt  time.Duration // when the lease lapses, on Clock; later than deadline only for a short lease
-	renewed  moment        // the start of the last renewal that has extended the lease
-	decided  chan struct{} // closed at the next renewal or when the ownership ends; nil if nobody waits
-	lapse    *lapse        // not nil while the lease has lapsed
-	wentOn   time.Duration // when the last lapse ended, on Clock; 0 if there was none
-	hurried  bool          // Hurry has been called.
-	watchdog *time.Timer   // calls watchDeadline
-	onLost   func(error)   // nil until Acquire succeeds
-	files    []fsbackend.File
-	closed   bool
+	mu           sync.Mutex
+	ended        error         // why the ownership has ended; nil while it lasts
+	lapseAt      time.Duration // when the lease lapses, on Clock; later than deadline only for a short lease
+	renewed      moment        // the start of the last renewal that has extended the lease
+	decided      chan struct{} // closed at the next renewal or when the ownership ends; nil if nobody waits
+	lapse        *lapse        // not nil while the lease has lapsed
+	lapseEndedAt time.Duration // when the last lapse ended, on Clock; 0 if there was none
+	hurried      bool          // Hurry has been called.
+	watchdog     *time.Timer   // calls watchDeadline
+	onLost       func(error)   // nil until Acquire succeeds
+	files        []fsbackend.File
+	closed       bool
 
 	renewNow chan struct{}   // wakes the renewal goroutine early
 	opened   chan struct{}   // gets a token when RemoveOldClaims is called
@@ -335,7 +335,7 @@ func (l *Lease) renew() error {
 	l.wakeWaitersLocked()
 	if l.lapse != nil {
 		l.lapse = nil
-		l.wentOn = now
+		l.lapseEndedAt = now
 		l.opts.Logger.Info("lease goes on, nobody took the service over", logkey.Generation, l.claim.generation,
 			logkey.Duration, lapsedFor.Round(time.Millisecond).String())
 	}

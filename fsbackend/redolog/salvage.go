@@ -77,7 +77,7 @@ func (s *Segment) salvage(
 
 	hasHeader := s.Valid
 	if !hasHeader && len(b) > HeaderBytes {
-		hasHeader = s.guess(b, home, newest, used)
+		hasHeader = s.guessHeader(b, home, newest, used)
 	}
 	if !hasHeader {
 		// A segment that has only zeroes was never used, so nothing is lost.
@@ -108,7 +108,7 @@ func (s *Segment) salvage(
 // guessHeader reconstructs a damaged header in s.Header. It tries sequence numbers from newest
 // downwards, until one of the segment's first records is valid. It reports whether it has found
 // one.
-func (s *Segment) guess(b []byte, home, newest uint64, used map[uint64]bool) bool {
+func (s *Segment) guessHeader(b []byte, home, newest uint64, used map[uint64]bool) bool {
 	var at []int
 	for off := HeaderBytes; off+RecordHeaderBytes <= len(b) && len(at) < 4; off += recordAlign {
 		if binary.LittleEndian.Uint32(b[off:]) == recordMagic {
