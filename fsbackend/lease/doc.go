@@ -189,9 +189,9 @@
 //     Why compare again: a listing that takes longer than 8L prevents a lapse, but a successor may
 //     be serving when it returns.
 //
-//  17. If the machine has slept since the last renewal, the next renewal takes the steps of rule
-//
-//  10. A sleep counts if it is longer than L plus a tenth of the time since the last renewal.
+//  17. If the machine has slept since the last renewal, the next renewal takes the steps of
+//     rule 10. A sleep counts if it is longer than L plus a tenth of the time since the last
+//     renewal.
 //
 //     Why: a successor can make its claim during a sleep that is too short for a lapse. The mount
 //     could then answer from a cache that seems a moment old. That also holds for a long lease.
