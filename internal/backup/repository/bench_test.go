@@ -25,7 +25,8 @@ var (
 	benchPacks = flag.Int("packs", 6_000_000, "packs for BenchmarkManyPacks; each takes 250 bytes of TMPDIR")
 )
 
-// step prints the CPU time and the peak memory of some work, with the collector of the commands.
+// step runs work, and prints its CPU time and peak memory. It sets the same memory limit for the
+// garbage collector as the backup commands do.
 func step(name string, work func()) {
 	cpu := func() time.Duration {
 		var u syscall.Rusage
@@ -43,7 +44,8 @@ func step(name string, work func()) {
 	fmt.Printf("%44s  %8.3f s of CPU  %5d MiB\n", name, (cpu() - before).Seconds(), peak>>10)
 }
 
-// blobSite has contents of 8 bytes and no store, so that it costs only what their number does.
+// blobSite makes backups of 8-byte contents without a store, so that the cost depends only on the
+// number of contents.
 type blobSite struct {
 	*testing.B
 	lock  *Lock
@@ -58,6 +60,8 @@ func (s *blobSite) open() *Repository {
 	return repo
 }
 
+// backup adds a snapshot with n new contents. If prune is set, it then removes all earlier
+// snapshots.
 func (s *blobSite) backup(repo *Repository, n int, prune bool) {
 	ctx := s.Context()
 	supply := func(_ context.Context, _ cluster.ServiceID, e *Entry, _ int) (SourceID, []byte, error) {
@@ -98,7 +102,8 @@ func (s *blobSite) readAll() {
 	}))
 }
 
-// BenchmarkManyBlobs has more different contents than a store on the same disk could have.
+// BenchmarkManyBlobs measures backups, prunes and reads with more distinct contents than a real
+// store on the same disk could hold.
 func BenchmarkManyBlobs(b *testing.B) {
 	for b.Loop() {
 		ctx := b.Context()
@@ -131,9 +136,10 @@ func BenchmarkManyBlobs(b *testing.B) {
 	}
 }
 
-// BenchmarkManyPacks has the list of packs and the marks of 100 TB, without their files.
+// BenchmarkManyPacks measures the list of packs and the live set of a repository of 100 TB, without
+// writing its files.
 func BenchmarkManyPacks(b *testing.B) {
-	const blobs = 160 // of a pack
+	const blobs = 160 // in each pack
 	for b.Loop() {
 		repo := newRepository(nil)
 		repo.Local.Path = b.TempDir()
@@ -142,7 +148,8 @@ func BenchmarkManyPacks(b *testing.B) {
 		firstOf := func(i int) Ref { return Ref(i+1) << 8 << countBits }
 		step(fmt.Sprint("list ", *benchPacks, " packs"), func() {
 			for i := range *benchPacks {
-				first, last := firstOf(i), firstOf(i)+blobs-1
+				first := firstOf(i)
+				last := first + blobs - 1
 				packs.add(pack{repo.newFile(packDir(first, 0), fmt.Sprintf("%016x-%016x", first, last)), first, last})
 			}
 		})

@@ -25,6 +25,7 @@ func (d *decoder) number() uint64 {
 	return n
 }
 
+// signed reads a varint in zigzag encoding, as binary.AppendVarint writes it.
 func (d *decoder) signed() int64 {
 	n := d.number()
 	return int64(n>>1) ^ -int64(n&1)
@@ -40,6 +41,7 @@ func (d *decoder) sum() uint32 {
 	return sum
 }
 
+// field reads a length and that many bytes. The result shares its memory with the input.
 func (d *decoder) field() []byte {
 	n := d.number()
 	if n > uint64(len(d.rest)) {

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// each calls fn for all elements, several at a time, until one fails.
+// each calls fn for all elements, up to atOnce of them concurrently. It stops at the first error.
 func each[T any](ctx context.Context, all []T, fn func(context.Context, T) error) error {
 	if len(all) == 1 {
 		return fn(ctx, all[0])
@@ -16,7 +16,7 @@ func each[T any](ctx context.Context, all []T, fn func(context.Context, T) error
 	return eachOf(ctx, slices.Values(all), fn)
 }
 
-// eachOf is each for a sequence.
+// eachOf is like the function each, but takes its elements from an iterator.
 func eachOf[T any](ctx context.Context, all iter.Seq[T], fn func(context.Context, T) error) error {
 	g, running := errgroup.WithContext(ctx)
 	g.SetLimit(atOnce)
@@ -32,7 +32,7 @@ func eachOf[T any](ctx context.Context, all iter.Seq[T], fn func(context.Context
 	return ctx.Err()
 }
 
-// chunks is slices.Chunk for a sequence.
+// chunks yields the elements of an iterator in slices of up to n, as slices.Chunk does for a slice.
 func chunks[T any](all iter.Seq[T], n int) iter.Seq[[]T] {
 	return func(yield func([]T) bool) {
 		var chunk []T
@@ -52,7 +52,7 @@ func chunks[T any](all iter.Seq[T], n int) iter.Seq[[]T] {
 	}
 }
 
-// only yields the wanted elements.
+// only filters an iterator: it yields the elements for which wanted returns true.
 func only[T any](all iter.Seq[T], wanted func(T) bool) iter.Seq[T] {
 	return func(yield func(T) bool) { all(func(v T) bool { return !wanted(v) || yield(v) }) }
 }

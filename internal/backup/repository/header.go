@@ -26,10 +26,11 @@ type header struct {
 
 const (
 	formatVersion = 2
-	copies        = 2 // guarantee 5
+	copies        = 2 // how often all files but contents and their index are stored (guarantee 5 in doc.go)
 )
 
-// Errors of Open and Refresh. Each is the end of a sentence that names the backend.
+// Open and Refresh return these errors. Each text is the end of a sentence that begins with the
+// name of the backend.
 var (
 	// ErrNone says that the backend has no header and no snapshot.
 	ErrNone = errors.New("has no backups with contents")
@@ -46,14 +47,15 @@ var ErrNoHeader = errors.New("the repository has no header")
 // Tags (fault.Tag) of the errors about passphrases. Their kind is Denied, as for a backend that
 // refuses access.
 var (
-	// ErrUnfitPassphrase says that the passphrase is wrong or needless, or is not that of all
-	// backups.
+	// ErrUnfitPassphrase says that the passphrase is wrong, that the repository needs none, or that
+	// it opens only some of the backups.
 	ErrUnfitPassphrase = errors.New("the passphrase does not fit the repository")
-	// ErrWrongPassphrase says that the repository has another one. It is an ErrUnfitPassphrase.
+	// ErrWrongPassphrase says that the repository has another passphrase. It wraps
+	// ErrUnfitPassphrase.
 	ErrWrongPassphrase = fmt.Errorf("%w: it is wrong", ErrUnfitPassphrase)
 )
 
-// NewID returns an id for one call of Create.
+// NewID returns a random id for a new repository. Use each id for only one call of Create.
 func NewID() string { return hex.EncodeToString(random(8)) }
 
 // Create makes a repository in a backend that has none. An empty passphrase leaves it unencrypted.
@@ -83,8 +85,9 @@ func Create(ctx context.Context, l *Lock, id, store, passphrase string) (repo *R
 
 // Open opens a repository. It changes nothing. The packs are listed when they are needed.
 //
-// A backend has several headers if it was begun again while its files were away. Names of files and
-// numbers of blobs follow the clock, so all of them together are one repository.
+// A backend has several headers if a new repository was begun in it while the old files were
+// missing, and these came back later. The names of files and the numbers of blobs follow the clock
+// and do not collide, so Open treats all files as one repository.
 func Open(ctx context.Context, be backend.Backend, passphrase string) (*Repository, error) {
 	repo, err := openHeaders(ctx, be, passphrase)
 	if err != nil {
@@ -101,6 +104,8 @@ func Open(ctx context.Context, be backend.Backend, passphrase string) (*Reposito
 	return repo, nil
 }
 
+// openHeaders returns a repository with all headers that the passphrase opens, and lists nothing
+// else. It fails if the passphrase opens no header.
 func openHeaders(ctx context.Context, be backend.Backend, passphrase string) (*Repository, error) {
 	repo := newRepository(be)
 	headers, err := repo.findHeaders(ctx)
@@ -127,7 +132,9 @@ func openHeaders(ctx context.Context, be backend.Backend, passphrase string) (*R
 	return repo, nil
 }
 
-// open refuses a header without a key if there is a passphrase, because anybody can write one.
+// open returns the master key in the header, or nil if the repository is not encrypted. If a
+// passphrase is given, it refuses a header without a key, because anybody could have written such a
+// header.
 func (h *header) open(be backend.Backend, passphrase string) (masterKey, error) {
 	switch encrypted := h.Key != nil; {
 	case encrypted && passphrase == "":
@@ -146,7 +153,8 @@ func (h *header) open(be backend.Backend, passphrase string) (masterKey, error) 
 	return key, nil
 }
 
-// Exists reports whether a backend is seen to have a repository, which may be damaged.
+// Exists reports whether a backend has a header or a snapshot, even a damaged one. It returns false
+// if the backend cannot be listed.
 func Exists(ctx context.Context, be backend.Backend) bool {
 	return slices.ContainsFunc([]string{headerDir, snapshotsDir}, func(dir string) bool {
 		found, _ := hasFiles(ctx, be, dir)
@@ -154,7 +162,8 @@ func Exists(ctx context.Context, be backend.Backend) bool {
 	})
 }
 
-// ListIDs is [Repository.IDs] without a passphrase. It returns none for a backend without headers.
+// ListIDs returns the same ids as [Repository.IDs], but needs no passphrase. It returns no ids for
+// a backend without headers.
 func ListIDs(ctx context.Context, be backend.Backend) (ids []string, _ error) {
 	heads, err := newRepository(be).list(ctx, headerDir)
 	for _, f := range heads {
@@ -163,7 +172,7 @@ func ListIDs(ctx context.Context, be backend.Backend) (ids []string, _ error) {
 	return slices.Compact(ids), err
 }
 
-// ListUsedIDs is ListIDs, but returns none for a backend without snapshots.
+// ListUsedIDs is like [ListIDs], but returns no ids for a backend without snapshots.
 func ListUsedIDs(ctx context.Context, be backend.Backend) ([]string, error) {
 	if found, err := hasFiles(ctx, be, snapshotsDir); !found {
 		return nil, err
@@ -171,7 +180,8 @@ func ListUsedIDs(ctx context.Context, be backend.Backend) ([]string, error) {
 	return ListIDs(ctx, be)
 }
 
-// HasRemains reports whether a backend without a repository has some other files of one.
+// HasRemains reports whether a backend has an inventory or packs. In a backend without headers and
+// snapshots, these are the remains of a former repository.
 func HasRemains(ctx context.Context, be backend.Backend) (bool, error) {
 	for _, dir := range [...]string{inventoryDir, names.dir(), contents.dir()} {
 		if found, err := hasFiles(ctx, be, dir); found || err != nil {
@@ -187,8 +197,9 @@ func IsHidden(ctx context.Context, be backend.Backend) (bool, error) {
 	return len(files) > 0, err
 }
 
-// findHeaders returns the newest intact header of each id. Snapshots without a header are damage
-// and not ErrNone, so that no backup begins afresh on top of them.
+// findHeaders returns the newest intact header of each id. If the backend has snapshots but no
+// header, it reports damage and not ErrNone, so that no backup begins a new repository on top of
+// these snapshots.
 func (r *Repository) findHeaders(ctx context.Context) (headers []header, err error) {
 	heads, err := r.list(ctx, headerDir)
 	if err != nil {
@@ -228,23 +239,25 @@ func (r *Repository) CheckHeaders(ctx context.Context) error {
 	return err
 }
 
-// listHeaders returns ErrGone unless the backend still has the repository that was opened, and no
-// other. A disk can be unmounted or swapped while a backup runs. Its new snapshot would then refer
-// to packs that are not there.
+// listHeaders lists the files of the headers. It returns ErrGone unless the backend still has the
+// repository that was opened, and no other. This matters because a disk can be unmounted or swapped
+// while a backup runs. The new snapshot would then refer to packs that are not there.
 func (r *Repository) listHeaders(ctx context.Context) ([]file, error) {
 	heads, err := r.list(ctx, headerDir)
 	if err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(heads, func(f file) bool { return f.stem == r.ID() }) ||
-		slices.ContainsFunc(heads, func(f file) bool { return !slices.Contains(r.ids, f.stem) }) {
+	hasOwn := slices.ContainsFunc(heads, func(f file) bool { return f.stem == r.ID() })
+	hasUnknown := slices.ContainsFunc(heads, func(f file) bool { return !slices.Contains(r.ids, f.stem) })
+	if !hasOwn || hasUnknown {
 		return nil, fmt.Errorf("the backups in %s %w", r, ErrGone)
 	}
 	return heads, nil
 }
 
-// upgradeHeaders keeps older releases from taking the snapshots of this one for damage. They refuse
-// a header of a newer version instead. The old copies go after the new ones are durable.
+// upgradeHeaders rewrites older headers with the current format version. Older releases then refuse
+// the repository, instead of taking its new snapshots for damage. The old copies of a header are
+// removed after the new ones are durable.
 func (w *Writer) upgradeHeaders(ctx context.Context, heads []file) error {
 	for i, h := range w.repo.headers {
 		if h.Version == formatVersion {
@@ -262,7 +275,7 @@ func (w *Writer) upgradeHeaders(ctx context.Context, heads []file) error {
 	return nil
 }
 
-// files returns the copies of a header.
+// files returns the files in heads that are copies of this header.
 func (h *header) files(heads []file) []file {
 	return slices.DeleteFunc(slices.Clone(heads), func(f file) bool { return f.stem != h.ID })
 }
@@ -280,10 +293,11 @@ func (r *Repository) writeHeader(ctx context.Context, h header, times int) error
 	return nil
 }
 
+// withSum returns the content of a header file: the line, and its SHA-256 on a second line.
 func withSum(line []byte) []byte { return fmt.Appendf(nil, "%s\n%x\n", line, sha256.Sum256(line)) }
 
-// readHeader checks the sum before the version, so that a flipped bit does not look like a newer
-// ostor.
+// readHeader reads and validates one copy of a header. It checks the checksum before the version,
+// so that a flipped bit is not mistaken for the format of a newer ostor.
 func (r *Repository) readHeader(ctx context.Context, f file) (h header, err error) {
 	b, err := r.readWhole(ctx, f)
 	if err != nil {

@@ -14,17 +14,17 @@ import (
 )
 
 // A backup builds on files that it does not read, because reading them all would take too long for
-// a backup every minute. So it keeps an inventory, and reads only the files that somebody has
-// touched.
+// a backup every minute. So it keeps an inventory, and reads only the files that somebody else has
+// modified.
 //
 //  1. The inventory is a sum over the name, size and stamp of each header, snapshot and pack. A
 //     Writer adjusts the sum for each file that it writes or removes. If a listing has another sum,
-//     somebody else was at work.
+//     somebody else has changed the files.
 //
 //     Why a sum: it has the same size for any number of packs, and a missing file changes it too.
 //
 //  2. After such a change, the Writer reads all names and the tables of all packs. Of the contents
-//     it reads the packs that were touched since the last check.
+//     it reads only the packs that were modified since the last check.
 //
 //     Why all names: only they say whether a snapshot needs a blob that is gone.
 //
@@ -35,40 +35,49 @@ import (
 //
 //  4. An inventory is written only while the newest snapshot can be restored.
 //
-//     Why: the next backup trusts it. It would find the right sum, and build on the damage.
+//     Why: the next backup trusts the inventory. It would find the right sum, and build on the
+//     damage.
 //
 //  5. No new entry refers to a blob that is lost, and the index ignores damaged packs.
 //
 //     Why: otherwise each new snapshot would inherit damage that the store could avoid.
 //
-// A bit that flips without a trace in the listing escapes these rules. Verify finds it, and leaves
-// a note that makes the next backup read the file.
+// These rules miss a bit that flips without a trace in the listing. Verify finds such a bit, and
+// leaves a note that makes the next backup read the file.
 
-// inventory is the content of its file. When it was written, the newest snapshot could be restored.
+// inventory is the content of an inventory file. When the file was written, the newest snapshot
+// could be restored.
 type inventory struct {
-	Sum     uint64   `json:"sum,string"`   // of the terms of all files
-	Since   int64    `json:"since,string"` // any later change gives a file this time, or a later one
+	// Sum adds up file.term of all files.
+	Sum uint64 `json:"sum,string"`
+
+	// Since is a time in ns, by the clock of the backend. A file that changes after the check gets
+	// this time or a later one.
+	Since int64 `json:"since,string"`
+
+	// Damaged names the damaged files that could not be replaced.
 	Damaged []string `json:"damaged,omitempty"`
 }
 
-// health is what a backup knows about the files.
+// health is what a backup knows about the state of the repository's files.
 type health struct {
-	sum     uint64
-	since   int64           // 0: no file is known to be intact
-	damaged map[string]bool // no new snapshot refers to their blobs
+	sum     uint64          // the Sum of the inventory
+	since   int64           // the Since of the inventory; 0 = no file is known to be intact
+	damaged map[string]bool // names of damaged files, whose blobs no new snapshot may use
 
-	inventory   file // the newest one, if it is intact
-	inventories []file
-	notes       []file
-	noted       bool // a note is newer than found
+	inventory   file   // the newest inventory, if it is intact
+	inventories []file // all inventory files
+	notes       []file // the notes of damage that were read
+	noted       bool   // the next check must read files even if the sum fits, as after a new note
 
-	found    *Findings // of the last check that saw a change
-	doubtful *RefSet   // of all checks: see Blob.Doubtful
-	changed  bool      // there was such a check
-	repaired *Findings // the last ones that Repair has left
+	found    *Findings // the result of the last check that saw a change
+	doubtful *RefSet   // the blobs that any check has found to be [Blob.Doubtful]
+	changed  bool      // some check has seen a change
+	repaired *Findings // the findings that Repair has last dealt with
 }
 
-// Note asks the next backup for a repair. It needs no lock.
+// Note writes a note of damage, which asks the next backup to repair the damaged files in f. The
+// caller need not hold the lock.
 func (r *Repository) Note(ctx context.Context, f *Findings) error {
 	_, err := r.writeSealed(ctx, damageDir, "found", []byte(strings.Join(f.Damaged, "\n")))
 	return err
@@ -89,7 +98,8 @@ func (r *Repository) readHealth(ctx context.Context) (h *health, err error) {
 			last = f
 		}
 	}
-	text, err := r.readSealed(ctx, last) // those of version 1 are empty
+	// The inventories of format version 1 are empty, and so count as damaged.
+	text, err := r.readSealed(ctx, last)
 	if unlessDamage(err) != nil {
 		return nil, err
 	}
@@ -104,7 +114,8 @@ func (r *Repository) readHealth(ctx context.Context) (h *health, err error) {
 	return h, nil
 }
 
-// readNotes reads those that are new.
+// readNotes reads the notes of damage that it has not read before, and adds the files that they
+// name to h.damaged.
 func (h *health) readNotes(ctx context.Context, repo *Repository) error {
 	files, err := repo.list(ctx, damageDir)
 	if err != nil {
@@ -116,7 +127,8 @@ func (h *health) readNotes(ctx context.Context, repo *Repository) error {
 		}
 		text, err := repo.readSealed(ctx, f)
 		if isDamage(err) {
-			h.since = 0 // it can be about any file
+			// An unreadable note could be about any file, so trust no file.
+			h.since = 0
 		} else if err != nil {
 			return err
 		}
@@ -129,14 +141,16 @@ func (h *health) readNotes(ctx context.Context, repo *Repository) error {
 	return nil
 }
 
-// Distrust lets the next Repair or Prune read all files.
+// Distrust makes the next Repair or Prune read all files.
 func (w *Writer) Distrust() {
 	w.health.since = 0
 	w.health.noted = true
 }
 
-// check lists the files again, or some of them (rolling_check.go). If they are not as this Writer
-// expects them, or if Verify has left a note, it reads all names and the packs that were touched.
+// check finds out whether somebody else has changed the repository. It lists all files, or only
+// some in a rolling check (rolling_check.go). If the files are not as this Writer expects, or if
+// Verify has left a note, it reads all names and the packs that were modified. The result is then
+// in w.health.found.
 func (w *Writer) check(ctx context.Context) error {
 	if w.mayRoll {
 		if same, err := w.seemsUnchanged(ctx); err != nil || same {
@@ -147,7 +161,8 @@ func (w *Writer) check(ctx context.Context) error {
 	h := w.health
 	w.mayRoll = false
 	w.rolling = nil
-	repo.takeFresh() // the listing shows them
+	// Forget the newly written files. The full listing below covers them.
+	repo.takeFresh()
 	if err := repo.Refresh(ctx); err != nil {
 		return err
 	}
@@ -160,8 +175,8 @@ func (w *Writer) check(ctx context.Context) error {
 	packs := repo.packs.Load()
 	listed := total(repo.tallies())
 	if listed.sum != repo.expected.Load() || listed.archived || h.noted {
-		found, err := repo.verify(ctx, func(p pack) bool { return p.touched >= h.since || h.damaged[p.name] },
-			h.doubtful, func(int64) {})
+		mayBeDamaged := func(p pack) bool { return p.touched >= h.since || h.damaged[p.name] }
+		found, err := repo.verify(ctx, mayBeDamaged, h.doubtful, func(int64) {})
 		if err != nil {
 			return err
 		}
@@ -180,12 +195,12 @@ func (w *Writer) check(ctx context.Context) error {
 	return nil
 }
 
-// tally sums up some files.
+// tally is a summary of a set of files, by which two listings can be compared.
 type tally struct {
 	files    int
-	sum      uint64 // of their terms
+	sum      uint64 // the sum of file.term over the files
 	newest   file
-	archived bool // one of them is
+	archived bool // at least one of the files is archived
 }
 
 func (t tally) with(f file) tally { return t.plus(tally{1, f.term(), f, f.archived}) }
@@ -208,7 +223,8 @@ func total(dirs map[string]tally) (all tally) {
 	return all
 }
 
-// tallies sums up the known headers, snapshots and packs, by their directories.
+// tallies returns a tally for each directory of headers, snapshots or packs. It counts the files
+// that this process knows, and lists nothing.
 func (r *Repository) tallies() map[string]tally {
 	packs := r.packs.Load()
 	packs.mu.Lock()
@@ -225,8 +241,8 @@ func (r *Repository) tallies() map[string]tally {
 	return dirs
 }
 
-// term is the share of a file in the sum of an inventory. It is zero for those that no snapshot
-// needs.
+// term returns what a file adds to the sum of an inventory. It is zero for a file that no snapshot
+// needs, such as a lock or a file of the index.
 func (f *file) term() uint64 {
 	switch dir, _, _ := strings.Cut(f.name, "/"); dir {
 	case headerDir, snapshotsDir, contents.dir(), names.dir():
@@ -235,7 +251,8 @@ func (f *file) term() uint64 {
 	return 0
 }
 
-// writeInventory replaces the old inventories and the notes by the result of the last check.
+// writeInventory writes the result of the last check as a new inventory. It then removes the old
+// inventories and the notes of damage.
 func (w *Writer) writeInventory(ctx context.Context) error {
 	h := w.health
 	text, err := json.Marshal(inventory{h.sum, h.since, slices.Sorted(maps.Keys(h.damaged))})
@@ -252,15 +269,17 @@ func (w *Writer) writeInventory(ctx context.Context) error {
 	return w.tidy(ctx, obsolete...)
 }
 
-// CanKeep reports whether a new snapshot can have an entry of an earlier one. It cannot if a
-// content is lost or may be wrong. The backup then reads the object from the store again (rule 5).
+// CanKeep reports whether a new snapshot can reuse an entry of an earlier snapshot. It cannot if a
+// content of the entry is lost or may be wrong (rule 5 in health.go). The backup then reads the
+// object from the store again.
 func (w *Writer) CanKeep(e *Entry) bool {
 	doubtful := func(b Blob) bool { return b.Sum == 0 && w.health.doubtful.Has(b.Ref) }
 	return !e.Lacks() && !w.health.found.Harms(e) && !slices.ContainsFunc(e.Blobs, doubtful)
 }
 
-// CanKeepAll reports whether CanKeep holds for all entries of the newest snapshot that lack
-// nothing. Otherwise the changes are not enough, and a backup must compare all names.
+// CanKeepAll reports whether CanKeep is true for each entry of the newest snapshot, apart from
+// entries whose contents the store had lost. If not, it is not enough to save the changed names,
+// and the backup must compare all names.
 func (w *Writer) CanKeepAll() bool { return w.health.found.Restorable() && w.health.doubtful.Empty() }
 
 // IsBroken reports whether the last Repair has found that the names of a snapshot cannot be read.
@@ -268,8 +287,9 @@ func (w *Writer) IsBroken(name SnapshotName) bool {
 	return slices.ContainsFunc(w.health.found.Broken, name.is)
 }
 
-// CanRestore reports whether the last Repair has found all that a snapshot has saved. For other
-// snapshots than the newest, it only knows that after a change.
+// CanRestore reports whether the repository still has all that a snapshot has saved, according to
+// the last Repair. For a snapshot other than the newest, the answer is reliable only if that Repair
+// has seen a change, and so has read all names.
 func (w *Writer) CanRestore(ctx context.Context, snap *Snapshot) (bool, error) {
 	f := w.health.found
 	if !slices.ContainsFunc(w.repo.Snapshots(), snap.Name.is) || w.IsBroken(snap.Name) {

@@ -13,32 +13,36 @@ import (
 	"ostor/internal/base/cache"
 )
 
-// index finds a content by its source id or its hash. It keeps only a fingerprint of each, with the
-// page of labels that decides, in a table on the local disk. Its files in the repository only save
-// reading the labels of all packs, and the table only saves reading these files. So losing either
-// loses nothing.
+// index finds a stored content by its source id or its hash. It has three levels, and each is only
+// a cache of the one before, so losing the second or third loses no data:
 //
-// Only backups need it. A restore finds a blob by the names of the packs.
+//   - The labels in the packs have the whole source ids and hashes. They decide.
+//   - The index files in the repository have short fingerprints of the labels. They save reading
+//     the labels of all packs.
+//   - A table on the local disk maps each fingerprint to its page of labels. It saves reading the
+//     index files.
+//
+// Only backups need the index. A restore finds a blob by the names of the packs.
 type index struct {
 	repo *Repository
-	name string // of the table
+	name string // the name under which the table is saved on the local disk
 
-	// load sets these. The table has a pair for each fingerprint (see printKey) with the first blob
-	// of its pack, and the packPair of each pack.
+	// load sets the next three fields. The table has two kinds of pairs. For each fingerprint, it
+	// maps the printKey to the first blob of the pack. And it has the packPair of each pack.
 	table  *spill.Table
-	listed *packList // all of whose packs are in the table
+	listed *packList // the listing with which the table is up to date
 	pages  *cache.Cache[labelPage, []label]
 
 	mu      sync.Mutex
-	packs   int              // in the table, with those that are gone
-	files   []file           // their records are in the table
-	changed bool             // since the table was saved
-	pending map[indexKey]Ref // blobs whose packs are not written yet
-	unsaved []byte           // records for the next file
-	stale   []file           // to remove when that is written
+	packs   int              // counts the packs in the table, including removed ones
+	files   []file           // the index files whose records are in the table
+	changed bool             // the table has changed since it was saved
+	pending map[indexKey]Ref // by hash, the blobs whose packs are not written yet
+	unsaved []byte           // encoded records for the next index file
+	stale   []file           // index files to remove once the unsaved records are written
 }
 
-// indexKey is a hash, or a source id and zeros.
+// indexKey is what the index is searched for: a hash, or a source id padded with zeros.
 type indexKey [hashBytes]byte
 
 func sourceKey(o SourceID) (key indexKey) {
@@ -50,34 +54,39 @@ func (k indexKey) appendFingerprint(b []byte) []byte {
 	return binary.LittleEndian.AppendUint64(b, xxh3.Hash(k[:]))[:len(b)+fingerprintBytes]
 }
 
-// printKey returns a fingerprint (40 bits), the number of labels of its pack (16), and its page
-// (8).
+// printKey returns the key of a fingerprint in the table. From the highest bit down, the key has
+// the fingerprint (40 bits), the number of labels in the pack (16 bits), and the number of the page
+// that has the label (8 bits).
 func printKey(fingerprint []byte, labels, page int) uint64 {
 	return uint64(fingerprint[4])<<56 | uint64(binary.LittleEndian.Uint32(fingerprint))<<24 | uint64(labels<<8|page)
 }
 
-// packPair has a value that is no number of a content.
+// packPair returns the pair that says that a pack is in the table. The highest bit of its value is
+// set, so the value cannot be mistaken for the number of a content.
 func packPair(p pack) spill.Pair {
 	return spill.Pair{Key: p.first.serial(), Value: p.id() | uint64(names.firstRef())}
 }
 
+// id returns a hash of the file's name and size.
 func (f *file) id() uint64 { return xxh3.HashStringSeed(f.name, uint64(f.size)) }
 
-// labelPage is a page of a pack that has so many labels.
+// labelPage identifies one page of labels in a pack.
 type labelPage struct {
 	file
-	labels, page int
+	labels int // how many labels the whole pack has
+	page   int
 }
 
 const (
 	fingerprintBytes = spill.HashBits / 8
 	indexFileBytes   = 2 << 20
-	maxSmallFiles    = 16 // more are joined
+	maxSmallFiles    = 16 // if there are more small index files, they are merged
 )
 
-// find returns a zero Blob if no intact pack has the key. Fingerprints are short and collide, so
-// they only choose the pages of labels, and the whole key in a label decides. The newest pack comes
-// first. find skips the blobs for which usable returns false.
+// find returns the blob that has key as its hash or source id, or a zero Blob if no intact pack has
+// one. Fingerprints are short and collide, so they only select pages of labels. The whole key in a
+// label decides. find searches the newest pack first, and skips the blobs for which usable returns
+// false.
 func (x *index) find(ctx context.Context, key indexKey, damaged map[string]bool, usable func(Ref) (bool, error)) (
 	Blob, error) {
 	x.mu.Lock()
@@ -113,14 +122,18 @@ func (x *index) find(ctx context.Context, key indexKey, damaged map[string]bool,
 	return Blob{}, x.repo.Local.Err()
 }
 
-// candidates returns pages in the order of their age. Another pack may begin with the same blob and
-// have another number of labels. The seal of its page then does not open.
+// candidates returns the pages of labels that may have the key, the oldest first. The table knows a
+// pack only by its first blob, so the result can include another pack that begins with the same
+// blob. If that pack has another number of labels, the seal of its page does not open, and find
+// skips it.
 func (x *index) candidates(key indexKey) (pages []labelPage) {
 	fingerprint := key.appendFingerprint(make([]byte, 0, 8))
 	for found := range x.table.Between(printKey(fingerprint, 0, 0), printKey(fingerprint, packBlobs+1, 0)) {
 		for _, p := range x.repo.covering(Ref(found.Value)) {
 			if p.first == Ref(found.Value) && p.first.kind() == contents {
-				pages = append(pages, labelPage{p.file, int(uint16(found.Key >> 8)), int(uint8(found.Key))})
+				labels := int(uint16(found.Key >> 8)) // see printKey
+				page := int(uint8(found.Key))
+				pages = append(pages, labelPage{p.file, labels, page})
 			}
 		}
 	}
@@ -128,9 +141,9 @@ func (x *index) candidates(key indexKey) (pages []labelPage) {
 	return pages
 }
 
-// announce lets find return a blob before it is written. It returns the number of the first blob
-// that was announced with this hash. So equal contents that are read at the same time are stored
-// once.
+// announce makes a blob visible to find before its pack is written. It returns the number of the
+// first blob that was announced with the same hash. So equal contents that are read at the same
+// time are stored only once.
 func (x *index) announce(l label) Ref {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -141,12 +154,13 @@ func (x *index) announce(l label) Ref {
 	return l.ref
 }
 
-// add adds a durable pack. Its blobs stop being pending after they are inserted, so that find
-// always has them in one of the two.
+// add adds a durable pack to the index. It inserts the blobs into the table before it removes them
+// from x.pending, so that find always sees them in one of the two.
 func (x *index) add(ctx context.Context, p pack, labels []label) error {
 	var prints []byte
 	for i := range labels {
-		prints = indexKey(labels[i].hash).appendFingerprint(sourceKey(labels[i].sourceID).appendFingerprint(prints))
+		prints = sourceKey(labels[i].sourceID).appendFingerprint(prints)
+		prints = indexKey(labels[i].hash).appendFingerprint(prints)
 	}
 	x.insert(indexRecord{p, prints})
 	x.mu.Lock()
@@ -157,13 +171,15 @@ func (x *index) add(ctx context.Context, p pack, labels []label) error {
 	return x.write(ctx, indexFileBytes, indexRecord{p, prints})
 }
 
-// indexRecord has two fingerprints for each label of a pack.
+// indexRecord describes one pack in an index file. For each label of the pack, prints has the
+// fingerprint of the source id, and then the fingerprint of the hash.
 type indexRecord struct {
 	pack   pack
 	prints []byte
 }
 
-// insert reports whether the pack is new.
+// insert adds the fingerprints of a pack to the table. It returns false if the table has the pack
+// already.
 func (x *index) insert(r indexRecord) bool {
 	n := len(r.prints) / fingerprintBytes
 	pairs := make([]spill.Pair, n)

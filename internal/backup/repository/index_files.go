@@ -8,11 +8,12 @@ import (
 	"ostor/internal/base/cache"
 )
 
-// load brings the table up to the last listing. It reads the files of the index that the saved
-// table lacks. Then it adds the packs that they lack: those of a backup that was interrupted, or of
-// a repair.
+// load brings the table up to date with the last listing of the packs. It first reads the index
+// files that the saved table does not cover. Then it reads the labels of the packs that are in no
+// index file. Such packs come from an interrupted backup, or from a repair.
 func (x *index) load(ctx context.Context) error {
-	// Each backup reads the labels anew, which shows that their pack is still there.
+	// Start each backup with an empty cache of labels. Reading a label again shows that its pack is
+	// still there.
 	x.pages = &cache.Cache[labelPage, []label]{Limit: 1024, Lasts: isDamage}
 	if err := x.repo.needPacks(ctx); err != nil || x.listed == x.repo.packs.Load() {
 		return err
@@ -47,9 +48,10 @@ func (x *index) unload() {
 	x.changed = false
 }
 
-// openTable returns the files that the table lacks. It begins afresh if many of the table's packs
-// are gone. It also does if one of the table's files is gone, so that its records are written
-// again.
+// openTable opens the table that was saved on the local disk, and returns the index files that it
+// does not cover. It starts with an empty table if more than a quarter of the table's packs are
+// gone. It does the same if one of the table's index files is gone, so that the records of that
+// file are written again.
 func (x *index) openTable(files []file) (unread []file) {
 	unread = files
 	secret := slices.Concat(x.repo.keys[0], []byte(x.repo.ID()))
@@ -61,7 +63,8 @@ func (x *index) openTable(files []file) (unread []file) {
 			read[d.number()] = true
 		}
 		others := slices.DeleteFunc(slices.Clone(files), func(f file) bool { return read[f.id()] })
-		if len(read)+len(others) != len(files) || packs-packs/4 > x.listed.len(contents) {
+		someFileIsGone := len(read)+len(others) != len(files)
+		if someFileIsGone || packs-packs/4 > x.listed.len(contents) {
 			return false
 		}
 		x.packs = packs
@@ -71,7 +74,8 @@ func (x *index) openTable(files []file) (unread []file) {
 	return unread
 }
 
-// saveTable notes what openTable needs. The files must have all records of the table.
+// saveTable saves the table on the local disk, with a note for openTable: the number of packs, and
+// the ids of the index files. All records of the table must be in these files.
 func (x *index) saveTable() {
 	note := binary.AppendUvarint(nil, uint64(x.packs))
 	for _, f := range x.files {
@@ -81,7 +85,8 @@ func (x *index) saveTable() {
 	x.changed = false
 }
 
-// loadFile also replaces a file of which less than half is of use.
+// loadFile inserts the records of an index file into the table. If at most half of the records are
+// still useful, it copies these to the next index file, and schedules the old file for removal.
 func (x *index) loadFile(ctx context.Context, f file) error {
 	records, total, err := x.readFile(ctx, f)
 	if err != nil {
@@ -97,7 +102,8 @@ func (x *index) loadFile(ctx context.Context, f file) error {
 	return x.write(ctx, indexFileBytes, records...)
 }
 
-// readFile returns the records whose packs exist, and the number of all. A damaged file has none.
+// readFile returns those records of an index file whose packs still exist, and the total number of
+// records in the file. A damaged file counts as empty.
 func (x *index) readFile(ctx context.Context, f file) (records []indexRecord, total int, err error) {
 	b, err := x.repo.readSealed(ctx, f)
 	records = decodeIndex(b)
@@ -117,7 +123,8 @@ func decodeIndex(b []byte) (records []indexRecord) {
 	return records
 }
 
-// write adds records to the next file, and writes that if it has so many bytes.
+// write adds records to the next index file. It writes that file as soon as it has at least enough
+// bytes.
 func (x *index) write(ctx context.Context, enough int, records ...indexRecord) error {
 	x.mu.Lock()
 	b := x.unsaved
@@ -141,8 +148,9 @@ func (x *index) write(ctx context.Context, enough int, records ...indexRecord) e
 	return nil
 }
 
-// save writes the remaining records, and joins small files. It returns the files to remove. Each
-// backup with new contents adds a file, and load would otherwise need a request for each of them.
+// save writes the remaining records, merges small index files, and saves the table. It returns the
+// index files that the caller should remove. Small files are merged because each backup with new
+// contents adds one, and load needs a request for each.
 func (x *index) save(ctx context.Context) (obsolete []file, err error) {
 	if !x.changed && len(x.stale) == 0 {
 		return nil, nil

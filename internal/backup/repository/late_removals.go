@@ -8,9 +8,10 @@ import (
 	"ostor/internal/fault"
 )
 
-// A removal that has failed, or whose process was killed, may still happen at any later time
-// (package fsbackend, "Failed calls"). No name is used twice, and no snapshot needed the pack. But
-// the pack is still listed, so a later backup could find a content in it, and rely on it again.
+// The removal of a pack may still happen at any later time if it has failed, or if its process was
+// killed (package fsbackend, "Failed calls"). By itself that does no harm, because no name is used
+// twice and no snapshot needed the pack. But the pack is still listed, so a later backup could find
+// a content in it, and rely on it again. These rules prevent that.
 //
 //  1. A Writer leaves a notice in the backend before it removes packs. It takes the notice back
 //     when the backend has answered all of these removals.
@@ -22,27 +23,30 @@ import (
 //
 //     Why that is safe: a pack is removed only when other packs have all that the snapshots need.
 //
-//  3. The notice goes when no pack is left that it can be about. Those are the packs that no
-//     snapshot needs, and the packs that overlap others, as they do after a rewrite.
+//  3. The notice is removed when no pack is left whose removal could be pending. Such a pack is
+//     either needed by no snapshot, or overlaps other packs, as it does after a rewrite.
 //
 //  4. A backend that is too full for a notice gets it as soon as a removal has made room.
 //
 //     Why: removing packs must work on a full backend.
 
-// noticeStem names the notices, which are empty files beside the locks. That directory exists, and
-// keys that may not remove backups may remove files there. The names are longer than those of
-// locks, so no release takes one for a lock.
+// noticeStem begins the name of a notice, which is an empty file in the directory of the locks.
+// That directory is used because it exists, and because access keys that may not remove backups may
+// still remove files there. The name of a notice is longer than the name of a lock, so no release
+// mistakes a notice for a lock.
 const noticeStem = "removing"
 
-// removals is what a Writer knows about removals of packs that are in doubt.
+// removals is what a Writer knows about removals of packs that have failed and may still happen.
 type removals struct {
-	earlier []file                   // the notices of earlier Writers
-	before  uint64                   // they are about blobs with lower serials; 0 = there are none
-	live    func() (*liveSet, error) // reads the snapshots when it is first called
+	earlier []file // the notices of earlier Writers
+	before  uint64 // these notices concern only blobs with lower serials; 0 = there are no notices
+
+	// live returns the live set of all snapshots. It computes the set at its first call.
+	live func() (*liveSet, error)
 
 	mu     sync.Mutex // held while the notice is written
-	notice file       // of this Writer; no name = there is none
-	failed bool       // one of its removals may still happen
+	notice file       // the notice of this Writer; its name is empty if there is none
+	failed bool       // a removal by this Writer has failed, and may still happen
 }
 
 // readNotices finds the notices of earlier Writers.
@@ -64,7 +68,8 @@ func (w *Writer) readNotices(ctx context.Context) error {
 	return nil
 }
 
-// mayReuse reports whether a new snapshot may refer to a stored content (rule 2).
+// mayReuse reports whether a new snapshot may refer to a stored content. If a pending removal could
+// hit the content, it may do so only if a snapshot already needs that content (rule 2 above).
 func (r *removals) mayReuse(ref Ref) (bool, error) {
 	if ref.serial() >= r.before {
 		return true, nil
@@ -76,8 +81,8 @@ func (r *removals) mayReuse(ref Ref) (bool, error) {
 	return set.live.Has(ref), nil
 }
 
-// removePacks is the only way in which packs are removed. The step that calls it ends with
-// endRemovals.
+// removePacks removes packs, after it has left a notice. All removals of packs must go through it,
+// and the calling step must end with endRemovals.
 func (w *Writer) removePacks(ctx context.Context, packs []pack) error {
 	return each(ctx, packs, func(ctx context.Context, p pack) error {
 		if err := w.leaveNotice(ctx); err != nil {
@@ -93,7 +98,8 @@ func (w *Writer) removePacks(ctx context.Context, packs []pack) error {
 	})
 }
 
-// leaveNotice writes the notice of this Writer, unless it exists or has no room (rules 1 and 4).
+// leaveNotice writes the notice of this Writer, unless it exists already (rule 1 above). If the
+// backend is too full for the notice, that is no error, and the next call tries again (rule 4).
 func (w *Writer) leaveNotice(ctx context.Context) error {
 	r := &w.removals
 	r.mu.Lock()
@@ -112,13 +118,13 @@ func (w *Writer) leaveNotice(ctx context.Context) error {
 	return err
 }
 
-// endRemovals takes the notice of this Writer back, unless a removal is in doubt. A notice that
-// stays by mistake only costs time, so errors are ignored.
+// endRemovals removes the notice of this Writer, unless one of its removals has failed and may
+// still happen. It ignores errors, because a notice that stays by mistake only costs time.
 func (w *Writer) endRemovals(ctx context.Context) {
 	r := &w.removals
 	if r.failed {
-		// The notice may have had no room before. It is about all older blobs, so it replaces the
-		// earlier ones.
+		// Write the notice now, in case the backend had no room for it before. It covers all older
+		// blobs, so it replaces the notices of earlier Writers.
 		if w.leaveNotice(ctx) == nil && r.notice.name != "" {
 			_ = w.remove(ctx, r.earlier...)
 		}
@@ -126,11 +132,14 @@ func (w *Writer) endRemovals(ctx context.Context) {
 	}
 	if r.notice.name != "" {
 		_ = w.remove(ctx, r.notice)
-		r.notice = file{} // Its removal may be in doubt too.
+		// Do not reuse the notice even if its removal has failed, because that removal may still
+		// happen.
+		r.notice = file{}
 	}
 }
 
-// suspects reports whether a notice of an earlier Writer can be about a pack of a group (rule 3).
+// suspects reports whether an earlier Writer may have a removal pending for a pack in a group of
+// overlapping packs (rule 3 above).
 func (r *removals) suspects(group []pack, live *RefSet) bool {
 	p := group[0]
 	if p.first.kind() != contents || p.first.serial() >= r.before {
@@ -139,7 +148,8 @@ func (r *removals) suspects(group []pack, live *RefSet) bool {
 	return len(group) > 1 || isEmpty(live.between(p.first, p.last, nil))
 }
 
-// settle removes the notices of earlier Writers if their packs are gone. m has all snapshots.
+// settle removes the notices of earlier Writers once no pack is left whose removal could be
+// pending. set must be the live set of all snapshots.
 func (w *Writer) settle(ctx context.Context, set *liveSet) error {
 	r := &w.removals
 	if len(r.earlier) == 0 {

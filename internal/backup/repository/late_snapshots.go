@@ -6,24 +6,25 @@ import (
 	"ostor/internal/fault"
 )
 
-// The write of a snapshot that has failed may still happen at any later time. Its packs may be gone
-// by then, because no snapshot needed them. Such a stray is no damage: no backup has reported it as
-// saved. It would raise a false alarm, and keep every prune from freeing space.
+// If the write of a snapshot has failed, it may still happen at any later time. The snapshot's
+// packs may be gone by then, because no snapshot needed them. Such a snapshot is called a stray. It
+// is no damage, because no backup has reported it as saved. If it counted as a snapshot, it would
+// raise a false alarm, and keep every prune from freeing space.
 //
 // A snapshot is a stray if all of these hold:
 //
-//  1. It has one copy. Commit ends at the first write that fails.
-//  2. The next snapshot follows another one (Snapshot.Follows).
+//  1. It has only one copy, because Commit stops at the first write that fails.
+//  2. The next snapshot did not know it: Snapshot.Follows names another one.
 //  3. Its names cannot be read. Otherwise it is as good as any other snapshot.
 //
-// Two cases look exactly like damage, and are reported as that until a prune removes the snapshot:
-// a second copy that appears just after its snapshot has expired, and a newest snapshot whose packs
-// Reclaim has removed.
+// Two cases look exactly like damage, and are reported as damage until a prune removes the
+// snapshot. One is a second copy that appears just after its snapshot has expired. The other is a
+// newest snapshot whose packs Reclaim has removed.
 
-// followsNone is the Follows of a first snapshot. It is no id.
+// followsNone is the value of Snapshot.Follows in the first snapshot. No snapshot has this id.
 const followsNone = "0"
 
-// splitStrays separates the snapshots from the files of strays.
+// splitStrays divides a listing of snapshots into the real snapshots and the files of strays.
 func (r *Repository) splitStrays(ctx context.Context, all []SnapshotName) (
 	snapshots []SnapshotName, strays []file, _ error) {
 	for i, name := range all {
@@ -40,6 +41,8 @@ func (r *Repository) splitStrays(ctx context.Context, all []SnapshotName) (
 	return snapshots, strays, r.Local.Err()
 }
 
+// isStray reports whether a snapshot meets the three conditions for a stray, which are listed
+// above. later has the snapshots that come after it.
 func (r *Repository) isStray(ctx context.Context, name SnapshotName, later []SnapshotName) (bool, error) {
 	if len(name.files) != 1 || len(later) == 0 {
 		return false, nil
@@ -56,8 +59,8 @@ func (r *Repository) isStray(ctx context.Context, name SnapshotName, later []Sna
 	return isDamage(err), unlessDamage(err)
 }
 
-// removeStrays removes those of the last listing, if the backend allows it. They are in no
-// inventory.
+// removeStrays removes the stray snapshots of the last listing, if the backend permits it. Strays
+// are in no inventory, so their removal does not change the expected sum.
 func (w *Writer) removeStrays(ctx context.Context) error {
 	w.repo.mu.RLock()
 	strays := w.repo.strays

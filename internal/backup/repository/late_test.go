@@ -15,7 +15,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// landFailed does the changes that have failed.
+// landFailed applies the writes and removals that the backend has answered with an error, as if
+// they happened late.
 func (m *memory) landFailed() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -30,7 +31,8 @@ func (s *site) notices() []string {
 	return names
 }
 
-// reclaim is the end of a backup whose snapshot did not fit.
+// reclaim acts like a backup whose snapshot did not fit: it writes the contents to be, commits
+// nothing, and calls Reclaim.
 func (s *site) reclaim(be backend.Backend) error {
 	ctx := s.Context()
 	l, err := TakeLock(ctx, s.backend, 1, s.local, func(error) {})
@@ -56,9 +58,10 @@ func (s *site) reclaim(be backend.Backend) error {
 	return err
 }
 
-// TestFailedChangesLandLate lets the backend fail from each change of a step on. The store then
-// gets all contents back that the step wanted to remove, and the failed changes happen after some
-// later backups.
+// TestFailedChangesLandLate checks that failed writes and removals harm no snapshot if they happen
+// late. The backend fails from the nth change of a prune or a reclaim on, for each n. The store
+// then gets back all contents that were about to be removed, and the failed changes happen after
+// some later backups.
 func TestFailedChangesLandLate(t *testing.T) {
 	t.Parallel()
 	for name, step := range map[string]func(*site) error{
@@ -67,13 +70,14 @@ func TestFailedChangesLandLate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			base := newSite(t)
-			for range 3 { // the first pack will be rewritten, and later ones removed
+			// The prune will rewrite the first of these packs, and remove the later ones.
+			for range 3 {
 				base.churn(12, 12)
-				must.Succeed(base, base.backup(-1))
+				must.Succeed(base, base.backup(keepAll))
 			}
 			base.now["stays"] = "in the last pack"
 			base.churn(6, 12)
-			must.Succeed(base, base.backup(-1))
+			must.Succeed(base, base.backup(keepAll))
 			base.now = state{"stays": base.now["stays"], "new": "in no snapshot"}
 			try := longtest.Sample(t, 12)
 			for changes, failed := 0, true; failed; changes++ {
@@ -92,8 +96,9 @@ func TestFailedChangesLandLate(t *testing.T) {
 	}
 }
 
-// goOnUntilLanded makes backups with and without a prune. The failed changes happen after some of
-// them.
+// goOnUntilLanded puts all earlier contents into the store again, makes delay backups, and then
+// lets the failed changes happen. The third of these backups prunes. It checks that the snapshots
+// can be restored, and that a final prune leaves no notice.
 func (s *site) goOnUntilLanded(delay int, when string) {
 	for i, old := range s.states {
 		for key, content := range old {
@@ -101,19 +106,21 @@ func (s *site) goOnUntilLanded(delay int, when string) {
 		}
 	}
 	s.now["again"] = s.now["new"]
-	for _, keep := range []int{-1, -1, 2}[:delay] {
+	for _, keep := range []int{keepAll, keepAll, 2}[:delay] {
 		must.Succeed(s, s.backup(keep))
 	}
 	saved := s.open().Snapshots()
 	s.backend.landFailed()
 	repo := s.open()
-	if !slices.ContainsFunc(repo.Snapshots(), saved[0].is) { // a prune wanted to remove it
+	// The oldest snapshot may be gone, because one of the late changes was its removal by a prune.
+	if !slices.ContainsFunc(repo.Snapshots(), saved[0].is) {
 		saved = saved[1:]
 	}
 	if !s.restores(repo, saved) {
 		s.Fatalf("%s: a snapshot differs", when)
 	}
-	// The second copy of a snapshot that has just expired looks like damage (late_snapshots.go).
+	// Skip the verification if the late change was the second copy of a snapshot that has just
+	// expired. That looks like damage (late_snapshots.go).
 	oldest, err := repo.Snapshot(s.Context(), saved[0])
 	must.Succeed(s, err)
 	if repo.Snapshots()[0].ID != oldest.Follows {
@@ -126,18 +133,19 @@ func (s *site) goOnUntilLanded(delay int, when string) {
 	}
 }
 
-// TestNoticeKeepsNeededContents checks that a notice does not make a backup store everything again.
+// TestNoticeKeepsNeededContents checks that a notice of pending removals does not make a backup
+// store all contents again.
 func TestNoticeKeepsNeededContents(t *testing.T) {
 	s := newSite(t)
 	s.churn(20, 20)
-	must.Succeed(t, s.backup(-1))
+	must.Succeed(t, s.backup(keepAll))
 	before, _ := s.below(contents.dir())
 	_, err := s.backend.Write(t.Context(), s.open().newFile(locksDir, noticeStem).name, nil)
 	must.Succeed(t, err)
 	for key, content := range maps.Clone(s.now) {
 		s.now["copy of "+key] = content
 	}
-	must.Succeed(t, s.backup(-1))
+	must.Succeed(t, s.backup(keepAll))
 	if after, _ := s.below(contents.dir()); !slices.Equal(after, before) {
 		t.Errorf("the packs are %q, want %q", after, before)
 	}
@@ -155,7 +163,7 @@ func (b noRoomForNotices) Write(ctx context.Context, name string, data []byte) (
 
 func TestRemovalsNeedNoRoom(t *testing.T) {
 	s := newSite(t)
-	must.Succeed(t, s.backup(-1))
+	must.Succeed(t, s.backup(keepAll))
 	s.now["new"] = "in no snapshot"
 	must.Succeed(t, s.reclaim(noRoomForNotices{s.backend}))
 	if left, _ := s.below(contents.dir()); len(left) > 0 {
@@ -163,16 +171,17 @@ func TestRemovalsNeedNoRoom(t *testing.T) {
 	}
 }
 
-// TestOnlyStraysAreIgnored takes the names of a snapshot away that has one copy.
+// TestOnlyStraysAreIgnored removes the names of a snapshot that has only one copy. That counts as
+// damage, unless the snapshot has appeared late, after the next snapshot was made.
 func TestOnlyStraysAreIgnored(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		t.Run(fmt.Sprint("late ", late), func(t *testing.T) {
 			s := newSite(t)
 			s.now["a"] = "first"
-			must.Succeed(t, s.backup(-1))
+			must.Succeed(t, s.backup(keepAll))
 			kept, _ := s.below(names.dir())
 			s.now["b"] = "second"
-			must.Succeed(t, s.backup(-1))
+			must.Succeed(t, s.backup(keepAll))
 			packs, _ := s.below(names.dir())
 			files := s.open().Snapshots()[1].files
 			text := s.backend.files[files[0].name]
@@ -180,7 +189,7 @@ func TestOnlyStraysAreIgnored(t *testing.T) {
 				delete(s.backend.files, files[0].name)
 				delete(s.backend.files, files[1].name)
 			}
-			must.Succeed(t, s.backup(-1))
+			must.Succeed(t, s.backup(keepAll))
 			s.backend.files[files[0].name] = text
 			delete(s.backend.files, files[1].name)
 			if n := len(s.open().Snapshots()); n != 3 {
@@ -195,7 +204,7 @@ func TestOnlyStraysAreIgnored(t *testing.T) {
 				t.Fatalf("broken: %v", f.Broken)
 			}
 			if late {
-				must.Succeed(t, s.backup(-1))
+				must.Succeed(t, s.backup(keepAll))
 				if _, stays := s.backend.files[files[0].name]; stays {
 					t.Error("a backup has left the stray")
 				}

@@ -8,8 +8,9 @@ import (
 	"ostor/internal/fault"
 )
 
-// Marking finds the blobs that some snapshots need. Prune removes the others, and Verify checks
-// that these exist. There are no reference counts, which a kill or a lost file could leave wrong.
+// Marking finds the live set: the blobs that a list of snapshots needs. Prune removes all other
+// blobs, and Verify checks that the live ones exist. There are no reference counts, because a kill
+// or a lost file could leave them wrong.
 //
 //  1. The first snapshot is walked whole. Of a snapshot whose parent is the one before it, only the
 //     changes are walked (Tree.Added).
@@ -18,21 +19,24 @@ import (
 //
 //  2. After a broken snapshot, the next one is walked whole.
 //
-//     Why: it has entries that its parent has added, and that nobody has marked. Their blobs would
-//     look unused.
+//     Why: the snapshot has entries that its broken parent has added, and that nobody has marked.
+//     Their blobs would look unused.
 //
-//  3. While any snapshot is broken, each blob may be needed.
+//  3. While any snapshot is broken, every blob counts as possibly needed.
 //
-//     Why: its names may become readable again, and then its contents must still be there.
+//     Why: the names of that snapshot may become readable again, and then its contents must still
+//     be there.
 
-// Visit gets an entry with the oldest snapshot that has it. volume is 0 for a file.
+// Visit is called for an entry, together with the oldest snapshot that has the entry. volume is 0
+// if the entry describes a file of the store.
 type Visit func(snap *Snapshot, volume cluster.ServiceID, e *Entry) error
 
-// Walk visits the entries of all snapshots, except those that cannot be read.
+// Walk visits the entries of all snapshots. It skips snapshots that cannot be read.
 func (r *Repository) Walk(ctx context.Context, visit Visit) error {
-	walked := "" // the snapshot before, if all its entries were visited
+	walked := "" // the id of the previous snapshot, if all its entries were visited
 	for _, name := range r.Snapshots() {
-		var refusal error // of visit, which may look like damage
+		// Keep the error of visit apart. It must end the walk even if it looks like damage.
+		var refusal error
 		snap, err := r.Snapshot(ctx, name)
 		if err == nil {
 			err = r.walkSnapshot(ctx, snap, walked, func(snap *Snapshot, volume cluster.ServiceID, e *Entry) error {
@@ -48,10 +52,12 @@ func (r *Repository) Walk(ctx context.Context, visit Visit) error {
 			walked = ""
 		}
 	}
-	return r.Local.Err() // visit may have asked a RefSet
+	// visit may have used a RefSet, which gives wrong answers after the local disk has failed.
+	return r.Local.Err()
 }
 
-// walkSnapshot visits the entries that may not be in the snapshot with the id known.
+// walkSnapshot visits the entries of a snapshot. known is the id of a snapshot that the caller has
+// already walked, or "". If that is the parent, only the entries added since then are visited.
 func (r *Repository) walkSnapshot(ctx context.Context, snap *Snapshot, known string, visit Visit) error {
 	for volume, tree := range snap.trees {
 		runs := tree.Runs
@@ -69,10 +75,11 @@ func (r *Repository) walkSnapshot(ctx context.Context, snap *Snapshot, known str
 type liveSet struct {
 	live    *RefSet
 	broken  []SnapshotName
-	lacking atomic.Bool // see Findings.Lacking
+	lacking atomic.Bool // a snapshot has entries whose contents the store had lost
 }
 
-// mark also passes the entries to see, several at a time.
+// mark returns the live set of the given snapshots. It also calls see for the entries that it
+// walks, from several goroutines at once.
 func (r *Repository) mark(ctx context.Context, names []SnapshotName, see func(*Entry) error) (*liveSet, error) {
 	set := &liveSet{live: r.newRefSet()}
 	broken := make([]bool, len(names))
@@ -95,7 +102,9 @@ func (r *Repository) mark(ctx context.Context, names []SnapshotName, see func(*E
 		return nil, err
 	}
 	for i, name := range names {
-		if i > 0 && broken[i-1] && !broken[i] { // it also needs what its parent has added
+		// The first pass has walked only the changes of this snapshot. Its parent is broken, so
+		// walk it whole, to mark what the parent has added (rule 2 above).
+		if i > 0 && broken[i-1] && !broken[i] {
 			if err := markOne(i, ""); err != nil {
 				return nil, err
 			}
@@ -107,10 +116,13 @@ func (r *Repository) mark(ctx context.Context, names []SnapshotName, see func(*E
 	return set, nil
 }
 
+// markSnapshot adds the blobs of a snapshot to live: the pages and blocks of its runs, and the
+// blobs of its entries. For known, see walkSnapshot.
 func (r *Repository) markSnapshot(ctx context.Context, snap *Snapshot, known string, live *RefSet,
 	see func(*Entry) error) error {
 	for run := range snap.runs {
-		if !live.addNew(run.Pages[0]) { // most runs are in many snapshots
+		// Skip a run that is marked already. Most runs are shared by many snapshots.
+		if !live.addNew(run.Pages[0]) {
 			continue
 		}
 		if err := r.eachRefOf(ctx, run, live.add); err != nil {
@@ -142,10 +154,12 @@ func (r *Repository) eachRefOf(ctx context.Context, run Run, fn func(Ref)) error
 	return nil
 }
 
-// mayNeed reports whether a snapshot is known to need a blob, or nobody can tell.
+// mayNeed reports whether a snapshot needs a blob. While a snapshot is broken, nobody can tell, so
+// it returns true for every blob.
 func (set *liveSet) mayNeed(ref Ref) bool { return len(set.broken) > 0 || set.live.Has(ref) }
 
-// complete returns fault.Corrupt unless the marks have all that the snapshots need (rule 3).
+// complete returns fault.Corrupt if a snapshot is broken, because the set may then lack blobs that
+// this snapshot needs (rule 3 above).
 func (set *liveSet) complete() error {
 	if len(set.broken) == 0 {
 		return nil

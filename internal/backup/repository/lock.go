@@ -24,8 +24,8 @@ import (
 // Lock is the right to change a repository. Two writers would destroy snapshots: one prunes a pack
 // that no snapshot needs, while the other has just found a content in it.
 //
-// A backend cannot create a file exclusively. So the lock is an empty file of each holder, which it
-// replaces every renewEvery.
+// A backend cannot create a file exclusively. So each process that wants the lock writes its own
+// empty file, and replaces that file every renewEvery.
 //
 //  1. A backup writes its own file first. Then it lists the files, and gives way to any other that
 //     is younger than staleAfter.
@@ -33,40 +33,42 @@ import (
 //     Why in this order: if two backups listed first, both could find nothing. This way at least
 //     one sees the other. Both may give way, which does no harm.
 //
-//  2. The age of a file is its distance from the own file, by the clock of the backend.
+//  2. The age of another file is measured from the time of the backup's own file, so both times
+//     come from the clock of the backend.
 //
 //     Why: a host whose clock is ahead would take every lock for stale.
 //
-//  3. The holder relies on the lock for validFor, from before it wrote its last file. It checks
-//     that before it commits a snapshot, and before it removes a file.
+//  3. The holder relies on the lock for validFor, counted from just before it wrote its last file.
+//     It checks this before it commits a snapshot, and before it removes a file.
 //
 //     Why less than staleAfter: a request that began just in time needs a while to arrive.
 //
-//  4. A lock that has run out stays lost, even if a later renewal succeeds.
+//  4. A lock that has expired stays lost, even if a later renewal succeeds.
 //
 //     Why: another backup may have come and gone meanwhile, and removed packs that this one builds
 //     on.
 //
-//  5. The holder also has a lock of the kernel on its host. Whoever gets that lock ignores the
-//     files of its former holders.
+//  5. The holder also has a file lock (flock) on its host. Whoever gets that local lock ignores the
+//     files that its former holders have left in the backend.
 //
-//     Why: it proves that they have ended, so a killed backup can go on at once.
+//     Why: getting the local lock proves that these holders have exited. So a killed backup can be
+//     run again at once.
 type Lock struct {
 	backend backend.Backend
-	local   *os.File
-	id      string // of the host and the backend
-	prefix  string // of the files of all holders of that local lock
-	name    string
+	local   *os.File // the file with the local lock
+	id      string   // a hash of the host and the backend
+	prefix  string   // begins the file names of all holders of the same local lock
+	name    string   // the holder's current file in the backend
 	stop    func()
 	expiry  *time.Timer // nil until the lock is taken
 
-	renewed atomic.Pointer[time.Time] // before the last file was written
+	renewed atomic.Pointer[time.Time] // the time just before the last file was written
 }
 
 const (
 	renewEvery = 30 * time.Second
-	validFor   = 3 * time.Minute // for the holder
-	staleAfter = 5 * time.Minute // for others
+	validFor   = 3 * time.Minute // how long the holder relies on a renewal
+	staleAfter = 5 * time.Minute // how long other processes respect the file of a lock or a pin
 )
 
 // lockedError says that another backup has the lock.
@@ -77,8 +79,9 @@ func (e lockedError) Unwrap() error { return e.error }
 // IsLocked reports whether TakeLock has failed because another backup has the lock.
 func IsLocked(err error) bool { return errors.As(err, new(lockedError)) }
 
-// TakeLock returns fault.Busy while another backup has the lock. localDir belongs to the host. lost
-// is called if the lock runs out, as when the backend hangs.
+// TakeLock takes the lock of a repository. It returns fault.Busy while another backup has the lock.
+// localDir is a directory of this host, for the local lock. lost is called if the lock expires, for
+// example because the backend hangs.
 func TakeLock(ctx context.Context, be backend.Backend, host cluster.HostID, localDir string, lost func(error)) (
 	*Lock, error) {
 	sum := sha256.Sum256([]byte(host.String() + be.String()))
@@ -103,9 +106,11 @@ func TakeLock(ctx context.Context, be backend.Backend, host cluster.HostID, loca
 }
 
 func (l *Lock) take(ctx context.Context) error {
-	if err := syscall.Flock(int(l.local.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
+	err := syscall.Flock(int(l.local.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+	if errors.Is(err, syscall.EWOULDBLOCK) {
 		return lockedError{fault.New(fault.Busy, "another backup to %s is running on this host", l.backend)}
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	if err := l.renew(ctx); err != nil {
@@ -114,10 +119,11 @@ func (l *Lock) take(ctx context.Context) error {
 	return l.giveWay(ctx)
 }
 
-// Prefix returns what the names of the files of this lock begin with.
+// Prefix returns the common prefix of the file names that this lock writes.
 func (l *Lock) Prefix() string { return l.prefix }
 
-// giveWay looks at the files of others (rules 1, 2 and 5), and removes the stale ones.
+// giveWay returns a lockedError if another process has a fresh lock file in the backend. It removes
+// stale lock files. See rules 1, 2 and 5 of [Lock].
 func (l *Lock) giveWay(ctx context.Context) error {
 	files, err := l.backend.List(ctx, locksDir)
 	if err != nil {
@@ -128,26 +134,32 @@ func (l *Lock) giveWay(ctx context.Context) error {
 		return fault.New(fault.NotSupported, "%s does not list a file that it has just stored", l.backend)
 	}
 	for _, f := range files {
-		if f.Name == l.name || len(f.Name) != len(l.name) || f.Size != 0 {
+		// Pins and notices share the directory, but have longer names.
+		isLockFile := len(f.Name) == len(l.name) && f.Size == 0
+		if f.Name == l.name || !isLockFile {
 			continue
 		}
 		if age := files[own].Modified.Sub(f.Modified); age.Abs() < staleAfter && !strings.HasPrefix(f.Name, l.prefix) {
 			return lockedError{fault.New(fault.Busy, "another backup to %s is running; if it has died, try again in %v",
 				l.backend, (staleAfter - age).Round(time.Second))}
 		}
-		_ = l.backend.Remove(ctx, f.Name) // it counts no more
+		// The file no longer counts as a lock, so it does no harm if its removal fails.
+		_ = l.backend.Remove(ctx, f.Name)
 	}
 	return nil
 }
 
-// renew replaces the file by one with a new name. The old one goes last, so that there always is
-// one.
+// renew replaces the lock file by one with a new name. It removes the old file last, so that the
+// backend always has one.
 func (l *Lock) renew(ctx context.Context) error {
-	old, name, now := l.name, fmt.Sprintf("%s%x", l.prefix, random(8)), time.Now()
+	old := l.name
+	name := fmt.Sprintf("%s%x", l.prefix, random(8))
+	now := time.Now()
 	if _, err := l.backend.Write(ctx, name, nil); err != nil {
 		return err
 	}
 	l.name = name
+	// A lock that has expired stays expired, although this renewal has worked (rule 4 of Lock).
 	if old == "" || l.check() == nil {
 		l.renewed.Store(&now)
 	}
@@ -157,7 +169,8 @@ func (l *Lock) renew(ctx context.Context) error {
 	return l.backend.Remove(ctx, old)
 }
 
-// check uses both clocks, because the monotonic one stands still while a machine sleeps.
+// check returns an error if the lock has expired. It asks both the monotonic clock and the wall
+// clock, because the monotonic clock stops while a machine sleeps.
 func (l *Lock) check() error {
 	if t := *l.renewed.Load(); time.Since(t) > validFor || time.Since(t.Round(0)) > validFor {
 		return l.stale()
@@ -169,7 +182,7 @@ func (l *Lock) stale() error {
 	return fault.New(fault.Stale, "the backup could not renew its lock in %s for %v: run it again", l.backend, validFor)
 }
 
-// Release ends the lock, also when ctx has ended.
+// Release gives up the lock. It works even if ctx is cancelled.
 func (l *Lock) Release(ctx context.Context) {
 	l.stop()
 	if l.expiry != nil {
@@ -178,7 +191,7 @@ func (l *Lock) Release(ctx context.Context) {
 	if l.name != "" {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()
-		_ = l.backend.Remove(ctx, l.name) // otherwise it becomes stale
+		_ = l.backend.Remove(ctx, l.name) // if this fails, the file becomes stale by itself
 	}
 	_ = l.local.Close()
 }

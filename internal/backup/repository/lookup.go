@@ -8,25 +8,32 @@ import (
 	"ostor/internal/backup/backend"
 )
 
-// After Open, the first read lists all packs, which takes seconds for some TB. To fetch a few
-// objects, OpenSparse lists none. The number of a blob tells in which directory its pack probably
-// is.
+// After Open, the first read lists all packs, which takes seconds for a repository of a few TB.
+// OpenSparse is for fetching a few objects, and lists no packs in advance. Instead, the number of a
+// blob tells in which directory its pack probably is.
 
 const (
-	packDirs     = 256
-	dirShift     = 20 // of a serial: a directory gets the packs of about a minute
+	packDirs = 256
+
+	// The bits of a serial from dirShift upwards choose the directory of a pack. So each directory
+	// gets the packs of about a minute.
+	dirShift = 20
+
+	// These limit the caches of a repository that was opened with OpenSparse.
 	sparsePacks  = 4096
 	sparseTables = 32
 	sparseBlocks = 32
 )
 
-// packDir returns the directory for the packs that begin with a blob, or an earlier one.
+// packDir returns the directory for a pack whose first blob is first. If before is not zero, it
+// returns the directory that was in use that many directories earlier.
 func packDir(first Ref, before int) string {
 	return fmt.Sprintf("%s/%02x", first.kind().dir(), byte(first.serial()>>dirShift)-byte(before))
 }
 
 // OpenSparse opens a repository for reading a few entries and their blobs. Its memory does not
-// depend on the size of the repository. Only ListSnapshots knows the snapshots.
+// depend on the size of the repository. It does not list the snapshots, so use ListSnapshots and
+// not Snapshots.
 func OpenSparse(ctx context.Context, be backend.Backend, passphrase string) (*Repository, error) {
 	repo, err := openHeaders(ctx, be, passphrase)
 	if err != nil {
@@ -37,10 +44,13 @@ func OpenSparse(ctx context.Context, be backend.Backend, passphrase string) (*Re
 	return repo, nil
 }
 
-// search finds the packs of a blob that the known ones lack, and reads it. A pack begins in the
-// minute of the blob or before, and long before only if a prune has joined it from sparse ones.
+// search reads a blob that is in none of the known packs, or returns nil if it finds no copy. It
+// lists the blob's own directory first, and then earlier directories in growing batches. A pack
+// begins in the same minute as its blob or earlier. It begins much earlier only if a prune has
+// merged it from mostly empty packs.
 //
-// A prune can move the blob to a directory that was just listed. So it looks twice.
+// search goes through the directories twice, because a prune can move the blob to a directory that
+// was just listed.
 func (r *Repository) search(ctx context.Context, ref Ref) ([]byte, error) {
 	for range 2 {
 		for before, n := 0, 1; before < packDirs; before, n = before+n, min(2*n, atOnce) {
@@ -63,8 +73,12 @@ func (r *Repository) search(ctx context.Context, ref Ref) ([]byte, error) {
 				continue
 			}
 			r.learn(found)
-			if blobs, err := r.readListed(ctx, []Ref{ref}, nil); err != nil || blobs[0] != nil {
-				return append(blobs, nil)[0], err
+			blobs, err := r.readListed(ctx, []Ref{ref}, nil)
+			if err != nil {
+				return nil, err
+			}
+			if blobs[0] != nil {
+				return blobs[0], nil
 			}
 		}
 	}
@@ -77,14 +91,15 @@ func (r *Repository) learn(packs []pack) {
 		r.packs.Store(newPackList(r.Local, 0))
 	}
 	for _, p := range packs {
-		r.tables.Drop(p.name) // its file may have been away
+		// The cache may hold an error from a time when the pack was missing.
+		r.tables.Drop(p.name)
 		r.addPack(p)
 	}
 }
 
-// FindSourceIDs returns a blob for each source id, with the number 0 if there is none. It reads the
-// files of the index, and keeps nothing of them. Equal contents have only the source id of the
-// first.
+// FindSourceIDs returns the stored blob for each source id, or a zero Blob if there is none. It
+// reads the index files, and caches nothing of them. Equal contents are stored once, so they can be
+// found only by the source id of the first one that was saved.
 func (r *Repository) FindSourceIDs(ctx context.Context, sourceIDs []SourceID) ([]Blob, error) {
 	files, err := r.list(ctx, indexDir)
 	if err != nil {
@@ -121,7 +136,8 @@ func (r *Repository) FindSourceIDs(ctx context.Context, sourceIDs []SourceID) ([
 	return blobs, err
 }
 
-// labelsWith returns the intact pages of labels in which a source id has one of these fingerprints.
+// labelsWith reads from a pack each page of labels in which a source id has one of the fingerprints
+// in prints. It returns all labels of these pages, and skips damaged pages.
 func (r *Repository) labelsWith(ctx context.Context, record indexRecord, prints map[[fingerprintBytes]byte]bool) (
 	found []label, _ error) {
 	total := len(record.prints) / (2 * fingerprintBytes)
@@ -135,7 +151,7 @@ func (r *Repository) labelsWith(ctx context.Context, record indexRecord, prints 
 			return nil, err
 		}
 		found = append(found, labels...)
-		i = (page+1)*labelsPerPage - 1
+		i = (page+1)*labelsPerPage - 1 // continue with the first label of the next page
 	}
 	return found, nil
 }

@@ -11,8 +11,9 @@ import (
 	"ostor/internal/base/checksum"
 )
 
-// Ref is the number of a blob: its kind in the highest bit, a serial, and 16 bits that count. It
-// never changes. Zero stands for bytes that the store had lost.
+// Ref is the number of a blob. From the highest bit down, it has the blob's kind (1 bit), a serial
+// (47 bits) and a counter (16 bits). It never changes. Zero stands for bytes that the store had
+// lost.
 //
 // Entries refer to numbers and not to hashes, so a restore needs no index, and blobs that were
 // written together are read together.
@@ -27,7 +28,7 @@ const (
 func (r Ref) kind() kind     { return kind(r >> 63) }
 func (r Ref) serial() uint64 { return uint64(r) << 1 >> (countBits + 1) }
 
-// kind separates the contents of objects from all else.
+// kind says what a blob holds: the contents of an object, or names, which means all else.
 type kind uint8
 
 const (
@@ -41,16 +42,17 @@ func (k kind) copies() int   { return [...]int{1, copies}[k] }
 func (k kind) firstRef() Ref { return Ref(k) << 63 }
 func (k kind) lastRef() Ref  { return k.firstRef() | lastRef>>1 }
 
-// pack is a file with some of the blobs from first to last.
+// pack is a file that holds blobs. Their numbers are in the range from first to last, which may
+// have gaps.
 type pack struct {
 	file
 	first, last Ref
 }
 
-// slot is a row of the table of a pack.
+// slot is a row in the table of a pack. It says where a blob is in the file.
 type slot struct {
 	ref            Ref
-	offset, length uint32 // with the tag
+	offset, length uint32 // in bytes; the length includes the blob's tag
 }
 
 // SourceID identifies a content without reading it. Zero is unknown.
@@ -63,11 +65,13 @@ type label struct {
 	hash     [hashBytes]byte
 }
 
-// blob returns nonsense as the sum of a label of version 1, whose hash is all BLAKE3.
+// blob returns the blob that a label describes. For a label of format version 1 the Sum is
+// meaningless, because the hash of such a label has no CRC32C at its end.
 func (l *label) blob() Blob { return Blob{l.ref, binary.LittleEndian.Uint32(l.hash[blakeBytes:])} }
 
-// hashOf returns the hashes of both versions. They resist collisions, because users choose the
-// contents. SHA-256 would take almost half of a backup's CPU time.
+// hashOf returns the hash of a content in the current format and in format version 1. Both use
+// BLAKE3. They must resist collisions, because users choose the contents, and SHA-256 would take
+// almost half of a backup's CPU time.
 func hashOf(data []byte) (hash, v1 [hashBytes]byte) {
 	v1 = blake3.Sum256(data)
 	hash = v1
@@ -77,7 +81,7 @@ func hashOf(data []byte) (hash, v1 [hashBytes]byte) {
 
 const (
 	hashBytes     = 32
-	blakeBytes    = hashBytes - 4 // the rest is the sum of the blob
+	blakeBytes    = hashBytes - 4 // the last 4 bytes of a hash are the blob's CRC32C
 	packBytes     = 16 << 20      // a pack ends with the blob that reaches this size
 	packBlobs     = 1 << 14
 	labelBytes    = 8 + 16 + hashBytes
@@ -90,14 +94,14 @@ func labelsBytes(n int) int64 {
 	return int64(n*labelBytes + (n+labelsPerPage-1)/labelsPerPage*tagBytes)
 }
 
-// draft is a pack in memory.
+// draft is a pack that is being filled in memory.
 type draft struct {
 	data   []byte
 	slots  []slot
 	labels []label // only for contents
 }
 
-// add adds a blob with a higher number than those before.
+// add appends a blob. Its number must be higher than the numbers of the blobs before it.
 func (d *draft) add(l label, data []byte) {
 	d.slots = append(d.slots, slot{l.ref, uint32(len(d.data)), uint32(len(data) + tagBytes)})
 	d.data = appendUnsealed(d.data, data)
@@ -120,9 +124,11 @@ func (r *Repository) writePack(ctx context.Context, d *draft) (p pack, err error
 	if len(d.slots) == 0 {
 		return p, nil
 	}
-	p.first, p.last = d.slots[0].ref, d.slots[len(d.slots)-1].ref
+	p.first = d.slots[0].ref
+	p.last = d.slots[len(d.slots)-1].ref
 	for left := p.first.kind().copies(); left > 0; left-- {
 		b := d.data
+		// Sealing works in place, so each copy but the last needs its own bytes.
 		if left > 1 {
 			b = slices.Clone(b)
 		}
@@ -135,7 +141,8 @@ func (r *Repository) writePack(ctx context.Context, d *draft) (p pack, err error
 	return p, nil
 }
 
-// seal makes the file from b, which has the bytes of d.data.
+// seal returns the bytes of the pack's file. b must be d.data or a copy of it. seal seals the blobs
+// in b in place, and appends the table, the labels and the trailer.
 func (d *draft) seal(b []byte, s sealer) []byte {
 	le := binary.LittleEndian
 	start := len(b)
@@ -163,8 +170,9 @@ func (d *draft) seal(b []byte, s sealer) []byte {
 	return le.AppendUint32(le.AppendUint32(b, uint32(tableBytes)), uint32(len(d.labels)))
 }
 
-// table returns where the blobs of a pack are, ascending by number. The trailer has no seal, so its
-// numbers are bounded before they size a buffer. A wrong one then fails at the seal of the table.
+// table returns where the blobs of a pack are, ascending by number. The pack's trailer has no seal,
+// so table bounds the trailer's numbers before it allocates a buffer from them. A wrong number
+// within the bounds is noticed when the seal of the table does not open.
 func (r *Repository) table(ctx context.Context, p pack) ([]slot, error) {
 	return r.tables.Get(ctx, p.name, func() ([]slot, error) {
 		var trailer [trailerBytes]byte
@@ -193,7 +201,7 @@ func (r *Repository) table(ctx context.Context, p pack) ([]slot, error) {
 	})
 }
 
-// decodeTable checks that the blobs fill exactly size bytes.
+// decodeTable decodes the table of a pack. It fails unless the blobs fill exactly size bytes.
 func decodeTable(b []byte, size int64) (slots []slot, ok bool) {
 	d := decoder{rest: b}
 	ref := Ref(0)
@@ -211,7 +219,8 @@ func decodeTable(b []byte, size int64) (slots []slot, ok bool) {
 	return slots, !d.failed && offset == size && len(slots) > 0 && len(slots) <= packBlobs
 }
 
-// readLabels returns up to n labels of a pack that has total, from the beginning of a page.
+// readLabels returns up to n labels of a pack, starting with the first label of a page. total is
+// the number of labels in the whole pack.
 func (r *Repository) readLabels(ctx context.Context, f file, total, page, n int) (labels []label, err error) {
 	skipped := page * labelsPerPage
 	b := make([]byte, labelsBytes(min(n, total-skipped)))

@@ -20,15 +20,17 @@ import (
 // overlap. They do after a repair has put lost blobs back, after a rewrite was killed, and for the
 // two copies of names. Any intact copy of a blob will do.
 type packList struct {
-	number  int64          // of its listing; 0 = there was none
-	byFirst *spill.Records // all packs
-	// byPrefix has the packs with blobs of several serials, by the bits that all their blobs begin
-	// with. So few lookups find all that cover a blob, however far before it they begin.
+	number  int64          // counts the listings from 1; 0 = the packs were never listed
+	byFirst *spill.Records // all packs, by the number of their first blob
+
+	// byPrefix has the packs whose blobs span several serials. The key is the bit prefix that all
+	// blob numbers of the pack share (prefixKey). So a few lookups find all packs that cover a
+	// blob, however far before the blob they begin.
 	byPrefix *spill.Records
 
 	mu     sync.Mutex
-	widths []int          // of prefixKey
-	recent map[Ref][]pack // results of ofSerial
+	widths []int          // the different widths of the keys in byPrefix
+	recent map[Ref][]pack // a cache for ofSerial
 	count  [kinds]int
 	dirs   map[string]tally
 }
@@ -40,12 +42,13 @@ func newPackList(local *spill.Dir, number int64) *packList {
 		recent: map[Ref][]pack{}, dirs: map[string]tally{}}
 }
 
-// refreshPacks lists the packs again. Callers that wait share the next listing.
+// refreshPacks lists the packs again. Concurrent callers share one listing, which begins after they
+// have called.
 func (r *Repository) refreshPacks(ctx context.Context) error {
 	return r.listPacks(ctx, r.listings.Load())
 }
 
-// needPacks lists the packs, unless that was done.
+// needPacks lists the packs if they were never listed. It does nothing for a sparse repository.
 func (r *Repository) needPacks(ctx context.Context) error {
 	if r.sparse || r.packs.Load().number > 0 {
 		return nil
@@ -53,7 +56,8 @@ func (r *Repository) needPacks(ctx context.Context) error {
 	return r.listPacks(ctx, 0)
 }
 
-// listPacks makes sure that the packs are from a later listing than one.
+// listPacks lists the packs, unless the current list comes from a listing with a higher number than
+// after.
 func (r *Repository) listPacks(ctx context.Context, after int64) error {
 	r.listing <- struct{}{}
 	defer func() { <-r.listing }()
@@ -80,11 +84,13 @@ func parsePack(f file) (p pack, ok bool) {
 	from, to, _ := strings.Cut(f.stem, "-")
 	first, err1 := strconv.ParseUint(from, 16, 64)
 	last, err2 := strconv.ParseUint(to, 16, 64)
-	return pack{f, Ref(first), Ref(last)},
-		err1 == nil && err2 == nil && first <= last && strings.HasPrefix(f.name, Ref(first).kind().dir())
+	p = pack{f, Ref(first), Ref(last)}
+	isRange := err1 == nil && err2 == nil && first <= last
+	return p, isRange && strings.HasPrefix(f.name, p.first.kind().dir())
 }
 
-// addPack waits for a running listing, which may have passed the pack's directory.
+// addPack adds a pack to the current list. It waits for a running listing to end, because that
+// listing may have passed the pack's directory already, and its result would lack the pack.
 func (r *Repository) addPack(p pack) {
 	r.listing <- struct{}{}
 	defer func() { <-r.listing }()
@@ -111,7 +117,8 @@ func (l *packList) add(p pack) {
 	l.dirs[dir] = l.dirs[dir].with(p.file)
 }
 
-// prefixKey stands for all numbers that differ from one only in so many low bits.
+// prefixKey returns a key that is the same for all blob numbers that differ from ref only in their
+// lowest width bits.
 func prefixKey(ref Ref, width int) uint64 { return uint64(ref)>>width<<width | 1<<(width-1) }
 
 func (p *pack) encode() []byte {
@@ -136,7 +143,8 @@ func (l *packList) len(k kind) int {
 	return l.count[k]
 }
 
-// ofSerial returns the packs that may have blobs with the serial of one, the newest first.
+// ofSerial returns the packs that may hold blobs with the same serial as ref, the newest pack
+// first.
 func (l *packList) ofSerial(ref Ref) []pack {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -178,7 +186,7 @@ func (r *Repository) has(p pack) bool {
 	return slices.ContainsFunc(r.covering(p.first), func(q pack) bool { return q.name == p.name && q.size == p.size })
 }
 
-// all yields the packs of some kinds, ascending by their first blob.
+// all yields the packs of the given kinds, ascending by their first blob.
 func (l *packList) all(of ...kind) iter.Seq[pack] {
 	return func(yield func(pack) bool) {
 		for _, k := range of {

@@ -12,16 +12,16 @@ import (
 	"ostor/internal/fault"
 )
 
-// Pin keeps prunes away from a snapshot and all later ones, while a restore or a verification reads
-// them. Like a [Lock], it is an empty file that its holder replaces, and that counts for
-// staleAfter. It does not hold up backups.
+// Pin protects a snapshot and all later ones from prunes, while a restore or a verification reads
+// them. Like a [Lock], it is an empty file that its holder keeps replacing, and that counts for
+// staleAfter. Unlike a lock, it does not block backups.
 //
 //  1. A reader writes its pin first. Then it lists the snapshots and the packs.
 //
 //  2. A prune looks for pins before it removes snapshots, and again before it removes packs.
 //
-//     Why again: a reader may have pinned and read a snapshot between the first look and the
-//     removal. It has that snapshot in memory, and needs only the packs.
+//     Why again: a reader may have pinned and read a snapshot between the first check and the
+//     snapshot's removal. The reader has that snapshot in memory, and needs only the packs.
 //
 //  3. While there is any pin, no pack is replaced by a smaller one. A prune looks for pins between
 //     the write of the new pack and the removal of the old one.
@@ -35,7 +35,8 @@ import (
 //
 //  5. A reader that may not write to the repository leaves its pin in the store.
 //
-//     Why: the documented keys for restores only list and get. Every prune has the store.
+//     Why: the access keys that the manual recommends for restores may only list and get. Every
+//     prune can read the store.
 type Pin struct {
 	backend backend.Backend
 	prefix  string
@@ -43,20 +44,21 @@ type Pin struct {
 	stop    func()
 }
 
-// The name of a pin goes on with REPOSITORY-SERIAL-RANDOM. It is longer than the name of a lock, so
-// no release takes it for one.
+// pinPrefix begins the name of a pin, which continues with REPOSITORY-SERIAL-RANDOM. That name is
+// longer than the name of a lock, so no release mistakes a pin for a lock.
 const pinPrefix = locksDir + "/pin-"
 
-// Pin pins a snapshot and all later ones, or all for a zero name. The caller must then call
-// Refresh, because a prune may just have removed the snapshot (rule 1). After an error nothing is
-// pinned, but the repository can be read.
+// Pin pins the snapshot from and all later ones. A zero name pins all snapshots. The caller must
+// then call Refresh, because a prune may just have removed the snapshot (rule 1 of the type Pin).
+// After an error nothing is pinned, but the repository can still be read.
 func (r *Repository) Pin(ctx context.Context, from SnapshotName) (p *Pin, err error) {
 	serial, _, _ := strings.Cut(from.ID, "-")
 	for _, be := range r.pinBackends() {
 		p = &Pin{backend: be, prefix: fmt.Sprintf("%s%s-%s-", pinPrefix, r.ID(), serial)}
 		failure := p.renew(ctx)
 		if failure == nil {
-			p.stop = pause.Every(renewEvery, func() { _ = p.renew(ctx) }) // the next renewal may work
+			// Ignore a failed renewal, because the next one may work.
+			p.stop = pause.Every(renewEvery, func() { _ = p.renew(ctx) })
 			return p, nil
 		}
 		if err == nil {
@@ -73,7 +75,8 @@ func (r *Repository) pinBackends() []backend.Backend {
 	return []backend.Backend{r.backend, r.StorePins}
 }
 
-// renew adds a file, and removes those before the last one (rule 4).
+// renew writes a new file for the pin, and removes the oldest file if there are more than two (rule
+// 4 of [Pin]).
 func (p *Pin) renew(ctx context.Context) error {
 	name, err := writeEmpty(ctx, p.backend, p.prefix)
 	if err != nil {
@@ -88,8 +91,9 @@ func (p *Pin) renew(ctx context.Context) error {
 	return p.backend.Remove(ctx, old)
 }
 
-// writeEmpty writes a file with a new name. It tries again if a backup has just begun, and has
-// taken the unfinished file for one that a kill has left.
+// writeEmpty writes an empty file whose name is prefix and random digits. It retries after
+// fault.NotFound. That error occurs if a backup starts just then, and removes the unfinished file
+// as a leftover of a killed process.
 func writeEmpty(ctx context.Context, be backend.Backend, prefix string) (name string, err error) {
 	for range 4 {
 		name = fmt.Sprintf("%s%x", prefix, random(8))
@@ -101,31 +105,32 @@ func writeEmpty(ctx context.Context, be backend.Backend, prefix string) (name st
 	return name, err
 }
 
-// Release ends the pin, also when ctx has ended.
+// Release removes the pin. It works even if ctx is cancelled.
 func (p *Pin) Release(ctx context.Context) {
 	p.stop()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	for _, name := range p.files {
-		_ = p.backend.Remove(ctx, name) // otherwise it becomes stale
+		_ = p.backend.Remove(ctx, name) // if this fails, the file becomes stale by itself
 	}
 }
 
-// pins are the serials of the first snapshots that readers have pinned. "" is before all serials.
+// pins has one element for each pin: the serial of the oldest snapshot that it protects. "" sorts
+// before all serials, and so protects all snapshots.
 type pins []string
 
-// cover reports whether a reader may use a snapshot.
+// cover reports whether a pin protects the snapshot.
 func (all pins) cover(name SnapshotName) bool {
 	return slices.ContainsFunc(all, func(serial string) bool { return serial <= name.ID })
 }
 
-// reachBefore reports whether a reader may use a snapshot that is older than one.
+// reachBefore reports whether a pin protects a snapshot that is older than name.
 func (all pins) reachBefore(name SnapshotName) bool {
 	first, _, _ := strings.Cut(name.ID, "-")
 	return slices.ContainsFunc(all, func(serial string) bool { return serial < first })
 }
 
-// readPins returns the pins of this repository that count.
+// readPins returns the pins on this repository that are not stale.
 func (r *Repository) readPins(ctx context.Context) (all pins, _ error) {
 	for _, be := range r.pinBackends() {
 		files, err := freshPins(ctx, be)
@@ -142,8 +147,9 @@ func (r *Repository) readPins(ctx context.Context) (all pins, _ error) {
 	return all, nil
 }
 
-// freshPins lists the pins of a backend, and removes the stale ones. It learns the time of the
-// backend from a file of its own. If it cannot write that file, all pins count.
+// freshPins returns the pins in a backend that are not stale, and removes the stale ones. It learns
+// the time of the backend by writing a file of its own. If it cannot write that file, it returns
+// all pins.
 func freshPins(ctx context.Context, be backend.Backend) ([]backend.File, error) {
 	files, err := listPins(ctx, be)
 	if err != nil || len(files) == 0 {
@@ -153,7 +159,7 @@ func freshPins(ctx context.Context, be backend.Backend) ([]backend.File, error) 
 	if err != nil {
 		return files, ctx.Err()
 	}
-	defer func() { _ = be.Remove(ctx, clock) }() // otherwise it becomes stale
+	defer func() { _ = be.Remove(ctx, clock) }() // if this fails, the file becomes stale by itself
 	files, err = listPins(ctx, be)
 	if err != nil {
 		return nil, err
@@ -166,7 +172,7 @@ func freshPins(ctx context.Context, be backend.Backend) ([]backend.File, error) 
 	return slices.DeleteFunc(files, func(f backend.File) bool {
 		stale := now.Sub(f.Modified).Abs() >= staleAfter
 		if stale {
-			_ = be.Remove(ctx, f.Name) // it counts no more
+			_ = be.Remove(ctx, f.Name) // a stale pin does no harm if it stays
 		}
 		return stale
 	}), nil

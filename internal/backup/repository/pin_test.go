@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,11 +18,11 @@ import (
 func (s *site) history(snapshots int) {
 	for range snapshots {
 		s.churn(12, 20)
-		must.Succeed(s, s.backup(-1))
+		must.Succeed(s, s.backup(keepAll))
 	}
 }
 
-// watched calls a function before each request.
+// watched is a backend that calls a function before each write, removal and listing.
 type watched struct {
 	backend.Backend
 	before func()
@@ -42,8 +43,8 @@ func (w watched) List(ctx context.Context, dir string) ([]backend.File, error) {
 	return w.Backend.List(ctx, dir)
 }
 
-// pruneAll prunes all that may go, and calls do before its nth request. It reports whether it has
-// sent so many.
+// pruneAll prunes every snapshot that can be removed, and calls do before the prune's nth request.
+// It reports whether the prune has sent n requests.
 func (s *site) pruneAll(n int, do func()) (reached bool, _ error) {
 	ctx := s.Context()
 	l, err := TakeLock(ctx, s.backend, 1, s.local, func(error) {})
@@ -52,10 +53,10 @@ func (s *site) pruneAll(n int, do func()) (reached bool, _ error) {
 	repo := s.open()
 	w, err := repo.NewWriter(ctx, l)
 	must.Succeed(s, err)
-	turn := make(chan struct{}, 1)
+	var mu sync.Mutex
 	repo.backend = watched{s.backend, func() {
-		turn <- struct{}{}
-		defer func() { <-turn }()
+		mu.Lock()
+		defer mu.Unlock()
 		n--
 		if n == 0 {
 			do()
@@ -65,8 +66,8 @@ func (s *site) pruneAll(n int, do func()) (reached bool, _ error) {
 	return n <= 0, err
 }
 
-// TestPinAtEachStepOfAPrune lets a reader begin while a prune runs. Whichever snapshot it has read
-// by then, it can restore it afterwards.
+// TestPinAtEachStepOfAPrune starts a reader before each request of a prune. Whichever snapshot the
+// reader has read by then, it must be able to restore that snapshot after the prune.
 func TestPinAtEachStepOfAPrune(t *testing.T) {
 	first := newSite(t)
 	first.history(4)
@@ -87,7 +88,7 @@ func TestPinAtEachStepOfAPrune(t *testing.T) {
 			break
 		}
 		pin.Release(s.Context())
-		if snap == nil { // it was removed just then
+		if snap == nil { // the prune removed the snapshot before the reader could read it
 			continue
 		}
 		got := state{}
@@ -127,7 +128,8 @@ func TestPinKeepsOnlyWhatItsReaderNeeds(t *testing.T) {
 
 func TestPinLastsAsLongAsItsReader(t *testing.T) {
 	s := newSite(t)
-	s.history(1) // outside of the bubble, because all tests share the compressor
+	// Make the backup outside of the synctest bubble, because all tests share the compressor.
+	s.history(1)
 	repo := s.open()
 	synctest.Test(t, func(t *testing.T) {
 		pin := must.Get(repo.Pin(t.Context(), SnapshotName{}))
@@ -136,7 +138,7 @@ func TestPinLastsAsLongAsItsReader(t *testing.T) {
 		if files, _ := s.below(pinPrefix); len(files) != 2 || len(must.Get(repo.readPins(t.Context()))) == 0 {
 			t.Errorf("after an hour, the pin does not count or has other than two files: %q", files)
 		}
-		pin.stop() // as by a kill
+		pin.stop() // as if the reader had been killed
 		time.Sleep(staleAfter)
 		pins := must.Get(repo.readPins(t.Context()))
 		if files, _ := s.below(pinPrefix); len(pins) > 0 || len(files) > 0 {
@@ -145,7 +147,8 @@ func TestPinLastsAsLongAsItsReader(t *testing.T) {
 	})
 }
 
-// TestOtherDiskAtEachStepOfAPrune mounts another repository of the store while a prune runs.
+// TestOtherDiskAtEachStepOfAPrune mounts another repository of the same store before each request
+// of a prune. The prune must remove none of that repository's files.
 func TestOtherDiskAtEachStepOfAPrune(t *testing.T) {
 	first := newSite(t)
 	other := first.clone()

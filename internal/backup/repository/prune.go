@@ -11,79 +11,95 @@ import (
 
 // A prune is the only step that destroys data on purpose. These rules keep it from destroying more.
 //
-//  1. A snapshot goes only if a later one can be restored.
+//  1. A snapshot is removed only if a later one can be restored.
 //
 //     Why: if the newer snapshots are damaged, the expired ones are all that is left.
 //
-//  2. Nothing goes if that later snapshot lacks contents that the store could not read.
+//  2. Nothing is removed if that later snapshot lacks contents that the store could not read.
 //
 //     Why: an old snapshot may have the last copy of them.
 //
 //  3. A Writer that has committed no snapshot reads all files before it removes any.
 //
-//     Why: it prunes because the backend is full. No new snapshot has the contents of the store,
-//     and a listing does not show a flipped bit in the snapshot that stays.
+//     Why: such a Writer prunes because the backend is full. No new snapshot has the contents of
+//     the store, and a listing would not show a flipped bit in the snapshot that stays.
 //
-//  4. The snapshots go first, then the packs.
+//  4. The snapshots are removed first, then the packs.
 //
 //     Why: a kill in between leaves only spare packs, and no snapshot without its blobs.
 //
-//  5. No pack goes while a snapshot that stays is broken (live_set.go).
+//  5. No pack is removed while a snapshot that stays is broken (live_set.go).
 //
 //  6. Packs that are newer than the newest snapshot stay.
 //
 //     Why: they are from an interrupted backup, and the next one continues with them. Only a full
 //     backend is a reason to remove them (reclaim.go).
 //
-//  7. After a long gap between backups, the snapshots before the gap stay for another period.
+//  7. After a long gap between backups, the snapshots before the gap stay for another retention
+//     period.
 //
 //     Why: a clock that jumps ahead by a year would otherwise expire all of them at once.
 //
 //  8. What a running restore or verification has pinned stays (pin.go).
 //
-//  9. Only files go that were listed before the headers were (Refresh).
+//  9. A file is removed only if it was listed before the headers were last checked (see Refresh).
 //
-//     Why: no snapshot of this repository needs the packs of a disk that was mounted meanwhile.
+//     Why: if another disk was mounted meanwhile, no snapshot of this repository needs that disk's
+//     packs, and they would all look unused.
 
-// longGap is the least time without a backup after which the clock is in doubt.
+// longGap is the shortest gap between backups that makes a prune suspect a jump of the clock.
 const longGap = 48 * time.Hour
 
-// expired returns the snapshots before a limit, but never the newest one. After a gap of twice the
-// period the clock may have jumped. Then the snapshots of one period before the gap stay, until the
-// later ones cover a period.
+// expired returns the snapshots that are older than limit, but never the newest snapshot.
+//
+// The retention period is the time from limit to now. If the expired snapshots are followed by a
+// gap of twice that period, and of at least longGap, the clock may have jumped. Then the snapshots
+// of one period before the gap stay, until the snapshots after the gap cover a whole period.
 func expired(snapshots []SnapshotName, limit, now time.Time) []SnapshotName {
-	count := func(limit time.Time) (n int) {
-		// A snapshot that seems to be of the future is at least as old as those after it.
-		for i := 0; i < len(snapshots) && (snapshots[i].Time.Before(limit) || snapshots[i].Time.After(now)); i++ {
-			if snapshots[i].Time.Before(limit) {
+	countBefore := func(limit time.Time) (n int) {
+		for i, s := range snapshots {
+			// A snapshot with a time in the future does not end the count. It is at least as old as
+			// the snapshots after it, so it expires with them.
+			if s.Time.Before(limit) {
 				n = i + 1
+			} else if !s.Time.After(now) {
+				break
 			}
 		}
 		return n
 	}
-	n := count(limit)
+	n := countBefore(limit)
+
 	period := now.Sub(limit)
 	next := now
 	if n < len(snapshots) {
 		next = snapshots[n].Time
 	}
 	if n > 0 && next.Sub(snapshots[n-1].Time) >= max(2*period, longGap) {
-		n = count(snapshots[n-1].Time.Add(-period))
+		n = countBefore(snapshots[n-1].Time.Add(-period))
 	}
-	return snapshots[:max(min(n, len(snapshots)-1), 0)]
+
+	n = min(n, len(snapshots)-1) // the newest snapshot always stays
+	return snapshots[:max(n, 0)]
 }
 
-// ErrLacking is the error of a Prune that has removed nothing.
+// ErrLacking says that Prune has removed nothing, because a later snapshot lacks contents that the
+// store could not read. An old snapshot may have the last copy of them.
 var ErrLacking = errors.New("old backups stay, because they may have what the store has lost")
 
-// Prune removes the snapshots before a limit, and then the blobs that only they needed. It returns
-// the number of these snapshots. It never removes the last snapshot that can be restored.
+// Prune removes the snapshots that are older than limit, and then the blobs that only they needed.
+// It returns the number of removed snapshots. It never removes the last snapshot that can be
+// restored.
 func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err error) {
 	repo := w.repo
 	w.mayRoll = false
 	defer w.endRemovals(ctx)
+
+	// Choose the snapshots to remove.
 	snapshots, old, err := w.needless(ctx, limit)
-	if err == nil && len(old) > 0 && !w.committed { // no new snapshot has the contents of the store
+	// Without a new snapshot, nothing else has the contents of the store. So read all files, and
+	// choose again (rule 3 above).
+	if err == nil && len(old) > 0 && !w.committed {
 		w.Distrust()
 		snapshots, old, err = w.needless(ctx, limit)
 	}
@@ -94,16 +110,23 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 	if err != nil {
 		return 0, err
 	}
-	unfinished := w.health.changed || len(w.removals.earlier) > 0 // an earlier Prune may have been killed
-	if len(snapshots) == 0 || len(old) == 0 && !unfinished {
+	// Even if no snapshot has expired, go on if an earlier Prune may have been killed halfway.
+	unfinished := w.health.changed || len(w.removals.earlier) > 0
+	hasWork := len(old) > 0 || unfinished
+	if len(snapshots) == 0 || !hasWork {
 		return 0, nil
 	}
-	for _, name := range old { // the oldest first, so that each snapshot keeps its parent or is the first
+
+	// Remove the oldest snapshot first, so that each remaining snapshot still has its parent, or is
+	// the first.
+	for _, name := range old {
 		if err := w.remove(ctx, name.files...); err != nil {
 			return removed, err
 		}
 		removed++
 	}
+
+	// Remove the packs that the remaining snapshots do not need.
 	set, err := repo.mark(ctx, snapshots[len(old):], func(*Entry) error { return nil })
 	if err != nil {
 		return removed, err
@@ -112,10 +135,12 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 		return removed, err
 	}
 	pins, err := repo.readPins(ctx)
-	if err != nil || pins.reachBefore(snapshots[len(old)]) { // the next Prune removes the packs
+	// If a reader has pinned a snapshot that was just removed, leave the packs to the next Prune.
+	if err != nil || pins.reachBefore(snapshots[len(old)]) {
 		return removed, err
 	}
 	rewrites, err := w.sweep(ctx, set, snapshots[len(snapshots)-1].files[0].serial)
+	// While there is any pin, no pack may be replaced (rule 3 of Pin).
 	if err != nil || len(pins) > 0 {
 		return removed, err
 	}
@@ -125,10 +150,12 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 	return removed, w.settle(ctx, set)
 }
 
-// Pinned returns how many expired snapshots the last Prune has left to running readers.
+// Pinned returns how many expired snapshots the last Prune has kept because a reader had pinned
+// them.
 func (w *Writer) Pinned() int { return w.pinned }
 
-// unpinned returns the snapshots of old that are before all pins.
+// unpinned returns the snapshots in old that no pin protects, and sets w.pinned to the number of
+// the others.
 func (w *Writer) unpinned(ctx context.Context, old []SnapshotName) ([]SnapshotName, error) {
 	w.pinned = 0
 	if len(old) == 0 {
@@ -139,12 +166,14 @@ func (w *Writer) unpinned(ctx context.Context, old []SnapshotName) ([]SnapshotNa
 		return nil, err
 	}
 	if i := slices.IndexFunc(old, pins.cover); i >= 0 {
-		old, w.pinned = old[:i], len(old)-i
+		w.pinned = len(old) - i
+		old = old[:i]
 	}
 	return old, nil
 }
 
-// needless returns all snapshots, and those that may go.
+// needless checks the repository. It returns all snapshots, and the expired snapshots that can
+// safely be removed.
 func (w *Writer) needless(ctx context.Context, limit time.Time) (snapshots, old []SnapshotName, err error) {
 	if err := w.check(ctx); err != nil {
 		return nil, nil, err
@@ -154,16 +183,17 @@ func (w *Writer) needless(ctx context.Context, limit time.Time) (snapshots, old 
 	return snapshots, old, err
 }
 
-// spare returns those of the first n snapshots that a later snapshot makes needless, because it is
-// whole. Each try can read all names of a snapshot, so it only tries the newest, and some from n
-// downwards.
+// spare returns which of the n oldest snapshots can be removed because a later snapshot can be
+// restored. Testing a snapshot can mean reading all its names. So spare tests only the newest
+// snapshot, and then a few snapshots from index n downwards.
 func (w *Writer) spare(ctx context.Context, snapshots []SnapshotName, n int) ([]SnapshotName, error) {
 	const tries = 8
 	for try, i := 0, len(snapshots)-1; try < tries && i >= 0; try, i = try+1, min(i-1, n) {
 		snap, err := w.repo.Snapshot(ctx, snapshots[i])
 		if isDamage(err) {
 			continue
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, err
 		}
 		if snap.Lost > 0 {
@@ -180,21 +210,24 @@ func (w *Writer) spare(ctx context.Context, snapshots []SnapshotName, n int) ([]
 	return nil, nil
 }
 
-// group is packs whose ranges overlap, or that are joined.
+// group is a set of packs that a prune treats as one, because their ranges overlap or because they
+// will be merged.
 type group struct {
 	packs      []pack
-	bytes      int64 // of all blobs
-	needed     int64 // of those that snapshots need, with their copies
-	blobs      int   // that snapshots need
-	unreadable bool
-	suspect    bool // the removal of one of its packs may be in doubt
+	bytes      int64 // the size of all blobs in the packs
+	needed     int64 // the size of the blobs that snapshots need, counting both copies of names
+	blobs      int   // the number of blobs that snapshots need
+	unreadable bool  // a pack that snapshots may need has a damaged table
+	suspect    bool  // a failed removal of one of the packs may still happen
 }
 
-// wasteful says when a pack is rewritten: a lower share would copy much to free little.
+// wasteful reports whether a group should be rewritten, because it is suspect or because more than
+// a tenth of it is unused. A lower threshold would copy much to free little.
 func (g *group) wasteful() bool { return g.suspect || g.needed < g.bytes-g.bytes/10 }
 
-// sweep removes the packs that nobody needs, and returns the wasteful ones. newest is the serial of
-// the newest snapshot (rule 6).
+// sweep removes the packs that no snapshot needs, and returns a plan for rewriting the wasteful
+// packs. newest is the serial of the newest snapshot. Packs that begin after it are left alone
+// (rule 6 above).
 func (w *Writer) sweep(ctx context.Context, set *liveSet, newest uint64) (*rewritePlan, error) {
 	plan := &rewritePlan{packs: w.repo.Local.NewRecords()}
 	isOld := func(packs []pack) bool { return packs[0].first.serial() < newest }
@@ -204,10 +237,14 @@ func (w *Writer) sweep(ctx context.Context, set *liveSet, newest uint64) (*rewri
 			for i, packs := range some {
 				groups[i] = &group{packs: packs, suspect: w.removals.suspects(packs, set.live)}
 			}
-			// What nobody needs goes first, because that takes no space.
+			// Remove wholly unused groups before any rewrite, because a removal needs no free
+			// space.
 			err := each(ctx, groups, func(ctx context.Context, g *group) error {
-				if err := w.repo.measure(ctx, g, set.live); err != nil || g.needed > 0 || g.unreadable {
+				if err := w.repo.measure(ctx, g, set.live); err != nil {
 					return err
+				}
+				if g.needed > 0 || g.unreadable {
+					return nil
 				}
 				return w.removePacks(ctx, g.packs)
 			})
@@ -221,8 +258,9 @@ func (w *Writer) sweep(ctx context.Context, set *liveSet, newest uint64) (*rewri
 	return plan, w.repo.refreshPacks(ctx)
 }
 
-// compact rewrites packs until a reader comes. A rewrite needs room for its new pack first, so this
-// step is the last one.
+// compact carries out the rewrites of a plan, and stops as soon as a reader has pinned a snapshot.
+// It is the last step of a prune, because a rewrite needs room for its new pack before it frees the
+// old packs.
 func (w *Writer) compact(ctx context.Context, plan *rewritePlan, set *liveSet) error {
 	for i := range plan.rewrites {
 		var packs []pack
@@ -246,8 +284,9 @@ func (w *Writer) compact(ctx context.Context, plan *rewritePlan, set *liveSet) e
 	return nil
 }
 
-// measure fills in a group. A pack whose table cannot be read makes it unreadable if a snapshot
-// needs a blob in its range. Such a group stays as it is.
+// measure reads the tables of a group's packs, and fills in the group's sizes. If a table is
+// damaged and a snapshot needs a blob in that pack's range, it marks the group as unreadable. A
+// prune leaves such a group as it is.
 func (r *Repository) measure(ctx context.Context, g *group, live *RefSet) error {
 	seen := r.newRefSet()
 	for _, p := range g.packs {
@@ -255,10 +294,16 @@ func (r *Repository) measure(ctx context.Context, g *group, live *RefSet) error 
 		if unlessDamage(err) != nil {
 			return err
 		}
-		g.unreadable = g.unreadable || err != nil && !isEmpty(live.between(p.first, p.last, nil))
+		if err != nil && !g.unreadable {
+			g.unreadable = !isEmpty(live.between(p.first, p.last, nil))
+		}
 		for _, s := range slots {
 			g.bytes += int64(s.length)
-			if live.Has(s.ref) && (len(g.packs) == 1 || seen.addNew(s.ref)) {
+			if !live.Has(s.ref) {
+				continue
+			}
+			// Count a blob only once, even if several packs of the group have it.
+			if len(g.packs) == 1 || seen.addNew(s.ref) {
 				g.blobs++
 				g.needed += int64(s.length) * int64(s.ref.kind().copies())
 			}
@@ -267,32 +312,39 @@ func (r *Repository) measure(ctx context.Context, g *group, live *RefSet) error 
 	return nil
 }
 
-// rewritePlan joins neighbours that are wasteful or small, as those of frequent backups are.
+// rewritePlan says which packs a prune rewrites. It merges neighbouring packs that are wasteful or
+// small. Frequent backups leave many small packs.
 type rewritePlan struct {
-	packs    *spill.Records // by the number of their rewrite
+	packs    *spill.Records // the old packs, by the number of the rewrite that replaces them
 	rewrites uint64
 
-	joined   group // may become the next rewrite
-	wasteful bool
+	joined   group // the groups collected so far, which may become the next rewrite
+	wasteful bool  // one of the collected groups is wasteful
 }
 
-// add gets the groups in their order.
+// add adds groups to the plan. They must come in the order of their blobs.
 func (p *rewritePlan) add(groups []*group) {
 	for _, g := range groups {
-		switch small := g.bytes < packBytes/8 && g.blobs < packBlobs/8; {
-		case g.unreadable || !g.wasteful() && !small:
+		small := g.bytes < packBytes/8 && g.blobs < packBlobs/8
+		worthRewriting := g.wasteful() || small
+		switch {
+		case g.unreadable || !worthRewriting:
 			p.end()
 		case g.needed > 0:
-			if p.joined.needed+g.needed > packBytes || p.joined.blobs+g.blobs > packBlobs { // a rewrite is in memory
+			// Limit a rewrite to the size of one pack, because it is held in memory.
+			if p.joined.needed+g.needed > packBytes || p.joined.blobs+g.blobs > packBlobs {
 				p.end()
 			}
 			p.joined.packs = append(p.joined.packs, g.packs...)
 			p.joined.needed += g.needed
-			p.joined.blobs, p.wasteful = p.joined.blobs+g.blobs, p.wasteful || g.wasteful()
+			p.joined.blobs += g.blobs
+			p.wasteful = p.wasteful || g.wasteful()
 		}
 	}
 }
 
+// end turns the collected groups into a rewrite if one of them is wasteful, or if they have many
+// packs. Otherwise their packs stay as they are.
 func (p *rewritePlan) end() {
 	const many = 8
 	if p.wasteful || len(p.joined.packs) >= many {

@@ -10,15 +10,16 @@ import (
 	"ostor/internal/fault"
 )
 
-// Blobs of one pack are read together if they are at most maxGap apart.
+// Blobs of one pack are read in one request if they are at most maxGap bytes apart, and begin
+// within maxSpan bytes.
 const (
 	maxGap  = 8 << 10
 	maxSpan = 8 << 20
 )
 
-// Read returns the bytes of blobs. One that no intact copy has, or that does not have its sum, is
-// nil, and no error. The result is in buffer as far as it fits. Each blob needs some more bytes
-// than it has.
+// Read returns the bytes of blobs. If a blob has no intact copy or does not match its checksum, its
+// element is nil, and there is no error. The results use buffer as far as they fit. In buffer, each
+// blob takes a few more bytes than its size.
 func (r *Repository) Read(ctx context.Context, blobs []Blob, buffer []byte) ([][]byte, error) {
 	refs := make([]Ref, len(blobs))
 	for i, b := range blobs {
@@ -36,7 +37,8 @@ func (r *Repository) Read(ctx context.Context, blobs []Blob, buffer []byte) ([][
 	return data, nil
 }
 
-// readRefs returns nil for a blob of which no copy is intact.
+// readRefs returns the bytes of blobs by their numbers, without comparing checksums. The element
+// for a blob is nil if no copy of the blob is intact.
 func (r *Repository) readRefs(ctx context.Context, refs []Ref, buffer []byte) ([][]byte, error) {
 	blobs, err := r.readListed(ctx, refs, buffer)
 	if err != nil || !r.sparse {
@@ -54,23 +56,26 @@ func (r *Repository) readRefs(ctx context.Context, refs []Ref, buffer []byte) ([
 	return blobs, nil
 }
 
-// readListed tries the newest pack that covers each blob, then the next one for the blobs that are
-// still missing, and so on.
+// readListed reads blobs from the packs of the last listing. It tries the newest pack that covers
+// each blob, then the next newest for the blobs that are still missing, and so on.
 //
-// A reader has no lock, so a prune can remove a pack under it. The replacement is durable by then
-// (guarantee 3). So a missing pack leads to a new listing, and is not yet a loss.
+// A reader has no lock, so a prune can remove a pack that it wants to read. The replacement of that
+// pack is durable by then (guarantee 3 in doc.go). So a missing pack is not yet a loss: readListed
+// lists the packs again, and starts over.
 func (r *Repository) readListed(ctx context.Context, refs []Ref, buffer []byte) ([][]byte, error) {
 	if err := r.needPacks(ctx); err != nil {
 		return nil, err
 	}
 	rd := reading{repo: r, refs: slices.Compact(slices.Sorted(slices.Values(refs))), buffer: buffer}
 	rd.blobs = make([][]byte, len(rd.refs))
+	const maxListings = 3
 	for choice, listings := 0, 0; ; choice++ {
 		spans, more, err := rd.plan(ctx, choice)
 		if err == nil {
 			err = each(ctx, spans, rd.readSpan)
 		}
-		if err == nil && rd.gone.Swap(false) && listings < 3 && !r.sparse { // the writer has moved its blobs
+		// If a pack has gone, a prune has probably moved its blobs. Start again with a new listing.
+		if err == nil && rd.gone.Swap(false) && listings < maxListings && !r.sparse {
 			choice = -1
 			more = true
 			listings++
@@ -83,7 +88,9 @@ func (r *Repository) readListed(ctx context.Context, refs []Ref, buffer []byte) 
 			break
 		}
 	}
-	if err := r.Local.Err(); err != nil { // otherwise a blob would seem to have no pack
+	// After a failure of the local disk the list of packs is incomplete, so a blob may only seem to
+	// have no pack.
+	if err := r.Local.Err(); err != nil {
 		return nil, err
 	}
 	blobs := make([][]byte, len(refs))
@@ -93,16 +100,16 @@ func (r *Repository) readListed(ctx context.Context, refs []Ref, buffer []byte) 
 	return blobs, nil
 }
 
-// reading is one call of Read.
+// reading is the state of one call of readListed.
 type reading struct {
 	repo   *Repository
 	refs   []Ref // ascending
 	blobs  [][]byte
 	buffer []byte
-	gone   atomic.Bool // a pack of the listing does not exist
+	gone   atomic.Bool // set when a listed pack turns out not to exist
 }
 
-// span is one request to the backend.
+// span is a range of a pack that is read with one request to the backend.
 type span struct {
 	pack  pack
 	slots []slot
@@ -111,6 +118,7 @@ type span struct {
 
 func (s *span) end() uint32 { return s.slots[len(s.slots)-1].offset + s.slots[len(s.slots)-1].length }
 
+// takes reports whether a blob of the pack p is close enough to be read as part of this span.
 func (s *span) takes(p pack, at slot) bool {
 	return s.pack == p && at.offset-s.end() <= maxGap && at.offset-s.slots[0].offset < maxSpan
 }
@@ -120,8 +128,9 @@ func (r *reading) blob(ref Ref) *[]byte {
 	return &r.blobs[i]
 }
 
-// plan looks for each missing blob in one of the packs that cover it. more says that there is
-// another choice.
+// plan returns the spans to read for the blobs that are still missing. Among the packs that cover a
+// blob, it uses the pack with the index choice, where 0 is the newest. more reports whether some
+// blob has a further pack to try.
 func (r *reading) plan(ctx context.Context, choice int) (spans []*span, more bool, err error) {
 	for i, ref := range r.refs {
 		packs := r.repo.covering(ref)
@@ -146,7 +155,8 @@ func (r *reading) plan(ctx context.Context, choice int) (spans []*span, more boo
 	}
 	for _, s := range spans {
 		if n := int(s.end() - s.slots[0].offset); n <= len(r.buffer) {
-			s.data, r.buffer = r.buffer[:n], r.buffer[n:]
+			s.data = r.buffer[:n]
+			r.buffer = r.buffer[n:]
 		} else {
 			s.data = make([]byte, n)
 		}
@@ -166,7 +176,8 @@ func (r *reading) readSpan(ctx context.Context, s *span) error {
 	return nil
 }
 
-// note returns only errors of the backend. After damage the blob stays nil, for the next choice.
+// note records whether err says that a pack has gone. It returns err only if the backend itself has
+// failed. After damage, the blob stays nil, so that the next pack is tried.
 func (r *reading) note(err error) error {
 	if fault.KindOf(err) == fault.NotFound {
 		r.gone.Store(true)

@@ -6,26 +6,26 @@ import (
 )
 
 // A backup that fails or is killed leaves its packs, so that the next backup can continue with
-// them. In a full backend they may be what keeps every later backup out. Reclaim removes them. It
-// removes no snapshot, so it needs no limit from the operator.
+// them. In a full backend, these packs may take the room that every later backup needs. Reclaim
+// removes them. It removes no snapshot, so it works even if the operator has set no age limit.
 //
-//  1. A pack goes only if no snapshot needs a blob in its range.
+//  1. A pack is removed only if no snapshot needs a blob in its range.
 //
 //  2. Packs that are older than the newest snapshot stay while a snapshot is broken, or while a
-//     reader may use a snapshot that was removed. Newer packs go even then.
+//     reader may use a snapshot that was removed. Newer packs are removed even then.
 //
-//     Why: nobody can tell which blobs these snapshots need. But a snapshot gets its serial after
-//     all of its blobs.
+//     Why: nobody can tell which blobs such a snapshot needs. But it needs none from newer packs,
+//     because a snapshot gets its serial after all of its blobs.
 //
 //  3. A snapshot whose write has failed under the same lock counts as a snapshot.
 //
 //     Why: a write that has failed may still happen later.
 
-// tenure is what the Writers of one Lock share.
+// tenure is the state that lasts as long as one Lock is held. All Writers under that Lock share it.
 type tenure struct {
 	lock   *Lock
-	began  uint64      // the files of these Writers have higher serials
-	unsure []*Snapshot // whose write has failed
+	began  uint64      // files written under this lock have higher serials
+	unsure []*Snapshot // snapshots whose write has failed, and may still happen
 }
 
 // Reclaim removes the packs that no snapshot needs, including those of this Writer. It reports
@@ -70,8 +70,9 @@ func (w *Writer) Reclaim(ctx context.Context) (earlier bool, _ error) {
 	return earlier, w.settle(ctx, set)
 }
 
-// doubtfulBefore returns the serial below which blobs may be needed although they have no mark
-// (rule 2), or zero.
+// doubtfulBefore returns the serial below which a blob may be needed although it is not in the live
+// set. That is the case while a snapshot is broken, or while a reader may use a removed snapshot
+// (rule 2 above). It returns zero if the live set is complete.
 func (r *Repository) doubtfulBefore(ctx context.Context, snapshots []SnapshotName, set *liveSet) (uint64, error) {
 	if len(snapshots) == 0 {
 		return 0, nil

@@ -8,15 +8,18 @@ import (
 	"ostor/internal/backup/spill"
 )
 
-// RefSet is a set of blobs. It is safe for concurrent use. The blobs of a pack have consecutive
-// numbers, so it keeps a word of bits for each 64 numbers.
+// RefSet is a set of blob numbers. It is safe for concurrent use. It is a sparse bitmap with one
+// word for each 64 numbers, which is compact because the blobs of a pack have consecutive numbers.
 type RefSet struct {
 	local *spill.Dir
 
 	mu     sync.Mutex
-	recent map[Ref]uint64 // by number / 64
-	older  *spill.Table   // the same, but a word can be in several parts; nil = none
-	read   map[Ref]uint64 // some words of older
+	recent map[Ref]uint64 // the words that were added lately, by blob number / 64
+
+	// older has the words that were moved out of recent, with the same keys. A key can have several
+	// values, which must be ORed. It is nil until the first move.
+	older *spill.Table
+	read  map[Ref]uint64 // a cache of words from older
 }
 
 func (r *Repository) newRefSet() *RefSet {
@@ -29,7 +32,8 @@ func (s *RefSet) add(ref Ref) {
 	s.addLocked(ref)
 }
 
-// addNew reports whether the blob is new. Unlike add, it may have to read the disk.
+// addNew adds a blob, and reports whether the set lacked it before. Unlike add, it may have to read
+// the disk.
 func (s *RefSet) addNew(ref Ref) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,8 +90,8 @@ func (s *RefSet) Empty() bool {
 	return len(s.recent) == 0 && s.older == nil
 }
 
-// between yields each blob from first to last once, unless another set has it. They roughly ascend.
-// without may be nil.
+// between yields each blob of the set from first to last once, in roughly ascending order. It
+// leaves out the blobs that are also in without, which may be nil.
 func (s *RefSet) between(first, last Ref, without *RefSet) iter.Seq[Ref] {
 	return func(yield func(Ref) bool) {
 		s.mu.Lock()
@@ -97,18 +101,23 @@ func (s *RefSet) between(first, last Ref, without *RefSet) iter.Seq[Ref] {
 		if table == nil {
 			return
 		}
-		at := lastRef
-		done := uint64(0)
+		at := lastRef     // the key of the current word
+		skip := uint64(0) // the bits of that word that are in without, or were yielded already
 		for part := range table.Between(uint64(first/64), uint64(last/64)) {
 			if Ref(part.Key) != at {
-				at, done = Ref(part.Key), without.word(Ref(part.Key))
+				at = Ref(part.Key)
+				skip = without.word(at)
 			}
-			for w := part.Value &^ done; w != 0; w &= w - 1 {
-				if ref := at*64 + Ref(bits.TrailingZeros64(w)); first <= ref && ref <= last && !yield(ref) {
+			for w := part.Value &^ skip; w != 0; w &= w - 1 { // each step clears the lowest set bit
+				ref := at*64 + Ref(bits.TrailingZeros64(w))
+				if ref < first || ref > last {
+					continue
+				}
+				if !yield(ref) {
 					return
 				}
 			}
-			done |= part.Value
+			skip |= part.Value
 		}
 	}
 }

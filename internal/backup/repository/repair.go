@@ -12,16 +12,16 @@ import (
 
 // A repair changes no snapshot. It writes new packs with the old numbers of the blobs.
 //
-//  1. A content from the store must have the sum in the entry.
+//  1. A content that is read from the store again must match the checksum in its entry.
 //
-//     Why: its key may have other bytes by now. Under the old number they would get a good seal,
-//     and a snapshot would return them as the old object.
+//     Why: the object's key may have other bytes by now. Under the old blob number these would get
+//     a good seal, and a snapshot would return them as the old object.
 //
 //  2. Lost contents are put back before damaged packs are rewritten.
 //
 //     Why: a rewrite leaves a pack alone while a needed blob of it has no intact copy.
 //
-//  3. A damaged file goes only after its replacement is durable, and stays if there is none.
+//  3. A damaged file is removed only after its replacement is durable, and stays if there is none.
 //
 //     Why: the disk may recover, or somebody may still rescue a part of the file.
 //
@@ -29,19 +29,20 @@ import (
 //
 //     Why: the disk that damaged the old ones may damage these too.
 
-// Supply reads the bytes of e.Blobs[i] from the store. It returns none if the store has them no
-// more. If the blob has no sum, it must have checked them in another way.
+// Supply reads the bytes of e.Blobs[i] from the store, to heal the repository. It returns no bytes
+// if the store no longer has them. If the blob has no checksum, Supply must verify the bytes in
+// another way.
 type Supply func(ctx context.Context, volume cluster.ServiceID, e *Entry, i int) (SourceID, []byte, error)
 
 // Repaired is the result of Repair.
 type Repaired struct {
-	Before, After *Findings // nil if no file has changed
-	Entries       int       // whose contents were put back
+	Before, After *Findings // the state before and after the repair; nil if no file has changed
+	Entries       int       // the number of entries whose contents were put back
 }
 
-// Repair finds out what others have done to the files since the last backup or the last Repair, and
-// heals it. Lost contents come from the store and get their old numbers, so all snapshots have them
-// again. The rest comes from its second copy.
+// Repair finds out whether files were changed or lost since the last backup or the last Repair, and
+// heals the damage. Lost contents come from the store and get their old numbers, so all snapshots
+// have them again. All else is healed from its second copy.
 func (w *Writer) Repair(ctx context.Context, supply Supply) (r Repaired, err error) {
 	h := w.health
 	defer w.endRemovals(ctx)
@@ -60,14 +61,17 @@ func (w *Writer) Repair(ctx context.Context, supply Supply) (r Repaired, err err
 		if err := w.repairSmallFiles(ctx, h.found); err != nil {
 			return r, err
 		}
-		h.noted = true // so the new files are read back
+		// Force a full check, which reads the new files back (rule 4 above).
+		h.noted = true
 		if err := w.check(ctx); err != nil {
 			return r, err
 		}
 	}
 	r.After = h.found
 	h.repaired = h.found
-	if w.CanKeepAll() { // an interrupted backup need not read them again
+	// Record the result now, so that the next backup need not read the files again if this one is
+	// interrupted.
+	if w.CanKeepAll() {
 		return r, w.writeInventory(ctx)
 	}
 	return r, nil
@@ -78,13 +82,15 @@ func (f *Findings) isDamaged(of file) bool {
 	return found
 }
 
-// refill returns the number of entries for which it has got contents.
+// refill gets lost contents from the store, and writes them to new packs under their old numbers.
+// It returns the number of entries for which it has got contents.
 func (w *Writer) refill(ctx context.Context, supply Supply) (entries int, err error) {
 	lost := w.health.found.Lost
 	if lost.Empty() {
 		return 0, nil
 	}
-	// A pack has blobs of one serial, so that it overlaps few others.
+	// Collect the blobs by serial, and write a pack for each serial. Such a pack overlaps few other
+	// packs.
 	waiting := map[uint64][]labelled{}
 	size := 0
 	write := func() error {
@@ -109,7 +115,10 @@ func (w *Writer) refill(ctx context.Context, supply Supply) (entries int, err er
 			if err != nil {
 				return err
 			}
-			if len(data) == 0 || b.Sum != 0 && b.Sum != checksum.CRC32C(data) {
+			if len(data) == 0 {
+				continue
+			}
+			if b.Sum != 0 && b.Sum != checksum.CRC32C(data) { // the store has other bytes by now
 				continue
 			}
 			supplied.add(b.Ref)
@@ -132,7 +141,7 @@ func (w *Writer) refill(ctx context.Context, supply Supply) (entries int, err er
 	return entries, write()
 }
 
-// repairPacks rewrites damaged packs, and names that have only one copy.
+// repairPacks rewrites the damaged packs, and the packs with names that have only one copy.
 func (w *Writer) repairPacks(ctx context.Context, f *Findings) error {
 	needsRewrite := func(p pack) bool { return f.isDamaged(p.file) || !isEmpty(f.singleNames(p.first, p.last)) }
 	for k := range kinds {
@@ -148,8 +157,8 @@ func (w *Writer) repairPacks(ctx context.Context, f *Findings) error {
 	return nil
 }
 
-// repairSmallFiles completes the copies of headers and snapshots. It just removes a damaged file of
-// the index, because the labels in the packs have the same.
+// repairSmallFiles gives each header and each snapshot two intact copies again. It simply removes
+// damaged index files, because the labels in the packs have the same information.
 func (w *Writer) repairSmallFiles(ctx context.Context, f *Findings) error {
 	repo := w.repo
 	for _, h := range repo.headers {
@@ -180,7 +189,9 @@ func (w *Writer) repairSmallFiles(ctx context.Context, f *Findings) error {
 	return w.tidy(ctx, index...)
 }
 
-// complete gives a file its second copy again, and then removes the damaged one.
+// complete makes sure that a file has two intact copies, and then removes its damaged copies. all
+// has the existing copies, and duplicate writes a new one. If no copy is intact, complete does
+// nothing.
 func (w *Writer) complete(ctx context.Context, f *Findings, all []file, duplicate func(intact file) error) error {
 	intact := slices.DeleteFunc(slices.Clone(all), f.isDamaged)
 	if len(intact) == 0 {

@@ -21,47 +21,55 @@ import (
 
 // Repository is all snapshots of one store, in one backend. Reads are safe for concurrent use.
 type Repository struct {
-	// Pace is called before packs are verified or rewritten, with their size. It may wait.
+	// Pace limits the rate of work, and may block. It is called with the number of bytes before
+	// packs are verified or rewritten, and before names are stored.
 	Pace func(ctx context.Context, bytes int) error
-	// Judge returns the wrong ones among the blobs of an entry that are [Blob.Doubtful]. Only the
-	// writer of the entries knows what else they say about their contents.
+
+	// Judge checks the blobs of an entry that are [Blob.Doubtful], and returns those with wrong
+	// bytes. It is a callback because only the package that wrote the entries knows which other
+	// digests their values contain.
 	Judge func(ctx context.Context, e *Entry) ([]Ref, error)
 	// StorePins is a directory of the store, for the pins of readers that may not write to the
 	// repository. May be nil.
 	StorePins backend.Backend
-	// Local takes all that grows with the repository. Set it before the first read. Once it has
-	// failed, no file of the repository is read, written or removed.
+
+	// Local is the directory on this host for all tables that grow with the repository. Set it
+	// before the first read. Once it has failed, no file of the repository is read, written or
+	// removed.
 	Local *spill.Dir
 
 	backend backend.Backend
-	headers []header    // that the passphrase opens; several if the repository was begun twice
-	keys    []masterKey // of these; the first one seals new files
-	foreign bool        // another header needs another passphrase
-	ids     []string    // in the names of all headers
+	headers []header    // the headers that the passphrase opens; several if the repository was begun twice
+	keys    []masterKey // the master key of each header; the first key seals new files
+	foreign bool        // the backend also has a header that the passphrase does not open
+	ids     []string    // the ids in the names of all header files
 	tables  cache.Cache[string, []slot]
-	index   *index        // stays loaded from one backup to the next; nil before
-	rolling *rollingCheck // of the last backup; nil unless it has come to its end
-	tenure  tenure        // of the last Writer
+	index   *index        // stays loaded from one backup to the next; nil before the first Writer
+	rolling *rollingCheck // left by the last backup; nil unless that backup has finished
+	tenure  tenure        // belongs to the lock of the last Writer
 
 	listing  chan struct{} // a lock, capacity 1: held while the packs are listed, or one is added
-	listings atomic.Int64  // that have begun
+	listings atomic.Int64  // counts the listings of packs that have begun
 	packs    atomic.Pointer[packList]
 
-	sparse bool                      // see OpenSparse
-	blocks cache.Cache[Ref, []Entry] // only if sparse: its callers change no entry
+	sparse bool // the repository was opened with OpenSparse
+
+	// blocks caches decoded blocks. Only a sparse repository uses it, because only its callers
+	// never modify an entry.
+	blocks cache.Cache[Ref, []Entry]
 
 	read, written atomic.Int64
-	expected      atomic.Uint64 // the sum of the files, if only this process has changed them
+	expected      atomic.Uint64 // the inventory sum that the files have if nobody else has changed them
 
 	mu        sync.RWMutex
-	serial    uint64         // the highest one in use
-	fresh     []file         // see takeFresh
+	serial    uint64         // the highest serial in use
+	fresh     []file         // newly written files, which the rolling check will probe
 	snapshots []SnapshotName // the oldest first
-	strays    []file         // see late_snapshots.go
-	heads     []file         // copies of the header
+	strays    []file         // failed writes of snapshots that have happened late (late_snapshots.go)
+	heads     []file         // the files with the copies of the headers
 }
 
-// The directories, apart from those of packs.
+// These are the directories of a repository. The directories of packs come from kind.dir.
 const (
 	headerDir    = "header"
 	snapshotsDir = "points"
@@ -82,7 +90,8 @@ const atOnce = 8
 
 func newRepository(be backend.Backend) *Repository {
 	r := &Repository{backend: be, Local: &spill.Dir{}, listing: make(chan struct{}, 1),
-		// A broken table is not read again for each blob. But the pack of a block may come back.
+		// The cache of tables keeps errors, so that a damaged table is not read again for each
+		// blob. The cache of blocks does not, because the missing pack of a block may come back.
 		tables: cache.Cache[string, []slot]{Limit: 128, Lasts: isDamage},
 		blocks: cache.Cache[Ref, []Entry]{Limit: sparseBlocks},
 		Pace:   func(context.Context, int) error { return nil },
@@ -100,7 +109,7 @@ func (r *Repository) ID() string { return r.headers[0].ID }
 // IDs returns the ids of all headers. There are several if the files of repositories were merged.
 func (r *Repository) IDs() []string { return slices.Compact(slices.Clone(r.ids)) }
 
-// Store returns the id that was given to Create.
+// Store returns the id of the store, which was given to Create.
 func (r *Repository) Store() string { return r.headers[0].Store }
 
 // Traffic returns how many bytes were read from the backend, and written to it.
@@ -112,7 +121,8 @@ func (r *Repository) Traffic() (read, written int64) { return r.read.Load(), r.w
 // would show a snapshot without its packs. The headers come last, so that the files of a disk that
 // is mounted meanwhile do not count as those of this repository.
 func (r *Repository) Refresh(ctx context.Context) error {
-	listed, err := r.ListSnapshots(ctx) // before the packs that they need
+	// List the snapshots before the packs that they need.
+	listed, err := r.ListSnapshots(ctx)
 	if err != nil {
 		return err
 	}
@@ -135,7 +145,8 @@ func (r *Repository) Refresh(ctx context.Context) error {
 	return nil
 }
 
-// file has the name DIR/STEM.EDITION. An edition is a serial and random digits.
+// file is a file in the repository. Its name has the form DIR/STEM.EDITION, and an edition is a
+// serial followed by random digits.
 //
 // The serial orders the files. The random digits keep a name unique even if a serial returns, as it
 // can when files were lost and the clock is wrong.
@@ -144,7 +155,7 @@ type file struct {
 	serial     uint64
 	size       int64
 
-	// These show whether somebody has changed the file.
+	// The next fields show whether somebody has changed the file.
 	stamp    backend.Stamp
 	touched  int64 // in ns, by the clock of the backend; only known from a listing
 	archived bool
@@ -157,7 +168,8 @@ const (
 	maxSmallFile  = 64 << 20
 )
 
-// list returns the files below a directory, sorted by name. It ignores files of others.
+// list returns the files below a directory, sorted by name. It ignores files whose names do not
+// have the form of a repository's files.
 func (r *Repository) list(ctx context.Context, dir string) (files []file, err error) {
 	err = r.scan(ctx, dir, func(f file) error {
 		files = append(files, f)
@@ -170,7 +182,8 @@ func (r *Repository) list(ctx context.Context, dir string) (files []file, err er
 	return files, nil
 }
 
-// scan is list in any order, for directories that may not fit into memory.
+// scan is like list, but calls fn for each file, in any order. It is for directories whose listing
+// may not fit into memory.
 func (r *Repository) scan(ctx context.Context, dir string, fn func(file) error) error {
 	return backend.Scan(ctx, r.backend, dir, func(found backend.File) error {
 		f, ok := parseListed(found)
@@ -184,7 +197,8 @@ func (r *Repository) scan(ctx context.Context, dir string, fn func(file) error) 
 	})
 }
 
-// hasFiles lists no more than it must.
+// hasFiles reports whether a directory has any file of a repository. It stops listing at the first
+// file.
 func hasFiles(ctx context.Context, be backend.Backend, dir string) (bool, error) {
 	found := errors.New("found")
 	err := newRepository(be).scan(ctx, dir, func(file) error { return found })
@@ -222,12 +236,15 @@ func parseFile(name string, size int64) (f file, ok bool) {
 	return file{name: name, stem: base[:dot], serial: serial, size: size}, err == nil
 }
 
-// nextSerial returns a number that is higher than all before. It follows the clock, so that the
-// serials of lost files do not return. No wrong clock uses up more than half of the numbers.
+// nextSerial returns a serial that is higher than all known serials. Serials follow the clock, so
+// that the serials of lost files are not used again. The clock's value is capped at half of the
+// range, so that a wrong clock cannot use up all serials.
 func (r *Repository) nextSerial() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.serial = max(r.serial+1, min(uint64(max(time.Now().UnixMilli(), 0))<<4, 1<<(serialBits-1)))
+	byClock := uint64(max(time.Now().UnixMilli(), 0)) << 4
+	byClock = min(byClock, 1<<(serialBits-1))
+	r.serial = max(r.serial+1, byClock)
 	return r.serial
 }
 
@@ -268,7 +285,8 @@ func (r *Repository) readAt(ctx context.Context, f file, p []byte, offset int64)
 	return r.backend.ReadAt(ctx, f.name, p, offset)
 }
 
-// readWhole reads a small file. The size comes from a listing, and must not exhaust the memory.
+// readWhole reads all of a small file. It treats a file above maxSmallFile as damaged, so that a
+// wrong size in a listing cannot exhaust the memory.
 func (r *Repository) readWhole(ctx context.Context, f file) ([]byte, error) {
 	if f.size == 0 || f.size > maxSmallFile {
 		return nil, damaged(f)
@@ -280,7 +298,7 @@ func (r *Repository) readWhole(ctx context.Context, f file) ([]byte, error) {
 	return b, nil
 }
 
-// writeSealed writes a file that is one sealed piece.
+// writeSealed writes a new file whose whole content is sealed as one piece.
 func (r *Repository) writeSealed(ctx context.Context, dir, stem string, data []byte) (file, error) {
 	f := r.newFile(dir, stem)
 	b := appendUnsealed(nil, data)
@@ -299,15 +317,17 @@ func (r *Repository) readSealed(ctx context.Context, f file) ([]byte, error) {
 
 func damaged(f file) error { return fault.New(fault.Corrupt, "the file %s is damaged", f.name) }
 
-// isDamage reports whether an error is about a file, and not about the backend. Callers go on after
-// damage, with another copy or without the file. They must stop after any other error, or a backend
-// that is away would look like a repository that has lost everything.
+// isDamage reports whether an error says that a file is damaged or missing, as opposed to a failure
+// of the backend. Callers go on after damage, with another copy or without the file. They must stop
+// after any other error, or an unreachable backend would look like a repository that has lost
+// everything.
 func isDamage(err error) bool {
 	kind := fault.KindOf(err)
 	return kind == fault.Corrupt || kind == fault.NotFound
 }
 
-// unlessDamage returns err if it is about the backend.
+// unlessDamage returns nil if err only says that a file is damaged or missing. Otherwise it returns
+// err.
 func unlessDamage(err error) error {
 	if isDamage(err) {
 		return nil

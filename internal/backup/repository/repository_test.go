@@ -17,12 +17,13 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestKilledAtEachStep ends a backup that also prunes after each of its changes to the backend.
+// TestKilledAtEachStep kills a backup with a prune after each of its changes to the backend. All
+// snapshots must stay intact, and the next backup must leave little unused space.
 func TestKilledAtEachStep(t *testing.T) {
 	bothKinds(t, func(base *site) {
 		for range 10 {
 			base.churn(20, 40)
-			must.Succeed(base, base.backup(-1))
+			must.Succeed(base, base.backup(keepAll))
 		}
 		base.churn(20, 40)
 		try := longtest.Sample(base, 12)
@@ -39,7 +40,7 @@ func TestKilledAtEachStep(t *testing.T) {
 			}
 			s.backend.changes = -1
 			s.whole(fmt.Sprint("killed after step ", step))
-			maps.Copy(s.now, s.states[0]) // contents that were about to be removed are needed again
+			maps.Copy(s.now, s.states[0]) // the store gets back contents that the prune was about to remove
 			must.Succeed(s, s.backup(0))
 			s.whole(fmt.Sprint("continued after step ", step))
 			if _, size := s.below("contents/"); size > len(s.now)*1250 {
@@ -49,12 +50,13 @@ func TestKilledAtEachStep(t *testing.T) {
 	})
 }
 
-// TestEachReadFails lets one read of a backup fail that heals and prunes.
+// TestEachReadFails fails each read in turn, in a backup that heals and prunes. The backup must
+// report the error, and the next backup must leave the repository intact.
 func TestEachReadFails(t *testing.T) {
 	base := newSite(t)
 	for range 4 {
 		base.churn(20, 40)
-		must.Succeed(t, base.backup(-1))
+		must.Succeed(t, base.backup(keepAll))
 	}
 	packs, _ := base.below("contents/")
 	base.flip(packs[3], 0)
@@ -82,7 +84,11 @@ func TestManySnapshotsNeedFewFiles(t *testing.T) {
 	s.churn(300, 300)
 	for i := range 120 {
 		s.churn(3, 300)
-		must.Succeed(t, s.backup([]int{-1, 5}[i%40/39]))
+		keep := keepAll
+		if i%40 == 39 { // every 40th backup prunes
+			keep = 5
+		}
+		must.Succeed(t, s.backup(keep))
 	}
 	s.whole("at the end")
 	repo := s.open()
@@ -93,19 +99,23 @@ func TestManySnapshotsNeedFewFiles(t *testing.T) {
 	}
 }
 
+// TestEachFileIsHealed flips bits in each file of a repository, shortens the file, and removes it.
+// The next backup must heal each kind of damage.
 func TestEachFileIsHealed(t *testing.T) {
 	bothKinds(t, func(base *site) {
 		for i := range 150 {
 			base.now[fmt.Sprint(i)] = fmt.Sprint("content", i)
 			if i%70 == 9 {
-				must.Succeed(base, base.backup(-1))
+				must.Succeed(base, base.backup(keepAll))
 			}
 		}
 		try := longtest.Sample(base, 11)
 		files, _ := base.below("")
 		for _, name := range files {
 			size := len(base.backend.files[name])
-			if strings.HasPrefix(name, inventoryDir) { // without it the next backup reads all files
+			// The inventory is not healed. If it is damaged, the next backup simply reads all
+			// files.
+			if strings.HasPrefix(name, inventoryDir) {
 				continue
 			}
 			for _, at := range []int{0, size / 3, size / 2, size - 9, size - 8, size - 4, base.rand.IntN(size)} {
@@ -125,8 +135,11 @@ func TestEachFileIsHealed(t *testing.T) {
 			if !try() {
 				continue
 			}
-			// These need no Verify.
-			short, gone, touched := base.clone(), base.clone(), base.clone()
+			// A listing shows the next three kinds of damage, so the backup heals them without a
+			// note from Verify.
+			short := base.clone()
+			gone := base.clone()
+			touched := base.clone()
 			touched.touch(name, size/2)
 			if !strings.HasPrefix(name, indexDir) {
 				touched.heals(name)
@@ -142,10 +155,12 @@ func TestEachFileIsHealed(t *testing.T) {
 	})
 }
 
+// heals makes a backup after damage to the file name, and checks that the repository is intact
+// afterwards.
 func (s *site) heals(name string) {
 	s.Helper()
 	s.now["copy"] = s.now["0"]
-	must.Succeed(s, s.backup(-1))
+	must.Succeed(s, s.backup(keepAll))
 	s.whole("after damage to " + name)
 	if notes, _ := s.below(damageDir); s.verify(0).Single || len(notes) > 0 {
 		s.Fatalf("after damage to %s, a second copy is missing or %q is left", name, notes)
@@ -155,17 +170,17 @@ func (s *site) heals(name string) {
 func TestDamageThatStays(t *testing.T) {
 	s := newSite(t)
 	s.now = state{"a": "deleted later", "b": "stays"}
-	must.Succeed(t, s.backup(-1))
+	must.Succeed(t, s.backup(keepAll))
 	packs, _ := s.below("contents/")
 	s.flip(packs[0], 0)
 	must.Succeed(t, s.open().Note(t.Context(), s.verify(1)))
 	delete(s.now, "a")
-	must.Succeed(t, s.backup(-1))
+	must.Succeed(t, s.backup(keepAll))
 	if s.verify(0).Lost.Empty() {
 		t.Error("a sample forgets known damage")
 	}
 	s.now["c"] = "deleted later"
-	must.Succeed(t, s.backup(-1))
+	must.Succeed(t, s.backup(keepAll))
 	if repo := s.open(); !s.restores(repo, repo.Snapshots()[1:]) {
 		t.Error("a new snapshot refers to the damaged blob")
 	}
@@ -177,7 +192,7 @@ func TestBrokenSnapshotKeepsAllPacks(t *testing.T) {
 	s := newSite(t)
 	for i := range 3 {
 		s.now[fmt.Sprint(i)] = fmt.Sprint("content", i)
-		must.Succeed(t, s.backup(-1))
+		must.Succeed(t, s.backup(keepAll))
 	}
 	for _, f := range s.open().Snapshots()[1].files {
 		s.flip(f.name, 0)
@@ -191,13 +206,13 @@ func TestBrokenSnapshotKeepsAllPacks(t *testing.T) {
 	s.whole("without the broken snapshot")
 }
 
-// TestBlobsOfABrokenSnapshot loses a content that only the broken snapshot before the newest one
-// has added.
+// TestBlobsOfABrokenSnapshot checks that the loss of a content is noticed if the newest snapshot
+// has inherited that content from a broken parent.
 func TestBlobsOfABrokenSnapshot(t *testing.T) {
 	s := newSite(t)
 	for i := range 3 {
 		s.now[fmt.Sprint(i)] = fmt.Sprint("content", i)
-		must.Succeed(t, s.backup(-1))
+		must.Succeed(t, s.backup(keepAll))
 	}
 	for _, f := range s.open().Snapshots()[1].files {
 		s.touch(f.name, 0)
@@ -207,24 +222,25 @@ func TestBlobsOfABrokenSnapshot(t *testing.T) {
 	if s.verify(0).Lost.Empty() {
 		t.Error("verify does not miss the content")
 	}
-	must.Succeed(t, s.backup(-1))
+	must.Succeed(t, s.backup(keepAll))
 	if repo := s.open(); !s.restores(repo, repo.Snapshots()[2:]) {
 		t.Error("the next backup builds on the lost content")
 	}
 }
 
-// TestUnreadableDiskKeepsItsFiles heals a backend whose reads fail for a while, as with EIO.
+// TestUnreadableDiskKeepsItsFiles runs a backup while almost all files are unreadable, as with EIO.
+// Its repair must not remove them, so that all is intact when the disk recovers.
 func TestUnreadableDiskKeepsItsFiles(t *testing.T) {
 	s := newSite(t)
 	s.churn(20, 40)
-	must.Succeed(t, s.backup(-1))
+	must.Succeed(t, s.backup(keepAll))
 	files := maps.Clone(s.backend.files)
 	for name, b := range files {
 		if !strings.HasPrefix(name, headerDir) {
 			s.backend.files[name] = make([]byte, len(b))
 		}
 	}
-	if err := s.backup(-1); fault.KindOf(err) != fault.Corrupt {
+	if err := s.backup(keepAll); fault.KindOf(err) != fault.Corrupt {
 		t.Errorf("the backup on an unreadable parent returns %v", err)
 	}
 	for name := range s.backend.files {
@@ -239,9 +255,10 @@ func TestReadersSurviveAPrune(t *testing.T) {
 	s := newSite(t)
 	for range 6 {
 		s.churn(30, 40)
-		must.Succeed(t, s.backup(-1))
+		must.Succeed(t, s.backup(keepAll))
 	}
-	restorer, verifier := s.open(), s.open()
+	restorer := s.open()
+	verifier := s.open()
 	must.Succeed(t, s.backup(1))
 	if !s.restores(restorer, restorer.Snapshots()[5:]) {
 		t.Error("a restore does not find the blobs that have moved")
@@ -254,16 +271,16 @@ func TestReadersSurviveAPrune(t *testing.T) {
 func TestContentsAreStoredOnce(t *testing.T) {
 	s := newSite(t)
 	s.batch = 1000
-	for i := range packBlobs + 4000 { // several packs and blocks
+	for i := range packBlobs + 4000 { // enough for several packs and blocks
 		s.now[fmt.Sprint("a", i)] = fmt.Sprint("content", i)
 	}
-	must.Succeed(t, s.backup(-1))
+	must.Succeed(t, s.backup(keepAll))
 	before, _ := s.below("contents/")
 	for _, prefix := range []string{"with the index", "without it"} {
 		for i := 0; i < packBlobs+4000; i += 37 {
 			s.now[fmt.Sprint(prefix, i)] = fmt.Sprint("content", i)
 		}
-		must.Succeed(t, s.backup(-1))
+		must.Succeed(t, s.backup(keepAll))
 		if after, _ := s.below("contents/"); len(before) != 2 || !slices.Equal(before, after) {
 			t.Errorf("%s: packs %q, before %q", prefix, after, before)
 		}
@@ -293,7 +310,8 @@ func TestPassphrase(t *testing.T) {
 	must.Succeed(t, err)
 	s.now["a secret name"] = "a secret content"
 	must.Succeed(t, s.addSnapshot(w))
-	l.Release(ctx) // its renewals change the files
+	// Release the lock first, because its renewals would change the files during the loop.
+	l.Release(ctx)
 	for name, b := range s.backend.files {
 		if bytes.Contains(b, []byte("secret")) || bytes.Contains(b, repo.keys[0]) {
 			t.Errorf("%s shows a secret", name)
@@ -304,20 +322,25 @@ func TestPassphrase(t *testing.T) {
 	}
 	heads, _ := s.below(headerDir)
 	line, _, _ := bytes.Cut(s.backend.files[heads[0]], []byte("\n"))
-	for _, c := range [][4]string{{"", "", "", "are encrypted"}, {"wrong", "", "", "wrong passphrase"},
-		{"right", `"key"`, `"x"`, "not encrypted"}, {"right", testStore, "1123456789abcdef", "changed their header"},
-		{"right", `backup":2`, `backup":3`, "newer ostor"}} {
+	for _, c := range []struct{ passphrase, replace, with, wantError string }{
+		{"", "", "", "are encrypted"},
+		{"wrong", "", "", "wrong passphrase"},
+		{"right", `"key"`, `"x"`, "not encrypted"},
+		{"right", testStore, "1123456789abcdef", "changed their header"},
+		{"right", `backup":2`, `backup":3`, "newer ostor"},
+	} {
 		for _, name := range heads {
-			s.backend.files[name] = withSum(bytes.Replace(line, []byte(c[1]), []byte(c[2]), 1))
+			s.backend.files[name] = withSum(bytes.Replace(line, []byte(c.replace), []byte(c.with), 1))
 		}
-		if _, err := Open(ctx, s.backend, c[0]); err == nil || !strings.Contains(err.Error(), c[3]) {
+		if _, err := Open(ctx, s.backend, c.passphrase); err == nil || !strings.Contains(err.Error(), c.wantError) {
 			t.Errorf("%q: %v", c, err)
 		}
 	}
 }
 
-// TestMixedFiles joins two repositories of one store, as when one was begun again while its files
-// were away.
+// TestMixedFiles mixes the files of two repositories of one store, as happens if a new repository
+// was begun while the old files were missing. They must work as one repository, unless their
+// passphrases differ.
 func TestMixedFiles(t *testing.T) {
 	t.Parallel()
 	for name, passphrases := range map[string][2]string{"plain": {}, "encrypted": {"a", "a"}, "different": {"a", ""}} {
@@ -329,7 +352,9 @@ func TestMixedFiles(t *testing.T) {
 			defer l.Release(ctx)
 			all := map[string][]byte{}
 			for i, passphrase := range passphrases {
-				time.Sleep(5 * time.Millisecond) // serials follow the clock
+				// Serials follow the clock, so this keeps the serials of the two repositories
+				// apart.
+				time.Sleep(5 * time.Millisecond)
 				repo, err := Create(ctx, l, NewID(), testStore, passphrase)
 				must.Succeed(t, err)
 				w, err := repo.NewWriter(ctx, l)
@@ -369,13 +394,13 @@ func TestLock(t *testing.T) {
 	if _, err := TakeLock(t.Context(), s.backend, 2, s.local, func(error) {}); fault.KindOf(err) != fault.Busy {
 		t.Errorf("on the same host: %v", err)
 	}
-	if err := s.backup(-1); fault.KindOf(err) != fault.Busy || len(s.backend.files) != 1 {
+	if err := s.backup(keepAll); fault.KindOf(err) != fault.Busy || len(s.backend.files) != 1 {
 		t.Errorf("on another host: %v, %d files", err, len(s.backend.files))
 	}
 	long := time.Now().Add(-staleAfter)
 	s.backend.times[other.name] = long
 	other.renewed.Store(&long)
-	must.Succeed(t, s.backup(-1))
+	must.Succeed(t, s.backup(keepAll))
 	must.Succeed(t, other.renew(t.Context()))
 	w, err := s.open().NewWriter(t.Context(), other)
 	must.Succeed(t, err)
@@ -407,8 +432,8 @@ func TestExpired(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	for name, c := range map[string]struct {
-		days []int // ago
-		want int
+		days []int // the age of each snapshot
+		want int   // how many snapshots expire
 	}{
 		"daily":                   {[]int{9, 8, 6, 0}, 2},
 		"the newest stays":        {[]int{9, 8}, 1},

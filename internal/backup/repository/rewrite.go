@@ -6,12 +6,13 @@ import (
 	"slices"
 )
 
-// rewrite replaces packs by new ones with the wanted blobs. It does nothing if it cannot read a
-// blob that a snapshot may need: the disk may recover, or somebody may still rescue it.
+// rewrite replaces packs by new packs that hold the wanted blobs. It does nothing if it cannot read
+// a blob that a snapshot may need, because the disk may recover, or somebody may still rescue the
+// blob.
 //
 // The blobs keep their numbers, so no snapshot changes. A blob that differs from the hash in its
-// label counts as unreadable, because the new pack would give it a label that fits. The old packs
-// go when the new ones are durable.
+// label counts as unreadable, because a new label would hide that it is wrong. The old packs are
+// removed when the new ones are durable.
 func (w *Writer) rewrite(ctx context.Context, packs []pack, wanted func(Ref) bool, set *liveSet) error {
 	if copied, err := w.copyPacks(ctx, packs, wanted, set); !copied {
 		return err
@@ -19,18 +20,24 @@ func (w *Writer) rewrite(ctx context.Context, packs []pack, wanted func(Ref) boo
 	return w.removePacks(ctx, packs)
 }
 
-// copyPacks writes the new packs of a rewrite, and reports whether the old ones may go.
+// copyPacks writes the new packs of a rewrite, and reports whether the old packs may be removed.
 func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) bool, set *liveSet) (bool, error) {
 	var refs []Ref
 	labels := map[Ref]label{}
 	size := 0
-	slices.SortFunc(packs, func(x, y pack) int { return cmp.Compare(x.serial, y.serial) }) // the newest copy counts
+
+	// Collect the wanted blobs and their labels. Go from the oldest pack to the newest, so that the
+	// label of the newest copy wins.
+	slices.SortFunc(packs, func(x, y pack) int { return cmp.Compare(x.serial, y.serial) })
 	for _, p := range packs {
 		slots, err := w.repo.table(ctx, p)
 		if isDamage(err) && len(set.broken) == 0 {
+			// The table is unreadable, so try to get each live blob in the pack's range from other
+			// packs.
 			refs = slices.AppendSeq(refs, set.live.between(p.first, p.last, nil))
 			continue
-		} else if err != nil {
+		}
+		if err != nil {
 			return false, unlessDamage(err)
 		}
 		for _, s := range slots {
@@ -45,13 +52,17 @@ func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) b
 			return false, err
 		}
 		for _, l := range found {
-			if wanted(l.ref) { // thousands of nearly unused packs can become one
+			// Keep only the wanted labels, to bound the memory. One rewrite can merge thousands of
+			// nearly unused packs.
+			if wanted(l.ref) {
 				labels[l.ref] = l
 			}
 		}
 	}
 	slices.Sort(refs)
 	refs = slices.Compact(refs)
+
+	// Read the blobs, compare them with their labels, and write the intact ones.
 	if err := w.repo.Pace(ctx, size); err != nil {
 		return false, err
 	}
@@ -63,7 +74,8 @@ func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) b
 	for i, ref := range refs {
 		old, known := labels[ref]
 		b := labelOf(ref, old.sourceID, data[i])
-		if data[i] != nil && (!known || [blakeBytes]byte(old.hash[:]) == [blakeBytes]byte(b.hash[:])) {
+		fitsLabel := !known || [blakeBytes]byte(old.hash[:]) == [blakeBytes]byte(b.hash[:])
+		if data[i] != nil && fitsLabel {
 			blobs = append(blobs, b)
 		} else if set.mayNeed(ref) {
 			return false, nil
@@ -75,7 +87,7 @@ func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) b
 	return true, nil
 }
 
-// labelled is a blob that has its number already.
+// labelled is the bytes of a blob together with its label, which has the blob's number.
 type labelled struct {
 	label
 	data []byte
@@ -86,7 +98,7 @@ func labelOf(ref Ref, sourceID SourceID, data []byte) labelled {
 	return labelled{label{ref, sourceID, hash}, data}
 }
 
-// writeBlobs writes blobs of one kind, which ascend.
+// writeBlobs writes blobs to new packs. The blobs must be of one kind, and ascend by number.
 func (r *Repository) writeBlobs(ctx context.Context, blobs []labelled) error {
 	var d draft
 	for i, b := range blobs {

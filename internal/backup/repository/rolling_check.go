@@ -12,48 +12,59 @@ import (
 // backup after the other remembers its last listing, and compares a few directories with it in each
 // backup. At any difference it lists everything, as a single backup does (health.go).
 //
-//  1. A rolling check goes on only from a backup of this process that has come to its end, and only
-//     while its inventory is the newest.
+//  1. A rolling check continues only from a finished backup of this process, and only while the
+//     inventory of that backup is the newest.
 //
 //     Why: a write that has failed may have happened, and another backup may have removed packs.
 //
-//  2. Each backup looks for the headers, the oldest and the newest snapshot, and its own new files.
+//  2. Each backup checks that these files exist: the headers, the oldest and the newest snapshot,
+//     and the backup's own new files.
 //
-//     Why the oldest: another prune that was killed has written no inventory, but has begun there.
+//     Why the oldest: if another process was killed during a prune, it has written no inventory.
+//     But it has removed the oldest snapshot first.
 //
-//  3. A prune makes no rolling check.
+//  3. A prune never relies on a rolling check, and lists all files.
 //
-//     Why: it must not remove a snapshot for the sake of one that has lost a pack.
+//     Why: it must not remove an old snapshot in favour of a newer one that has lost a pack.
 //
-//  4. The time of a check moves on only after a whole round, to the time at which that began.
+//  4. The time of the last check (health.since) advances only after a whole round through the
+//     directories. It becomes the time at which that round began.
 //
 //     Why: a file may have been touched just after it was listed, and must then be read.
 
-// rollingCheck is what a backup leaves to the next one of its process.
+// rollingCheck is the state of the rolling check, which one backup hands to the next backup of the
+// same process.
 type rollingCheck struct {
 	packs     *packList
 	inventory file
 
 	at     string    // the directory that was listed last
-	last   time.Time // when it was listed
-	credit float64   // files that may be listed; negative after a large directory
-	newest file      // of the listed files
-	begun  int64     // its time, when this round began
+	last   time.Time // when that directory was listed
+	credit float64   // how many more files may be listed; negative after a large directory
+	newest file      // the newest file that any listing has shown
+	begun  int64     // the time of the file that was the newest when this round began
 }
 
 const (
-	// roundTime leaves a margin to the day that the manual promises.
-	roundTime      = 20 * time.Hour
-	minListedFiles = 256 // a backup lists at least so many, on average
-	dirFiles       = 16  // the request for a directory counts as so many files
-	maxFresh       = 256 // of its new files a backup looks for; the others wait for the listing
+	// roundTime is the time in which the rolling check reaches all directories. It leaves a margin,
+	// because the manual promises a day.
+	roundTime = 20 * time.Hour
+
+	minListedFiles = 256 // each backup lists at least this many files, on average
+	dirFiles       = 16  // the request to list a directory costs as much as this many files
+
+	// maxFresh is how many of its new files a backup probes. The others are checked when their
+	// directory is listed.
+	maxFresh = 256
 )
 
-// AllowRollingCheck allows this Writer to look at only a part of the files. It may then build on a
-// file that was lost in the last roundTime. Call it before Repair.
+// AllowRollingCheck allows this Writer to check only a part of the files. It may then build on a
+// file that was lost within the last roundTime. Call it before Repair.
 func (w *Writer) AllowRollingCheck() { w.mayRoll = w.rolling != nil }
 
-// seemsUnchanged continues the rolling check, unless the Writer has committed its snapshot.
+// seemsUnchanged makes one step of the rolling check, and reports whether it has found everything
+// as expected. Once the Writer has committed its snapshot, it lists no further directories, and
+// checks only the new files and the headers.
 func (w *Writer) seemsUnchanged(ctx context.Context) (bool, error) {
 	repo := w.repo
 	h := w.health
@@ -62,10 +73,13 @@ func (w *Writer) seemsUnchanged(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	snapshots := repo.Snapshots()
-	if h.noted || check.packs != repo.packs.Load() || len(snapshots) == 0 ||
-		h.inventory.name != check.inventory.name || h.inventory.stamp != check.inventory.stamp {
+	samePackList := check.packs == repo.packs.Load()
+	sameInventory := h.inventory.name == check.inventory.name && h.inventory.stamp == check.inventory.stamp
+	if h.noted || !samePackList || !sameInventory || len(snapshots) == 0 {
 		return false, nil
 	}
+
+	// Probe some files by reading their last byte (rule 2 above).
 	sought := repo.takeFresh()
 	if !w.committed {
 		if same, err := w.checkNextDirs(ctx); err != nil || !same {
@@ -85,15 +99,21 @@ func (w *Writer) seemsUnchanged(ctx context.Context) (bool, error) {
 	return err == nil && slices.Equal(heads, repo.heads), err
 }
 
-// checkNextDirs reports whether the next directories are as expected.
+// checkNextDirs lists the next few directories, and reports whether they are as expected. It lists
+// enough files to reach all directories within roundTime.
 func (w *Writer) checkNextDirs(ctx context.Context) (same bool, _ error) {
-	check, expected := w.rolling, w.repo.tallies()
+	check := w.rolling
+	expected := w.repo.tallies()
 	dirs := slices.Sorted(maps.Keys(expected))
 	round := float64(total(expected).files + dirFiles*len(dirs))
-	// The monotonic clock stands still while a machine sleeps.
+	// Ask the wall clock too, because the monotonic clock stops while a machine sleeps.
 	passed := max(time.Since(check.last), time.Since(check.last.Round(0)))
-	check.credit = min(check.credit, 0) + max(minListedFiles, round*float64(passed)/float64(roundTime))
+	earned := max(minListedFiles, round*float64(passed)/float64(roundTime))
+	debt := min(check.credit, 0)
+	check.credit = debt + earned
 	check.last = time.Now()
+
+	// Continue after the directory that was listed last, and wrap around at the end.
 	next, _ := slices.BinarySearch(dirs, check.at+"\x00")
 	for _, dir := range slices.Concat(dirs[next:], dirs[:next]) {
 		if check.credit <= 0 {
@@ -106,7 +126,8 @@ func (w *Writer) checkNextDirs(ctx context.Context) (same bool, _ error) {
 		check.at = dir
 		check.credit -= float64(found.files + dirFiles)
 		check.newest = newer(check.newest, found.newest)
-		if dir == dirs[len(dirs)-1] { // rule 4
+		// A round is complete, so the time of the last check advances (rule 4 above).
+		if dir == dirs[len(dirs)-1] {
 			w.health.since = check.begun
 			check.begun = check.newest.touched
 		}
@@ -114,7 +135,8 @@ func (w *Writer) checkNextDirs(ctx context.Context) (same bool, _ error) {
 	return true, nil
 }
 
-// tallyOf lists one of the directories of tallies.
+// tallyOf lists one directory and returns its tally. It counts the same kinds of files as
+// Repository.tallies does.
 func (r *Repository) tallyOf(ctx context.Context, dir string) (t tally, _ error) {
 	err := r.scan(ctx, dir, func(f file) error {
 		var counts bool
@@ -142,7 +164,8 @@ func (r *Repository) noteFresh(f file) {
 	}
 }
 
-// takeFresh returns files that snapshots need, and that were written since the last call.
+// takeFresh returns the headers, snapshots and packs that were written since the last call, up to
+// maxFresh of them.
 func (r *Repository) takeFresh() (files []file) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -13,14 +13,15 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// scheduled makes a backup with one new content, in the process that has made the last one.
+// scheduled waits for the time after, and then makes a backup with one new content. It reuses repo,
+// as a server with a schedule does. It returns how many files the backup has listed.
 func (s *site) scheduled(repo *Repository, after time.Duration) (listed int) {
 	s.Helper()
 	time.Sleep(after)
 	s.now[fmt.Sprint("key", len(s.states))] = fmt.Sprint("content", len(s.states))
 	s.backend.listed = 0
 	s.kept = repo
-	must.Succeed(s, s.backup(-1))
+	must.Succeed(s, s.backup(keepAll))
 	s.kept = nil
 	return s.backend.listed
 }
@@ -29,14 +30,15 @@ func (s *site) scheduled(repo *Repository, after time.Duration) (listed int) {
 // clock.
 func withRollingCheck(t *testing.T, test func(*site, *Repository)) {
 	s := newSite(t)
-	// All tests share these two. Channels that they first make in a bubble would work only there.
+	// All tests share the compressor and the expander. Use both before the synctest bubble, because
+	// channels that they first create in a bubble work only there.
 	_, err := expander().DecodeAll(compressor().EncodeAll([]byte("names"), nil), nil)
 	must.Succeed(t, err)
 	synctest.Test(t, func(t *testing.T) {
 		s.T = t
 		s.batch = 0
 		s.first = time.Now().Add(-time.Hour)
-		must.Succeed(t, s.backup(-1))
+		must.Succeed(t, s.backup(keepAll))
 		repo := s.open()
 		for range 60 {
 			s.scheduled(repo, time.Minute)
@@ -57,7 +59,7 @@ func TestRollingCheckListsLittle(t *testing.T) {
 			s.Errorf("a backup lists %d of %d files", listed/20, len(s.backend.files))
 		}
 		s.backend.read = nil
-		must.Succeed(s, s.backup(-1))
+		must.Succeed(s, s.backup(keepAll))
 		if len(s.backend.read) > 8 {
 			s.Errorf("another process does not trust the inventory, and reads %q", s.backend.read)
 		}
@@ -73,10 +75,15 @@ func TestRollingCheckFindsEachLoss(t *testing.T) {
 			files, _ := s.below(dir)
 			name := files[s.rand.IntN(len(files))]
 			s.touch(name, 0)
+			// Half of the files are lost, and the others are modified.
 			if i%2 == 0 {
 				delete(s.backend.files, name)
 			}
-			for backups, n := 1+i/6*4, 0; n < backups; n++ {
+			backups := 1 // during the next day
+			if i >= 6 {
+				backups = 5
+			}
+			for range backups {
 				s.scheduled(repo, 24*time.Hour/time.Duration(backups))
 			}
 			if f := s.verify(1); !f.Clean() || f.Single {
@@ -86,8 +93,9 @@ func TestRollingCheckFindsEachLoss(t *testing.T) {
 	})
 }
 
-// TestRollingCheckAfterAnotherPrune needs contents again that another process was removing when it
-// ended.
+// TestRollingCheckAfterAnotherPrune lets another process prune, and either finish or be killed
+// halfway. The store then gets the pruned contents back. The next backup must notice the prune, and
+// not rely on the removed packs.
 func TestRollingCheckAfterAnotherPrune(t *testing.T) {
 	withRollingCheck(t, func(s *site, repo *Repository) {
 		for _, changes := range []int{150, -1} {
@@ -113,16 +121,22 @@ func TestRollingCheckAfterAnotherPrune(t *testing.T) {
 func TestIndexOutlivesItsProcess(t *testing.T) {
 	bothKinds(t, func(s *site) {
 		readsIndex := func() bool {
-			s.now[fmt.Sprint("copy", len(s.now))], s.now[fmt.Sprint(len(s.now))] = "same", fmt.Sprint(len(s.now))
+			n := fmt.Sprint(len(s.now))
+			s.now["copy"+n] = "same"
+			s.now[n] = n
 			s.backend.read = nil
-			must.Succeed(s, s.backup(-1))
+			must.Succeed(s, s.backup(keepAll))
 			return slices.ContainsFunc(s.backend.read,
 				func(name string) bool { return strings.HasPrefix(name, indexDir) })
 		}
-		first, second := s.local, s.TempDir()
+		first := s.local
+		second := s.TempDir()
 		for i, host := range []string{first, first, second, first, first} {
 			s.local = host
-			if readsIndex() != (i == 2 || i == 3) {
+			// A host reads the index files only if another host has written some that its local
+			// table lacks.
+			wantRead := i == 2 || i == 3
+			if readsIndex() != wantRead {
 				s.Errorf("backup %d reads %q", i, s.backend.read)
 			}
 		}
@@ -140,11 +154,13 @@ func TestFailedLocalDiskRemovesNothing(t *testing.T) {
 	s := newSite(t)
 	for range 3 {
 		s.churn(20, 20)
-		must.Succeed(t, s.backup(-1))
+		must.Succeed(t, s.backup(keepAll))
 	}
 	s.kept = s.open()
 	s.kept.Local.Path = ""
-	s.backend.removing = func(name string) { // between the checks of the prune and its marking
+	// Make the local disk fail when the prune removes a snapshot. That is after the prune's checks,
+	// and before it marks the live blobs.
+	s.backend.removing = func(name string) {
 		r := s.kept.Local.NewRecords()
 		for strings.HasPrefix(name, snapshotsDir) && s.kept.Local.Err() == nil {
 			r.Add(0, make([]byte, 1<<19))

@@ -16,8 +16,8 @@ import (
 // Entry is an element of a tree.
 type Entry struct {
 	Key   []byte
-	Value []byte // empty: the key was removed
-	Blobs []Blob // that it needs
+	Value []byte // empty if the key was removed
+	Blobs []Blob // the blobs that hold the entry's contents
 }
 
 // Lacks reports whether the store had lost some of the entry's contents.
@@ -25,17 +25,17 @@ func (e *Entry) Lacks() bool {
 	return slices.ContainsFunc(e.Blobs, func(b Blob) bool { return b.Ref == 0 })
 }
 
-// Blob is what an entry knows of a blob.
+// Blob is the reference from an entry to a blob.
 type Blob struct {
 	Ref Ref
-	// Sum is the CRC32C of a content. It outlives the pack, so it can check what replaces a lost
-	// blob. Zero is unknown, as in all entries of version 1.
+	// Sum is the CRC32C of a content. It is stored outside of the content's pack, so it can verify
+	// the replacement of a lost blob. Zero means unknown, as in all entries of format version 1.
 	Sum uint32
 }
 
-// Doubtful reports whether only [Repository.Judge] can say that some bytes are those of the blob.
-// The healing of 0.3.0 could write a buffer that it had not filled, and nothing but its end shows
-// that.
+// Doubtful reports whether data may be wrong although its seal is good, so that [Repository.Judge]
+// must decide. When release 0.3.0 healed a blob, it could write a buffer that it had not filled.
+// The only sign is that the blob has no checksum and ends in zeros.
 func (b Blob) Doubtful(data []byte) bool { return b.Sum == 0 && endsInZeros(data) }
 
 func endsInZeros(data []byte) bool {
@@ -46,8 +46,9 @@ func endsInZeros(data []byte) bool {
 // Cursor returns entries in the order of their keys, and then nil. They stay valid.
 type Cursor func() (*Entry, error)
 
-// Run is a sorted list of entries, in compressed blocks. Its pages are blocks too, with an entry
-// for each other block: its first key and its number.
+// Run is a sorted list of entries, stored in compressed blocks. Its pages are an index of these
+// blocks. A page is itself a block, with one entry for each indexed block: that block's first key
+// and its number.
 //
 // A run never changes, so snapshots share it. The pages let a restore of one bucket begin in the
 // middle.
@@ -60,8 +61,8 @@ const (
 	blockBytes = 256 << 10
 	// maxBlock is enough for the entry of the largest object, which names 51 million blobs.
 	maxBlock = 512 << 20
-	// blockV2 begins a block with sums. Version 1 reads it as the length of a key that no block
-	// has.
+	// blockV2 begins each block of format version 2, whose entries have checksums. A reader of
+	// version 1 takes it for the length of an impossibly long key, and fails.
 	blockV2 = "\xff\xff\xff\xff\x7f\x02"
 )
 
@@ -85,18 +86,18 @@ type RunWriter struct {
 	entries, page block
 }
 
-// block is being filled. Its blob numbers are stored as differences, which are small for blobs that
-// were written together.
+// block is a block of entries that is being filled. It stores each blob number as the difference
+// from the one before, which is small for blobs that were written together.
 type block struct {
-	data  []byte
-	first []byte // key
-	ref   Ref    // the last one
+	data     []byte
+	firstKey []byte
+	lastRef  Ref
 }
 
 // NewRun begins a run.
 func (w *Writer) NewRun() *RunWriter { return &RunWriter{w: w} }
 
-// Add adds an entry with a greater key than those before.
+// Add appends an entry. Its key must be greater than all keys before it.
 func (r *RunWriter) Add(e *Entry) error {
 	r.entries.add(e)
 	if len(r.entries.data) < blockBytes {
@@ -111,7 +112,8 @@ func (r *RunWriter) Close() (Run, error) {
 	return r.run, err
 }
 
-// flush writes the block, and the page if it has so many bytes.
+// flush writes the current block of entries. It also writes the current page if that has reached
+// pageBytes.
 func (r *RunWriter) flush(pageBytes int) error {
 	if len(r.entries.data) > 0 {
 		ref, err := r.w.PutNames(r.entries.data)
@@ -119,7 +121,7 @@ func (r *RunWriter) flush(pageBytes int) error {
 			return err
 		}
 		r.run.Bytes += int64(len(r.entries.data))
-		r.page.add(&Entry{Key: r.entries.first, Blobs: []Blob{{Ref: ref}}})
+		r.page.add(&Entry{Key: r.entries.firstKey, Blobs: []Blob{{Ref: ref}}})
 		r.entries.data = r.entries.data[:0]
 	}
 	if len(r.page.data) < pageBytes {
@@ -137,14 +139,14 @@ func (r *RunWriter) flush(pageBytes int) error {
 func (b *block) add(e *Entry) {
 	if len(b.data) == 0 {
 		b.data = append(b.data, blockV2...)
-		b.first = bytes.Clone(e.Key)
-		b.ref = 0
+		b.firstKey = bytes.Clone(e.Key)
+		b.lastRef = 0
 	}
 	b.data = binary.AppendUvarint(appendField(appendField(b.data, e.Key), e.Value), uint64(len(e.Blobs)))
 	for _, blob := range e.Blobs {
-		b.data = binary.AppendVarint(b.data, int64(blob.Ref-b.ref))
-		b.ref = blob.Ref
-		if b.ref.kind() == contents {
+		b.data = binary.AppendVarint(b.data, int64(blob.Ref-b.lastRef))
+		b.lastRef = blob.Ref
+		if blob.Ref.kind() == contents {
 			b.data = binary.LittleEndian.AppendUint32(b.data, blob.Sum)
 		}
 	}
@@ -165,8 +167,11 @@ func decodeBlock(b []byte) (entries []Entry, err error) {
 			e.Blobs = append(e.Blobs, blob)
 		}
 		entries = append(entries, e)
-		if len(entries) == 64 { // append would copy them many times
-			entries = slices.Grow(entries, 72*min(len(d.rest), blockBytes)/(len(b)-len(d.rest)))
+		// Estimate the number of remaining entries from the size of the first 64, with a margin of
+		// an eighth. Otherwise append would copy the entries many times.
+		if len(entries) == 64 {
+			decodedBytes := len(b) - len(d.rest)
+			entries = slices.Grow(entries, 72*min(len(d.rest), blockBytes)/decodedBytes)
 		}
 	}
 	if d.failed {
@@ -175,7 +180,8 @@ func decodeBlock(b []byte) (entries []Entry, err error) {
 	return entries, nil
 }
 
-// ReadNames returns what was given to PutNames, or fault.Corrupt.
+// ReadNames returns the bytes that PutNames has stored as the blob ref. It returns fault.Corrupt if
+// no copy is intact.
 func (r *Repository) ReadNames(ctx context.Context, ref Ref) ([]byte, error) {
 	blobs, err := r.readRefs(ctx, []Ref{ref}, nil)
 	if err != nil {
@@ -202,7 +208,8 @@ func (r *Repository) readBlock(ctx context.Context, ref Ref) ([]Entry, error) {
 	return r.blocks.Get(ctx, ref, read)
 }
 
-// readPage returns an entry for each block that a page of a run names.
+// readPage reads a page of a run. Each returned entry has the first key and the number of one
+// block.
 func (r *Repository) readPage(ctx context.Context, ref Ref) ([]Entry, error) {
 	blocks, err := r.readBlock(ctx, ref)
 	if slices.ContainsFunc(blocks, func(e Entry) bool { return len(e.Blobs) != 1 }) {
@@ -211,8 +218,9 @@ func (r *Repository) readPage(ctx context.Context, ref Ref) ([]Entry, error) {
 	return blocks, err
 }
 
-// readRun returns the entries from a key on.
+// readRun returns a cursor over the entries of a run whose keys are not less than from.
 func (r *Repository) readRun(ctx context.Context, run Run, from []byte) Cursor {
+	// before returns how many entries have a key that is less than from.
 	before := func(all []Entry) int {
 		return sort.Search(len(all), func(i int) bool { return bytes.Compare(all[i].Key, from) >= 0 })
 	}
@@ -224,8 +232,10 @@ func (r *Repository) readRun(ctx context.Context, run Run, from []byte) Cursor {
 		return blocks
 	}
 	pages := run.Pages
-	if len(from) > 0 && len(pages) > 1 { // long keys make a hundred pages
-		pages = pages[sort.Search(len(pages)-1, func(i int) bool { return before(page(pages[i+1])) == 0 }):]
+	// Find the first page by binary search, because a run with long keys can have a hundred pages.
+	if len(from) > 0 && len(pages) > 1 {
+		start := sort.Search(len(pages)-1, func(i int) bool { return before(page(pages[i+1])) == 0 })
+		pages = pages[start:]
 	}
 	var blocks, entries []Entry
 	return func() (*Entry, error) {
@@ -233,6 +243,7 @@ func (r *Repository) readRun(ctx context.Context, run Run, from []byte) Cursor {
 			if len(blocks) == 0 {
 				blocks = page(pages[0])
 				pages = pages[1:]
+				// The last block that begins before the key may still contain it.
 				blocks = blocks[max(before(blocks)-1, 0):]
 				continue
 			}

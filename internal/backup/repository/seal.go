@@ -17,7 +17,7 @@ import (
 )
 
 // Each piece of a file is sealed on its own: a blob, the table, or a page of labels. So a reader
-// fetches only the range that it needs, and a flipped bit costs one piece.
+// fetches only the range that it needs, and a flipped bit destroys only one piece.
 //
 //  1. A seal is bound to the name of the file, and to the kind and the number of the piece.
 //
@@ -31,12 +31,13 @@ import (
 //
 //  3. The encrypted master key contains the ids in the header.
 //
-//     Why: anybody can compute the sum of a header. They could otherwise pass the repository off as
-//     that of another store.
+//     Why: anybody can compute the checksum of a header. An attacker could otherwise change the
+//     ids, and pass the repository off as the backup of another store.
 //
 // Without encryption the tag is a plain hash. It finds accidents, but stops no attacker.
 
-// masterKey is random. It is nil in a repository without encryption.
+// masterKey is the random secret from which the key of each file is derived. It is nil in a
+// repository without encryption.
 type masterKey []byte
 
 const (
@@ -45,7 +46,9 @@ const (
 	maxWorkFactor = 20
 )
 
-// newMasterKey also returns the key as a file of age. bound is the rest of the header.
+// newMasterKey creates a master key. sealed is the key as an age file, encrypted with the
+// passphrase. bound has the ids from the header, and is encrypted together with the key (rule 3
+// above).
 func newMasterKey(passphrase, bound string) (key masterKey, sealed []byte, err error) {
 	to, err := age.NewScryptRecipient(passphrase)
 	if err != nil {
@@ -60,8 +63,9 @@ func newMasterKey(passphrase, bound string) (key masterKey, sealed []byte, err e
 	return key, sealed, err
 }
 
-// openMasterKey bounds the work factor, because the header chooses it and scrypt would take any
-// amount of memory.
+// openMasterKey decrypts a master key that newMasterKey has sealed. It limits the work factor of
+// scrypt, because that factor comes from the header, and a high one could take any amount of
+// memory.
 func openMasterKey(passphrase, bound string, sealed []byte) (masterKey, error) {
 	identity, err := age.NewScryptIdentity(passphrase)
 	if err != nil {
@@ -80,7 +84,8 @@ func openMasterKey(passphrase, bound string, sealed []byte) (masterKey, error) {
 	return key, nil
 }
 
-// piece says what a sealed range of a file is. With its number it is unique in the file.
+// piece is the kind of a sealed range of a file. The kind and the number of a range together are
+// unique within the file.
 type piece uint32
 
 const (
@@ -93,11 +98,12 @@ const (
 // sealer protects the pieces of one file, and binds them to its name.
 type sealer struct {
 	file file
-	gcms []cipher.AEAD // one for each master key; none: only checksums
+	gcms []cipher.AEAD // one for each master key; empty without encryption
 	seed uint64
 }
 
-// sealerOf seals with the first master key, and opens with any: see Open.
+// sealerOf returns the sealer of a file. It seals with the first master key, and opens with any of
+// them. [Open] explains why there can be several.
 func (r *Repository) sealerOf(f file) sealer {
 	if r.keys[0] == nil {
 		return sealer{file: f, seed: xxh3.HashString(f.name)}
@@ -110,7 +116,8 @@ func (r *Repository) sealerOf(f file) sealer {
 	return s
 }
 
-// orPanic is for errors that only wrong constants can cause.
+// orPanic returns v, or panics if there is an error. It is for errors that only wrong constants can
+// cause.
 func orPanic[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
@@ -118,12 +125,12 @@ func orPanic[T any](v T, err error) T {
 	return v
 }
 
-// appendUnsealed appends a piece with room for its tag.
+// appendUnsealed appends data to b, followed by room for the tag that seal will write.
 func appendUnsealed(b, data []byte) []byte {
 	return append(append(b, data...), make([]byte, tagBytes)...)
 }
 
-// seal works in place, on a piece with room for its tag.
+// seal seals a piece in place. The last tagBytes of b are the room for the tag.
 func (s sealer) seal(b []byte, what piece, number uint64) {
 	data := b[:len(b)-tagBytes]
 	if s.gcms != nil {
@@ -134,7 +141,7 @@ func (s sealer) seal(b []byte, what piece, number uint64) {
 	copy(b[len(data):], sum[:])
 }
 
-// open is the inverse of seal.
+// open verifies a sealed piece, and returns its data. It may overwrite b.
 func (s sealer) open(b []byte, what piece, number uint64) ([]byte, error) {
 	size := len(b) - tagBytes
 	if size >= 0 && s.gcms == nil && s.checksum(b[:size], what, number) == [tagBytes]byte(b[size:]) {
@@ -142,7 +149,8 @@ func (s sealer) open(b []byte, what piece, number uint64) ([]byte, error) {
 	}
 	for i, gcm := range s.gcms {
 		into := b[:0]
-		if i < len(s.gcms)-1 { // a failure overwrites it
+		// Decrypt in place only with the last key, because a failed attempt overwrites its output.
+		if i < len(s.gcms)-1 {
 			into = nil
 		}
 		if data, err := gcm.Open(into, nonce(what, number), b, nil); err == nil {

@@ -24,19 +24,20 @@ import (
 
 func init() { passwordcost.ScryptWorkFactor = 4 }
 
-// memory is a backend that refuses to change a file, and can stop working after some changes.
+// memory is a backend in memory. It panics if a name is written twice, and can stop working after a
+// number of changes.
 type memory struct {
 	mu      sync.Mutex
 	files   map[string][]byte
-	times   map[string]time.Time // also of removed files
+	times   map[string]time.Time // when each file was modified; removed files stay in this map
 	stamps  map[string]int       // how often each file was touched
-	reads   int                  // until one fails; 0 = none does
-	changes int                  // until it stops; negative = never
+	reads   int                  // counts down to the one read that fails; 0 = no read fails
+	changes int                  // how many more writes and removals succeed; negative = all do
 
-	listed   int // files
-	read     []string
-	removing func(name string) // may be nil
-	failed   []func()          // changes that it has answered with an error, and may still do
+	listed   int               // counts the files in all listings
+	read     []string          // the name of the file of each read
+	removing func(name string) // is called before each removal; may be nil
+	failed   []func()          // changes that were answered with an error, and may still happen
 }
 
 var errKilled = fault.New(fault.Unavailable, "killed")
@@ -104,21 +105,21 @@ func (m *memory) List(_ context.Context, dir string) (files []backend.File, _ er
 	return files, nil
 }
 
-// state has the content of each key.
+// state is a simulated store, which maps each key to its content.
 type state map[string]string
 
-// site is a map that is backed up, with what each snapshot must have.
+// site is a simulated store with its repository. It remembers what each snapshot must contain.
 type site struct {
 	*testing.T
 	backend *memory
 	local   string
-	key     masterKey // encrypts without the cost of scrypt
+	key     masterKey // lets a test encrypt without the cost of scrypt
 	rand    *rand.Rand
 	now     state
-	states  []state     // by Snapshot.Changed
-	first   time.Time   // of the snapshots
-	batch   int         // see spill.Dir
-	kept    *Repository // of a process that makes one backup after the other; nil = each has its own
+	states  []state     // the state that each snapshot has saved, indexed by Snapshot.Changed
+	first   time.Time   // the time of the first snapshot
+	batch   int         // the value for spill.Dir.Batch
+	kept    *Repository // is reused by each backup, as in a server; nil = each backup opens its own
 }
 
 const testStore = "0123456789abcdef"
@@ -131,6 +132,7 @@ func newSite(t *testing.T) *site {
 	return s
 }
 
+// bothKinds runs a test once with a plain repository, and once with an encrypted one.
 func bothKinds(t *testing.T, test func(*site)) {
 	t.Parallel()
 	for name, key := range map[string]masterKey{"plain": nil, "encrypted": random(keyBytes)} {
@@ -166,7 +168,7 @@ func (s *site) useDisk(repo *Repository) {
 	repo.Local.Batch = s.batch
 }
 
-// churn changes or removes n of some keys.
+// churn makes n random changes and removals, among the given number of different keys.
 func (s *site) churn(n, keys int) {
 	for range n {
 		if key := fmt.Sprint("key", s.rand.IntN(keys)); s.rand.IntN(4) == 0 {
@@ -182,7 +184,10 @@ func sourceIDOf(content string) SourceID {
 	return SourceID(sum[:])
 }
 
-// backup keeps so many earlier snapshots, or all if that is negative.
+// keepAll tells site.backup not to prune.
+const keepAll = -1
+
+// backup makes a snapshot, and then prunes all but keep earlier snapshots.
 func (s *site) backup(keep int) error {
 	ctx := s.Context()
 	l, err := TakeLock(ctx, s.backend, 1, s.local, func(error) {})
@@ -201,7 +206,8 @@ func (s *site) backup(keep int) error {
 		}
 		s.useDisk(repo)
 	}
-	repo.keys[0], repo.tables.Limit = s.key, 1 // as if there were many packs
+	repo.keys[0] = s.key
+	repo.tables.Limit = 1 // tables drop out of the cache, as if there were many packs
 	w, err := repo.NewWriter(ctx, l)
 	if err != nil {
 		return err
@@ -281,13 +287,15 @@ func (s *site) writeChanges(w *Writer, before state) (_ Run, err error) {
 	return out.Close()
 }
 
-// restores reports whether all snapshots have their state. No snapshot may have wrong contents.
+// restores reports whether each of the snapshots returns the state that it has saved. A missing
+// content makes it return false, and a wrong content fails the test.
 func (s *site) restores(repo *Repository, snapshots []SnapshotName) bool {
 	s.Helper()
 	for _, name := range snapshots {
 		snap, err := repo.Snapshot(s.Context(), name)
 		must.Succeed(s, err)
-		got, want := state{}, s.states[snap.Changed]
+		got := state{}
+		want := s.states[snap.Changed]
 		must.Succeed(s, repo.Below(s.Context(), snap.Files, nil).Each(func(e *Entry) error {
 			blobs, err := repo.Read(s.Context(), e.Blobs, nil)
 			got[string(e.Key)] = string(blobs[0])
@@ -310,13 +318,17 @@ func (s *site) verify(share float64) *Findings {
 	return f
 }
 
+// whole fails the test unless Verify finds no damage, and all snapshots can be restored.
 func (s *site) whole(when string) {
 	s.Helper()
-	if repo, f := s.open(), s.verify(1); !f.Clean() || !s.restores(repo, repo.Snapshots()) {
+	repo := s.open()
+	f := s.verify(1)
+	if !f.Clean() || !s.restores(repo, repo.Snapshots()) {
 		s.Fatalf("%s: a snapshot differs; damaged %q, broken %v", when, f.Damaged, f.Broken)
 	}
 }
 
+// below returns the sorted names and the total size of the files whose names begin with dir.
 func (s *site) below(dir string) (names []string, size int) {
 	for name, b := range s.backend.files {
 		if strings.HasPrefix(name, dir) {
@@ -328,13 +340,14 @@ func (s *site) below(dir string) (names []string, size int) {
 	return names, size
 }
 
+// flip flips one bit in a file, in a way that no listing shows.
 func (s *site) flip(name string, at int) {
 	b := bytes.Clone(s.backend.files[name])
 	b[at] ^= 1 << s.rand.IntN(8)
 	s.backend.files[name] = b
 }
 
-// touch is flip by a program, which the listing shows.
+// touch flips one bit in a file as a program would, so that the listing shows a new time and stamp.
 func (s *site) touch(name string, at int) {
 	s.flip(name, at)
 	s.backend.stamps[name]++

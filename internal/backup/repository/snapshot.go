@@ -16,23 +16,24 @@ import (
 type Snapshot struct {
 	Name SnapshotName `json:"-"`
 
-	Parent  string   `json:"parent,omitempty"`  // id of the snapshot that Tree.Added continues
-	Follows string   `json:"follows,omitempty"` // id of the newest snapshot at its commit; "" = unknown
+	Parent  string   `json:"parent,omitempty"`  // the id of the snapshot to which Tree.Added is relative
+	Follows string   `json:"follows,omitempty"` // the id of the snapshot before it at its commit; "" = unknown
 	Volumes []Volume `json:"volumes"`
 	Files   Tree     `json:"files"`
 
-	Changed int64 `json:"changed"`        // entries of the volumes
-	Written int64 `json:"written"`        // bytes
-	Lost    int64 `json:"lost,omitempty"` // entries with contents that the store could not read
+	Changed int64 `json:"changed"`        // counts the entries of the volumes that have changed
+	Written int64 `json:"written"`        // counts the bytes that the backup has written
+	Lost    int64 `json:"lost,omitempty"` // counts the entries whose contents the store could not read
 }
 
-// Volume is one namespace of a store.
+// Volume is what a snapshot has of one volume of the store.
 type Volume struct {
 	ID            cluster.ServiceID `json:"id"`
-	ObjectServers map[uint8]int     `json:"object_servers"` // by storage class
-	Bytes         int64             `json:"bytes"`          // on them, about
+	ObjectServers map[uint8]int     `json:"object_servers"` // the number of servers for each storage class
+	Bytes         int64             `json:"bytes"`          // roughly the bytes in use on these servers
 	Tree          Tree              `json:"tree"`
-	// Positions has all name servers.
+
+	// Positions has the position of the snapshot's cut in the journal of each name server.
 	Positions map[cluster.ServiceID]cluster.CutPosition `json:"marks"`
 }
 
@@ -46,7 +47,8 @@ func (s *Snapshot) Volume(id cluster.ServiceID) *Volume {
 	return nil
 }
 
-// trees yields the tree of each volume, and then the files with the id 0.
+// trees yields the tree of each volume with the volume's id, and then the tree of the files with
+// the id 0.
 func (s *Snapshot) trees(yield func(cluster.ServiceID, Tree) bool) {
 	for _, v := range s.Volumes {
 		if !yield(v.ID, v.Tree) {
@@ -72,18 +74,22 @@ func (s *Snapshot) runs(yield func(Run) bool) {
 
 // SnapshotName is what a listing says about a snapshot.
 type SnapshotName struct {
-	ID    string // a serial and the time. The serial gives the order, because clocks can be wrong
+	// ID is a serial followed by the time. Snapshots are ordered by the serial, because clocks can
+	// be wrong.
+	ID    string
 	Time  time.Time
 	files []file
 }
 
 const timeLayout = "2006-01-02T15-04-05.000Z" // some file systems allow no colons
 
-// String returns the time as --at takes it.
+// String returns the snapshot's time in the form that the flag --at accepts.
 func (n SnapshotName) String() string { return n.Time.Format("2006-01-02T15:04:05.000Z") }
 
 func (n SnapshotName) is(other SnapshotName) bool { return n.ID == other.ID }
 
+// snapshotNames groups the copies of each snapshot into one SnapshotName. files must be sorted by
+// name.
 func snapshotNames(files []file) (snapshots []SnapshotName) {
 	for _, f := range files {
 		_, text, _ := strings.Cut(f.stem, "-")
@@ -125,8 +131,8 @@ func (r *Repository) Snapshot(ctx context.Context, name SnapshotName) (*Snapshot
 		name.ID)
 }
 
-// EachSnapshot reads all snapshots, several at a time. i is the position in names. snap is nil for
-// a damaged snapshot.
+// EachSnapshot reads the given snapshots, several at a time, and calls fn for each. i is the index
+// in names. snap is nil for a damaged snapshot.
 func (r *Repository) EachSnapshot(ctx context.Context, names []SnapshotName,
 	fn func(i int, snap *Snapshot) error) error {
 	return each(ctx, positions(len(names)), func(ctx context.Context, i int) error {
@@ -138,6 +144,7 @@ func (r *Repository) EachSnapshot(ctx context.Context, names []SnapshotName,
 	})
 }
 
+// positions returns the numbers from 0 to n-1.
 func positions(n int) []int {
 	all := make([]int, n)
 	for i := range all {
@@ -146,8 +153,9 @@ func positions(n int) []int {
 	return all
 }
 
-// HasSnapshotBetween reports whether a backend may have a snapshot after one time, and up to
-// another, also behind a delete marker. It needs no passphrase.
+// HasSnapshotBetween reports whether a backend may have a snapshot whose time is later than after
+// and not later than upTo. Snapshots behind delete markers count too. It returns true if the
+// backend cannot be listed, and needs no passphrase.
 func HasSnapshotBetween(ctx context.Context, be backend.Backend, after, upTo time.Time) bool {
 	repo := newRepository(be)
 	files, err := repo.list(ctx, snapshotsDir)
@@ -159,22 +167,25 @@ func HasSnapshotBetween(ctx context.Context, be backend.Backend, after, upTo tim
 	})
 }
 
-// CheckHidden returns fault.Corrupt if a delete marker hides a snapshot that is newer than one, and
-// not after a time. A Prune only hides older ones. Zero values are no limits.
+// CheckHidden returns fault.Corrupt if a delete marker hides a snapshot that is newer than after,
+// and whose time is not later than upTo. A zero argument sets no limit. Older hidden snapshots are
+// normal, because a prune hides them.
 //
 // Without this check, an attacker could hide the last snapshots, and a restore would silently take
 // an old one.
 func (r *Repository) CheckHidden(ctx context.Context, after SnapshotName, upTo time.Time) error {
 	snapshots := r.Snapshots()
 	for _, n := range slices.Backward(r.hiddenSnapshots(ctx)) {
-		if n.ID > after.ID && (upTo.IsZero() || !n.Time.After(upTo)) && !slices.ContainsFunc(snapshots, n.is) {
+		inRange := n.ID > after.ID && (upTo.IsZero() || !n.Time.After(upTo))
+		if inRange && !slices.ContainsFunc(snapshots, n.is) {
 			return fault.New(fault.Corrupt, "the backup of %s in %s is behind a delete marker", n, r)
 		}
 	}
 	return nil
 }
 
-// hiddenSnapshots returns none if the server cannot tell, which must not stop a restore.
+// hiddenSnapshots returns the snapshots that are behind delete markers. It returns none if the
+// server cannot list them, because that must not stop a restore.
 func (r *Repository) hiddenSnapshots(ctx context.Context) []SnapshotName {
 	hidden, _ := backend.Hidden(ctx, r.backend, snapshotsDir)
 	return snapshotNames(parseFiles(hidden))

@@ -9,12 +9,15 @@ import (
 
 // Tree is a sorted map of entries.
 type Tree struct {
-	Runs []Run `json:"runs"` // the oldest first; the newest entry of a key counts
-	// Added has the changes since the snapshot before, also when they were merged into another run.
+	// Runs has the oldest run first. If several runs have a key, the newest entry counts.
+	Runs []Run `json:"runs"`
+
+	// Added has the changes since the parent snapshot, even if they were merged into another run.
 	Added Run `json:"added"`
 }
 
-// Entries returns the map that some runs make, from a key on.
+// Entries merges runs, and returns their entries whose keys are not less than from. It leaves out
+// removed keys.
 func (r *Repository) Entries(ctx context.Context, runs []Run, from []byte) Cursor {
 	next := r.readRuns(ctx, runs, from)
 	return func() (*Entry, error) {
@@ -38,6 +41,7 @@ func (r *Repository) Below(ctx context.Context, t Tree, prefix []byte) Cursor {
 	}
 }
 
+// readRuns is like Entries, but also returns the empty entries of removed keys.
 func (r *Repository) readRuns(ctx context.Context, runs []Run, from []byte) Cursor {
 	cursors := make([]Cursor, len(runs))
 	for i, run := range runs {
@@ -46,7 +50,7 @@ func (r *Repository) readRuns(ctx context.Context, runs []Run, from []byte) Curs
 	return Merge(cursors...)
 }
 
-// Each calls fn for the remaining entries, until it fails.
+// Each calls fn for each remaining entry, and stops at the first error.
 func (next Cursor) Each(fn func(*Entry) error) error {
 	for {
 		e, err := next()
@@ -59,7 +63,8 @@ func (next Cursor) Each(fn func(*Entry) error) error {
 	}
 }
 
-// Merge joins cursors. Of several entries with one key, it returns that of the last cursor.
+// Merge merges cursors into one. If several cursors have the same key, the entry from the last of
+// them wins.
 func Merge(cursors ...Cursor) Cursor {
 	switch len(cursors) {
 	case 0:
@@ -74,11 +79,14 @@ func Merge(cursors ...Cursor) Cursor {
 	}
 }
 
-// Pairs returns for each key the entries of both cursors, of which one can be nil. At the end both
-// are.
+// Pairs walks two cursors side by side. Each call of the result returns their entries for the next
+// key, with nil for a cursor that lacks that key. At the end, both entries are nil.
 func Pairs(left, right Cursor) func() (l, r *Entry, err error) {
 	var nextLeft, nextRight *Entry
-	order := 0 // of the last pair
+
+	// order says which cursor the last call has consumed, and so must advance: left if it is
+	// negative, right if it is positive, and both if it is zero.
+	order := 0
 	return func() (l, r *Entry, err error) {
 		if order <= 0 {
 			nextLeft, err = left()
@@ -106,11 +114,11 @@ func Pairs(left, right Cursor) func() (l, r *Entry, err error) {
 	}
 }
 
-// Extend returns a tree with the changes of some new runs. The base stays valid, because earlier
-// snapshots have it.
+// Extend returns a new tree that has base with the runs in changes on top. base stays valid,
+// because earlier snapshots still use it.
 //
-// A removed key keeps an empty entry until its run is merged with the oldest one. If the entry went
-// earlier, the key would return from an older run.
+// A removed key keeps an empty entry until its run is merged with the oldest run. If that entry
+// were dropped earlier, the key would reappear from an older run.
 func (w *Writer) Extend(ctx context.Context, base Tree, changes ...Run) (t Tree, err error) {
 	changes = slices.DeleteFunc(slices.Clone(changes), func(run Run) bool { return run.Bytes == 0 })
 	if len(changes) == 0 {
@@ -124,21 +132,27 @@ func (w *Writer) Extend(ctx context.Context, base Tree, changes ...Run) (t Tree,
 	first := firstToMerge(t.Runs)
 	read := w.repo.readRuns
 	if first == 0 {
-		read = w.repo.Entries // no older run has the removed keys
+		// The merge includes the oldest run, so the empty entries of removed keys can be dropped.
+		read = w.repo.Entries
 	}
 	merged, err := w.merge(ctx, t.Runs[first:], read)
 	t.Runs = append(t.Runs[:first], merged)
 	return t, err
 }
 
-// firstToMerge chooses the newest runs that become one. A run joins when those after it have three
-// times its size, so there are few runs and each entry is rewritten a few times. The oldest joins
-// at the same size, so a restore reads at most twice its names.
+// firstToMerge returns the index from which on the runs are merged into one. A run is included when
+// the runs after it together have three times its size. So there are few runs, and each entry is
+// rewritten only a few times. The oldest run is included as soon as the others reach its size, so
+// that a restore reads at most twice the size of its names.
 func firstToMerge(runs []Run) (first int) {
 	first = len(runs) - 1
 	newer := int64(0)
 	for i, run := range slices.Backward(runs) {
-		if newer >= 3*run.Bytes || i == 0 && newer >= run.Bytes {
+		factor := int64(3)
+		if i == 0 {
+			factor = 1
+		}
+		if newer >= factor*run.Bytes {
 			first = i
 		}
 		newer += run.Bytes
@@ -146,7 +160,8 @@ func firstToMerge(runs []Run) (first int) {
 	return first
 }
 
-// merge flushes first, because it reads runs that may still be in memory.
+// merge writes the entries that read returns for the runs as one new run. It flushes the Writer
+// first, because the runs may still be in memory.
 func (w *Writer) merge(ctx context.Context, runs []Run, read func(context.Context, []Run, []byte) Cursor) (Run, error) {
 	if len(runs) == 1 {
 		return runs[0], nil

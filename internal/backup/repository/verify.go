@@ -15,40 +15,47 @@ import (
 
 // Findings are the result of Verify.
 type Findings struct {
-	Snapshots int            // that were checked
-	Damaged   []string       // files
+	Snapshots int            // how many snapshots were checked
+	Damaged   []string       // the names of the damaged files, sorted
 	Broken    []SnapshotName // snapshots whose names cannot be read
 	Lost      *RefSet        // blobs that a snapshot needs, and of which no copy is intact
 	Lacking   bool           // a snapshot has entries whose contents the store had lost
 	Single    bool           // a file or blob that should have two copies has one
 
-	live   *liveSet
-	intact [copies]*RefSet // blobs with at least one copy, and names with two
-	wrong  map[string]bool // entries with a blob that has other bytes than they say
+	live *liveSet
+
+	// intact[0] has the blobs with at least one intact copy. intact[1] has the blobs of names with
+	// two.
+	intact [copies]*RefSet
+
+	// wrong has the idOf of each entry that has a blob with other bytes than the entry expects.
+	wrong map[string]bool
 }
 
 // Harms reports whether a content of an entry is lost or wrong.
 func (f *Findings) Harms(e *Entry) bool {
-	return slices.ContainsFunc(e.Blobs, func(b Blob) bool { return f.Lost.Has(b.Ref) }) ||
-		len(f.wrong) > 0 && f.wrong[idOf(e)]
+	if slices.ContainsFunc(e.Blobs, func(b Blob) bool { return f.Lost.Has(b.Ref) }) {
+		return true
+	}
+	return len(f.wrong) > 0 && f.wrong[idOf(e)]
 }
 
 func (f *Findings) harmsEntries() bool { return !f.Lost.Empty() || len(f.wrong) > 0 }
 
-// Restorable reports whether all snapshots have all that was saved.
+// Restorable reports whether every snapshot still has all that it has saved.
 func (f *Findings) Restorable() bool { return len(f.Broken) == 0 && !f.harmsEntries() }
 
 // Clean reports whether all snapshots can be restored, and no file is damaged.
 func (f *Findings) Clean() bool { return len(f.Damaged) == 0 && f.Restorable() }
 
-// singleNames yields the needed names in a range that have one intact copy.
+// singleNames yields the needed blobs of names from first to last that have only one intact copy.
 func (f *Findings) singleNames(first, last Ref) iter.Seq[Ref] {
 	return only(f.live.live.between(max(first, names.firstRef()), last, f.intact[1]), f.intact[0].Has)
 }
 
 // Verify reads all names and the tables of all packs, so it knows whether each snapshot has all its
-// blobs. Of the packs with contents it reads a random share, and those that were damaged before.
-// planned gets the number of bytes that Pace will hear of.
+// blobs. Of the packs with contents, it reads a random share, and the packs that were damaged
+// before. planned is called with the total number of bytes that Verify will pass to Pace.
 //
 // Without a [Pin], a backup may prune meanwhile. So a blob counts as lost only after a new listing
 // has not helped to read it.
@@ -67,7 +74,8 @@ func (r *Repository) Verify(ctx context.Context, share float64, planned func(byt
 	return r.verify(ctx, func(p pack) bool { return h.damaged[p.name] || sample.Has(p.first) }, h.doubtful, planned)
 }
 
-// sample returns the first blobs of a random share of the packs of contents, without some packs.
+// sample chooses a random share of the packs of contents, and returns the first blob of each. It
+// leaves out the packs that are named in without.
 func (r *Repository) sample(share float64, without map[string]bool) *RefSet {
 	others := only(r.packs.Load().all(contents), func(p pack) bool { return !without[p.name] })
 	left := 0
@@ -86,7 +94,8 @@ func (r *Repository) sample(share float64, without map[string]bool) *RefSet {
 	return chosen
 }
 
-// verify reads the chosen packs of contents. It adds the doubtful blobs in them to a set.
+// verify does the work of Verify. It reads all names, and the packs of contents for which chosen
+// returns true. It adds the doubtful blobs that it finds to doubtful.
 func (r *Repository) verify(ctx context.Context, chosen func(pack) bool, doubtful *RefSet, planned func(int64)) (
 	*Findings, error) {
 	v := verifier{repo: r, found: &Findings{intact: [copies]*RefSet{r.newRefSet(), r.newRefSet()}},
@@ -113,8 +122,12 @@ func (r *Repository) verify(ctx context.Context, chosen func(pack) bool, doubtfu
 	if err := v.checkSnapshots(ctx, snapshots); err != nil {
 		return nil, err
 	}
+
+	// A blob with wrong bytes makes all packs that cover it damaged.
 	for ref := range v.sums.wrong.between(0, lastRef, nil) {
-		if !v.sums.right.Has(ref) { // so it may get other bytes
+		// A blob that counts as lost gets other bytes in a repair. That must not happen if it is
+		// right for another entry.
+		if !v.sums.right.Has(ref) {
 			v.found.Lost.add(ref)
 		}
 		for _, p := range r.covering(ref) {
@@ -129,8 +142,8 @@ func (r *Repository) verify(ctx context.Context, chosen func(pack) bool, doubtfu
 	return v.found, nil
 }
 
-// verifier is one call of verify. It goes from the files to the snapshots: first it notes which
-// blobs are intact, and then which ones are needed.
+// verifier is the state of one call of verify. It works from the files to the snapshots: first it
+// notes which blobs are intact, and then which blobs are needed.
 type verifier struct {
 	repo  *Repository
 	found *Findings
@@ -140,8 +153,9 @@ type verifier struct {
 	damaged map[string]bool
 }
 
-// note ignores a file that has gone since the listing. checkSnapshots finds out whether it is
-// missed.
+// note records f as damaged if err says so, and returns err only if the backend itself has failed.
+// It ignores a file that has gone since the listing. checkSnapshots finds out whether a snapshot
+// needs that file.
 func (v *verifier) note(f file, err error) error {
 	if fault.KindOf(err) == fault.Corrupt {
 		v.mu.Lock()
@@ -151,8 +165,9 @@ func (v *verifier) note(f file, err error) error {
 	return unlessDamage(err)
 }
 
-// checkPack reads the table from the backend, because one in the cache would hide new damage.
-// Unless it reads the whole pack, it counts each blob in the table as intact.
+// checkPack notes which blobs of a pack are intact. Unless whole is set, it reads only the table,
+// and counts each blob in it as intact. It reads the table from the backend, because a cached table
+// would hide new damage.
 func (v *verifier) checkPack(ctx context.Context, p pack, whole bool) (damage error) {
 	v.repo.tables.Drop(p.name)
 	slots, err := v.repo.table(ctx, p)
@@ -216,8 +231,8 @@ func (v *verifier) checkSmallFiles(ctx context.Context, snapshots []SnapshotName
 	})
 }
 
-// checkSnapshots finds the blobs that snapshots need and that were not seen intact. It begins again
-// when a backup has removed snapshots meanwhile.
+// checkSnapshots finds the blobs that snapshots need and that were not seen intact. It starts again
+// if a prune has removed snapshots meanwhile.
 func (v *verifier) checkSnapshots(ctx context.Context, snapshots []SnapshotName) error {
 	f := v.found
 	set, err := v.repo.mark(ctx, snapshots, func(e *Entry) error { return v.sums.check(ctx, e) })
@@ -250,7 +265,8 @@ func (v *verifier) checkSnapshots(ctx context.Context, snapshots []SnapshotName)
 	return v.findBroken(ctx, snapshots)
 }
 
-// findLost reads blobs that may have moved to packs that are newer than the listing.
+// findLost tries to read the blobs that were not seen intact, and adds the unreadable ones to Lost.
+// It lists the packs again first, because a prune may have moved these blobs to new packs.
 func (v *verifier) findLost(ctx context.Context, unseen iter.Seq[Ref]) error {
 	if err := v.repo.refreshPacks(ctx); err != nil {
 		return err
@@ -269,8 +285,8 @@ func (v *verifier) findLost(ctx context.Context, unseen iter.Seq[Ref]) error {
 	return nil
 }
 
-// findBroken adds all snapshots that have a run with a lost block. mark reads a run only for the
-// first snapshot that has it, so it does not find all of them.
+// findBroken adds to Broken each snapshot that has a run with a lost block. mark does not find all
+// of these snapshots, because it reads a run only for the first snapshot that has it.
 func (v *verifier) findBroken(ctx context.Context, snapshots []SnapshotName) error {
 	runs := cache.Cache[Ref, bool]{Limit: 1 << 16, Lasts: isDamage}
 	lacks := func(run Run) (lost bool, _ error) {

@@ -11,20 +11,25 @@ import (
 	"ostor/internal/base/checksum"
 )
 
-// sumCheck compares the contents that Verify reads with what their entries say. A seal only shows
-// that a blob is as it was written.
+// sumCheck compares the contents that Verify reads with the checksums in their entries. This is
+// needed because a seal only shows that a blob is as it was written.
 type sumCheck struct {
 	repo     *Repository
-	padded   *RefSet // they end in zeros
-	doubtful *RefSet // those of them that an entry without a sum has
-	// Entries can disagree: a backup may have taken wrongly healed zeros for those of another
-	// object.
+	padded   *RefSet // the contents that end in zeros
+	doubtful *RefSet // the padded contents to which an entry without a checksum refers
+
+	// wrong has the blobs that fail the check for some entry, and right the padded blobs that pass
+	// it for some entry. A blob can be in both: a backup may have deduplicated another object's
+	// zeros against a blob that was wrongly healed with zeros.
 	wrong, right *RefSet
-	sums         *spill.Records // by number / sumGroup; for each blob the rest of its number (1) and its sum (4)
+
+	// sums has the checksums of the contents that were read. The key is the blob number / sumGroup.
+	// For each blob, the value has the remainder of its number (1 byte) and its checksum (4 bytes).
+	sums *spill.Records
 
 	mu      sync.Mutex
-	groups  map[Ref]*[sumGroup]uint32 // some of sums; 0 or nil = not read
-	entries map[string]bool           // with a wrong blob
+	groups  map[Ref]*[sumGroup]uint32 // a cache of sums; 0 or nil = the blob was not read
+	entries map[string]bool           // the idOf of each entry with a wrong blob
 }
 
 const sumGroup = 64
@@ -34,7 +39,8 @@ func newSumCheck(r *Repository, doubtful *RefSet) *sumCheck {
 		sums: r.Local.NewRecords(), groups: map[Ref]*[sumGroup]uint32{}, entries: map[string]bool{}}
 }
 
-// sumOf looks at a content that was read.
+// sumOf returns the checksum of a content that was read, and notes whether the content ends in
+// zeros.
 func (c *sumCheck) sumOf(ref Ref, data []byte) Blob {
 	if endsInZeros(data) {
 		c.padded.add(ref)
@@ -42,7 +48,7 @@ func (c *sumCheck) sumOf(ref Ref, data []byte) Blob {
 	return Blob{ref, checksum.CRC32C(data)}
 }
 
-// keep notes the sums of ascending blobs.
+// keep stores the checksums of blobs, which must ascend by number.
 func (c *sumCheck) keep(blobs []Blob) {
 	var record []byte
 	for i, b := range blobs {
@@ -54,7 +60,8 @@ func (c *sumCheck) keep(blobs []Blob) {
 	}
 }
 
-// differs must not be called before all packs are read.
+// differs reports whether the blob was read with another checksum than b expects. It must not be
+// called before all packs are read.
 func (c *sumCheck) differs(b Blob) bool {
 	sums := c.group(b.Ref / sumGroup)
 	i := b.Ref % sumGroup
@@ -95,7 +102,8 @@ func (c *sumCheck) check(ctx context.Context, e *Entry) error {
 		if !c.differs(b) {
 			continue
 		}
-		data, err := c.repo.Read(ctx, []Blob{b}, nil) // a newer copy may have replaced the one that differs
+		// Read the blob again, because a newer copy may have replaced the copy that differs.
+		data, err := c.repo.Read(ctx, []Blob{b}, nil)
 		if err != nil {
 			return err
 		}
@@ -125,5 +133,6 @@ func (c *sumCheck) check(ctx context.Context, e *Entry) error {
 	return nil
 }
 
-// idOf identifies an entry. The key is not enough, because it has other blobs in other snapshots.
+// idOf returns a string that identifies an entry. The key alone is not enough, because the same key
+// has other blobs in other snapshots.
 func idOf(e *Entry) string { return fmt.Sprintf("%q %v", e.Key, e.Blobs) }

@@ -13,13 +13,13 @@ import (
 	"ostor/internal/fault"
 )
 
-// Writer makes one backup: Repair, then blobs and runs, Commit, Repair again, Prune and Finish.
-// Find, Put and PutNames are safe for concurrent use. The caller must Flush it, also after an
-// error, so that the next backup finds the contents.
+// Writer makes one backup. The caller calls Repair, adds blobs and runs, and then calls Commit,
+// Repair again, Prune and Finish. Find, Put and PutNames are safe for concurrent use. The caller
+// must Flush the Writer even after an error, so that the next backup finds the contents.
 type Writer struct {
 	repo *Repository
 	lock *Lock
-	ctx  context.Context // of the writes in the background
+	ctx  context.Context // for the packs that are written in the background
 
 	packers   [kinds]packer
 	loadIndex func() error
@@ -27,30 +27,33 @@ type Writer struct {
 	health    *health
 	removals  removals
 	rolling   *rollingCheck // nil = the next check must list everything
-	mayRoll   bool          // see AllowRollingCheck
+	mayRoll   bool          // the next check may be a rolling check (AllowRollingCheck)
 	committed bool
-	pinned    int // see Pinned
+	pinned    int // how many expired snapshots the last Prune has kept for readers
 }
 
 // packer fills the packs of one kind.
 type packer struct {
-	free    chan *draft // bounds the packs that are being written
+	free    chan *draft // the unused drafts, which limit how many packs are written at once
 	writing sync.WaitGroup
 
 	mu    sync.Mutex
-	open  *draft
-	next  Ref
-	since time.Time
+	open  *draft    // the pack that is being filled; may be nil
+	next  Ref       // the number of its next blob
+	since time.Time // when it was opened
 }
 
 const (
 	contentDrafts = 4
-	// draftAge bounds the work that a slow backup loses when it is killed.
+
+	// A pack of contents that has been open for draftAge is written even if it is not full. This
+	// bounds the work that a slow backup loses when it is killed.
 	draftAge = 10 * time.Second
 )
 
-// NewWriter begins a backup. Its packs are written until ctx ends. It removes the files that a
-// killed backup has left unfinished, which is safe under the lock.
+// NewWriter begins a backup. The Writer writes its packs in the background until ctx is cancelled.
+// NewWriter removes the files that a killed backup has left unfinished, which is safe under the
+// lock.
 func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 	if r.foreign {
 		err := fault.New(fault.Denied, "%s also has backups that need another passphrase, or none: they can "+
@@ -67,7 +70,9 @@ func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 			w.packers[k].free <- &draft{}
 		}
 	}
-	if r.rolling == nil { // the index may have blobs that were never written
+	// Start with a new index unless the last backup has finished. The old index may have blobs that
+	// were never written.
+	if r.rolling == nil {
 		r.Close()
 		r.index = &index{repo: r, name: l.id, pending: map[indexKey]Ref{}}
 	}
@@ -96,8 +101,9 @@ func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 	return w, nil
 }
 
-// Find returns the blob that a backup has stored with a source id, or zero. The caller must check
-// its Sum: that backup may have read wrong bytes, or was of version 1.
+// Find returns the blob that an earlier backup has stored with a source id, or a zero Blob. The
+// caller must check the blob's Sum, because that backup may have read wrong bytes, or used format
+// version 1.
 func (w *Writer) Find(sourceID SourceID) (Blob, error) { return w.find(sourceKey(sourceID)) }
 
 func (w *Writer) find(key indexKey) (Blob, error) {
@@ -107,8 +113,9 @@ func (w *Writer) find(key indexKey) (Blob, error) {
 	return w.repo.index.find(w.ctx, key, w.health.damaged, w.removals.mayReuse)
 }
 
-// Put stores a content, unless a blob has the same bytes. It looks for the hashes of both versions,
-// so that an upgrade does not store everything again. It does not keep data.
+// Put stores a content, unless a blob with the same bytes exists, and returns the blob. It searches
+// for the hashes of both format versions, so that an upgrade does not store everything again. It
+// does not retain data.
 func (w *Writer) Put(sourceID SourceID, data []byte) (Blob, error) {
 	hash, v1 := hashOf(data)
 	l := label{sourceID: sourceID, hash: hash}
@@ -130,7 +137,8 @@ func (w *Writer) Put(sourceID SourceID, data []byte) (Blob, error) {
 	return l.blob(), nil
 }
 
-// PutNames stores bytes that are no content: compressed, and twice.
+// PutNames stores bytes that are not the contents of an object, such as a block of a run. They are
+// compressed, and stored twice.
 func (w *Writer) PutNames(data []byte) (Ref, error) {
 	data = compressor().EncodeAll(data, nil)
 	if err := w.repo.Pace(w.ctx, copies*len(data)); err != nil {
@@ -140,7 +148,7 @@ func (w *Writer) PutNames(data []byte) (Ref, error) {
 }
 
 // add gives a blob its number, and puts it into the open pack. It waits while all drafts are being
-// written, which keeps the readers of the store to the speed of the backend.
+// written, which slows the readers of the store down to the speed of the backend.
 func (w *Writer) add(k kind, l label, data []byte) (Ref, error) {
 	p := &w.packers[k]
 	p.mu.Lock()
@@ -152,7 +160,8 @@ func (w *Writer) add(k kind, l label, data []byte) (Ref, error) {
 	}
 	l.ref = p.next
 	if k == contents {
-		if ref := w.repo.index.announce(l); ref != l.ref { // another goroutine had the same bytes
+		// If another goroutine has just added the same bytes, use its blob.
+		if ref := w.repo.index.announce(l); ref != l.ref {
 			return ref, nil
 		}
 		if p.open.data == nil {
@@ -161,11 +170,22 @@ func (w *Writer) add(k kind, l label, data []byte) (Ref, error) {
 	}
 	p.next++
 	p.open.add(l, data)
-	if p.open.full() || k == names && len(p.open.data) >= packBytes/4 || k == contents &&
-		time.Since(p.since) > draftAge {
+	if p.isDue(k) {
 		w.send(p)
 	}
 	return l.ref, w.err()
+}
+
+// isDue reports whether the open pack, which has blobs of the kind k, should be written now. The
+// caller holds p.mu.
+func (p *packer) isDue(k kind) bool {
+	if p.open.full() {
+		return true
+	}
+	if k == names {
+		return len(p.open.data) >= packBytes/4
+	}
+	return time.Since(p.since) > draftAge
 }
 
 // send writes the open pack in the background. The caller holds p.mu.
@@ -207,9 +227,9 @@ func (w *Writer) Flush() error {
 	return w.err()
 }
 
-// Commit makes a snapshot of a time, and sets its Name. The packs are durable before the snapshot
-// is written (guarantee 2). It fails if the lock has run out, or if the backend has lost the
-// repository.
+// Commit writes snap as the snapshot of the time at, and sets snap.Name. It makes the packs durable
+// before it writes the snapshot (guarantee 2 in doc.go). It fails if the lock has expired, or if
+// the backend has lost the repository.
 func (w *Writer) Commit(ctx context.Context, snap *Snapshot, at time.Time) error {
 	snap.Follows = followsNone
 	if known := w.repo.Snapshots(); len(known) > 0 {
@@ -232,7 +252,8 @@ func (w *Writer) Commit(ctx context.Context, snap *Snapshot, at time.Time) error
 	if err := w.upgradeHeaders(ctx, heads); err != nil {
 		return err
 	}
-	// Rounded up, so that a restore to some time gets no change from after it.
+	// Round the time up, so that a restore to a given time gets no change that was made after that
+	// time.
 	at = at.UTC().Add(time.Millisecond - 1).Truncate(time.Millisecond)
 	name := SnapshotName{ID: fmt.Sprintf("%012x-%s", w.repo.nextSerial(), at.Format(timeLayout)), Time: at}
 	for range copies {
@@ -251,7 +272,8 @@ func (w *Writer) Commit(ctx context.Context, snap *Snapshot, at time.Time) error
 	return nil
 }
 
-// Finish notes what the next backup should know. The newest snapshot must have passed CanRestore.
+// Finish saves the index and the inventory for the next backup. Call it only if the newest snapshot
+// has passed CanRestore.
 func (w *Writer) Finish(ctx context.Context) error {
 	obsolete, err := w.repo.index.save(ctx)
 	if err != nil {
@@ -264,12 +286,14 @@ func (w *Writer) Finish(ctx context.Context) error {
 		return err
 	}
 	if w.rolling != nil {
-		w.rolling.inventory, w.repo.rolling = w.health.inventory, w.rolling
+		w.rolling.inventory = w.health.inventory
+		w.repo.rolling = w.rolling
 	}
 	return nil
 }
 
-// Close frees the local index, as far as no Writer has saved it. No Writer may be at work.
+// Close frees the local index. What a Writer has saved of it stays on the disk. No Writer may be in
+// use.
 func (r *Repository) Close() {
 	r.rolling = nil
 	if r.index != nil {
@@ -277,13 +301,15 @@ func (r *Repository) Close() {
 	}
 }
 
-// remove checks the lock for each file, because a prune can take longer than the lock lasts.
+// remove removes files from the backend. It checks the lock before each file, because a prune can
+// take longer than the lock is valid.
 func (w *Writer) remove(ctx context.Context, files ...file) error {
 	return each(ctx, files, func(ctx context.Context, f file) error {
 		if err := w.lock.check(); err != nil {
 			return err
 		}
-		if err := w.repo.Local.Err(); err != nil { // the file may only seem needless
+		// After a failure of the local disk, a needed file may only seem unused.
+		if err := w.repo.Local.Err(); err != nil {
 			return err
 		}
 		if err := w.repo.backend.Remove(ctx, f.name); err != nil {
@@ -294,8 +320,8 @@ func (w *Writer) remove(ctx context.Context, files ...file) error {
 	})
 }
 
-// tidy is remove for files that do no harm if they stay. So it is no error if the backend denies
-// that.
+// tidy is like remove, but for files that do no harm if they stay. It returns no error if the
+// backend denies their removal.
 func (w *Writer) tidy(ctx context.Context, files ...file) error {
 	if err := w.remove(ctx, files...); fault.KindOf(err) != fault.Denied {
 		return err
