@@ -10,17 +10,17 @@
 //     Why: hashes of contents would show what an encrypted repository has. And a flipped bit in the
 //     set of needed blobs would let a prune remove one.
 //
-//  3. Only the files of [Dir.OpenTable] have names. The others disappear when their table is closed
-//     or collected as garbage, and when the process is killed.
+//  3. Only the files of [Dir.OpenTable] have names. The files of other tables disappear when their
+//     table is closed or garbage-collected, and when the process is killed.
 //
 //  4. After a failure, tables give incomplete answers and [Dir.Err] returns the error for good. The
 //     caller must check it before acting on an answer.
 //
-//  5. Files leave some room on their disk.
+//  5. The files never fill their disk completely.
 //
-//     Why: the host needs it, and in a container it is the disk of the store.
+//     Why: the host needs some room, and in a container that disk also holds the store.
 //
-// The package runs no goroutines. Records.mu comes before Table.mu.
+// The package runs no goroutines. Records.mu is locked before Table.mu.
 package spill
 
 import (
@@ -40,10 +40,15 @@ import (
 // Dir is where tables keep their files. The zero value has no disk, and fails if a table gets
 // large.
 type Dir struct {
-	Path string // is made when it is needed, if its parent exists
-	// Spare takes the files for which Path has no room, without their names. May be "".
+	// Path is the directory for the files. It is created when it is needed, if its parent exists.
+	Path string
+
+	// Spare is a second directory, which is used if Path has no room. Its files have no names, so
+	// they cannot be saved. It may be "".
 	Spare string
-	// Batch is how many elements a table collects in memory. 0 = the default; tests set few.
+
+	// Batch is how many elements a table collects in memory before it writes them. 0 means the
+	// default. Tests set a small number.
 	Batch int
 
 	failure, warning atomic.Pointer[error]
@@ -61,11 +66,12 @@ var ErrDamaged = errors.New("a local file of the backups is damaged: run the com
 // Limit returns how many elements a table collects in memory.
 func (d *Dir) Limit() int { return cmp.Or(d.Batch, defaultBatch) }
 
-// Err returns the first failure of a table. Its kind is fault.Unavailable, so that nobody takes it
-// for a damaged or full repository.
+// Err returns the first failure of a table. Its kind is fault.Unavailable, so that callers do not
+// mistake it for a damaged or full repository.
 func (d *Dir) Err() error { return errorAt(d.failure.Load()) }
 
-// Warning returns why a large table was not on the disk of Path, once.
+// Warning returns the reason why a large table could not be kept on a disk in Path, or nil. It
+// returns each warning only once.
 func (d *Dir) Warning() error { return errorAt(d.warning.Swap(nil)) }
 
 func errorAt(p *error) error {
@@ -82,7 +88,8 @@ func (d *Dir) unusable(cause error) error {
 		"mount a disk on that directory", d.Path, cause)
 }
 
-// create makes a file in Path that will have so many bytes. The name may be "".
+// create creates a file in Path, if the disk has room for size bytes. If name is "", the file has
+// no name.
 func (d *Dir) create(name string, size int64) (*os.File, error) {
 	if d.Path == "" {
 		return nil, errors.New("there is no local directory")

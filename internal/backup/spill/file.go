@@ -14,41 +14,46 @@ import (
 	"ostor/internal/fault"
 )
 
-// file is bytes that only grow. Their beginning is on the disk in sealed blocks, and the rest in
-// memory. Reads are safe for concurrent use.
+// file is an append-only sequence of bytes. Its beginning is on the disk in sealed blocks, and the
+// rest is in memory. Reads are safe for concurrent use.
 type file struct {
 	dir      *Dir
-	name     string // in dir.Path; "" = none
+	name     string // the name in dir.Path; "" = the file has no name
 	gcm      cipher.AEAD
-	expected int64 // bytes, if that is known
+	expected int64 // the final size in bytes, if it is known
 
-	disk      *os.File // nil before the first block
-	in        string   // its directory
-	blocks    int64
-	unwritten []byte
-	refusal   error // why the disk takes no more
+	disk      *os.File // nil before the first block is written
+	in        string   // the directory in which the file is: dir.Path or dir.Spare
+	blocks    int64    // how many blocks are on the disk
+	unwritten []byte   // the bytes after these blocks
+	refusal   error    // why no more blocks can be written to the disk
 }
 
 const (
-	// A lookup reads and opens a whole block, so they are small.
-	sealedBytes  = 1024
-	blockBytes   = sealedBytes - 16
-	writeBlocks  = 256
-	maxUnwritten = 32 << 20 // while there is no room on a disk
+	// Blocks are small, because a lookup must read and decrypt a whole block.
+	sealedBytes = 1024
+	blockBytes  = sealedBytes - 16
+	writeBlocks = 256
+
+	// maxUnwritten is how many bytes of a file may stay in memory while no disk has room.
+	maxUnwritten = 32 << 20
 )
 
-// newGCM returns the cipher of one file. No name is used twice, so a block's number is its nonce.
+// newGCM returns the cipher of one file, whose key is derived from the file's name. No name is used
+// twice, so the number of a block can serve as its nonce.
 func newGCM(secret []byte, name string) cipher.AEAD {
 	key := hmac.New(sha256.New, secret)
-	key.Write([]byte("ostor spill 1 " + name)) // files of another layout do not open
-	block, _ := aes.NewCipher(key.Sum(nil))    // the length is right
+	// The prefix has a version, so that files with another layout fail to decrypt.
+	key.Write([]byte("ostor spill 1 " + name))
+	block, _ := aes.NewCipher(key.Sum(nil)) // cannot fail, because the key has a valid length
 	gcm, _ := cipher.NewGCM(block)
 	return gcm
 }
 
 func (f *file) size() int64 { return f.blocks*blockBytes + int64(len(f.unwritten)) }
 
-// flush writes the whole blocks. They stay in memory if the disk refuses them.
+// flush writes all complete blocks. If the disk refuses them, they stay in memory, up to
+// maxUnwritten bytes.
 func (f *file) flush() {
 	if f.disk == nil && f.refusal == nil {
 		f.refusal = f.create()
@@ -61,6 +66,7 @@ func (f *file) flush() {
 	}
 }
 
+// create creates the file in dir.Path. If that fails, it creates an unnamed file in dir.Spare.
 func (f *file) create() (err error) {
 	d := f.dir
 	f.disk, err = d.create(f.name, f.expected)
@@ -94,11 +100,13 @@ func (f *file) write() error {
 	if _, err := f.disk.WriteAt(b.data, f.blocks*sealedBytes); err != nil {
 		return err
 	}
-	f.blocks, f.unwritten = f.blocks+int64(n), slices.Delete(f.unwritten, 0, n*blockBytes)
+	f.blocks += int64(n)
+	f.unwritten = slices.Delete(f.unwritten, 0, n*blockBytes)
 	return nil
 }
 
-// readAt fills p, or fails the Dir.
+// readAt fills p with the bytes at offset. If it cannot, it records the failure in the Dir and
+// returns false.
 func (f *file) readAt(p []byte, offset int64) (ok bool) {
 	first := offset / blockBytes
 	end := min((offset+int64(len(p))+blockBytes-1)/blockBytes, f.blocks)
@@ -132,13 +140,13 @@ func (f *file) damaged(cause error) (ok bool) {
 
 func (f *file) remove() {
 	if f.name != "" {
-		_ = os.Remove(filepath.Join(f.dir.Path, f.name)) // otherwise the next sweep does
+		_ = os.Remove(filepath.Join(f.dir.Path, f.name)) // if this fails, the next sweep removes the file
 	}
 }
 
 func (f *file) close() {
 	if f.disk != nil {
-		_ = f.disk.Close() // what is saved was synced
+		_ = f.disk.Close() // an error loses nothing, because saved files were synced
 	}
 }
 

@@ -2,17 +2,18 @@ package spill
 
 import "slices"
 
-// recent is a sorted set of pairs in memory, in short slices. A general B-tree calls a function for
-// each comparison, and took more than half of the time to build an index (BenchmarkManyBlobs).
+// recent is a sorted set of pairs in memory, which is split into short slices. It replaces a
+// general B-tree, which calls a function for each comparison, and took more than half of the time
+// to build an index (BenchmarkManyBlobs).
 type recent struct {
 	parts [][]Pair
-	lasts []Pair // of all parts but the last
+	lasts []Pair // the last pair of each part, except for the last part
 	len   int
 }
 
 const partPairs = 64
 
-// search returns how many ascending pairs are less than one.
+// search returns how many of the pairs are less than p. The pairs must be sorted.
 func search(pairs []Pair, p Pair) (low int) {
 	for high := len(pairs); low < high; {
 		if middle := (low + high) / 2; pairs[middle].less(p) {
@@ -35,15 +36,17 @@ func (r *recent) add(p Pair) {
 		return
 	}
 	part = slices.Insert(part, at, p)
-	if len(part) == 2*partPairs {
+	if len(part) == 2*partPairs { // split the part into two halves
 		r.parts = slices.Insert(r.parts, i+1, append(make([]Pair, 0, 2*partPairs), part[partPairs:]...))
-		part, r.lasts = part[:partPairs], slices.Insert(r.lasts, i, part[partPairs-1])
+		r.lasts = slices.Insert(r.lasts, i, part[partPairs-1])
+		part = part[:partPairs]
 	}
 	r.parts[i] = part
 	r.len++
 }
 
-// collect is like that of a run.
+// collect appends up to batchPairs pairs to found. It begins at the pair from, and ends with the
+// key last.
 func (r *recent) collect(found []Pair, from Pair, last uint64) []Pair {
 	limit := len(found) + batchPairs
 	for _, part := range r.parts[search(r.lasts, from):] {
@@ -63,7 +66,8 @@ func (r *recent) take() *cursor {
 	*r = recent{}
 	return &cursor{more: func() (part []Pair) {
 		if len(parts) > 0 {
-			part, parts = parts[0], parts[1:]
+			part = parts[0]
+			parts = parts[1:]
 		}
 		return part
 	}}

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// Records is a [Table] whose values are bytes. It is safe for concurrent use.
+// Records is like a [Table], but its values are byte slices. It is safe for concurrent use.
 type Records struct {
 	extents *Table // the offset and the length of each value
 
@@ -15,13 +15,13 @@ type Records struct {
 
 const lengthBits = 20
 
-// NewRecords returns empty records that last no longer than the process.
+// NewRecords returns empty Records, which are lost when the process exits.
 func (d *Dir) NewRecords() *Records {
 	t := d.NewTable()
 	return &Records{extents: t, values: file{dir: d, gcm: newGCM(t.secret, "values")}}
 }
 
-// Add adds a value of less than 1 MiB to those of a key.
+// Add adds a value to a key, which can have several values. The value must be smaller than 1 MiB.
 func (r *Records) Add(key uint64, value []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -7,13 +7,17 @@ import (
 	"sort"
 )
 
-// run is a file of ascending pairs, followed by its samples. It never changes once it is finished.
+// run is a file of sorted pairs, followed by its samples. It never changes once it is finished.
 type run struct {
 	file
-	pairs   int64
-	samples []uint64 // the first key of some blocks, and the last key of all
-	filter  filter
-	saved   bool // the state of its table names it
+	pairs int64
+
+	// samples is a sparse index. It has the first key of the blocks that are stride() apart, and
+	// then the last key of the run.
+	samples []uint64
+
+	filter filter
+	saved  bool // the state file of the run's table refers to this run
 }
 
 const (
@@ -32,11 +36,12 @@ func pairAt(b []byte, i int) Pair {
 	return Pair{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])}
 }
 
-// fill merges sources that have r.pairs pairs together.
+// fill writes the run by merging the sources. Together they must have exactly r.pairs pairs.
 func (r *run) fill(sources []*cursor) {
 	le := binary.LittleEndian
 	last := uint64(0)
-	for n, sample := int64(0), int64(0); n < r.pairs && r.dir.Err() == nil; n++ {
+	nextSample := int64(0)
+	for n := int64(0); n < r.pairs && r.dir.Err() == nil; n++ {
 		least := 0
 		for i := 1; i < len(sources); i++ {
 			if sources[i].head.less(sources[least].head) {
@@ -48,8 +53,9 @@ func (r *run) fill(sources []*cursor) {
 			sources = slices.Delete(sources, least, least+1)
 		}
 		last = p.Key
-		if n == sample {
-			r.samples, sample = append(r.samples, p.Key), n+r.stride()*blockPairs
+		if n == nextSample {
+			r.samples = append(r.samples, p.Key)
+			nextSample = n + r.stride()*blockPairs
 		}
 		r.filter.add(p.Key)
 		r.unwritten = le.AppendUint64(le.AppendUint64(r.unwritten, p.Key), p.Value)
@@ -57,8 +63,10 @@ func (r *run) fill(sources []*cursor) {
 			r.flush()
 		}
 	}
+
+	// Append the samples, and pad the file to a whole block.
 	r.samples = append(r.samples, last)
-	r.unwritten, _ = binary.Append(r.unwritten, le, r.samples) // the type is right
+	r.unwritten, _ = binary.Append(r.unwritten, le, r.samples) // cannot fail for a []uint64
 	r.unwritten = append(r.unwritten, make([]byte, blockBytes-len(r.unwritten)%blockBytes)...)
 	r.flush()
 	if len(r.unwritten) == 0 {
@@ -66,17 +74,18 @@ func (r *run) fill(sources []*cursor) {
 	}
 }
 
-// readSamples prepares a run that another process has written.
+// readSamples loads the samples of a run that another process has written.
 func (r *run) readSamples() {
 	r.samples = make([]uint64, (r.pairBlocks()+r.stride()-1)/r.stride()+1)
 	b := make([]byte, 8*len(r.samples))
 	r.blocks = (r.pairs*pairBytes+int64(len(b)))/blockBytes + 1
 	if r.readAt(b, r.pairs*pairBytes) {
-		_, _ = binary.Decode(b, binary.LittleEndian, r.samples) // the length is right
+		_, _ = binary.Decode(b, binary.LittleEndian, r.samples) // cannot fail, because b has the right length
 	}
 }
 
-// read returns the pairs from a position on that fit into b. It returns none after a failure.
+// read reads as many encoded pairs as fit into b, beginning with the pair at the index at. It
+// returns nil after a failure.
 func (r *run) read(b []byte, at int64) []byte {
 	b = b[:min(int64(len(b)), max(r.pairs-at, 0)*pairBytes)]
 	if len(b) == 0 || !r.readAt(b, at*pairBytes) {
@@ -85,7 +94,8 @@ func (r *run) read(b []byte, at int64) []byte {
 	return b
 }
 
-// collect appends up to batchPairs pairs, from one on and up to a key.
+// collect appends up to batchPairs pairs to found. It begins at the pair from, and ends with the
+// key last.
 func (r *run) collect(found []Pair, from Pair, last uint64) []Pair {
 	if !r.filter.mayHave(from.Key, last) || last < r.samples[0] || from.Key > r.samples[len(r.samples)-1] {
 		return found
@@ -99,7 +109,8 @@ func (r *run) collect(found []Pair, from Pair, last uint64) []Pair {
 			if p.Key > last || len(found)-before == batchPairs {
 				return found
 			}
-			if len(found) == before || p != found[len(found)-1] { // a merge keeps repetitions
+			// Skip duplicates. A run can have them, because a merge does not remove them.
+			if len(found) == before || p != found[len(found)-1] {
 				found = append(found, p)
 			}
 		}
@@ -108,11 +119,13 @@ func (r *run) collect(found []Pair, from Pair, last uint64) []Pair {
 	return found
 }
 
-// seek reads a block before which all pairs are less than one. Between two samples it guesses the
-// place from the keys, which takes one or two reads if they are hashes. Then it bisects.
+// seek finds and reads the block at which a search for the pair to must begin: all pairs in earlier
+// blocks are less than to. The samples narrow down the range. Within it, seek first interpolates
+// from the keys, which takes one or two reads if the keys are hashes. After three tries it bisects.
 func (r *run) seek(room []byte, to Pair) (block int64, pairs []byte) {
 	i, _ := slices.BinarySearch(r.samples[1:], to.Key)
-	low, high := int64(i)*r.stride(), min(int64(i+1)*r.stride(), r.pairBlocks())-1
+	low := int64(i) * r.stride()
+	high := min(int64(i+1)*r.stride(), r.pairBlocks()) - 1
 	lowKey := min(r.samples[i], to.Key)
 	highKey := r.samples[i+1]
 	for try := 0; ; try++ {
@@ -125,7 +138,9 @@ func (r *run) seek(room []byte, to Pair) (block int64, pairs []byte) {
 		if len(pairs) == 0 {
 			return block, nil
 		}
-		switch first, last := pairAt(pairs, 0), pairAt(pairs, len(pairs)/pairBytes-1); {
+		first := pairAt(pairs, 0)
+		last := pairAt(pairs, len(pairs)/pairBytes-1)
+		switch {
 		case block > low && !first.less(to):
 			high = block - 1
 			highKey = first.Key
@@ -138,7 +153,7 @@ func (r *run) seek(room []byte, to Pair) (block int64, pairs []byte) {
 	}
 }
 
-// cursor goes through a run, or through pairs in memory.
+// cursor iterates over the pairs of a run, or over pairs in memory.
 type cursor struct {
 	head Pair
 	rest []Pair
@@ -152,7 +167,8 @@ func (c *cursor) next() bool {
 			return false
 		}
 	}
-	c.head, c.rest = c.rest[0], c.rest[1:]
+	c.head = c.rest[0]
+	c.rest = c.rest[1:]
 	return true
 }
 
@@ -169,14 +185,15 @@ func (r *run) cursor() *cursor {
 	}}
 }
 
-// filter is a Bloom filter of the first HashBits of keys. It saves most reads for keys that a run
-// lacks. An empty one knows nothing.
+// filter is a Bloom filter over the highest HashBits bits of keys. It saves most reads for keys
+// that a run lacks. An empty filter lets every key pass.
 type filter []uint64
 
 // HashBits is how many high bits of the keys should be random in a table of [Dir.OpenTable].
 const HashBits = 40
 
-// newFilter returns none for so many pairs that it would let most keys pass.
+// newFilter returns a filter for a number of pairs. It returns an empty filter if there are so many
+// pairs that even the largest filter would let most keys pass.
 func newFilter(pairs int64) filter {
 	const maxWords = 3 << 20
 	if pairs > 32*maxWords {
@@ -187,7 +204,9 @@ func newFilter(pairs int64) filter {
 
 func (f filter) position(key uint64) (word, mask uint64) {
 	key >>= 64 - HashBits
-	word, _ = bits.Mul64(key<<(64-HashBits), uint64(len(f))) // ascends with the keys, so filling is fast
+	// The word's index ascends with the key, so adding sorted keys goes through the memory in
+	// order.
+	word, _ = bits.Mul64(key<<(64-HashBits), uint64(len(f)))
 	return word, 1<<(key%64) | 1<<(key>>6%64) | 1<<(key>>12%64)
 }
 
@@ -198,6 +217,8 @@ func (f filter) add(key uint64) {
 	}
 }
 
+// mayHave reports whether a key from first to last may have been added. The filter can rule that
+// out only if both keys have the same highest HashBits bits.
 func (f filter) mayHave(first, last uint64) bool {
 	if len(f) == 0 || (first^last)>>(64-HashBits) != 0 {
 		return true

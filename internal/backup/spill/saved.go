@@ -14,9 +14,10 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// A saved table is the file NAME.state, and the files NAME.RANDOM.run that it names. The state is a
-// line of random text, from which its key comes, and sealed JSON. It is replaced after its runs are
-// durable, so a kill leaves the table as it was last saved.
+// A saved table consists of the file NAME.state, and of the files NAME.RANDOM.run that the state
+// lists. The state file has a line of random text, from which its key is derived, and then sealed
+// JSON. It is replaced only after its runs are durable, so a kill leaves the table as it was last
+// saved.
 
 type state struct {
 	Runs []savedRun `json:"runs"`
@@ -32,13 +33,14 @@ const (
 	namePrefix  = "table-"
 	stateSuffix = ".state"
 	runSuffix   = ".run"
-	// abandonedAfter is when a table that nobody saves is removed.
+
+	// A table that nobody has saved for abandonedAfter is removed.
 	abandonedAfter = 60 * 24 * time.Hour
 )
 
-// OpenTable returns the table that was saved with a name and a secret, if accept takes its note.
-// Otherwise the table is empty. The name has no period. Only one process at a time may work with
-// it.
+// OpenTable returns the table that was saved with this name and secret. It passes the note that was
+// given to Save to accept. If there is no such table, or if accept returns false, the result is an
+// empty table. The name must not contain a period. Only one process at a time may use a table.
 func (d *Dir) OpenTable(name string, secret []byte, accept func(note []byte) bool) *Table {
 	t := d.NewTable()
 	t.name = namePrefix + name
@@ -81,7 +83,8 @@ func (t *Table) openRuns(saved []savedRun) bool {
 	return true
 }
 
-// Save keeps a table of OpenTable for the next process, if the disk allows that.
+// Save stores a table from OpenTable for the next process, together with a note. If the disk
+// refuses, the table is not saved.
 func (t *Table) Save(note []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -117,8 +120,8 @@ func (t *Table) writeState(note []byte) error {
 	return atomicfile.Replace(t.statePath(), sealed, 0o600)
 }
 
-// sweep removes the runs that this table does not use, and abandoned tables. What it cannot remove
-// only takes space.
+// sweep removes the run files that this table no longer uses, and the files of abandoned tables. It
+// ignores errors, because a file that stays only takes space.
 func (t *Table) sweep() {
 	isFresh := func(name string) bool {
 		info, err := os.Stat(filepath.Join(t.dir.Path, name))

@@ -37,7 +37,8 @@ func files(path, pattern string) []string {
 	return names
 }
 
-// TestTableIsASet also saves the table, and kills its process.
+// TestTableIsASet compares a table with a map under random additions. Now and then it saves the
+// table, or opens it again as after a kill.
 func TestTableIsASet(t *testing.T) {
 	t.Parallel()
 	rnd := testseed.Rand(t)
@@ -66,7 +67,8 @@ func TestTableIsASet(t *testing.T) {
 				t.Fatalf("%d runs have the files %q", len(table.runs), files(path, "*"))
 			}
 		}
-		first, last := key(), key()
+		first := key()
+		last := key()
 		in := slices.DeleteFunc(slices.Collect(maps.Keys(want)),
 			func(p Pair) bool { return p.Key < first || p.Key > last })
 		slices.SortFunc(in, Pair.compare)
@@ -76,7 +78,8 @@ func TestTableIsASet(t *testing.T) {
 	}
 }
 
-// TestLongRun has several blocks for each sample, and keys that are far from even.
+// TestLongRun checks lookups in a run that has several blocks for each sample, and whose keys are
+// very unevenly distributed.
 func TestLongRun(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "one goroutine writes 126 MiB")

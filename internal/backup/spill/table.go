@@ -12,19 +12,19 @@ import (
 // run on the disk. Runs of similar size are merged. A Table is safe for concurrent use.
 type Table struct {
 	dir    *Dir
-	name   string // see OpenTable; "" = its files have no names
+	name   string // the name given to OpenTable; "" = the table's files have no names
 	secret []byte
 
 	mu     sync.RWMutex
 	recent recent
-	filter filter // of recent
+	filter filter // covers the pairs in recent
 	runs   []*run // the largest first
 }
 
 // Pair is an element of a table. A key can have several values.
 type Pair struct{ Key, Value uint64 }
 
-func (p Pair) less(q Pair) bool { return p.Key < q.Key || p.Key == q.Key && p.Value < q.Value }
+func (p Pair) less(q Pair) bool { return p.Key < q.Key || (p.Key == q.Key && p.Value < q.Value) }
 
 func (p Pair) compare(q Pair) int {
 	return cmp.Or(cmp.Compare(p.Key, q.Key), cmp.Compare(p.Value, q.Value))
@@ -37,12 +37,12 @@ const (
 	batchPairs = 512
 )
 
-// NewTable returns an empty table that lasts no longer than the process.
+// NewTable returns an empty table, which is lost when the process exits.
 func (d *Dir) NewTable() *Table {
 	return &Table{dir: d, secret: []byte(rand.Text())}
 }
 
-// Add adds pairs.
+// Add adds pairs to the table. Adding a pair again changes nothing.
 func (t *Table) Add(pairs ...Pair) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -73,7 +73,8 @@ func (t *Table) spill() {
 	name := t.name + "." + rand.Text() + runSuffix
 	r.file = file{dir: t.dir, gcm: newGCM(t.secret, name), expected: r.pairBlocks() * sealedBytes}
 	if t.name != "" {
-		r.name, r.filter = name, newFilter(r.pairs)
+		r.name = name
+		r.filter = newFilter(r.pairs)
 	}
 	for _, c := range sources {
 		c.next()
@@ -86,7 +87,8 @@ func (t *Table) spill() {
 	}
 }
 
-// drop ends the runs from a position on. A saved one stays until the next Save.
+// drop closes the runs from the index from on, and removes their files. The file of a saved run
+// stays until the next Save.
 func (t *Table) drop(from int) {
 	for _, r := range t.runs[from:] {
 		r.close()
@@ -97,7 +99,7 @@ func (t *Table) drop(from int) {
 	t.runs = slices.Delete(t.runs, from, len(t.runs))
 }
 
-// Close gives up all that is not saved.
+// Close frees the table. All that was not saved is lost.
 func (t *Table) Close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -105,15 +107,17 @@ func (t *Table) Close() {
 	t.drop(0)
 }
 
-// Between yields the pairs with the keys from first to last, ascending. The table may grow
-// meanwhile. Such new pairs may be left out.
+// Between yields the pairs whose keys are in the range from first to last, in ascending order.
+// Pairs that are added during the iteration may be left out.
 func (t *Table) Between(first, last uint64) iter.Seq[Pair] {
 	return func(yield func(Pair) bool) {
 		for from, more := (Pair{Key: first}), true; more; {
 			pairs := t.collect(from, last)
 			more = len(pairs) >= batchPairs
 			if more {
-				pairs, from = pairs[:batchPairs-1], pairs[batchPairs-1]
+				// The last pair of this batch begins the next batch.
+				from = pairs[batchPairs-1]
+				pairs = pairs[:batchPairs-1]
 			}
 			for _, p := range pairs {
 				if !yield(p) {
@@ -124,7 +128,8 @@ func (t *Table) Between(first, last uint64) iter.Seq[Pair] {
 	}
 }
 
-// collect returns ascending pairs, of which the first batchPairs have no gaps.
+// collect returns sorted pairs, beginning at the pair from and ending with the key last. Only the
+// first batchPairs of them are sure to be complete. After these, pairs may be missing.
 func (t *Table) collect(from Pair, last uint64) (found []Pair) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
