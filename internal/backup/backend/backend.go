@@ -8,7 +8,7 @@
 //
 //     Why: that is all that a bucket offers. It also lets a backup work under object lock.
 //
-//  2. fault.NotFound and fault.Corrupt are about one file. A backend that is away gives
+//  2. fault.NotFound and fault.Corrupt are about one file. An unreachable backend returns
 //     fault.Unavailable, and a full one fault.NoSpace.
 //
 //     Why: a repository takes the first two for damage. If an unmounted disk or the error page of a
@@ -19,7 +19,8 @@
 //     Why: a file that is not listed counts as lost.
 //
 //  4. A Write or Remove that has failed may still happen at any later time, unless it was refused
-//     with fault.Denied or fault.NoSpace. So may an attempt that was repeated.
+//     with fault.Denied or fault.NoSpace. The same is true of a failed attempt that was then
+//     retried.
 //
 //     Why: a server or a mount goes on with a request after its client has stopped waiting.
 //
@@ -36,10 +37,10 @@ import (
 	"ostor/internal/fault"
 )
 
-// Backend is safe for concurrent use. Names are paths with slashes.
+// Backend stores files, whose names are paths with slashes. It is safe for concurrent use.
 type Backend interface {
-	// Write returns when a new file is durable. It does not keep data. List shows the returned
-	// stamp for as long as nobody touches the file.
+	// Write creates a new file, and returns when it is durable. It does not retain data. List shows
+	// the returned stamp for as long as nobody modifies the file.
 	Write(ctx context.Context, name string, data []byte) (Stamp, error)
 	// ReadAt fills p. It returns fault.Corrupt when the file is too short, and ErrArchived for an
 	// archived file.
@@ -52,13 +53,14 @@ type Backend interface {
 	String() string
 }
 
-// Scanner is a Backend of another package that has its own way to [Scan].
+// Scanner is implemented by a Backend of another package that can list without holding all files in
+// memory. [Scan] uses it.
 type Scanner interface {
 	Scan(ctx context.Context, dir string, fn func(File) error) error
 }
 
-// Scan calls fn for the files of [Backend.List], and returns its first error. The backends of this
-// package do not hold the whole listing in memory for that.
+// Scan calls fn for each file that [Backend.List] would return, and stops at the first error. With
+// the backends of this package, it does not hold the whole listing in memory.
 func Scan(ctx context.Context, be Backend, dir string, fn func(File) error) error {
 	switch be := be.(type) {
 	case Dir:
@@ -86,7 +88,7 @@ func eachFile(files []File, fn func(File) error) error {
 	return nil
 }
 
-// collect makes a List from a Scan.
+// collect returns all files of a Scan, sorted by name. The backends implement List with it.
 func collect(ctx context.Context, be Backend, dir string) (files []File, _ error) {
 	err := Scan(ctx, be, dir, func(f File) error {
 		files = append(files, f)
@@ -105,8 +107,10 @@ type File struct {
 	Size     int64
 	Modified time.Time // by the clock of the backend
 	Stamp    Stamp
-	Archived bool // its storage class cannot be read without a restore
-	// Touched is like Modified, but nobody can set it back. It is zero if only Modified is known.
+	Archived bool // the file is in a storage class that must be restored before a read
+
+	// Touched is the time of the last change, like Modified, but no program can set it back. It is
+	// zero if only Modified is known.
 	Touched time.Time
 }
 
@@ -119,20 +123,21 @@ type Stamp string
 var ErrArchived = fault.New(fault.Precondition, "restore the archived objects at the provider, and exclude the "+
 	"backups from lifecycle rules that move objects to GLACIER or DEEP_ARCHIVE")
 
-// ErrPast is the error of a change of the result of [AsOf].
+// ErrPast is the error of a Write or a Remove on a view that [AsOf] has returned.
 var ErrPast = fault.New(fault.Denied, "an earlier state cannot be changed")
 
 // Unfinished is the directory in which a killed Write can leave a file.
 const Unfinished = "partial"
 
-// IsURL reports whether a text names something else than a directory.
+// IsURL reports whether text is a URL, as opposed to the path of a directory.
 func IsURL(text string) bool {
 	scheme, _, found := strings.Cut(text, "://")
 	return found && !strings.Contains(scheme, "/")
 }
 
-// Open returns a directory, which must exist, or s3://bucket/prefix. profile names the AWS profile
-// with the endpoint and the keys. Without it they are found as the AWS tools find them.
+// Open returns the backend that text names: a directory, which must exist, or s3://bucket/prefix.
+// profile names the AWS profile with the endpoint and the keys. Without a profile, these are found
+// as the AWS tools find them.
 func Open(ctx context.Context, text, profile string) (Backend, error) {
 	if !IsURL(text) {
 		return Dir(text), nil

@@ -31,16 +31,19 @@ type bucket struct {
 }
 
 const (
-	// A request may take baseTimeout, and a second for each slowestRate bytes.
+	// The timeout of a request is baseTimeout, plus one second for each slowestRate bytes.
 	baseTimeout = 30 * time.Second
 	slowestRate = 16 << 10
 
-	// A request is sent attempts times. If the server asks to slow down, it is repeated until the
-	// pauses have reached throttledWait, which is how long a backup waits for its own services.
+	// A request is sent up to attempts times. If the server asks to slow down, the request is
+	// retried further, until the pauses add up to throttledWait. A backup waits equally long for
+	// its own services.
 	attempts      = 6
 	throttledWait = 75 * time.Second
 
-	expectBytes = 2 << 20 // above this size the server is asked first whether it accepts a body
+	// For a body above expectBytes, a request first asks whether the server will accept it (Expect:
+	// 100-continue).
+	expectBytes = 2 << 20
 )
 
 func openBucket(ctx context.Context, name, prefix, profileName string) (Backend, error) {
@@ -66,13 +69,14 @@ func (b *bucket) String() string { return "s3://" + path.Join(b.name, b.prefix) 
 
 func (b *bucket) key(name string) string { return strings.TrimPrefix(b.prefix+"/"+name, "/") }
 
-// request asks for no compression, because ranges and sizes are about the stored bytes.
+// request returns a new request. It asks for an uncompressed reply, because ranges and sizes refer
+// to the stored bytes.
 func (b *bucket) request(method, key string, query url.Values) *s3client.Request {
 	return &s3client.Request{Method: method, Bucket: b.name, Key: key, Query: query.Encode(),
 		Header: http.Header{"Accept-Encoding": {"identity"}}}
 }
 
-// Write sends an MD5, which buckets with object lock demand.
+// Write implements Backend. It sends Content-MD5, because buckets with object lock demand that.
 func (b *bucket) Write(ctx context.Context, name string, data []byte) (stamp Stamp, err error) {
 	q := b.request(http.MethodPut, b.key(name), nil)
 	sum := md5.Sum(data)
@@ -96,8 +100,9 @@ func (b *bucket) ReadAt(ctx context.Context, name string, p []byte, offset int64
 	return b.explain(b.read(ctx, &s3client.Entry{Key: b.key(name), Current: true}, p, offset))
 }
 
-// read checks that it gets the requested version. A server that ignores versionId would send the
-// current one, which may be what an attacker has written.
+// read fills p from one version of an object. For a noncurrent version, it checks that the reply
+// has the requested version. A server that ignores versionId would send the current version, which
+// an attacker may have written.
 func (b *bucket) read(ctx context.Context, e *s3client.Entry, p []byte, offset int64) error {
 	if len(p) == 0 {
 		return nil
@@ -120,7 +125,8 @@ func (b *bucket) read(ctx context.Context, e *s3client.Entry, p []byte, offset i
 var errTooShort = errors.New("it is too short")
 
 // readRange fills p from the reply to a request for a range. It returns errTooShort only if the
-// server states the size of the file. Any other odd reply says nothing about the file.
+// server states a size of the file that is too small. Any other odd reply gives another error,
+// because it says nothing about the file.
 func readRange(reply *http.Response, p []byte, offset int64) error {
 	body, err := s3client.Unpacked(reply)
 	if err != nil {
@@ -144,7 +150,8 @@ func readRange(reply *http.Response, p []byte, offset int64) error {
 	if packed := body != reply.Body; !packed && size >= 0 && size < end {
 		return errTooShort
 	}
-	if _, err := io.CopyN(io.Discard, body, offset-first); err != nil { // the server has ignored the range
+	// Skip the bytes before offset, which a server sends if it has ignored the range.
+	if _, err := io.CopyN(io.Discard, body, offset-first); err != nil {
 		return fmt.Errorf("the reply breaks off: %w", err)
 	}
 	if _, err := io.ReadFull(body, p); err != nil {
@@ -167,7 +174,8 @@ func (b *bucket) scan(ctx context.Context, dir string, fn func(File) error) erro
 	return nil
 }
 
-// listing has parts that are not empty, and ends with the first error.
+// listing yields the entries of a bucket in parts, none of which is empty. It ends with the first
+// error.
 type listing = iter.Seq2[[]s3client.Entry, error]
 
 // list lists the keys with a prefix. All entries of a key are in one part.
@@ -182,7 +190,9 @@ func (b *bucket) list(ctx context.Context, query url.Values, prefix string) list
 	})
 	isForeign := func(e s3client.Entry) bool { return !strings.HasPrefix(e.Key, prefix) }
 	return func(yield func([]s3client.Entry, error) bool) {
-		var pending []s3client.Entry // of the last key, which the next page may continue
+		// Hold back the entries of each page's last key, because the next page may have more of
+		// them.
+		var pending []s3client.Entry
 		for !pages.Done {
 			page, err := pages.Next(ctx)
 			if i := slices.IndexFunc(page, isForeign); i >= 0 {
@@ -206,7 +216,8 @@ func (b *bucket) list(ctx context.Context, query url.Values, prefix string) list
 	}
 }
 
-// files returns either the delete markers or the objects.
+// files converts entries to Files. It returns only the delete markers if markers is set, and
+// otherwise only the objects.
 func (b *bucket) files(entries []s3client.Entry, markers bool) (files []File) {
 	for _, e := range entries {
 		if e.Marker == markers {
@@ -226,7 +237,8 @@ func (b *bucket) Remove(ctx context.Context, name string) error {
 	return b.explain(err)
 }
 
-// try repeats a request of some size while its error can pass, also if read finds the error.
+// try sends a request that transfers size bytes, and passes the reply to read. It retries after
+// temporary errors, including those that read returns.
 func (b *bucket) try(ctx context.Context, q *s3client.Request, size int, read func(*http.Response) error) error {
 	retry := s3client.Retry{Pauses: worker.Backoff{First: 200 * time.Millisecond, Max: 10 * time.Second}}
 	for attempt := 1; ; attempt++ {
@@ -234,10 +246,13 @@ func (b *bucket) try(ctx context.Context, q *s3client.Request, size int, read fu
 		if err == nil || ctx.Err() != nil {
 			return ctx.Err()
 		}
+		if fault.KindOf(b.explain(err)) != fault.Unavailable {
+			return err
+		}
 		cause := s3client.CauseOf(err)
-		asked := cause == s3client.Throttled || cause == s3client.Conflict || s3client.RetryAfter(err) > 0
-		if fault.KindOf(b.explain(err)) != fault.Unavailable ||
-			attempt >= attempts && (!asked || retry.Waited >= throttledWait) {
+		askedToWait := cause == s3client.Throttled || cause == s3client.Conflict || s3client.RetryAfter(err) > 0
+		mayWaitLonger := askedToWait && retry.Waited < throttledWait
+		if attempt >= attempts && !mayWaitLonger {
 			return err
 		}
 		if err := retry.Wait(ctx, err); err != nil {
@@ -246,7 +261,8 @@ func (b *bucket) try(ctx context.Context, q *s3client.Request, size int, read fu
 	}
 }
 
-// tryOnce never returns an error of a context, because such errors mean that the caller has ended.
+// tryOnce sends a request once, with a timeout. It replaces the error of a context by a plain
+// error, because callers would take a context's error for their own cancellation.
 func (b *bucket) tryOnce(ctx context.Context, q *s3client.Request, size int, read func(*http.Response) error) error {
 	ctx, cancel := context.WithTimeout(ctx, baseTimeout+time.Duration(size/slowestRate)*time.Second)
 	defer cancel()
@@ -264,7 +280,7 @@ func (b *bucket) tryOnce(ctx context.Context, q *s3client.Request, size int, rea
 // ErrUnreachable is the tag (fault.Tag) of a bucket whose server does not answer, or fails.
 var ErrUnreachable = errors.New("the server of the bucket is unreachable")
 
-// explain gives an error of a request its kind.
+// explain wraps the error of a request in a fault of the right kind (guarantee 2 of the package).
 func (b *bucket) explain(err error) error {
 	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return err
@@ -297,7 +313,8 @@ func (b *bucket) explain(err error) error {
 		"and the region", b)
 }
 
-// explainListing is explain for a listing, whose errors are never about one file.
+// explainListing is like explain, but for a listing. It never returns fault.NotFound or
+// fault.Corrupt, because these would say that one file is damaged.
 func (b *bucket) explainListing(err error) error {
 	explained := b.explain(err)
 	if kind := fault.KindOf(explained); kind == fault.NotFound || kind == fault.Corrupt ||

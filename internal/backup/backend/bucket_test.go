@@ -51,7 +51,8 @@ func newSite(t *testing.T) *site {
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme = to.Scheme
 			r.Out.URL.Host = to.Host
-			r.Out.Header.Set("Accept-Encoding", "gzip") // as Google and Cloudflare do
+			// Change the header, as the proxies of Google and Cloudflare do.
+			r.Out.Header.Set("Accept-Encoding", "gzip")
 			if f := s.before.Load(); f != nil {
 				(*f)(r.Out)
 			}
@@ -80,7 +81,7 @@ func newSite(t *testing.T) *site {
 	s.bucket = be.(*bucket)
 	s.putBucket("", "")
 
-	// Listings get pages of two entries.
+	// Limit listings to pages of two entries, so that the tests cover paging.
 	send := s.client.Send
 	s.client.Send = func(r *http.Request) (*http.Response, error) {
 		if q := r.URL.Query(); !q.Has("prefix") || q.Has("max-keys") {
@@ -139,10 +140,14 @@ func TestStamps(t *testing.T) {
 		if err != nil || len(files) != 1 || files[0].Stamp != written || written == "" || files[0].Archived {
 			t.Fatalf("%s: wrote %q, and lists %+v, %v", be, written, files, err)
 		}
-		for deadline := time.Now().Add(time.Minute); ; { // the clock of a file system has steps
-			if other, err := be.Write(t.Context(), "d/a", nil); other != written && err == nil {
+		// Overwrite the file until its stamp changes. That can take several tries, because the
+		// clock of a file system advances in steps.
+		for deadline := time.Now().Add(time.Minute); ; {
+			other, err := be.Write(t.Context(), "d/a", nil)
+			if err == nil && other != written {
 				break
-			} else if time.Now().After(deadline) {
+			}
+			if time.Now().After(deadline) {
 				t.Fatalf("%s: the stamp stays %q, %v", be, other, err)
 			}
 		}
@@ -164,7 +169,9 @@ func TestBehindProxies(t *testing.T) {
 	check := func(proxy string) {
 		t.Helper()
 		last := []byte{0}
-		if got, err := s.contents(s), s.ReadAt(t.Context(), "d/1", last, 1); got != want || last[0] != 'y' {
+		got := s.contents(s)
+		err := s.ReadAt(t.Context(), "d/1", last, 1)
+		if got != want || last[0] != 'y' {
 			t.Errorf("%s: got %q and %q, %v", proxy, got, last, err)
 		}
 	}
@@ -202,7 +209,8 @@ func TestBehindProxies(t *testing.T) {
 
 func TestAsOf(t *testing.T) {
 	s := newSite(t)
-	// now returns a time between two changes. Listings have milliseconds.
+	// now returns a time between two changes. It sleeps before and after, because listings have a
+	// resolution of milliseconds.
 	now := func() time.Time {
 		time.Sleep(3 * time.Millisecond)
 		defer time.Sleep(3 * time.Millisecond)
@@ -246,7 +254,8 @@ func TestAsOf(t *testing.T) {
 		t.Errorf("hidden are %+v, %v", hidden, err)
 	}
 
-	// All changes in one second, and no hint but the order.
+	// Remove IsLatest and the times from the listings, as if all changes were in one second. Then
+	// only the order tells which version is the newest.
 	s.replace(`<IsLatest>\w+</IsLatest>|(<LastModified>)[^<]+`, "${1}")
 	if got := s.contents(asOf(good)); got != "d/a=bad d/bb=good d/new=bad" {
 		t.Errorf("with equal times: %q", got)
@@ -273,8 +282,11 @@ func TestAsOf(t *testing.T) {
 			t.Errorf("%+v: %v", tc, err)
 		}
 		hidden, err := Hidden(t.Context(), s.bucket, "d")
-		if err != nil || hidden != nil && tc.parameter == "versions" {
-			t.Errorf("%+v: hidden are %v, %v", tc, hidden, err)
+		if err != nil {
+			t.Errorf("%+v: Hidden returns %v", tc, err)
+		}
+		if tc.parameter == "versions" && hidden != nil {
+			t.Errorf("%+v: hidden are %v, although versions cannot be listed", tc, hidden)
 		}
 	}
 	if _, err := AsOf(Dir("d"), good); !errors.Is(err, fault.NotSupported) {
@@ -328,7 +340,8 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// TestOddReplies checks that a server's mistake is neither a result nor a damaged file.
+// TestOddReplies checks that a malformed reply gives fault.Unavailable. It must count neither as a
+// result nor as a damaged file.
 func TestOddReplies(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

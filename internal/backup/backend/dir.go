@@ -19,7 +19,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// Dir is a directory of this host. Under root, new files get its owner.
+// Dir is a backend in a directory of this host. If the process runs as root, new files get the
+// owner of the directory.
 type Dir string
 
 // String implements Backend.
@@ -35,7 +36,8 @@ func (d Dir) Write(ctx context.Context, name string, data []byte) (Stamp, error)
 	if err := d.write(name, data); err != nil {
 		return "", d.explain(err)
 	}
-	f, err := d.stat(name) // the rename has changed the ctime
+	// Take the stamp after the rename, because a rename changes the ctime.
+	f, err := d.stat(name)
 	return f.Stamp, d.explain(err)
 }
 
@@ -59,7 +61,7 @@ func (d Dir) write(name string, data []byte) error {
 		_ = os.Remove(f.Name())
 		return err
 	}
-	// All parents, because whoever has made them may not have synced them yet.
+	// Sync all parent directories, because whoever has created them may not have synced them yet.
 	for dir := name; dir != "." && err == nil; {
 		dir = path.Dir(dir)
 		err = fsbackend.SyncHostDir(d.path(dir))
@@ -80,8 +82,9 @@ func fill(f *os.File, data []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// makeDir never makes d itself, whose file system may be away. The backup would then fill the disk
-// below the mount point, and disappear with the next mount.
+// makeDir creates a directory below d, with its parents. It never creates d itself, because d's
+// file system may not be mounted. The backup would then fill the disk below the mount point, and
+// disappear with the next mount.
 func (d Dir) makeDir(dir string) error {
 	_, err := os.Stat(d.path(dir))
 	if dir == "." {
@@ -95,7 +98,9 @@ func (d Dir) makeDir(dir string) error {
 			return err
 		}
 	}
-	return fsbackend.FinishHostDir(d.path(dir)) // or what root puts there would stay with root
+	// A killed process may have left the directory owned by root. Give it its proper owner, or the
+	// files that root puts there would belong to root too.
+	return fsbackend.FinishHostDir(d.path(dir))
 }
 
 // ReadAt implements Backend.
@@ -121,12 +126,14 @@ func (d Dir) ReadAt(ctx context.Context, name string, p []byte, offset int64) er
 // List implements Backend. It skips a file that is removed while it works.
 func (d Dir) List(ctx context.Context, dir string) ([]File, error) { return collect(ctx, d, dir) }
 
-// scan reads a directory in parts, unlike fs.WalkDir.
+// scan calls fn for each file below dir. It reads each directory in batches to bound the memory,
+// which fs.WalkDir does not.
 func (d Dir) scan(ctx context.Context, dir string, fn func(File) error) error {
 	open, err := os.OpenFile(d.path(dir), os.O_RDONLY|unix.O_DIRECTORY, 0)
 	if errors.Is(err, syscall.ENOTDIR) {
 		return d.scanFile(ctx, dir, fn)
-	} else if err != nil {
+	}
+	if err != nil {
 		return d.unlessRemoved(ctx, err)
 	}
 	defer open.Close()
@@ -143,7 +150,8 @@ func (d Dir) scan(ctx context.Context, dir string, fn func(File) error) error {
 		}
 		if errors.Is(err, io.EOF) {
 			return ctx.Err()
-		} else if err != nil {
+		}
+		if err != nil {
 			return d.unlessRemoved(ctx, err)
 		}
 	}
@@ -157,6 +165,8 @@ func (d Dir) scanFile(ctx context.Context, name string, fn func(File) error) err
 	return fn(f)
 }
 
+// unlessRemoved explains an error of a listing, but ignores it if a file or directory was only
+// removed meanwhile.
 func (d Dir) unlessRemoved(ctx context.Context, err error) error {
 	err = d.explain(err)
 	if err == nil || fault.KindOf(err) == fault.NotFound {
@@ -165,12 +175,13 @@ func (d Dir) unlessRemoved(ctx context.Context, err error) error {
 	return err
 }
 
-// stat leaves the inode number out of the stamp, because some file systems change it at each mount.
-// The ctime is in it, because a program can set the mtime back.
+// stat returns a file's entry for a listing. The stamp leaves out the inode number, because some
+// file systems change that at each mount. It includes the ctime, because a program can set the
+// mtime back.
 func (d Dir) stat(name string) (File, error) {
 	var st unix.Stat_t
 	err := unix.Lstat(d.path(name), &st)
-	for errors.Is(err, unix.EINTR) { // on FUSE and CIFS
+	for errors.Is(err, unix.EINTR) { // FUSE and CIFS can interrupt the call
 		err = unix.Lstat(d.path(name), &st)
 	}
 	if err != nil {
@@ -196,8 +207,9 @@ func (d Dir) Remove(ctx context.Context, name string) error {
 	return err
 }
 
-// explain gives an error its kind. It looks at the directory first: when that is missing, so is
-// each file, and none of them is lost (guarantee 2).
+// explain wraps an error in a fault of the right kind. It checks the directory d first. If d is
+// missing, every file seems to be missing too, but none must count as lost (guarantee 2 of the
+// package).
 func (d Dir) explain(err error) error {
 	if err == nil {
 		return nil

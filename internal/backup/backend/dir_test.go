@@ -14,7 +14,8 @@ import (
 )
 
 // TestRootWritesForOwner lets several writers make the same directories at once, in a repository
-// of another user. In half of the rounds, a killed writer has left empty directories with root.
+// of another user. All files must belong to that user. In half of the rounds, a killed writer has
+// left empty directories that belong to root.
 func TestRootWritesForOwner(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {

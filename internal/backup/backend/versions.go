@@ -17,13 +17,13 @@ import (
 // nobody can remove these new versions. The old ones are still there. So a restore reads the bucket
 // as it was before the attack.
 
-// AsOf returns a bucket as it was at a time, by the clock of its server. Many servers cut their
-// times to seconds: then the view has all changes of the second in which t lies. Write and Remove
-// return fault.Denied.
+// AsOf returns a read-only view of a bucket as it was at the time t, by the clock of its server.
+// Many servers truncate their times to seconds. The view then has all changes of the second in
+// which t lies. Write and Remove return fault.Denied.
 //
-// AsOf returns fault.NotSupported for a directory. It sends no request, so List and ReadAt are the
-// ones that return fault.NotSupported for a server without versions, and fault.Denied for keys that
-// may not read them.
+// AsOf returns fault.NotSupported for a directory. It sends no request itself. So it is List and
+// ReadAt that return fault.NotSupported for a server without versions, and fault.Denied for keys
+// that may not read versions.
 func AsOf(be Backend, t time.Time) (Backend, error) {
 	switch be := be.(type) {
 	case *bucket:
@@ -61,8 +61,10 @@ type past struct {
 	bucket *bucket
 	at     time.Time
 
-	mu    sync.Mutex
-	known map[string]s3client.Entry // some keys that listings have shown; each other key costs a request
+	mu sync.Mutex
+	// known caches the entries that listings have shown. Reading any other key costs an extra
+	// listing.
+	known map[string]s3client.Entry
 }
 
 const maxKnown = 64 << 10
@@ -112,11 +114,13 @@ func (v *past) ReadAt(ctx context.Context, name string, p []byte, offset int64) 
 	return v.bucket.explain(err)
 }
 
-// list calls fn with the version or the delete marker that each key with a prefix had.
+// list lists the keys with a prefix. For each key, it passes to fn the version or delete marker
+// that was current at the time of the view.
 func (v *past) list(ctx context.Context, prefix string, fn func([]s3client.Entry) error) error {
 	var otherReply error
-	// Some servers list no versions in a bucket without versioning, and Google's empty listing of
-	// versions looks like one of objects.
+	// If the listing of versions finds nothing, list the objects. Some servers list no versions in
+	// a bucket without versioning. And Google's empty listing of versions looks like a listing of
+	// objects, which gives ErrOtherReply.
 	for _, query := range [...]url.Values{{"versions": {""}}, {"list-type": {"2"}}} {
 		found := false
 		for part, err := range v.bucket.list(ctx, query, prefix) {
@@ -128,7 +132,9 @@ func (v *past) list(ctx context.Context, prefix string, fn func([]s3client.Entry
 				return v.explainListing(err)
 			}
 			found = true
-			if otherReply != nil { // so that was no empty listing
+			// The bucket has objects, so the odd reply was no empty listing of versions, but a real
+			// error.
+			if otherReply != nil {
 				return v.explainListing(otherReply)
 			}
 			if err := fn(v.remember(newest(part, &v.at))); err != nil {
@@ -166,8 +172,9 @@ func (v *past) explainListing(err error) error {
 	return v.bucket.explainListing(err)
 }
 
-// newest returns the newest entry of each key, up to a time unless that is nil. Of entries with the
-// same time the first is the newest, because servers list from new to old.
+// newest returns the newest entry of each key. If upTo is not nil, it ignores entries after that
+// time. Among entries with the same time the first is the newest, because servers list from new to
+// old.
 func newest(all []s3client.Entry, upTo *time.Time) (entries []s3client.Entry) {
 	if upTo != nil {
 		all = slices.DeleteFunc(all, func(e s3client.Entry) bool { return e.Modified.After(*upTo) })
@@ -180,7 +187,9 @@ func newest(all []s3client.Entry, upTo *time.Time) (entries []s3client.Entry) {
 			index[e.Key] = len(entries)
 			entries = append(entries, e)
 		case e.Latest, !entries[i].Latest && e.Modified.After(entries[i].Modified):
-			entries[i] = e // some servers list the delete markers after the versions
+			// A later entry can be the newer one, because some servers list the delete markers
+			// after the versions.
+			entries[i] = e
 		}
 	}
 	return entries
