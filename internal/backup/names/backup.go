@@ -21,16 +21,17 @@ import (
 	"ostor/nameserver"
 )
 
-// BackupOptions are for BackupAll.
+// BackupOptions are the options of [BackupAll].
 type BackupOptions struct {
-	Dir         string    // of the backups
-	KeepSince   time.Time // older points in time are removed; zero = none
-	OnlyRunning bool      // do not open the files of stopped name servers
+	Dir         string    // the directory that holds the backups
+	KeepSince   time.Time // points in time before this are removed; zero = all are kept
+	OnlyRunning bool      // fail if no name server runs, instead of opening their files
 	Terminal    io.Writer // gets a progress bar, if it is a terminal
 }
 
-// BackupAll adds a point in time to a directory of backups. Name servers that could not be backed
-// up are in the report, and are no error.
+// BackupAll backs up all name servers of the volume, which adds a point in time to a directory of
+// backups. If a name server cannot be backed up, the report lists it, and BackupAll returns no
+// error.
 func BackupAll(ctx context.Context, e *daemon.Env, o BackupOptions) (r backups.Report, err error) {
 	empty, err := backups.IsEmpty(o.Dir)
 	if err != nil {
@@ -68,15 +69,16 @@ func BackupAll(ctx context.Context, e *daemon.Env, o BackupOptions) (r backups.R
 	return r, nil
 }
 
-// RememberDir lets CheckDir notice when the file system of a directory of backups is missing.
+// RememberDir records on this host that dir holds backups. This lets CheckDir notice later if the
+// directory's file system is not mounted.
 func RememberDir(e *daemon.Env, dir string) {
 	if err := daemon.RememberBackupDir(e.Config, dir); err != nil {
 		e.Log.Warn("cannot note the directory of the backups; a missing mount will go unnoticed", logkey.Error, err)
 	}
 }
 
-// CheckDir refuses a directory in the store, and an empty one whose file system seems to be
-// missing.
+// CheckDir returns an error if dir is unfit for backups: if it is inside the store, or if it is
+// empty and its file system seems not to be mounted.
 func CheckDir(e *daemon.Env, dir string, empty bool) error {
 	if parse.IsBelow(dir, e.Path) {
 		return fault.New(fault.Invalid, "%s is in the ostor directory: use another file system, so that an accident "+
@@ -115,7 +117,8 @@ func BackupOne(ctx context.Context, e *daemon.Env, id cluster.ServiceID, output 
 	return r, false, err
 }
 
-// writeWhole writes a file that gets its name when it is complete and durable.
+// writeWhole creates a new file atomically: the file appears under its name only when it is
+// complete and durable. It refuses to replace an existing file.
 func writeWhole(name string, write func(io.Writer) error) error {
 	if _, err := os.Lstat(name); err == nil {
 		return fault.New(fault.Exists, "%s exists: name a new file, or remove this one first", name)

@@ -17,11 +17,15 @@ import (
 
 // restored is a name server that will be restored.
 type restored struct {
-	id    cluster.ServiceID
-	state *backups.State // nil: it was added later, and will be empty
+	id cluster.ServiceID
+
+	// state is the backup to restore. It is nil if the name server was added after the backup. Such
+	// a name server will be empty.
+	state *backups.State
 }
 
-// planAll chooses the newest complete point in time up to at, and a backup for each name server.
+// planAll plans the restore of all name servers. It chooses the newest complete point in time that
+// is not after at, and a backup for each name server.
 func (r *restorer) planAll(at time.Time) error {
 	v, err := daemon.FindVolume(r.env.FS, r.env.Config.Volume)
 	if err != nil {
@@ -37,7 +41,9 @@ func (r *restorer) planAll(at time.Time) error {
 	r.time = p.Time
 	r.volume = p.Volume
 	for i := range states {
-		if id := p.Files[i].Service; slices.Contains(v.Names, id) { // else it was removed: see AllIn
+		// Skip a name server that was removed since the backup. AllIn has given its slots and names
+		// to a name server that stays.
+		if id := p.Files[i].Service; slices.Contains(v.Names, id) {
 			r.states = append(r.states, restored{id, &states[i]})
 		}
 	}
@@ -49,7 +55,8 @@ func (r *restorer) planAll(at time.Time) error {
 	return nil
 }
 
-// planOne chooses the newest backup of one name server up to at.
+// planOne plans the restore of one name server. It chooses the server's newest backup that is not
+// after at.
 func (r *restorer) planOne(ctx context.Context, id cluster.ServiceID, at time.Time) error {
 	if err := discovery.CheckRestoredOf(r.env.FS, id); err != nil {
 		return err
@@ -65,7 +72,8 @@ func (r *restorer) planOne(ctx context.Context, id cluster.ServiceID, at time.Ti
 	return err
 }
 
-// volumeOfService returns the descriptor of the volume of a service whose files may be lost.
+// volumeOfService returns the descriptor of the volume to which a service belongs. It works even if
+// the files of the service are lost.
 func volumeOfService(e *daemon.Env, id cluster.ServiceID) (discovery.Volume, error) {
 	past, err := discovery.CheckFiles(e.FS, id)
 	if past.Volume == 0 {

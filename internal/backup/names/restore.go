@@ -2,15 +2,16 @@
 // backup has the tables of the name servers and no contents. It repairs a name server whose object
 // servers are intact. Only the parent package, backup, can bring a lost store back.
 //
-// What needs the services of a host belongs here: finding and opening name servers, and keeping
-// them stopped. The public package ostor/backups keeps the directory, with its points in time.
-// Package nameserver knows the format of the files. None of them uses a repository or a backend.
+// This package has the steps that involve the services of a host: finding and opening name servers,
+// and keeping them stopped. The public package ostor/backups manages the directory of the backups,
+// with its points in time. Package nameserver knows the format of the files. None of these packages
+// uses a repository or a backend.
 //
 // # Guarantees
 //
 //  1. A restore verifies every backup that it needs before it changes anything.
 //
-//     Why: a damaged file would otherwise show up when the present names are gone already.
+//     Why: a damaged file would otherwise be noticed only after the current names are gone.
 //
 //  2. While all name servers are restored, no service of the volume can start. After an
 //     interruption that stays so, until another restore succeeds or [GiveUp] is called.
@@ -18,17 +19,17 @@
 //     Why: until then the name servers have names of different times, and clients would see the
 //     mix.
 //
-//  3. A restored name server is marked before any service can start, so that objects without a name
-//     are kept until repair.FindMoved or fsck has searched them.
+//  3. Before any service can start, a restored name server gets a loss record. That record keeps
+//     objects without a name until repair.FindMoved or fsck has searched them.
 //
 //     Why: an object may have moved since the backup. Its old name then refers to nothing, and its
 //     only copy looks like an orphan.
 //
 // # Goroutines
 //
-// One goroutine for each name server finds out whether it runs. The caller waits for all of them.
-// The package has no locks. A restore from a directory holds backups.Lock, and then one lease at a
-// time.
+// One goroutine for each name server finds out whether that server runs. The caller waits for all
+// of these goroutines. The package has no mutexes. A restore from a directory holds backups.Lock,
+// and then one lease at a time.
 package names
 
 import (
@@ -51,9 +52,9 @@ import (
 	"ostor/nameserver"
 )
 
-// Options are for FromDir.
+// Options are the options of [FromDir].
 type Options struct {
-	Dir      string            // of the backups
+	Dir      string            // the directory that holds the backups
 	At       time.Time         // use the newest backup up to this time
 	Service  cluster.ServiceID // the name server to restore; 0 = all of the volume
 	Terminal io.Writer         // gets a progress bar, if it is a terminal
@@ -61,15 +62,18 @@ type Options struct {
 
 // Result says what a restore has done.
 type Result struct {
-	Time           time.Time // of the backup
+	Time           time.Time // when the restored backup was made
 	Services       []cluster.ServiceID
 	Entries, Bytes int64
-	MovedSlots     int // slots that moved after the backup, and came from other name servers' backups
+
+	// MovedSlots counts the slots that moved after the backup. Their names came from the backups of
+	// other name servers.
+	MovedSlots int
 
 	lacks map[cluster.ServiceID]cluster.SlotSet // slots whose names were in no backup
 }
 
-// FromDir returns stopped name servers to a point in time.
+// FromDir restores stopped name servers to a point in time, from a directory of backups.
 func FromDir(ctx context.Context, e *daemon.Env, o Options) (*Result, error) {
 	release, err := backups.Lock(o.Dir)
 	if err != nil {
@@ -98,7 +102,7 @@ func FromDir(ctx context.Context, e *daemon.Env, o Options) (*Result, error) {
 
 // FromFile restores a stopped name server from a file that BackupOne has written.
 func FromFile(ctx context.Context, e *daemon.Env, id cluster.ServiceID, file string) (*Result, error) {
-	// The file is verified before anything changes, and then read again.
+	// The file is read twice: once to verify it before anything changes, and again to restore it.
 	if info, err := os.Stat(file); err == nil && info.Mode()&(os.ModeNamedPipe|os.ModeCharDevice) != 0 {
 		return nil, fault.New(fault.Invalid, "%s is a pipe or a device, which cannot be read twice: name a file", file)
 	}
@@ -106,7 +110,9 @@ func FromFile(ctx context.Context, e *daemon.Env, id cluster.ServiceID, file str
 	if err != nil {
 		return nil, fault.Wrap(fault.NotFound, err, "open the backup")
 	}
-	defer f.Close() // it stays open, because a backup may remove it from its directory meanwhile
+	// Keep the file open for the second read, because a running backup may remove it from its
+	// directory meanwhile.
+	defer f.Close()
 	open := func() (io.ReadCloser, error) { return io.NopCloser(io.NewSectionReader(f, 0, math.MaxInt64)), nil }
 	h, err := nameserver.ReadBackup(f, func(_, _ []byte) error { return ctx.Err() })
 	if err != nil {
@@ -123,8 +129,8 @@ func FromFile(ctx context.Context, e *daemon.Env, id cluster.ServiceID, file str
 		lacks: map[cluster.ServiceID]cluster.SlotSet{id: r.Lacks}}, nil
 }
 
-// CheckSlots returns an error for each restored name server that lacks slots which the slot
-// table gives it.
+// CheckSlots returns an error for each restored name server that is responsible for slots whose
+// names were in no backup.
 func (r *Result) CheckSlots(e *daemon.Env) error {
 	var errs []error
 	for _, id := range slices.Sorted(maps.Keys(r.lacks)) {

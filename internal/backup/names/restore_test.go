@@ -36,7 +36,7 @@ type memoryStore struct {
 	boot    uint64
 }
 
-// on returns the environment of a host that has just booted, with these files.
+// on returns the environment of a host that has just booted and finds the store in fsys.
 func (s *memoryStore) on(fsys fsbackend.FS) *daemon.Env {
 	s.boot++
 	e := *s.env
@@ -54,7 +54,7 @@ func (s *memoryStore) descriptor(e *daemon.Env) discovery.Volume {
 	return v
 }
 
-// write changes the record of each name server.
+// write sets the test record on each name server to value.
 func (s *memoryStore) write(value string) {
 	s.Helper()
 	for _, id := range s.descriptor(s.env).Names {
@@ -68,7 +68,8 @@ func (s *memoryStore) write(value string) {
 	}
 }
 
-// read returns the records of all name servers, and which name server has the first slot.
+// read returns the value of the test record on each name server, followed by the id of the name
+// server that has the first slot.
 func (s *memoryStore) read(e *daemon.Env) string {
 	s.Helper()
 	v := s.descriptor(e)
@@ -95,8 +96,8 @@ func (s *memoryStore) restore(e *daemon.Env) error {
 	return err
 }
 
-// newMemoryStore returns a volume that has changed since its backup: its two name servers have
-// other names, and a third one has all slots.
+// newMemoryStore returns a volume that has changed since its backup. Its two name servers have a
+// new value in the test record, and a third name server was added and has all slots.
 func newMemoryStore(t *testing.T) (*memoryStore, *memfs.FS) {
 	t.Helper()
 	tmp := shortdir.New(t)
@@ -139,6 +140,7 @@ func newMemoryStore(t *testing.T) (*memoryStore, *memfs.FS) {
 	return s, fsys
 }
 
+// These are the results of memoryStore.read before a restore and after it.
 const (
 	allNow  = "now now now 0800000100000000"
 	allThen = "then then  0800000000000000"
@@ -156,12 +158,12 @@ func TestRestoreCutOff(t *testing.T) {
 	rng := testseed.Rand(t)
 	var cuts []*memfs.FS
 	fsys.BeforeSync(func(_, name string) {
-		// Most syncs are of the stores of name servers. A part of them is enough.
-		volume := strings.HasPrefix(name, "volumes")
-		if volume || rng.IntN(40) == 0 {
+		// Most syncs come from the stores of the name servers, and a sample of these is enough.
+		isDescriptor := strings.HasPrefix(name, "volumes")
+		if isDescriptor || rng.IntN(40) == 0 {
 			cuts = append(cuts, fsys.CrashClone(memfs.Some(rng.Uint64())))
 		}
-		if volume {
+		if isDescriptor {
 			cuts = append(cuts, fsys.CrashClone(memfs.Nothing))
 		}
 	})
@@ -232,8 +234,9 @@ func TestRestoreOnFullStorage(t *testing.T) {
 	full := faultfs.New(fsys, 1)
 	e := s.on(full)
 	first := s.descriptor(e).Names[0]
+	// The storage becomes full just after the first name server has got its slots back.
 	full.Add(faultfs.Rule{Ops: faultfs.OpSyncDir, Name: discovery.VolumeDir(s.volume), Skip: 2, Count: 1,
-		Delay: time.Nanosecond, Then: func() { full.SetBudget(0) }}) // the first name server has its slots
+		Delay: time.Nanosecond, Then: func() { full.SetBudget(0) }})
 	err := s.restore(e)
 	if err == nil || !strings.Contains(err.Error(), "run the same command again") {
 		t.Fatalf("on a full storage: %v", err)
@@ -248,7 +251,8 @@ func TestRestoreOnFullStorage(t *testing.T) {
 	}
 }
 
-// TestServiceStartsDuringRestore lets a service get its lease just after a restore has begun.
+// TestServiceStartsDuringRestore checks that a service refuses to start if it gets its lease just
+// after a restore has begun.
 func TestServiceStartsDuringRestore(t *testing.T) {
 	t.Parallel()
 	s, fsys := newMemoryStore(t)
@@ -271,7 +275,8 @@ func TestServiceStartsDuringRestore(t *testing.T) {
 	}
 }
 
-// TestFileIsPrunedDuringItsRestore removes the file after the restore has verified it.
+// TestFileIsPrunedDuringItsRestore checks that a restore succeeds although its backup file is
+// removed after the restore has verified it.
 func TestFileIsPrunedDuringItsRestore(t *testing.T) {
 	t.Parallel()
 	s, fsys := newMemoryStore(t)

@@ -18,26 +18,27 @@ import (
 	"ostor/nameserver"
 )
 
-// restorer returns name servers to a point in time.
+// restorer restores name servers to a point in time.
 type restorer struct {
 	env *daemon.Env
 	dir *backups.Dir
 	bar *progress.Bar
 
 	time   time.Time
-	volume *discovery.Volume // the descriptor of that time; nil: it stays
+	volume *discovery.Volume // the volume's descriptor at that time; nil = keep the current one
 	states []restored
-	one    cluster.ServiceID // 0: all
+	one    cluster.ServiceID // the only name server to restore; 0 = all are restored
 
 	result Result
 }
 
-// run verifies everything first. Then it changes the name servers.
+// run verifies all backups that the plan needs, and only then restores the name servers.
 func (r *restorer) run(ctx context.Context) error {
 	total := int64(0)
 	for _, s := range r.states {
 		if s.state != nil {
-			total += 3 * s.state.Bytes // read here, and twice by nameserver.Restore
+			// Each backup is read three times: once to verify it, and twice by nameserver.Restore.
+			total += 3 * s.state.Bytes
 		}
 	}
 	r.bar.SetTotal(total, true)
@@ -81,8 +82,9 @@ func (r *restorer) checkStopped(ctx context.Context) error {
 	return nil
 }
 
-// exclusively calls restore while no service of the volume can start. If restore does not succeed,
-// that stays so until another run does: the name servers have names of different times.
+// exclusively calls restore while no service of the volume can start. If restore fails, the
+// services stay blocked until a later restore succeeds, because the name servers then have names of
+// different times.
 func (r *restorer) exclusively(ctx context.Context, restore func() error) error {
 	id := r.volume.ID
 	unfinished := discovery.CheckRestored(r.env.FS, id)
@@ -92,7 +94,8 @@ func (r *restorer) exclusively(ctx context.Context, restore func() error) error 
 	if err := discovery.BeginRestore(r.env.FS, id, r.time); err != nil {
 		return err
 	}
-	if err := r.checkStopped(ctx); err != nil { // a service can have started while the backup was verified
+	// Check again, because a service may have started while the backup was verified.
+	if err := r.checkStopped(ctx); err != nil {
 		if unfinished == nil {
 			err = errors.Join(err, discovery.EndRestore(r.env.FS, id))
 		}
@@ -107,7 +110,8 @@ func (r *restorer) exclusively(ctx context.Context, restore func() error) error 
 	return endRestore(r.env, id)
 }
 
-// endRestore lets the services of a volume start with names of an earlier time.
+// endRestore records that each name server of a volume has names of an earlier time, and then
+// allows the services of the volume to start.
 func endRestore(e *daemon.Env, volume cluster.ServiceID) error {
 	v, err := discovery.LoadVolume(e.FS, volume)
 	if err != nil {
@@ -121,8 +125,8 @@ func endRestore(e *daemon.Env, volume cluster.ServiceID) error {
 	return discovery.EndRestore(e.FS, volume)
 }
 
-// restore changes one name server after the other. Each one also gets the slots back that it had.
-// So each name stays reachable at any time, as long as a name server has it.
+// restore restores one name server after the other. Each server gets its former slots back right
+// after its names. So at any time, each name that some server has stays reachable.
 func (r *restorer) restore(ctx context.Context, headers []nameserver.BackupHeader) error {
 	r.result = Result{Time: r.time, lacks: make(map[cluster.ServiceID]cluster.SlotSet)}
 	for i, s := range r.states {
@@ -157,12 +161,15 @@ func (r *restorer) restore(ctx context.Context, headers []nameserver.BackupHeade
 
 func (r *restorer) read(n int) { r.bar.Add(int64(n)) }
 
-// restoreServer restores a backup with the header h into a new generation. That generation is
-// higher than the backup's, and than any that has served. Then it verifies the name server.
+// restoreServer restores one name server from the backup with the header h, and then verifies the
+// server. It writes a new generation, which is higher than the backup's generation and than any
+// generation that has served.
 func restoreServer(ctx context.Context, e *daemon.Env, id cluster.ServiceID, h nameserver.BackupHeader,
 	moved *nameserver.MovedSlots, open func() (io.ReadCloser, error)) (r nameserver.RestoreReport, err error) {
 	err = e.WithLostLease(ctx, id, cluster.Generation(h.Generation), func(l *lease.Lease) (err error) {
-		if !e.Restores { // otherwise endRestore does it, before any service can start
+		// In a restore of all name servers, endRestore does this instead, before any service can
+		// start.
+		if !e.Restores {
 			if err := e.MarkRestored(id); err != nil {
 				return err
 			}

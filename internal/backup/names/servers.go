@@ -17,12 +17,13 @@ import (
 type nameServers struct {
 	env     *daemon.Env
 	running map[cluster.ServiceID]*namerpc.Client
-	opened  chan struct{} // a token for each stopped one that is open
+	opened  chan struct{} // a semaphore that limits how many stopped servers are open
 }
 
 // openAtOnce is how many stopped name servers a command opens at the same time.
 const openAtOnce = 4
 
+// findNames connects to those of the given name servers that are running.
 func findNames(ctx context.Context, e *daemon.Env, ids []cluster.ServiceID) (*nameServers, error) {
 	n := &nameServers{env: e, running: make(map[cluster.ServiceID]*namerpc.Client),
 		opened: make(chan struct{}, openAtOnce)}
@@ -34,7 +35,8 @@ func findNames(ctx context.Context, e *daemon.Env, ids []cluster.ServiceID) (*na
 	}
 	results := make(chan found)
 	for _, id := range ids {
-		go func() { // DialRunning has a time limit
+		// This goroutine cannot hang, because DialRunning has a timeout.
+		go func() {
 			c, ok, err := repair.DialRunning(ctx, e.DialName, id)
 			results <- found{id, c, ok, err}
 		}()
@@ -60,9 +62,9 @@ func (n *nameServers) close() {
 	}
 }
 
-// backup asks a running name server, or opens a stopped one. While others run, a name server that
-// does not answer will probably start again soon. It could not start while its files are open, so
-// they are left alone.
+// backup writes the backup of one name server to w. It asks the server if it runs. It opens the
+// files of a stopped server only if all servers are stopped. While other servers run, one that does
+// not answer will probably start again soon, and it could not start while its files are open here.
 func (n *nameServers) backup(ctx context.Context, id cluster.ServiceID, base nameserver.BackupID, w io.Writer) error {
 	if c := n.running[id]; c != nil {
 		return c.BackupSince(ctx, base, w)

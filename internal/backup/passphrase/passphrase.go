@@ -1,5 +1,6 @@
-// Package passphrase reads the key of a repository from the settings, as people really save and
-// type it. It runs no goroutines.
+// Package passphrase reads the passphrase or key of a repository from the settings. It tolerates
+// the ways in which people really save and type one, and detects common mistakes. It runs no
+// goroutines.
 package passphrase
 
 import (
@@ -28,26 +29,29 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Key is the passphrase of a repository. A key with a flaw is not what its user
-// probably thinks. It opens the backups that were made with it, but encrypts no new repository.
+// Key is the passphrase of a repository. A key can have a flaw, which means that it is probably not
+// what its user thinks: it may be a public key, for example. A key with a flaw still opens the
+// backups that were made with it, but it is refused for a new repository.
 type Key struct {
 	passphrase string   // "" = no encryption
-	others     []string // what its user may have meant, the literal text first
-	flaw       string   // names the source and the cause
-	remedy     string   // for a new repository
-	unclear    bool     // the flaw is only that programs read a line in different ways
+	others     []string // other passphrases that the user may have meant, the literal text first
+	flaw       string   // says where the key comes from and what is wrong with it; "" = no flaw
+	remedy     string   // advises the user how to give the key for a new repository
+	unclear    bool     // the only flaw is that programs parse the setting's line in different ways
 }
 
 // ErrSetting is the tag (fault.Tag) of a backup-key-file that can't be used.
 var ErrSetting = errors.New("the setting of the passphrase is wrong")
 
-// Of returns the key that the settings name.
+// Of returns the key that the settings give. The key is empty if they give none.
 func Of(c daemon.Config) (none Key, err error) {
 	b := []byte(c.BackupPassphrase)
 	source := "OSTOR_BACKUP_PASSPHRASE"
 	value, set := os.LookupEnv(source)
+	// A variable that is set but empty does not mean "no encryption". It is refused below.
+	variableIsEmpty := set && value == ""
 	switch {
-	case c.BackupKeyFile == "" && len(b) == 0 && (!set || value != ""):
+	case c.BackupKeyFile == "" && len(b) == 0 && !variableIsEmpty:
 		return examine(nil, source, c), nil
 	case c.BackupKeyFile != "" && len(b) > 0:
 		err := fault.New(fault.Invalid, "both backup-key-file and backup-passphrase are set: remove one")
@@ -64,20 +68,24 @@ func Of(c daemon.Config) (none Key, err error) {
 	passphrase := passphraseIn(b)
 	if int64(len(b)) > parse.BackupKeyLimit.Bytes {
 		return none, fault.New(fault.Invalid, "%s is larger than 64 KiB, so it is no passphrase or key", source)
-	} else if passphrase == "" { // a script whose secret is missing must not write plain backups
+	}
+	// Refuse an empty passphrase, so that a script whose secret is missing does not write
+	// unencrypted backups.
+	if passphrase == "" {
 		return none, fault.New(fault.Invalid, "%s is empty: give it the passphrase, or leave it out", source)
 	}
 	return examine(b, source, c), nil
 }
 
-// OfServer is Of for a server, which must not wait for a file system that hangs. It returns
-// stall.ErrNoAnswer then.
+// OfServer is like [Of], but for a server, which must not wait for a file system that hangs. It
+// returns stall.ErrNoAnswer if the read of the key file hangs.
 func OfServer(c daemon.Config) (Key, error) {
 	return stall.Call(cmp.Or(c.BackupKeyFile, "backup-passphrase"), func() (Key, error) { return Of(c) })
 }
 
-// passphraseIn gives the same result however an editor or a keyboard has written a text. It must
-// never change: internal/backup/repository/FORMAT.md.
+// passphraseIn extracts the passphrase from the bytes of a file or a setting. It normalises them,
+// so that the result does not depend on the editor or keyboard that wrote the text. The result must
+// never change, because it is part of the format (internal/backup/repository/FORMAT.md).
 func passphraseIn(b []byte) string {
 	text := parse.Secret(b)
 	if !utf8.ValidString(text) {
@@ -87,8 +95,9 @@ func passphraseIn(b []byte) string {
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\r' || r == '\n' }) {
 		line = parse.Trim(line)
 		if strings.HasPrefix(line, "AGE-SECRET-KEY-") {
-			return line // without the comments of age-keygen
-		} else if line != "" {
+			return line // the other lines are comments that age-keygen has written
+		}
+		if line != "" {
 			lines = append(lines, line)
 		}
 	}
@@ -98,7 +107,8 @@ func passphraseIn(b []byte) string {
 // Typed returns the key that a user has typed.
 func Typed(text string) Key { return examine([]byte(text), "the passphrase", daemon.Config{}) }
 
-// examine looks for flaws in the bytes b of a file, a variable or a setting.
+// examine returns the key in b, with its flaw if it has one. b is the content of a file, a variable
+// or a setting, and source names it in messages.
 func examine(b []byte, source string, c daemon.Config) Key {
 	k := Key{passphrase: passphraseIn(b)}
 	if u := c.UnclearPassphrase; u != nil && c.BackupKeyFile == "" {
@@ -107,7 +117,8 @@ func examine(b []byte, source string, c daemon.Config) Key {
 		}
 		k.flaw = u.Where + " is unclear: programs differ about #, $, \\, &, ~ and quotes in such a line"
 		k.remedy = "put the passphrase in single quotes and nothing after them, or use backup-key-file"
-		if k.others[0] == "" { // null
+		// The file has a value such as null, which may be meant as "no passphrase".
+		if k.others[0] == "" {
 			k.remedy += "; for no encryption, remove the line"
 		}
 		k.unclear = true
@@ -123,7 +134,7 @@ func examine(b []byte, source string, c daemon.Config) Key {
 	case len(identities) > 1:
 		k.flaw = "has several keys, but only one counts"
 		k.others = identities
-	case strings.HasPrefix(k.passphrase, "AGE-SECRET-KEY-"):
+	case strings.HasPrefix(k.passphrase, "AGE-SECRET-KEY-"): // a single secret key of age has no flaw
 	case lockedKey.MatchString(text):
 		k.flaw = "is an encrypted key or the key of a plugin, which ostor cannot unlock, so its bytes alone open " +
 			"the backups"
@@ -155,7 +166,8 @@ var (
 		`(?i:([\w-]+[-_])?(pass|passphrase|password|key|secret))\s*(=|:\s))\s*[^=\s]`)
 )
 
-// isBinaryPublicKey knows DER, and what gpg --export writes: a key packet and then a user id.
+// isBinaryPublicKey reports whether b is a public key or a certificate in DER, or the output of gpg
+// --export.
 func isBinaryPublicKey(b []byte) bool {
 	_, notKey := x509.ParsePKIXPublicKey(b)
 	_, notRSA := x509.ParsePKCS1PublicKey(b)
@@ -163,6 +175,9 @@ func isBinaryPublicKey(b []byte) bool {
 	if notKey == nil || notRSA == nil || notCertificate == nil {
 		return true
 	}
+
+	// gpg writes a key packet and then a user id packet. The first byte of a packet gives its type
+	// and the encoding of its length. Find the start and the size of the key packet's body.
 	var start, size int
 	switch {
 	case len(b) < 100:
@@ -179,7 +194,12 @@ func isBinaryPublicKey(b []byte) bool {
 	default:
 		return false
 	}
-	return b[start] == 4 && start+size < len(b) && (b[start+size] == 0xb4 || b[start+size] == 0xcd)
+	const keyVersion, oldUserIDTag, newUserIDTag = 4, 0xb4, 0xcd
+	end := start + size
+	if b[start] != keyVersion || end >= len(b) {
+		return false
+	}
+	return b[end] == oldUserIDTag || b[end] == newUserIDTag
 }
 
 func isFileName(text string) bool {
@@ -190,7 +210,8 @@ func isFileName(text string) bool {
 // Opener is repository.Open or repository.OpenSparse.
 type Opener func(context.Context, backend.Backend, string) (*repository.Repository, error)
 
-// Open opens the backups with the first reading of the key that fits, and returns that reading.
+// Open opens the repository in p. A key with a flaw can stand for several passphrases. Open tries
+// each, and returns the first that fits.
 func (k Key) Open(ctx context.Context, p backend.Backend, open Opener, warn func(string)) (
 	a *repository.Repository, passphrase string, err error) {
 	readings := append(slices.Clone(k.others), k.passphrase)
@@ -218,10 +239,12 @@ func (k Key) Open(ctx context.Context, p backend.Backend, open Opener, warn func
 	return nil, "", err
 }
 
-// warn says what to do about the backups that a reading of a key with a flaw has opened.
+// warn warns the user if the key has a flaw, and says what to do about the backups in p. reading is
+// the passphrase that has opened these backups.
 func (k Key) warn(p backend.Backend, reading string, warn func(string)) {
 	const again = "Keep it to restore them, and begin a new repository"
 	switch {
+	// There is nothing to warn about if the literal text of an unclear line has opened the backups.
 	case k.flaw == "", k.unclear && reading == k.others[0]:
 	case reading == "":
 		warn(escape.Sprintf("the backups in %s are NOT encrypted, because %s. Begin a new repository: %s",
@@ -246,7 +269,8 @@ func (k Key) ForBackup(ctx context.Context, p backend.Backend, c daemon.Config,
 		return passphrase, err
 	}
 	if dir, isDir := p.(backend.Dir); isDir {
-		if err := daemon.CheckBackupDir(c, string(dir)); err != nil { // the directory may only look new
+		// The directory may only look new because its file system is not mounted.
+		if err := daemon.CheckBackupDir(c, string(dir)); err != nil {
 			return "", err
 		}
 	}
@@ -256,7 +280,7 @@ func (k Key) ForBackup(ctx context.Context, p backend.Backend, c daemon.Config,
 // IsSet reports whether there is a passphrase.
 func (k Key) IsSet() bool { return k.passphrase != "" || len(k.others) > 0 }
 
-// Refusal returns why the key encrypts no new repository, or nil.
+// Refusal returns the reason why the key must not encrypt a new repository, or nil if it may.
 func (k Key) Refusal() error {
 	if k.flaw == "" {
 		return nil

@@ -63,9 +63,11 @@ func TestFlawsOfKeyFiles(t *testing.T) {
 		{"backup-passphrase: a b", "NAME=value"},
 		{"${PASSPHRASE}", "nothing has replaced"},
 	} {
-		k := examine([]byte(tc[0]), "the file", daemon.Config{BackupKeyFile: "the file"})
-		if !strings.Contains(k.flaw, tc[1]) || tc[1] == "" && k.flaw != "" {
-			t.Errorf("%.80q has the flaw %q, want %q", tc[0], k.flaw, tc[1])
+		content, wantFlaw := tc[0], tc[1]
+		k := examine([]byte(content), "the file", daemon.Config{BackupKeyFile: "the file"})
+		unexpectedFlaw := wantFlaw == "" && k.flaw != ""
+		if unexpectedFlaw || !strings.Contains(k.flaw, wantFlaw) {
+			t.Errorf("%.80q has the flaw %q, want %q", content, k.flaw, wantFlaw)
 		}
 	}
 }

@@ -11,8 +11,9 @@ import (
 	"ostor/internal/base/worker"
 )
 
-// pruneJob removes old snapshots. That is a step of a backup, because it needs its lock and its new
-// snapshot. So the job backup hands the step over, and waits for it.
+// pruneJob is the job backup-prune, which removes old snapshots. A prune is really a step of a
+// backup, because it needs the backup's lock and new snapshot. So the backup job hands the step
+// over to this job, and waits for it.
 type pruneJob struct {
 	wake    chan struct{} // capacity 1
 	steps   chan func() error
@@ -36,14 +37,17 @@ func (p pruneJob) job() worker.Job {
 		Report: func() worker.Report { return worker.Count(p.removed.Load(), "snapshots removed") }}
 }
 
-// handOver implements backup.Backup.Pruning.
+// handOver runs prune in the job backup-prune, and waits for its result. It implements
+// backup.Backup.Pruning.
 func (p pruneJob) handOver(ctx context.Context, prune func() (int, error)) (removed int, err error) {
 	done := make(chan struct{})
 	step := func() error {
 		defer close(done)
 		removed, err = prune()
 		p.removed.Add(int64(removed))
-		if errors.Is(err, repository.ErrLacking) { // the job backup reports the cause
+		// This is no failure of the prune job. The backup job reports the lost objects that cause
+		// it.
+		if errors.Is(err, repository.ErrLacking) {
 			return nil
 		}
 		return err

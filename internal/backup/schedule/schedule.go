@@ -1,24 +1,25 @@
 // Package schedule lets ostor serve and the agents make the backups of their store (the setting
-// backup-every). It has three jobs: backup, backup-prune and backup-verify. Each server also looks
+// backup-every). It has three jobs: backup, backup-prune and backup-verify. Each server also polls
 // whether the repositories are still there.
 //
 // # Guarantees
 //
-//  1. One host at a time writes to the repository. The lock of the repository sees to that.
+//  1. Only one host at a time writes to the repository. The repository's lock ensures that.
 //
-//  2. The host that has made the last snapshot makes the next one. The others read its time in the
-//     catalog, and take over when it is late.
+//  2. The host that has made the last snapshot makes the next one. The other hosts read the time of
+//     that snapshot in the catalog, and take over if the next snapshot is late.
 //
 //     Why: each host would otherwise make its own backup in each interval, and load the index.
 //
 //  3. Without backup-keep, snapshots are removed only from a repository that these jobs have begun.
 //
-//     Why: they would fill any disk. But another repository may have years of snapshots, and may
-//     appear at the same path at any time. So the jobs know a repository only by its id.
+//     Why: without a limit, frequent snapshots would fill any disk. But another repository may have
+//     years of snapshots, and may appear at the same path at any time. So the jobs know a
+//     repository only by its id.
 //
 //  4. A repository that fails or hangs keeps no server from starting or stopping.
 //
-// The jobs end with the function that [Start] returns. The package has no locks.
+// The function that [Start] returns stops the jobs. The package has no locks.
 package schedule
 
 import (
@@ -51,10 +52,18 @@ import (
 
 const (
 	defaultKeep = 7 * 24 * time.Hour
-	startTime   = time.Minute // in which the services of a cluster start
-	lookEvery   = 20 * time.Second
-	lookLimit   = 20 * time.Second // a disk that sleeps needs some seconds
-	stopTime    = 7 * time.Second  // an interrupted backup saves what it has read
+
+	// startTime is how long after its start a backup may find the services of a cluster still
+	// stopped, without reporting a failure.
+	startTime = time.Minute
+
+	// The repositories are polled every pollEvery. The timeout is long, because a disk that sleeps
+	// needs some seconds to answer.
+	pollEvery   = 20 * time.Second
+	pollTimeout = 20 * time.Second
+
+	// stopTime is how long a stop waits for an interrupted backup to save what it has read.
+	stopTime = 7 * time.Second
 )
 
 // Check refuses settings with which no backup can work. It does not touch the repository. storeDir
@@ -67,20 +76,25 @@ func Check(c daemon.Config, storeDir string) error {
 		return cli.Usage(fault.New(fault.Invalid,
 			"--backup-every needs --backup-dir, a directory or s3://BUCKET/PREFIX"))
 	}
-	store, _ := filepath.Abs(storeDir) // each backup checks this again, and follows links
+	// This check compares only the paths. Each backup checks again, and follows symbolic links.
+	store, _ := filepath.Abs(storeDir)
 	dir, _ := filepath.Abs(c.BackupDir)
-	if rel, err := filepath.Rel(store, dir); err == nil && filepath.IsLocal(rel) && !backend.IsURL(c.BackupDir) &&
-		storeDir != "" {
+	rel, err := filepath.Rel(store, dir)
+	isInStore := err == nil && filepath.IsLocal(rel)
+	if isInStore && storeDir != "" && !backend.IsURL(c.BackupDir) {
 		return cli.Usage(fault.New(fault.Invalid, "--backup-dir %s is in the ostor directory: use another file "+
 			"system, so that an accident does not take both", c.BackupDir))
 	}
-	if _, err := passphrase.OfServer(c); !errors.Is(err, stall.ErrNoAnswer) { // otherwise each backup tries again
+	// A key file whose read hangs is no reason to refuse the settings. Each backup tries to read it
+	// again.
+	if _, err := passphrase.OfServer(c); !errors.Is(err, stall.ErrNoAnswer) {
 		return cli.Usage(err)
 	}
 	return nil
 }
 
-// Start starts the jobs, if the settings ask for them. A host that only repairs is checked once.
+// Start starts the jobs if backup-every is set. If only backup-dir is set, this host uses the
+// backups just for repairs, and Start checks once that it can read them.
 func Start(ctx context.Context, e *daemon.Env) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -105,26 +119,29 @@ func Start(ctx context.Context, e *daemon.Env) (stop func()) {
 	return func() {
 		cancel()
 		waiting, ended := context.WithTimeout(context.WithoutCancel(ctx), stopTime)
+		// If a mount hangs, this goroutine lives on after stop has returned.
 		go func() {
 			defer ended()
 			running.Wait()
-		}() // it outlasts stop if a mount hangs
+		}()
 		<-waiting.Done()
 	}
 }
 
-// schedule is the state of the jobs. Only the job backup changes it, except where noted.
+// schedule is the state of the jobs. Only the backup job changes it, except where noted.
 type schedule struct {
 	backup   backup.Backup
-	recorder *backup.Recorder // it does not change
+	recorder *backup.Recorder // is set once, by newSchedule
 	log      *slog.Logger
 	begun    time.Time
 
-	ready bool      // a backup has worked, so the backend and the passphrase stay
-	own   time.Time // of the last snapshot that this process has made
-	notes []string  // of the last round
+	ready bool      // a backup has worked, so the next one reuses its backend and passphrase
+	own   time.Time // the time of the last snapshot that this process has made
+	notes []string  // the notes of the last backup, which are not logged again
 
-	last atomic.Pointer[target] // of that snapshot; the job backup-verify reads it
+	// last is the repository that has got this process's last snapshot. The job backup-verify reads
+	// it.
+	last atomic.Pointer[target]
 
 	pruneJob
 	backupDue chan struct{} // capacity 1
@@ -141,7 +158,8 @@ type target struct {
 }
 
 func newSchedule(e *daemon.Env) *schedule {
-	env := *e // an agent goes on to change its settings
+	// Copy the environment, because an agent changes its settings later.
+	env := *e
 	s := &schedule{log: e.Log.With("repository", e.Config.BackupDir), begun: time.Now(), pruneJob: newPruneJob(),
 		backupDue: make(chan struct{}, 1), verifyDue: make(chan struct{}, 1)}
 	s.recorder = backup.NewRecorder(e.FS, e.Path, e.Config.BackupDir, e.Config.BackupProfile, e.Log)
@@ -163,14 +181,17 @@ func (s *schedule) jobs() []worker.Job {
 	return []worker.Job{backupJob, s.pruneJob.job(), s.verifyJob()}
 }
 
-// watch looks at the repositories until ctx ends.
+// watch polls whether the repositories are still there, until ctx is cancelled. It wakes the backup
+// job, at most once a minute, if the repository needs a backup.
 func (s *schedule) watch(ctx context.Context) {
 	if s.recorder.Runner.Schedule == "" {
 		s.recorder.EndSchedule()
 	}
-	for woken := (time.Time{}); pause.For(ctx, lookEvery) == nil; {
-		if err := s.recorder.Look(ctx, lookLimit); err != nil && ctx.Err() == nil {
-			s.log.Debug("cannot look at the repositories", logkey.Error, err) // the mount has its own warnings
+	var woken time.Time
+	for pause.For(ctx, pollEvery) == nil {
+		if err := s.recorder.Look(ctx, pollTimeout); err != nil && ctx.Err() == nil {
+			// Log only at debug level, because a failing mount causes its own warnings.
+			s.log.Debug("cannot look at the repositories", logkey.Error, err)
 		}
 		if s.recorder.Runner.Schedule != "" && time.Since(woken) >= time.Minute && s.recorder.NeedsBackup() {
 			pause.Wake(s.backupDue)
@@ -185,7 +206,7 @@ func (s *schedule) round(ctx context.Context) (wait time.Duration, err error) {
 		before := s.snapshots.Load()
 		wait, err = s.backUp(ctx)
 		switch saved := s.snapshots.Load() > before; {
-		case saved && errors.Is(err, errLacks): // ostor status reports the objects
+		case saved && errors.Is(err, errLacks): // the backup has worked; ostor status reports the lost objects
 			return nil
 		case !saved && err == nil:
 			return backup.ErrSkipped
@@ -195,22 +216,28 @@ func (s *schedule) round(ctx context.Context) (wait time.Duration, err error) {
 	return wait, err
 }
 
-// restAfterFull is how many times as long as a backup that did not fit the schedule waits.
+// After a backup that did not fit into the backend, the schedule waits restAfterFull times as long
+// as that backup took.
 const restAfterFull = 10
 
 var errLacks = fault.New(fault.Corrupt, "see ostor status")
 
+// backUp makes a backup unless another host is in charge, and returns how long to wait before the
+// next call.
 func (s *schedule) backUp(ctx context.Context) (time.Duration, error) {
 	begun := time.Now()
 	every := s.backup.Every
 	retry := min(every, time.Minute)
-	if s.recorder.IsForgotten() { // the next repository may need its directory
+	// If the operator has forgotten the repository, prepare again, because a new repository may
+	// need its directory created.
+	if s.recorder.IsForgotten() {
 		s.ready = false
 	}
 	if err := s.findBackend(ctx); err != nil {
 		return retry, err
 	}
-	if wait := s.leftToOthers(ctx); wait > 0 && !s.mustRetry() { // this host may not have the directory
+	// Check this before prepare, because a host that is not in charge may lack the directory.
+	if wait := s.leftToOthers(ctx); wait > 0 && !s.mustRetry() {
 		return wait, nil
 	}
 	if err := s.prepare(ctx); err != nil {
@@ -226,23 +253,30 @@ func (s *schedule) backUp(ctx context.Context) (time.Duration, error) {
 	case r.Snapshot != nil:
 		err = s.saved(&r, err)
 		return max(every-time.Since(begun), 0), err
-	case repository.IsLocked(err): // two hosts that begin together both give way
+	case repository.IsLocked(err):
+		// Two hosts that begin together both give way, so retry after a random time.
 		return retry/4 + rand.N(retry/2), nil
 	case errors.Is(err, backup.ErrStopped) && time.Since(s.begun) < startTime:
 		return time.Second, nil
-	case errors.Is(err, repository.ErrGone): // the next one may need another reading of the key
+	case errors.Is(err, repository.ErrGone):
+		// Find the passphrase again, because the next repository may need another reading of the
+		// key.
 		s.ready = false
-	case fault.KindOf(err) == fault.Denied: // the key file may be corrected meanwhile
+	case fault.KindOf(err) == fault.Denied:
+		// Read the key file again, because somebody may correct it meanwhile.
 		s.ready = false
-	case fault.KindOf(err) == fault.NoSpace: // each attempt fills the backend, and empties it again
+	case fault.KindOf(err) == fault.NoSpace:
+		// Wait longer, because each attempt fills the backend and then empties it again.
 		retry = max(retry, min(restAfterFull*time.Since(begun), max(every, time.Hour)))
 	}
 	return retry, err
 }
 
-// mustRetry reports whether a failure waits for a backup of this host.
+// mustRetry reports whether this host has recorded a failure with the repository. Only a backup of
+// this host clears that failure, so it makes one even if another host is in charge. That applies
+// only to intervals of more than a minute.
 func (s *schedule) mustRetry() bool {
-	failures, _ := discovery.ReadBackupFailures(s.backup.Env.FS) // ostor status reports it
+	failures, _ := discovery.ReadBackupFailures(s.backup.Env.FS) // ostor status reports an error of this read
 	host, _ := os.Hostname()
 	return s.backup.Every > time.Minute && slices.ContainsFunc(failures, func(f discovery.BackupFailure) bool {
 		return f.Hostname == host && f.Location == s.recorder.Location && f.Task != discovery.TaskNameBackup
@@ -279,30 +313,41 @@ func (s *schedule) prepare(ctx context.Context) error {
 	return b.PrepareDir(ctx, say, warn)
 }
 
-// leftToOthers returns how long it is the turn of the process that has made the last snapshot. A
-// host that sees no repository leaves the work to any other host with the same setting.
+// leftToOthers returns how much longer this process leaves the next backup to the process that has
+// made the last snapshot. A result of zero or less means that this process should make it. A host
+// that sees no repository leaves the work to any other host with the same backup-dir.
 func (s *schedule) leftToOthers(ctx context.Context) time.Duration {
-	ids, _ := repository.ListIDs(ctx, s.backup.Backend)    // the backup reports an error
-	catalogs, _ := discovery.ReadCatalogs(s.backup.Env.FS) // without them, the lock decides
+	// Ignore both errors. The backup reports a failing backend, and without catalogs the lock
+	// decides.
+	ids, _ := repository.ListIDs(ctx, s.backup.Backend)
+	catalogs, _ := discovery.ReadCatalogs(s.backup.Env.FS)
 	i := slices.IndexFunc(catalogs, func(c discovery.Catalog) bool {
-		same := slices.Contains(ids, c.Repository) || len(ids) == 0 && c.Location == s.backup.Backend.String()
-		return same && len(c.Snapshots) > 0
+		if len(c.Snapshots) == 0 {
+			return false
+		}
+		if len(ids) == 0 {
+			return c.Location == s.backup.Backend.String()
+		}
+		return slices.Contains(ids, c.Repository)
 	})
 	if i < 0 || catalogs[i].Snapshots[0].Time.UnixMilli() == s.own.UnixMilli() {
 		return 0
 	}
 	every := s.backup.Every
-	period := every + min(max(every, 2*time.Second), time.Minute)
-	if left := period - time.Since(catalogs[i].Snapshots[0].Time); left <= 2*period { // otherwise a clock is wrong
-		return left
+	grace := min(max(every, 2*time.Second), time.Minute)
+	period := every + grace
+	left := period - time.Since(catalogs[i].Snapshots[0].Time)
+	if left > 2*period { // the snapshot seems to be far in the future, so a clock is wrong
+		return 0
 	}
-	return 0
+	return left
 }
 
-// saved follows a backup that has made a snapshot.
+// saved updates the schedule after a backup has made a snapshot. It returns err, or errLacks if
+// there is no other error and the snapshot lacks objects.
 func (s *schedule) saved(r *backup.Report, err error) error {
-	if last := s.last.Swap(&target{r.Repository, s.backup.Backend, s.backup.Passphrase}); last == nil ||
-		last.id != r.Repository {
+	last := s.last.Swap(&target{r.Repository, s.backup.Backend, s.backup.Passphrase})
+	if last == nil || last.id != r.Repository {
 		s.announce(r)
 	}
 	s.ready = true
@@ -317,7 +362,8 @@ func (s *schedule) saved(r *backup.Report, err error) error {
 	return err
 }
 
-// announce says once for each repository what an operator may not expect.
+// announce logs that this host makes the backups, and what an operator may not expect about them.
+// It is called once for each repository.
 func (s *schedule) announce(r *backup.Report) {
 	c := &s.backup.Env.Config
 	s.log.Info("this host makes the backups", "every", parse.FormatDuration(c.BackupEvery))
@@ -329,7 +375,7 @@ func (s *schedule) announce(r *backup.Report) {
 	}
 }
 
-// tell logs the notes that the last round did not have.
+// tell logs those notes of a backup that the previous backup did not have.
 func (s *schedule) tell(notes ...string) {
 	for _, note := range notes {
 		if !slices.Contains(s.notes, note) {

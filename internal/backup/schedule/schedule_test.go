@@ -19,7 +19,8 @@ import (
 // TestAnotherRepositoryAtTheSamePath swaps the disk between two starts. The last backup and the
 // last verification of the first disk do not count for the second one.
 func TestAnotherRepositoryAtTheSamePath(t *testing.T) {
-	dir, other := t.TempDir(), t.TempDir()
+	dir := t.TempDir()
+	other := t.TempDir()
 	c := storetest.Config(t)
 	c.BackupDir = t.TempDir()
 	c.BackupEvery = time.Hour
@@ -46,7 +47,8 @@ func TestAnotherRepositoryAtTheSamePath(t *testing.T) {
 	byHand := backup.Backup{Env: e, Backend: backend.Dir(other), Rate: backup.Unlimited}
 	r, err := byHand.Run(t.Context(), time.Time{})
 	must.Succeed(t, err)
-	must.Succeed(t, e.FS.Remove(discovery.BackupsDir+"/catalog."+r.Repository)) // that backup was long ago
+	// Remove the catalog, as if that backup had been made long ago.
+	must.Succeed(t, e.FS.Remove(discovery.BackupsDir+"/catalog."+r.Repository))
 	must.Succeed(t, os.Rename(c.BackupDir, filepath.Join(t.TempDir(), "first")))
 	must.Succeed(t, os.Rename(other, c.BackupDir))
 	serveUntil(func() time.Time {

@@ -19,11 +19,12 @@ import (
 
 const (
 	verifyEvery = 24 * time.Hour
-	verifyShare = 0.02 // of the contents
+	verifyShare = 0.02 // the share of the contents that a verification reads
 )
 
-// verifyJob is woken after each snapshot, so it runs on the host that makes them. The time of the
-// last verification is in the store: a restart or another host must not cause the next one.
+// verifyJob returns the job backup-verify. It is woken after each snapshot, so it runs on the host
+// that makes the snapshots. It reads the time of the last verification from the store, so that a
+// restart or a change of host does not cause an early one.
 func (s *schedule) verifyJob() worker.Job {
 	var read atomic.Int64
 	run := func(ctx context.Context) (time.Duration, error) {
@@ -38,13 +39,16 @@ func (s *schedule) verifyJob() worker.Job {
 			if err != nil {
 				return err
 			}
-			if repo.ID() != t.id { // the next backup looks at the one that has replaced it
+			// Another repository has replaced this one. Leave that repository to the next backup.
+			if repo.ID() != t.id {
 				return backup.ErrSkipped
 			}
 			err = s.verify(ctx, repo)
 			bytes, _ := repo.Traffic()
 			read.Add(bytes)
-			if errors.Is(err, errHeals) { // damage has its own record
+			// Do not record damage as a failed verification, because verify has recorded it as
+			// damage.
+			if errors.Is(err, errHeals) {
 				return nil
 			}
 			return err
@@ -58,7 +62,8 @@ func (s *schedule) verifyJob() worker.Job {
 
 var errHeals = fault.New(fault.Corrupt, "the next backup heals what the store still has")
 
-// verify reads all names and a sample of the contents. The next backup heals what it finds.
+// verify reads all names and a sample of the contents. If it finds damage, it asks the next backup
+// to heal it.
 func (s *schedule) verify(ctx context.Context, repo *repository.Repository) error {
 	store := s.backup.Env.FS
 	affected := 0
