@@ -23,45 +23,49 @@ import (
 // Backup makes snapshots of one store in one repository. It keeps the index of the contents and
 // the listing of the repository from one Run to the next.
 type Backup struct {
-	Env           *daemon.Env     // of the store
-	Backend       backend.Backend // of the repository
+	Env           *daemon.Env     // the environment of the store
+	Backend       backend.Backend // holds the repository
 	Passphrase    string          // "" = not encrypted
 	Rate          Rate
-	NewRepository bool                    // begin afresh once, also in a backend that was used before
+	NewRepository bool                    // allows one new repository, even in a backend that was used before
 	OnlyRunning   bool                    // do not start the servers of a stopped store
 	Every         time.Duration           // how often Run is called; 0 = not known
 	Terminal      io.Writer               // gets a progress bar, if it is a terminal
-	Runner        *discovery.BackupRunner // for the catalog; may be nil
-	// Scheduled says that a server makes the backups. It records the id of a repository that it
-	// begins.
+	Runner        *discovery.BackupRunner // tells the catalog who makes the backups; may be nil
+
+	// Scheduled says that a server makes the backups. If such a backup creates the repository, it
+	// records the repository's id in the store.
 	Scheduled bool
+
 	// DefaultKeep is how long snapshots stay if Run gets no limit. It applies only to a repository
-	// that a Scheduled backup has begun. 0 = all snapshots stay.
+	// that a Scheduled backup has created. 0 = all snapshots stay.
 	DefaultKeep time.Duration
-	// Pruning calls the step that removes old snapshots, and returns its result. May be nil.
+
+	// Pruning wraps the removal of old snapshots, if it is not nil. It must call step, and return
+	// that result.
 	Pruning func(ctx context.Context, step func() (removed int, err error)) (int, error)
 
 	repo   *repository.Repository
 	pruned time.Time     // when this Backup has last pruned repo
-	cutAge time.Duration // 0 = firstCutAge
-	opened func(*volume) // for tests
+	cutAge time.Duration // replaces firstCutAge unless it is zero
+	opened func(*volume) // lets tests see each volume that is opened
 }
 
 // Report says what a Run has done.
 type Report struct {
-	Repository string               // its id; "" if there is none
-	KeepsAll   bool                 // no limit applies to its snapshots
-	Snapshot   *repository.Snapshot // nil if there is no new one that can be restored
-	Read       int64                // bytes, from the store and the repository
-	Written    int64                // bytes, to the repository
-	Removed    int                  // old snapshots
-	Pinned     int                  // old snapshots that stay for a running restore or verification
-	Healed     int                  // objects whose contents were damaged in the repository
-	Lost       []Object             // some of Snapshot.Lost
-	Notes      []string             // for the operator
+	Repository string               // the id of the repository; "" if there is none
+	KeepsAll   bool                 // no age limit applies to the snapshots
+	Snapshot   *repository.Snapshot // the new snapshot; nil if there is none that can be restored
+	Read       int64                // the bytes read from the store and from the repository
+	Written    int64                // the bytes written to the repository
+	Removed    int                  // the number of old snapshots that were removed
+	Pinned     int                  // the number of old snapshots kept for a running restore or verification
+	Healed     int                  // the number of objects whose contents were healed in the repository
+	Lost       []Object             // the first few of the objects that Snapshot.Lost counts
+	Notes      []string             // messages for the operator
 }
 
-// run is one backup.
+// run is the state of one call of [Backup.Run].
 type run struct {
 	*Backup
 	volumes map[cluster.ServiceID]*volume
@@ -69,9 +73,9 @@ type run struct {
 	pace    *pacer
 	bar     *progress.Bar
 
-	found  *repository.Findings // after the last repair; nil if there was none
-	read   atomic.Int64         // from the store
-	asked  bool                 // by AskToRead
+	found  *repository.Findings // the damage that the last repair has left; nil if there was no repair
+	read   atomic.Int64         // counts the bytes read from the store
+	asked  bool                 // AskToRead has asked this backup to read the whole repository
 	sawKMS bool
 	report Report
 }
@@ -79,9 +83,9 @@ type run struct {
 // flushTime is how long an interrupted backup tries to save what it has read.
 const flushTime = 5 * time.Second
 
-// Run makes a snapshot, and removes those before keepSince, unless that is zero. With Every, it
-// does not remove snapshots each time, and looks at the files of the repository in turns. There can
-// be a new snapshot and an error.
+// Run makes a snapshot, and removes the snapshots from before keepSince, unless that is zero. If
+// Every is set, it prunes only now and then, and checks only a part of the repository's files each
+// time. It can return both a new snapshot and an error.
 func (b *Backup) Run(ctx context.Context, keepSince time.Time) (Report, error) {
 	r, err := b.try(ctx, keepSince)
 	if errors.Is(err, spill.ErrDamaged) {
@@ -108,6 +112,8 @@ func (b *Backup) try(ctx context.Context, keepSince time.Time) (_ Report, err er
 	if err := r.openVolumes(ctx); err != nil {
 		return Report{}, err
 	}
+
+	// Take the lock. If it expires, it cancels ctx.
 	ctx, lose := context.WithCancelCause(ctx)
 	defer lose(nil)
 	// The writes outlive ctx by flushTime, so that the next backup finds what this one has read.
@@ -119,6 +125,8 @@ func (b *Backup) try(ctx context.Context, keepSince time.Time) (_ Report, err er
 		return Report{}, err
 	}
 	defer lock.Release(ctx)
+
+	// Open or create the repository, and record in the store that it is in use.
 	if err := r.checkElsewhere(ctx, lock); err != nil {
 		return Report{}, err
 	}
@@ -142,6 +150,8 @@ func (b *Backup) try(ctx context.Context, keepSince time.Time) (_ Report, err er
 	if err := b.recordEncryption(); err != nil {
 		r.note("the store has not recorded whether %s is encrypted: %v", b.Backend, err)
 	}
+
+	// Make the snapshot, and report what was done.
 	r.bar = progress.Start(b.Terminal, "backing up", progress.Bytes)
 	defer r.bar.Finish()
 	b.repo.Pace = r.pace.wait
@@ -161,14 +171,15 @@ func (b *Backup) try(ctx context.Context, keepSince time.Time) (_ Report, err er
 	return r.report, err
 }
 
-// closeAfter frees what the next Run cannot use after an error.
+// closeAfter closes the repository if the next Run cannot reuse it after the error err.
 func (b *Backup) closeAfter(err error) {
 	if b.repo == nil {
 		return
 	}
-	// The backend may get another repository in place of one that is gone or refused.
-	if errors.Is(err, repository.ErrGone) || errors.Is(err, fault.Exists) || errors.Is(err, fault.Denied) ||
-		b.repo.Local.Err() != nil {
+	// If the repository is gone or was refused, another one may take its place in the backend
+	// before the next Run.
+	mayBeReplaced := errors.Is(err, repository.ErrGone) || errors.Is(err, fault.Exists) || errors.Is(err, fault.Denied)
+	if mayBeReplaced || b.repo.Local.Err() != nil {
 		b.repo.Close()
 		b.repo = nil
 		b.pruned = time.Time{}
@@ -181,17 +192,21 @@ func (b *Backup) open(ctx context.Context) (err error) {
 		b.repo, err = repository.Open(ctx, b.Backend, b.Passphrase)
 		if errors.Is(err, repository.ErrNone) {
 			return nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return CheckStore(b.Env.FS, b.repo)
 }
 
-// create makes the repository unless it exists. The store gets its id first: a repository with an
-// id that the store has lost would be refused as that of another store.
+// create creates the repository unless it exists. It stores the store's id before it writes the
+// repository. In the other order the store could lose its id, and would then refuse the repository
+// as the backup of another store.
 func (b *Backup) create(ctx context.Context, lock *repository.Lock) error {
-	if err := b.open(ctx); err != nil || b.repo != nil { // another backup may have had the lock
+	// Try to open it again, because another backup may have created it before this one got the
+	// lock.
+	if err := b.open(ctx); err != nil || b.repo != nil {
 		return err
 	}
 	if !b.mayBeginAfresh() {
@@ -214,12 +229,15 @@ func (b *Backup) create(ctx context.Context, lock *repository.Lock) error {
 	}
 	b.repo, err = repository.Create(ctx, lock, id, store, b.Passphrase)
 	if err != nil && ctx.Err() == nil && !repository.Exists(ctx, b.Backend) {
-		_ = forget(b.Env.FS, begunPrefix, id) // each attempt would leave a file, which does no other harm
+		// Remove the record again. Otherwise each failed attempt would leave a file, although that
+		// does no other harm.
+		_ = forget(b.Env.FS, begunPrefix, id)
 	}
 	return err
 }
 
-// limit returns before which time snapshots may go from the repository that is open.
+// limit returns the time before which snapshots may be removed from the open repository. Zero means
+// that all snapshots stay.
 func (b *Backup) limit(keepSince time.Time) (time.Time, error) {
 	if !keepSince.IsZero() || b.DefaultKeep == 0 {
 		return keepSince, nil
@@ -248,7 +266,7 @@ func (r *run) openVolumes(ctx context.Context) error {
 	return err
 }
 
-// begin makes a new writer.
+// begin sets r.writer to a new writer for the repository.
 func (r *run) begin(ctx context.Context, lock *repository.Lock) (err error) {
 	r.writer, err = r.repo.NewWriter(ctx, lock)
 	if err != nil {
@@ -265,8 +283,9 @@ func (r *run) begin(ctx context.Context, lock *repository.Lock) (err error) {
 	return err
 }
 
-// saveAndPrune removes old snapshots first only if the backend is full. Otherwise the new snapshot
-// comes first, so that a backup that keeps failing does not eat the old ones.
+// saveAndPrune makes the snapshot, and then removes old snapshots. This order keeps a backup that
+// always fails from removing all old snapshots. Only if the backend is full are old snapshots
+// removed first.
 func (r *run) saveAndPrune(ctx context.Context, keepSince time.Time, begin func() error) error {
 	if err := begin(); err != nil {
 		return err
@@ -283,7 +302,7 @@ func (r *run) saveAndPrune(ctx context.Context, keepSince time.Time, begin func(
 	return err
 }
 
-// finish records a new snapshot, removes the old ones if that is due, and ends the writer.
+// finish records a new snapshot, prunes if that is due, and finishes the writer.
 func (r *run) finish(ctx context.Context, snap *repository.Snapshot, keepSince time.Time) error {
 	r.report.Snapshot = snap
 	r.NewRepository = false
@@ -292,15 +311,20 @@ func (r *run) finish(ctx context.Context, snap *repository.Snapshot, keepSince t
 	if r.pruneDue(keepSince) {
 		pruning = r.prune(ctx, keepSince)
 		r.pruned = time.Now()
-		if err := r.confirm(ctx, snap); errors.Is(err, errSpoiled) { // a prune can take long
+		// Confirm the snapshot again, because files can be lost during a long prune.
+		err := r.confirm(ctx, snap)
+		if errors.Is(err, errSpoiled) {
 			r.report.Snapshot = nil
 			return err
-		} else if err != nil {
+		}
+		if err != nil {
 			return cmp.Or(pruning, err)
 		}
 	}
 	if pruning != nil && fault.KindOf(pruning) != fault.Corrupt {
-		return pruning // without Finish, the next backup knows that work is left
+		// Do not call Finish. The outdated inventory then tells the next backup that the prune is
+		// unfinished.
+		return pruning
 	}
 	if err := r.writer.Finish(ctx); err != nil {
 		return err
@@ -313,7 +337,8 @@ func (r *run) finish(ctx context.Context, snap *repository.Snapshot, keepSince t
 	return pruning
 }
 
-// pruneDue lets repeated backups remove snapshots only now and then, because that reads all names.
+// pruneDue reports whether this backup should prune. Repeated backups prune only now and then,
+// because a prune reads all names. The pause is a tenth of the retention period, and at most a day.
 func (b *Backup) pruneDue(keepSince time.Time) bool {
 	if keepSince.IsZero() {
 		return false
@@ -325,7 +350,8 @@ func (b *Backup) pruneDue(keepSince time.Time) bool {
 	if !b.pruned.IsZero() {
 		return time.Since(b.pruned) >= pause
 	}
-	// A restart is no reason for it. The oldest snapshot shows when it was last done.
+	// This process has not pruned yet, but a restart is no reason to prune. The age of the oldest
+	// snapshot shows when the last prune ran.
 	isOverdue := func(n repository.SnapshotName) bool { return keepSince.Sub(n.Time) >= pause }
 	return slices.ContainsFunc(b.repo.Snapshots(), isOverdue)
 }
@@ -351,7 +377,7 @@ func (r *run) prune(ctx context.Context, keepSince time.Time) error {
 
 const notRecorded = "ostor status will not know of this backup: %v"
 
-// recordDamage tells ostor-ctl status what the last repair has left.
+// recordDamage records for ostor status whether the last repair has left damage in the repository.
 func (r *run) recordDamage() {
 	if r.found == nil {
 		return
@@ -361,8 +387,8 @@ func (r *run) recordDamage() {
 	}
 }
 
-// recordSnapshot tells ostor-ctl status about the new snapshot. One with lost contents is no good
-// backup, so it does not end the warning about an overdue one.
+// recordSnapshot records the new snapshot for ostor status. A snapshot with lost contents does not
+// count as a good backup, so it does not clear the warning that a backup is overdue.
 func (r *run) recordSnapshot(snap *repository.Snapshot) {
 	if snap.Lost == 0 {
 		if err := discovery.RecordBackup(r.Env.FS, snap.Name.Time, r.Every); err != nil {
@@ -379,14 +405,14 @@ func (r *run) recordSnapshot(snap *repository.Snapshot) {
 	}
 }
 
-// note adds a text to the report once, although a step may run several times.
+// note adds a message to the report. It skips duplicates, because a step may run several times.
 func (r *run) note(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(r.report.Notes, text) {
 		r.report.Notes = append(r.report.Notes, text)
 	}
 }
 
-// took counts bytes of the store, and keeps the backup to its rate.
+// took counts bytes that were read from the store, and waits if the backup is faster than its rate.
 func (r *run) took(ctx context.Context, bytes int) error {
 	r.read.Add(int64(bytes))
 	return r.pace.wait(ctx, bytes)

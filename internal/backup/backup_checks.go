@@ -14,10 +14,12 @@ import (
 	"ostor/internal/fault"
 )
 
-// The checks here refuse backups that would look good, and bring nothing back.
+// The checks in this file refuse backups that would seem to succeed, but could not bring the store
+// back.
 
-// checkUnused refuses to begin afresh where backups were. They may only be away, or hidden by an
-// attacker, and a backup that goes on would keep everybody from noticing.
+// checkUnused refuses to create a new repository in a backend that has had backups. These backups
+// may only be unmounted, or hidden by an attacker. If backups silently started over, nobody would
+// notice that.
 func (b *Backup) checkUnused(ctx context.Context) error {
 	hidden, err := repository.IsHidden(ctx, b.Backend)
 	if err != nil {
@@ -40,7 +42,8 @@ func (b *Backup) checkUnused(ctx context.Context) error {
 	return nil
 }
 
-// checkNotHidden is checkUnused for a repository that still shows its header.
+// checkNotHidden returns an error if the repository has a header, but all its snapshots are behind
+// delete markers. checkUnused covers a repository whose header is hidden too.
 func (b *Backup) checkNotHidden(ctx context.Context) error {
 	if len(b.repo.Snapshots()) > 0 || b.mayBeginAfresh() {
 		return nil
@@ -58,8 +61,9 @@ func (b *Backup) errUsed(why string) error {
 		"--new-repository", b.Backend, why)}
 }
 
-// checkStaysEncrypted refuses to begin a plain repository in place of an encrypted one, because the
-// shell that repeats a backup may lack the variable with the passphrase.
+// checkStaysEncrypted refuses to create an unencrypted repository where an encrypted one was. That
+// could happen by accident, if a backup is repeated in a shell that lacks the variable with the
+// passphrase.
 func (b *Backup) checkStaysEncrypted() error {
 	if b.Passphrase != "" || b.NewRepository {
 		return nil
@@ -80,30 +84,35 @@ func (b *Backup) recordEncryption() error {
 	return record(b.Env.FS, encryptedPrefix, resolvedBackendID(b.Backend))
 }
 
-// mayBeginAfresh reports whether the operator has given up what the backend had.
+// mayBeginAfresh reports whether the operator has given up the backups that the backend had, so
+// that a new repository may be created there.
 func (b *Backup) mayBeginAfresh() bool {
 	return b.NewRepository || isForgotten(b.Env.FS, b.Backend.String())
 }
 
-// hasUsedRepository also asks the host, because 0.3.0 has recorded its directories only there.
+// hasUsedRepository reports whether the store has had a repository in this backend. It also asks
+// the records of the host, because release 0.3.0 has recorded its directories only there.
 func (b *Backup) hasUsedRepository() (bool, error) {
 	ids, err := records(b.Env.FS, backendPrefix)
 	used := slices.Contains(ids, resolvedBackendID(b.Backend))
-	if _, isDir := b.Backend.(backend.Dir); err != nil || used || !isDir {
+	_, isDir := b.Backend.(backend.Dir)
+	if err != nil || used || !isDir {
 		return used, err
 	}
 	if ids, err := identities(b.Env.FS); err != nil || len(ids) == 0 {
 		return false, err
 	}
-	if empty, err := backups.IsEmpty(b.Backend.String()); err != nil || !empty { // it was for name backups
+	// If the directory has name backups, the host knows it for that reason, and not for a
+	// repository.
+	if empty, err := backups.IsEmpty(b.Backend.String()); err != nil || !empty {
 		return false, err
 	}
 	return daemon.KnowsBackupDir(b.Env.Config, b.Backend.String())
 }
 
-// checkElsewhere refuses a bucket of the store itself, which would be lost together with the store.
-// Addresses cannot tell, because a store has many. So it looks for the file of the lock among the
-// store's own names.
+// checkElsewhere refuses a repository in a bucket of the store itself, because it would be lost
+// together with the store. Comparing addresses cannot detect that, because a store has many. So it
+// searches the store's own names for the lock file that the backup has just written.
 func (r *run) checkElsewhere(ctx context.Context, lock *repository.Lock) error {
 	if !backend.IsURL(r.Backend.String()) {
 		return nil
@@ -117,7 +126,7 @@ func (r *run) checkElsewhere(ctx context.Context, lock *repository.Lock) error {
 	return nil
 }
 
-// lists reports whether the volume is seen to have an object with a prefix.
+// lists reports whether the volume has an object below the path p. Errors count as no object.
 func (v *volume) lists(ctx context.Context, p Path) bool {
 	b, err := v.getBucket(ctx, p.Bucket)
 	if err != nil {
@@ -145,6 +154,8 @@ func (r *run) checkKeys(ctx context.Context) error {
 	return nil
 }
 
+// openUsers reads up to 16 accounts of the volume, and succeeds as soon as it can decrypt the
+// access keys of one.
 func (v *volume) openUsers(ctx context.Context, e *daemon.Env) error {
 	const users = "/u/id-" // gateway/account/FORMAT.md
 	accounts, err := daemon.OpenAccounts(e.FS, e.Config, v)
@@ -158,9 +169,11 @@ func (v *volume) openUsers(ctx context.Context, e *daemon.Env) error {
 	records, _, failure := server.ListRecords(ctx, users, "", 16)
 	for _, record := range records {
 		id, _ := cluster.ParseID(strings.TrimPrefix(record.Name, users))
-		if u, err := accounts.Get(ctx, cluster.UserID(id)); err == nil && len(u.Keys) > 0 {
+		u, err := accounts.Get(ctx, cluster.UserID(id))
+		if err == nil && len(u.Keys) > 0 {
 			return nil
-		} else if err != nil && fault.KindOf(err) != fault.NotFound {
+		}
+		if err != nil && fault.KindOf(err) != fault.NotFound {
 			failure = err
 		}
 	}

@@ -15,8 +15,8 @@ import (
 // copier stores the contents of entries, many at a time, and passes the entries on in their order.
 //
 // The order matters, because a run is sorted. So entries wait in a queue of at most maxWaiting
-// bytes. Small and large objects have their own workers: the small ones need many calls at a time,
-// and the large ones need large buffers. Tiny objects of one server are read in one call.
+// bytes. Small and large objects have separate workers, because small objects need many concurrent
+// calls, and large objects need large buffers. Tiny objects of one server are read in one call.
 type copier struct {
 	*run
 	volume *volume
@@ -25,7 +25,7 @@ type copier struct {
 	ctx          context.Context
 	fail         context.CancelCauseFunc
 	small, large chan []task
-	batches      map[cluster.ServiceID][]task // of tiny objects, not yet queued
+	batches      map[cluster.ServiceID][]task // tiny objects by server, which are not queued yet
 	workers      sync.WaitGroup
 
 	waiting      []*job // the oldest first
@@ -39,23 +39,24 @@ type job struct {
 	tasks sync.WaitGroup
 }
 
-// bytes is about the memory of a job.
+// bytes estimates the memory that a job takes.
 func (j *job) bytes() int {
 	return 1024 + 4*len(j.entry.Value) + len(j.item.Data) + 16*len(j.entry.Blobs)
 }
 
-// task is the chunks of an object from first to end-1.
+// task is a unit of work for a worker: the chunks of one object from first to end-1.
 type task struct {
 	job *job
 	*transfer
 	first, end int
 }
 
-// transfer is an object on its way into the repository. The last of its tasks checks it.
+// transfer is an object that is being copied into the repository. Whichever of its tasks ends last
+// verifies the object.
 type transfer struct {
 	object
-	tasks   atomic.Int32
-	checked bool // by the checksum in its name
+	tasks   atomic.Int32 // counts the tasks that have not ended
+	checked bool         // the object was verified against the checksum in its name
 }
 
 const (
@@ -80,7 +81,8 @@ func startCopier(ctx context.Context, r *run, v *volume, done func(*repository.E
 	return c
 }
 
-// add fills in the Blobs of an entry. Those of lost bytes stay zero.
+// add queues the copying of an entry's contents, which fills in e.Blobs. The blobs for bytes that
+// the store has lost stay zero.
 func (c *copier) add(e *repository.Entry, it *nameserver.Item) error {
 	if len(it.Data) == 0 || len(it.Data) > inlineBytes {
 		for _, size := range it.Objects {
@@ -100,7 +102,8 @@ func (c *copier) add(e *repository.Entry, it *nameserver.Item) error {
 			c.queue(task{j, t, first, min(first+rangeChunks, len(o.blobs))})
 		}
 	}
-	c.waiting, c.waitingBytes = append(c.waiting, j), c.waitingBytes+j.bytes()
+	c.waiting = append(c.waiting, j)
+	c.waitingBytes += j.bytes()
 	if c.waitingBytes <= maxWaiting {
 		return context.Cause(c.ctx)
 	}
@@ -129,7 +132,8 @@ func (c *copier) queueBatches() {
 	clear(c.batches)
 }
 
-// passOn hands the oldest entries to done, until those that wait have at most leave bytes.
+// passOn waits for the oldest entries and hands them to c.done, until the queue has at most leave
+// bytes.
 func (c *copier) passOn(leave int) error {
 	for c.waitingBytes > leave {
 		j := c.waiting[0]
@@ -146,7 +150,8 @@ func (c *copier) passOn(leave int) error {
 	return context.Cause(c.ctx)
 }
 
-// finish waits for all entries. It returns cause unless one of them has failed.
+// finish waits for all entries, and stops the workers. It returns the error of a failed entry, or
+// else cause.
 func (c *copier) finish(cause error) error {
 	defer c.fail(nil)
 	c.queueBatches()
@@ -174,7 +179,8 @@ func (c *copier) work(batches <-chan []task) {
 	}
 }
 
-// copy stores what the repository lacks of some tasks of one server.
+// copy stores the chunks of a batch that the repository lacks. All tasks of the batch belong to one
+// object server.
 func (c *copier) copy(batch []task, buffer *[]byte) error {
 	missing, size, err := c.missing(batch)
 	if err != nil {
@@ -194,6 +200,8 @@ func (c *copier) copy(batch []task, buffer *[]byte) error {
 			return err
 		}
 	}
+
+	// Verify each object whose last task this was, unless store has verified it.
 	for _, t := range batch {
 		if t.tasks.Add(-1) > 0 || t.checked {
 			continue
@@ -207,27 +215,32 @@ func (c *copier) copy(batch []task, buffer *[]byte) error {
 	return nil
 }
 
-// missing fills in the blobs that exist, and returns the remaining tasks with their size. It finds
-// them by their source id, without reading the object. That is how an interrupted backup continues.
-// check compares them with the server's sum afterwards.
+// missing fills in the blobs that the repository already has, and returns the remaining tasks with
+// their total size. It finds these blobs by their source id, without reading the object. That is
+// how an interrupted backup continues. The method check later compares them with the object
+// server's checksum.
 func (c *copier) missing(batch []task) (rest []task, size int, err error) {
 	for _, t := range batch {
 		for ; t.first < t.end && !t.link.Embedded(); t.first++ {
 			t.blobs[t.first], err = c.writer.Find(t.sourceID(t.first))
 			if err != nil {
 				return nil, 0, err
-			} else if t.blobs[t.first].Ref == 0 {
+			}
+			if t.blobs[t.first].Ref == 0 {
 				break
 			}
 		}
 		if t.first < t.end {
-			rest, size = append(rest, t), size+t.bytesOf(t.first, t.end)
+			rest = append(rest, t)
+			size += t.bytesOf(t.first, t.end)
 		}
 	}
 	return rest, size, nil
 }
 
-// readTogether returns how much of p it has filled. Reading the rest one by one shows any error.
+// readTogether reads the objects of a batch into p with one call, and returns how many bytes it has
+// filled. It ignores errors, because the caller reads the remaining objects one by one, and gets
+// any error then.
 func (c *copier) readTogether(batch []task, p []byte) int {
 	if len(batch) <= 1 || batch[0].link.Embedded() {
 		return 0
@@ -247,7 +260,8 @@ func (c *copier) readTogether(batch []task, p []byte) int {
 	return read
 }
 
-// store reads the chunks of a task into data, unless that is filled, and saves them.
+// store saves the chunks of a task in the repository. It first reads them into data, unless filled
+// says that data has them already.
 func (c *copier) store(t task, data []byte, filled bool) (err error) {
 	named := checksumOf(t.job.item)
 	if t.link.Embedded() {
@@ -263,7 +277,9 @@ func (c *copier) store(t task, data []byte, filled bool) (err error) {
 				return err
 			}
 		}
-		if t.size <= smallBytes { // this is cheaper than a question to the server
+		// For a small object, computing the checksum here is cheaper than asking the server for its
+		// sum.
+		if t.size <= smallBytes {
 			t.checked = named.confirms(data)
 		}
 	}
@@ -277,8 +293,9 @@ func (c *copier) store(t task, data []byte, filled bool) (err error) {
 	return nil
 }
 
-// check compares the blobs of an object with the sum that its server has kept since the upload. If
-// they differ, it trusts no label and no earlier read, and saves the object once more.
+// check compares the blobs of an object with the checksum that its server has kept since the
+// upload. If they differ, it trusts neither the index nor the earlier read. It reads the object
+// again, and saves it once more.
 func (c *copier) check(o *object, buffer *[]byte) error {
 	if o.lacks() {
 		return errLost

@@ -10,12 +10,13 @@ import (
 
 func isFull(err error) bool { return fault.KindOf(err) == fault.NoSpace }
 
-// saveMakingRoom is save for a backend that may be full. It then frees space in two steps, and
-// tries again after each step that has helped. begin makes a new writer.
+// saveMakingRoom calls save, and deals with a backend that is full. It frees space in two steps,
+// and tries again after each step that has freed some. begin makes a new writer for the next try.
 //
-// The expired snapshots go first, so that the next try can continue with the packs that are there.
-// Then the packs of failed and killed backups go. If the snapshot still does not fit, its own packs
-// go too: they would keep out a later snapshot that is smaller, and all else that uses the disk.
+// The first step removes the expired snapshots, so that the next try can continue with the packs
+// that are already written. The second step removes the packs of failed and killed backups. If the
+// snapshot still does not fit, its own packs are removed too. They would take the room of a later,
+// smaller snapshot, and of all else that uses the disk.
 func (r *run) saveMakingRoom(ctx context.Context, keepSince time.Time, begin func() error) (
 	*repository.Snapshot, error) {
 	saveAgain := func() (*repository.Snapshot, error) {
@@ -29,7 +30,8 @@ func (r *run) saveMakingRoom(ctx context.Context, keepSince time.Time, begin fun
 		return snap, err
 	}
 
-	_ = r.prune(ctx, keepSince) // It may have freed enough before it failed.
+	// Ignore the error, because the prune may have freed enough space before it failed.
+	_ = r.prune(ctx, keepSince)
 	if r.report.Removed > 0 {
 		snap, err = saveAgain()
 		if !isFull(err) {

@@ -18,8 +18,9 @@ import (
 
 const mebibyte = 1 << 20
 
-// interruptedWorld is a backend that takes the contents of a backup, but not its snapshot. Without
-// lands, the snapshot is lost. With it, the write is kept for later.
+// interruptedWorld is a backend that accepts the packs of a backup, but fails the write of its
+// snapshot with err. If lands is not nil, it gets a function that makes the failed write happen
+// later.
 type interruptedWorld struct {
 	*world
 	err   error
@@ -65,7 +66,9 @@ func TestBackupThatDoesNotFitLeavesNothing(t *testing.T) {
 			for n := range 5 {
 				s.do(fmt.Sprint("PUT bucket/big", n), noise(byte(n), 8*mebibyte))
 			}
-			full := faults{room: 28 * mebibyte} // for one pack of 16 MiB, and the last one of 8 MiB
+			// There is room for one pack of 16 MiB and for the last pack of 8 MiB, but not for all
+			// packs.
+			full := faults{room: 28 * mebibyte}
 			if _, err := s.backupWith(w, full, keepSince); !isFull(err) {
 				t.Fatalf("the backup returns %v", err)
 			}
@@ -74,7 +77,8 @@ func TestBackupThatDoesNotFitLeavesNothing(t *testing.T) {
 			}
 			restored(t, restoreOf(t, w, "")).has(map[string]string{"bucket/small": padded(1)})
 
-			// The same process goes on, as a schedule does. It must not refer to the removed packs.
+			// Make the next backup in the same process, as a schedule does. It must not refer to
+			// the removed packs.
 			for n := range 3 {
 				s.do(fmt.Sprint("DELETE bucket/big", n+2), "")
 			}
@@ -134,7 +138,8 @@ func TestBackupContinuesWhileThereIsRoom(t *testing.T) {
 	}
 }
 
-// TestFullRepositoryKeepsWhatMayBeNeeded has packs that no readable snapshot refers to.
+// TestFullRepositoryKeepsWhatMayBeNeeded checks that a backup to a full repository keeps the packs
+// that a broken snapshot or a reader may need, although no readable snapshot refers to them.
 func TestFullRepositoryKeepsWhatMayBeNeeded(t *testing.T) {
 	t.Parallel()
 	cases := map[string]func(*store, *world, repository.SnapshotName){
@@ -144,7 +149,9 @@ func TestFullRepositoryKeepsWhatMayBeNeeded(t *testing.T) {
 			}
 		},
 		"a reader has a removed snapshot": func(s *store, w *world, first repository.SnapshotName) {
-			w.clock += int64(5 * time.Minute) // The next command begins at this time.
+			// Write the pin at the time at which the next command will begin, so that it is not
+			// stale then.
+			w.clock += int64(5 * time.Minute)
 			pin := must.Get(must.Get(repository.Open(s.Context(), w, "")).Pin(s.Context(), first))
 			w.clock -= int64(5 * time.Minute)
 			s.Cleanup(func() { pin.Release(context.Background()) })

@@ -15,17 +15,18 @@ import (
 	"ostor/nameserver"
 )
 
-// A cut keeps garbage and pages of the name servers' trees. So a long pass goes on with a new cut
-// now and then, as it does after a restart of a server. Its names are then of several moments, and
-// another pass saves what has changed since the first of them. The backup is complete when one cut
-// has lasted for a whole pass.
+// An open cut keeps garbage and old pages of the name servers' trees from being freed. So a long
+// pass replaces its cut now and then, as it also must after the restart of a server. The names of
+// that pass are then from several moments, and another pass saves what has changed since the first
+// of them. The backup is complete when one cut has lasted for a whole pass.
 const (
-	firstCutAge = 5 * time.Minute // doubles with each pass
+	firstCutAge = 5 * time.Minute // how long the first pass keeps a cut; doubles with each pass
 	maxPasses   = 20
-	maxLost     = 100 // objects in a report
+	maxLost     = 100 // how many lost objects a report names
 )
 
-// saveVolume brings the tree and the marks of v up to date, and returns their time.
+// saveVolume makes passes until the tree and the cut positions of v show one cut, and returns the
+// time of that cut.
 func (r *run) saveVolume(ctx context.Context, snapshot *repository.Snapshot,
 	v *repository.Volume) (at time.Time, err error) {
 	var changes []repository.Run
@@ -45,8 +46,9 @@ func (r *run) saveVolume(ctx context.Context, snapshot *repository.Snapshot,
 			for _, class := range p.first.desc.Classes {
 				v.ObjectServers[class.Class] = len(class.Servers)
 			}
-			// Without a parent, nobody reads Tree.Added. Merging all passes for it would write each
-			// name a second time.
+			// Without a parent, nobody reads Tree.Added. So make the first pass the base of the
+			// tree. Merging it with the later passes into Tree.Added would write each name a second
+			// time.
 			if snapshot.Parent == "" && n > 0 && changes[0].Bytes > 0 {
 				v.Tree = repository.Tree{Runs: changes[:1]}
 				changes = changes[1:]
@@ -54,10 +56,13 @@ func (r *run) saveVolume(ctx context.Context, snapshot *repository.Snapshot,
 			v.Tree, err = r.writer.Extend(ctx, v.Tree, changes...)
 			return p.first.time, err
 		}
-		if p.lostCount > 0 { // only a comparison of all names finds them again
+		// Make the next pass compare all names. The names of lost objects may not change, so the
+		// journal would not show them again.
+		if p.lostCount > 0 {
 			v.Positions = nil
 		}
-		// The clients change names faster than the passes save them.
+		// If even a further pass was too slow, the clients change names faster than the backup
+		// saves them. So speed up.
 		if n > 0 {
 			r.pace.hurry()
 		}
@@ -68,18 +73,18 @@ func (r *run) saveVolume(ctx context.Context, snapshot *repository.Snapshot,
 	return at, fault.New(fault.Unavailable, "name servers keep restarting during the backup: see ostor status")
 }
 
-// pass goes once through the names of a volume, and writes what differs from base.
+// pass goes once through the names of a volume, and writes those that differ from the runs in base.
 type pass struct {
 	*run
 	volume *volume
 	base   []repository.Run
-	since  cutPositions // the state of base
+	since  cutPositions // the cut whose state base has
 	cutAge time.Duration
 	out    *repository.RunWriter
 
 	after []byte // the last key that is done
-	first *cut
-	exact bool // all is from the first cut
+	first *cut   // the cut with which the pass began
+	exact bool   // the whole result shows the first cut, so no further pass is needed
 
 	namer              namer
 	changed, lostCount int64
@@ -88,8 +93,8 @@ type pass struct {
 
 var errCutOld = cutError{fault.New(fault.Stale, "the cut is old")}
 
-// save takes new cuts until it has been through all names. It gives up when maxPasses cuts in a row
-// have failed without progress.
+// save goes through all names, and takes a new cut whenever the current one is old or fails. It
+// gives up when maxPasses cuts in a row have failed without progress.
 func (p *pass) save(ctx context.Context) (repository.Run, error) {
 	for failures := 0; ; failures++ {
 		c, err := takeCut(ctx, p.volume, p.since, p.pace.saw)
@@ -101,8 +106,7 @@ func (p *pass) save(ctx context.Context) (repository.Run, error) {
 			p.first = c
 		}
 		err = p.saveCut(ctx, c)
-		// The report needs the names of buckets, which only a pass over all names sees.
-		p.exact = c == p.first && (p.lostCount == 0 || !c.continues() && c.retainedGarbage(ctx, p.volume))
+		p.exact = p.isExact(ctx, c)
 		c.close(ctx)
 		if err == nil {
 			return p.out.Close()
@@ -110,13 +114,33 @@ func (p *pass) save(ctx context.Context) (repository.Run, error) {
 		if !bytes.Equal(before, p.after) {
 			failures = 0
 		}
-		if _, ofCut := errors.AsType[cutError](err); !ofCut || !passes(err) || failures == maxPasses {
+		_, ofCut := errors.AsType[cutError](err)
+		newCutMayHelp := ofCut && passes(err)
+		if !newCutMayHelp || failures == maxPasses {
 			return repository.Run{}, err
 		}
 	}
 }
 
-// saveCut goes on after p.after. After a cutError, all up to p.after is written.
+// isExact reports whether the result of the pass can become the snapshot. c is the cut that the
+// pass has just used, and must still be open.
+func (p *pass) isExact(ctx context.Context, c *cut) bool {
+	if c != p.first {
+		return false
+	}
+	if p.lostCount == 0 {
+		return true
+	}
+	// The report of lost objects needs the names of their buckets, which only a pass over all names
+	// sees.
+	if c.continues() {
+		return false
+	}
+	return c.retainedGarbage(ctx, p.volume)
+}
+
+// saveCut saves the names of one cut that come after the key p.after. If it returns a cutError, all
+// names up to the new p.after are written.
 //
 // If the cut knows the changes since base, it reads only these. Otherwise it compares all names
 // with base, and a key that only base has was removed.
@@ -144,7 +168,8 @@ func (p *pass) saveCut(ctx context.Context, c *cut) error {
 	}
 }
 
-// compare passes an entry on, unless the backup has it.
+// compare hands an entry to the copier, unless the last snapshot has the same entry. old is the
+// saved entry and now is the store's entry. Either can be nil.
 func (p *pass) compare(ctx context.Context, contents *copier, old, now *repository.Entry) error {
 	if now == nil || len(now.Value) == 0 {
 		return contents.add(&repository.Entry{Key: cmp.Or(old, now).Key}, &nameserver.Item{})
@@ -171,7 +196,8 @@ func (p *pass) compare(ctx context.Context, contents *copier, old, now *reposito
 	return contents.add(now, it)
 }
 
-// write gets the entries in order, when their contents are stored.
+// write adds an entry to the run of the pass, and counts it if contents are lost. The copier calls
+// it in the order of the keys, once the entry's contents are stored.
 func (p *pass) write(ctx context.Context, e *repository.Entry, it *nameserver.Item) error {
 	if e.Lacks() && p.lostCount < maxLost {
 		if err := p.rescue(ctx, e, it); err != nil {
@@ -188,9 +214,9 @@ func (p *pass) write(ctx context.Context, e *repository.Entry, it *nameserver.It
 	return p.out.Add(e)
 }
 
-// rescue looks for lost contents among the saved versions of the same key. The store may have lost
-// an object that an earlier snapshot has. When only its name changes, as with new tags, the new
-// snapshot must not lose it too.
+// rescue looks for an entry's lost contents among the saved versions of the same key. The store may
+// have lost an object that an earlier snapshot still has. If only the object's metadata changes,
+// such as its tags, the new snapshot must keep the saved contents.
 func (p *pass) rescue(ctx context.Context, e *repository.Entry, it *nameserver.Item) error {
 	objects, err := objectsOf(it, e.Blobs)
 	if err != nil {

@@ -14,15 +14,18 @@ import (
 var errSpoiled = fault.New(fault.Corrupt, "files of the new backup were damaged or removed while it was made: find "+
 	"out what else uses the repository, and check its disk")
 
-// maxRounds is how often a backup deals with files that change under its hands.
+// maxRounds is how often a backup tries again when files of the repository are damaged or removed
+// while it runs.
 const maxRounds = 3
 
-// save returns a new snapshot that can be restored.
+// save makes a new snapshot, and returns it only if it can be restored.
 //
 // It repairs first, so that the snapshot builds on no damage. If the names of the parent cannot be
 // read, it saves everything anew: an old fault must not stop all later backups.
 func (r *run) save(ctx context.Context) (snap *repository.Snapshot, err error) {
-	defer func() { _ = r.writer.Flush() }() // it has only work left after an error
+	// After an error, write the open packs, so that the next backup finds them. After a success,
+	// nothing is left to flush.
+	defer func() { _ = r.writer.Flush() }()
 	if _, err := r.repair(ctx); err != nil {
 		return nil, err
 	}
@@ -49,11 +52,11 @@ func (r *run) save(ctx context.Context) (snap *repository.Snapshot, err error) {
 	return nil, errSpoiled
 }
 
-// confirm makes sure that the repository has all that a snapshot needs, as it was written. A file
-// can be damaged while another one is healed, so it goes on until a repair has needed nothing from
-// the store (guarantee 6).
+// confirm makes sure that the repository has all that a snapshot needs, as it was written
+// (guarantee 6 in doc.go). Healing takes time, and meanwhile another file can be damaged. So it
+// repeats the repair until one has needed nothing from the store.
 func (r *run) confirm(ctx context.Context, snap *repository.Snapshot) error {
-	for round, healed := 0, true; healed; round++ { // healing takes time too
+	for round, healed := 0, true; healed; round++ {
 		if round == maxRounds {
 			return errSpoiled
 		}
@@ -70,7 +73,7 @@ func (r *run) confirm(ctx context.Context, snap *repository.Snapshot) error {
 	return err
 }
 
-// repair heals the repository, and reports whether that has needed the store.
+// repair heals the repository, and reports whether it had to read contents from the store for that.
 func (r *run) repair(ctx context.Context) (healed bool, err error) {
 	r.bar.Title("checking the backups")
 	done, err := r.writer.Repair(ctx, (&healer{run: r}).supply)
@@ -87,7 +90,8 @@ func (r *run) repair(ctx context.Context) (healed bool, err error) {
 	return done.Entries > 0, nil
 }
 
-// parent returns the snapshot to continue. That is empty if there is none.
+// parent returns the snapshot on which the new one builds. It returns an empty snapshot if there is
+// none, or if the newest is damaged.
 func (r *run) parent(ctx context.Context) (*repository.Snapshot, error) {
 	snapshots := r.repo.Snapshots()
 	if len(snapshots) == 0 || r.writer.IsBroken(snapshots[len(snapshots)-1]) {
@@ -103,9 +107,9 @@ func (r *run) parent(ctx context.Context) (*repository.Snapshot, error) {
 
 // saveSnapshot saves what differs from parent, and commits the snapshot.
 //
-// With the marks of the parent, the name servers send only their changes. The marks are left out if
-// the parent lacks contents, or has entries that cannot be kept. Those names may not have changed,
-// so only a comparison of all names reads their objects again.
+// Given the cut positions of the parent, the name servers send only their changes. The positions
+// are left out if the parent lacks contents, or has entries that cannot be kept. The names of these
+// entries may not have changed, so only a comparison of all names reads their objects again.
 func (r *run) saveSnapshot(ctx context.Context, parent *repository.Snapshot) (snap *repository.Snapshot, err error) {
 	r.bar.Title("backing up")
 	_, written := r.repo.Traffic()
@@ -150,7 +154,8 @@ func (r *run) describeVolumes(ctx context.Context) (all []repository.Volume) {
 	for id, servers := range r.volumes {
 		v := repository.Volume{ID: id, ObjectServers: map[uint8]int{}}
 		for _, server := range servers.Volume().Objects() {
-			used, _ := r.Env.UsedBytes(ctx, server) // only for progress bars
+			// Ignore an error, because the size is only needed for progress bars.
+			used, _ := r.Env.UsedBytes(ctx, server)
 			v.Bytes += used
 		}
 		all = append(all, v)

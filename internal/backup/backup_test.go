@@ -36,7 +36,7 @@ import (
 	"ostor/internal/testkit/storetest"
 )
 
-// store is a store of this process, with a backup.
+// store is a store that runs in this process, together with a client and a Backup of it.
 type store struct {
 	*testing.T
 	Backup
@@ -45,7 +45,7 @@ type store struct {
 	client *s3client.Client
 }
 
-// StartStore is set by start_test.go.
+// StartStore starts a store in this process. start_test.go sets it, to avoid an import cycle.
 var StartStore func(context.Context, string, *daemon.Config) (_ io.Closer, endpoint string, _ s3client.Keys)
 
 var quiet = slog.New(slog.DiscardHandler)
@@ -57,7 +57,9 @@ func init() {
 
 func newHost(t *testing.T) daemon.Config {
 	c := storetest.Config(t)
-	c.Names = longtest.Size(t, 1, 3) // starting services takes most of the time of these tests
+	// Use few name servers in a quick run, because starting services takes most of these tests'
+	// time.
+	c.Names = longtest.Size(t, 1, 3)
 	c.Garbage = 0
 	return c
 }
@@ -92,7 +94,9 @@ func (s *store) start() {
 		Send: http.DefaultTransport.RoundTrip, Keys: s3client.Static(keys)}
 }
 
-// do sends "METHOD bucket/key?query", and returns the body, the ETag or the code of the error.
+// do sends the request "METHOD bucket/key?query", with pairs of header names and values. It returns
+// the reply's body, the ETag for a PUT, or the code of an error. Only a GET may fail without
+// failing the test.
 func (s *store) do(request, body string, header ...string) string {
 	q := s3client.Request{Body: strings.NewReader(body), Size: int64(len(body)), Header: http.Header{}}
 	q.Method, request, _ = strings.Cut(request, " ")
@@ -115,6 +119,7 @@ func (s *store) do(request, body string, header ...string) string {
 	return string(must.Get(io.ReadAll(reply.Body)))
 }
 
+// has checks that a GET of each path returns the given content or error code.
 func (s *store) has(objects map[string]string) {
 	s.Helper()
 	for path, want := range objects {
@@ -131,6 +136,7 @@ func restoreOf(t *testing.T, be backend.Backend, passphrase string) *Restore {
 		Changed: func(Action, Object) {}}
 }
 
+// restored restores the whole store into a new directory, and starts it.
 func restored(t *testing.T, r *Restore) *store {
 	to := NewStore{Dir: t.TempDir(), Config: newHost(t), Log: quiet, Names: longtest.Size(t, 1, 2)}
 	must.Get(r.Store(t.Context(), to))
@@ -139,10 +145,12 @@ func restored(t *testing.T, r *Restore) *store {
 
 const versioned = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 
+// padded returns a content of 3000 bytes that ends with n.
 func padded(n int) string { return fmt.Sprintf("%3000d", n) }
 
-// TestOneMoment writes a counter to buckets on all name servers in turn. A snapshot has a row of
-// numbers, also if its passes need many cuts, and although garbage is freed at once.
+// TestOneMoment checks that a snapshot shows one moment. A client writes a counter to buckets on
+// all name servers in turn, so each snapshot must have consecutive numbers. That must hold even if
+// the backup needs many cuts, and although garbage is freed at once.
 func TestOneMoment(t *testing.T) {
 	t.Parallel()
 	s := serveSpread(t)
@@ -196,7 +204,9 @@ func TestChangesAcrossARestart(t *testing.T) {
 		s.do(fmt.Sprint("PUT bucket/", n), padded(n))
 	}
 	first := s.backup()
-	for n, share := range []int64{30, 30, 6} { // with the journal, also after a restart, and without
+	// The first backup can use the journal, the second can use it after a restart, and the third
+	// has lost it. Each may read only a share of what the full backup has read.
+	for n, share := range []int64{30, 30, 6} {
 		s.do(fmt.Sprint("DELETE bucket/", n), "")
 		want[fmt.Sprint("bucket/", n)] = "NoSuchKey"
 		if n > 0 {
@@ -222,7 +232,8 @@ func TestFirstBackupWritesNamesOnce(t *testing.T) {
 	for n := range 30 {
 		s.do(fmt.Sprint("PUT bucket/", n), padded(n))
 	}
-	// The first pass has taken its cut when it asks for an object server.
+	// Delete an object when the backup first asks for an object server. The first pass has taken
+	// its cut by then, so a second pass must save the deletion.
 	change := sync.OnceFunc(func() { s.do("DELETE bucket/0", "") })
 	s.cutAge = 20 * time.Microsecond
 	s.opened = func(v *volume) { v.objects = hookedServers{v.objects, change} }
@@ -272,17 +283,24 @@ func TestRestartIsNoReasonToPrune(t *testing.T) {
 	s := serve(t, t.TempDir())
 	s.Every = time.Nanosecond
 	first := s.backup().Snapshot.Name.Time
-	time.Sleep(time.Millisecond) // its time is rounded up
+	// Wait, because the time of the first snapshot was rounded up to a millisecond.
+	time.Sleep(time.Millisecond)
 	s.backup()
 	if s.pruneDue(first.Add(time.Nanosecond)) || !s.pruneDue(first.Add(time.Since(first)*9/10)) {
 		t.Error("a new process must prune exactly if a snapshot is overdue")
 	}
 }
 
-// lose deletes the content of an object behind the back of its name.
+// openRunning connects to the volume of the running store. The caller must close it.
+func (s *store) openRunning() *volume {
+	const mayStart = false
+	return must.Get(openVolume(s.Context(), s.Env, cluster.NewServiceID(cluster.TypeVolume, 1), mayStart))
+}
+
+// lose deletes the content of an object from its object server, and leaves its name.
 func (s *store) lose(bucket, key string) {
 	ctx := s.Context()
-	v := must.Get(openVolume(ctx, s.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
+	v := s.openRunning()
 	b := must.Get(must.Get(v.NameServerOfBucket(bucket)).GetBucket(ctx, bucket))
 	for l := range must.Get(v.lookup(ctx, cluster.LookupRequest{Bucket: b.ID, Key: key})).Objects {
 		must.Do(must.Get(v.ObjectServer(l.Server)).DeleteObjects(ctx, []cluster.ObjectID{l.Object}))
@@ -292,7 +310,8 @@ func (s *store) lose(bucket, key string) {
 
 var uploadID = regexp.MustCompile(`<UploadId>(\w+)`)
 
-// upload returns the request that completes it.
+// upload begins a multipart upload and sends its parts. It returns the request and the body that
+// would complete the upload.
 func (s *store) upload(path string, parts ...string) (request, body string) {
 	path += "?uploadId=" + uploadID.FindStringSubmatch(s.do("POST "+path+"?uploads", ""))[1]
 	for i, part := range parts {
@@ -332,12 +351,14 @@ func TestContentsThatTheStoreHasLost(t *testing.T) {
 	}
 }
 
-// TestGolden restores the files of each version, without and with a passphrase.
+// TestGolden restores a golden repository of each format version, without and with a passphrase.
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	for name, passphrase := range map[string]string{"backup": "", "backupgold": "gold", "backup-v2": "",
 		"backupgold-v2": "gold"} {
-		if passphrase != "" && !longtest.On(t) { // scrypt has its full cost for these files
+		// Skip the encrypted repositories in a quick run, because their keys have the full cost of
+		// scrypt.
+		if passphrase != "" && !longtest.On(t) {
 			continue
 		}
 		large := map[string]string{"": strings.Repeat("large", 500_000), "gold": padded(0)}[passphrase]
@@ -401,7 +422,7 @@ func TestPace(t *testing.T) {
 	for _, c := range []struct {
 		rate        Rate
 		requests    uint64
-		least, most time.Duration
+		least, most time.Duration // how many seconds the work may take
 	}{{Unlimited, 9, 1, 1}, {Auto, 1, 1, 1}, {Auto, 9, 5, 20}, {1000, 0, 1000, 1000}} {
 		synctest.Test(t, func(t *testing.T) {
 			p := newPacer(c.rate)

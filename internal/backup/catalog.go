@@ -26,8 +26,8 @@ func (r *run) publishCatalog(ctx context.Context) {
 	}
 }
 
-// catalog describes the newest snapshots. It reads only those that the last catalog lacks, so a
-// continuous backup reads none. It leaves out a damaged one.
+// catalog describes the newest snapshots of the repository, without damaged ones. It reads only the
+// snapshots that the last catalog lacks, so a continuous backup reads none.
 func (r *run) catalog(ctx context.Context) (c discovery.Catalog, err error) {
 	names := r.repo.Snapshots()
 	if r.report.Removed > 0 {
@@ -60,8 +60,8 @@ func (r *run) catalog(ctx context.Context) (c discovery.Catalog, err error) {
 	return c, nil
 }
 
-// knownSnapshots returns the new snapshot and those of the last catalog, by their time in
-// milliseconds.
+// knownSnapshots returns the snapshots that need not be read for the catalog: the new one, and all
+// in the last catalog. The key is their time in milliseconds.
 func (r *run) knownSnapshots() (map[int64]discovery.CatalogSnapshot, error) {
 	catalogs, err := discovery.ReadCatalogs(r.Env.FS)
 	if err != nil {

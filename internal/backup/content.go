@@ -12,21 +12,23 @@ import (
 )
 
 const (
-	// chunkBytes is the size of all blobs of an object but the last. Clients copy parts at
-	// multiples of it, so their copies have the same blobs.
+	// chunkBytes is the size of each blob of an object, except for the last blob. Clients copy
+	// parts at multiples of this size, so a copy has the same blobs as its source.
 	chunkBytes = 1 << 20
-	// rangeChunks are read together.
+
+	// rangeChunks is how many chunks are read with one request.
 	rangeChunks = 4
-	// inlineBytes is the size up to which an embedded object stays with its name, where it needs no
-	// label and no index.
+
+	// inlineBytes is the size up to which an embedded object is saved together with its name. It
+	// then needs no label and no entry in the index.
 	inlineBytes = 512
 )
 
-// object is the bytes of a version, a part or a piece, as they are stored.
+// object is the stored bytes of a version, a part or a piece.
 type object struct {
-	link  *cluster.Link // in its item
+	link  *cluster.Link // points into the object's item
 	size  int64
-	blobs []repository.Blob // in its entry
+	blobs []repository.Blob // a part of the Blobs of the object's entry
 }
 
 func chunksOf(size int64) int { return int((size + chunkBytes - 1) / chunkBytes) }
@@ -48,11 +50,13 @@ func objectsOf(it *nameserver.Item, blobs []repository.Blob) (all []object, err 
 	return all, nil
 }
 
-// sourceID identifies a chunk, also after ostor has moved its object. The bytes of an object never
-// change, so a chunk with a known source id need not be read again.
+// sourceID returns the id of one chunk of the object. The id stays the same when ostor moves the
+// object. The bytes of an object never change, so a chunk with a known source id need not be read
+// again.
 func (o *object) sourceID(chunk int) (id repository.SourceID) {
 	lineage := relocate.LineageOf(o.link.Object)
-	binary.LittleEndian.PutUint16(id[copy(id[:], lineage[:]):], uint16(chunk))
+	copy(id[:], lineage[:])
+	binary.LittleEndian.PutUint16(id[len(lineage):], uint16(chunk))
 	binary.LittleEndian.PutUint32(id[len(lineage)+2:], uint32(o.size))
 	return id
 }
@@ -65,7 +69,8 @@ func (o *object) bytesOf(first, end int) int {
 // lacks reports whether the store had lost some of the object.
 func (o *object) lacks() bool { return (&repository.Entry{Blobs: o.blobs}).Lacks() }
 
-// lookup returns a version as the store has it now, or nil.
+// lookup returns a version as the store has it now, with all its parts. It returns nil if the
+// version does not exist.
 func (v *volume) lookup(ctx context.Context, q cluster.LookupRequest) (it *nameserver.Item, err error) {
 	keys, err := v.KeysFor(q.Bucket, q.Key)
 	if err != nil {

@@ -16,7 +16,8 @@ import (
 )
 
 // A snapshot must show one moment, although the names of a volume are on several servers that keep
-// changing. cluster.Cutter has the contract of one server. These rules make one cut from them.
+// changing. cluster.Cutter has the contract of one server. These rules combine the cuts of all
+// servers into one.
 //
 //  1. Each step is done on all servers before the next begins: open, pause, take.
 //
@@ -26,8 +27,8 @@ import (
 //
 //     Why open first: a server that is down shows up before any client has to wait.
 //
-//  2. A pause ends by itself. If it ends before its server is taken, the backup begins again with
-//     twice the limit.
+//  2. A pause ends by itself after a time limit. If it ends before that server's cut is taken, the
+//     backup begins again with twice the limit.
 //
 //     Why: a backup that dies just then must not stop the store. And on a slow network, a fixed
 //     short limit would never be enough.
@@ -43,7 +44,7 @@ import (
 //
 //  5. The cut is renewed until it is closed.
 //
-//     Why: it holds back garbage, so that its objects can still be read. It expires without
+//     Why: the cut holds back garbage, so that its objects can still be read. It expires without
 //     renewals, so that a killed backup does not fill the store.
 
 // cutPositions has the position of a cut at each name server.
@@ -52,7 +53,7 @@ type cutPositions = map[cluster.ServiceID]cluster.CutPosition
 // cut is the state of all name servers of a volume at one moment.
 type cut struct {
 	id      cluster.CutID
-	time    time.Time // not before the moment
+	time    time.Time // taken just after the moment of the cut
 	desc    discovery.Volume
 	servers []*cutServer
 	owners  *discovery.SlotOwners
@@ -64,15 +65,21 @@ type cutServer struct {
 	id       cluster.ServiceID
 	taken    *cluster.TakenCut
 	requests uint64
-	stop     func() // ends the renewals, and the read of the next page
+	stop     func() // stops the renewals, and cancels the read of the next page
 }
 
 const (
-	firstPause = 100 * time.Millisecond // clients wait so long only if a server or the backup fails just then
-	renewEvery = 200 * time.Millisecond // also tells how busy the store is
+	// firstPause is the first limit for the pause of the writes. Clients wait this long only if a
+	// server or the backup fails during the pause.
+	firstPause = 100 * time.Millisecond
+
+	// renewEvery is short, because the reply to a renewal also tells how busy the store is.
+	renewEvery = 200 * time.Millisecond
 )
 
-// takeCut calls busy with the number of new requests of clients, until the cut is closed.
+// takeCut takes a cut of a volume, and renews it until it is closed. since has the positions of the
+// previous cut. After each renewal, busy is called with the number of client requests since the
+// last renewal.
 func takeCut(ctx context.Context, v *volume, since cutPositions, busy func(requests uint64)) (c *cut, err error) {
 	limit := firstPause
 	err = v.withRetries(ctx, func() error {
@@ -127,16 +134,17 @@ func (c *cut) take(ctx context.Context, v *volume, since cutPositions, limit tim
 	c.time = time.Now()
 	before := c.desc
 	c.desc, err = v.NewestVolume()
-	if err == nil && (!slices.Equal(before.Names, c.desc.Names) || !before.SameSlots(&c.desc)) {
-		err = fault.New(fault.Unavailable, "names keep moving between name servers")
-	}
 	if err != nil {
 		return err
+	}
+	if !slices.Equal(before.Names, c.desc.Names) || !before.SameSlots(&c.desc) {
+		return fault.New(fault.Unavailable, "names keep moving between name servers")
 	}
 	return c.checkComplete()
 }
 
-// checkComplete finds a name server for each slot, and makes sure that none has old records.
+// checkComplete makes sure that each slot has a name server with all its names, and that no server
+// has outdated records (rules 3 and 4 above).
 func (c *cut) checkComplete() error {
 	reports := map[cluster.ServiceID]*cluster.SlotReport{}
 	for _, s := range c.servers {
@@ -154,7 +162,7 @@ func (c *cut) checkComplete() error {
 	return nil
 }
 
-// all calls all name servers at the same time.
+// all runs call for all name servers concurrently, and returns the first error.
 func (c *cut) all(call func(*cutServer) error) error {
 	errs := make([]error, len(c.servers))
 	var wg sync.WaitGroup
@@ -165,13 +173,15 @@ func (c *cut) all(call func(*cutServer) error) error {
 	return cmp.Or(errs...)
 }
 
-// cutError is the error of a name server. If it passes, a new cut can go on.
+// cutError is the error of a name server during a cut. If the error is temporary, the pass can
+// continue with a new cut.
 type cutError struct{ error }
 
 func (e cutError) Unwrap() error { return e.error }
 
-// explain marks an error as a cutError, unless the server is too old for cuts. fault.NotFound means
-// that the cut has ended there, as after a restart, and a new cut helps.
+// explain adds the server's id to an error, and wraps it in a cutError unless the server is too old
+// for cuts. fault.NotFound means that the server has lost the cut, as after a restart. That becomes
+// fault.Unavailable, because a new cut helps.
 func (s *cutServer) explain(err error) error {
 	switch {
 	case err == nil:
@@ -192,26 +202,27 @@ func (c *cut) send(ctx context.Context, step cluster.CutStep) error {
 	})
 }
 
-// close ends the cut, also when ctx has ended, so that the servers can collect their garbage at
-// once.
+// close ends the cut, so that the servers can collect their garbage at once. It works even if ctx
+// is cancelled.
 func (c *cut) close(ctx context.Context) {
 	for _, s := range c.servers {
 		s.stop()
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
-	_ = c.send(ctx, cluster.CutClose) // otherwise it ends by itself
+	_ = c.send(ctx, cluster.CutClose) // if this fails, the cut expires by itself
 }
 
 // retainedGarbage reports whether all name servers have held back the cut's garbage until now. Only
-// then is an object that cannot be read really lost (guarantee 2).
+// then is an object that cannot be read really lost (guarantee 2 in doc.go).
 func (c *cut) retainedGarbage(ctx context.Context, v *volume) bool {
 	now, err := v.NewestVolume()
 	return err == nil && slices.Equal(now.Names, c.desc.Names) && c.send(ctx, cluster.CutRenew) == nil
 }
 
-// continues reports whether the cut knows all that has changed since the marks. One server without
-// its journal is enough to compare all names of the volume.
+// continues reports whether the journals of all servers reach back to the previous cut, so that
+// only the changes need to be read. If even one journal does not, all names of the volume must be
+// compared.
 func (c *cut) continues() bool {
 	return !slices.ContainsFunc(c.servers, func(s *cutServer) bool { return !s.taken.Continues })
 }
@@ -224,7 +235,8 @@ func (c *cut) positions() cutPositions {
 	return all
 }
 
-// entries returns the items after a key: only the changed ones if the cut continues.
+// entries returns the cut's items whose keys are greater than after. If the cut continues the
+// previous one, it returns only the changed items.
 func (c *cut) entries(ctx context.Context, after []byte) repository.Cursor {
 	cursors := make([]repository.Cursor, len(c.servers))
 	for i, s := range c.servers {
@@ -234,9 +246,10 @@ func (c *cut) entries(ctx context.Context, after []byte) repository.Cursor {
 	return repository.Merge(cursors...)
 }
 
-// entries reads the next page while the caller works on one.
+// entries returns a cursor over the items of one server. It prefetches the next page while the
+// caller works on the current one.
 func (s *cutServer) entries(ctx context.Context, r cluster.ReadCutRequest) repository.Cursor {
-	var reading sync.WaitGroup // sets the next two
+	var reading sync.WaitGroup // waits for the goroutine that sets page and err
 	var page cluster.CutPage
 	var err error
 	ctx, cancel := context.WithCancel(ctx)

@@ -23,7 +23,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// inWorld gives a store with the bucket "bucket" a backend with faults.
+// inWorld starts a store with the bucket "bucket", and gives it a backend into which the test can
+// inject faults.
 func inWorld(t *testing.T) (*store, *world) {
 	t.Parallel()
 	s := serve(t, t.TempDir())
@@ -43,7 +44,8 @@ func (w *world) remove(dir string) {
 	maps.DeleteFunc(w.files, func(name string, _ memoryFile) bool { return strings.HasPrefix(name, dir) })
 }
 
-// verify returns the objects that a verification names, and leaves its note.
+// verify verifies the repository, and returns the keys of the damaged objects. Like the command, it
+// leaves a note of damage for the next backup.
 func (s *store) verify() (affected []string) {
 	repo := must.Get(repository.Open(s.Context(), s.Backend, s.Passphrase))
 	v := Verification{Share: 1, Rate: Unlimited, Bar: &progress.Bar{},
@@ -78,8 +80,8 @@ func TestHealingTakesNoWrongBytes(t *testing.T) {
 	restored(t, r).has(want)
 }
 
-// healWithZeros does to all contents of version 1 what 0.3.0 did when the store failed: the last
-// blob of each entry gets zeros.
+// healWithZeros spoils a repository of format version 1 as the healing of release 0.3.0 did when a
+// read from the store failed: the last blob of each entry gets zeros.
 func healWithZeros(t *testing.T, dir string) {
 	ctx := t.Context()
 	intact := must.Get(repository.Open(ctx, backend.Dir(version1(t)), ""))
@@ -91,7 +93,11 @@ func healWithZeros(t *testing.T, dir string) {
 		repository.SourceID, []byte, error) {
 		data := must.Get(intact.Read(ctx, e.Blobs[i:i+1], nil))[0]
 		if i == len(e.Blobs)-1 {
-			clear(data[len(data)/2*(i%2):])
+			zerosFrom := 0
+			if i%2 == 1 { // such a blob keeps its first half
+				zerosFrom = len(data) / 2
+			}
+			clear(data[zerosFrom:])
 		}
 		return repository.SourceID{}, data, nil
 	}))
@@ -127,7 +133,8 @@ func TestZerosOfEarlierHealing(t *testing.T) {
 		want := map[string]string{"bucket/large": strings.Repeat("large", 500_000), "bucket/encrypted": padded(2),
 			"bucket/parts": padded(3), "bucket/embedded": padded(1)[2000:]}
 		restored(t, restoreOf(t, s.Backend, "")).has(want)
-		if got := fmt.Sprint(s.verify()); got != "[unfinished]" { // only versions can be looked up
+		// The unfinished upload stays damaged, because the healer can look up only versions.
+		if got := fmt.Sprint(s.verify()); got != "[unfinished]" {
 			t.Errorf("after the next backup, a verification names %s", got)
 		}
 	}
@@ -140,7 +147,7 @@ func TestRepositoryChangesUnderABackup(t *testing.T) {
 	s.backup()
 	for n := range 12 {
 		s.do("PUT bucket/b", padded(n))
-		w.spoil(false)
+		w.spoil(visibly)
 		r, err := s.backupWith(w, faults{sabotageAt: 1 + n%4}, time.Time{})
 		if err != nil || r.Snapshot.Lost > 0 {
 			t.Fatalf("round %d: %+v, %v", n, r, err)
@@ -152,7 +159,8 @@ func TestRepositoryChangesUnderABackup(t *testing.T) {
 	}
 }
 
-// TestTouchedFileIsRead changes a byte in a directory, and sets the time of the file back.
+// TestTouchedFileIsRead changes a byte of a pack and sets the file's modification time back. The
+// next backup must still notice the change, and heal it.
 func TestTouchedFileIsRead(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts a store on the disk for one rare case")
@@ -180,7 +188,8 @@ func TestEmptiedRepository(t *testing.T) {
 	s.refuses("are gone")
 	s.refuses("--new-repository")
 
-	// Only the remains tell a store that has no record of the backend.
+	// A store without a record of the backend must recognise it by the remains of the old
+	// repository.
 	must.Do(s.Env.FS.Remove(recordFile(backendPrefix, resolvedBackendID(w))))
 	w.files = files
 	w.remove("header/")
@@ -194,7 +203,8 @@ func TestEmptiedRepository(t *testing.T) {
 	s.refuses("--new-repository")
 }
 
-// TestEmptiedDirectory begins with only the record that 0.3.0 has left on the host.
+// TestEmptiedDirectory checks that a backup refuses to start over in a directory that had backups.
+// At first, the only record of them is the one that release 0.3.0 leaves on the host.
 func TestEmptiedDirectory(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts a store on the disk for one rare case")
@@ -207,7 +217,8 @@ func TestEmptiedDirectory(t *testing.T) {
 	s.Backend = backend.Dir(dir)
 	s.backup()
 
-	// From then on the store knows its backends, also after a restore, and by any path.
+	// After a backup the store itself knows the directory, even after a restore and under another
+	// path.
 	s.Backend = backend.Dir(t.TempDir())
 	s.repo = nil
 	s.backup()
@@ -252,7 +263,9 @@ func TestFullRepositoryKeepsTheLastWholeBackup(t *testing.T) {
 	}
 }
 
-// TestRotOnAFullRepository flips a bit that no listing shows. A verification cannot leave its note.
+// TestRotOnAFullRepository flips a bit that no listing shows, in a repository that is too full for
+// a note of damage. The prune must keep the old snapshot, and AskToRead must make the next backup
+// heal the damage.
 func TestRotOnAFullRepository(t *testing.T) {
 	s, w := inWorld(t)
 	s.do("PUT bucket/a", padded(1))
@@ -269,7 +282,8 @@ func TestRotOnAFullRepository(t *testing.T) {
 	}
 }
 
-// TestUnreadablePoolFile takes the files of real object servers away.
+// TestUnreadablePoolFile removes the pool files of real object servers. The backup must count their
+// objects as lost, and save the rest.
 func TestUnreadablePoolFile(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts stores on the disk several times")
@@ -283,7 +297,8 @@ func TestUnreadablePoolFile(t *testing.T) {
 	must.Do(s.server.Close())
 	s.start()
 	for _, name := range must.Get(filepath.Glob(s.Env.Path + "/services/*/*/*/pool-*")) {
-		// The janitor may have opened the file since the start, and that outlives its name.
+		// Truncate the file too, because the janitor may have opened it since the start, and could
+		// still read it after its removal.
 		must.Do(os.Truncate(name, 0))
 		must.Do(os.Remove(name))
 	}

@@ -17,18 +17,18 @@ import (
 // A seal shows that a blob is as the backup wrote it. It does not show that the backup had the
 // right bytes. So each copy is compared with a digest that is older than the copy:
 //
-//   - A backup compares an object with the CRC32C that its server has kept since the upload. For a
-//     small object, the checksum in its name saves that question. The entry then gets the CRC32C of
-//     each blob.
+//   - A backup compares an object with the CRC32C that its server has kept since the upload. A
+//     small object is compared with the checksum in its name instead, which saves a call. The entry
+//     then gets the CRC32C of each blob.
 //   - Healing compares the bytes from the store with the sum in the entry.
 //   - A restore compares each blob with that sum, and the whole object with the sum that the object
 //     server has computed from what it got.
 //
-// Entries of version 1 have no sums, and the healing of 0.3.0 could store a buffer that it had not
-// filled. Such a blob ends in zeros, but so do many good ones. judge tells them apart by the
-// checksum or the ETag that the client's upload has left in the name.
+// Entries of format version 1 have no sums, and the healing of release 0.3.0 could store a buffer
+// that it had not filled. Such a blob ends in zeros, but so do many good blobs. judge tells them
+// apart by the checksum or the ETag that the client's upload has left in the name.
 
-// sum returns the CRC32C of an object, from those of its blobs.
+// sum returns the CRC32C of the whole object, which it combines from the sums of the blobs.
 func (o *object) sum() uint32 {
 	if len(o.blobs) == 1 {
 		return o.blobs[0].Sum
@@ -37,18 +37,20 @@ func (o *object) sum() uint32 {
 	for i, b := range o.blobs {
 		parts[i] = s3.PartChecksum{Value: binary.BigEndian.AppendUint32(nil, b.Sum), Size: int64(o.bytesOf(i, i+1))}
 	}
-	whole, _ := s3.CombineChecksums(s3.ChecksumCRC32C, false, parts) // all have the right length
+	// This cannot fail, because all values have the right length.
+	whole, _ := s3.CombineChecksums(s3.ChecksumCRC32C, false, parts)
 	return binary.BigEndian.Uint32(whole.Value)
 }
 
-// digest is what a name says about its stored bytes. The zero value says nothing.
+// digest is a checksum or an MD5 of an object's stored bytes, taken from the object's name. The
+// zero value means that there is none.
 type digest struct {
 	algorithm s3.ChecksumAlgorithm
 	value     []byte
 }
 
-// checksumOf returns the checksum of a version that is one object. For an encrypted version it
-// returns none, because that checksum is not of the stored bytes.
+// checksumOf returns the checksum of a version that has no parts. It returns a zero digest for an
+// encrypted version, because the checksum of such a version does not cover the stored bytes.
 func checksumOf(it *nameserver.Item) digest {
 	if it.Entry.Encrypted || len(it.Parts) > 0 {
 		return digest{}
@@ -56,7 +58,8 @@ func checksumOf(it *nameserver.Item) digest {
 	return digestOf(it.Entry.Checksum, "")
 }
 
-// digestOf prefers the checksum, because an imported ETag may only look like an MD5.
+// digestOf returns the checksum c as a digest if it is usable, and otherwise the ETag if that looks
+// like an MD5. The checksum is preferred, because an imported ETag may only look like an MD5.
 func digestOf(c cluster.Checksum, etag string) digest {
 	if len(c.Value) > 0 && !c.Composite && c.Algorithm <= cluster.ChecksumXXHASH128 {
 		return digest{s3.ChecksumAlgorithm(c.Algorithm), c.Value}
@@ -72,7 +75,7 @@ func (d digest) confirms(data []byte) bool {
 	return d.value != nil && bytes.Equal(s3.SumChecksum(d.algorithm, data).Value, d.value)
 }
 
-// allows reports whether the digest says nothing against the bytes.
+// allows reports whether data matches the digest. A zero digest allows any data.
 func (d digest) allows(data []byte) bool { return d.value == nil || d.confirms(data) }
 
 func setJudge(repo *repository.Repository) {
@@ -110,8 +113,9 @@ func judge(ctx context.Context, repo *repository.Repository, e *repository.Entry
 	return wrong, nil
 }
 
-// refute returns the doubtful ones of some blobs, unless together they have the digest. A zero
-// digest is for encrypted bytes, where each blob ends with a random tag, or with a part of one.
+// refute returns the doubtful blobs among blobs, unless the bytes of all blobs together match the
+// digest. A zero digest stands for encrypted bytes. An encrypted blob ends with a random tag, or
+// with a part of one, so zeros at its end show that it is wrong.
 func (d digest) refute(ctx context.Context, repo *repository.Repository,
 	blobs []repository.Blob) ([]repository.Ref, error) {
 	const enoughOfATag = 8
@@ -122,10 +126,15 @@ func (d digest) refute(ctx context.Context, repo *repository.Repository,
 	}
 	for _, b := range blobs {
 		data, err := repo.Read(ctx, []repository.Blob{b}, nil)
-		if err != nil || data[0] == nil && h != nil { // the rest says nothing without a lost blob
+		if err != nil {
 			return nil, err
 		}
-		if b.Doubtful(data[0]) && (h != nil || len(data[0]) >= enoughOfATag) {
+		if data[0] == nil && h != nil { // a blob is lost, so the digest cannot judge the others
+			return nil, nil
+		}
+		// Without a digest, a very short blob proves nothing: a few random bytes can all be zero.
+		canJudge := h != nil || len(data[0]) >= enoughOfATag
+		if canJudge && b.Doubtful(data[0]) {
 			doubtful = append(doubtful, b.Ref)
 		}
 		if h != nil {

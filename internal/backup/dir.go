@@ -22,7 +22,8 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// PrepareDir sees to it that a new repository in a directory has that directory to itself.
+// PrepareDir prepares the directory for a new repository. It creates a missing directory, and
+// refuses one that has other files. It does nothing for a bucket, or if the repository exists.
 func (b *Backup) PrepareDir(ctx context.Context, say, warn func(string)) error {
 	dir, isDir := b.Backend.(backend.Dir)
 	if !isDir || repository.Exists(ctx, dir) {
@@ -36,14 +37,16 @@ func (b *Backup) PrepareDir(ctx context.Context, say, warn func(string)) error {
 		return err
 	}
 	if remains, err := repository.HasRemains(ctx, dir); remains || err != nil {
-		return err // the backup says what to do about remains
+		// Accept the remains of a former repository here. The backup refuses them with better
+		// advice.
+		return err
 	}
 	return fault.New(fault.Exists, "%s has other files: name a new directory, such as %s", dir,
 		filepath.Join(string(dir), "ostor"))
 }
 
-// RunChecked is Run with the checks of a directory: it must be outside of the store, and its file
-// system must be mounted.
+// RunChecked is like [Backup.Run], but first checks a repository's directory: it must be outside of
+// the store, and its file system must be mounted.
 func (b *Backup) RunChecked(ctx context.Context, keepSince time.Time) (Report, error) {
 	dir, isDir := b.Backend.(backend.Dir)
 	if isDir {
@@ -60,15 +63,16 @@ func (b *Backup) RunChecked(ctx context.Context, keepSince time.Time) (Report, e
 
 func (b *Backup) checkDir(dir string, empty bool) error {
 	err := names.CheckDir(b.Env, dir, empty)
-	if fault.KindOf(err) == fault.Unavailable { // it is not mounted
+	if fault.KindOf(err) == fault.Unavailable { // the directory's file system is not mounted
 		return goneError{err}
 	}
 	return err
 }
 
-// makeDir makes the directory of a new repository. A directory that is missing can also
-// mean that its disk is not mounted, and backups would then fill the disk below. So it makes only
-// the last part of the path, and nothing in a directory that looks like an unused mount point.
+// makeDir creates the directory of a new repository. A missing directory can also mean that its
+// disk is not mounted, and backups would then fill the disk below the mount point. So makeDir
+// creates only the last element of the path, and nothing in a directory that looks like an unused
+// mount point.
 func (b *Backup) makeDir(dir string, say, warn func(string)) error {
 	if err := b.checkDir(dir, true); err != nil {
 		return err
@@ -83,7 +87,10 @@ func (b *Backup) makeDir(dir string, say, warn func(string)) error {
 	}
 	parent := filepath.Dir(dir)
 	entries, err := os.ReadDir(parent)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 && sameDevice(parent, filepath.Dir(parent)) {
+	// An empty directory on the same device as its own parent may be a mount point without its
+	// disk.
+	isUnusedMountPoint := err == nil && len(entries) == 0 && sameDevice(parent, filepath.Dir(parent))
+	if errors.Is(err, fs.ErrNotExist) || isUnusedMountPoint {
 		return fault.New(fault.NotFound, "%s is missing or empty: is its disk mounted? If the repository belongs "+
 			"there, run mkdir -p %s", parent, cli.Quote(dir))
 	}
@@ -97,7 +104,8 @@ func (b *Backup) makeDir(dir string, say, warn func(string)) error {
 	return nil
 }
 
-// IsForeign is false for what a file system or an interrupted first backup leaves in a directory.
+// IsForeign reports whether an entry in a directory for backups belongs to somebody else. Name
+// backups are not foreign, and neither is what a file system or an interrupted first backup leaves.
 func IsForeign(e fs.DirEntry) bool {
 	return !backups.IsOwn(e) && !fsbackend.IsClutter(e.Name()) &&
 		!slices.Contains([]string{"lost+found", "lock", "locks", "header", backend.Unfinished}, e.Name())

@@ -21,19 +21,21 @@
 // # Guarantees
 //
 //  1. A snapshot has the names of one cut of each volume (cut.go), taken after the backup began.
-//     The files, such as the cluster keys and the audit log, are read after that.
+//     The store's files, such as the cluster keys and the audit log, are read after that.
 //
 //     Why the files last: the names may need a key that was added while the backup ran.
 //
-//  2. A content counts as lost only if the cut has held its garbage until after the failed read.
+//  2. A content counts as lost only if the cut has kept the garbage collector from freeing objects
+//     until after the failed read.
 //
-//     Why: otherwise a client may just have deleted the object. The backup would report a loss that
-//     is none, and stop removing old snapshots.
+//     Why: otherwise a client may just have deleted the object. The backup would report a false
+//     loss, and stop removing old snapshots.
 //
-//  3. A restore writes through the servers, as a gateway does: guard, bytes, name.
+//  3. A restore writes through the servers, as a gateway does: first the guard, then the bytes,
+//     then the name.
 //
-//     Why: it can be killed and repeated at any time, and the collector removes what it has left.
-//     It also works for any number of servers.
+//     Why: the restore can then be killed and repeated at any time, and the garbage collector
+//     removes what it has left. It also works for any number of servers.
 //
 //  4. No service starts from a directory whose restore is not finished (restore_target.go).
 //
@@ -46,27 +48,28 @@
 //  6. A snapshot is reported only after a listing of the backend has shown that it can be restored.
 //     A backup with [Backup.Every] may rely on listings of the last day.
 //
-//     Why: it builds on old packs, and these can disappear while it is made.
+//     Why: a snapshot builds on old packs, and these can disappear while it is made.
 //
-//  7. A restore puts no version in front of one that the snapshot lacks, except a copy with the
-//     present time (restorer_history.go).
+//  7. A restore puts no version in front of a version that the snapshot lacks, except for a copy
+//     that gets the current time (restorer_history.go).
 //
 //     Why: a lifecycle rule could delete the newer version at once.
 //
-//  8. No prune removes what a restore or a verification reads, if that can write to the repository
-//     or to the store (pin.go).
+//  8. No prune removes what a restore or a verification reads, provided that the reader can write
+//     its pin to the repository or to the store (pin.go).
 //
 //     Why: a restore that loses its snapshot leaves half a bucket.
 //
 // # Where to start reading
 //
-// backup.go has the steps of a backup, backup_snapshot.go those of its snapshot, backup_pass.go one
-// pass over the names of a volume, and cut.go its moment. restore_store.go and restore_bucket.go
-// both use the restorer, which begins in restorer.go.
+// backup.go has the steps of a backup, and backup_snapshot.go the steps that make its snapshot.
+// backup_pass.go goes once over the names of a volume, and cut.go freezes these names at one
+// moment. restore_store.go and restore_bucket.go both use the restorer, which begins in
+// restorer.go.
 //
 // # Goroutines
 //
-// A cut renews itself until it is closed. The workers of a pass and of a restorer are bounded, and
-// end with it. No lock is held while another is taken, except history.mu around reads of the
-// repository.
+// A cut renews itself until it is closed. A pass and a restorer each have a bounded number of
+// workers, which end when the pass or the restore does. No lock is held while another is taken,
+// except history.mu around reads of the repository.
 package backup

@@ -20,13 +20,14 @@ import (
 // faults says what goes wrong during one command. The zero value lets it work.
 type faults struct {
 	backend, store float64 // the share of requests that fail, or get wrong bytes
-	room           int     // bytes that the backend can have; 0 = any number
-	killAt         int     // after so many requests to the backend; 0 = never
-	awayAt         int     // the object servers stop after so many requests
-	sabotageAt     int     // a file is spoiled after so many writes of packs and snapshots
+	room           int     // how many bytes the backend can hold; 0 = no limit
+	killAt         int     // the command is killed at this request to the backend; 0 = never
+	awayAt         int     // the object servers stop answering at this request to them; 0 = never
+	sabotageAt     int     // a file is spoiled after this many writes of packs and snapshots; 0 = never
 }
 
-// world is a backend in memory and the way to the object servers, with faults in both.
+// world is a backend in memory, and also a proxy in front of the object servers. It injects faults
+// into both.
 type world struct {
 	mu sync.Mutex
 	faults
@@ -36,7 +37,7 @@ type world struct {
 	away   bool
 	clock  int64
 	files  map[string]memoryFile
-	rotten map[cluster.ObjectID]bool // the store cannot read them
+	rotten map[cluster.ObjectID]bool // the objects that the store cannot read
 }
 
 type memoryFile struct {
@@ -49,7 +50,7 @@ func newWorld(seed uint64) *world {
 		rotten: map[cluster.ObjectID]bool{}}
 }
 
-// during calls a command with faults.
+// during runs a command while the given faults are active.
 func (w *world) during(ctx context.Context, f faults, command func(context.Context)) {
 	ctx, kill := context.WithCancel(ctx)
 	defer kill()
@@ -60,7 +61,8 @@ func (w *world) during(ctx context.Context, f faults, command func(context.Conte
 		w.kill = kill
 		w.killed = false
 		w.away = false
-		w.clock += int64(5 * time.Minute) // so the pin of a killed reader is stale for the next command
+		// Advance the clock, so that the pin of a killed reader is stale for the next command.
+		w.clock += int64(5 * time.Minute)
 	}
 	set(f)
 	defer set(faults{})
@@ -71,13 +73,14 @@ func (w *world) String() string { return "memory" }
 
 func (w *world) happens(share float64) bool { return w.rand.Float64() < share }
 
-// countDown reports whether a counter has just run out.
+// countDown decrements a counter, and reports whether it has just reached zero.
 func countDown(n *int) bool {
 	*n--
 	return *n == 0
 }
 
-// request returns the error of a request to the backend. The caller holds mu.
+// request decides whether a request to the backend fails, and returns its error. The caller holds
+// mu.
 func (w *world) request() error {
 	if countDown(&w.killAt) {
 		w.killed = true
@@ -112,11 +115,12 @@ func (w *world) Write(_ context.Context, name string, data []byte) (backend.Stam
 		return "", fault.New(fault.NoSpace, "the backend is full")
 	}
 	stamp := w.put(name, bytes.Clone(data))
-	if dir, _, _ := strings.Cut(name, "/"); slices.Contains([]string{"contents", "names", "points"}, dir) &&
-		countDown(&w.sabotageAt) {
-		w.spoil(false)
+	dir, _, _ := strings.Cut(name, "/")
+	isPackOrSnapshot := slices.Contains([]string{"contents", "names", "points"}, dir)
+	if isPackOrSnapshot && countDown(&w.sabotageAt) {
+		w.spoil(visibly)
 	}
-	return stamp, w.request() // the reply can get lost
+	return stamp, w.request() // the write has happened, but its reply can get lost
 }
 
 func (w *world) Remove(_ context.Context, name string) error {
@@ -139,7 +143,7 @@ func (w *world) ReadAt(_ context.Context, name string, p []byte, offset int64) e
 	if !ok {
 		return fault.New(fault.NotFound, "%s is missing", name)
 	}
-	if w.happens(w.backend) { // as after EIO
+	if w.happens(w.backend) { // the read fails halfway, as with EIO
 		p = p[:len(p)/2]
 		copy(p, f.data[min(int(offset), len(f.data)):])
 		return fault.New(fault.Corrupt, "%s is unreadable", name)
@@ -171,8 +175,15 @@ func (w *world) below(dir string) []string {
 	})
 }
 
-// spoil removes, cuts or changes one of the newer files, or all its copies. A silent change is a
-// flipped bit that no listing shows. It spares the headers, without which all is lost.
+// These are the arguments of world.spoil.
+const (
+	visibly  = false
+	silently = true
+)
+
+// spoil removes, truncates or changes a random file, and prefers the newer ones. Often it does the
+// same to all copies of the file. A silent change is a flipped bit that no listing shows. spoil
+// leaves the headers alone, because everything is lost without them.
 func (w *world) spoil(silent bool) (what string) {
 	dirs := []string{"contents", "contents", "names", "names", "points", "points", "index", "inventory"}
 	names := w.below(dirs[w.rand.IntN(len(dirs))])
@@ -185,7 +196,8 @@ func (w *world) spoil(silent bool) (what string) {
 	how := w.rand.IntN(3)
 	all := w.happens(.6)
 	for _, name := range names {
-		if name != chosen && (!all || !strings.HasPrefix(name, stem)) {
+		isChosen := name == chosen || (all && strings.HasPrefix(name, stem))
+		if !isChosen {
 			continue
 		}
 		f := w.files[name]
@@ -205,11 +217,11 @@ func (w *world) spoil(silent bool) (what string) {
 	return fmt.Sprintf("%s (way %d, all copies: %v)", chosen, how, all)
 }
 
-// connect puts the world between a command and the object servers.
+// connect routes a volume's calls to its object servers through the world, which injects faults.
 func (w *world) connect(v *volume) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	v.objects = (faultyServers{w, v.Topology})
+	v.objects = faultyServers{w, v.Topology}
 	v.grace = 0
 	if w.awayAt > 0 {
 		v.retryPeriod = 100 * time.Millisecond
@@ -231,11 +243,11 @@ type faultyServer struct {
 	world *world
 }
 
-// The ways in which a request to an object server goes wrong.
+// These are the ways in which a request to an object server can end.
 const (
 	works = iota
 	breaksOff
-	endsEarly // and reports no error
+	endsEarly // returns too few bytes, and no error
 	flips
 )
 
@@ -267,9 +279,10 @@ func (s faultyServer) ReadObject(ctx context.Context, id cluster.ObjectID, offse
 	if err != nil {
 		return err
 	}
-	if rotten && id[len(id)-1]%2 == 0 {
+	if rotten && id[len(id)-1]%2 == 0 { // half of the rotten objects fail in each way
 		return fault.New(fault.Corrupt, "a bit has flipped")
-	} else if rotten {
+	}
+	if rotten {
 		return fault.New(fault.Unavailable, "the pool file cannot be opened")
 	}
 	var b bytes.Buffer

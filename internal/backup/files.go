@@ -26,17 +26,20 @@ import (
 	"ostor/internal/ops/clusterkey"
 )
 
-// The entry of a file has its name in the store as the key. The value is a stamp of size and time,
-// and the hash of each piece, so that a log that has grown costs its end.
+// A snapshot also has some files of the store. The key of such an entry is the file's name in the
+// store. The value is a stamp of the file's size and time, followed by the hash of each piece. So
+// if a log has grown, only its last pieces are saved again.
 const (
 	pieceBytes = 256 << 10
 	stampBytes = 16
 )
 
-// logDirs are copied as they are. Their readers expect a torn last line.
+// logDirs are the directories of logs. Their files are copied while they are written, which is safe
+// because their readers tolerate a torn last line.
 var logDirs = []string{"audit", "usage"}
 
-// saveFiles saves what is in no name server. It lists again if a gateway replaces a file meanwhile.
+// saveFiles saves the files of the store that are in no name server: keys, settings and logs. It
+// starts again if a file disappears meanwhile, as when a gateway replaces it.
 func (r *run) saveFiles(ctx context.Context, base repository.Tree) (t repository.Tree, err error) {
 	for range maxPasses {
 		t, err = r.tryFiles(ctx, base)
@@ -79,7 +82,7 @@ func (r *run) tryFiles(ctx context.Context, base repository.Tree) (t repository.
 		case now != nil:
 			err = r.saveFile(out, old, now, control)
 		case old != nil && string(old.Key) == daemon.RestoredKMSFile && r.writer.CanKeep(old):
-			// a run without --kms keeps it
+			// Keep the saved KMS keys, although this backup was started without --kms.
 		case old != nil:
 			err = out.Add(&repository.Entry{Key: old.Key})
 		case err == nil:
@@ -122,8 +125,10 @@ func controlFiles(e *daemon.Env) (map[string][]byte, error) {
 	return files, err
 }
 
-// saveFile skips a log that has the same size and time. It reads both before the bytes, so a line
-// that is added meanwhile makes the next backup look again.
+// saveFile adds a file to out, unless the saved entry old is still right. control has the contents
+// of the control files, and all other files are logs. A log with an unchanged size and time is not
+// read. Both are taken before the bytes, so a line that is added meanwhile makes the next backup
+// read the log again.
 func (r *run) saveFile(out *repository.RunWriter, old, now *repository.Entry, control map[string][]byte) error {
 	if old == nil || !r.writer.CanKeep(old) {
 		old = &repository.Entry{}
@@ -132,7 +137,8 @@ func (r *run) saveFile(out *repository.RunWriter, old, now *repository.Entry, co
 	content := io.ReaderAt(bytes.NewReader(data))
 	now.Value = make([]byte, stampBytes)
 	if !inMemory {
-		f, err := r.Env.FS.OpenRead(string(now.Key)) // refreshes the size on NFS
+		// Open the file before its Stat, because opening refreshes the cached size on NFS.
+		f, err := r.Env.FS.OpenRead(string(now.Key))
 		if err != nil {
 			return err
 		}
@@ -143,7 +149,7 @@ func (r *run) saveFile(out *repository.RunWriter, old, now *repository.Entry, co
 		}
 		binary.LittleEndian.PutUint64(now.Value, uint64(info.Size()))
 		binary.LittleEndian.PutUint64(now.Value[8:], uint64(info.ModTime().UnixNano()))
-		content = (uncached{f})
+		content = uncached{f}
 		if bytes.HasPrefix(old.Value, now.Value) {
 			return nil
 		}
@@ -154,13 +160,13 @@ func (r *run) saveFile(out *repository.RunWriter, old, now *repository.Entry, co
 	return out.Add(now)
 }
 
-// uncached reads a file that other hosts write.
+// uncached reads a file past the cache of this host, because other hosts write to that file.
 type uncached struct{ fsbackend.File }
 
 func (f uncached) ReadAt(p []byte, offset int64) (int, error) { return f.ReadUncachedAt(p, offset) }
 
-// savePieces stores the pieces that differ from those at the same position in old. They count as
-// names, so they are compressed and stored twice: without its keys a store is useless.
+// savePieces stores the pieces of a file that differ from the pieces at the same position in old.
+// They are stored like names, compressed and twice, because a store is useless without its keys.
 func (r *run) savePieces(old, now *repository.Entry, content io.ReaderAt) error {
 	piece := make([]byte, pieceBytes)
 	for i := 0; len(piece) == pieceBytes; i++ {
@@ -175,7 +181,10 @@ func (r *run) savePieces(old, now *repository.Entry, content io.ReaderAt) error 
 		r.read.Add(int64(n))
 		var ref repository.Ref
 		sum := sha256.Sum256(piece)
-		if i < len(old.Blobs) && bytes.HasPrefix(old.Value[min(len(now.Value), len(old.Value)):], sum[:]) {
+		// now.Value has the hashes of the earlier pieces, so this piece's old hash comes right
+		// after.
+		oldHashes := old.Value[min(len(now.Value), len(old.Value)):]
+		if i < len(old.Blobs) && bytes.HasPrefix(oldHashes, sum[:]) {
 			ref = old.Blobs[i].Ref
 		} else {
 			ref, err = r.writer.PutNames(piece)
@@ -189,11 +198,14 @@ func (r *run) savePieces(old, now *repository.Entry, content io.ReaderAt) error 
 	return nil
 }
 
-// restoreFile accepts only names in the directories that a backup saves. Anybody who can write to
-// an unencrypted repository chooses these names, and must not get a file outside of the store.
+// restoreFile restores one file of the store. It accepts only names in the directories that a
+// backup saves. Anybody who can write to an unencrypted repository can choose these names, and must
+// not be able to create a file outside of the store.
 func restoreFile(ctx context.Context, repo *repository.Repository, fsys fsbackend.FS, e *repository.Entry) error {
 	name := string(e.Key)
-	if top, _, _ := strings.Cut(name, "/"); !fs.ValidPath(name) || top != "control" && !slices.Contains(logDirs, top) {
+	top, _, _ := strings.Cut(name, "/")
+	isSavedDir := top == "control" || slices.Contains(logDirs, top)
+	if !fs.ValidPath(name) || !isSavedDir {
 		return fault.New(fault.Corrupt, "the backup has the file %q, which no store has", name)
 	}
 	err := createFile(fsys, name, func(w io.Writer) error {
@@ -215,7 +227,8 @@ func restoreFile(ctx context.Context, repo *repository.Repository, fsys fsbacken
 	return fault.Wrap(fault.KindOf(err), err, "restore %q", name)
 }
 
-// createFile makes a durable file with its directories. fill may be nil.
+// createFile creates a file and its directories, and makes them durable. fill writes the content,
+// and is nil for an empty file.
 func createFile(fsys fsbackend.FS, name string, fill func(io.Writer) error) error {
 	if err := fsys.MkdirAll(path.Dir(name)); err != nil {
 		return err

@@ -23,19 +23,25 @@ type Finder struct {
 	store   fsbackend.FS
 	backend *boundedBackend
 
-	view    atomic.Pointer[view] // nil = there is none that can be trusted
-	lock    chan struct{}        // lock, capacity 1: held while a view is made. Guards the next five
+	view atomic.Pointer[view] // nil = there is no view that can be trusted
+
+	// lock is a mutex that a context can interrupt. It is held while a view is made, and guards the
+	// fields from repo to failed.
+	lock    chan struct{}
 	repo    *repository.Repository
-	history *searchedHistory // of repo
-	expiry  *time.Timer      // of the view
-	// The last failure, and until when it answers for the damage that is found.
+	history *searchedHistory // what earlier searches have learnt about repo
+	expiry  *time.Timer      // drops the view after viewAge
+
+	// failure is why the last view could not be made. A search for damage that was found before the
+	// time failed gets this error without a new attempt.
 	failure error
 	failed  time.Time
 
-	// This keeps no errors, because a backup may heal the repository at any time.
+	// blobs caches the last blobs that were read. It caches no errors, because a backup may heal
+	// the repository at any time.
 	blobs cache.Cache[repository.Blob, []byte]
 
-	sievePrints int // the constant, except in tests
+	sievePrints int // the capacity of a sieve, which tests can lower
 }
 
 // view is the repository as of one listing.
@@ -43,20 +49,29 @@ type view struct {
 	repo      *repository.Repository
 	listed    time.Time
 	snapshots []repository.SnapshotName
-	newest    *repository.Snapshot // that can be read
+	newest    *repository.Snapshot // the newest snapshot that can be read
 
 	history *searchedHistory
-	sieve   *sieve // passes from view to view, and ends with the last one
+	sieve   *sieve // is handed on to the next view, and dropped when a view expires
 }
 
 const (
-	viewAge     = 10 * time.Minute // it takes memory, and a prune may remove its snapshot
-	keepRefusal = 10 * time.Second // trying a wrong passphrase takes 128 MiB
-	maxListings = 4                // in one search, while prunes remove what it reads
-	maxBroken   = 4                // snapshots in a row
+	// viewAge is how long a view is kept. A view takes memory, and a prune may remove its snapshot.
+	viewAge = 10 * time.Minute
+
+	// keepRefusal is how long a refusal is returned without a new attempt, because each try of a
+	// wrong passphrase takes 128 MiB.
+	keepRefusal = 10 * time.Second
+
+	// maxListings is how often one search lists the repository while prunes remove what it reads.
+	maxListings = 4
+
+	// maxBroken is how many of the newest snapshots are tried, to find one that can be read.
+	maxBroken = 4
 )
 
-// NewFinder returns the backups of the setting backup-dir, or nil if it is not set.
+// NewFinder returns a Finder for the repository of the setting backup-dir, or nil if that is not
+// set.
 func NewFinder(e *daemon.Env) cluster.Backups {
 	if e.Config.BackupDir == "" {
 		return nil
@@ -70,20 +85,27 @@ func (f *Finder) Find(ctx context.Context, s cluster.Sought) (cluster.SavedObjec
 	if err := f.backend.failureSince(s.Since); err != nil {
 		return nil, err
 	}
+
+	// Try the cached view first, which needs no new listing.
 	if v := f.view.Load(); v != nil {
 		if o, _ := v.byName(ctx, &s); o != nil {
 			return &savedObject{*o, f, v.repo}, nil
 		}
 	}
 	s.Anywhere = s.Anywhere || s.Renamed //nolint:staticcheck // this keeps the old field working
+
+	// Search a view that is newer than the damage. If the search meets damaged or missing files, a
+	// prune may have removed them, so list again.
 	var last *view
-	for listings, since := 1, s.Since; ; listings, since = listings+1, time.Now() {
+	since := s.Since
+	for listings := 1; ; listings++ {
 		v, err := f.viewAfter(ctx, since)
 		if err != nil {
 			return nil, err
 		}
 		o, err := v.byName(ctx, &s)
-		if o == nil && s.Anywhere && (err == nil || fault.KindOf(err) == fault.Corrupt) {
+		backendWorks := err == nil || fault.KindOf(err) == fault.Corrupt
+		if o == nil && s.Anywhere && backendWorks {
 			o, err = v.anywhere(ctx, &s)
 		}
 		switch {
@@ -93,14 +115,19 @@ func (f *Finder) Find(ctx context.Context, s cluster.Sought) (cluster.SavedObjec
 			return nil, fault.New(fault.NotFound, "the backup of %s in %s does not have it", v.newest.Name, v.repo)
 		case fault.KindOf(err) != fault.Corrupt:
 			return nil, err
-		case listings == maxListings || last != nil && last.snapshots[0].ID == v.snapshots[0].ID: // no prune has run
+		}
+		// If the oldest snapshot is still the same, no prune has run, and the damage is real.
+		notPruned := last != nil && last.snapshots[0].ID == v.snapshots[0].ID
+		if notPruned || listings == maxListings {
 			return nil, fault.New(fault.NotFound, "what is intact of %s does not have it: %v", v.repo, err)
 		}
 		last = v
+		since = time.Now()
 	}
 }
 
-// viewAfter returns a view that was listed after a time.
+// viewAfter returns a view that was listed after since. It makes a new view if the current one is
+// older.
 func (f *Finder) viewAfter(ctx context.Context, since time.Time) (*view, error) {
 	select {
 	case f.lock <- struct{}{}:
@@ -168,9 +195,11 @@ func (f *Finder) open(ctx context.Context) (*repository.Repository, error) {
 	if err != nil {
 		return nil, err
 	}
-	repo, _, err := key.Open(ctx, f.backend, repository.OpenSparse, func(string) {}) // each backup warns of a flaw
+	// Do not warn about a flaw of the key here, because each backup does that.
+	repo, _, err := key.Open(ctx, f.backend, repository.OpenSparse, func(string) {})
 	if errors.Is(err, repository.ErrNone) {
-		// This can pass, because the directory may be a mount point.
+		// Report a temporary error, because the directory may be a mount point whose disk comes
+		// back.
 		return nil, fault.New(fault.Unavailable, "%v", err)
 	}
 	if err != nil {
@@ -182,7 +211,8 @@ func (f *Finder) open(ctx context.Context) (*repository.Repository, error) {
 	return repo, nil
 }
 
-// lastIntact returns the last one of the first n snapshots that can be read, or nil.
+// lastIntact returns the newest readable snapshot among the first n. It tries at most maxBroken
+// snapshots, and returns nil if none of these can be read.
 func (v *view) lastIntact(ctx context.Context, n int) (*repository.Snapshot, error) {
 	for _, name := range slices.Backward(v.snapshots[max(n-maxBroken, 0):n]) {
 		if snap, err := v.repo.Snapshot(ctx, name); fault.KindOf(err) != fault.Corrupt {
@@ -192,15 +222,18 @@ func (v *view) lastIntact(ctx context.Context, n int) (*repository.Snapshot, err
 	return nil, nil
 }
 
-// CheckAccess returns why a host could not repair from its backups. It does not try the passphrase,
-// which would take 128 MiB at each start.
+// CheckAccess returns an error if this host could not read its backups for a repair. It does not
+// try the passphrase, because that would take 128 MiB at each start.
 func CheckAccess(ctx context.Context, c daemon.Config) error {
 	key, err := passphrase.OfServer(c)
 	if err != nil {
 		return err
 	}
 	_, err = repository.OpenSparse(ctx, newBoundedBackend(c), "")
-	if errors.Is(err, repository.ErrNone) || errors.Is(err, repository.ErrEncrypted) && key.IsSet() {
+	if errors.Is(err, repository.ErrNone) {
+		return nil
+	}
+	if errors.Is(err, repository.ErrEncrypted) && key.IsSet() {
 		return nil
 	}
 	return err

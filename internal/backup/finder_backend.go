@@ -21,13 +21,13 @@ func OpenBackend(ctx context.Context, c daemon.Config) (backend.Backend, error) 
 	return backend.Dir(dir), err
 }
 
-// boundedBackend is a backend as a server may use it: it only reads, keeps to a rate, and gives up
-// on a request. A directory on a mount that hangs ignores contexts. So each request has a
-// goroutine, which ends when the mount answers, or with the process.
+// boundedBackend wraps a backend for use in a server: it only reads, limits its rate, and gives
+// each request a timeout. A directory on a mount that hangs ignores contexts. So each request runs
+// in its own goroutine, which ends when the mount answers, or with the process.
 type boundedBackend struct {
 	config  daemon.Config
 	pace    *pacer
-	running chan struct{} // requests
+	running chan struct{} // a semaphore that limits the concurrent requests
 
 	opened  atomic.Pointer[backend.Backend]
 	failure atomic.Pointer[backendFailure] // nil after a request that has worked
@@ -40,8 +40,9 @@ type backendFailure struct {
 
 const (
 	maxRequests = 16
-	// A request takes at least so many bytes of the rate. It may last requestTime, and a second
-	// more for each such amount.
+
+	// For the rate limit, each request counts as at least requestBytes. Its timeout is requestTime,
+	// plus one second for each requestBytes that it reads.
 	requestBytes = 16 << 10
 	requestTime  = time.Minute
 )
@@ -66,7 +67,8 @@ func (b *boundedBackend) List(ctx context.Context, dir string) ([]backend.File, 
 	})
 }
 
-// Scan implements backend.Scanner. A request that outlives the call does not get to fn any more.
+// Scan implements backend.Scanner. It never calls fn after it has returned, even if the request has
+// timed out and still runs.
 func (b *boundedBackend) Scan(ctx context.Context, dir string, fn func(backend.File) error) error {
 	var mu sync.Mutex // guards fn
 	_, err := request(ctx, b, 0, func(ctx context.Context, be backend.Backend) (none struct{}, _ error) {
@@ -85,15 +87,17 @@ func (b *boundedBackend) Scan(ctx context.Context, dir string, fn func(backend.F
 func (b *boundedBackend) ReadAt(ctx context.Context, name string, p []byte, offset int64) error {
 	size := len(p)
 	data, err := request(ctx, b, size, func(ctx context.Context, be backend.Backend) ([]byte, error) {
-		own := make([]byte, size) // it may outlive p
+		// Read into a buffer of its own. After a timeout the request may still write, when the
+		// caller is using p again.
+		own := make([]byte, size)
 		return own, be.ReadAt(ctx, name, own, offset)
 	})
 	copy(p, data)
 	return err
 }
 
-// failureSince lets many repairs fail together when the backend is away, and not one after the
-// other.
+// failureSince returns the error of the last request if the backend was unreachable after since. So
+// many repairs fail together, instead of each waiting for its own timeout.
 func (b *boundedBackend) failureSince(since time.Time) error {
 	if f := b.failure.Load(); f != nil && f.at.After(since) {
 		return f.err
@@ -101,7 +105,8 @@ func (b *boundedBackend) failureSince(since time.Time) error {
 	return nil
 }
 
-// request sends one request of some bytes.
+// request runs send with the rate limit and the timeout for a request of size bytes. It records in
+// b.failure whether the backend is unreachable.
 func request[T any](ctx context.Context, b *boundedBackend, size int,
 	send func(context.Context, backend.Backend) (T, error)) (none T, _ error) {
 	if err := b.pace.wait(ctx, max(size, requestBytes)); err != nil {

@@ -55,7 +55,8 @@ func BenchmarkFind(b *testing.B) {
 				if string(got) != string(want) {
 					b.Fatal("other bytes")
 				}
-				f.expiry.Stop() // which would keep its memory
+				// Stop the timer, because it would keep the Finder's memory alive.
+				f.expiry.Stop()
 				slowest = max(slowest, time.Since(begun))
 			}
 			stop()
@@ -80,7 +81,8 @@ func benchItem(i int) (*nameserver.Item, []byte) {
 		Size: int64(len(data)), ETag: etagOf(string(data)), Content: cluster.Link{Server: 1 << 60, Object: id}}}, data
 }
 
-// saveObjects saves the objects in 8 runs, as many small backups leave them.
+// saveObjects creates a repository with one snapshot of n objects. They are spread over 8 runs, as
+// after many small backups.
 func saveObjects(b testing.TB, e *daemon.Env, n int) {
 	ctx := b.Context()
 	dir := e.Config.BackupDir

@@ -16,23 +16,29 @@ import (
 // After a restore or a copy, an object can be in any snapshot, under any name. Only reading all
 // names finds it. But most objects that get here are just newer than the last backup, and a lost
 // disk has thousands of them. So names are read once for all objects (finder_sieve.go), and an
-// object that was not found is sought again only in the snapshots that have appeared since.
+// object that was not found is sought again only in the snapshots that have appeared since then.
 
 // searchedHistory is what the searches know about the snapshots of one repository.
 type searchedHistory struct {
-	lock      chan struct{}             // lock, capacity 1: held during I/O. Guards the next two, and the sieves
+	// lock is a mutex that a context can interrupt, because it is held during I/O. It guards
+	// snapshots and known, and the sieves.
+	lock      chan struct{}
 	snapshots map[string]*knownSnapshot // by id
-	known     int                       // snapshots that it has ever known
+	known     int                       // counts all snapshots that were ever added to snapshots
 
 	mu sync.Mutex
-	// absent says for an object how many snapshots were known when all of them lacked it.
-	absent      map[searchKey]int
-	pausedUntil time.Time // for objects that are newer than the backups
+
+	// absent has the objects that a search has not found. The value is how many snapshots were
+	// known at that search.
+	absent map[searchKey]int
+
+	// Until pausedUntil, no search reads all names for an object that is newer than the backups.
+	pausedUntil time.Time
 }
 
 // knownSnapshot has the runs of the volumes of a snapshot.
 type knownSnapshot struct {
-	number     int // in the order in which they became known
+	number     int // counts the snapshots in the order in which they became known
 	parent     string
 	all, added []repository.Run
 }
@@ -44,7 +50,9 @@ type searchKey struct {
 
 const (
 	maxAbsent = 8192
-	// The pause after a new object was sought in vain is pauseFactor times as long as that search.
+
+	// After a search for a new object has found nothing, such searches pause for pauseFactor times
+	// as long as it took, and for at least leastPause.
 	pauseFactor = 10
 	leastPause  = time.Minute
 )
@@ -53,12 +61,13 @@ func newSearchedHistory() *searchedHistory {
 	return &searchedHistory{lock: make(chan struct{}, 1), absent: map[searchKey]int{}}
 }
 
-// anywhere looks in all snapshots. It returns fault.Corrupt if it finds nothing, and some of their
-// names are damaged or gone.
+// anywhere searches all snapshots for an object, under any name. It returns fault.Corrupt if it
+// finds nothing, and some names of the snapshots are damaged or gone.
 //
-// The index and the names beyond the sieve are read anew for each object. An object that is newer
-// than the backups is only there if it was restored and renamed. So such objects take turns, and
-// pause after a search in vain. The object server asks again for those that were left out.
+// The index, and the names for which the sieve has no room, must be read again for each object.
+// That rarely pays for an object that is newer than the backups: it is only there if it was
+// restored and renamed. So only one such object at a time gets that search, with a pause after each
+// miss. The object server asks again later for the objects that were skipped.
 func (v *view) anywhere(ctx context.Context, s *cluster.Sought) (*object, error) {
 	key := searchKey{object: s.ID}
 	if len(s.Names) > 0 {
@@ -90,12 +99,14 @@ func (v *view) anywhere(ctx context.Context, s *cluster.Sought) (*object, error)
 	return nil, q.damage
 }
 
+// searched returns how many snapshots are known to lack an object.
 func (h *searchedHistory) searched(key searchKey) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.absent[key]
 }
 
+// lacks records that the first snapshots, up to the given number, lack an object.
 func (h *searchedHistory) lacks(key searchKey, snapshots int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -105,7 +116,8 @@ func (h *searchedHistory) lacks(key searchKey, snapshots int) {
 	h.absent[key] = snapshots
 }
 
-// claimSearch reports whether all names may be read for an object that is newer than the backups.
+// claimSearch reports whether all names may be read now for an object that is newer than the
+// backups. If so, it blocks other such searches until endSearch, or for leastPause.
 func (h *searchedHistory) claimSearch() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -125,19 +137,20 @@ func (h *searchedHistory) endSearch(begun time.Time, found bool) {
 	}
 }
 
-// historySearch is one call of anywhere.
+// historySearch is the state of one call of view.anywhere.
 type historySearch struct {
 	*view
 	sought   *cluster.Sought
-	searched int // snapshots with lower numbers lack it
+	searched int // snapshots with a lower number are known to lack the object
 
-	known  int                 // of the history, when it began
+	known  int                 // how many snapshots the history knew when the sieve was searched
 	rest   []repository.Cursor // the entries for which the sieve has no room
 	damage error
 	found  *object
 }
 
-// note keeps the result of a step. It returns only errors of the backend.
+// note records the result of one step of the search. It keeps damage in q.damage, so that the
+// search goes on, and returns only errors of the backend.
 func (q *historySearch) note(found *object, err error) error {
 	q.found = found
 	if fault.KindOf(err) == fault.Corrupt {
@@ -147,7 +160,8 @@ func (q *historySearch) note(found *object, err error) error {
 	return err
 }
 
-// sift searches what the sieve has room for, the small runs first: they have the latest changes.
+// sift searches the runs as far as the sieve has room for them, and leaves the remainder in q.rest.
+// It begins with the smallest runs, because they have the latest changes.
 func (q *historySearch) sift(ctx context.Context) error {
 	h := q.history
 	select {
@@ -203,7 +217,8 @@ func (q *historySearch) learnSnapshots(ctx context.Context) error {
 		read[i] = snap
 		return nil
 	})
-	h.snapshots = listed // also after an error, so that the next search goes on from here
+	// Keep what was read even after an error, so that the next search continues from here.
+	h.snapshots = listed
 	for i, snap := range read {
 		if snap == nil {
 			q.damage = fmt.Errorf("the backup of %s: %w", unknown[i], repository.ErrNames)

@@ -75,8 +75,10 @@ func (o *savedObject) chunk(ctx context.Context, i int) ([]byte, error) {
 		return nil, err
 	}
 	if len(data) != o.bytesOf(i, i+1) {
-		o.finder.blobs.Drop(o.blobs[i]) // a backup may heal it
-		o.finder.view.Store(nil)        // it may be of a repository that was replaced
+		// Cache neither the blob nor the view. A backup may heal the blob, and the view may show a
+		// repository that was replaced.
+		o.finder.blobs.Drop(o.blobs[i])
+		o.finder.view.Store(nil)
 		return nil, fault.New(fault.NotFound, "its copy in %s is damaged too", o.repo)
 	}
 	return data, nil

@@ -16,11 +16,11 @@ import (
 //   - the same lineage, which ostor's own moves and a restore of the store keep; or
 //   - the same ETag and checksum, as after a copy or a restore of a bucket.
 //
-// A checksum alone is not enough. All files that end with their own CRC32C have the same one. An
-// ETag alone is enough only if the checksum is lost, and neither object is encrypted.
+// A checksum alone is not enough, because all files that end with their own CRC32C have the same
+// checksum. An ETag alone is enough only if the checksum is lost, and neither object is encrypted.
 
-// match returns the sought one among the objects of an item, unless the store had lost it before
-// the backup.
+// match returns the object of a saved item that is the sought object, or nil. It ignores an object
+// that the store had lost before the backup.
 func match(s *cluster.Sought, it *nameserver.Item, objects []object) *object {
 	for i, content := range contentsOf(it, objects) {
 		o := &objects[i]
@@ -28,8 +28,11 @@ func match(s *cluster.Sought, it *nameserver.Item, objects []object) *object {
 			continue
 		}
 		isCopy := func(n cluster.ObjectName) bool {
-			return content.ETag != "" && n.Content == content &&
-				(o.sum() == s.CRC32C || s.NoSum && !n.Encrypted && !it.Entry.Encrypted)
+			if content.ETag == "" || n.Content != content {
+				return false
+			}
+			etagIsEnough := s.NoSum && !n.Encrypted && !it.Entry.Encrypted
+			return o.sum() == s.CRC32C || etagIsEnough
 		}
 		if relocate.LineageOf(o.link.Object) == relocate.LineageOf(s.ID) || slices.ContainsFunc(s.Names, isCopy) {
 			return o
@@ -46,7 +49,8 @@ func contentsOf(it *nameserver.Item, objects []object) (all []cluster.Content) {
 	return all[:min(len(all), len(objects))]
 }
 
-// byName looks among the versions and uploads of the object's keys, in the newest snapshot.
+// byName searches the newest snapshot for an object, among the versions and uploads of the keys
+// that the object has in the store.
 func (v *view) byName(ctx context.Context, s *cluster.Sought) (found *object, err error) {
 	for _, name := range s.Names {
 		key := &nameserver.Item{In: name.Bucket, Entry: cluster.Entry{Key: name.Key}}
@@ -67,16 +71,17 @@ func (v *view) byName(ctx context.Context, s *cluster.Sought) (found *object, er
 // clockSkew is how far the clocks of the hosts may differ.
 const clockSkew = time.Minute
 
-// mayHave reports whether the bytes are older than the newest snapshot. A restored version is older
-// than its object.
+// mayHave reports whether the sought bytes are old enough to be in a snapshot. It also considers
+// the times of the object's versions, because a restored version is older than the object that
+// holds its bytes.
 func (v *view) mayHave(s *cluster.Sought) bool {
 	isOld := func(t time.Time) bool { return !t.IsZero() && t.Before(v.newest.Name.Time.Add(clockSkew)) }
 	return isOld(s.Written) ||
 		slices.ContainsFunc(s.Names, func(n cluster.ObjectName) bool { return isOld(n.Modified) })
 }
 
-// bySourceID asks the index, which has the objects of all snapshots and needs no names. It lacks an
-// object whose bytes another one had first.
+// bySourceID searches the index, which covers the objects of all snapshots and needs no names. The
+// index lacks an object if another object with the same bytes was saved first.
 func (v *view) bySourceID(ctx context.Context, s *cluster.Sought) (_ *object, err error) {
 	o := &object{link: &cluster.Link{Object: s.ID}, size: s.Size}
 	sourceIDs := make([]repository.SourceID, chunksOf(s.Size))

@@ -10,18 +10,19 @@ import (
 	"ostor/internal/ops/relocate"
 )
 
-// sieve has two fingerprints of each saved object that a search has passed: of its lineage and of
-// its content. A later search reads only the entries near a fingerprint that fits.
+// sieve is a filter in memory over the saved names. It has two fingerprints for each saved object
+// that a search has read: one of its lineage, and one of its content. A later search reads only the
+// sections of a run that have a matching fingerprint.
 type sieve struct {
 	seed maphash.Seed
-	room int                           // for more fingerprints
-	runs map[repository.Ref]*sievedRun // by their first page
+	room int                           // how many more fingerprints fit
+	runs map[repository.Ref]*sievedRun // by the number of the run's first page
 }
 
 type sievedRun struct {
 	sections []section
-	next     []byte // the key at which the sections end
-	whole    bool
+	next     []byte // the first key that the sections do not cover
+	whole    bool   // the sections cover the whole run
 }
 
 // section has the fingerprints of up to sectionEntries entries.
@@ -43,8 +44,8 @@ func printOf[T comparable](v *sieve, of T, size int64) uint32 {
 	return uint32(maphash.Comparable(v.seed, of) + maphash.Comparable(v.seed, size))
 }
 
-// find searches a run, and learns it as far as there is room. rest has the other entries, or is
-// nil.
+// find searches a run for an object, and adds the run to the sieve as far as there is room. If the
+// sieve is full, rest has the entries that were not searched. Otherwise rest is nil.
 func (v *sieve) find(ctx context.Context, repo *repository.Repository, run repository.Run, s *cluster.Sought) (
 	found *object, rest repository.Cursor, err error) {
 	entries := func(from []byte) repository.Cursor { return repo.Entries(ctx, []repository.Run{run}, from) }
@@ -80,7 +81,7 @@ func (c section) has(p uint32) bool {
 	return found
 }
 
-// learn adds a section to a run.
+// learn reads up to sectionEntries entries, and adds their fingerprints to r as a new section.
 func (v *sieve) learn(r *sievedRun, next repository.Cursor) error {
 	var prints []uint32
 	n := 0
@@ -104,11 +105,12 @@ func (v *sieve) learn(r *sievedRun, next repository.Cursor) error {
 	if !r.whole {
 		r.next = slices.Clone(e.Key)
 	}
-	v.room -= max(len(prints), 2*n) // entries without objects take time too
+	// Charge for entries without objects too, because reading them takes time.
+	v.room -= max(len(prints), 2*n)
 	return nil
 }
 
-// findIn searches the next n entries, or all if n is negative.
+// findIn searches the next n entries of a cursor for an object, or all entries if n is negative.
 func findIn(next repository.Cursor, s *cluster.Sought, n int) (*object, error) {
 	for ; n != 0; n-- {
 		e, err := next()

@@ -25,7 +25,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// repairing returns a store that knows its backups, and has the bucket b.
+// repairing returns a store that repairs damage from its backups, and has the bucket "bucket".
 func repairing(t *testing.T) *store {
 	s := newStore(t, t.TempDir())
 	s.Env.Config.BackupDir = s.Backend.String()
@@ -34,13 +34,15 @@ func repairing(t *testing.T) *store {
 	return s
 }
 
+// noise returns size random bytes, which depend only on seed.
 func noise(seed byte, size int) string {
 	b := make([]byte, size)
 	must.Get(rand.NewChaCha8([32]byte{seed}).Read(b))
 	return string(b)
 }
 
-// rot flips a bit wherever the pool files have the beginning of some bytes.
+// rot restarts the store, and meanwhile changes a byte wherever a pool file has the first 32 bytes
+// of data.
 func (s *store) rot(data string) {
 	s.Helper()
 	must.Do(s.server.Close())
@@ -64,7 +66,8 @@ func (s *store) rename(from, to string) {
 	s.do("DELETE "+from, "")
 }
 
-// TestFindAfterChanges: the name that an object has now is not the one in the backup.
+// TestFindAfterChanges checks that a damaged object is repaired although its name has changed since
+// the backup, or the saved names are lost.
 func TestFindAfterChanges(t *testing.T) {
 	t.Parallel()
 	data := noise(1, 1<<20+5000)
@@ -104,7 +107,9 @@ func TestFindAfterChanges(t *testing.T) {
 			t.Parallel()
 			s := repairing(t)
 			want := data
-			if strings.Contains(name, "lost") { // only the index has it, so it needs bytes of its own
+			// Without names, only the index can find the object. That works only if no other object
+			// was saved with the same bytes first.
+			if strings.Contains(name, "lost") {
 				s.do("PUT bucket/a", noise(3, 3000))
 				want = data[:len(data)-1]
 			} else {
@@ -118,7 +123,8 @@ func TestFindAfterChanges(t *testing.T) {
 	}
 }
 
-// copyRange makes an object of one part from a range of another one.
+// copyRange creates the object to by a multipart upload, whose only part is a copy of a range of
+// the object from.
 func (s *store) copyRange(from, to string, offset, size int) {
 	id := between(s.do("POST "+to+"?uploads", ""), "<UploadId>", "<")
 	s.do("PUT "+to+"?partNumber=1&uploadId="+id, "", "X-Amz-Copy-Source", from,
@@ -128,17 +134,15 @@ func (s *store) copyRange(from, to string, offset, size int) {
 		"</ETag></Part></CompleteMultipartUpload>")
 }
 
-// awaitDeletion returns a function that waits until the first part of a key is freed.
+// awaitDeletion returns a function that waits until the garbage collector has freed the first part
+// of the key's current version.
 func (s *store) awaitDeletion(key string) (wait func()) {
-	open := func() *volume {
-		return must.Get(openVolume(s.Context(), s.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
-	}
-	v := open()
+	v := s.openRunning()
 	defer v.close(s.Context())
 	q := cluster.LookupRequest{Bucket: must.Get(v.getBucket(s.Context(), "bucket")).ID, Key: key}
 	link := must.Get(v.lookup(s.Context(), q)).Parts[0].Content
 	return func() {
-		v := open()
+		v := s.openRunning()
 		defer v.close(s.Context())
 		for _, err := v.sumOf(s.Context(), link); err == nil; _, err = v.sumOf(s.Context(), link) {
 			time.Sleep(10 * time.Millisecond)
@@ -152,7 +156,8 @@ func between(text, before, after string) string {
 	return text
 }
 
-// TestFindRenamedCopies: no backup has the object that has the blocks, but one has a copy.
+// TestFindRenamedCopies damages blocks that belong to an object which no backup has. The repair
+// must find the bytes in a saved copy of that object, although the copy was renamed since.
 func TestFindRenamedCopies(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts stores on the disk several times")
@@ -187,11 +192,14 @@ func TestFindRenamedCopies(t *testing.T) {
 			s.copyRange("bucket/film", "bucket/clip", 100_001, len(clip))
 			s.do("DELETE bucket/film", "")
 			s.backup()
-			deleted := s.awaitDeletion("clip") // until then, its id would find the copy
+			// Wait below until the old object is freed. Until then, the repair could find the saved
+			// copy by that object's id.
+			deleted := s.awaitDeletion("clip")
 			rename(s)
 			deleted()
 			s.rot(clip)
-			s.rot(film[90_000:]) // in the first chunk of the copy, which lacks these bytes
+			// These bytes share a chunk with the beginning of the copy, but are not in the copy.
+			s.rot(film[90_000:])
 			s.rot(clip[300_000:])
 			want := map[string]string{"bucket/z": clip}
 			if strings.Contains(name, "smaller") {
@@ -202,11 +210,14 @@ func TestFindRenamedCopies(t *testing.T) {
 	}
 }
 
-// TestFindAfterARestore: only an older snapshot has the object, and its bytes were another's first.
+// TestFindAfterARestore checks that restored objects can be repaired. Only an older snapshot has
+// them, and one has bytes that were first saved for another object.
 func TestFindAfterARestore(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts stores on the disk several times")
-	whole, first, second := noise(1, 300_000), noise(2, 5<<20), noise(3, 70_000)
+	whole := noise(1, 300_000)
+	first := noise(2, 5<<20)
+	second := noise(3, 70_000)
 	bucket := func(part Part) func(*store, *Restore) (*store, string) {
 		return func(s *store, r *Restore) (*store, string) {
 			must.Get(r.Bucket(s.Context(), s.Env, part))
@@ -252,7 +263,8 @@ func TestFindAfterARestore(t *testing.T) {
 			s.start()
 			s.has(map[string]string{prefix + "whole": whole, prefix + "parts": first + second,
 				prefix + "secret": "plain" + noise(5, 9000)})
-			if name != "bucket" { // which does not bring back an upload that a client has ended
+			// A restore into the same bucket does not bring back an upload that a client has ended.
+			if name != "bucket" {
 				id := between(s.do("GET "+strings.Split(prefix, "/")[0]+"?uploads", ""), "<UploadId>", "<")
 				s.do("POST "+prefix+"unfinished?uploadId="+id, parts)
 				s.has(map[string]string{prefix + "unfinished": noise(4, 9000)})
@@ -261,8 +273,8 @@ func TestFindAfterARestore(t *testing.T) {
 	}
 }
 
-// TestFindPartsOfAnOldVersion: the referrer of a part does not say that the current version lacks
-// it.
+// TestFindPartsOfAnOldVersion repairs a part of a noncurrent version. The referrer of a part does
+// not say that the part belongs to an old version, so the search must not stop at the current one.
 func TestFindPartsOfAnOldVersion(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts a store on the disk for one rare case")
@@ -279,7 +291,7 @@ func TestFindPartsOfAnOldVersion(t *testing.T) {
 	s.has(map[string]string{"other/a?versionId=" + between(versions[2], "<VersionId>", "<"): data})
 }
 
-// counting counts the reads of names and of the index.
+// counting is a backend that counts its reads.
 type counting struct {
 	backend.Backend
 	reads atomic.Int64
@@ -290,7 +302,7 @@ func (c *counting) ReadAt(ctx context.Context, name string, p []byte, offset int
 	return c.Backend.ReadAt(ctx, name, p, offset)
 }
 
-// copyOf describes a copy of a benchItem under another name.
+// copyOf returns the search for a copy of benchItem(i) that has another name and another id.
 func copyOf(i int, written time.Time) cluster.Sought {
 	it, data := benchItem(i)
 	return cluster.Sought{ID: cluster.NewObjectID(), Anywhere: true, Written: written,
@@ -298,7 +310,8 @@ func copyOf(i int, written time.Time) cluster.Sought {
 		Names:      []cluster.ObjectName{{Content: cluster.Content{ETag: it.Entry.ETag}}}}
 }
 
-// TestSearchOfManyObjects seeks copies, of which the index knows nothing, and objects that are new.
+// TestSearchOfManyObjects searches with sieves of several sizes. Copies must be found although the
+// index does not know them, and repeated searches for new objects must cost no further reads.
 func TestSearchOfManyObjects(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "searches for many objects")
@@ -335,8 +348,9 @@ func TestSearchOfManyObjects(t *testing.T) {
 	}
 }
 
-// TestSearchOfNewObjects: a restore and a rename leave an object without an old time, so it looks
-// like an upload that no backup has.
+// TestSearchOfNewObjects checks the pause after a search for a new object has failed. An object
+// that was restored and renamed has no old time, so it looks like an upload that no backup has. It
+// must be found once the pause is over.
 func TestSearchOfNewObjects(t *testing.T) {
 	t.Parallel()
 	const objects = 100
@@ -345,7 +359,8 @@ func TestSearchOfNewObjects(t *testing.T) {
 	f := NewFinder(e).(*Finder)
 	f.sievePrints = 0
 	later := time.Now().Add(time.Hour)
-	upload, restored := copyOf(objects, later), copyOf(7, later)
+	upload := copyOf(objects, later)
+	restored := copyOf(7, later)
 	finds := func(what string, s cluster.Sought, want bool) {
 		if _, err := f.Find(t.Context(), s); (err == nil) != want {
 			t.Errorf("%s: %v", what, err)
@@ -361,7 +376,8 @@ func TestSearchOfNewObjects(t *testing.T) {
 	finds("the restored object after the pause", restored, true)
 }
 
-// TestAbsenceIsNotFinal replaces the repository under a Finder that has found nothing.
+// TestAbsenceIsNotFinal replaces the repository under a Finder that has not found an object. The
+// Finder must find the object when the right repository is back.
 func TestAbsenceIsNotFinal(t *testing.T) {
 	t.Parallel()
 	s := repairing(t)
@@ -395,7 +411,8 @@ func TestAbsenceIsNotFinal(t *testing.T) {
 	finds("when the repository is back", fault.KindOf(nil))
 }
 
-// TestFindInAJoinedRepository: the files that return are sealed with another key.
+// TestFindInAJoinedRepository checks that a Finder sees the files of an older repository when they
+// are copied back, although they are sealed with another key.
 func TestFindInAJoinedRepository(t *testing.T) {
 	t.Parallel()
 	s := repairing(t)
@@ -429,7 +446,8 @@ func TestFindInAJoinedRepository(t *testing.T) {
 	}
 }
 
-// TestChecksumAloneFindsNothing: all bytes that end with their own checksum have the same one.
+// TestChecksumAloneFindsNothing checks that a repair does not take another object with the same
+// size and CRC32C. All contents that end with their own CRC32C have the same CRC32C.
 func TestChecksumAloneFindsNothing(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts a store on the disk for one rare case")
@@ -448,7 +466,8 @@ func TestChecksumAloneFindsNothing(t *testing.T) {
 	s.has(map[string]string{"bucket/a": "InternalError"})
 }
 
-// TestDamageNeverEntersTheBackup: a backup of a damaged object repairs it, or leaves it out.
+// TestDamageNeverEntersTheBackup checks that a backup either gets a damaged object repaired, or
+// reports it as lost.
 func TestDamageNeverEntersTheBackup(t *testing.T) {
 	t.Parallel()
 	s := repairing(t)
@@ -468,7 +487,8 @@ func TestDamageNeverEntersTheBackup(t *testing.T) {
 	restored(t, r).has(map[string]string{"bucket/b": saved})
 }
 
-// TestFindAfterAPrune reads with what it knows of snapshots and packs that are gone.
+// TestFindAfterAPrune checks that a Finder still works when a prune has removed the snapshots and
+// packs that it has cached.
 func TestFindAfterAPrune(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts stores on the disk several times")
@@ -478,7 +498,7 @@ func TestFindAfterAPrune(t *testing.T) {
 	}
 	s.backup()
 	finder := NewFinder(s.Env)
-	v := must.Get(openVolume(t.Context(), s.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
+	v := s.openRunning()
 	defer v.close(t.Context())
 	bucket := must.Get(v.getBucket(t.Context(), "bucket")).ID
 	for i := range byte(4) {

@@ -10,8 +10,8 @@ import (
 	"ostor/nameserver"
 )
 
-// The repository asks the healer for each lost blob. The store has gone on since the snapshot, so
-// the healer looks for the bytes in this order:
+// The repository asks the healer for each lost blob. The store may have changed since the snapshot,
+// so the healer looks for the bytes in this order:
 //
 //  1. The saved object itself, if the store still has its server.
 //  2. An object of the same lineage in the same version. ostor has moved the object then, or a
@@ -19,15 +19,16 @@ import (
 //  3. The object at the same position in that version, if the version has the same time, size and
 //     ETag.
 //
-// Finding a candidate proves nothing. Bytes from an object server are handed over only if a sum
-// confirms them, because wrong bytes under an old number would spoil every snapshot that has it. If
-// there are none, the blob stays lost, and that is no error.
+// Finding a candidate proves nothing. Bytes from an object server are handed over only if a
+// checksum confirms them, because wrong bytes under an old blob number would spoil every snapshot
+// that has the blob. If no bytes are confirmed, the blob stays lost, and that is no error.
 
-// healer gives the repository its lost contents back.
+// healer reads contents that the repository has lost from the store again.
 type healer struct {
 	*run
-	// The chunks of the last object that was read whole, because its entry has no sums. Nil: it is
-	// lost.
+
+	// link is the last object that was read whole because its entry has no sums, and sums has the
+	// CRC32C of each of its chunks. sums is nil if the store has lost that object.
 	link cluster.Link
 	sums []uint32
 }
@@ -44,6 +45,8 @@ func (h *healer) supply(ctx context.Context, id cluster.ServiceID, e *repository
 	if err != nil {
 		return sourceID, nil, err
 	}
+
+	// Find the object that has the blob, and make i the index of the blob within that object.
 	at := 0
 	for ; at < len(objects) && i >= len(objects[at].blobs); at++ {
 		i -= len(objects[at].blobs)
@@ -53,20 +56,27 @@ func (h *healer) supply(ctx context.Context, id cluster.ServiceID, e *repository
 	}
 	saved := objects[at]
 	sourceID = saved.sourceID(i)
+
+	// Try the saved object itself.
 	if v.hasServer(saved.link.Server) {
 		if data, err := h.readChunk(ctx, v, &saved, i); !errors.Is(err, errLost) {
 			return sourceID, data, err
 		}
 	}
+
+	// Try the objects that the same version has now.
 	now, err := v.lookup(ctx, cluster.LookupRequest{Bucket: it.In, Key: it.Entry.Key, Version: it.Entry.Version})
 	if err != nil || now == nil {
 		return sourceID, nil, err
 	}
 	sameVersion := it.Upload == nil && fingerprintOf(&it.Entry) == fingerprintOf(&now.Entry)
+	position := 0
 	for link, size := range now.Objects {
 		o := object{link, size, saved.blobs}
-		same := o.sourceID(i) == sourceID || sameVersion && at == 0 && size == saved.size
-		at--
+		sameLineage := o.sourceID(i) == sourceID
+		samePosition := sameVersion && position == at && size == saved.size
+		same := sameLineage || samePosition
+		position++
 		switch {
 		case same && link.Embedded() && checksumOf(now).allows(now.Data):
 			return sourceID, now.Data, nil
@@ -79,7 +89,8 @@ func (h *healer) supply(ctx context.Context, id cluster.ServiceID, e *repository
 	return sourceID, nil, nil
 }
 
-// readChunk returns no bytes but those that a sum of the entry or of the server confirms.
+// readChunk reads one chunk of an object from the store. It returns errLost unless a checksum
+// confirms the bytes: the sum in the entry, or else the sum of the object server.
 func (h *healer) readChunk(ctx context.Context, v *volume, o *object, i int) ([]byte, error) {
 	data := make([]byte, o.bytesOf(i, i+1))
 	want := o.blobs[i].Sum
@@ -101,8 +112,9 @@ func (h *healer) readChunk(ctx context.Context, v *volume, o *object, i int) ([]
 	return data, nil
 }
 
-// learnSums is for an entry of version 1, which has no sums. The server has only a sum of the whole
-// object. So it reads all of the object once, and keeps the sums of the chunks for the next blobs.
+// learnSums sets h.sums for an object whose entry has no sums, as in format version 1. The object
+// server has only a sum of the whole object. So learnSums reads and verifies the whole object once,
+// and keeps the sums of its chunks for the next blobs.
 func (h *healer) learnSums(ctx context.Context, v *volume, o *object) error {
 	if h.link != *o.link {
 		var sums []uint32

@@ -17,8 +17,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// A store and its repositories remember each other, in empty files whose names say it all. So none
-// of them can be half written.
+// A store remembers its repositories in empty files, whose names hold all the information. So no
+// record can be half written. A repository remembers its store in its header.
 //
 //  1. A repository has the id of its store, and refuses any other store.
 //
@@ -30,34 +30,39 @@ import (
 //
 //     Why the store: a backend that is unmounted or emptied cannot say what it had.
 //
-//  3. All else that a store remembers about a repository has the id of that repository.
+//  3. Everything else that a store records about a repository is keyed by the repository's id.
 //
-//     Why: one path leads to another repository when a disk is mounted, and a prune that was meant
-//     for the first one would empty the second.
+//     Why: the same path leads to another repository when a disk is mounted there, and a prune that
+//     was meant for the first repository would empty the second.
 //
 //  4. The records that decide about later backups are in each snapshot.
 //
 //     Why: a restored store can then continue its repository.
 
-// A store gets a random id with its first backup, because the ids of volumes are the same in all
-// stores. It is the name of an empty file, and a restored store has it too.
+// identityPrefix begins the name of the empty file that has the store's id. A store gets this
+// random id with its first backup. The ids of volumes cannot serve, because they are the same in
+// all stores. A restored store has the same id as the original.
 const identityPrefix = "store."
 
-// More empty files of the store, with an id after the prefix.
+// These prefixes begin the names of the store's other records. An id follows each prefix.
 const (
 	backendPrefix = "place."  // the store has, or had, a repository in this backend
-	unreadPrefix  = "unread." // see AskToRead
+	unreadPrefix  = "unread." // the next backup must read all of this repository (AskToRead)
 	begunPrefix   = "begun."  // a Scheduled backup has begun this repository
 	afreshPrefix  = "afresh." // the store has forgotten the repository at this location: Recorder.Forget
-	// encryptedPrefix says that the last repository in this backend was encrypted. It outlasts
-	// Forget.
+
+	// encryptedPrefix says that the last repository in this backend was encrypted. Recorder.Forget
+	// does not remove this record.
 	encryptedPrefix = "encrypted."
-	// begunAtPrefix is what 0.4.0 writes instead of begunPrefix, with the id of a place.
+
+	// begunAtPrefix is what release 0.4.0 writes instead of begunPrefix, followed by the id of a
+	// backend.
 	begunAtPrefix = "scheduled."
 )
 
-// hasBegun reports whether all of the repository was begun by Scheduled backups. A part that was
-// merged into it may have years of snapshots.
+// hasBegun reports whether Scheduled backups have created the repository. If it was merged from
+// several repositories, they must have created each, because any other part may have years of
+// snapshots.
 func (b *Backup) hasBegun() (bool, error) {
 	begun, err := records(b.Env.FS, begunPrefix)
 	if err != nil {
@@ -66,8 +71,9 @@ func (b *Backup) hasBegun() (bool, error) {
 	return !slices.ContainsFunc(b.repo.IDs(), func(id string) bool { return !slices.Contains(begun, id) }), nil
 }
 
-// forgetBegunBackends removes the records of 0.4.0. They cannot tell which repository was begun,
-// and a host that still runs 0.4.0 would prune whichever is there.
+// forgetBegunBackends removes the records with begunAtPrefix, which release 0.4.0 has written. They
+// name only a backend and not a repository. So a host that still runs 0.4.0 would prune whichever
+// repository is in that backend.
 func forgetBegunBackends(fsys fsbackend.FS) error {
 	ids, err := records(fsys, begunAtPrefix)
 	if err != nil {
@@ -76,8 +82,8 @@ func forgetBegunBackends(fsys fsbackend.FS) error {
 	return forget(fsys, begunAtPrefix, ids...)
 }
 
-// RecordDamage tells ostor status whether a repository is damaged. The result replaces those about
-// repositories that were merged into it.
+// RecordDamage records for ostor status whether a repository is damaged. It clears the records of
+// damage for the repositories that were merged into this one.
 func RecordDamage(fsys fsbackend.FS, repo *repository.Repository, damaged bool) error {
 	for _, id := range repo.IDs() {
 		if err := discovery.RecordBackupDamage(fsys, id, damaged && id == repo.ID()); err != nil {
@@ -87,13 +93,13 @@ func RecordDamage(fsys fsbackend.FS, repo *repository.Repository, damaged bool) 
 	return nil
 }
 
-// AskToRead lets the next backup read all files of a repository. It is for a verification that has
+// AskToRead makes the next backup read all files of a repository. It is for a verification that has
 // found damage, and cannot leave its note in the repository.
 func AskToRead(fsys fsbackend.FS, repo *repository.Repository) error {
 	return record(fsys, unreadPrefix, repo.ID())
 }
 
-// CheckStore returns fault.Exists for the repository of another store.
+// CheckStore returns fault.Exists if the repository belongs to another store.
 func CheckStore(fsys fsbackend.FS, repo *repository.Repository) error {
 	ids, err := identities(fsys)
 	if err == nil && !slices.Contains(ids, repo.Store()) {
@@ -103,7 +109,8 @@ func CheckStore(fsys fsbackend.FS, repo *repository.Repository) error {
 	return err
 }
 
-// identities returns several ids if two first backups began together.
+// identities returns the ids of the store. There are several only if two first backups ran at the
+// same time.
 func identities(fsys fsbackend.FS) ([]string, error) { return records(fsys, identityPrefix) }
 
 // records returns the ids in the names of the files with a prefix.
@@ -120,8 +127,8 @@ func records(fsys fsbackend.FS, prefix string) (ids []string, err error) {
 	return ids, err
 }
 
-// identify returns a durable id of the store. It syncs one that exists too, because the backup that
-// made it may have been killed before its sync.
+// identify returns the id of the store, and creates one if there is none. It syncs an existing id
+// too, because the backup that created it may have been killed before its sync.
 func identify(fsys fsbackend.FS) (string, error) {
 	ids, err := identities(fsys)
 	if err != nil {
@@ -134,7 +141,8 @@ func identify(fsys fsbackend.FS) (string, error) {
 	return id, createFile(fsys, recordFile(identityPrefix, id), nil)
 }
 
-// resolvedBackendID names a backend, whatever it has. It is the same for all paths to a directory.
+// resolvedBackendID returns an id for a backend, which does not depend on the repository in it. It
+// resolves symbolic links, so all paths to a directory give the same id.
 func resolvedBackendID(be fmt.Stringer) string {
 	name := be.String()
 	if resolved, err := filepath.EvalSymlinks(name); err == nil {
@@ -148,7 +156,7 @@ func hashID(name string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// record makes the file with a prefix and an id, unless it exists.
+// record creates the empty file of a record, unless it exists.
 func record(fsys fsbackend.FS, prefix, id string) error {
 	if ids, err := records(fsys, prefix); err != nil || slices.Contains(ids, id) {
 		return err
@@ -156,7 +164,7 @@ func record(fsys fsbackend.FS, prefix, id string) error {
 	return createFile(fsys, recordFile(prefix, id), nil)
 }
 
-// forget removes the files with a prefix and some ids, if they exist.
+// forget removes the records with a prefix and the given ids, if they exist.
 func forget(fsys fsbackend.FS, prefix string, ids ...string) error {
 	for _, id := range ids {
 		if err := fsys.Remove(recordFile(prefix, id)); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -24,9 +24,9 @@ import (
 // overlap. The servers restart, and all tables are on the disk. After each step these rules hold:
 //
 //  1. No wrong byte enters or leaves a backup.
-//  2. A backup that reports success can be restored. One that takes turns may overlook the damage
-//     since the last backup that did not.
-//  3. A backup harms no other one, and never removes the last whole one.
+//  2. A backup that reports success can be restored. A backup with a rolling check may overlook
+//     damage that has occurred since the last full listing.
+//  3. A backup harms no other backup, and never removes the last whole one.
 //  4. Each command ends.
 //  5. A restore keeps what is newer, changes nobody's rights, and reports what is true.
 func TestLifeOfARepository(t *testing.T) {
@@ -46,12 +46,13 @@ func TestLifeOfARepository(t *testing.T) {
 	}
 }
 
+// life is the state of one run of TestLifeOfARepository.
 type life struct {
 	*model
 	world   *world
-	states  map[string]state // of the snapshots, by id
-	whole   map[string]bool  // the snapshots that could be restored after the last step
-	spoiled bool             // since a backup has listed all files
+	states  map[string]state // the state that each snapshot has saved, by the snapshot's id
+	whole   map[string]bool  // says for each snapshot whether it could be restored after the last step
+	spoiled bool             // a file was spoiled since a backup has last listed all files
 }
 
 func newLife(t *testing.T, seed uint64) *life {
@@ -63,6 +64,7 @@ func newLife(t *testing.T, seed uint64) *life {
 	return l
 }
 
+// step does one random action. n is a percentile, so the ranges of the cases give their shares.
 func (l *life) step() {
 	switch n := l.rand.IntN(100); {
 	case n < 5:
@@ -76,7 +78,8 @@ func (l *life) step() {
 		l.spoilIndex(l.rand.IntN)
 		return
 	case n < 34:
-		bucket, key := pick(l.rand, bucketNames[:2]), pick(l.rand, keyNames)
+		bucket := pick(l.rand, bucketNames[:2])
+		key := pick(l.rand, keyNames)
 		for range 1 + l.rand.IntN(6) {
 			l.Log(l.write(bucket, pick(l.rand, []string{key, pick(l.rand, keyNames)})))
 		}
@@ -86,10 +89,10 @@ func (l *life) step() {
 	case n < 60:
 		l.backUp(l.someFaults(), l.someLimit())
 	case n < 71:
-		l.Log("spoil", l.world.spoil(false))
+		l.Log("spoil", l.world.spoil(visibly))
 		l.spoiled = true
-	case n < 73: // only a verification can find this
-		l.Log("flip a bit in", l.world.spoil(true))
+	case n < 73: // no listing shows a flipped bit, so only a verification can find it
+		l.Log("flip a bit in", l.world.spoil(silently))
 		l.verify(faults{})
 	case n < 76:
 		l.verify(l.someFaults())
@@ -138,6 +141,7 @@ func (l *life) tryOpen(ctx context.Context) (*repository.Repository, error) {
 	return repo, err
 }
 
+// someSnapshot returns a random snapshot, and prefers the newer ones.
 func (l *life) someSnapshot() repository.SnapshotName {
 	snapshots := l.open().Snapshots()
 	if len(snapshots) == 0 {
@@ -151,7 +155,7 @@ func (l *life) someLimit() time.Time {
 	return pick(l.rand, []time.Time{{}, time.Now(), l.someSnapshot().Time})
 }
 
-// run checks rule 4.
+// run runs a command with faults, and fails the test if the command does not end (rule 4).
 func (l *life) run(f faults, command func(context.Context) error) (err error) {
 	l.Helper()
 	ctx, cancel := context.WithTimeout(l.Context(), 2*time.Minute)
@@ -163,7 +167,8 @@ func (l *life) run(f faults, command func(context.Context) error) (err error) {
 	return err
 }
 
-// survey checks rule 1 for all snapshots, and sets whole.
+// survey checks that no snapshot has wrong bytes (rule 1), and records in l.whole which snapshots
+// can be restored.
 func (l *life) survey() {
 	l.Helper()
 	repo := l.open()
@@ -177,10 +182,12 @@ func (l *life) survey() {
 	}
 }
 
+// someWhole reports whether l.whole has the value is for any snapshot.
 func (l *life) someWhole(is bool) bool {
 	return slices.Contains(slices.Collect(maps.Values(l.whole)), is)
 }
 
+// backUp makes a backup with faults, and checks rules 1 to 3.
 func (l *life) backUp(f faults, keepSince time.Time) {
 	l.Helper()
 	if l.rand.IntN(3) == 0 {
@@ -189,7 +196,8 @@ func (l *life) backUp(f faults, keepSince time.Time) {
 	l.Every = pick(l.rand, []time.Duration{0, time.Hour})
 	l.spoiled = l.spoiled || f.sabotageAt > 0
 	listsAll := l.repo == nil || l.Every == 0 || !keepSince.IsZero()
-	before, now := l.whole, l.look()
+	before := l.whole
+	now := l.look()
 	var r Report
 	err := l.run(f, func(ctx context.Context) (err error) {
 		r, err = l.Backup.Run(ctx, keepSince)
@@ -201,23 +209,32 @@ func (l *life) backUp(f faults, keepSince time.Time) {
 			l.states[name.ID] = now
 		}
 	}
-	time.Sleep(2 * time.Millisecond) // snapshots and versions get different times
-	l.spoiled = l.spoiled && (!listsAll || err != nil)
+	time.Sleep(2 * time.Millisecond) // later versions must get a later time than this snapshot
+	if listsAll && err == nil {
+		l.spoiled = false
+	}
 	l.survey()
-	if r.Snapshot != nil && r.Snapshot.Lost == 0 && err == nil && !l.spoiled &&
-		!l.whole[r.Snapshot.Name.ID] {
+
+	reportsSuccess := err == nil && r.Snapshot != nil && r.Snapshot.Lost == 0
+	if reportsSuccess && !l.spoiled && !l.whole[r.Snapshot.Name.ID] {
 		l.Fatal("rule 2: the backup cannot be restored")
 	}
-	if f == (faults{}) && (r.Snapshot == nil || err != nil && fault.KindOf(err) != fault.Corrupt) {
+	// Damage from earlier steps may make the prune fail, which does not count.
+	failed := r.Snapshot == nil || (err != nil && fault.KindOf(err) != fault.Corrupt)
+	if failed && f == (faults{}) {
 		l.Fatal("a backup without faults has failed")
 	}
 	if f.sabotageAt > 0 {
 		return
 	}
-	for id, was := range before {
-		if is, stays := l.whole[id]; was && stays && !is {
+	for id, wasWhole := range before {
+		if !wasWhole {
+			continue
+		}
+		if isWhole, stays := l.whole[id]; stays && !isWhole {
 			l.Fatalf("rule 3: %s has been harmed", id)
-		} else if was && !l.someWhole(true) {
+		}
+		if !l.someWhole(true) {
 			l.Fatalf("rule 3: %s is gone, and no other backup is whole", id)
 		}
 	}
@@ -246,7 +263,8 @@ func (l *life) verify(f faults) {
 	}
 }
 
-// hideRepository runs a backup while the files are away.
+// hideRepository runs a backup while all files of the repository are missing. The backup must
+// refuse to start over.
 func (l *life) hideRepository() {
 	files := l.world.files
 	l.world.files = map[string]memoryFile{}
@@ -276,7 +294,7 @@ func (l *life) remake(name string) {
 	}
 }
 
-// harmStore loses one object of some version, or makes it unreadable.
+// harmStore deletes one stored object of a random version, or makes it unreadable.
 func (l *life) harmStore() {
 	b := l.look()[pick(l.rand, bucketNames[:2])]
 	key := pick(l.rand, keyNames)
@@ -302,7 +320,8 @@ func (l *life) canRead(b bucketState, key string, v version) bool {
 	return !slices.ContainsFunc(l.links(b, key, v), rotten) && l.reads(b, key, v)
 }
 
-// restore reports whether a restore claims to have brought all back.
+// restore runs a restore with faults, and reports whether it claims to have brought everything
+// back.
 func (l *life) restore(f faults, at time.Time, run func(context.Context, *Restore) (*Result, error)) (bool, error) {
 	l.Helper()
 	f.sabotageAt = 0
@@ -362,17 +381,20 @@ func find(all []version, f fingerprint) int {
 	return slices.IndexFunc(all, func(v version) bool { return v.fingerprint == f })
 }
 
-// checkKept holds also after a restore that has failed.
+// checkKept checks that a restore has lost no version that the bucket had before (rule 5). That
+// must hold even if the restore has failed.
 func (l *life) checkKept(before, after, saved bucketState, keepNewer bool, begun time.Time) {
 	l.Helper()
 	l.checkOwners(after)
 	for key, had := range before.keys {
 		has := after.keys[key]
 		if before.Versioning == cluster.Unversioned && !keepNewer && saved.keys[key] != nil {
-			continue // it may be replaced
+			continue // without versioning, the restore may replace the object
 		}
-		if keepNewer && !had[0].marker && find(saved.keys[key], had[0].fingerprint) < 0 &&
-			(len(saved.keys[key]) == 0 || had[0].modified > saved.keys[key][0].modified) && has[0] != had[0] {
+		savedVersions := saved.keys[key]
+		isUnsavedObject := !had[0].marker && find(savedVersions, had[0].fingerprint) < 0
+		isNewer := len(savedVersions) == 0 || had[0].modified > savedVersions[0].modified
+		if keepNewer && isUnsavedObject && isNewer && has[0] != had[0] {
 			l.Fatalf("rule 5: %s is no longer the newer %v, but %v", key, had[0], has[0])
 		}
 		for i, v := range had {
@@ -380,7 +402,8 @@ func (l *life) checkKept(before, after, saved bucketState, keepNewer bool, begun
 			if at < 0 {
 				l.Fatalf("rule 5: %s has lost %v: %v", key, v, has)
 			}
-			// Lifecycle rules count from the time of the version in front.
+			// Lifecycle rules count how long a version has been noncurrent from the time of the
+			// version in front of it. So that time must not become earlier.
 			since := begun.UnixMilli()
 			if i > 0 {
 				since = had[i-1].modified
@@ -412,26 +435,33 @@ func (l *life) checkOwners(b bucketState) {
 	}
 }
 
+// checkRestored checks that a bucket has all saved versions after a successful restore, and that
+// they can be read.
 func (l *life) checkRestored(before, after, saved bucketState, keepNewer bool) {
 	l.Helper()
 	for key, want := range saved.keys {
 		has := after.keys[key]
-		if !keepNewer && !want[0].marker && (has[0].etag != want[0].etag || !l.canRead(after, key, has[0])) {
-			l.Fatalf("rule 5: %s is %v and not %v, or cannot be read", key, has[0], want[0])
+		if !keepNewer && !want[0].marker { // the saved object must be current again
+			if has[0].etag != want[0].etag || !l.canRead(after, key, has[0]) {
+				l.Fatalf("rule 5: %s is %v and not %v, or cannot be read", key, has[0], want[0])
+			}
 		}
 		for i, v := range want {
 			overwritten := i == 0 && v.id == "null" && slices.ContainsFunc(before.keys[key], func(b version) bool {
 				return b.id == "null" && b.fingerprint != v.fingerprint
 			})
-			at := find(has, v.fingerprint)
-			if !v.marker && !overwritten && (at < 0 || !l.canRead(after, key, has[at])) {
+			if v.marker || overwritten {
+				continue
+			}
+			if at := find(has, v.fingerprint); at < 0 || !l.canRead(after, key, has[at]) {
 				l.Fatalf("rule 5: %s lacks %v, or cannot read it: %v", key, v, has)
 			}
 		}
 	}
 }
 
-// restoreStore sometimes lets life go on in the new store.
+// restoreStore restores the whole store, and compares it with the saved state. One time in three,
+// the test then continues with the new store.
 func (l *life) restoreStore(snapshot repository.SnapshotName) {
 	l.Helper()
 	to := NewStore{Dir: l.TempDir(), Config: newHost(l.T), Log: quiet, Names: 2}
@@ -442,7 +472,8 @@ func (l *life) restoreStore(snapshot repository.SnapshotName) {
 	}
 	if !done && l.whole[snapshot.ID] && err != nil {
 		l.Fatal("rule 2: a whole backup is not restored")
-	} else if !done {
+	}
+	if !done {
 		return
 	}
 	old := l.store
@@ -463,14 +494,17 @@ func (l *life) restoreStore(snapshot repository.SnapshotName) {
 	}
 	l.Backend = l.world
 	l.opened = l.world.connect
-	if l.rand.IntN(3) > 0 {
-		old, l.store, l.volume = l.store, old, oldVolume
+	if l.rand.IntN(3) > 0 { // go back to the original store, and stop the restored one
+		old, l.store = l.store, old
+		l.volume = oldVolume
 	}
-	l.world.clock += int64(time.Hour) // the lock of a killed backup of the other host ends
+	// Advance the clock, so that the lock of a killed backup on the other host is stale.
+	l.world.clock += int64(time.Hour)
 	must.Do(old.server.Close())
 }
 
-// end shows that the repository recovers, once the store has nothing that it cannot read.
+// end replaces all buckets, so that the store has nothing unreadable. Then it checks that one
+// backup with a prune leaves an intact repository.
 func (l *life) end() {
 	for name, b := range l.look() {
 		l.deleteBucket(name)

@@ -8,12 +8,16 @@ import (
 )
 
 const (
-	indexDir = "backup-index" // in local-dir
-	// spareDir is for a user without a local directory. Unlike /tmp, it is seldom in memory.
+	// indexDir is the directory for the index, below local-dir.
+	indexDir = "backup-index"
+
+	// spareDir is used if the local directory is missing or full. Unlike /tmp, it is seldom in
+	// memory.
 	spareDir = "/var/tmp"
 )
 
-// localBatch is spill.Dir.Batch. Tests lower it, so that their few blobs go to the disk.
+// localBatch is the value for spill.Dir.Batch. Tests lower it, so that even their few blobs go to
+// the disk.
 var localBatch int
 
 // UseHost lets a repository keep its index, and all else that grows with it, on this host's disk.

@@ -20,6 +20,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// refuses checks that a backup makes no snapshot, and fails with an error that contains cause.
 func (s *store) refuses(cause string) {
 	s.Helper()
 	if r, err := s.Backup.Run(s.Context(), time.Time{}); r.Snapshot != nil ||
@@ -44,13 +45,14 @@ func TestRepositoryInTheStoreItself(t *testing.T) {
 		"aws_secret_access_key=%s\n", &s.client.Endpoint, s.keys.AccessKey, s.keys.SecretKey), 0o600))
 	t.Setenv("AWS_CONFIG_FILE", file)
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
-	t.Setenv("AWS_ENDPOINT_URL", "http://127.0.0.1:1") // the profile comes first
+	// The profile's endpoint must win over this variable, which names a closed port.
+	t.Setenv("AWS_ENDPOINT_URL", "http://127.0.0.1:1")
 	s.Backend = must.Get(backend.Open(t.Context(), "s3://vault/a/", "p"))
 	s.refuses("in the store itself")
 }
 
-// TestNewerObjectsWithLowerIDs restores versions whose ids are above those of newer objects, as
-// the ids of another name server can be.
+// TestNewerObjectsWithLowerIDs restores versions whose ids are higher than the ids of newer
+// objects, as ids from another name server can be. The newer objects must not be lost.
 func TestNewerObjectsWithLowerIDs(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts stores on the disk several times")
@@ -113,8 +115,8 @@ func TestWhereACLsReturn(t *testing.T) {
 	}
 }
 
-// TestRevertAfterAChangeOfOwner checks a copy with a new time, to which the bucket's list of former
-// owners does not apply.
+// TestRevertAfterAChangeOfOwner checks that a restored copy belongs to the bucket's new owner. The
+// copy has a new time, so the bucket's list of former owners does not apply to it.
 func TestRevertAfterAChangeOfOwner(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
@@ -125,7 +127,7 @@ func TestRevertAfterAChangeOfOwner(t *testing.T) {
 	s.do("PUT bucket/stays", padded(2), "X-Amz-Acl", "public-read")
 	saved := s.backup().Snapshot.Name.Time
 	s.do("DELETE bucket/hidden", "")
-	v := must.Get(openVolume(ctx, s.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
+	v := s.openRunning()
 	defer func() { must.Do(v.close(ctx)) }()
 	b := must.Get(v.getBucket(ctx, "bucket"))
 	former := access.FormerOwner{User: b.Owner, Until: saved}
@@ -142,7 +144,7 @@ func TestRevertAfterAChangeOfOwner(t *testing.T) {
 	}
 }
 
-// fullBackend takes only empty files.
+// fullBackend is a backend that is full, and accepts only empty files.
 type fullBackend struct{ backend.Backend }
 
 func (be fullBackend) Write(ctx context.Context, name string, data []byte) (backend.Stamp, error) {

@@ -23,13 +23,13 @@ import (
 	"ostor/nameserver"
 )
 
-// model is a store whose clients remember what they have written.
+// model is a store with random clients, which remember what they have written.
 type model struct {
 	*store
 	volume *volume
 	rand   *rand.Rand
 	users  []account.User
-	bodies map[string]string // by ETag, also of parts
+	bodies map[string]string // the bytes of each object and each part, by ETag
 }
 
 // state is what clients see of a store: buckets, keys, and their versions, the newest first.
@@ -43,7 +43,7 @@ type bucketState struct {
 type version struct {
 	fingerprint
 	id    string
-	owner cluster.UserID // as it counts
+	owner cluster.UserID // the effective owner, after changes of the bucket's owner
 }
 
 var (
@@ -63,13 +63,13 @@ func newModel(s *store, r *rand.Rand) *model {
 }
 
 func (m *model) use(s *store) {
-	v := must.Get(openVolume(s.Context(), s.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
+	v := s.openRunning()
 	cleanup.Register(s, func() { _ = v.close(s.Context()) })
 	m.store = s
 	m.volume = v
 }
 
-// as returns the store with the client of a user.
+// as returns a handle for the store whose client signs as the given user.
 func (m *model) as(id cluster.UserID) *store {
 	key := m.users[slices.IndexFunc(m.users, func(u account.User) bool { return u.ID == id })].Keys[0]
 	return &store{T: m.T, client: &s3client.Client{Endpoint: m.client.Endpoint, Send: http.DefaultTransport.RoundTrip,
@@ -83,24 +83,29 @@ func etagOf(body string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// newBody returns bytes for each way of storing them. Some end in zeros, and some are repeated.
+// newBody returns random bytes of the given size, and remembers them. There are only 60 seeds, so
+// some bodies are repeated. Half of the bodies end in zeros.
 func (m *model) newBody(size int) string {
 	b := make([]byte, size)
 	var seed [32]byte
 	copy(seed[:], fmt.Sprint(m.rand.IntN(60)))
-	must.Get(rand.NewChaCha8(seed).Read(b[:size-size/3*m.rand.IntN(2)]))
+	zeros := size / 3 * m.rand.IntN(2)
+	must.Get(rand.NewChaCha8(seed).Read(b[:size-zeros]))
 	m.bodies[etagOf(string(b))] = string(b)
 	return string(b)
 }
 
+// someBody returns a body of a random size. The sizes cover each way in which an object is stored.
 func (m *model) someBody() string {
 	return m.newBody(pick(m.rand, []int{0, 100, 1000, 3000, 3000, 20_000, 20_000, 300_000, 1<<20 + 5}))
 }
 
-// write makes one change as the owner of a bucket, and describes it.
+// write makes one random change as the owner of a bucket, and returns a description of it.
 func (m *model) write(name, key string) string {
 	b, err := m.volume.getBucket(m.Context(), name)
 	if err != nil {
+		// The bucket is missing. The first user creates it five times in six, and otherwise the
+		// second.
 		c := m.as(m.users[m.rand.IntN(6)/5].ID)
 		c.do("PUT "+name, "")
 		if m.rand.IntN(4) > 0 {
@@ -116,13 +121,17 @@ func (m *model) write(name, key string) string {
 	case n < 21:
 		c.do("PUT "+path, m.someBody(), "X-Amz-Server-Side-Encryption", "AES256")
 	case n < 24:
-		parts := []string{m.newBody(5 << 20), m.someBody()}[min(m.rand.IntN(4), 1):]
+		parts := []string{m.newBody(5 << 20), m.someBody()}
+		if m.rand.IntN(4) > 0 { // most uploads have only the small part
+			parts = parts[1:]
+		}
 		sums := ""
 		for _, part := range parts {
 			sums += string(must.Get(hex.DecodeString(etagOf(part))))
 		}
 		m.bodies[fmt.Sprint(etagOf(sums), "-", len(parts))] = strings.Join(parts, "")
-		if request, body := c.upload(path, parts...); n > 21 {
+		request, body := c.upload(path, parts...)
+		if n > 21 { // one upload in three stays unfinished
 			c.do(request, body)
 		}
 	case n < 28:
@@ -161,8 +170,9 @@ func (m *model) deleteBucket(name string) {
 	c.do("DELETE "+name, "")
 }
 
-// giveAway changes the owner of a bucket during an upload, which ends as with a gateway of 0.3.0:
-// only the time in the id of its content shows that it belongs to the new owner.
+// giveAway changes the owner of a bucket in the middle of an upload. The upload ends as with a
+// gateway of release 0.3.0, which records the former owner. Only the time in the id of its content
+// shows that it belongs to the new owner.
 func (m *model) giveAway(b cluster.Bucket, key string) {
 	ctx := m.Context()
 	body := m.newBody(3000)
@@ -179,13 +189,13 @@ func (m *model) giveAway(b cluster.Bucket, key string) {
 	owners = append(owners, access.FormerOwner{User: former, Until: time.Now()})
 	b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrOwners, access.EncodeOwners(owners))
 	must.Get(must.Get(m.volume.NameServerOfBucket(b.Name)).UpdateBucket(ctx, b))
-	m.as(b.Owner).do("GET "+b.Name+"?versioning", "") // the gateway reads the record again
+	m.as(b.Owner).do("GET "+b.Name+"?versioning", "") // makes the gateway read the bucket's record again
 	time.Sleep(2 * time.Millisecond)
 	entry := cluster.Entry{Key: key, Modified: time.Now(), Owner: former, Size: 3000, ETag: etagOf(body), Content: link}
 	must.Get(keys.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: b.ID, Versioning: b.Versioning, Entry: entry}))
 }
 
-// look reads the state from the name servers.
+// look reads the current state of all buckets from the name servers.
 func (m *model) look() state {
 	all := state{}
 	for _, name := range bucketNames {
@@ -218,7 +228,7 @@ func (m *model) links(b bucketState, key string, v version) (all []cluster.Link)
 	return all
 }
 
-// reads reports whether the owner of a bucket gets the bytes of a version. Other bytes fail the
+// reads reports whether the owner of a bucket can read the bytes of a version. Wrong bytes fail the
 // test.
 func (m *model) reads(b bucketState, key string, v version) bool {
 	m.Helper()
@@ -232,8 +242,8 @@ func (m *model) reads(b bucketState, key string, v version) bool {
 	return got == m.bodies[v.etag]
 }
 
-// inspect reads a snapshot without the code of restores, and returns its versions by bucket and
-// key. whole says that it has all their bytes. Wrong ones fail the test.
+// inspect reads a snapshot without using the code of restores, and returns its versions by bucket
+// and key. whole reports whether the snapshot has all their bytes. Wrong bytes fail the test.
 func (m *model) inspect(repo *repository.Repository,
 	name repository.SnapshotName) (saved map[string][]fingerprint, whole bool) {
 	m.Helper()
@@ -262,15 +272,15 @@ func (m *model) inspect(repo *repository.Repository,
 			saved[path] = append(saved[path], fingerprintOf(&it.Entry))
 		} else {
 			want = ""
-			if len(it.Parts) > 0 {
-				for _, part := range it.Parts {
-					want += m.bodies[part.ETag]
-				}
+			for _, part := range it.Parts {
+				want += m.bodies[part.ETag]
 			}
 		}
 		blobs := slices.Clone(e.Blobs)
 		for i := range blobs {
-			blobs[i].Sum = 0 // so they are as they lie in the backend
+			// Without a checksum, Read returns the bytes as they are in the backend, even if they
+			// are wrong.
+			blobs[i].Sum = 0
 		}
 		data := must.Get(repo.Read(ctx, blobs, nil))
 		if slices.ContainsFunc(data, func(b []byte) bool { return b == nil }) {
@@ -283,7 +293,7 @@ func (m *model) inspect(repo *repository.Repository,
 	return saved, whole && err == nil && files == nil
 }
 
-// fingerprints is what inspect must return for a state.
+// fingerprints returns what inspect must find in a snapshot of this state.
 func (s state) fingerprints() map[string][]fingerprint {
 	all := map[string][]fingerprint{}
 	for name, b := range s {

@@ -8,7 +8,8 @@ import (
 	"ostor/nameserver"
 )
 
-// Object names a version or an upload for people. Without a bucket it is a file of the store.
+// Object describes a version or an upload in a report. If Bucket is empty, it describes a file of
+// the store.
 type Object struct {
 	Volume  cluster.ServiceID `json:"volume,omitempty"`
 	Bucket  string            `json:"bucket,omitempty"`
@@ -18,7 +19,8 @@ type Object struct {
 	Size    int64             `json:"size"`
 }
 
-// String is safe for a terminal, although clients choose the keys.
+// String returns the object's name. It escapes control characters, because clients choose the keys
+// and the text goes to a terminal.
 func (o Object) String() string {
 	switch {
 	case o.Bucket == "":
@@ -31,7 +33,8 @@ func (o Object) String() string {
 	return escape.Sprintf("%s/%s", o.Bucket, o.Key)
 }
 
-// namer knows the buckets of the items that it has seen. They come before all objects.
+// namer turns items into Objects for reports. It learns the names of the buckets from the items
+// that it sees, which works because all buckets sort before all objects.
 type namer struct {
 	volume  cluster.ServiceID
 	buckets map[cluster.BucketID]string

@@ -12,11 +12,11 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Rate limits a backup to so many bytes a second, or is one of the constants.
+// Rate is the limit of a backup in bytes a second, or one of the constants Auto and Unlimited.
 type Rate int64
 
 const (
-	// Auto works only for a share of the time while clients send requests.
+	// Auto lets a backup work for only a share of the time while clients send requests.
 	Auto Rate = 0
 	// Unlimited never waits.
 	Unlimited Rate = -1
@@ -24,11 +24,13 @@ const (
 
 // RateOf returns the setting backup-rate.
 func RateOf(c daemon.Config) Rate {
-	bytes, _ := parse.Rate(c.BackupRate) // the settings are checked
+	// Ignore the error, because the settings were validated when they were loaded.
+	bytes, _ := parse.Rate(c.BackupRate)
 	return Rate(bytes)
 }
 
-// Steady returns the rate for work that cannot tell how busy the store is.
+// Steady returns the rate for work that cannot tell how busy the store is. It replaces Auto by a
+// fixed rate.
 func (r Rate) Steady() Rate {
 	if r == Auto {
 		return 128 << 20
@@ -36,8 +38,9 @@ func (r Rate) Steady() Rate {
 	return r
 }
 
-// With Auto, a backup begins work only in the first part of each period. Time is the measure
-// because it fits any disk, network and size of objects.
+// With Auto, a backup of a busy store starts work only in the first part of each period. That part
+// is firstShare at first. The store counts as busy for busyFor after requests were seen. The limit
+// is in time and not in bytes, because that fits any disk, network and size of objects.
 const (
 	period     = 400 * time.Millisecond
 	firstShare = 30 * time.Millisecond
@@ -50,9 +53,9 @@ type pacer struct {
 	limiter *rate.Limiter
 	begun   time.Time
 
-	// These are durations.
-	busyUntil atomic.Int64 // after begun
-	share     atomic.Int64
+	// These two hold a time.Duration.
+	busyUntil atomic.Int64 // until when the store counts as busy, measured from begun
+	share     atomic.Int64 // the part of each period in which work may start
 }
 
 func newPacer(r Rate) *pacer {
@@ -61,17 +64,19 @@ func newPacer(r Rate) *pacer {
 	return p
 }
 
-// saw gets the requests to one name server in renewEvery. A single one is no load.
+// saw notes how many requests one name server has got in the last renewEvery. More than one request
+// makes the store count as busy.
 func (p *pacer) saw(requests uint64) {
 	if requests > 1 {
 		p.busyUntil.Store(int64(time.Since(p.begun) + busyFor))
 	}
 }
 
-// hurry doubles the share of a backup that does not catch up with the clients.
+// hurry doubles the share of the time in which the backup may work. It is for a backup that does
+// not catch up with the clients.
 func (p *pacer) hurry() { p.share.Store(min(2*p.share.Load(), int64(period))) }
 
-// wait returns when work of so many bytes may begin.
+// wait blocks until the backup may start on work of the given size.
 func (p *pacer) wait(ctx context.Context, bytes int) error {
 	for ; p.rate > 0 && bytes > 0; bytes -= p.limiter.Burst() {
 		if err := p.limiter.WaitN(ctx, min(bytes, p.limiter.Burst())); err != nil {
@@ -79,7 +84,9 @@ func (p *pacer) wait(ctx context.Context, bytes int) error {
 		}
 	}
 	now := time.Since(p.begun)
-	if p.rate == Auto && int64(now) < p.busyUntil.Load() && int64(now%period) > p.share.Load() {
+	isBusy := int64(now) < p.busyUntil.Load()
+	shareIsOver := int64(now%period) > p.share.Load()
+	if p.rate == Auto && isBusy && shareIsOver {
 		return pause.For(ctx, period-now%period)
 	}
 	return ctx.Err()

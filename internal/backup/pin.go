@@ -11,10 +11,10 @@ import (
 	"ostor/internal/fault"
 )
 
-// Reader keeps prunes away from the snapshots that a restore or a verification uses.
+// Reader pins the snapshots that a restore or a verification uses, so that no prune removes them.
 type Reader struct {
-	// Unprotected hears why that is not possible, as in a read-only repository. The work goes on.
-	// May be nil.
+	// Unprotected is called with the reason if a snapshot cannot be pinned, as in a read-only
+	// repository. The work then goes on without a pin. May be nil.
 	Unprotected func(error)
 
 	pins []*repository.Pin
@@ -31,7 +31,7 @@ func (r *Reader) pin(ctx context.Context, repo *repository.Repository, from repo
 		r.pins = append(r.pins, pin)
 	} else if r.Unprotected != nil && ctx.Err() == nil {
 		r.Unprotected(err)
-		r.Unprotected = nil // once is enough
+		r.Unprotected = nil // report it only once
 	}
 	return repo.Refresh(ctx)
 }
@@ -43,7 +43,7 @@ func (r *Reader) unpin(ctx context.Context) {
 	r.pins = nil
 }
 
-// pinNewest returns the newest snapshot up to At, which stays until unpin.
+// pinNewest pins and returns the newest snapshot up to r.At. It stays pinned until unpin.
 func (r *Restore) pinNewest(ctx context.Context) (none repository.SnapshotName, _ error) {
 	snapshots, err := r.snapshots(ctx)
 	if err != nil {
@@ -52,14 +52,15 @@ func (r *Restore) pinNewest(ctx context.Context) (none repository.SnapshotName, 
 	if err := r.pin(ctx, r.Repository, snapshots[0]); err != nil {
 		return none, err
 	}
+	// Choose again from the listing after the pin. That gives the same snapshot, or a newer one.
 	snapshots, err = r.snapshots(ctx)
-	if err != nil { // the same one, or a newer one
+	if err != nil {
 		return none, err
 	}
 	return snapshots[0], nil
 }
 
-// pinAll returns the snapshots up to At, the newest first. They stay until unpin.
+// pinAll pins all snapshots until unpin, and returns the ones up to r.At, the newest first.
 func (r *Restore) pinAll(ctx context.Context) ([]repository.SnapshotName, error) {
 	if err := r.pin(ctx, r.Repository, repository.SnapshotName{}); err != nil {
 		return nil, err
@@ -67,8 +68,9 @@ func (r *Restore) pinAll(ctx context.Context) ([]repository.SnapshotName, error)
 	return r.snapshots(ctx)
 }
 
-// explain is explainDamage, unless the snapshot is not damaged but gone. That can happen to a
-// restore that could not pin it.
+// explain adds advice to an error that says that a snapshot is damaged. If a prune has removed the
+// snapshot meanwhile, it says that instead. This can happen to a restore that could not pin its
+// snapshot.
 func (r *Restore) explain(ctx context.Context, name repository.SnapshotName, err error) error {
 	if fault.KindOf(err) != fault.Corrupt {
 		return err

@@ -19,7 +19,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// mountPoint is a path at which a test shows one disk after the other.
+// mountPoint is a symbolic link with which a test simulates mounting different disks at one path.
 type mountPoint string
 
 func (m mountPoint) mount(disk string) {
@@ -47,7 +47,8 @@ func withOldDisk(t *testing.T) (s *store, at mountPoint, old string) {
 	return s, at, old
 }
 
-// backUpTwice makes two snapshots. One more run may fail, because it finds another repository.
+// backUpTwice makes two snapshots. It tolerates one failed run before them, in which the backup
+// notices that another repository has replaced its own.
 func (s *store) backUpTwice() (last Report) {
 	if _, err := s.Backup.Run(s.Context(), time.Time{}); errors.Is(err, repository.ErrGone) {
 		s.backup()
@@ -64,7 +65,8 @@ func TestDefaultKeepBelongsToTheRepository(t *testing.T) {
 	if r := s.backUpTwice(); r.KeepsAll || countSnapshots(t, below) != 1 {
 		t.Errorf("the repository that the schedule has begun has %d snapshots", countSnapshots(t, below))
 	}
-	// The same path has the other repository, which a link alone would not show.
+	// Put the other repository at the very same path. Changing only the link would change the
+	// resolved path too.
 	hidden := filepath.Join(t.TempDir(), "hidden")
 	must.Do(errors.Join(os.Rename(below, hidden), os.Rename(old, below)))
 	if r := s.backUpTwice(); !r.KeepsAll || countSnapshots(t, below) != 5 {
@@ -85,7 +87,8 @@ func TestRecordOfAPathPrunesNothing(t *testing.T) {
 	longtest.OrRace(t, "starts a store on the disk for one rare case")
 	s, at, old := withOldDisk(t)
 	at.mount(old)
-	must.Do(record(s.Env.FS, begunAtPrefix, resolvedBackendID(s.Backend))) // as 0.4.0 does
+	// Write the record that release 0.4.0 writes for a repository that its schedule has created.
+	must.Do(record(s.Env.FS, begunAtPrefix, resolvedBackendID(s.Backend)))
 	s.backUpTwice()
 	if countSnapshots(t, old) != 5 {
 		t.Errorf("%d of 5 snapshots are left", countSnapshots(t, old))
@@ -105,7 +108,7 @@ func TestRefusedRepositoryIsForgotten(t *testing.T) {
 	s.backUpTwice()
 }
 
-// reading calls a function before the first read of a content. It can be read-only.
+// reading is a backend that calls first before each read of contents. It can also be read-only.
 type reading struct {
 	backend.Backend
 	first    func()
@@ -126,7 +129,8 @@ func (be reading) Write(ctx context.Context, name string, data []byte) (backend.
 	return be.Backend.Write(ctx, name, data)
 }
 
-// TestPruneBesideAReader replaces all objects and prunes all old snapshots while a reader works.
+// TestPruneBesideAReader replaces all objects and runs a prune while a restore or a verification
+// reads. The prune must keep the reader's snapshot until the reader has finished.
 func TestPruneBesideAReader(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts stores on the disk several times")
@@ -189,7 +193,8 @@ func TestPruneBesideAReader(t *testing.T) {
 		}
 	}
 
-	// Without a store, a read-only repository has no place for a pin.
+	// A restore of the whole store has no store to write its pin to. So with a read-only repository
+	// it must warn, and explain the failure if a prune removes its snapshot.
 	warned := false
 	r := restoreOf(t, reading{s.Backend, func() {}, true}, "")
 	r.Unprotected = func(error) { warned = true }

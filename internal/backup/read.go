@@ -13,24 +13,26 @@ import (
 	"ostor/internal/fault"
 )
 
-// A backup must tell an object that is lost from a server that is away. If it waited for a lost
-// object, one bad disk would stop all backups. If it gave up on a server that restarts, the
-// snapshot would lack objects that are fine.
+// A backup must tell a lost object from an unreachable server. If it waited for a lost object, one
+// bad disk would stop all backups. If it gave up on a server that restarts, the snapshot would lack
+// objects that are fine.
 //
-//  1. A server that does not answer gets volume.retryPeriod. Then the backup fails, and nothing
-//     counts as lost.
-//  2. A server that says that an object is missing or corrupt is believed at once.
-//  3. A server that answers for an object but fails to read it gets a second try. Its mount gets
-//     volume.grace, which counts once for the server and not for each object.
-//  4. When the reads of a server have only timed out for volume.retryPeriod, its other objects
-//     count as lost without a try.
-//  5. A server that fetches damaged bytes from a backup gets volume.retryPeriod for them. Then the
-//     object counts as lost.
+//  1. A server that does not answer is retried for volume.retryPeriod. Then the backup fails, and
+//     nothing counts as lost.
+//  2. If a server says that an object is missing or corrupt, the object counts as lost at once.
+//  3. If a server answers for an object but fails to read it, the read is tried a second time. It
+//     is also retried until volume.grace has passed since the server's first such failure, so that
+//     its mount can recover.
+//  4. When all reads of a server have timed out for volume.retryPeriod, its other objects count as
+//     lost without a try.
+//  5. If a server is fetching an object's damaged bytes from a backup, the read is retried for
+//     volume.retryPeriod. Then the object counts as lost.
 
 // errLost says that an object server runs, and does not give the right bytes of an object.
 var errLost = errors.New("the store cannot read it")
 
-// orLost turns the errors that another try cannot change into errLost.
+// orLost returns errLost in place of an error that a retry cannot change, and any other error as it
+// is.
 func orLost(err error) error {
 	if kind := fault.KindOf(err); kind == fault.NotFound || kind == fault.Corrupt || kind == fault.Invalid ||
 		kind == fault.Repairing {
@@ -53,8 +55,9 @@ func (v *volume) sumOf(ctx context.Context, l cluster.Link) (sum uint32, err err
 	return sum, orLost(err)
 }
 
-// read fills buffer with the bytes from a chunk on. Nothing has checked them yet. It waits for a
-// server that is down, but not for one that answers and cannot read a file.
+// read fills buffer with the bytes of an object, beginning at the given chunk. It does not verify
+// them. It waits for a server that is down, but returns errLost if the server answers and cannot
+// read the object.
 func (v *volume) read(ctx context.Context, l cluster.Link, chunk int, buffer []byte) error {
 	trouble := v.troubleOf(l.Server)
 	failures := 0
@@ -77,11 +80,15 @@ func (v *volume) read(ctx context.Context, l cluster.Link, chunk int, buffer []b
 		case ctx.Err() != nil || fault.KindOf(err) == fault.Busy || errors.Is(orLost(err), errLost):
 			return err
 		}
+
+		// The read has failed. Ask for the object's size, to find out whether the server answers at
+		// all.
 		if _, err := server.StatObject(ctx, l.Object); err != nil {
 			return err
 		}
-		// The server may have restarted after the first failure. Its mount gets some time too, but
-		// not anew for each object.
+		// Always try a second time, because the server may have restarted after the first failure.
+		// Also give its mount v.grace to recover, counted once for the server and not for each
+		// object.
 		failures++
 		if trouble.failed(begun) > v.grace && failures > 1 {
 			return errLost
@@ -90,8 +97,8 @@ func (v *volume) read(ctx context.Context, l cluster.Link, chunk int, buffer []b
 	}))
 }
 
-// readAll passes each chunk of an object to use, and returns errLost unless together they have the
-// server's sum. buffer has room for the object, or for some chunks.
+// readAll reads a whole object, and passes each chunk to use. It returns errLost unless the chunks
+// together match the server's checksum. buffer must hold the whole object, or at least one chunk.
 func (v *volume) readAll(ctx context.Context, o *object, buffer []byte, use func(chunk int, data []byte) error) error {
 	want, err := v.sumOf(ctx, *o.link)
 	if err != nil {
@@ -117,12 +124,12 @@ func (v *volume) readAll(ctx context.Context, o *object, buffer []byte, use func
 	return nil
 }
 
-// trouble has the reads that have failed at one object server while it answered.
+// trouble tracks the reads that have failed at one object server although the server answered.
 type trouble struct {
 	mu        sync.Mutex
-	first     time.Time
+	first     time.Time // when the first failed read began
 	slowSince time.Time // when the first slow failure after the last success began
-	slowUntil time.Time
+	slowUntil time.Time // when the last slow failure ended
 }
 
 func (v *volume) troubleOf(server cluster.ServiceID) *trouble {
@@ -133,7 +140,8 @@ func (v *volume) troubleOf(server cluster.ServiceID) *trouble {
 	return t.(*trouble)
 }
 
-// failed returns the time since the first failure.
+// failed records the failure of a read that began at begun, and returns the time since the server's
+// first failure.
 func (t *trouble) failed(begun time.Time) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -156,7 +164,8 @@ func (t *trouble) worked() {
 	t.slowUntil = time.Time{}
 }
 
-// hangs reports whether reads have only timed out for so long. Trying each object would take days.
+// hangs reports whether all reads have timed out for longer than limit. The caller then skips the
+// server's other objects, because trying each would take days.
 func (t *trouble) hangs(limit time.Duration) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

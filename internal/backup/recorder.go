@@ -26,24 +26,26 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// Recorder records in the store how the work with a repository ends, for ostor status.
+// Recorder records in the store whether the work with a repository has succeeded, for ostor status.
 //
-//  1. A command by hand records a failure only for a repository that the store has used.
+//  1. A command that somebody runs by hand records a failure only for a repository that the store
+//     has used.
 //
 //     Why: nothing would ever succeed at a mistyped path, so its failure would stay.
 //
-//  2. A success of a schedule ends the failures of that schedule on that host, wherever they were.
-//     The pods of a schedule count as one host.
+//  2. A success of a schedule clears the failures of that schedule on that host, even those with
+//     another repository. All pods of a schedule count as one host.
 //
-//     Why: a schedule has one repository, so its setting was corrected.
+//     Why: a schedule has only one repository. So if that has changed, somebody has corrected the
+//     setting.
 type Recorder struct {
-	FS       fsbackend.FS // of the store
+	FS       fsbackend.FS // the file system of the store
 	Location string       // an absolute path, or s3://BUCKET/PREFIX
-	Profile  string       // backup-profile
+	Profile  string       // the setting backup-profile
 	Runner   discovery.BackupRunner
 	Log      *slog.Logger
 
-	flags []string // of this command
+	flags []string // the flags of this command, if somebody runs it by hand
 }
 
 // NewRecorder returns the recorder of this process. location is backup-dir.
@@ -61,8 +63,9 @@ func (rec *Recorder) command() string {
 	return "ostor backup " + rec.Runner.Store + " " + cli.Quote(rec.Location)
 }
 
-// forgetCommand needs only the store, so it works in each pod. Only those of a StatefulSet keep
-// their names.
+// forgetCommand returns the command that makes the store forget the repository. That command needs
+// only the store, so it works in any pod. It names this pod only in a StatefulSet, because other
+// pods do not keep their names.
 func (rec *Recorder) forgetCommand() string {
 	command := rec.command() + " --forget"
 	switch {
@@ -87,7 +90,7 @@ var (
 func (rec *Recorder) OfCommand(every time.Duration, flags ...string) *Recorder {
 	m := &rec.Runner
 	m.Every = int64(every / time.Second)
-	cgroup, _ := os.ReadFile("/proc/self/cgroup") // without it there is no systemd
+	cgroup, _ := os.ReadFile("/proc/self/cgroup") // a system without this file has no systemd
 	isPod := inPod() && os.Getpid() == 1
 	unit := backupUnit.FindSubmatch(cgroup)
 	job := cronPod.FindStringSubmatch(hostname())
@@ -107,7 +110,9 @@ func (rec *Recorder) OfCommand(every time.Duration, flags ...string) *Recorder {
 	return rec
 }
 
-// Limits for a repository that hangs. A disk that sleeps needs some seconds for its first answer.
+// While a task runs, its repository is probed every probeEvery. It counts as hanging if a probe
+// takes hangsAfter. That is long, because a disk that sleeps needs some seconds for its first
+// answer.
 const (
 	probeEvery = 10 * time.Second
 	hangsAfter = 20 * time.Second
@@ -116,23 +121,31 @@ const (
 // Attempt runs a task, and records its result. If the repository hangs meanwhile, Attempt records
 // that too, because the task may never return.
 func (rec *Recorder) Attempt(ctx context.Context, task discovery.BackupTask, do func() error) error {
-	known := rec.Runner.Schedule != "" || rec.isKnown() // rule 1
+	// A command by hand records no failure for an unknown repository (rule 1 of Recorder).
+	known := rec.Runner.Schedule != "" || rec.isKnown()
 	id := rec.backendID()
+	fail := func(err error) {
+		if known {
+			rec.note(rec.recordFailure(id, task, err))
+		}
+	}
+
 	running, end := context.WithCancel(ctx)
 	var probing sync.WaitGroup
 	probing.Go(func() {
-		for hangs := false; pause.For(running, probeEvery) == nil; {
+		hangs := false
+		for pause.For(running, probeEvery) == nil {
 			_, err := rec.list(running, hangsAfter)
-			switch was := hangs; {
-			case running.Err() != nil:
-			case errors.Is(err, errHangs):
-				hangs = true
-				if !was {
-					rec.Log.Warn("the backup repository hangs", "repository", rec.Location, logkey.Error, err)
-					rec.note(rec.failUnless(!known, id, task, err))
-				}
-			case was:
-				hangs = false
+			if running.Err() != nil {
+				continue
+			}
+			hungBefore := hangs
+			hangs = errors.Is(err, errHangs)
+			switch {
+			case hangs && !hungBefore:
+				rec.Log.Warn("the backup repository hangs", "repository", rec.Location, logkey.Error, err)
+				fail(err)
+			case !hangs && hungBefore:
 				rec.note(rec.end(func(f discovery.BackupFailure) bool {
 					return f.Backend == id && f.Cause == discovery.CauseHangs
 				}))
@@ -146,9 +159,10 @@ func (rec *Recorder) Attempt(ctx context.Context, task discovery.BackupTask, do 
 	case err == nil:
 		rec.note(rec.succeed(id, task))
 	case ctx.Err() != nil, repository.IsLocked(err), errors.Is(err, ErrStopped), errors.Is(err, ErrSkipped):
-		// These say nothing about the repository. If they last, the backup becomes overdue.
+		// Record nothing, because these errors say nothing about the repository. If they persist,
+		// ostor status reports that the backup is overdue.
 	default:
-		rec.note(rec.failUnless(!known, id, task, err))
+		fail(err)
 	}
 	return err
 }
@@ -166,7 +180,8 @@ func (rec *Recorder) note(err error) {
 // store has forgotten it since.
 func (rec *Recorder) isKnown() bool {
 	id := rec.backendID()
-	backends, _ := records(rec.FS, backendPrefix) // a store that cannot be read cannot record either
+	// Ignore the errors. If the store cannot be read, nothing can be recorded in it either.
+	backends, _ := records(rec.FS, backendPrefix)
 	failures, _ := discovery.ReadBackupFailures(rec.FS)
 	catalogs, _ := discovery.ReadCatalogs(rec.FS)
 	return slices.Contains(backends, id) || slices.ContainsFunc(catalogs, rec.describes) || rec.IsForgotten() ||
@@ -175,21 +190,22 @@ func (rec *Recorder) isKnown() bool {
 
 func (rec *Recorder) describes(c discovery.Catalog) bool { return c.Location == rec.Location }
 
-// backendID names the records of the repository. Unlike resolvedBackendID it follows no links,
-// because they may hang or be gone.
+// backendID returns the id under which the store keeps the records about this location. Unlike
+// resolvedBackendID it follows no symbolic links, because their targets may hang or be gone.
 func (rec *Recorder) backendID() string { return hashID(rec.Location) }
 
-func (rec *Recorder) failUnless(skip bool, id string, task discovery.BackupTask, err error) error {
-	if skip {
-		return nil
-	}
+// recordFailure records that a task has failed, together with a command that repeats the work.
+func (rec *Recorder) recordFailure(id string, task discovery.BackupTask, err error) error {
 	f := discovery.BackupFailure{Backend: id, Task: task, Location: rec.Location, Hostname: hostname(),
 		Maker: rec.Runner, Cause: rec.causeOf(err), Error: err.Error()}
-	// The flags of a command that has failed may be the mistake, and a verification mends nothing.
-	catalogs, _ := discovery.ReadCatalogs(rec.FS) // they only improve the advice
+
+	// Prefer to advise the command of the last good backup. If a command by hand has failed, its
+	// own flags may be the mistake. And repeating a verification would mend nothing.
+	catalogs, _ := discovery.ReadCatalogs(rec.FS) // the catalogs only improve the advice
 	i := slices.IndexFunc(catalogs, rec.describes)
-	if i >= 0 && catalogs[i].Maker != nil && f.Cause != discovery.CauseOther &&
-		(rec.Runner.Schedule == "" || task == discovery.TaskVerify) {
+	knowsLastRunner := i >= 0 && catalogs[i].Maker != nil
+	ownCommandIsUnfit := rec.Runner.Schedule == "" || task == discovery.TaskVerify
+	if knowsLastRunner && ownCommandIsUnfit && f.Cause != discovery.CauseOther {
 		f.Maker.Again = catalogs[i].Maker.Again
 		if catalogs[i].Maker.Schedule == "" {
 			f.Maker.Again = keepingAll(f.Maker.Again, rec.flags)
@@ -206,16 +222,22 @@ func (rec *Recorder) failUnless(skip bool, id string, task discovery.BackupTask,
 	return discovery.RecordBackupFailure(rec.FS, f)
 }
 
+// succeed clears the failures that the success of a task disproves. After a name backup it records
+// that the location has only names.
 func (rec *Recorder) succeed(id string, task discovery.BackupTask) error {
 	err := rec.end(func(f discovery.BackupFailure) bool {
 		own := f.Maker.SharesSchedule(&rec.Runner, f.Hostname == hostname())
 		switch {
 		case f.Backend != id:
-			return own && (f.Task == task || task == discovery.TaskBackup) // rule 2
-		case task == discovery.TaskBackup: // it has not read what a verification could not read
+			// The schedule has moved on to this repository (rule 2 of Recorder).
+			coversTask := f.Task == task || task == discovery.TaskBackup
+			return own && coversTask
+		case task == discovery.TaskBackup:
+			// A backup clears all failures, except that of a verification with an unknown cause.
+			// The backup has not read what that verification could not read.
 			return f.Task != discovery.TaskVerify || f.Cause != discovery.CauseOther
 		case task == discovery.TaskNameBackup:
-			return false // its record is replaced
+			return false // the record of the name backup is replaced below
 		}
 		return f.Task == task || f.Task == discovery.TaskLook
 	})
@@ -230,7 +252,8 @@ func (rec *Recorder) end(ended func(discovery.BackupFailure) bool) error {
 	return discovery.EndBackupFailures(rec.FS, ended)
 }
 
-// EndSchedule ends the failures of backup-every on this host, which runs without that setting.
+// EndSchedule clears the failures that scheduled backups have recorded on this host. A server calls
+// it if it runs without the setting backup-every.
 func (rec *Recorder) EndSchedule() {
 	rec.note(rec.end(func(f discovery.BackupFailure) bool {
 		return f.Maker.Schedule == discovery.ServerSchedule && f.Hostname == hostname()
@@ -266,7 +289,7 @@ func (rec *Recorder) isMissingDir() bool {
 	return !backend.IsURL(rec.Location) && errors.Is(err, fs.ErrNotExist)
 }
 
-// goneError marks the refusal of a backend that lacks the snapshots which it had.
+// goneError wraps an error which says that a backend no longer has the snapshots that it had.
 type goneError struct{ error }
 
 func (e goneError) Unwrap() error { return e.error }
@@ -291,7 +314,8 @@ func (rec *Recorder) Forget() error {
 	return rec.end(func(f discovery.BackupFailure) bool { return f.Backend == id })
 }
 
-// IsForgotten is true from Forget until the next backup to the location.
+// IsForgotten reports whether Forget was called for the location, and no backup to it has succeeded
+// since.
 func (rec *Recorder) IsForgotten() bool { return isForgotten(rec.FS, rec.Location) }
 
 func isForgotten(fsys fsbackend.FS, location string) bool {
@@ -299,12 +323,15 @@ func isForgotten(fsys fsbackend.FS, location string) bool {
 	return err == nil
 }
 
-// locationOf returns backup-dir as its backend spells it.
+// locationOf returns the setting backup-dir in its canonical form, as the backend's String method
+// does.
 func locationOf(text string) string {
 	if backend.IsURL(text) {
 		_, name, _ := strings.Cut(text, "://")
 		if bucket, _, _ := strings.Cut(name, "/"); strings.ContainsAny(bucket, ":@") {
-			return "s3://(not a bucket)" // it may have a secret, and no backend opens it
+			// Do not repeat the text, because it may contain a secret key. No backend opens such a
+			// URL anyway.
+			return "s3://(not a bucket)"
 		}
 		return "s3://" + path.Join(name)
 	}
@@ -315,12 +342,13 @@ func locationOf(text string) string {
 }
 
 func hostname() string {
-	name, _ := os.Hostname() // without one, all hosts count as the same
+	name, _ := os.Hostname() // hosts without a name all count as the same host
 	return name
 }
 
-// mounts names the mount namespace. That of a host keeps its name over a reboot.
+// mounts returns the name of this process's mount namespace. The namespace of the host itself has
+// the same name after a reboot.
 func mounts() string {
-	name, _ := os.Readlink("/proc/self/ns/mnt") // other systems have only one
+	name, _ := os.Readlink("/proc/self/ns/mnt") // systems without this link have only one namespace
 	return name
 }

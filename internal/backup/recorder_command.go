@@ -11,7 +11,8 @@ import (
 
 const keepFlag = "--keep"
 
-// quoted returns words for the end of a command line, each after a space.
+// quoted quotes each word for a shell, and puts a space before each, so that the result can be
+// appended to a command line.
 func quoted(words []string) string {
 	var b strings.Builder
 	for _, word := range words {
@@ -20,8 +21,9 @@ func quoted(words []string) string {
 	return b.String()
 }
 
-// keepingAll returns the recorded command line of an earlier backup. If it disagrees with the flags
-// of this backup on which snapshots stay, the result removes no snapshot.
+// keepingAll returns line, which is the recorded command of an earlier backup. If flags has another
+// --keep than line, it changes the command to --keep never, so that following the advice removes no
+// snapshot.
 func keepingAll(line string, flags []string) string {
 	_, ours := cutKeep(flags)
 	words, err := shell.Fields(line, func(string) string { return "" })

@@ -16,18 +16,20 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// Look records whether repositories are still there, so that a loss shows before the next backup.
-// It needs no passphrase. It looks at w.Location, if that is not "", and at each directory that a
-// process with the same mounts has written to. limit is how long a repository may take to answer.
+// Look checks whether the repositories are still there and records the result, so that a loss shows
+// before the next backup. It needs no passphrase. It checks rec.Location unless that is "", and
+// each directory to which a process with the same mounts has written. limit is how long a
+// repository may take to answer.
 //
-// A disk for backups by hand may be in a drawer, so it counts only while it has the newest backup.
+// A disk for backups by hand may be unplugged on purpose. So it is checked only while it has the
+// newest backup.
 func (rec *Recorder) Look(ctx context.Context, limit time.Duration) error {
 	return rec.look(ctx, limit, func(discovery.Catalog) bool { return false })
 }
 
-// Glance is Look for a command that must end. It leaves out repositories of continuous backups, and
-// those that are known to hang: a process that waits behind the lookup of another one cannot exit,
-// so each call would leave one behind.
+// Glance is like [Recorder.Look], but for a command that must be able to exit. It leaves out the
+// repositories of continuous backups, and the ones that are known to hang. A process that waits
+// behind another process's hanging lookup cannot exit, so each call would leave a process behind.
 func (rec *Recorder) Glance(ctx context.Context, limit time.Duration) error {
 	failures, err := discovery.ReadBackupFailures(rec.FS)
 	if err != nil {
@@ -37,7 +39,8 @@ func (rec *Recorder) Glance(ctx context.Context, limit time.Duration) error {
 		hangs := func(f discovery.BackupFailure) bool {
 			return f.Location == c.Location && f.Cause == discovery.CauseHangs
 		}
-		return c.Maker != nil && c.Maker.Every > 0 || slices.ContainsFunc(failures, hangs)
+		isContinuous := c.Maker != nil && c.Maker.Every > 0
+		return isContinuous || slices.ContainsFunc(failures, hangs)
 	})
 }
 
@@ -47,41 +50,65 @@ func (rec *Recorder) look(ctx context.Context, limit time.Duration, skip func(di
 		return err
 	}
 	for i, c := range catalogs {
-		isURL := backend.IsURL(c.Location)
-		sameView := !isURL && (c.Maker == nil && seesHost() || c.Maker != nil && c.Maker.Mounts == rec.Runner.Mounts)
-		if !isURL && c.Hostname != hostname() || !sameView && !rec.describes(c) || skip(c) {
+		if !rec.canCheck(c) || skip(c) {
 			continue
 		}
+
+		// Record the result in the name of the process that has made these backups.
 		other := *rec
 		other.Location = c.Location
 		if c.Maker != nil {
 			other.Runner = *c.Maker
-		} else if !rec.describes(c) { // nobody knows its flags, so the advice removes no snapshot
+		} else if !rec.describes(c) {
+			// The flags of that process are unknown, so advise a command that removes no snapshot.
 			other.Runner = discovery.BackupRunner{Store: rec.Runner.Store, Forget: other.forgetCommand(),
 				Again: other.command() + " --keep never"}
 		}
-		regular := c.Maker != nil && (c.Maker.Schedule != "" || c.Maker.Every > 0)
+
+		// A repository must be there if it has the newest backup, or if a schedule still uses it.
+		isNewest := i == 0
+		isScheduled := c.Maker != nil && (c.Maker.Schedule != "" || c.Maker.Every > 0)
+		isInUse := isScheduled && !slices.ContainsFunc(catalogs, c.IsSupersededBy)
 		var problem error
-		if i == 0 || regular && !slices.ContainsFunc(catalogs, c.IsSupersededBy) {
+		if isNewest || isInUse {
 			problem = other.find(ctx, c.Repository, limit)
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if err := other.saw(problem, rec.describes(c) && rec.Runner.Schedule == discovery.ServerSchedule); err != nil {
+		makesBackups := rec.describes(c) && rec.Runner.Schedule == discovery.ServerSchedule
+		if err := other.saw(problem, makesBackups); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// seesHost reports whether this process may judge a directory of which no runner is known, as in a
-// catalog of 0.4.0. The sandbox of a systemd unit may hide it, and the containers of a pod share
-// their host name, but not their mounts.
+// canCheck reports whether the location in a catalog means the same to this process as to the
+// process that has made the backups.
+func (rec *Recorder) canCheck(c discovery.Catalog) bool {
+	switch {
+	case backend.IsURL(c.Location):
+		return rec.describes(c)
+	case c.Hostname != hostname():
+		return false
+	case rec.describes(c):
+		return true
+	case c.Maker == nil:
+		return seesHost()
+	}
+	return c.Maker.Mounts == rec.Runner.Mounts
+}
+
+// seesHost reports whether this process sees the directories of the host. Only then may it check a
+// directory whose runner is unknown, as in a catalog of release 0.4.0. The sandbox of a systemd
+// unit may hide such a directory, and the containers of a pod share their host name but not their
+// mounts.
 func seesHost() bool { return os.Getenv("INVOCATION_ID") == "" && !inPod() }
 
-// saw records the result of a look. Only the process that makes the backups can be sure that it has
-// the rights and the keys of the repository, so the others do not report that they are refused.
+// saw records the result of one check. Only the process that makes the backups is sure to have the
+// rights and the keys for the repository. So any other process records only that the repository is
+// gone or hangs.
 func (rec *Recorder) saw(problem error, makesBackups bool) error {
 	id := rec.backendID()
 	isOwn := func(f discovery.BackupFailure) bool { return f.Backend == id && f.Task == discovery.TaskLook }
@@ -98,18 +125,19 @@ func (rec *Recorder) saw(problem error, makesBackups bool) error {
 	if !slices.ContainsFunc(failures, isOwn) {
 		rec.Log.Warn("the backup repository cannot be used", "repository", rec.Location, logkey.Error, problem)
 	}
-	return rec.failUnless(false, id, discovery.TaskLook, problem)
+	return rec.recordFailure(id, discovery.TaskLook, problem)
 }
 
-// NeedsBackup reports whether a backup should not wait for its time, because it may end a failure.
+// NeedsBackup reports whether the next backup should run at once, because its success would clear a
+// recorded failure, or because the repository was forgotten.
 func (rec *Recorder) NeedsBackup() bool {
-	failures, _ := discovery.ReadBackupFailures(rec.FS) // ostor status reports it
+	failures, _ := discovery.ReadBackupFailures(rec.FS) // ostor status reports an error of this read
 	return rec.IsForgotten() || slices.ContainsFunc(failures, func(f discovery.BackupFailure) bool {
 		return f.Backend == rec.backendID() && f.Cause != discovery.CauseOther && f.Cause != discovery.CauseOnlyNames
 	})
 }
 
-// find returns an error unless the backend has snapshots, and the repository with an id.
+// find returns an error unless the backend has snapshots, and has the repository with the given id.
 func (rec *Recorder) find(ctx context.Context, id string, limit time.Duration) error {
 	found, err := rec.list(ctx, limit)
 	switch {
@@ -125,8 +153,9 @@ func (rec *Recorder) find(ctx context.Context, id string, limit time.Duration) e
 
 var errHangs = fault.New(fault.Unavailable, "it has not answered")
 
-// listings has the running listing of each location, so that one that hangs holds one goroutine.
-var listings sync.Map // of *listing
+// listings maps each location to its running *listing. Callers share that listing, so a location
+// that hangs blocks only one goroutine.
+var listings sync.Map
 
 type listing struct {
 	done chan struct{}
@@ -139,7 +168,9 @@ func (rec *Recorder) list(ctx context.Context, limit time.Duration) ([]string, e
 	entry, running := listings.LoadOrStore(rec.Location, &listing{done: make(chan struct{})})
 	l := entry.(*listing)
 	if !running {
-		go func() { // nothing can wait for it: no context ends a call on a mount that hangs
+		// Nobody waits for this goroutine, because no context can interrupt a call on a mount that
+		// hangs.
+		go func() {
 			defer close(l.done)
 			defer listings.Delete(rec.Location)
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*limit)

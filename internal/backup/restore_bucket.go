@@ -22,10 +22,10 @@ import (
 	"ostor/nameserver"
 )
 
-// Path is the keys of a bucket that begin with a prefix.
+// Path selects the keys of a bucket that begin with a prefix.
 type Path struct{ Bucket, Prefix string }
 
-// ParsePath reads BUCKET or BUCKET/PREFIX, also after s3://.
+// ParsePath parses BUCKET or BUCKET/PREFIX, with or without s3:// before it.
 func ParsePath(text string) (p Path) {
 	p.Bucket, p.Prefix, _ = strings.Cut(strings.TrimPrefix(text, "s3://"), "/")
 	return p
@@ -39,15 +39,16 @@ func (p Path) String() string {
 	return p.Bucket + "/" + p.Prefix
 }
 
-// Part says what comes back into a running store.
+// Part says which bucket or prefix is restored into a running store, and how.
 type Part struct {
 	From      Path
-	As        Path // zero = From. Without a prefix, the keys stay as they are
+	As        Path // the target; zero = From. Without a prefix, the keys stay as they are
 	DryRun    bool
 	KeepNewer bool // only bring back what was deleted
 }
 
-// Check returns fault.Invalid for names that cannot be meant.
+// Check returns fault.Invalid if From or As is no valid name, or if their prefixes do not fit
+// together.
 func (p *Part) Check() error {
 	isFolder := func(prefix string) bool { return prefix == "" || strings.HasSuffix(prefix, "/") }
 	switch {
@@ -62,21 +63,21 @@ func (p *Part) Check() error {
 	return nil
 }
 
-// partRestore is one call of Bucket.
+// partRestore is the state of one call of [Restore.Bucket].
 type partRestore struct {
 	Part
 	volume   *volume
 	from, to *cluster.Bucket
-	isNew    bool // to must be made
-	given    bool // from has got another owner since the backup, and has that one here
+	isNew    bool // the target bucket must be created
+	given    bool // the bucket has changed its owner since the backup, and from has the new owner
 	accounts *account.Accounts
 }
 
 // Bucket restores a bucket or a prefix. It removes nothing that the backup lacks, and verifies all
 // that it needs before it changes anything.
 //
-// So it goes through the entries twice. The first pass reads what the second will write, and damage
-// in the snapshot stops it while the bucket is still as it was.
+// To do that, it goes through the entries twice. The first pass reads all that the second will
+// write. So damage in the snapshot stops the restore while the bucket is still unchanged.
 func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Result, err error) {
 	desc, err := daemon.FindVolume(e.FS, e.Config.Volume)
 	if err != nil {
@@ -96,7 +97,8 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 	entries := func() repository.Cursor {
 		return r.Repository.Below(ctx, tree, nameserver.ItemsBelow(p.from.ID, p.From.Prefix))
 	}
-	p.volume, err = openVolume(ctx, e, desc.ID, false)
+	const mayStart = false // a bucket is restored only into a running store
+	p.volume, err = openVolume(ctx, e, desc.ID, mayStart)
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +117,9 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 	if err := p.findTarget(ctx); err != nil {
 		return nil, err
 	}
-	if first, err := entries()(); err == nil && first == nil && (p.From.Prefix != "" || !p.isNew) {
+	// Restoring no object makes sense only if that brings back a whole, empty bucket.
+	mayBeEmpty := p.From.Prefix == "" && p.isNew
+	if first, err := entries()(); err == nil && first == nil && !mayBeEmpty {
 		return nil, fault.New(fault.NotFound, "the backup of %s has no objects in %q: check the name, or choose a "+
 			"time before the accident with --at", snapshot.Name, p.From)
 	}
@@ -139,8 +143,9 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 	return one.result, p.write(ctx, e, one, entries())
 }
 
-// findBucket sets p.from, and returns its pinned snapshot. Without At it goes back to before a
-// deletion.
+// findBucket finds the saved bucket, sets p.from, and returns the pinned snapshot that has it. If
+// r.At is zero and the newest snapshot lacks the bucket, it goes back to the last snapshot before
+// the bucket's deletion.
 func (r *Restore) findBucket(ctx context.Context, volume cluster.ServiceID,
 	p *partRestore) (*repository.Snapshot, error) {
 	look := func(name repository.SnapshotName) (*repository.Snapshot, error) {
@@ -172,8 +177,9 @@ func (r *Restore) findBucket(ctx context.Context, volume cluster.ServiceID,
 	return nil, fault.New(fault.NotFound, "no backup in %s has a bucket %q", r.Repository, p.From.Bucket)
 }
 
-// bucketIn returns nil if a tree has no such bucket, or one that is being deleted. Some of its
-// objects may be gone already, so an earlier snapshot is the better one.
+// bucketIn returns the bucket with this name in a tree, or nil. It also returns nil if the bucket
+// was being deleted. Some of its objects may be gone already, so an earlier snapshot is the better
+// choice.
 func (r *Restore) bucketIn(ctx context.Context, t repository.Tree, name string) (*cluster.Bucket, error) {
 	key := nameserver.BucketItem(name)
 	e, err := r.Repository.Below(ctx, t, key)()
@@ -184,7 +190,8 @@ func (r *Restore) bucketIn(ctx context.Context, t repository.Tree, name string) 
 	if err != nil {
 		return nil, err
 	}
-	intent := nameserver.RecordItem("/tmp/bucket-" + it.Bucket.ID.String()) // gateway/intent/FORMAT.md
+	// gateway/intent/FORMAT.md describes the record of a bucket's unfinished deletion.
+	intent := nameserver.RecordItem("/tmp/bucket-" + it.Bucket.ID.String())
 	if deletion, err := r.Repository.Below(ctx, t, intent)(); deletion != nil || err != nil {
 		return nil, err
 	}
@@ -197,8 +204,9 @@ var notCopied = []uint16{cluster.AttrPolicy, cluster.AttrLifecycle, cluster.Attr
 	cluster.AttrNotification, cluster.AttrReplication, cluster.AttrInventory, cluster.AttrAnalytics,
 	cluster.AttrPrincipals}
 
-// findTarget sets p.to. A bucket that must be made gets a new id, also under its old name. The id
-// of a deleted bucket is sealed: name servers refuse it, and remove its names.
+// findTarget sets p.to to the bucket that gets the objects. If that bucket must be created, it gets
+// a new id, even under its old name. The id of a deleted bucket is sealed: name servers refuse it,
+// and remove its names.
 func (p *partRestore) findTarget(ctx context.Context) error {
 	name := cmp.Or(p.As.Bucket, p.From.Bucket)
 	to, err := p.volume.getBucket(ctx, name)
@@ -206,13 +214,14 @@ func (p *partRestore) findTarget(ctx context.Context) error {
 	p.isNew = fault.KindOf(err) == fault.NoBucket
 	if err == nil {
 		return p.checkTarget()
-	} else if !p.isNew {
+	}
+	if !p.isNew {
 		return err
 	}
 	to = *p.from
 	to.Name = name
-	to.ID = cluster.BucketID(cluster.RandomID())
-	if name != p.From.Bucket { // the old id is sealed
+	to.ID = cluster.BucketID(cluster.RandomID()) // the old id is sealed
+	if name != p.From.Bucket {
 		to.Created = time.Now()
 		to.Attrs = slices.DeleteFunc(slices.Clone(to.Attrs), func(a cluster.Attribute) bool {
 			return slices.Contains(notCopied, a.ID)
@@ -229,7 +238,8 @@ func (p *partRestore) findTarget(ctx context.Context) error {
 	return err
 }
 
-// checkTarget refuses a bucket that exists, and would expose the objects or cannot hold them.
+// checkTarget refuses an existing target bucket if it would expose the objects to another owner, or
+// if it lacks the versioning or object lock that they need.
 func (p *partRestore) checkTarget() error {
 	locks := func(b *cluster.Bucket) bool { return cluster.GetAttribute(b.Attrs, cluster.AttrLock) != nil }
 	switch {
@@ -246,12 +256,14 @@ func (p *partRestore) checkTarget() error {
 	return nil
 }
 
-// setUp gives the restorer the rules of the target. Objects get new ids, because the store may
-// still have the old ones, or have them in its garbage queue.
+// setUp configures the restorer for the target bucket. Restored objects get new ids, because the
+// store may still have objects with the old ids, or have these ids in its garbage queue.
 func (p *partRestore) setUp(ctx context.Context, one *restorer, e *daemon.Env) (err error) {
 	one.adapt = func(it *nameserver.Item) (bool, error) { return p.adapt(ctx, it) }
 	one.newID = func(cluster.ObjectID) cluster.ObjectID { return cluster.NewObjectID() }
-	one.keepNewer, one.keepACLs, one.versioning = p.KeepNewer, !p.restoresACLs(), p.to.Versioning
+	one.keepNewer = p.KeepNewer
+	one.keepACLs = !p.restoresACLs()
+	one.versioning = p.to.Versioning
 	one.namer.buckets[p.to.ID] = p.to.Name
 	if p.isNew {
 		one.result.Buckets = 1
@@ -279,11 +291,13 @@ func (p *partRestore) setUp(ctx context.Context, one *restorer, e *daemon.Env) (
 // adapt moves an item to its new bucket and key. It drops what would be wrong there, such as the
 // state of a replication.
 //
-// The key of an encrypted object is bound to the id of its bucket and to its key. So the envelope
-// notes where the object came from. Otherwise it would be restored, and could never be read.
+// The encryption key of an object is bound to the id of its bucket and to its name. So adapt notes
+// in the envelope where the object came from. Otherwise the restored object could never be read.
 func (p *partRestore) adapt(ctx context.Context, it *nameserver.Item) (bool, error) {
-	// In the bucket itself, an upload that is gone was completed or aborted.
-	if it.Kind == nameserver.ItemChange || it.Kind == nameserver.ItemUpload && p.to.ID == p.from.ID {
+	// Do not bring uploads back into the same bucket. If one is gone from there, it was completed
+	// or aborted.
+	isEndedUpload := it.Kind == nameserver.ItemUpload && p.to.ID == p.from.ID
+	if it.Kind == nameserver.ItemChange || isEndedUpload {
 		return false, nil
 	}
 	e := &it.Entry
@@ -295,7 +309,8 @@ func (p *partRestore) adapt(ctx context.Context, it *nameserver.Item) (bool, err
 			return false, fault.New(fault.Invalid, "with the new prefix, the key %q would be too long", was.Key)
 		}
 	}
-	if e.PartCount > 0 { // the garbage queue can still have the old table
+	// Give the table of parts a new id, because the old table may still be in the garbage queue.
+	if e.PartCount > 0 {
 		e.Table = cluster.NewObjectID()
 	}
 	if p.givesObjects() {
@@ -318,7 +333,9 @@ func (p *partRestore) adapt(ctx context.Context, it *nameserver.Item) (bool, err
 	if err != nil {
 		return false, err
 	}
-	if envelope.Method == sse.Managed { // a store that was restored to an earlier time lacks later keys
+	// Check that the store has the key of SSE-S3. It lacks later keys if it was restored to an
+	// earlier time.
+	if envelope.Method == sse.Managed {
 		if _, err := p.accounts.ObjectKeyOf(ctx, account.ObjectKeyID(envelope.Outer)); err != nil {
 			return false, fault.Wrap(fault.Precondition, err, "the store could not decrypt %q", was.Key)
 		}
@@ -330,7 +347,7 @@ func (p *partRestore) adapt(ctx context.Context, it *nameserver.Item) (bool, err
 	return true, nil
 }
 
-// write changes the store, and says so in its audit log.
+// write runs the pass that changes the store, and records the restore in the store's audit log.
 func (p *partRestore) write(ctx context.Context, e *daemon.Env, one *restorer, entries repository.Cursor) (err error) {
 	log, done := e.Config.CommandAudit(e.FS)
 	defer done()

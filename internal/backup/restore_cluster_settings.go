@@ -9,7 +9,8 @@ import (
 	"ostor/internal/settings"
 )
 
-// reviewSettings goes through the settings that the restored store has for its hosts.
+// reviewSettings adjusts the cluster-wide settings of a restored store, and tells the user which of
+// them name files that its hosts need.
 //
 // It turns the scheduled backups off. The store may be a trial beside the real one, or go back to
 // an old snapshot on purpose. Its backups would then remove snapshots that somebody still needs.

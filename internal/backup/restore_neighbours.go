@@ -12,16 +12,17 @@ import (
 // Neighbours describes a prefix that selects more than the folder or the object of its name, as
 // run1 also selects run10/.
 type Neighbours struct {
-	Names     []string // the first of the other folders and objects; a folder ends with a slash
+	Names     []string // the first few other folders and objects; a folder ends with a slash
 	More      bool     // Names is not complete
 	HasFolder bool     // the snapshot has the folder whose name is the prefix
 	Changes   bool     // the restore may change objects that exist
 }
 
-// namedNeighbours is how many neighbours are named.
+// namedNeighbours is the most names that Neighbours.Names lists.
 const namedNeighbours = 5
 
-// checkNeighbours calls r.Neighbours if the prefix of a restore has any.
+// checkNeighbours calls r.Neighbours if the prefix of a restore also selects folders or objects
+// with longer names.
 func (r *Restore) checkNeighbours(ctx context.Context, p *partRestore, tree repository.Tree) error {
 	prefix := p.From.Prefix
 	if r.Neighbours == nil || prefix == "" || strings.HasSuffix(prefix, "/") {
@@ -41,10 +42,11 @@ func (r *Restore) checkNeighbours(ctx context.Context, p *partRestore, tree repo
 		from = key + "\x00"
 		if folder, _, found := strings.Cut(rest, "/"); found {
 			name = prefix + folder + "/"
-			from = prefix + folder + "0" // that character follows the slash, so the folder is skipped
+			// Skip the rest of the folder: "0" is the character after "/".
+			from = prefix + folder + "0"
 		}
 		switch {
-		case name == prefix, name == prefix+"/": // these were meant
+		case name == prefix, name == prefix+"/": // the user has meant these, so they are no neighbours
 		case len(n.Names) == namedNeighbours:
 			n.More = true
 		default:
@@ -74,7 +76,7 @@ func (r *Restore) firstKey(ctx context.Context, p *partRestore, tree repository.
 		if err != nil {
 			return "", err
 		}
-		if it.Kind != nameserver.ItemChange { // a restore drops these
+		if it.Kind != nameserver.ItemChange { // a restore of a bucket ignores waiting changes
 			return it.Entry.Key, nil
 		}
 	}

@@ -29,7 +29,8 @@ import (
 //
 //     Why: only the list of former owners says that an object of one of them has changed hands.
 //
-//  4. Objects lose their ACLs unless all that limited these ACLs applies again (restoresACLs).
+//  4. Objects lose their ACLs unless every restriction on these ACLs also applies in the target
+//     (restoresACLs).
 //
 //     Why: a public grant can be harmless behind a policy that denies it, or behind a public access
 //     block. In a bucket without them, or under a prefix that the policy does not name, it would
@@ -39,8 +40,9 @@ import (
 var ofTheOwner = []uint16{cluster.AttrOwners, cluster.AttrACL, cluster.AttrPolicy, cluster.AttrPrincipals,
 	cluster.AttrReplication}
 
-// followOwner gives p.from the owner that it has now, or had in the last backup before its
-// deletion. So a copy of it does not return the objects to a former owner.
+// followOwner gives p.from the bucket's current owner. For a deleted bucket, that is the owner in
+// the last snapshot before the deletion. So a restore under another name does not hand the objects
+// to a former owner.
 func (r *Restore) followOwner(ctx context.Context, p *partRestore, chosen *repository.Snapshot) error {
 	now, err := p.volume.getBucket(ctx, p.from.Name)
 	if err != nil && fault.KindOf(err) != fault.NoBucket {
@@ -78,31 +80,54 @@ func (r *Restore) followOwner(ctx context.Context, p *partRestore, chosen *repos
 	return nil
 }
 
-// continues reports whether a bucket is the saved one, also if a restore has given it another id.
+// continues reports whether b is the same bucket as the saved one. A restore may have given it
+// another id, but keeps its name and its time of creation.
 func (p *partRestore) continues(b *cluster.Bucket) bool {
-	return b != nil && b.Name == p.from.Name && (b.ID == p.from.ID || b.Created.Equal(p.from.Created))
+	if b == nil || b.Name != p.from.Name {
+		return false
+	}
+	return b.ID == p.from.ID || b.Created.Equal(p.from.Created)
 }
 
-// changesOwner is false for a bucket that was given to another account, which knows its former
+// changesOwner reports whether the target is another bucket, with another owner. It is false for
+// the saved bucket itself even if that was given to another account, because it knows its former
 // owners.
 func (p *partRestore) changesOwner() bool { return p.to.ID != p.from.ID && p.to.Owner != p.from.Owner }
 
-// givesObjects also holds for a new bucket of the same account, which does not know the former
-// owners.
+// givesObjects reports whether the restored objects must belong to the owner of the target. That is
+// so if the target has another owner, and also for another bucket of the same account that does not
+// have the same list of former owners.
 func (p *partRestore) givesObjects() bool {
-	return p.changesOwner() || p.to.ID != p.from.ID && !p.same(cluster.AttrOwners)
+	if p.to.ID == p.from.ID {
+		return false
+	}
+	return p.changesOwner() || !p.same(cluster.AttrOwners)
 }
 
-// restoresACLs is false where a saved grant could allow more than it did, or than the bucket does.
+// restoresACLs reports whether the objects keep their saved ACLs. They do not if a saved grant
+// could allow more in the target than it did at the time of the backup, or more than the target
+// bucket allows.
 func (p *partRestore) restoresACLs() bool {
-	switch {
-	case p.given && p.to.ID != p.from.ID, p.givesObjects(), !p.same(cluster.AttrPublic), !p.same(cluster.AttrOwnership):
+	sameBucket := p.to.ID == p.from.ID
+	if p.given && !sameBucket {
 		return false
-	case cluster.GetAttribute(p.from.Attrs, cluster.AttrPolicy) == nil: // nothing has denied what they grant
+	}
+	if p.givesObjects() || !p.same(cluster.AttrPublic) || !p.same(cluster.AttrOwnership) {
+		return false
+	}
+	// Without a policy, nothing has denied what the ACLs grant.
+	if cluster.GetAttribute(p.from.Attrs, cluster.AttrPolicy) == nil {
 		return true
 	}
-	return cmp.Or(p.As.Prefix, p.From.Prefix) == p.From.Prefix &&
-		(p.to.ID == p.from.ID || p.same(cluster.AttrPolicy) && p.same(cluster.AttrPrincipals))
+
+	// The policy may have denied a grant, so it must apply to the restored keys in the same way.
+	if cmp.Or(p.As.Prefix, p.From.Prefix) != p.From.Prefix {
+		return false
+	}
+	if sameBucket {
+		return true
+	}
+	return p.same(cluster.AttrPolicy) && p.same(cluster.AttrPrincipals)
 }
 
 // same reports whether the saved bucket and the target have the same value of a setting.

@@ -15,9 +15,11 @@ import (
 
 // A snapshot has the large settings of a bucket as the name server has them: in pieces, which are
 // records (package overflow). A restore joins the pieces, and gives the whole values to the name
-// server of the new bucket, which need not be the one that the name of a piece would select.
+// server of the new bucket. It cannot restore the pieces as ordinary records, because the name of a
+// piece may select another name server.
 
-// isPiece reports whether an item is a record that is restored with its bucket.
+// isPiece reports whether an item is a piece of a bucket's large setting. Such a record is restored
+// together with its bucket.
 func isPiece(it *nameserver.Item) bool {
 	return it.Record != nil && strings.HasPrefix(it.Record.Name, overflow.Directory)
 }
@@ -72,14 +74,17 @@ func (r *restorer) restoreBucket(ctx context.Context, saved *cluster.Bucket) err
 		return err
 	}
 	err = r.volume.createBucket(ctx, b)
-	if fault.KindOf(err) == fault.Exists { // an earlier try may have ended between two calls
+	// An earlier try may have created the bucket, and then stopped before it had added all
+	// settings.
+	if fault.KindOf(err) == fault.Exists {
 		_, later := splitSettings(b.Attrs)
 		return r.volume.addSettings(ctx, b.Name, later)
 	}
 	return err
 }
 
-// createBucket makes a bucket whose attributes have their whole values.
+// createBucket creates a bucket, with several calls if its settings are too large for one. The
+// attributes of b must have their whole values.
 func (v *volume) createBucket(ctx context.Context, b *cluster.Bucket) error {
 	server, err := v.NameServerOfBucket(b.Name)
 	if err != nil {
@@ -94,8 +99,9 @@ func (v *volume) createBucket(ctx context.Context, b *cluster.Bucket) error {
 	return v.addSettings(ctx, b.Name, later)
 }
 
-// splitSettings returns the attributes that fit into one call, and the others. Only deferred values
-// come later, so a bucket never exists without the settings that decide about access.
+// splitSettings divides attributes into those that fit into the call that creates the bucket, and
+// those that are set later. Only deferred values come later (overflow.IsDeferred), so a bucket
+// never exists without the settings that decide about access.
 func splitSettings(all []cluster.Attribute) (first, later []cluster.Attribute) {
 	room := overflow.MaxDeferredBytes
 	for _, a := range all {

@@ -10,11 +10,12 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestLargeSettings restores a bucket whose settings are in pieces, and exceed one call together:
-// into a new store, and after its deletion.
+// TestLargeSettings restores a bucket whose settings are stored in pieces, and together are too
+// large for one call. It restores the bucket into a new store, and into the same store after its
+// deletion.
 func TestLargeSettings(t *testing.T) {
 	m, _ := modelOf(t)
-	m.backup() // the next one has only the changes
+	m.backup() // so that the next backup saves the settings as changes
 	ctx := t.Context()
 	saved := []cluster.Attribute{
 		{ID: cluster.AttrWebsite, Value: bytes.Repeat([]byte("w"), 100<<10)},

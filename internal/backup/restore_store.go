@@ -26,7 +26,9 @@ type NewStore struct {
 	Config daemon.Config
 	Log    *slog.Logger
 	Say    func(string) // gets notes for the user; may be nil
-	// The numbers of name servers, and of object servers in each class. 0 = as in the backup.
+
+	// Names is the number of name servers, and Objects the number of object servers in each storage
+	// class. 0 = as in the backup.
 	Names, Objects int
 }
 
@@ -36,8 +38,8 @@ func (to *NewStore) say(format string, args ...any) {
 	}
 }
 
-// Store restores everything into an empty directory. It continues a restore of the same snapshot
-// that was interrupted. After damage in the backup the directory is empty again.
+// Store restores the whole store into an empty directory. It continues an interrupted restore of
+// the same snapshot. If the backup turns out to be damaged, it empties the directory again.
 func (r *Restore) Store(ctx context.Context, to NewStore) (*Result, error) {
 	if err := checkOutside(to.Dir, r.Repository.String()); err != nil {
 		return nil, err
@@ -69,9 +71,9 @@ func (r *Restore) Store(ctx context.Context, to NewStore) (*Result, error) {
 	return result, dir.finish()
 }
 
-// fill restores the files and all volumes. The servers run in this process, and the marker of dir
-// keeps others from starting. At the end it records the repository and the snapshot, as a backup
-// would have.
+// fill restores the files and all volumes. The servers run in this process, and the marker file in
+// dir keeps other services from starting. At the end, fill records the repository and the snapshot
+// in the new store, as a backup would have done.
 func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, snap *repository.Snapshot,
 	result *Result) error {
 	e, err := daemon.OpenEnv(to.Config, to.Dir, to.Log)
@@ -79,7 +81,8 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, snap *rep
 		return err
 	}
 	e.WarnOfMount()
-	e.Restores, e.Config.Key = true, "" // the keys go to the mount
+	e.Restores = true
+	e.Config.Key = "" // use the restored cluster keys, which are on the mount
 	if !dir.continues {
 		if err := r.layOut(ctx, e, to, snap); err != nil {
 			return err
@@ -93,16 +96,18 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, snap *rep
 	}
 	r.Bar.SetTotal(bytesOf(snap), true)
 	for _, saved := range snap.Volumes {
-		v, err := openVolume(ctx, e, saved.ID, true)
+		const mayStart = true
+		v, err := openVolume(ctx, e, saved.ID, mayStart)
 		if err != nil {
 			return err
 		}
-		// Objects keep their lineage, so the next backup need not read them.
 		all := r.newRestorer(v, saved.Tree, result)
 		all.mode = writing
+		// Objects keep their lineage, so the next backup need not read them.
 		all.newID = relocate.Successor
 		all.empty = !dir.continues
-		all.adapt = func(it *nameserver.Item) (bool, error) { // deleted buckets keep names for a while
+		// Leave out the items of deleted buckets. Name servers keep such names for a while.
+		all.adapt = func(it *nameserver.Item) (bool, error) {
 			return it.In == 0 || all.namer.buckets[it.In] != "", nil
 		}
 		err = all.run(ctx, r.Repository.Below(ctx, saved.Tree, nil))
@@ -111,8 +116,9 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, snap *rep
 		if err := cmp.Or(err, closing); err != nil {
 			return err
 		}
-		// A kill loses guards, which are not synced. The search for orphans would keep their
-		// objects for ever, because they are from the first day of the name servers.
+		// The kill of an earlier restore may have lost guards, because guards are not synced. So
+		// delete the objects without a name here. The search for orphans would keep them for ever,
+		// because they are from the first day of the name servers.
 		if dir.continues {
 			if err := repair.DeleteUnnamed(ctx, e, desc); err != nil {
 				return fmt.Errorf("delete what the interrupted restore has left: %w", err)
@@ -146,8 +152,8 @@ func (r *Restore) layOut(ctx context.Context, e *daemon.Env, to *NewStore, snap 
 	return err
 }
 
-// makeVolume makes a volume with the saved id. A new volume gets the lowest free id, so it passes
-// the lower ones as taken.
+// makeVolume creates an empty volume with the saved id. A new volume always gets the lowest free
+// id, so makeVolume passes all lower ids as taken.
 func makeVolume(e *daemon.Env, to *NewStore, saved *repository.Volume) error {
 	var lower []cluster.ServiceID
 	for id := cluster.NewServiceID(cluster.TypeVolume, 1); id < saved.ID && len(lower) < 1<<16; id++ {

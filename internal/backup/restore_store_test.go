@@ -14,13 +14,14 @@ import (
 )
 
 // TestContinuedRestoreLeavesNoOrphans interrupts a restore that has objects without guards, as a
-// kill leaves them. They are more than the search for orphans would believe.
+// kill leaves them. The continued restore must delete them, although they are so many that the
+// search for orphans would not dare to.
 func TestContinuedRestoreLeavesNoOrphans(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts stores on the disk several times")
 	s := serve(t, t.TempDir())
 	want := map[string]string{}
-	for i := range 16 { // on all name servers
+	for i := range 16 { // enough buckets to use all name servers
 		bucket := fmt.Sprint("bucket", i)
 		s.do("PUT "+bucket, "")
 		want[bucket+"/key"] = padded(i)
@@ -70,7 +71,7 @@ func TestContinuedRestoreLeavesNoOrphans(t *testing.T) {
 
 	next := serve(t, to.Dir)
 	next.has(want)
-	v := must.Get(openVolume(t.Context(), next.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
+	v := next.openRunning()
 	if n := left(v); n != 0 {
 		t.Errorf("%d orphans are left", n)
 	}

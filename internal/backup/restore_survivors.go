@@ -15,15 +15,17 @@ import (
 	"ostor/internal/base/pause"
 )
 
-// The processes of a store outlive the loss of its files. If its directory was only emptied, they
-// write heartbeats and logs there again. They would also take the restored services for their own,
-// because these have the same ids and generations. Such a survivor ends when it finds the marker of
-// a restore in a directory without volumes, for which it looks every N.
+// The processes of a store can survive the loss of its files. If the store's directory was only
+// emptied, these survivors write heartbeats and logs there again. They would also take the restored
+// services for their own, because those have the same ids and generations. So each process checks
+// every N (the unit of leases) whether its directory has the marker of a restore and no volumes,
+// and exits if so.
 
-// survivorLooks is how many of these looks a restore waits for.
+// A restore waits as long as survivors take for survivorLooks checks of the marker.
 const survivorLooks = 3
 
-// formerLogs is the directory that gets the logs of survivors, which no backup has.
+// formerLogs is the directory to which a restore moves the logs of survivors, because these logs
+// are in no backup.
 const formerLogs = "logs-before-restore"
 
 // wasEmptied reports whether dir had a store, and has at most what survivors write: no volume, no
@@ -37,13 +39,17 @@ func wasEmptied(dir string, c daemon.Config) bool {
 		return false
 	}
 	control, err := os.ReadDir(filepath.Join(dir, "control"))
-	if err != nil && has("control") || slices.ContainsFunc(control, func(e fs.DirEntry) bool { return !e.IsDir() }) {
+	if err != nil && has("control") {
+		return false
+	}
+	if slices.ContainsFunc(control, func(e fs.DirEntry) bool { return !e.IsDir() }) {
 		return false
 	}
 	return has(discovery.HostsDir) || daemon.HasServed(c, dir)
 }
 
-// outlastSurvivors waits until they have seen the marker, and moves their logs out of the way.
+// outlastSurvivors waits until any processes of the former store have seen the marker and exited.
+// Then it moves their logs to formerLogs.
 func (t *target) outlastSurvivors(ctx context.Context, to *NewStore) error {
 	profile, err := to.Config.LeaseProfile()
 	if err != nil {

@@ -19,28 +19,31 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// target is the directory into which a whole store is restored. Its marker is made first and
-// removed last, and keeps services from starting. So all that a directory with a marker has of a
-// store is from a restore, and may be removed.
+// target is the directory into which a whole store is restored. The restore creates a marker file
+// in it first, and removes that file last. The marker keeps services from starting. So in a
+// directory with a marker, all files of a store come from a restore, and may be removed.
 //
 // The marker gets the plan of the restore: its repository, its snapshot and the numbers of servers.
-// A restore continues only if it finds its own plan there. Any other begins anew, because it would
-// mix two snapshots.
+// A restore continues only if it finds its own plan there. Any other restore starts over, because
+// it would otherwise mix two snapshots.
 type target struct {
 	dir       string
-	marker    *os.File // locked
-	plan      string   // is in the marker once the volumes exist
-	continues bool
-	made      bool // the directory did not exist
+	marker    *os.File // is locked while this restore runs
+	plan      string   // is written to the marker once the volumes exist
+	continues bool     // the marker had the same plan, so an interrupted restore is continued
+	made      bool     // the directory did not exist
 }
 
 var (
-	mainDirs  = []string{"volumes", "services", "control"} // each store has all; Docker has volumes too
+	// Every store has all of mainDirs. One of them is no proof of a store: Docker has a directory
+	// "volumes" too.
+	mainDirs  = []string{"volumes", "services", "control"}
 	storeDirs = slices.Concat(mainDirs, logDirs)
 )
 
 // CheckTarget returns fault.Exists unless a directory is empty, missing or an unfinished restore.
-// The directories of the host may lie in it, and what the survivors of a lost store have written.
+// The directory may also contain the local directories of this host, and what the surviving
+// processes of a lost store have written.
 func CheckTarget(dir string, c daemon.Config) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -68,8 +71,8 @@ func CheckTarget(dir string, c daemon.Config) error {
 	return nil
 }
 
-// checkOutside refuses a directory in the folders of the repository or of a store. Their owners
-// remove files there, and take foreign ones for damage.
+// checkOutside refuses to restore into a directory that is inside the folders of the repository or
+// of a store. Backups and servers remove files there, and take foreign files for damage.
 func checkOutside(dir, repo string) error {
 	isInside := func(name string) bool { return parse.IsBelow(dir, filepath.Join(repo, name)) }
 	if filepath.IsAbs(repo) && slices.ContainsFunc(repository.Dirs(), isInside) {
@@ -92,8 +95,8 @@ func checkOutside(dir, repo string) error {
 	return nil
 }
 
-// claimTarget makes and locks the marker. It is durable before anything else is written, so that a
-// power cut leaves no part of a store without it.
+// claimTarget creates and locks the marker in the target directory. The marker is durable before
+// anything else is written, so that a power cut never leaves a part of a store without it.
 func claimTarget(ctx context.Context, to *NewStore, plan string) (_ *target, err error) {
 	dir := to.Dir
 	c := to.Config
@@ -141,8 +144,7 @@ func claimTarget(ctx context.Context, to *NewStore, plan string) (_ *target, err
 	if t.continues {
 		return t, nil
 	}
-	// On a shared file system, the survivors on other hosts may not have written anything yet.
-	if !t.made && (wasEmptied(dir, c) || len(before) == 0 && daemon.SchemeOf(dir) != "file") {
+	if !t.made && mayHaveSurvivors(dir, c, len(before) > 0) {
 		if err := t.outlastSurvivors(ctx, to); err != nil {
 			return nil, err
 		}
@@ -150,9 +152,19 @@ func claimTarget(ctx context.Context, to *NewStore, plan string) (_ *target, err
 	return t, t.clear()
 }
 
-// checkAlone refuses a restore that could disturb another one. locking is the result of locking the
-// marker. Without locks, only the operator knows whether the restore that made the marker has
-// ended.
+// mayHaveSurvivors reports whether processes of a former store may still use dir. hadPlan says that
+// the marker had the plan of an earlier restore.
+func mayHaveSurvivors(dir string, c daemon.Config, hadPlan bool) bool {
+	if wasEmptied(dir, c) {
+		return true
+	}
+	// On a shared file system, survivors on other hosts may not have written anything yet.
+	return !hadPlan && daemon.SchemeOf(dir) != "file"
+}
+
+// checkAlone refuses a restore that could disturb another restore. locking is the result of locking
+// the marker. If the file system has no locks, only the operator knows whether the restore that
+// made the marker has ended.
 func checkAlone(dir string, locking error, otherMayRun bool) error {
 	switch {
 	case errors.Is(locking, syscall.EWOULDBLOCK):
@@ -164,8 +176,8 @@ func checkAlone(dir string, locking error, otherMayRun bool) error {
 	return nil
 }
 
-// clear removes what a restore has made. The plan goes first: if a kill left it beside half of the
-// files, the next restore would continue with them.
+// clear removes all that a restore has created, except the marker. It erases the plan first. If a
+// kill left the plan beside half of the files, the next restore would continue with them.
 func (t *target) clear() error {
 	if err := t.marker.Truncate(0); err != nil {
 		return err
@@ -181,7 +193,8 @@ func (t *target) clear() error {
 	return fsbackend.SyncHostDir(t.dir)
 }
 
-// laidOut lets the next restore with the same plan continue.
+// laidOut writes the plan to the marker. From then on, a restore with the same plan continues
+// instead of starting over.
 func (t *target) laidOut() error {
 	if _, err := t.marker.WriteAt([]byte(t.plan), 0); err != nil {
 		return err
@@ -189,7 +202,7 @@ func (t *target) laidOut() error {
 	return t.marker.Sync()
 }
 
-// finish lets services start.
+// finish removes the marker, which allows the services of the store to start.
 func (t *target) finish() error {
 	if err := os.Remove(t.marker.Name()); err != nil {
 		return err
@@ -204,7 +217,8 @@ func (t *target) abandon() error {
 	}
 	err := t.finish()
 	if t.made {
-		_ = os.Remove(t.dir) // unless the directories of the host are in it
+		// This fails if the local directories of the host are in it, and the directory then stays.
+		_ = os.Remove(t.dir)
 	}
 	return err
 }

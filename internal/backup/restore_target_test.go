@@ -20,11 +20,11 @@ func TestTwoRestoresStayApart(t *testing.T) {
 		locking              error
 		otherMayRun, refused bool
 	}{
-		{nil, true, false}, // it was killed, and its lock is gone
+		{nil, true, false}, // the other restore was killed, and its lock is gone
 		{syscall.EWOULDBLOCK, true, true},
-		{syscall.EWOULDBLOCK, false, true}, // --takeover does not beat a lock
+		{syscall.EWOULDBLOCK, false, true}, // --takeover does not override a lock that is held
 		{syscall.ENOLCK, true, true},
-		{syscall.ENOLCK, false, false}, // the first restore, or --takeover
+		{syscall.ENOLCK, false, false}, // without locks, the first restore may run, and so may one with --takeover
 	} {
 		if err := checkAlone("new", c.locking, c.otherMayRun); errors.Is(err, fault.Busy) != c.refused {
 			t.Errorf("%+v: got %v", c, err)
@@ -32,7 +32,8 @@ func TestTwoRestoresStayApart(t *testing.T) {
 	}
 }
 
-// Only what the survivors of a lost store write may make way for a restore.
+// TestTargetWithRemains checks that a restore accepts a directory that is not empty only if all its
+// files come from the surviving processes of a lost store.
 func TestTargetWithRemains(t *testing.T) {
 	t.Parallel()
 	const heartbeat = "control/hosts/1/heartbeat "

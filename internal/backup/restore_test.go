@@ -34,8 +34,9 @@ func (m *model) restore(part Part, at time.Time) (*Result, error) {
 
 var bucketOne = Part{From: Path{Bucket: "one"}}
 
-// TestTakenIDs restores versions whose ids and null version newer ones have, as in a bucket that
-// was made again on another name server.
+// TestTakenIDs restores versions whose ids belong to newer versions by now, the null version
+// included. That happens in a bucket that was created again on another name server. The key must
+// end up with all versions, old and new.
 func TestTakenIDs(t *testing.T) {
 	m, alice := modelOf(t)
 	alice.do("PUT one/a", m.newBody(3000))
@@ -72,15 +73,19 @@ func TestTakenIDs(t *testing.T) {
 		t.Fatalf("the key has %v,\nwant a new copy, %v,\nand %v", has, newer, saved)
 	}
 	for i, v := range has[4:] {
-		if v.fingerprint != saved[i].fingerprint || !m.reads(b, "a", v) ||
-			i < 3 && !strings.HasPrefix(v.id, saved[i].id) {
+		// The id of a saved version is kept, or begins its spare id. Only the null version gets a
+		// wholly new one.
+		idFits := i >= 3 || strings.HasPrefix(v.id, saved[i].id)
+		if v.fingerprint != saved[i].fingerprint || !m.reads(b, "a", v) || !idFits {
 			t.Errorf("%v is not %v, or cannot be read", v, saved[i])
 		}
 	}
 	alice.do("DELETE one/a?versionId="+has[4].id, "")
 }
 
-// TestOlderObjectOfAnotherBucket must not get a successor of long ago either.
+// TestOlderObjectOfAnotherBucket restores an object over an older version in another bucket. The
+// restored object must get the present time. Otherwise lifecycle rules would count the older
+// version as noncurrent since long ago.
 func TestOlderObjectOfAnotherBucket(t *testing.T) {
 	m, alice := modelOf(t)
 	alice.do("PUT two", "")
@@ -134,7 +139,8 @@ func TestObjectsStayWithTheNewOwner(t *testing.T) {
 	check("a restore of the store", m.look()["one"])
 }
 
-// TestOwnerOfARestoredBucket gives a bucket away that has got another id from a restore.
+// TestOwnerOfARestoredBucket changes the owner of a bucket that has got a new id from a restore. A
+// later restore under another name must belong to the new owner.
 func TestOwnerOfARestoredBucket(t *testing.T) {
 	longtest.OrRace(t, "starts a store on the disk for one rare case")
 	m, alice := modelOf(t)
@@ -176,7 +182,9 @@ func TestLifecycleRulesAfterARestore(t *testing.T) {
 	time.Sleep(time.Until(m.backup().Snapshot.Name.Time))
 	alice.do("PUT two/a", "newer")
 	b := m.look()["one"]
-	for _, days := range []int{-9, -8} { // only their number protects the first one
+	// Add two versions that the backup lacks. The first is old enough to expire, so only
+	// NewerNoncurrentVersions protects it.
+	for _, days := range []int{-9, -8} {
 		must.Get(must.Get(m.volume.KeysFor(b.ID, "a")).CreateEntry(t.Context(), cluster.CreateEntryRequest{Bucket: b.ID,
 			Versioning: b.Versioning, Entry: cluster.Entry{Key: "a", Modified: time.Now().AddDate(0, 0, days),
 				Owner: b.Owner, ETag: etagOf("")}}))
@@ -189,7 +197,8 @@ func TestLifecycleRulesAfterARestore(t *testing.T) {
 		}
 	}
 
-	// An object that replaces a newer one must not expire at once.
+	// A restored object that replaces a newer one must get the present time, so that it does not
+	// expire at once.
 	alice.do("PUT two?lifecycle", fmt.Sprintf(expireOldVersions, 1))
 	begun := time.Now()
 	must.Get(m.restore(Part{From: Path{Bucket: "two"}}, time.Time{}))
@@ -198,7 +207,8 @@ func TestLifecycleRulesAfterARestore(t *testing.T) {
 	}
 }
 
-// TestFlippedBitIsRepaired damages the pool file of an object that nobody has read since.
+// TestFlippedBitIsRepaired flips a bit in the pool file of an object. A restore must find and
+// repair the damage, although no client has read the object since.
 func TestFlippedBitIsRepaired(t *testing.T) {
 	t.Parallel()
 	s := serve(t, t.TempDir())

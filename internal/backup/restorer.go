@@ -18,44 +18,48 @@ import (
 	"ostor/nameserver"
 )
 
-// Restore has what both kinds of restores need.
+// Restore has the options for restoring a whole store ([Restore.Store]) or one bucket
+// ([Restore.Bucket]).
 type Restore struct {
 	Reader
 	Repository  *repository.Repository
 	At          time.Time // use the newest snapshot up to this time; zero = the newest
 	SkipDamaged bool      // leave out objects whose contents are damaged, instead of failing
 	Bar         *progress.Bar
-	// Changed hears of each object for which something is done, one at a time.
+
+	// Changed is called for each object whose action is not Unchanged. The calls are not
+	// concurrent.
 	Changed func(Action, Object)
-	// Neighbours hears that a prefix selects more than its name suggests, before anything is
-	// changed. Its error ends the restore. It may be nil.
+
+	// Neighbours is called if a prefix selects more than its name suggests, before anything is
+	// changed. If it returns an error, the restore stops. It may be nil.
 	Neighbours func(Neighbours) error
 
-	opened func(*volume) // for tests
+	opened func(*volume) // lets tests see each volume that is opened
 }
 
 // Action is what a restore does about an object.
 type Action string
 
-// The actions.
+// These are the actions of a restore.
 const (
 	Unchanged Action = "unchanged"
-	Added     Action = "add"     // a missing version or upload
-	Replaced  Action = "replace" // a newer object, which is gone then
-	Covered   Action = "revert"  // a newer version or delete marker, which stays as an old version
-	Hidden    Action = "hide"    // an older version, by a delete marker that was removed since
-	Refilled  Action = "repair"  // its content was lost in the store
-	Retagged  Action = "update"  // only its tags or its ACL differ
-	Kept      Action = "keep"    // the store has a newer object in its place
-	Damaged   Action = "damaged" // the backup does not have its content
+	Added     Action = "add"     // a missing version or upload is added
+	Replaced  Action = "replace" // a newer object is overwritten, and is gone
+	Covered   Action = "revert"  // a newer version or delete marker becomes noncurrent
+	Hidden    Action = "hide"    // a delete marker that was removed since is put back, and hides an older version
+	Refilled  Action = "repair"  // content that the store has lost is put back
+	Retagged  Action = "update"  // only the tags or the ACL are put back
+	Kept      Action = "keep"    // the store has a newer object, which is left alone
+	Damaged   Action = "damaged" // the object is skipped, because the backup lacks its content
 )
 
 // Result says what a restore has done.
 type Result struct {
-	Snapshot repository.SnapshotName // that was restored
-	Buckets  int                     // that were made
-	Objects  map[Action]int64        // versions and uploads
-	Bytes    int64                   // of the changed objects
+	Snapshot repository.SnapshotName // the snapshot that was restored
+	Buckets  int                     // the number of buckets that were created
+	Objects  map[Action]int64        // the number of versions and uploads for each action
+	Bytes    int64                   // the total size of the objects that were written
 }
 
 // ErrNoSnapshot says that there is no backup to restore.
@@ -84,8 +88,8 @@ func (r *Restore) snapshots(ctx context.Context) ([]repository.SnapshotName, err
 type mode uint8
 
 const (
-	planning mode = iota // only decides
-	checking             // also reads the contents that it would need
+	planning mode = iota // only decides what to do, for a dry run
+	checking             // also reads and verifies the contents that it would write
 	writing
 )
 
@@ -96,23 +100,30 @@ const (
 type restorer struct {
 	*Restore
 	volume *volume
-	tree   repository.Tree // has the items
+	tree   repository.Tree // has the items to restore
 	mode   mode
-	// adapt changes an item for its bucket and key in the store. False leaves the item out.
+
+	// adapt changes an item for its bucket and key in the store. If it returns false, the item is
+	// left out.
 	adapt func(*nameserver.Item) (bool, error)
-	// newID returns the id for the copy of an object.
-	newID      func(old cluster.ObjectID) cluster.ObjectID
-	empty      bool                                  // the store has none of the items
-	keepNewer  bool                                  // never replace or hide what the store has
-	owners     map[cluster.BucketID]*access.Settings // of the targets with former owners, by the saved bucket
-	keepACLs   bool                                  // of the objects that the store has
-	rules      *lifecycle.Configuration              // of the bucket, or nil
-	versioning cluster.Versioning                    // of the bucket in which objects are replaced
+
+	// newID returns the id for the restored copy of an object.
+	newID func(old cluster.ObjectID) cluster.ObjectID
+
+	// owners has the settings of each target bucket that has former owners, by the id of the saved
+	// bucket.
+	owners map[cluster.BucketID]*access.Settings
+
+	empty      bool                     // the store has none of the items
+	keepNewer  bool                     // never replace or hide what the store has
+	keepACLs   bool                     // never change the ACL of an object that the store has
+	rules      *lifecycle.Configuration // the lifecycle rules of the target bucket, or nil
+	versioning cluster.Versioning       // the versioning of the target bucket
 	namer      namer
 
-	buffers chan *[2][]byte // one for each large object that is being written
+	buffers chan *[2][]byte // a pair of buffers for each large object that is written at a time
 	copies  sharedCopies
-	marked  *spill.Table // linkPair the objects that are known to be damaged in the store
+	marked  *spill.Table // has the linkPair of each object that is known to be damaged in the store
 
 	largeBucket sync.Mutex // is held while the large settings of a bucket are in memory
 
@@ -129,25 +140,30 @@ func (r *Restore) newRestorer(v *volume, tree repository.Tree, result *Result) *
 		namer:  namer{v.Volume().ID, map[cluster.BucketID]string{}}}
 }
 
-// work is an item on its way into the store.
+// work is one item that is being restored.
 type work struct {
 	*nameserver.Item
 	entry   *repository.Entry
 	objects []object
-	small   func() ([][]byte, error) // returns the only blob of a small object at position
-	at      int
-	owners  *access.Settings // nil without former owners
-	newID   func(old cluster.ObjectID) cluster.ObjectID
-	wrong   func() ([]repository.Ref, error) // see judge
 
-	// Old versions wait for the current one, so that clients never take one of them for it.
+	// small reads the blobs of all small objects in this item's batch, once for the whole batch.
+	// The item's only blob has the index at. small is nil unless the item is one small object.
+	small func() ([][]byte, error)
+	at    int
+
+	owners *access.Settings // nil unless the target bucket has former owners
+	newID  func(old cluster.ObjectID) cluster.ObjectID
+	wrong  func() ([]repository.Ref, error) // calls judge for the entry, once
+
+	// history is shared by all versions of the key. Noncurrent versions wait until the current
+	// version is restored, so that clients never see one of them as current.
 	history *history
-	added   bool // also if that is only planned
+	added   bool // this version was added in front of all others, or would be in a dry run
 	done    sync.WaitGroup
 }
 
 const (
-	restoreWorkers = 256 // share the syncs of the servers
+	restoreWorkers = 256 // there are many, so that their writes share the syncs of the servers
 	largeWriters   = 4
 	batchItems     = 1024
 	batchBytes     = 8 << 20
@@ -216,7 +232,7 @@ func (r *restorer) feed(ctx context.Context, next repository.Cursor, queue chan<
 		}
 		w.history = last
 		batch = append(batch, w)
-		size = size + min(w.Entry.Size, smallBytes) + int64(len(e.Value))
+		size += min(w.Entry.Size, smallBytes) + int64(len(e.Value))
 		if len(batch) == batchItems || size >= batchBytes {
 			send()
 		}
@@ -224,7 +240,8 @@ func (r *restorer) feed(ctx context.Context, next repository.Cursor, queue chan<
 	})
 }
 
-// prepare returns nil for an item that is left out.
+// prepare decodes an entry, and adapts it to its target. It returns nil for an item that is left
+// out.
 func (r *restorer) prepare(ctx context.Context, e *repository.Entry) (w *work, err error) {
 	w = &work{entry: e, newID: r.newID}
 	w.Item, w.objects, err = decode(e)
@@ -241,7 +258,8 @@ func (r *restorer) prepare(ctx context.Context, e *repository.Entry) (w *work, e
 		}
 	}
 	w.owners = r.owners[w.In]
-	if w.Upload == nil { // an upload keeps its time
+	// An upload needs no such change, because a restore keeps its time.
+	if w.Upload == nil {
 		if err := w.settleOwner(&w.Entry); err != nil {
 			return nil, err
 		}
@@ -254,7 +272,8 @@ func (r *restorer) prepare(ctx context.Context, e *repository.Entry) (w *work, e
 
 func hasNoSum(b repository.Blob) bool { return b.Sum == 0 }
 
-// learnOwners gets the bucket into which the objects of a saved one go.
+// learnOwners notes the former owners of the bucket to, which gets the objects of the bucket with
+// the id saved.
 func (r *restorer) learnOwners(saved cluster.BucketID, to *cluster.Bucket) (err error) {
 	if former := cluster.GetAttribute(to.Attrs, cluster.AttrOwners); former != nil {
 		r.owners[saved], err = access.ParseSettings(&cluster.Bucket{Name: to.Name, Owner: to.Owner,
@@ -263,8 +282,8 @@ func (r *restorer) learnOwners(saved cluster.BucketID, to *cluster.Bucket) (err 
 	return err
 }
 
-// settleOwner writes the present owner of the bucket into a version that a former one has written.
-// Gateways tell that by its ids and its time, which a restore can change.
+// settleOwner writes the bucket's current owner into a version that a former owner has written.
+// Gateways normally work that out from the version's ids and time, but a restore can change these.
 func (w *work) settleOwner(e *cluster.Entry) error {
 	if w.owners == nil {
 		return nil
@@ -272,11 +291,11 @@ func (w *work) settleOwner(e *cluster.Entry) error {
 	return w.owners.Settle(e, e.Begun())
 }
 
-// restore restores one item. It repeats a step while services are away, which is safe because each
-// step first looks at the store.
+// restore restores one item. It retries while services are unreachable, which is safe because each
+// step first checks what the store has.
 //
-// An old version waits for the current one of its key. That cannot block all workers, because the
-// current version is earlier in the queue.
+// A noncurrent version waits for the current version of its key. That cannot block all workers,
+// because the current version is earlier in the queue.
 func (r *restorer) restore(ctx context.Context, w *work) (err error) {
 	if w.Kind == nameserver.ItemNoncurrent && !r.empty {
 		w.history.current.done.Wait()
@@ -296,13 +315,18 @@ func (r *restorer) restore(ctx context.Context, w *work) (err error) {
 	var action Action
 	err = r.volume.withRetries(ctx, func() (err error) {
 		action, err = step(ctx, w)
-		if fault.KindOf(err) == fault.GuardGone { // a server has restarted
+		// A restart of a server has lost the guard. Make the error temporary, so that the step is
+		// retried.
+		if fault.KindOf(err) == fault.GuardGone {
 			return fault.New(fault.Unavailable, "%v", err)
 		}
 		return err
 	})
-	switch damaged := errors.Is(err, errDamaged); {
-	case damaged && (r.SkipDamaged || w.entry.Lacks()): // the store had lost that already
+	damaged := errors.Is(err, errDamaged)
+	// It is no error if the store had lost the content already before the backup.
+	maySkip := r.SkipDamaged || w.entry.Lacks()
+	switch {
+	case damaged && maySkip:
 		action = Damaged
 	case damaged:
 		return fault.Wrap(fault.Corrupt, err, "%s", r.namer.name(w.Item))
@@ -313,7 +337,8 @@ func (r *restorer) restore(ctx context.Context, w *work) (err error) {
 	return nil
 }
 
-// count skips the pass that checks, because the pass that writes has the same items.
+// count adds an item to the result, and reports it to r.Changed. It does nothing in the checking
+// pass, because the writing pass will count the same items.
 func (r *restorer) count(action Action, w *work) {
 	if r.mode == checking {
 		return

@@ -19,15 +19,16 @@ import (
 	"ostor/internal/fault"
 )
 
-// guardTime is enough for the largest object at 10 MB a second.
+// guardTime returns the timeout for the guard of an object: 12 hours, plus the time to write the
+// object at 10 MB a second.
 func guardTime(size int64) time.Duration { return 12*time.Hour + time.Duration(size/10e6)*time.Second }
 
-// withContents stores some objects of an item, gives the item their links, and calls commit. It
-// does only as much of that as the mode allows.
+// withContents stores the given objects of an item, gives the item their new links, and calls
+// commit. In the modes planning and checking, it writes nothing and does not call commit.
 //
 // Each object gets a guard before its bytes, as in a PUT, and commit ends the guards. So the
-// collector removes the objects of a restore that fails or is killed, and none that has a name. If
-// the kill also ends the name servers, guards can be lost: see [Restore.fill].
+// garbage collector removes the objects of a restore that fails or is killed, but no object that
+// has a name. If the kill also ends the name servers, guards can be lost: see [Restore.fill].
 func (r *restorer) withContents(ctx context.Context, w *work, objects []object, commit func(cluster.Keys) error) (
 	err error) {
 	if slices.ContainsFunc(objects, func(o object) bool { return o.lacks() }) {
@@ -43,7 +44,7 @@ func (r *restorer) withContents(ctx context.Context, w *work, objects []object, 
 		if err != nil && len(guarded) > 0 {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 			defer cancel()
-			_ = keys.DropGuard(ctx, guarded) // otherwise they expire
+			_ = keys.DropGuard(ctx, guarded) // if this fails, the guards expire by themselves
 		}
 	}()
 	put := func(i int) error { return r.put(ctx, keys, w, &objects[i], &guarded[i]) }
@@ -66,8 +67,8 @@ func (r *restorer) withContents(ctx context.Context, w *work, objects []object, 
 	return commit(keys)
 }
 
-// put stores one object, and checks it. An object with a doubtful blob gets no name unless judge
-// has accepted it.
+// put stores one object, and verifies it. If the object has a doubtful blob that judge finds wrong,
+// it returns errDamaged, so that the object gets no name.
 func (r *restorer) put(ctx context.Context, keys cluster.Keys, w *work, o *object, guarded *cluster.Link) error {
 	doubtful, err := r.putBytes(ctx, keys, w, o, guarded)
 	if err != nil || !doubtful {
@@ -80,8 +81,9 @@ func (r *restorer) put(ctx context.Context, keys cluster.Keys, w *work, o *objec
 	return err
 }
 
-// putBytes reports whether a blob is [repository.Blob.Doubtful]. It clones an object that this
-// restore has written with the same bytes, if there is one.
+// putBytes writes the bytes of one object, and reports whether one of its blobs is
+// [repository.Blob.Doubtful]. If this restore has already written an object with the same bytes, it
+// clones that object. It sets guarded to the link of the new object.
 func (r *restorer) putBytes(ctx context.Context, keys cluster.Keys, w *work, o *object, guarded *cluster.Link) (
 	doubtful bool, err error) {
 	switch {
@@ -123,7 +125,8 @@ func (r *restorer) putBytes(ctx context.Context, keys cluster.Keys, w *work, o *
 		err := create(first.link.Server, func(s cluster.ObjectServer, id cluster.ObjectID) (cluster.ObjectInfo, error) {
 			return s.CloneObject(ctx, id, first.link.Object, 0, o.size)
 		})
-		if err == nil { // otherwise a client may have deleted the original
+		// If the clone has failed, write the bytes instead. A client may have deleted the original.
+		if err == nil {
 			return first.doubtful, nil
 		}
 	}
@@ -138,7 +141,8 @@ func (r *restorer) putBytes(ctx context.Context, keys cluster.Keys, w *work, o *
 	})
 }
 
-// readContent calls use with the bytes of an object. An error of the backup comes first.
+// readContent calls use with a reader for the saved bytes of an object. If both the backup and use
+// fail, it returns the error of the backup.
 func (r *restorer) readContent(ctx context.Context, w *work, o *object, use func(io.Reader) error) (
 	doubtful bool, err error) {
 	if w.small != nil {
@@ -154,14 +158,16 @@ func (r *restorer) readContent(ctx context.Context, w *work, o *object, use func
 	}()
 	b.readAhead()
 	b.advance()
-	if b.err != nil { // before a server waits for the bytes
+	// Fail before use is called, so that no server waits for bytes that will not come.
+	if b.err != nil {
 		return false, b.err
 	}
 	err = use(b)
 	return b.doubtful, cmp.Or(b.err, err)
 }
 
-// body reads the next range of an object while the server takes the one before.
+// body is a reader for the saved bytes of an object. It prefetches the next range of blobs while
+// the server takes the current range.
 type body struct {
 	ctx     context.Context
 	r       *restorer
@@ -173,7 +179,7 @@ type body struct {
 	doubtful bool
 
 	asked    []repository.Blob
-	reading  sync.WaitGroup // sets the next two
+	reading  sync.WaitGroup // waits for the goroutine that sets ahead and aheadErr
 	ahead    [][]byte
 	aheadErr error
 }
@@ -242,8 +248,9 @@ type awaited struct {
 
 const maxOriginals = 400_000
 
-// find waits for an earlier object with the same blobs, if there is one. The caller must call
-// stored with its own result.
+// find returns an earlier object with the same blobs and storage class, and waits until that is
+// stored. If there is none, it returns a zero link. The caller must call stored with its own
+// result, because later objects may wait for it.
 func (c *sharedCopies) find(o *object, class uint8) (_ original, stored func(original, error)) {
 	stored = func(original, error) {}
 	if o.size <= smallBytes {

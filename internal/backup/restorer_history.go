@@ -16,13 +16,13 @@ import (
 	"ostor/nameserver"
 )
 
-// The store may have versions that the snapshot lacks, and a restore must not cost any of them. The
-// versions of a key are ordered by their ids. Ids of different name servers say nothing about time,
-// so a saved version can have a higher id than a newer one.
+// The store may have versions that the snapshot lacks, and a restore must not cause the loss of any
+// of them. The versions of a key are ordered by their ids. Ids from different name servers say
+// nothing about time, so a saved version can have a higher id than a newer version.
 //
-//  1. A saved version never gets in front of one that the snapshot lacks. If it would, the saved
-//     versions go behind those of the store, as imported ones. Clients still know them by their
-//     ids.
+//  1. A saved version never gets in front of a version that the snapshot lacks. If it would, the
+//     saved versions go behind all versions of the store, as imported versions do. Clients still
+//     know them by their ids.
 //
 //     Why: lifecycle rules count the age of a noncurrent version from the time of the one in front
 //     of it. Behind a version of last year, a version of today would be deleted at once.
@@ -31,26 +31,27 @@ import (
 //
 //     Why: they are restored at the same time, and must keep their order among each other.
 //
-//  3. The saved object becomes current by a copy with the present time (makeCurrent). The restore
-//     refuses even that if it would push a version that the snapshot lacks out of the number that a
-//     rule keeps (checkNewer).
+//  3. The saved object becomes current through a copy with the present time (makeCurrent). The
+//     restore refuses even that copy if it would push a version that the snapshot lacks beyond the
+//     number of versions that a lifecycle rule keeps (checkNewer).
 //
-//  4. Versions are compared by their fingerprints. A saved version whose id another one has gets a
-//     spare id.
+//  4. Versions are compared by their fingerprints. If a different version has the id of a saved
+//     version, the saved version gets a spare id.
 //
 //     Why: a bucket that was made again on another name server can give out the same ids.
 
-// history is shared by the saved versions of one key.
+// history is the state that all saved versions of one key share during a restore.
 type history struct {
 	current  *work
-	version  cluster.VersionID // of current, and so the highest
+	version  cluster.VersionID // the id of the current version, which is the highest
 	modified time.Time
 
 	mu              sync.Mutex
 	decided, behind bool
 }
 
-// goesBehind reports whether the saved versions of a key cannot have their positions.
+// goesBehind reports whether the saved versions of a key must go behind the store's versions (rule
+// 1 above). The first call for a key decides.
 func (r *restorer) goesBehind(ctx context.Context, w *work, keyExists bool) (behind bool, err error) {
 	h := w.history
 	h.mu.Lock()
@@ -65,8 +66,8 @@ func (r *restorer) goesBehind(ctx context.Context, w *work, keyExists bool) (beh
 	return h.behind, nil
 }
 
-// meetsUnsaved reports whether the store has a version that the backup lacks, at or behind the
-// position of the newest saved one.
+// meetsUnsaved reports whether the store has a version that the backup lacks, and whose id is not
+// higher than the id of the newest saved version.
 func (r *restorer) meetsUnsaved(ctx context.Context, w *work) (bool, error) {
 	original, _, err := decode(w.entry)
 	if err != nil {
@@ -75,7 +76,9 @@ func (r *restorer) meetsUnsaved(ctx context.Context, w *work) (bool, error) {
 	sameKey := original.In == w.In && original.Entry.Key == w.Entry.Key
 	var others []fingerprint
 	err = r.volume.eachVersion(ctx, w.In, w.Entry.Key, w.history.version, func(e *cluster.Entry) {
-		if !sameKey || e.Modified.After(w.history.modified) { // otherwise it was there before the backup
+		// Skip a version of the same key that is not newer than the saved ones. It existed before
+		// the backup.
+		if !sameKey || e.Modified.After(w.history.modified) {
 			others = append(others, fingerprintOf(e))
 		}
 	})
@@ -89,7 +92,7 @@ func (r *restorer) meetsUnsaved(ctx context.Context, w *work) (bool, error) {
 	return slices.ContainsFunc(others, func(f fingerprint) bool { return !saved[f] }), nil
 }
 
-// savedVersions returns all that the backup has of a key.
+// savedVersions returns the fingerprints of all versions that the backup has of an item's key.
 func (r *restorer) savedVersions(ctx context.Context, w *work) (map[fingerprint]bool, error) {
 	original, _, err := decode(w.entry)
 	if err != nil {
@@ -101,8 +104,9 @@ func (r *restorer) savedVersions(ctx context.Context, w *work) (map[fingerprint]
 	})
 }
 
-// checkNewer refuses a copy on top of a key if a lifecycle rule would then delete a version that
-// the backup lacks, because it is no longer among the newest noncurrent ones.
+// checkNewer returns an error if one more version of a key would make a lifecycle rule delete a
+// version that the backup lacks. That happens if the rule keeps only a number of noncurrent
+// versions, and the new version pushes that version beyond the number.
 func (r *restorer) checkNewer(ctx context.Context, w *work) error {
 	if r.rules == nil || r.rules.MaxNewer() == 0 {
 		return nil
@@ -122,7 +126,8 @@ func (r *restorer) checkNewer(ctx context.Context, w *work) error {
 		return err
 	}
 	for i := 1; i < len(newest); i++ {
-		it, err := r.volume.lookup(ctx, byID(w, newest[i].ClientID())) // listings have no tags
+		// Look the version up, because a rule may depend on tags, which listings do not have.
+		it, err := r.volume.lookup(ctx, byID(w, newest[i].ClientID()))
 		if err != nil {
 			return err
 		}
@@ -143,7 +148,7 @@ func (r *restorer) checkNewer(ctx context.Context, w *work) error {
 	return nil
 }
 
-// fingerprint tells versions apart, whichever ids they have.
+// fingerprint identifies a version without using its id.
 type fingerprint struct {
 	modified, size int64
 	etag           string
@@ -154,7 +159,7 @@ func fingerprintOf(e *cluster.Entry) fingerprint {
 	return fingerprint{e.Modified.UnixMilli(), e.Size, e.ETag, e.DeleteMarker}
 }
 
-// eachOfKey calls fn for the items in a tree that have the bucket and the key of one.
+// eachOfKey calls fn for each item in a tree that has the same bucket and key as the item of.
 func eachOfKey(ctx context.Context, repo *repository.Repository, t repository.Tree, of *nameserver.Item,
 	fn func(*nameserver.Item, []object)) error {
 	next := repo.Below(ctx, t, nameserver.ItemsBelow(of.In, of.Entry.Key))
@@ -171,7 +176,7 @@ func eachOfKey(ctx context.Context, repo *repository.Repository, t repository.Tr
 	}
 }
 
-// eachVersion calls fn for the versions of a key up to an id.
+// eachVersion calls fn for each version of a key in the store whose id is not higher than upTo.
 func (v *volume) eachVersion(ctx context.Context, bucket cluster.BucketID, key string, upTo cluster.VersionID,
 	fn func(*cluster.Entry)) error {
 	shares, err := v.Shares(bucket)
@@ -199,10 +204,12 @@ func (v *volume) eachVersion(ctx context.Context, bucket cluster.BucketID, key s
 	return nil
 }
 
-// spareID is for a version whose id another one has. Each restore gives it the same.
+// spareID returns the id for a saved version whose own id belongs to a different version in the
+// store. Each restore gives that version the same spare id.
 func spareID(e *cluster.Entry) string { return fmt.Sprintf("%s-%x", e.Version, e.Modified.UnixMilli()) }
 
-// byID returns the request for what clients get for an id.
+// byID returns a request that looks up the version which clients know by id. An empty id means the
+// null version.
 func byID(w *work, id string) cluster.LookupRequest {
 	q := cluster.LookupRequest{Bucket: w.In, Key: w.Entry.Key, Null: id == ""}
 	if v, err := cluster.ParseVersionID(id); err == nil {
@@ -214,8 +221,9 @@ func byID(w *work, id string) cluster.LookupRequest {
 	return q
 }
 
-// behindAll returns a version as an imported one with an id. Its position is in the order of time,
-// but before those of real imports, which have 20 bits behind the time.
+// behindAll turns a version into an imported version with the given id, so that it sorts behind all
+// others. Such versions are ordered by their time, which is shifted by 16 bits. So they also sort
+// behind real imports, whose time is shifted by 20 bits.
 func behindAll(e cluster.Entry, id string) cluster.Entry {
 	ms := uint64(max(e.Modified.UnixMilli(), 1))
 	number := uint64(uint16(e.Version.Sequence))

@@ -12,7 +12,7 @@ import (
 	"ostor/nameserver"
 )
 
-// Each function here first looks at what the store has, so that it can be repeated.
+// Each function in this file first checks what the store has, so that it is idempotent.
 
 // restoreRecord restores a bucket, a record or a waiting change.
 func (r *restorer) restoreRecord(ctx context.Context, w *work) error {
@@ -40,12 +40,15 @@ func unlessExists(err error) error {
 }
 
 // restoreVersion makes sure that the store has a saved version, and that the saved current version
-// is current again. Its twin is the version that has the same id in the store. In an empty store it
-// saves these lookups, and just adds the version.
+// is current again. It first looks for the version's twin, which is the version with the same id in
+// the store. In an empty store it skips that lookup, and just adds the version.
 func (r *restorer) restoreVersion(ctx context.Context, w *work) (Action, error) {
-	e, id := &w.Entry, w.Entry.ClientID()
+	e := &w.Entry
+	id := e.ClientID()
 	if r.empty {
-		if err := r.add(ctx, w, func(*cluster.Entry) {}); fault.KindOf(err) != fault.Exists { // or a reply was lost
+		// The version can exist if the reply to an earlier try was lost. Then go on as in any other
+		// store.
+		if err := r.add(ctx, w, func(*cluster.Entry) {}); fault.KindOf(err) != fault.Exists {
 			return Added, err
 		}
 	}
@@ -55,7 +58,7 @@ func (r *restorer) restoreVersion(ctx context.Context, w *work) (Action, error) 
 		return "", err
 	}
 	taken := twin != nil && fingerprintOf(e) != fingerprintOf(&twin.Entry)
-	if taken && e.Null && isCurrent { // it was overwritten
+	if taken && e.Null && isCurrent { // a client has overwritten the null version since the backup
 		return r.makeCurrent(ctx, w, Kept)
 	}
 	if taken {
@@ -81,13 +84,14 @@ func (r *restorer) restoreVersion(ctx context.Context, w *work) (Action, error) 
 
 // isCopy reports whether a version of the store is an exact copy of a saved one.
 func isCopy(saved, now *nameserver.Item) bool {
-	a, b := &saved.Entry, &now.Entry
-	return !b.DeleteMarker && a.ETag == b.ETag && a.Size == b.Size && a.Owner == b.Owner &&
-		slices.Equal(a.Headers, b.Headers) && slices.Equal(a.UserMeta, b.UserMeta) &&
-		sameAttribute(a.Attrs, b.Attrs, cluster.AttrSSE) && slices.Equal(layoutOf(saved), layoutOf(now))
+	a := &saved.Entry
+	b := &now.Entry
+	sameBytes := a.ETag == b.ETag && a.Size == b.Size && sameAttribute(a.Attrs, b.Attrs, cluster.AttrSSE)
+	sameMetadata := a.Owner == b.Owner && slices.Equal(a.Headers, b.Headers) && slices.Equal(a.UserMeta, b.UserMeta)
+	return !b.DeleteMarker && sameBytes && sameMetadata && slices.Equal(layoutOf(saved), layoutOf(now))
 }
 
-// layoutOf returns the sizes of the objects that object servers have of an item.
+// layoutOf returns the size of each object of an item that is stored on an object server.
 func layoutOf(it *nameserver.Item) (sizes []int64) {
 	for link, size := range it.Objects {
 		if !link.Embedded() {
@@ -101,7 +105,8 @@ func sameAttribute(a, b []cluster.Attribute, id uint16) bool {
 	return bytes.Equal(cluster.GetAttribute(a, id), cluster.GetAttribute(b, id))
 }
 
-// add adds a version. change gets a copy of its entry.
+// add adds a saved version to the store. change can modify a copy of the version's entry before it
+// is written.
 func (r *restorer) add(ctx context.Context, w *work, change func(*cluster.Entry)) error {
 	return r.withContents(ctx, w, w.objects, func(cluster.Keys) error {
 		it := *w.Item
@@ -110,7 +115,8 @@ func (r *restorer) add(ctx context.Context, w *work, change func(*cluster.Entry)
 	})
 }
 
-// addBeside is add for a key that may have other versions. id is the one that clients will see.
+// addBeside is like add, but for a key that may have other versions. id is the version id that
+// clients will see. inFront reports whether the version needs no further step to be current.
 //
 // A saved delete marker would hide an object of the store. It may do that only if it was the
 // current version in the snapshot, and never with keepNewer.
@@ -125,8 +131,13 @@ func (r *restorer) addBeside(ctx context.Context, w *work, id string) (action Ac
 	}
 	behind = behind || id != w.Entry.ClientID()
 	action = Added
-	inFront = now == nil || !behind && now.Entry.Version.Compare(w.Entry.Version) < 0
-	if inFront && w.Entry.DeleteMarker && now != nil && !now.Entry.DeleteMarker && !w.history.current.added {
+	if now == nil {
+		inFront = true
+	} else if !behind {
+		inFront = now.Entry.Version.Compare(w.Entry.Version) < 0
+	}
+	storeShowsObject := now != nil && !now.Entry.DeleteMarker
+	if inFront && w.Entry.DeleteMarker && storeShowsObject && !w.history.current.added {
 		action = Hidden
 		if r.keepNewer || w.Kind != nameserver.ItemCurrent {
 			return Kept, true, nil
@@ -137,20 +148,22 @@ func (r *restorer) addBeside(ctx context.Context, w *work, id string) (action Ac
 			*e = behindAll(*e, id)
 		}
 	})
-	if fault.KindOf(err) == fault.Exists { // so the next try looks again
+	// Make the error temporary, so that the retry looks at the store again.
+	if fault.KindOf(err) == fault.Exists {
 		return "", false, fault.New(fault.Unavailable, "another version is in its place: %v", err)
 	}
 	w.added = err == nil && inFront
 	return action, inFront, err
 }
 
-// makeCurrent writes the object again if another version is in front of it. done is what has
-// happened to its own version.
+// makeCurrent makes a saved object current again when another version is in front of it. It does
+// that by writing a copy. done is the action that was taken for the saved version itself.
 //
-// If the current object is an exact copy already, it writes none. Otherwise each repetition of a
-// restore would add a version.
+// If the current object is an exact copy already, it writes no new copy. Otherwise each repetition
+// of a restore would add a version.
 func (r *restorer) makeCurrent(ctx context.Context, w *work, done Action) (Action, error) {
-	if w.Entry.DeleteMarker { // what is in front of it is newer
+	// A delete marker is not copied, because the version in front of it is newer.
+	if w.Entry.DeleteMarker {
 		return done, nil
 	}
 	now, err := r.volume.lookup(ctx, cluster.LookupRequest{Bucket: w.In, Key: w.Entry.Key})
@@ -161,8 +174,10 @@ func (r *restorer) makeCurrent(ctx context.Context, w *work, done Action) (Actio
 		if err := w.settleOwner(&now.Entry); err != nil {
 			return "", err
 		}
-		// A newer version keeps its own tags and its ACL.
-		if isCopy(w.Item, now) && (r.versioning == cluster.Unversioned || r.keepNewer || r.changes(w, now) == nil) {
+		// A newer version keeps its own tags and ACL. So in a versioned bucket, a copy with other
+		// tags or another ACL is covered by a new version, unless keepNewer forbids that.
+		needsOwnVersion := r.versioning != cluster.Unversioned && !r.keepNewer && r.changes(w, now) != nil
+		if isCopy(w.Item, now) && !needsOwnVersion {
 			action, err := r.refresh(ctx, w, now)
 			if action == Unchanged && done != Kept {
 				action = done
@@ -173,7 +188,8 @@ func (r *restorer) makeCurrent(ctx context.Context, w *work, done Action) (Actio
 			return Kept, nil
 		}
 	}
-	// With suspended versioning, the copy must not push out a null version either.
+	// Write the copy as with enabled versioning even if versioning is suspended, so that it does
+	// not replace a null version.
 	action := Replaced
 	q := cluster.CreateEntryRequest{Bucket: w.In}
 	if r.versioning != cluster.Unversioned {
@@ -183,7 +199,8 @@ func (r *restorer) makeCurrent(ctx context.Context, w *work, done Action) (Actio
 			return "", err
 		}
 	}
-	if r.keepNewer { // a client may write meanwhile
+	// Make the write conditional, because a client may create the object meanwhile.
+	if r.keepNewer {
 		q.Condition.IfNoneMatch = "*"
 	}
 	err = r.withContents(ctx, w, w.objects, func(keys cluster.Keys) error { return r.writeCopy(ctx, keys, w, q) })
@@ -193,15 +210,18 @@ func (r *restorer) makeCurrent(ctx context.Context, w *work, done Action) (Actio
 	return action, err
 }
 
-// writeCopy adds the saved object as a new version, as a PUT would. It is no import and no replica,
-// whatever the saved version was.
+// writeCopy adds the saved object as a new version, as a PUT would. The copy is not marked as
+// imported or as a replica, even if the saved version was.
 func (r *restorer) writeCopy(ctx context.Context, keys cluster.Keys, w *work, q cluster.CreateEntryRequest) (
 	err error) {
 	q.Entry = w.Entry
 	e := &q.Entry
-	e.PartCount, e.Table, e.Attrs = 0, cluster.ObjectID{}, cluster.SetAttribute(e.Attrs, cluster.AttrImported, nil)
+	e.PartCount = 0
+	e.Table = cluster.ObjectID{}
+	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrImported, nil)
 	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrReplica, nil)
-	// Lifecycle rules count from this time: the age of the covered version, and that of the copy.
+	// Use the present time, because lifecycle rules count two ages from it: the age of the copy,
+	// and how long the covered version has been noncurrent.
 	if q.Versioning != cluster.Unversioned || r.rules != nil {
 		e.Modified = time.Now()
 	}
@@ -217,7 +237,8 @@ func (r *restorer) writeCopy(ctx context.Context, keys cluster.Keys, w *work, q 
 	return err
 }
 
-// restoreUpload adds the upload, and the parts that it lacks or cannot read.
+// restoreUpload adds a multipart upload if the store lacks it, and then the parts that the store
+// lacks or cannot read.
 func (r *restorer) restoreUpload(ctx context.Context, w *work) (action Action, err error) {
 	u := *w.Upload
 	u.Key = w.Entry.Key
@@ -229,7 +250,9 @@ func (r *restorer) restoreUpload(ctx context.Context, w *work) (action Action, e
 		err = r.withContents(ctx, w, nil, func(keys cluster.Keys) error { return keys.CreateUpload(ctx, w.In, u) })
 	}
 	if err != nil {
-		return Kept, unlessExists(err) // a client has ended it since an earlier restore
+		// fault.Exists means that a client has completed or aborted the upload since an earlier
+		// restore.
+		return Kept, unlessExists(err)
 	}
 	objects := w.objects
 	for i := range w.Parts {

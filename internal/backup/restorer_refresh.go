@@ -15,11 +15,12 @@ import (
 )
 
 // A name in the store does not prove that its object can be read, and a damaged disk is a common
-// reason for a restore. So a restore also looks at the versions that the store still has.
+// reason for a restore. So a restore also checks the versions that the store still has.
 //
 //  1. It reads their objects, and compares them with the sums of their servers.
 //
-//     Why: a flipped bit shows only in a read. The restore would call the object unchanged.
+//     Why: a flipped bit shows only in a read. Without one, the restore would report the object as
+//     unchanged.
 //
 //  2. It replaces only the link to a lost object. The version keeps its id, its time and its lock.
 //
@@ -27,9 +28,11 @@ import (
 //
 //     Why: otherwise the saved bytes are other parts, or are encrypted with another key.
 
-// refresh gives a version that the store has its lost contents, its tags and its ACL back.
+// refresh puts back the lost contents, the tags and the ACL of a version that the store still has.
+// now is that version.
 func (r *restorer) refresh(ctx context.Context, w *work, now *nameserver.Item) (Action, error) {
-	if err := w.settleOwner(&now.Entry); err != nil { // as in the saved version
+	// Settle the owner as prepare has done for the saved version, so that the two can be compared.
+	if err := w.settleOwner(&now.Entry); err != nil {
 		return "", err
 	}
 	action, err := r.refill(ctx, w, now)
@@ -47,21 +50,27 @@ func (r *restorer) refresh(ctx context.Context, w *work, now *nameserver.Item) (
 	})
 }
 
-// changes returns the saved tags and ACL, as far as a version of the store has others.
+// changes returns the saved tags and the saved ACL, each only if the store's version now has a
+// different value. With keepACLs, it leaves out the ACL.
 func (r *restorer) changes(w *work, now *nameserver.Item) (set []cluster.Attribute) {
 	for _, id := range [...]uint16{cluster.AttrACL, cluster.AttrTags} {
-		if !sameAttribute(w.Entry.Attrs, now.Entry.Attrs, id) && (id != cluster.AttrACL || !r.keepACLs) {
+		if id == cluster.AttrACL && r.keepACLs {
+			continue
+		}
+		if !sameAttribute(w.Entry.Attrs, now.Entry.Attrs, id) {
 			set = append(set, cluster.Attribute{ID: id, Value: cluster.GetAttribute(w.Entry.Attrs, id)})
 		}
 	}
 	return set
 }
 
-// refill returns no action if the store can read all contents of a version, or of an upload.
+// refill replaces each object of a version or an upload that the store cannot read by its saved
+// copy. It returns an empty action if the store can read all of them.
 func (r *restorer) refill(ctx context.Context, w *work, now *nameserver.Item) (action Action, err error) {
 	fits := slices.Equal(layoutOf(w.Item), layoutOf(now)) &&
 		sameAttribute(w.Entry.Attrs, now.Entry.Attrs, cluster.AttrSSE)
-	target := &work{Item: now, newID: withSameTime, wrong: w.wrong} // it may have another storage class by now
+		// Write the objects for the store's item, because it may have another storage class by now.
+	target := &work{Item: now, newID: withSameTime, wrong: w.wrong}
 	i := -1
 	for link, size := range now.Objects {
 		i++
@@ -95,14 +104,16 @@ func (r *restorer) refill(ctx context.Context, w *work, now *nameserver.Item) (a
 	return action, nil
 }
 
-// withSameTime returns a new id with the time of an old one, which can decide who owns the object.
+// withSameTime returns a new object id that has the same time as old. That time can decide who owns
+// the object.
 func withSameTime(old cluster.ObjectID) cluster.ObjectID {
 	lineage := relocate.LineageOf(cluster.NewObjectID())
 	copy(old[len(old)-len(lineage):], lineage[:])
 	return old
 }
 
-// isLost reads an object of the store, but not again in the pass that writes.
+// isLost reports whether the store cannot read an object. It remembers lost objects, so that the
+// writing pass need not read any object again.
 func (r *restorer) isLost(ctx context.Context, o *object) (bool, error) {
 	if r.marked.Has(linkPair(*o.link)) {
 		return true, nil
@@ -118,20 +129,22 @@ func (r *restorer) isLost(ctx context.Context, o *object) (bool, error) {
 	return true, nil
 }
 
-// linkPair mixes the server into the random half of the object's id.
+// linkPair returns a pair that identifies a link. To fit into 128 bits, it mixes the server into
+// the random half of the object's id.
 func linkPair(l cluster.Link) spill.Pair {
 	id := l.Object[:]
 	return spill.Pair{Key: binary.BigEndian.Uint64(id), Value: binary.BigEndian.Uint64(id[8:]) ^ uint64(l.Server)}
 }
 
-// probe returns errLost for an object that the store cannot read. The pass that writes only asks
-// whether it exists, because a restore of a bucket has read it in the pass that checks.
+// probe returns errLost for an object that the store cannot read. In the writing pass it only asks
+// whether the object exists, because a restore of a bucket has read it in the checking pass.
 func (r *restorer) probe(ctx context.Context, o *object) error {
 	if r.mode == writing {
 		_, err := r.volume.sumOf(ctx, *o.link)
 		return err
 	}
-	if o.size > smallBytes { // this bounds the memory
+	// Take a pair of buffers only as a semaphore, to bound the memory of concurrent reads.
+	if o.size > smallBytes {
 		buffers := <-r.buffers
 		defer func() { r.buffers <- buffers }()
 	}

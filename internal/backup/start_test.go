@@ -10,7 +10,8 @@ import (
 	"ostor/internal/s3client"
 )
 
-// Package ostor imports this package, so only an external test can import it.
+// Package ostor imports package backup, so only an external test package can import ostor to start
+// a store.
 func init() {
 	backup.StartStore = func(ctx context.Context, dir string, c *daemon.Config) (io.Closer, string, s3client.Keys) {
 		s, err := ostor.Start(ctx, ostor.Options{Dir: dir, Config: c})

@@ -17,15 +17,16 @@ import (
 	"ostor/internal/ops/repair"
 )
 
-// volume is the servers of a volume. They run in this process if the store is stopped.
+// volume gives access to the servers of a volume. If the store is stopped, these servers run in
+// this process.
 type volume struct {
 	*discovery.Topology
 	started []*daemon.Service
 
 	// Tests change these three.
 	objects     cluster.ObjectServers
-	retryPeriod time.Duration // how long it waits for a service, which may be moving to another host
-	grace       time.Duration // how long it waits for a file that an object server cannot read
+	retryPeriod time.Duration // how long a call is retried, since a service may be moving to another host
+	grace       time.Duration // how long a read is retried if an object server cannot read a file
 
 	troubles sync.Map // a *trouble for each object server
 }
@@ -33,7 +34,8 @@ type volume struct {
 // ErrStopped says that a store does not run.
 var ErrStopped = fault.New(fault.Unavailable, "no name server answers: is ostor running?")
 
-// openVolume returns ErrStopped for a stopped volume, unless it may start the servers.
+// openVolume connects to the servers of a volume. If the volume is stopped, it starts the servers
+// if mayStart is set, and otherwise returns ErrStopped.
 func openVolume(ctx context.Context, e *daemon.Env, id cluster.ServiceID, mayStart bool) (*volume, error) {
 	desc, err := discovery.LoadVolume(e.FS, id)
 	if err == nil && !e.Restores {
@@ -65,9 +67,11 @@ func openVolume(ctx context.Context, e *daemon.Env, id cluster.ServiceID, maySta
 
 func anyRunning(ctx context.Context, e *daemon.Env, names []cluster.ServiceID) (bool, error) {
 	for _, id := range names {
-		if c, running, err := repair.DialRunning(ctx, e.DialName, id); err != nil {
+		c, running, err := repair.DialRunning(ctx, e.DialName, id)
+		if err != nil {
 			return false, err
-		} else if running {
+		}
+		if running {
 			return true, c.Close()
 		}
 	}
@@ -99,10 +103,12 @@ func (v *volume) start(ctx context.Context, e daemon.Env, desc discovery.Volume)
 func (v *volume) close(ctx context.Context) error {
 	closing := v.Close()
 	stopping := daemon.StopAll(context.WithoutCancel(ctx), v.started)
-	return cmp.Or(closing, stopping) // a joined error would have no kind
+	// Return only one of the errors, because a joined error would have no fault kind.
+	return cmp.Or(closing, stopping)
 }
 
-// hasServer is false for an object server that a store had before it was restored.
+// hasServer reports whether the volume has this object server. A saved link can name a server that
+// the store had only before it was restored.
 func (v *volume) hasServer(id cluster.ServiceID) bool {
 	desc := v.Volume()
 	return slices.Contains(desc.Objects(), id)
@@ -119,14 +125,14 @@ func (v *volume) getBucket(ctx context.Context, name string) (b cluster.Bucket, 
 	return b, err
 }
 
-// passes reports whether an error of a service may end by itself.
+// passes reports whether an error of a service is temporary, so that a retry may succeed.
 func passes(err error) bool {
 	kind := fault.KindOf(err)
 	return kind == fault.Unavailable || kind == fault.Busy || kind == fault.Stale || kind == fault.Elsewhere ||
 		kind == fault.Repairing
 }
 
-// withRetries repeats a call to services while they are down or busy.
+// withRetries retries a call for up to v.retryPeriod while its services are down or busy.
 func (v *volume) withRetries(ctx context.Context, call func() error) error {
 	err := call()
 	if !passes(err) {

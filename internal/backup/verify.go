@@ -12,17 +12,22 @@ import (
 // Verification checks that all snapshots of a repository can be restored.
 type Verification struct {
 	Reader
-	Share float64 // of the contents to read, from 0 to 1
+	Share float64 // the share of the contents to read, from 0 to 1
 	Rate  Rate
 	Bar   *progress.Bar
-	// Affected gets each object whose content is damaged, with the first snapshot that has it.
+
+	// Affected is called for each object whose content is damaged, with the first snapshot that has
+	// the object.
 	Affected func(o Object, since repository.SnapshotName)
-	// Lacking is the same for contents that the store had lost before they could be saved.
+
+	// Lacking is called in the same way for each object whose content the store had lost before it
+	// could be saved.
 	Lacking func(o Object, since repository.SnapshotName)
 }
 
-// Run verifies a repository, and keeps prunes away meanwhile. If it finds damage, it walks the
-// snapshots again to name the objects, because the findings have only the numbers of blobs.
+// Run verifies a repository, and pins all snapshots meanwhile. If it finds damage, it walks the
+// snapshots again to name the affected objects, because the findings have only the numbers of
+// blobs.
 func (v *Verification) Run(ctx context.Context, repo *repository.Repository) (*repository.Findings, error) {
 	defer v.unpin(ctx)
 	if err := v.pin(ctx, repo, repository.SnapshotName{}); err != nil {
@@ -35,8 +40,11 @@ func (v *Verification) Run(ctx context.Context, repo *repository.Repository) (*r
 	}
 	setJudge(repo)
 	found, err := repo.Verify(ctx, v.Share, func(bytes int64) { v.Bar.SetTotal(bytes, true) })
-	if err != nil || found.Restorable() && !found.Lacking {
+	if err != nil {
 		return found, err
+	}
+	if found.Restorable() && !found.Lacking {
+		return found, nil
 	}
 	v.Bar.Title("finding the affected objects")
 	var n namer
