@@ -73,11 +73,11 @@ type run struct {
 	pace    *pacer
 	bar     *progress.Bar
 
-	found  *repository.Findings // the damage that the last repair has left; nil if there was no repair
-	read   atomic.Int64         // counts the bytes read from the store
-	asked  bool                 // AskToRead has asked this backup to read the whole repository
-	sawKMS bool
-	report Report
+	found       *repository.Findings // the damage that the last repair has left; nil if there was no repair
+	read        atomic.Int64         // counts the bytes read from the store
+	mustReadAll bool                 // AskToRead has asked this backup to read the whole repository
+	sawKMS      bool
+	report      Report
 }
 
 // flushTime is how long an interrupted backup tries to save what it has read.
@@ -276,8 +276,8 @@ func (r *run) begin(ctx context.Context, lock *repository.Lock) (err error) {
 		r.writer.AllowRollingCheck()
 	}
 	unread, err := records(r.Env.FS, unreadPrefix)
-	r.asked = slices.ContainsFunc(r.repo.IDs(), func(id string) bool { return slices.Contains(unread, id) })
-	if r.asked {
+	r.mustReadAll = slices.ContainsFunc(r.repo.IDs(), func(id string) bool { return slices.Contains(unread, id) })
+	if r.mustReadAll {
 		r.writer.Distrust()
 	}
 	return err
@@ -329,7 +329,7 @@ func (r *run) finish(ctx context.Context, snap *repository.Snapshot, keepSince t
 	if err := r.writer.Finish(ctx); err != nil {
 		return err
 	}
-	if r.asked {
+	if r.mustReadAll {
 		if err := forget(r.Env.FS, unreadPrefix, r.repo.IDs()...); err != nil {
 			r.note("the next backup will read all of %s again: %v", r.repo, err)
 		}
@@ -412,8 +412,9 @@ func (r *run) note(format string, args ...any) {
 	}
 }
 
-// took counts bytes that were read from the store, and waits if the backup is faster than its rate.
-func (r *run) took(ctx context.Context, bytes int) error {
+// countRead counts bytes that were read from the store, and waits if the backup is faster than its
+// rate.
+func (r *run) countRead(ctx context.Context, bytes int) error {
 	r.read.Add(int64(bytes))
 	return r.pace.wait(ctx, bytes)
 }

@@ -311,6 +311,6 @@ func (c *copier) check(o *object, buffer *[]byte) error {
 		if err != nil {
 			return err
 		}
-		return c.took(c.ctx, len(data))
+		return c.countRead(c.ctx, len(data))
 	})
 }

@@ -97,7 +97,7 @@ var errCutOld = cutError{fault.New(fault.Stale, "the cut is old")}
 // gives up when maxPasses cuts in a row have failed without progress.
 func (p *pass) save(ctx context.Context) (repository.Run, error) {
 	for failures := 0; ; failures++ {
-		c, err := takeCut(ctx, p.volume, p.since, p.pace.saw)
+		c, err := takeCut(ctx, p.volume, p.since, p.pace.noteRequests)
 		if err != nil {
 			return repository.Run{}, err
 		}
@@ -115,7 +115,7 @@ func (p *pass) save(ctx context.Context) (repository.Run, error) {
 			failures = 0
 		}
 		_, ofCut := errors.AsType[cutError](err)
-		newCutMayHelp := ofCut && passes(err)
+		newCutMayHelp := ofCut && isTemporary(err)
 		if !newCutMayHelp || failures == maxPasses {
 			return repository.Run{}, err
 		}

@@ -427,7 +427,7 @@ func TestPace(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			p := newPacer(c.rate)
 			for range 1000 { // a second of work
-				p.saw(c.requests)
+				p.noteRequests(c.requests)
 				must.Do(p.wait(t.Context(), 1000))
 				time.Sleep(time.Millisecond)
 			}

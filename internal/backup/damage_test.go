@@ -65,7 +65,7 @@ func TestHealingTakesNoWrongBytes(t *testing.T) {
 	}
 	first := s.backup().Snapshot.Name.Time
 	w.remove("contents/")
-	if _, err := s.backupWith(w, faults{awayAt: 1}, time.Time{}); fault.KindOf(err) != fault.Unavailable {
+	if _, err := s.backupWith(w, faults{downAt: 1}, time.Time{}); fault.KindOf(err) != fault.Unavailable {
 		t.Errorf("without its object servers the backup returns %v", err)
 	}
 	if r, _ := s.backupWith(w, faults{store: 1}, time.Time{}); r.Healed > 0 || r.Snapshot.Lost != 2 {

@@ -22,7 +22,7 @@ type faults struct {
 	backend, store float64 // the share of requests that fail, or get wrong bytes
 	room           int     // how many bytes the backend can hold; 0 = no limit
 	killAt         int     // the command is killed at this request to the backend; 0 = never
-	awayAt         int     // the object servers stop answering at this request to them; 0 = never
+	downAt         int     // the object servers stop answering at this request to them; 0 = never
 	sabotageAt     int     // a file is spoiled after this many writes of packs and snapshots; 0 = never
 }
 
@@ -34,7 +34,7 @@ type world struct {
 	rand   *rand.Rand
 	kill   context.CancelFunc
 	killed bool
-	away   bool
+	down   bool
 	clock  int64
 	files  map[string]memoryFile
 	rotten map[cluster.ObjectID]bool // the objects that the store cannot read
@@ -60,7 +60,7 @@ func (w *world) during(ctx context.Context, f faults, command func(context.Conte
 		w.faults = f
 		w.kill = kill
 		w.killed = false
-		w.away = false
+		w.down = false
 		// Advance the clock, so that the pin of a killed reader is stale for the next command.
 		w.clock += int64(5 * time.Minute)
 	}
@@ -223,7 +223,7 @@ func (w *world) connect(v *volume) {
 	defer w.mu.Unlock()
 	v.objects = faultyServers{w, v.Topology}
 	v.grace = 0
-	if w.awayAt > 0 {
+	if w.downAt > 0 {
 		v.retryPeriod = 100 * time.Millisecond
 	}
 }
@@ -251,15 +251,15 @@ const (
 	flips
 )
 
-var errAway = fault.New(fault.Unavailable, "the object server does not answer")
+var errDown = fault.New(fault.Unavailable, "the object server does not answer")
 
 func (s faultyServer) request(id cluster.ObjectID) (way int, rotten bool, err error) {
 	w := s.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.away = w.away || countDown(&w.awayAt)
-	if w.away || w.killed {
-		return 0, false, errAway
+	w.down = w.down || countDown(&w.downAt)
+	if w.down || w.killed {
+		return 0, false, errDown
 	}
 	if w.happens(w.store) {
 		way = breaksOff + w.rand.IntN(3)
@@ -297,7 +297,7 @@ func (s faultyServer) ReadObject(ctx context.Context, id cluster.ObjectID, offse
 	if _, err := b.WriteTo(to); err != nil || way != breaksOff {
 		return err
 	}
-	return errAway
+	return errDown
 }
 
 func (s faultyServer) ReadObjects(ctx context.Context, objects []cluster.SizedObject, p []byte) (n int, _ error) {
@@ -325,7 +325,7 @@ func (s faultyServer) CreateObject(ctx context.Context, id cluster.ObjectID, siz
 	}
 	info, err := s.ObjectServer.CreateObject(ctx, id, size, bytes.NewReader(data))
 	if err == nil && way == breaksOff {
-		err = errAway
+		err = errDown
 	}
 	return info, err
 }

@@ -100,7 +100,7 @@ func (h *healer) readChunk(ctx context.Context, v *volume, o *object, i int) ([]
 		}
 		want = h.sums[i]
 	}
-	if err := h.took(ctx, len(data)); err != nil {
+	if err := h.countRead(ctx, len(data)); err != nil {
 		return nil, err
 	}
 	if err := v.read(ctx, *o.link, i, data); err != nil {
@@ -120,7 +120,7 @@ func (h *healer) learnSums(ctx context.Context, v *volume, o *object) error {
 		var sums []uint32
 		err := v.readAll(ctx, o, make([]byte, o.bytesOf(0, rangeChunks)), func(_ int, data []byte) error {
 			sums = append(sums, checksum.CRC32C(data))
-			return h.took(ctx, len(data))
+			return h.countRead(ctx, len(data))
 		})
 		if errors.Is(err, errLost) {
 			sums = nil

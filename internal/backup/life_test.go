@@ -123,7 +123,7 @@ func (l *life) someFaults() (f faults) {
 		f.killAt = 1 + l.rand.IntN(120)
 	}
 	if sometimes() {
-		f.awayAt = 1 + l.rand.IntN(6)
+		f.downAt = 1 + l.rand.IntN(6)
 	}
 	if sometimes() {
 		f.sabotageAt = 1 + l.rand.IntN(8)
@@ -197,7 +197,7 @@ func (l *life) backUp(f faults, keepSince time.Time) {
 	l.spoiled = l.spoiled || f.sabotageAt > 0
 	listsAll := l.repo == nil || l.Every == 0 || !keepSince.IsZero()
 	before := l.whole
-	now := l.look()
+	now := l.readState()
 	var r Report
 	err := l.run(f, func(ctx context.Context) (err error) {
 		r, err = l.Backup.Run(ctx, keepSince)
@@ -277,7 +277,7 @@ func (l *life) hideRepository() {
 
 // remake deletes a bucket and makes it again, so that its keys may move to another name server.
 func (l *life) remake(name string) {
-	b, ok := l.look()[name]
+	b, ok := l.readState()[name]
 	if !ok {
 		return
 	}
@@ -296,7 +296,7 @@ func (l *life) remake(name string) {
 
 // harmStore deletes one stored object of a random version, or makes it unreadable.
 func (l *life) harmStore() {
-	b := l.look()[pick(l.rand, bucketNames[:2])]
+	b := l.readState()[pick(l.rand, bucketNames[:2])]
 	key := pick(l.rand, keyNames)
 	if len(b.keys[key]) == 0 {
 		return
@@ -349,12 +349,12 @@ func (l *life) restoreBucket() {
 	part := Part{From: Path{Bucket: name}, KeepNewer: l.rand.IntN(3) == 0,
 		As: Path{Bucket: pick(l.rand, []string{"", "", "", name, "copy", pick(l.rand, bucketNames)})}}
 	target := cmp.Or(part.As.Bucket, name)
-	if _, ok := l.look()["copy"]; ok && l.rand.IntN(2) == 0 {
+	if _, ok := l.readState()["copy"]; ok && l.rand.IntN(2) == 0 {
 		l.deleteBucket("copy")
 	}
 	l.Logf("%+v", part)
 	for _, f := range []faults{l.someFaults(), {}} {
-		before := l.look()
+		before := l.readState()
 		begun := time.Now()
 		done, err := l.restore(f, snapshot.Time, func(ctx context.Context, r *Restore) (*Result, error) {
 			return r.Bucket(ctx, l.Env, part)
@@ -363,7 +363,7 @@ func (l *life) restoreBucket() {
 		if f == (faults{}) && l.whole[snapshot.ID] && !done && !refused {
 			l.Fatal("rule 2: a whole backup is not restored")
 		}
-		after, ok := l.look()[target]
+		after, ok := l.readState()[target]
 		if !ok {
 			continue
 		}
@@ -479,7 +479,7 @@ func (l *life) restoreStore(snapshot repository.SnapshotName) {
 	old := l.store
 	oldVolume := l.volume
 	l.use(serve(l.T, to.Dir))
-	got := l.look()
+	got := l.readState()
 	if want := l.states[snapshot.ID]; len(got) != len(want) {
 		l.Fatalf("rule 2: %d buckets, want %d", len(got), len(want))
 	}
@@ -506,7 +506,7 @@ func (l *life) restoreStore(snapshot repository.SnapshotName) {
 // end replaces all buckets, so that the store has nothing unreadable. Then it checks that one
 // backup with a prune leaves an intact repository.
 func (l *life) end() {
-	for name, b := range l.look() {
+	for name, b := range l.readState() {
 		l.deleteBucket(name)
 		if name != "copy" {
 			l.as(b.Owner).do("PUT "+name, "")

@@ -137,7 +137,7 @@ func (m *model) write(name, key string) string {
 	case n < 28:
 		c.do("DELETE "+path, "")
 	case n < 32:
-		if all := m.look()[name].keys[key]; len(all) > 0 {
+		if all := m.readState()[name].keys[key]; len(all) > 0 {
 			c.do("DELETE "+path+"?versionId="+pick(m.rand, all).id, "")
 		}
 	case n < 33:
@@ -160,7 +160,7 @@ const expireOldVersions = "<LifecycleConfiguration><Rule><ID>old</ID><Status>Ena
 	"</LifecycleConfiguration>"
 
 func (m *model) deleteBucket(name string) {
-	b := m.look()[name]
+	b := m.readState()[name]
 	c := m.as(b.Owner)
 	for key, all := range b.keys {
 		for _, v := range all {
@@ -195,8 +195,8 @@ func (m *model) giveAway(b cluster.Bucket, key string) {
 	must.Get(keys.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: b.ID, Versioning: b.Versioning, Entry: entry}))
 }
 
-// look reads the current state of all buckets from the name servers.
-func (m *model) look() state {
+// readState reads the current state of all buckets from the name servers.
+func (m *model) readState() state {
 	all := state{}
 	for _, name := range bucketNames {
 		b, err := m.volume.getBucket(m.Context(), name)

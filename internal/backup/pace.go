@@ -64,9 +64,9 @@ func newPacer(r Rate) *pacer {
 	return p
 }
 
-// saw notes how many requests one name server has got in the last renewEvery. More than one request
-// makes the store count as busy.
-func (p *pacer) saw(requests uint64) {
+// noteRequests notes how many requests one name server has got in the last renewEvery. More than
+// one request makes the store count as busy.
+func (p *pacer) noteRequests(requests uint64) {
 	if requests > 1 {
 		p.busyUntil.Store(int64(time.Since(p.begun) + busyFor))
 	}

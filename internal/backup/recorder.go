@@ -71,7 +71,7 @@ func (rec *Recorder) forgetCommand() string {
 	switch {
 	case !inPod():
 		return command
-	case lastingPod.MatchString(hostname()):
+	case statefulSetPod.MatchString(hostname()):
 		return "kubectl exec " + hostname() + " -- " + command
 	}
 	return "kubectl exec POD -- " + command + " (POD is any running pod of ostor)"
@@ -80,9 +80,9 @@ func (rec *Recorder) forgetCommand() string {
 func inPod() bool { return os.Getenv("KUBERNETES_SERVICE_HOST") != "" }
 
 var (
-	backupUnit = regexp.MustCompile(`(?m)/(ostor-backup[\w-]*\.service)$`)
-	lastingPod = regexp.MustCompile(`-\d{1,4}$`)
-	cronPod    = regexp.MustCompile(`^(.+)-\d{8,}-[a-z0-9]{5}$`)
+	backupUnit     = regexp.MustCompile(`(?m)/(ostor-backup[\w-]*\.service)$`)
+	statefulSetPod = regexp.MustCompile(`-\d{1,4}$`)
+	cronPod        = regexp.MustCompile(`^(.+)-\d{8,}-[a-z0-9]{5}$`)
 )
 
 // OfCommand notes what has started this command, and how to repeat it. flags are those that a shell
@@ -146,7 +146,7 @@ func (rec *Recorder) Attempt(ctx context.Context, task discovery.BackupTask, do 
 				rec.Log.Warn("the backup repository hangs", "repository", rec.Location, logkey.Error, err)
 				fail(err)
 			case !hangs && hungBefore:
-				rec.note(rec.end(func(f discovery.BackupFailure) bool {
+				rec.note(rec.clearFailures(func(f discovery.BackupFailure) bool {
 					return f.Backend == id && f.Cause == discovery.CauseHangs
 				}))
 			}
@@ -225,7 +225,7 @@ func (rec *Recorder) recordFailure(id string, task discovery.BackupTask, err err
 // succeed clears the failures that the success of a task disproves. After a name backup it records
 // that the location has only names.
 func (rec *Recorder) succeed(id string, task discovery.BackupTask) error {
-	err := rec.end(func(f discovery.BackupFailure) bool {
+	err := rec.clearFailures(func(f discovery.BackupFailure) bool {
 		own := f.Maker.SharesSchedule(&rec.Runner, f.Hostname == hostname())
 		switch {
 		case f.Backend != id:
@@ -248,14 +248,14 @@ func (rec *Recorder) succeed(id string, task discovery.BackupTask) error {
 		Location: rec.Location, Hostname: hostname(), Maker: rec.Runner, Cause: discovery.CauseOnlyNames})
 }
 
-func (rec *Recorder) end(ended func(discovery.BackupFailure) bool) error {
+func (rec *Recorder) clearFailures(ended func(discovery.BackupFailure) bool) error {
 	return discovery.EndBackupFailures(rec.FS, ended)
 }
 
 // EndSchedule clears the failures that scheduled backups have recorded on this host. A server calls
 // it if it runs without the setting backup-every.
 func (rec *Recorder) EndSchedule() {
-	rec.note(rec.end(func(f discovery.BackupFailure) bool {
+	rec.note(rec.clearFailures(func(f discovery.BackupFailure) bool {
 		return f.Maker.Schedule == discovery.ServerSchedule && f.Hostname == hostname()
 	}))
 }
@@ -311,7 +311,7 @@ func (rec *Recorder) Forget() error {
 	if err := forget(rec.FS, backendPrefix, id); err != nil {
 		return err
 	}
-	return rec.end(func(f discovery.BackupFailure) bool { return f.Backend == id })
+	return rec.clearFailures(func(f discovery.BackupFailure) bool { return f.Backend == id })
 }
 
 // IsForgotten reports whether Forget was called for the location, and no backup to it has succeeded

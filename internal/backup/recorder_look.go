@@ -24,7 +24,7 @@ import (
 // A disk for backups by hand may be unplugged on purpose. So it is checked only while it has the
 // newest backup.
 func (rec *Recorder) Look(ctx context.Context, limit time.Duration) error {
-	return rec.look(ctx, limit, func(discovery.Catalog) bool { return false })
+	return rec.checkAll(ctx, limit, func(discovery.Catalog) bool { return false })
 }
 
 // Glance is like [Recorder.Look], but for a command that must be able to exit. It leaves out the
@@ -35,7 +35,7 @@ func (rec *Recorder) Glance(ctx context.Context, limit time.Duration) error {
 	if err != nil {
 		return err
 	}
-	return rec.look(ctx, limit, func(c discovery.Catalog) bool {
+	return rec.checkAll(ctx, limit, func(c discovery.Catalog) bool {
 		hangs := func(f discovery.BackupFailure) bool {
 			return f.Location == c.Location && f.Cause == discovery.CauseHangs
 		}
@@ -44,7 +44,7 @@ func (rec *Recorder) Glance(ctx context.Context, limit time.Duration) error {
 	})
 }
 
-func (rec *Recorder) look(ctx context.Context, limit time.Duration, skip func(discovery.Catalog) bool) error {
+func (rec *Recorder) checkAll(ctx context.Context, limit time.Duration, skip func(discovery.Catalog) bool) error {
 	catalogs, err := discovery.ReadCatalogs(rec.FS)
 	if err != nil {
 		return err
@@ -77,7 +77,7 @@ func (rec *Recorder) look(ctx context.Context, limit time.Duration, skip func(di
 			return ctx.Err()
 		}
 		makesBackups := rec.describes(c) && rec.Runner.Schedule == discovery.ServerSchedule
-		if err := other.saw(problem, makesBackups); err != nil {
+		if err := other.recordCheck(problem, makesBackups); err != nil {
 			return err
 		}
 	}
@@ -106,14 +106,14 @@ func (rec *Recorder) canCheck(c discovery.Catalog) bool {
 // mounts.
 func seesHost() bool { return os.Getenv("INVOCATION_ID") == "" && !inPod() }
 
-// saw records the result of one check. Only the process that makes the backups is sure to have the
-// rights and the keys for the repository. So any other process records only that the repository is
-// gone or hangs.
-func (rec *Recorder) saw(problem error, makesBackups bool) error {
+// recordCheck records the result of one check. Only the process that makes the backups is sure to
+// have the rights and the keys for the repository. So any other process records only that the
+// repository is gone or hangs.
+func (rec *Recorder) recordCheck(problem error, makesBackups bool) error {
 	id := rec.backendID()
 	isOwn := func(f discovery.BackupFailure) bool { return f.Backend == id && f.Task == discovery.TaskLook }
 	if problem == nil {
-		return rec.end(isOwn)
+		return rec.clearFailures(isOwn)
 	}
 	if cause := rec.causeOf(problem); !makesBackups && cause != discovery.CauseGone && cause != discovery.CauseHangs {
 		return nil

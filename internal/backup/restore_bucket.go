@@ -148,7 +148,7 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 // the bucket's deletion.
 func (r *Restore) findBucket(ctx context.Context, volume cluster.ServiceID,
 	p *partRestore) (*repository.Snapshot, error) {
-	look := func(name repository.SnapshotName) (*repository.Snapshot, error) {
+	searchSnapshot := func(name repository.SnapshotName) (*repository.Snapshot, error) {
 		snapshot, err := r.Repository.Snapshot(ctx, name)
 		if err == nil && snapshot.Volume(volume) != nil {
 			p.from, err = r.bucketIn(ctx, snapshot.Volume(volume).Tree, p.From.Bucket)
@@ -159,7 +159,7 @@ func (r *Restore) findBucket(ctx context.Context, volume cluster.ServiceID,
 	if err != nil {
 		return nil, explainDamage(err)
 	}
-	if snapshot, err := look(newest); err != nil || p.from != nil {
+	if snapshot, err := searchSnapshot(newest); err != nil || p.from != nil {
 		return snapshot, err
 	}
 	if !r.At.IsZero() {
@@ -170,7 +170,7 @@ func (r *Restore) findBucket(ctx context.Context, volume cluster.ServiceID,
 		return nil, explainDamage(err)
 	}
 	for _, name := range snapshots {
-		if snapshot, err := look(name); err != nil || p.from != nil {
+		if snapshot, err := searchSnapshot(name); err != nil || p.from != nil {
 			return snapshot, err
 		}
 	}
@@ -283,7 +283,7 @@ func (p *partRestore) setUp(ctx context.Context, one *restorer, e *daemon.Env) (
 		return err
 	}
 	for _, r := range all {
-		one.marked.Add(linkPair(cluster.Link{Server: r.Service, Object: r.Object}))
+		one.lostLinks.Add(linkPair(cluster.Link{Server: r.Service, Object: r.Object}))
 	}
 	return one.learnOwners(p.from.ID, p.to)
 }

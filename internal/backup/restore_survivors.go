@@ -21,8 +21,8 @@ import (
 // every N (the unit of leases) whether its directory has the marker of a restore and no volumes,
 // and exits if so.
 
-// A restore waits as long as survivors take for survivorLooks checks of the marker.
-const survivorLooks = 3
+// A restore waits as long as survivors take for survivorPolls checks of the marker.
+const survivorPolls = 3
 
 // formerLogs is the directory to which a restore moves the logs of survivors, because these logs
 // are in no backup.
@@ -48,16 +48,16 @@ func wasEmptied(dir string, c daemon.Config) bool {
 	return has(discovery.HostsDir) || daemon.HasServed(c, dir)
 }
 
-// outlastSurvivors waits until any processes of the former store have seen the marker and exited.
+// awaitSurvivors waits until any processes of the former store have seen the marker and exited.
 // Then it moves their logs to formerLogs.
-func (t *target) outlastSurvivors(ctx context.Context, to *NewStore) error {
+func (t *target) awaitSurvivors(ctx context.Context, to *NewStore) error {
 	profile, err := to.Config.LeaseProfile()
 	if err != nil {
 		return err
 	}
 	profile = profile.Slowest() // the former store may have had any profile
-	to.say("waiting %v, so that any processes of a former store in %s end", survivorLooks*profile.N, t.dir)
-	if err := pause.For(ctx, survivorLooks*profile.N); err != nil {
+	to.say("waiting %v, so that any processes of a former store in %s end", survivorPolls*profile.N, t.dir)
+	if err := pause.For(ctx, survivorPolls*profile.N); err != nil {
 		return err
 	}
 	kept := filepath.Join(t.dir, formerLogs, time.Now().UTC().Format("20060102T150405Z"))

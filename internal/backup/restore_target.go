@@ -145,7 +145,7 @@ func claimTarget(ctx context.Context, to *NewStore, plan string) (_ *target, err
 		return t, nil
 	}
 	if !t.made && mayHaveSurvivors(dir, c, len(before) > 0) {
-		if err := t.outlastSurvivors(ctx, to); err != nil {
+		if err := t.awaitSurvivors(ctx, to); err != nil {
 			return nil, err
 		}
 	}

@@ -44,13 +44,13 @@ func TestTakenIDs(t *testing.T) {
 	for _, size := range []int{100, 3001, 3002} {
 		alice.do("PUT one/a", m.newBody(size))
 	}
-	saved := m.look()["one"].keys["a"]
+	saved := m.readState()["one"].keys["a"]
 	m.backup()
 	m.deleteBucket("one")
 	alice.do("PUT one", "")
 	alice.do("PUT one/a", m.newBody(101))
 	alice.do("PUT one?versioning", versioned)
-	b := m.look()["one"]
+	b := m.readState()["one"]
 	for _, v := range saved[:2] {
 		request := cluster.LookupRequest{Bucket: b.ID, Key: "a", Null: true}
 		w := &work{Item: must.Get(m.volume.lookup(t.Context(), request))}
@@ -59,7 +59,7 @@ func TestTakenIDs(t *testing.T) {
 		w.Entry.Modified = time.Now()
 		must.Do(m.volume.RestoreItem(t.Context(), b.ID, "a", w.Version()))
 	}
-	newer := m.look()["one"].keys["a"]
+	newer := m.readState()["one"].keys["a"]
 	time.Sleep(2 * time.Millisecond)
 
 	for _, want := range []map[Action]int64{{Added: 3, Covered: 1}, {Unchanged: 4}} {
@@ -67,7 +67,7 @@ func TestTakenIDs(t *testing.T) {
 			t.Errorf("%v, want %v", r.Objects, want)
 		}
 	}
-	has := m.look()["one"].keys["a"]
+	has := m.readState()["one"].keys["a"]
 	if len(has) != 8 || has[0].etag != saved[0].etag || has[0].modified <= newer[0].modified ||
 		!slices.Equal(has[1:4], newer) {
 		t.Fatalf("the key has %v,\nwant a new copy, %v,\nand %v", has, newer, saved)
@@ -96,7 +96,7 @@ func TestOlderObjectOfAnotherBucket(t *testing.T) {
 	time.Sleep(time.Until(m.backup().Snapshot.Name.Time))
 	begun := time.Now()
 	must.Get(m.restore(Part{From: Path{Bucket: "one"}, As: Path{Bucket: "two"}}, time.Time{}))
-	has := m.look()["two"].keys["a"]
+	has := m.readState()["two"].keys["a"]
 	if has[0].size != 101 || has[0].modified < begun.UnixMilli() || has[1].size != 100 {
 		t.Errorf("the key has %v", has)
 	}
@@ -107,8 +107,8 @@ func TestObjectsStayWithTheNewOwner(t *testing.T) {
 	alice.do("PUT one/b", m.newBody(3000))
 	early := m.backup().Snapshot.Name.Time
 	time.Sleep(time.Until(early))
-	m.giveAway(m.look()["one"].Bucket, "a")
-	owner := m.look()["one"].Owner
+	m.giveAway(m.readState()["one"].Bucket, "a")
+	owner := m.readState()["one"].Owner
 	check := func(after string, b bucketState) {
 		t.Helper()
 		for key, all := range b.keys {
@@ -122,12 +122,12 @@ func TestObjectsStayWithTheNewOwner(t *testing.T) {
 	if r := must.Get(m.restore(bucketOne, time.Time{})); r.Objects[Refilled] != 1 {
 		t.Error(r.Objects)
 	}
-	check("a repair", m.look()["one"])
+	check("a repair", m.readState()["one"])
 	must.Get(m.restore(Part{From: Path{Bucket: "one"}, As: Path{Bucket: "copy"}}, early))
-	check("a copy of an earlier backup", m.look()["copy"])
+	check("a copy of an earlier backup", m.readState()["copy"])
 	m.deleteBucket("one")
 	must.Get(m.restore(bucketOne, early))
-	check("a deletion", m.look()["one"])
+	check("a deletion", m.readState()["one"])
 	m.deleteBucket("one")
 	time.Sleep(2 * time.Millisecond)
 	alice.do("PUT one", "")
@@ -136,7 +136,7 @@ func TestObjectsStayWithTheNewOwner(t *testing.T) {
 	}
 	m.use(restored(t, restoreOf(t, m.Backend, "")))
 	alice = m.as(m.users[0].ID)
-	check("a restore of the store", m.look()["one"])
+	check("a restore of the store", m.readState()["one"])
 }
 
 // TestOwnerOfARestoredBucket changes the owner of a bucket that has got a new id from a restore. A
@@ -148,9 +148,10 @@ func TestOwnerOfARestoredBucket(t *testing.T) {
 	m.backup()
 	m.deleteBucket("one")
 	must.Get(m.restore(bucketOne, time.Time{}))
-	m.giveAway(m.look()["one"].Bucket, "a")
+	m.giveAway(m.readState()["one"].Bucket, "a")
 	must.Get(m.restore(Part{From: Path{Bucket: "one"}, As: Path{Bucket: "copy"}}, time.Time{}))
-	if now := m.look(); now["copy"].Owner != now["one"].Owner || now["copy"].keys["b"][0].owner != now["one"].Owner {
+	now := m.readState()
+	if now["copy"].Owner != now["one"].Owner || now["copy"].keys["b"][0].owner != now["one"].Owner {
 		t.Errorf("the copy belongs to the former owner: %v", now)
 	}
 }
@@ -161,7 +162,7 @@ func TestNewerVersionKeepsItsACL(t *testing.T) {
 	alice.do("PUT one/a", padded(1), "X-Amz-Acl", "public-read")
 	m.backup()
 	alice.do("PUT one/a", padded(1), "X-Amz-Tagging", "state=signed")
-	newer := "&versionId=" + m.look()["one"].keys["a"][0].id
+	newer := "&versionId=" + m.readState()["one"].keys["a"][0].id
 	for _, want := range []Action{Covered, Unchanged} {
 		if r := must.Get(m.restore(bucketOne, time.Time{})); r.Objects[want] != 1 {
 			t.Errorf("%v, want %s", r.Objects, want)
@@ -181,7 +182,7 @@ func TestLifecycleRulesAfterARestore(t *testing.T) {
 	alice.do("PUT two/a", "saved")
 	time.Sleep(time.Until(m.backup().Snapshot.Name.Time))
 	alice.do("PUT two/a", "newer")
-	b := m.look()["one"]
+	b := m.readState()["one"]
 	// Add two versions that the backup lacks. The first is old enough to expire, so only
 	// NewerNoncurrentVersions protects it.
 	for _, days := range []int{-9, -8} {
@@ -202,7 +203,7 @@ func TestLifecycleRulesAfterARestore(t *testing.T) {
 	alice.do("PUT two?lifecycle", fmt.Sprintf(expireOldVersions, 1))
 	begun := time.Now()
 	must.Get(m.restore(Part{From: Path{Bucket: "two"}}, time.Time{}))
-	if v := m.look()["two"].keys["a"][0]; v.etag != etagOf("saved") || v.modified < begun.UnixMilli() {
+	if v := m.readState()["two"].keys["a"][0]; v.etag != etagOf("saved") || v.modified < begun.UnixMilli() {
 		t.Errorf("the object is %v", v)
 	}
 }

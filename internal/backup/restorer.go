@@ -121,9 +121,9 @@ type restorer struct {
 	versioning cluster.Versioning       // the versioning of the target bucket
 	namer      namer
 
-	buffers chan *[2][]byte // a pair of buffers for each large object that is written at a time
-	copies  sharedCopies
-	marked  *spill.Table // has the linkPair of each object that is known to be damaged in the store
+	buffers   chan *[2][]byte // a pair of buffers for each large object that is written at a time
+	copies    sharedCopies
+	lostLinks *spill.Table // has the linkPair of each object that is known to be damaged in the store
 
 	largeBucket sync.Mutex // is held while the large settings of a bucket are in memory
 
@@ -135,7 +135,7 @@ func (r *Restore) newRestorer(v *volume, tree repository.Tree, result *Result) *
 	if r.opened != nil {
 		r.opened(v)
 	}
-	return &restorer{Restore: r, volume: v, tree: tree, result: result, marked: r.Repository.Local.NewTable(),
+	return &restorer{Restore: r, volume: v, tree: tree, result: result, lostLinks: r.Repository.Local.NewTable(),
 		owners: map[cluster.BucketID]*access.Settings{},
 		namer:  namer{v.Volume().ID, map[cluster.BucketID]string{}}}
 }

@@ -115,7 +115,7 @@ func withSameTime(old cluster.ObjectID) cluster.ObjectID {
 // isLost reports whether the store cannot read an object. It remembers lost objects, so that the
 // writing pass need not read any object again.
 func (r *restorer) isLost(ctx context.Context, o *object) (bool, error) {
-	if r.marked.Has(linkPair(*o.link)) {
+	if r.lostLinks.Has(linkPair(*o.link)) {
 		return true, nil
 	}
 	if err := r.Repository.Local.Err(); err != nil {
@@ -125,7 +125,7 @@ func (r *restorer) isLost(ctx context.Context, o *object) (bool, error) {
 	if !errors.Is(err, errLost) {
 		return false, err
 	}
-	r.marked.Add(linkPair(*o.link))
+	r.lostLinks.Add(linkPair(*o.link))
 	return true, nil
 }
 

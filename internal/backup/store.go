@@ -125,8 +125,8 @@ func (v *volume) getBucket(ctx context.Context, name string) (b cluster.Bucket, 
 	return b, err
 }
 
-// passes reports whether an error of a service is temporary, so that a retry may succeed.
-func passes(err error) bool {
+// isTemporary reports whether an error of a service is temporary, so that a retry may succeed.
+func isTemporary(err error) bool {
 	kind := fault.KindOf(err)
 	return kind == fault.Unavailable || kind == fault.Busy || kind == fault.Stale || kind == fault.Elsewhere ||
 		kind == fault.Repairing
@@ -135,11 +135,11 @@ func passes(err error) bool {
 // withRetries retries a call for up to v.retryPeriod while its services are down or busy.
 func (v *volume) withRetries(ctx context.Context, call func() error) error {
 	err := call()
-	if !passes(err) {
+	if !isTemporary(err) {
 		return err
 	}
 	retry := worker.Backoff{First: 20 * time.Millisecond, Max: time.Second}
-	for begun := time.Now(); passes(err) && time.Since(begun) < v.retryPeriod; err = call() {
+	for begun := time.Now(); isTemporary(err) && time.Since(begun) < v.retryPeriod; err = call() {
 		if err := pause.For(ctx, retry.Next()); err != nil {
 			return err
 		}

@@ -52,8 +52,8 @@ func chunks[T any](all iter.Seq[T], n int) iter.Seq[[]T] {
 	}
 }
 
-// only filters an iterator: it yields the elements for which wanted returns true.
-func only[T any](all iter.Seq[T], wanted func(T) bool) iter.Seq[T] {
+// filter yields the elements of an iterator for which wanted returns true.
+func filter[T any](all iter.Seq[T], wanted func(T) bool) iter.Seq[T] {
 	return func(yield func(T) bool) { all(func(v T) bool { return !wanted(v) || yield(v) }) }
 }
 

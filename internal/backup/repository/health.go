@@ -68,7 +68,7 @@ type health struct {
 	inventory   file   // the newest inventory, if it is intact
 	inventories []file // all inventory files
 	notes       []file // the notes of damage that were read
-	noted       bool   // the next check must read files even if the sum fits, as after a new note
+	mustVerify  bool   // the next check must read files even if the sum fits, as after a new note
 
 	found    *Findings // the result of the last check that saw a change
 	doubtful *RefSet   // the blobs that any check has found to be [Blob.Doubtful]
@@ -136,7 +136,7 @@ func (h *health) readNotes(ctx context.Context, repo *Repository) error {
 			h.damaged[name] = true
 		}
 		h.notes = append(h.notes, f)
-		h.noted = true
+		h.mustVerify = true
 	}
 	return nil
 }
@@ -144,7 +144,7 @@ func (h *health) readNotes(ctx context.Context, repo *Repository) error {
 // Distrust makes the next Repair or Prune read all files.
 func (w *Writer) Distrust() {
 	w.health.since = 0
-	w.health.noted = true
+	w.health.mustVerify = true
 }
 
 // check finds out whether somebody else has changed the repository. It lists all files, or only
@@ -174,7 +174,7 @@ func (w *Writer) check(ctx context.Context) error {
 	}
 	packs := repo.packs.Load()
 	listed := total(repo.tallies())
-	if listed.sum != repo.expected.Load() || listed.archived || h.noted {
+	if listed.sum != repo.expected.Load() || listed.archived || h.mustVerify {
 		mayBeDamaged := func(p pack) bool { return p.touched >= h.since || h.damaged[p.name] }
 		found, err := repo.verify(ctx, mayBeDamaged, h.doubtful, func(int64) {})
 		if err != nil {
@@ -182,7 +182,7 @@ func (w *Writer) check(ctx context.Context) error {
 		}
 		h.found = found
 		h.changed = true
-		h.noted = false
+		h.mustVerify = false
 		clear(h.damaged)
 		for _, name := range found.Damaged {
 			h.damaged[name] = true

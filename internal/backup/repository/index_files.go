@@ -28,7 +28,7 @@ func (x *index) load(ctx context.Context) error {
 	if err := each(ctx, x.openTable(files), x.loadFile); err != nil {
 		return err
 	}
-	missing := only(x.listed.all(contents), func(p pack) bool { return !x.table.Has(packPair(p)) })
+	missing := filter(x.listed.all(contents), func(p pack) bool { return !x.table.Has(packPair(p)) })
 	return eachOf(ctx, missing, func(ctx context.Context, p pack) error {
 		labels, err := x.repo.allLabels(ctx, p)
 		if err != nil {

@@ -138,9 +138,9 @@ func (w *Writer) endRemovals(ctx context.Context) {
 	}
 }
 
-// suspects reports whether an earlier Writer may have a removal pending for a pack in a group of
-// overlapping packs (rule 3 above).
-func (r *removals) suspects(group []pack, live *RefSet) bool {
+// mayBePending reports whether an earlier Writer may have a removal pending for a pack in a group
+// of overlapping packs (rule 3 above).
+func (r *removals) mayBePending(group []pack, live *RefSet) bool {
 	p := group[0]
 	if p.first.kind() != contents || p.first.serial() >= r.before {
 		return false
@@ -148,9 +148,9 @@ func (r *removals) suspects(group []pack, live *RefSet) bool {
 	return len(group) > 1 || isEmpty(live.between(p.first, p.last, nil))
 }
 
-// settle removes the notices of earlier Writers once no pack is left whose removal could be
+// clearNotices removes the notices of earlier Writers once no pack is left whose removal could be
 // pending. set must be the live set of all snapshots.
-func (w *Writer) settle(ctx context.Context, set *liveSet) error {
+func (w *Writer) clearNotices(ctx context.Context, set *liveSet) error {
 	r := &w.removals
 	if len(r.earlier) == 0 {
 		return nil
@@ -159,7 +159,7 @@ func (w *Writer) settle(ctx context.Context, set *liveSet) error {
 		return err
 	}
 	for group := range w.repo.packs.Load().groups(contents) {
-		if r.suspects(group, set.live) {
+		if r.mayBePending(group, set.live) {
 			return nil
 		}
 	}

@@ -124,10 +124,10 @@ func (s *site) goOnUntilLanded(delay int, when string) {
 	oldest, err := repo.Snapshot(s.Context(), saved[0])
 	must.Succeed(s, err)
 	if repo.Snapshots()[0].ID != oldest.Follows {
-		s.whole(when)
+		s.wantIntact(when)
 	}
 	must.Succeed(s, s.backup(0))
-	s.whole(when + ", after a prune")
+	s.wantIntact(when + ", after a prune")
 	if left := s.notices(); len(left) > 0 {
 		s.Fatalf("%s: %q is left after a prune", when, left)
 	}

@@ -92,7 +92,7 @@ func (r *Repository) mark(ctx context.Context, names []SnapshotName, see func(*E
 		broken[i] = err != nil
 		return unlessDamage(err)
 	}
-	err := each(ctx, positions(len(names)), func(_ context.Context, i int) error {
+	err := each(ctx, indexesBelow(len(names)), func(_ context.Context, i int) error {
 		if i == 0 {
 			return markOne(i, "")
 		}
@@ -158,9 +158,9 @@ func (r *Repository) eachRefOf(ctx context.Context, run Run, fn func(Ref)) error
 // it returns true for every blob.
 func (set *liveSet) mayNeed(ref Ref) bool { return len(set.broken) > 0 || set.live.Has(ref) }
 
-// complete returns fault.Corrupt if a snapshot is broken, because the set may then lack blobs that
-// this snapshot needs (rule 3 above).
-func (set *liveSet) complete() error {
+// checkComplete returns fault.Corrupt if a snapshot is broken, because the set may then lack blobs
+// that this snapshot needs (rule 3 above).
+func (set *liveSet) checkComplete() error {
 	if len(set.broken) == 0 {
 		return nil
 	}

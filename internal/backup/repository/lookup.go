@@ -56,7 +56,7 @@ func (r *Repository) search(ctx context.Context, ref Ref) ([]byte, error) {
 		for before, n := 0, 1; before < packDirs; before, n = before+n, min(2*n, atOnce) {
 			var mu sync.Mutex
 			var found []pack
-			err := each(ctx, positions(min(n, packDirs-before)), func(ctx context.Context, i int) error {
+			err := each(ctx, indexesBelow(min(n, packDirs-before)), func(ctx context.Context, i int) error {
 				return r.scan(ctx, packDir(ref, before+i), func(f file) error {
 					if p, ok := parsePack(f); ok && p.first <= ref && ref <= p.last {
 						mu.Lock()

@@ -123,7 +123,7 @@ func TestPinKeepsOnlyWhatItsReaderNeeds(t *testing.T) {
 	if files, _ := s.below(locksDir); len(s.open().Snapshots()) != 1 || len(files) > 0 {
 		t.Errorf("after the release, %v and the files %q are left", s.open().Snapshots(), files)
 	}
-	s.whole("in the end")
+	s.wantIntact("in the end")
 }
 
 func TestPinLastsAsLongAsItsReader(t *testing.T) {

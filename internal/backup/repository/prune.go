@@ -96,12 +96,12 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 	defer w.endRemovals(ctx)
 
 	// Choose the snapshots to remove.
-	snapshots, old, err := w.needless(ctx, limit)
+	snapshots, old, err := w.chooseExpired(ctx, limit)
 	// Without a new snapshot, nothing else has the contents of the store. So read all files, and
 	// choose again (rule 3 above).
 	if err == nil && len(old) > 0 && !w.committed {
 		w.Distrust()
-		snapshots, old, err = w.needless(ctx, limit)
+		snapshots, old, err = w.chooseExpired(ctx, limit)
 	}
 	if err != nil {
 		return 0, err
@@ -131,7 +131,7 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 	if err != nil {
 		return removed, err
 	}
-	if err := set.complete(); err != nil {
+	if err := set.checkComplete(); err != nil {
 		return removed, err
 	}
 	pins, err := repo.readPins(ctx)
@@ -147,7 +147,7 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 	if err := w.compact(ctx, rewrites, set); err != nil {
 		return removed, err
 	}
-	return removed, w.settle(ctx, set)
+	return removed, w.clearNotices(ctx, set)
 }
 
 // Pinned returns how many expired snapshots the last Prune has kept because a reader had pinned
@@ -172,21 +172,21 @@ func (w *Writer) unpinned(ctx context.Context, old []SnapshotName) ([]SnapshotNa
 	return old, nil
 }
 
-// needless checks the repository. It returns all snapshots, and the expired snapshots that can
+// chooseExpired checks the repository. It returns all snapshots, and the expired snapshots that can
 // safely be removed.
-func (w *Writer) needless(ctx context.Context, limit time.Time) (snapshots, old []SnapshotName, err error) {
+func (w *Writer) chooseExpired(ctx context.Context, limit time.Time) (snapshots, old []SnapshotName, err error) {
 	if err := w.check(ctx); err != nil {
 		return nil, nil, err
 	}
 	snapshots = w.repo.Snapshots()
-	old, err = w.spare(ctx, snapshots, len(expired(snapshots, limit, time.Now())))
+	old, err = w.removable(ctx, snapshots, len(expired(snapshots, limit, time.Now())))
 	return snapshots, old, err
 }
 
-// spare returns which of the n oldest snapshots can be removed because a later snapshot can be
-// restored. Testing a snapshot can mean reading all its names. So spare tests only the newest
+// removable returns which of the n oldest snapshots can be removed because a later snapshot can be
+// restored. Testing a snapshot can mean reading all its names. So it tests only the newest
 // snapshot, and then a few snapshots from index n downwards.
-func (w *Writer) spare(ctx context.Context, snapshots []SnapshotName, n int) ([]SnapshotName, error) {
+func (w *Writer) removable(ctx context.Context, snapshots []SnapshotName, n int) ([]SnapshotName, error) {
 	const tries = 8
 	for try, i := 0, len(snapshots)-1; try < tries && i >= 0; try, i = try+1, min(i-1, n) {
 		snap, err := w.repo.Snapshot(ctx, snapshots[i])
@@ -232,10 +232,10 @@ func (w *Writer) sweep(ctx context.Context, set *liveSet, newest uint64) (*rewri
 	plan := &rewritePlan{packs: w.repo.Local.NewRecords()}
 	isOld := func(packs []pack) bool { return packs[0].first.serial() < newest }
 	for k := range kinds {
-		for some := range chunks(only(w.repo.packs.Load().groups(k), isOld), 1024) {
+		for some := range chunks(filter(w.repo.packs.Load().groups(k), isOld), 1024) {
 			groups := make([]*group, len(some))
 			for i, packs := range some {
-				groups[i] = &group{packs: packs, suspect: w.removals.suspects(packs, set.live)}
+				groups[i] = &group{packs: packs, suspect: w.removals.mayBePending(packs, set.live)}
 			}
 			// Remove wholly unused groups before any rewrite, because a removal needs no free
 			// space.

@@ -56,7 +56,7 @@ func (w *Writer) Reclaim(ctx context.Context) (earlier bool, _ error) {
 		return p.first.serial() >= keepBefore && isEmpty(set.live.between(p.first, p.last, nil))
 	}
 
-	for packs := range chunks(only(repo.packs.Load().all(contents, names), needless), 1024) {
+	for packs := range chunks(filter(repo.packs.Load().all(contents, names), needless), 1024) {
 		if err := w.removePacks(ctx, packs); err != nil {
 			return earlier, err
 		}
@@ -67,7 +67,7 @@ func (w *Writer) Reclaim(ctx context.Context) (earlier bool, _ error) {
 	if err := repo.refreshPacks(ctx); err != nil {
 		return earlier, err
 	}
-	return earlier, w.settle(ctx, set)
+	return earlier, w.clearNotices(ctx, set)
 }
 
 // doubtfulBefore returns the serial below which a blob may be needed although it is not in the live

@@ -62,7 +62,7 @@ func (w *Writer) Repair(ctx context.Context, supply Supply) (r Repaired, err err
 			return r, err
 		}
 		// Force a full check, which reads the new files back (rule 4 above).
-		h.noted = true
+		h.mustVerify = true
 		if err := w.check(ctx); err != nil {
 			return r, err
 		}
@@ -162,13 +162,13 @@ func (w *Writer) repairPacks(ctx context.Context, f *Findings) error {
 func (w *Writer) repairSmallFiles(ctx context.Context, f *Findings) error {
 	repo := w.repo
 	for _, h := range repo.headers {
-		err := w.complete(ctx, f, h.files(repo.heads), func(file) error { return repo.writeHeader(ctx, h, 1) })
+		err := w.restoreCopies(ctx, f, h.files(repo.heads), func(file) error { return repo.writeHeader(ctx, h, 1) })
 		if err != nil {
 			return err
 		}
 	}
 	for _, name := range repo.Snapshots() {
-		err := w.complete(ctx, f, name.files, func(intact file) error {
+		err := w.restoreCopies(ctx, f, name.files, func(intact file) error {
 			text, err := repo.readSealed(ctx, intact)
 			if err != nil {
 				return err
@@ -189,10 +189,9 @@ func (w *Writer) repairSmallFiles(ctx context.Context, f *Findings) error {
 	return w.tidy(ctx, index...)
 }
 
-// complete makes sure that a file has two intact copies, and then removes its damaged copies. all
-// has the existing copies, and duplicate writes a new one. If no copy is intact, complete does
-// nothing.
-func (w *Writer) complete(ctx context.Context, f *Findings, all []file, duplicate func(intact file) error) error {
+// restoreCopies makes sure that a file has two intact copies, and then removes its damaged copies.
+// all has the existing copies, and duplicate writes a new one. If no copy is intact, it does nothing.
+func (w *Writer) restoreCopies(ctx context.Context, f *Findings, all []file, duplicate func(intact file) error) error {
 	intact := slices.DeleteFunc(slices.Clone(all), f.isDamaged)
 	if len(intact) == 0 {
 		return nil

@@ -39,10 +39,10 @@ func TestKilledAtEachStep(t *testing.T) {
 				s.Fatal(err)
 			}
 			s.backend.changes = -1
-			s.whole(fmt.Sprint("killed after step ", step))
+			s.wantIntact(fmt.Sprint("killed after step ", step))
 			maps.Copy(s.now, s.states[0]) // the store gets back contents that the prune was about to remove
 			must.Succeed(s, s.backup(0))
-			s.whole(fmt.Sprint("continued after step ", step))
+			s.wantIntact(fmt.Sprint("continued after step ", step))
 			if _, size := s.below("contents/"); size > len(s.now)*1250 {
 				s.Fatalf("after step %d, %d contents of 1000 bytes take %d", step, len(s.now), size)
 			}
@@ -74,7 +74,7 @@ func TestEachReadFails(t *testing.T) {
 		done = s.backend.reads > 0
 		s.backend.reads = 0
 		must.Succeed(t, s.backup(2))
-		s.whole(fmt.Sprint("after read ", read))
+		s.wantIntact(fmt.Sprint("after read ", read))
 	}
 }
 
@@ -90,7 +90,7 @@ func TestManySnapshotsNeedFewFiles(t *testing.T) {
 		}
 		must.Succeed(t, s.backup(keep))
 	}
-	s.whole("at the end")
+	s.wantIntact("at the end")
 	repo := s.open()
 	snap, err := repo.Snapshot(t.Context(), repo.Snapshots()[5])
 	must.Succeed(t, err)
@@ -130,7 +130,7 @@ func TestEachFileIsHealed(t *testing.T) {
 					s.Fatalf("byte %d of %s: verify finds %q", at, name, f.Damaged)
 				}
 				must.Succeed(s, repo.Note(s.Context(), f))
-				s.heals(name)
+				s.wantHealed(name)
 			}
 			if !try() {
 				continue
@@ -142,26 +142,26 @@ func TestEachFileIsHealed(t *testing.T) {
 			touched := base.clone()
 			touched.touch(name, size/2)
 			if !strings.HasPrefix(name, indexDir) {
-				touched.heals(name)
+				touched.wantHealed(name)
 			}
 			short.backend.files[name] = short.backend.files[name][:size-1]
 			delete(gone.backend.files, name)
 			if strings.HasPrefix(name, "contents/") && gone.verify(0).Lost.Empty() {
 				gone.Errorf("a sample does not miss %s", name)
 			}
-			short.heals(name)
-			gone.heals(name)
+			short.wantHealed(name)
+			gone.wantHealed(name)
 		}
 	})
 }
 
-// heals makes a backup after damage to the file name, and checks that the repository is intact
+// wantHealed makes a backup after damage to the file name, and checks that the repository is intact
 // afterwards.
-func (s *site) heals(name string) {
+func (s *site) wantHealed(name string) {
 	s.Helper()
 	s.now["copy"] = s.now["0"]
 	must.Succeed(s, s.backup(keepAll))
-	s.whole("after damage to " + name)
+	s.wantIntact("after damage to " + name)
 	if notes, _ := s.below(damageDir); s.verify(0).Single || len(notes) > 0 {
 		s.Fatalf("after damage to %s, a second copy is missing or %q is left", name, notes)
 	}
@@ -185,7 +185,7 @@ func TestDamageThatStays(t *testing.T) {
 		t.Error("a new snapshot refers to the damaged blob")
 	}
 	must.Succeed(t, s.backup(2))
-	s.whole("without the damaged snapshot")
+	s.wantIntact("without the damaged snapshot")
 }
 
 func TestBrokenSnapshotKeepsAllPacks(t *testing.T) {
@@ -203,7 +203,7 @@ func TestBrokenSnapshotKeepsAllPacks(t *testing.T) {
 		t.Errorf("%v, packs %q, before %q", err, after, before)
 	}
 	must.Succeed(t, s.backup(2))
-	s.whole("without the broken snapshot")
+	s.wantIntact("without the broken snapshot")
 }
 
 // TestBlobsOfABrokenSnapshot checks that the loss of a content is noticed if the newest snapshot
@@ -248,7 +248,7 @@ func TestUnreadableDiskKeepsItsFiles(t *testing.T) {
 			s.backend.files[name] = b
 		}
 	}
-	s.whole("when the disk reads again")
+	s.wantIntact("when the disk reads again")
 }
 
 func TestReadersSurviveAPrune(t *testing.T) {

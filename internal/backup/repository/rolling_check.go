@@ -75,7 +75,7 @@ func (w *Writer) seemsUnchanged(ctx context.Context) (bool, error) {
 	snapshots := repo.Snapshots()
 	samePackList := check.packs == repo.packs.Load()
 	sameInventory := h.inventory.name == check.inventory.name && h.inventory.stamp == check.inventory.stamp
-	if h.noted || !samePackList || !sameInventory || len(snapshots) == 0 {
+	if h.mustVerify || !samePackList || !sameInventory || len(snapshots) == 0 {
 		return false, nil
 	}
 

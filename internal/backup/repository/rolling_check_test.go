@@ -63,7 +63,7 @@ func TestRollingCheckListsLittle(t *testing.T) {
 		if len(s.backend.read) > 8 {
 			s.Errorf("another process does not trust the inventory, and reads %q", s.backend.read)
 		}
-		s.whole("at the end")
+		s.wantIntact("at the end")
 	})
 }
 
@@ -113,7 +113,7 @@ func TestRollingCheckAfterAnotherPrune(t *testing.T) {
 			if repo.listings.Load() == listings {
 				s.Error("the backup has not noticed the prune")
 			}
-			s.whole("after the prune")
+			s.wantIntact("after the prune")
 		}
 	})
 }
@@ -171,7 +171,7 @@ func TestFailedLocalDiskRemovesNothing(t *testing.T) {
 	if after, _ := s.below("contents/"); err == nil || isDamage(err) || !slices.Equal(before, after) {
 		t.Errorf("%v, packs %q, before %q", err, after, before)
 	}
-	s.whole("at the end")
+	s.wantIntact("at the end")
 }
 
 func TestCovering(t *testing.T) {

@@ -318,8 +318,8 @@ func (s *site) verify(share float64) *Findings {
 	return f
 }
 
-// whole fails the test unless Verify finds no damage, and all snapshots can be restored.
-func (s *site) whole(when string) {
+// wantIntact fails the test unless Verify finds no damage, and all snapshots can be restored.
+func (s *site) wantIntact(when string) {
 	s.Helper()
 	repo := s.open()
 	f := s.verify(1)

@@ -135,7 +135,7 @@ func (r *Repository) Snapshot(ctx context.Context, name SnapshotName) (*Snapshot
 // in names. snap is nil for a damaged snapshot.
 func (r *Repository) EachSnapshot(ctx context.Context, names []SnapshotName,
 	fn func(i int, snap *Snapshot) error) error {
-	return each(ctx, positions(len(names)), func(ctx context.Context, i int) error {
+	return each(ctx, indexesBelow(len(names)), func(ctx context.Context, i int) error {
 		snap, err := r.Snapshot(ctx, names[i])
 		if unlessDamage(err) != nil {
 			return err
@@ -144,8 +144,8 @@ func (r *Repository) EachSnapshot(ctx context.Context, names []SnapshotName,
 	})
 }
 
-// positions returns the numbers from 0 to n-1.
-func positions(n int) []int {
+// indexesBelow returns the numbers from 0 to n-1.
+func indexesBelow(n int) []int {
 	all := make([]int, n)
 	for i := range all {
 		all[i] = i

@@ -50,7 +50,7 @@ func (f *Findings) Clean() bool { return len(f.Damaged) == 0 && f.Restorable() }
 
 // singleNames yields the needed blobs of names from first to last that have only one intact copy.
 func (f *Findings) singleNames(first, last Ref) iter.Seq[Ref] {
-	return only(f.live.live.between(max(first, names.firstRef()), last, f.intact[1]), f.intact[0].Has)
+	return filter(f.live.live.between(max(first, names.firstRef()), last, f.intact[1]), f.intact[0].Has)
 }
 
 // Verify reads all names and the tables of all packs, so it knows whether each snapshot has all its
@@ -77,7 +77,7 @@ func (r *Repository) Verify(ctx context.Context, share float64, planned func(byt
 // sample chooses a random share of the packs of contents, and returns the first blob of each. It
 // leaves out the packs that are named in without.
 func (r *Repository) sample(share float64, without map[string]bool) *RefSet {
-	others := only(r.packs.Load().all(contents), func(p pack) bool { return !without[p.name] })
+	others := filter(r.packs.Load().all(contents), func(p pack) bool { return !without[p.name] })
 	left := 0
 	for range others {
 		left++

@@ -248,7 +248,7 @@ func (s *schedule) backUp(ctx context.Context) (time.Duration, error) {
 		return retry, err
 	}
 	r, err := s.backup.RunChecked(ctx, keepSince)
-	s.tell(r.Notes...)
+	s.logNewNotes(r.Notes...)
 	switch {
 	case r.Snapshot != nil:
 		err = s.saved(&r, err)
@@ -375,8 +375,8 @@ func (s *schedule) announce(r *backup.Report) {
 	}
 }
 
-// tell logs those notes of a backup that the previous backup did not have.
-func (s *schedule) tell(notes ...string) {
+// logNewNotes logs those notes of a backup that the previous backup did not have.
+func (s *schedule) logNewNotes(notes ...string) {
 	for _, note := range notes {
 		if !slices.Contains(s.notes, note) {
 			s.log.Warn("note about the backups", "note", note)
