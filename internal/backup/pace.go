@@ -84,9 +84,8 @@ func (p *pacer) wait(ctx context.Context, bytes int) error {
 		}
 	}
 	now := time.Since(p.begun)
-	isBusy := int64(now) < p.busyUntil.Load()
-	shareIsOver := int64(now%period) > p.share.Load()
-	if p.rate == Auto && isBusy && shareIsOver {
+	yieldsToClients := p.rate == Auto && int64(now) < p.busyUntil.Load()
+	if yieldsToClients && int64(now%period) > p.share.Load() { // this period's share is over
 		return pause.For(ctx, period-now%period)
 	}
 	return ctx.Err()

@@ -323,10 +323,11 @@ func (r *restorer) restore(ctx context.Context, w *work) (err error) {
 		return err
 	})
 	damaged := errors.Is(err, errDamaged)
-	// It is no error if the store had lost the content already before the backup.
-	maySkip := r.SkipDamaged || w.entry.Lacks()
+	// Damage is no error if the user allows it, or if the store had lost the content before the
+	// backup.
+	skipped := damaged && (r.SkipDamaged || w.entry.Lacks())
 	switch {
-	case damaged && maySkip:
+	case skipped:
 		action = Damaged
 	case damaged:
 		return fault.Wrap(fault.Corrupt, err, "%s", r.namer.name(w.Item))

@@ -73,9 +73,12 @@ func (w *Writer) seemsUnchanged(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	snapshots := repo.Snapshots()
+	if h.mustVerify {
+		return false, nil
+	}
 	samePackList := check.packs == repo.packs.Load()
 	sameInventory := h.inventory.name == check.inventory.name && h.inventory.stamp == check.inventory.stamp
-	if h.mustVerify || !samePackList || !sameInventory || len(snapshots) == 0 {
+	if !samePackList || !sameInventory || len(snapshots) == 0 {
 		return false, nil
 	}
 
