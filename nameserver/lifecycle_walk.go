@@ -184,8 +184,12 @@ func (w *lifecycleWalk) walk(snap *store.Snapshot, tag byte, lo, hi []byte) (nex
 		if more && bytes.Compare(versions.Key(), name) < 0 { // skip the versions of keys that were left out
 			more = seekNext(versions, name)
 		}
+		// Use up the position of the last step even if this key is damaged. A position that stayed
+		// would end each later step at this key.
+		at := w.versions
+		w.versions = noncurrentCursor{}
 		if h, err := table.DecodeHead(it.Value()); err == nil {
-			more = w.key(snap, key, h.Entry, versions, name, more)
+			more = w.key(snap, key, h.Entry, at, versions, name, more)
 		}
 		if w.versions.key != "" { // the step got full between two versions of this key
 			return bytes.Clone(it.Key()), nil
@@ -221,12 +225,13 @@ func (w *lifecycleWalk) upload(key string, id, value []byte) {
 
 // key finds the versions of a key to which a rule applies. The iterator versions is at the key's
 // first noncurrent version if there is one, and name is the prefix of their store keys. more and
-// the result say whether that iterator is at an entry.
+// the result say whether that iterator is at an entry. at is where the last step has stopped.
 //
 // If the step gets full, key sets w.versions to the position with which the next step continues. It
 // skips a damaged version and all older ones.
 func (w *lifecycleWalk) key(
-	snap *store.Snapshot, key string, current table.RawEntry, versions *store.Iter, name []byte, more bool,
+	snap *store.Snapshot, key string, current table.RawEntry, at noncurrentCursor,
+	versions *store.Iter, name []byte, more bool,
 ) (moreVersions bool) {
 	e, err := table.DecodeEntry(current, key, table.DetailAll)
 	if err != nil {
@@ -236,8 +241,6 @@ func (w *lifecycleWalk) key(
 	unsent := w.unsent(snap, key)
 
 	// Begin with the current version, unless the last step has stopped inside this key.
-	at := w.versions
-	w.versions = noncurrentCursor{}
 	if at.key != key {
 		at = noncurrentCursor{key: key, current: e.Version, since: e.Modified}
 		expired, class := w.current(&e, has())
