@@ -419,8 +419,9 @@ func TestFaultsInARow(t *testing.T) {
 				s.setNetwork()
 				time.Sleep(300 * unit)
 				s.await("the network is back", anywhere)
-				for id, n := range s.spread() {
-					if n < 1 {
+				spread := s.spread()
+				for id, h := range s.hosts {
+					if !h.gone.Load() && spread[id] == 0 {
 						t.Errorf("host %s has no services although its network is back", id)
 					}
 				}
