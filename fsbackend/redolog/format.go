@@ -34,7 +34,7 @@ var segmentMagic = [8]byte{'o', 's', 't', 'o', 'r', 'l', 'o', 'g'}
 const (
 	_ = uint(SegmentHeaderBytes - 64)
 	_ = uint(64 - SegmentHeaderBytes)
-	_ = uint(RecordHeaderBytes%recordAlign - 0)
+	_ = uint(0 - RecordHeaderBytes%recordAlign)
 )
 
 // LSN is a log sequence number, the number of a record. A service's records are numbered

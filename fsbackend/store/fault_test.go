@@ -20,7 +20,7 @@ import (
 // faultRun lets two owners in a row open a store on f, update it, make checkpoints and close it.
 // The second owner inherits the files of the first. faultRun stops at the first error, and returns
 // it.
-func faultRun(f fsbackend.FS, h *history, owners *[]*fake.Owner) error {
+func faultRun(f fsbackend.FS, h *history) error {
 	r := rand.New(rand.NewPCG(7, 7))
 	var last *fake.Owner
 	for g := uint64(2); g <= 3; g++ {
@@ -28,7 +28,6 @@ func faultRun(f fsbackend.FS, h *history, owners *[]*fake.Owner) error {
 		if last != nil {
 			own.Prior = last.Gen
 		}
-		*owners = append(*owners, own)
 		s, err := Open(context.Background(), crashOptions(f, own))
 		if err != nil {
 			return err
@@ -97,8 +96,7 @@ func TestNthIOFails(t *testing.T) {
 			f := faultfs.New(under, uint64(n),
 				faultfs.Rule{Ops: faultfs.Changes | faultfs.OpRead | faultfs.OpOpen | faultfs.OpList, Skip: n,
 					Count: 1, Land: land})
-			var owners []*fake.Owner
-			err := faultRun(f, h, &owners)
+			err := faultRun(f, h)
 			if f.Fired() == 0 {
 				if err != nil {
 					t.Fatalf("run without a fault: %v", err)

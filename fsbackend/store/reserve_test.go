@@ -46,8 +46,8 @@ func TestReserveFails(t *testing.T) {
 				f := faultfs.New(fsys, 1, faultfs.Rule{Ops: op, Name: reserveName, Err: err})
 				s, got := Open(t.Context(), smallOptions(f, &fake.Owner{Gen: 1}))
 				name := fsbackend.GenerationDir(testDir, 1) + "/" + reserveName
-				if _, err := fsys.Stat(name); !errors.Is(err, fs.ErrNotExist) {
-					t.Errorf("operation %d with %v: a part of the reserve takes space: %v", op, err, err)
+				if _, statErr := fsys.Stat(name); !errors.Is(statErr, fs.ErrNotExist) {
+					t.Errorf("operation %d with %v: a part of the reserve takes space: %v", op, err, statErr)
 				}
 				if errors.Is(err, fault.NoSpace) != (got == nil) {
 					t.Errorf("operation %d with %v: open: %v", op, err, got)

@@ -37,6 +37,9 @@ type Cache struct {
 
 // Old returns fsys as seen by a host that has read all files when they had the content of earlier.
 // Tests use it with the result of a crash. Files are identified by their names.
+//
+// This cache is harsher than a real one. A page that the host changes before it has read the page
+// still has the content of earlier.
 func Old(fsys, earlier fsbackend.FS) fsbackend.FS {
 	return &host{FS: fsys, cache: &Cache{earlier: earlier}, byName: true}
 }
