@@ -163,9 +163,12 @@ func TestRebuild(t *testing.T) {
 			destroy(t, fs, tc.destroy...)
 			if len(tc.destroy) > 0 {
 				s, err := Open(t.Context(), crashOptions(fs, &fake.Owner{Gen: next}))
-				if err == nil || !NoTree(err) {
+				if err == nil {
 					_ = s.Close(t.Context())
-					t.Fatalf("the server opens without %v: %v", tc.destroy, err)
+					t.Fatalf("the server opens without %v", tc.destroy)
+				}
+				if !NoTree(err) {
+					t.Fatalf("without %v, Open does not miss its tree: %v", tc.destroy, err)
 				}
 			}
 			r := rebuildOf(t, fs, next+1, wantedOf(objects))
