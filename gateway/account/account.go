@@ -27,53 +27,57 @@ type User struct {
 	Policy   json.RawMessage // nil = none
 	Groups   []string        // the operator groups, ascending
 	Trusts   []Trust         // who may get temporary keys of this user
-	Epoch    cluster.Epoch   // each change of the user adds one
+	Epoch    cluster.Epoch   // grows by one with each change of the user
 
-	Roles []entity.AdminRole // make the user an administrator, and limit a system account; ascending
+	// Roles make the user an administrator. They also limit a system account to what they allow.
+	// They are in ascending order.
+	Roles []entity.AdminRole
 }
 
-// KeySet is a named set of application keys of a user. Without a
-// policy, its keys can do the same as the user's keys.
+// KeySet is a named set of application keys of a user. If the set has no policy, its keys have the
+// same rights as the user's own keys.
 type KeySet struct {
 	Name     string
 	Disabled bool
-	Policy   json.RawMessage // must allow each request, besides the policies of the user; nil = none
+	Policy   json.RawMessage // a request needs both this policy and the user's to allow it; nil = none
 	Keys     []KeyPair       // at most 2
-	Label    *string         // what the customer calls the keys, which may be ""; nil = Name
+	Label    *string         // the customer's name for the keys, which may be ""; nil = same as Name
 }
 
 // KeyPair is an access key with its secret.
 type KeyPair struct {
-	AccessKey string // 16 hex digits of the user id and 4 upper-case letters or digits, or what the user has chosen
+	// AccessKey is either generated or chosen by the user. A generated one is the user id in 16 hex
+	// digits, followed by 4 upper-case letters or digits.
+	AccessKey string
 	Secret    string // never logged; "" if the caller did not ask for it
 	Created   time.Time
 	Expires   time.Time // zero = never
 	Inactive  bool      // switched off, by the customer or the operator
-	Locked    bool      // the operator has switched it off, and the customer cannot undo that
+	Locked    bool      // the operator has switched the key off, and the customer cannot undo that
 }
 
 // Options configure [Accounts].
 type Options struct {
 	Topology cluster.Topology
-	// Keys returns the cluster keys, the oldest first. New calls it, and so do later methods when a
-	// secret needs another key.
+	// Keys returns the cluster keys, the oldest first. New calls it once. Methods call it again
+	// when the cluster key may have been replaced, for example when a secret does not decrypt.
 	Keys func() ([][]byte, error)
 	Now  func() time.Time // nil = time.Now
 }
 
-// MaxTTL is how long a lookup is answered from memory, and so the time after which every gateway
-// refuses a revoked key.
+// MaxTTL is how long the result of a lookup is cached. So every gateway refuses a revoked key after
+// at most this time.
 const MaxTTL = 5 * time.Second
 
-// MaxStale is how long after MaxTTL the last answer is used while the name server of users does not
-// answer.
+// MaxStale is how long a cached result is still used beyond MaxTTL, while the name server that
+// stores the users does not answer.
 const MaxStale = 15 * time.Minute
 
 const (
-	// staleTimeout bounds a question for which there is an older answer. It is longer than the time
-	// after which a server counts as silent, so that the next question fails at once.
+	// staleTimeout is the timeout of a read that can fall back on a stale result. It is longer than
+	// the time after which a server counts as unreachable, so that the next read fails at once.
 	staleTimeout = 1500 * time.Millisecond
-	// retryAfter is the time between two questions without an answer.
+	// retryAfter is how long to wait before retrying a read that the name server did not answer.
 	retryAfter = time.Second
 )
 
@@ -82,8 +86,8 @@ type Accounts struct {
 	topology cluster.Topology
 	sealer   sealer
 	now      func() time.Time
-	cache    lookupCache // by access key
-	users    lookupCache // by user id; without secrets
+	cache    lookupCache // credentials by access key
+	users    lookupCache // credentials by user id, without secrets; also cutoffs and sign-ins
 	decoded  decodedUsers
 	policies policyCache
 	rights   rightsCache
@@ -95,7 +99,7 @@ type Accounts struct {
 	bars     bars
 }
 
-// OneKey is Options.Keys for a cluster key that is never replaced.
+// OneKey returns a function for Options.Keys that always gives this one cluster key.
 func OneKey(key []byte) func() ([][]byte, error) {
 	return func() ([][]byte, error) { return [][]byte{key}, nil }
 }
@@ -114,7 +118,7 @@ func New(o Options) (*Accounts, error) {
 	return a, nil
 }
 
-// List returns all users by id, with their secrets. It fails when a record is damaged.
+// List returns all users with their secrets, sorted by id. It fails when a record is damaged.
 func (a *Accounts) List(ctx context.Context) (users []User, err error) {
 	err = a.forEach(ctx, func(u *userRecord) error {
 		user, err := a.withSecrets(u)
@@ -145,7 +149,7 @@ func (a *Accounts) Page(ctx context.Context, after cluster.UserID, limit int, se
 	return users, more, err
 }
 
-// page returns the records of users whose names are greater than after.
+// page returns up to limit user records whose record names sort after the name after.
 func (a *Accounts) page(ctx context.Context, after string, limit int) (users []*userRecord, more bool, err error) {
 	page, more, err := a.list(ctx, userPrefix, after, limit)
 	if err != nil {
@@ -161,7 +165,7 @@ func (a *Accounts) page(ctx context.Context, after string, limit int) (users []*
 	return users, more, nil
 }
 
-// forEach calls f for every user by id.
+// forEach calls f for every user, in the order of their ids.
 func (a *Accounts) forEach(ctx context.Context, f func(*userRecord) error) error {
 	for after, more := "", true; more; {
 		var page []*userRecord
@@ -198,8 +202,8 @@ func (a *Accounts) Email(ctx context.Context, id cluster.UserID) (string, error)
 	return u.Email, nil
 }
 
-// Describe returns a user by id without secrets, or fault.NotFound. So it works also when a secret
-// is damaged.
+// Describe returns a user without secrets, or fault.NotFound. It decrypts nothing, so it also works
+// when a secret is damaged.
 func (a *Accounts) Describe(ctx context.Context, id cluster.UserID) (User, error) {
 	u, err := a.read(ctx, id)
 	if err != nil {
@@ -208,7 +212,8 @@ func (a *Accounts) Describe(ctx context.Context, id cluster.UserID) (User, error
 	return u.user(), nil
 }
 
-// Resources returns the spellings of the last field of a user's ARN, or fault.NotFound.
+// Resources returns all forms that the last field of a user's ARN can take in a policy, or
+// fault.NotFound.
 func (a *Accounts) Resources(ctx context.Context, id cluster.UserID) ([]string, error) {
 	u, err := a.read(ctx, id)
 	if err != nil {
@@ -232,6 +237,7 @@ func (u *userRecord) user() User {
 	return user
 }
 
+// pairs converts stored keys to key pairs without secrets.
 func pairs(keys []keyRecord) (all []KeyPair) {
 	for _, k := range keys {
 		all = append(all, KeyPair{AccessKey: k.AccessKey, Created: k.Created, Expires: k.Expires, Inactive: k.Inactive,
@@ -272,6 +278,7 @@ func (a *Accounts) read(ctx context.Context, id cluster.UserID) (*userRecord, er
 	return a.readWith(ctx, id, a.userOf)
 }
 
+// readWith is like read, but decodes the record with the given function.
 func (a *Accounts) readWith(ctx context.Context, id cluster.UserID,
 	decode func(context.Context, cluster.Record) (*userRecord, error)) (*userRecord, error) {
 	r, err := a.record(ctx, userName(id))

@@ -37,9 +37,12 @@ func TestUsers(t *testing.T) {
 	f := newFake()
 	a := open(t, f)
 	u := create(t, a, "User@Example.com")
-	if len(u.Keys) != 1 || !accessKeyForm.MatchString(u.Keys[0].AccessKey) ||
-		!secretForm.MatchString(u.Keys[0].Secret) || u.Keys[0].AccessKey[:16] != u.ID.String() || u.System ||
-		u.Disabled {
+	if len(u.Keys) != 1 || u.System || u.Disabled {
+		t.Fatalf("created %+v", u)
+	}
+	key := u.Keys[0]
+	if !accessKeyForm.MatchString(key.AccessKey) || !secretForm.MatchString(key.Secret) ||
+		key.AccessKey[:16] != u.ID.String() {
 		t.Fatalf("created %+v", u)
 	}
 	for name, r := range f.users.records {
@@ -47,6 +50,8 @@ func TestUsers(t *testing.T) {
 			t.Errorf("record %s holds the secret as it is", name)
 		}
 	}
+
+	// Addresses are unique whatever their case, and must be printable.
 	for _, email := range []string{"User@Example.com", "user@example.COM"} {
 		if got, err := a.FindEmail(t.Context(), email); err != nil || got.ID != u.ID ||
 			got.Email != "User@Example.com" {
@@ -61,11 +66,13 @@ func TestUsers(t *testing.T) {
 			t.Errorf("e-mail %q: %v", email, err)
 		}
 	}
-	// Addresses may contain characters that names of records may not.
+	// An address may contain characters, such as a slash, that must be escaped in a record's name.
 	slash := create(t, a, "dept/user%2F@example.com")
 	if got, err := a.FindEmail(t.Context(), slash.Email); err != nil || got.ID != slash.ID {
 		t.Errorf("got %+v, %v", got, err)
 	}
+
+	// List returns all users, sorted by id.
 	ids := []cluster.UserID{u.ID, slash.ID}
 	for i := range 10 {
 		ids = append(ids, create(t, a, fmt.Sprintf("user%d@example.com", i)).ID)
@@ -189,7 +196,7 @@ func TestReplaceLostKeys(t *testing.T) {
 func TestConcurrentChanges(t *testing.T) {
 	t.Parallel()
 	f := newFake()
-	a, b := open(t, f), open(t, f)
+	a, b := open(t, f), open(t, f) // two gateways
 	u := create(t, a, "u@example.com")
 	f.users.before = func() {
 		if err := b.SetDisabled(context.Background(), u.ID, true); err != nil {
@@ -203,7 +210,7 @@ func TestConcurrentChanges(t *testing.T) {
 	if err != nil || !got.Disabled || len(got.Keys) != 2 {
 		t.Errorf("got %+v, %v: a change was lost", got, err)
 	}
-	// Two operators together cannot exceed the maximum.
+	// Two concurrent calls cannot give a user more than the maximum of two keys.
 	v := create(t, a, "v@example.com")
 	f.users.before = func() {
 		if _, err := b.GenerateKey(context.Background(), v.ID); err != nil {
@@ -234,7 +241,7 @@ func TestConcurrentChanges(t *testing.T) {
 }
 
 // TestRevokedWithin5s checks that another gateway refuses a disabled user after 5 s, and answers
-// from memory until then.
+// from its cache until then.
 func TestRevokedWithin5s(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -249,7 +256,7 @@ func TestRevokedWithin5s(t *testing.T) {
 		if err := admin.SetDisabled(t.Context(), u.ID, true); err != nil {
 			t.Fatal(err)
 		}
-		reads++ // the operator's
+		reads++ // SetDisabled has read the user once
 		time.Sleep(MaxTTL - time.Millisecond)
 		if _, err := gw.Lookup(t.Context(), key); err != nil || f.users.readCount() != reads {
 			t.Errorf("from memory: %v, %d reads, want %d", err, f.users.readCount(), reads)
@@ -335,8 +342,8 @@ func TestInventedKeys(t *testing.T) {
 	})
 }
 
-// TestLookupErrors checks that the answer of an unavailable name server is not cached as an unknown
-// key.
+// TestLookupErrors checks that a key is not cached as unknown because the name server was
+// unavailable.
 func TestLookupErrors(t *testing.T) {
 	t.Parallel()
 	f := newFake()
@@ -378,6 +385,8 @@ func TestDelete(t *testing.T) {
 		if got, err := a.Get(t.Context(), u.ID); err != nil || got.Disabled {
 			t.Errorf("after the second refusal: %+v, %v", got, err)
 		}
+
+		// Without buckets, Delete succeeds, but only after it has waited for MaxTTL.
 		f.other.set(func() { f.other.buckets = nil })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -549,7 +558,7 @@ func BenchmarkLookup(b *testing.B) {
 	}
 }
 
-// TestLookupAllocates checks that an answer from memory allocates nothing.
+// TestLookupAllocates checks that a lookup that hits the cache allocates nothing.
 func TestLookupAllocates(t *testing.T) {
 	a := open(t, newFake())
 	key := create(t, a, "u@example.com").Keys[0].AccessKey

@@ -24,7 +24,8 @@ import (
 // except for the case of ASCII letters. A volume may have several users with spellings of one
 // address, and each of them is found by their own spelling.
 
-// ErrAmbiguousEmail is the cause of the error for an address that several users have.
+// ErrAmbiguousEmail is wrapped by the error that FindEmail returns if several users match an
+// address.
 var ErrAmbiguousEmail = errors.New("name one by its id")
 
 // FindEmail returns the user with an e-mail address, or fault.NotFound. Case, the normal form and
@@ -56,7 +57,8 @@ func (a *Accounts) FindEmailID(ctx context.Context, email string) (cluster.UserI
 	}
 }
 
-// usersWith returns the user with this spelling of an address, or else all with other spellings.
+// usersWith returns the user who has exactly this spelling of an address. If there is no such user,
+// it returns all users who have other spellings of the address.
 func (a *Accounts) usersWith(ctx context.Context, email string) (ids []cluster.UserID, err error) {
 	r, err := a.record(ctx, mailName(email))
 	records := []cluster.Record{r}
@@ -76,11 +78,14 @@ func (a *Accounts) usersWith(ctx context.Context, email string) (ids []cluster.U
 	return ids, nil
 }
 
-// otherSpellings returns the records of an address that has none under its own spelling.
+// otherSpellings returns the index records of the other spellings of an address. Call it only if
+// the given spelling has no record.
 //
-// A spelling is either ASCII, and then its record has the name of the folded address. Or it begins
-// like the folded address, up to a byte that names have as an escape. So there is one range of
-// names for each letter, and the cost does not grow with the users whose addresses are ASCII.
+// It does not scan the whole index, because there are only two cases. An ASCII spelling is stored
+// under the name of the folded address. Any other spelling agrees with the folded address up to its
+// first non-ASCII byte, which is escaped with "%" in the record's name. So it is enough to list,
+// for each prefix of the folded address, the names that continue with "%". The cost does not grow
+// with the number of users whose addresses are ASCII.
 func (a *Accounts) otherSpellings(ctx context.Context, email string) (found []cluster.Record, err error) {
 	const pageSize = 100
 	want := folded(email)
@@ -91,7 +96,7 @@ func (a *Accounts) otherSpellings(ctx context.Context, email string) (found []cl
 			return nil, err
 		}
 	}
-	after := "" // the names up to here are done
+	after := "" // all names up to this one have been checked
 	for i := 0; i <= min(len(want), maxEmailBytes) && isASCII(want[:i]); i++ {
 		prefix := mailName(want[:i]) + "%"
 		for after < prefix || strings.HasPrefix(after, prefix) {
@@ -114,11 +119,13 @@ func (a *Accounts) otherSpellings(ctx context.Context, email string) (found []cl
 	return found, nil
 }
 
-// reserveEmail returns the changes that give an address to a new user, or fault.Exists. They fail
-// if another user gets any spelling of the address first.
+// reserveEmail returns the changes that give an address to a new user, or fault.Exists. Applying
+// the changes fails if another user has taken any spelling of the address meanwhile.
 func (a *Accounts) reserveEmail(ctx context.Context, email string, id cluster.UserID) ([]cluster.RecordChange, error) {
 	guard := cluster.RecordChange{Name: spelledName(email)}
-	r, err := a.record(ctx, guard.Name) // before the search, so that it shows who comes later
+	// Read the guard record before searching the spellings. Whoever takes a non-ASCII spelling
+	// after the search then changes the guard's epoch, and our batch fails.
+	r, err := a.record(ctx, guard.Name)
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return nil, err
 	}
@@ -134,7 +141,9 @@ func (a *Accounts) reserveEmail(ctx context.Context, email string, id cluster.Us
 	}
 	changes := []cluster.RecordChange{guard, {Name: mailName(email), Value: encodeID(id)}}
 	if ascii := folded(email); isASCII(ascii) && !isASCII(email) && len(ascii) <= maxEmailBytes {
-		changes = append(changes, cluster.RecordChange{Name: mailName(ascii)}) // that spelling writes no guard
+		// A new user with the ASCII spelling may not write the guard record. So also expect that
+		// this spelling still has no record.
+		changes = append(changes, cluster.RecordChange{Name: mailName(ascii)})
 	}
 	return changes, nil
 }
@@ -145,8 +154,8 @@ func spelledName(email string) string {
 	return spelledPrefix + hex.EncodeToString(sum[:16])
 }
 
-// newEmail returns an address as a new user gets it: without the characters that nobody sees, such
-// as the byte order mark of the file that it comes from.
+// newEmail checks the address of a new user, and removes its invisible characters. An address that
+// was read from a file may begin with a byte order mark, for example.
 func newEmail(email string) (string, error) {
 	if err := checkEmail(email); err != nil {
 		return "", err
@@ -173,7 +182,8 @@ func folded(email string) string {
 		if unicode.In(r, unicode.Cf, unicode.Variation_Selector, unicode.Other_Default_Ignorable_Code_Point) {
 			return -1
 		}
-		first := r // of the letters that differ only in case, such as Σ, ς and σ
+		// Of all letters that differ only in case, such as Σ, ς and σ, take the lowest code point.
+		first := r
 		for other := unicode.SimpleFold(r); other != r; other = unicode.SimpleFold(other) {
 			first = min(first, other)
 		}

@@ -21,18 +21,18 @@ var innerAddress = regexp.MustCompile(`@(roles\.)?[0-9a-f]{16}$`)
 // Search selects users by address.
 type Search struct {
 	Find  string // a part of the address, in any spelling
-	Inner bool   // also the users and roles in accounts, not only root users
-	After string // "" or the last result next
+	Inner bool   // include IAM users and roles, not only root users
+	After string // "" for the first page, or else the next that Search returned last
 	Limit int
 }
 
-// Search returns a page of users, without secrets. They are sorted by address, whatever the case of
-// its ASCII letters. next is "" at the end. A page can be short or empty although there is a next
-// one.
+// Search returns a page of users, without secrets. They are sorted by address, ignoring the case of
+// ASCII letters. next is "" after the last page. A page can be short or empty although more pages
+// follow.
 //
-// It walks the index of addresses, and reads only the records of users who may be in the page. So
-// without Inner, a root user whose address looks like a made-up one appears only if Find is that
-// address.
+// Search walks the index of addresses, and skips the made-up addresses of IAM users and roles
+// without reading their records, unless Inner is set. So a root user whose address merely looks
+// made up is skipped too, unless Find is that whole address.
 func (a *Accounts) Search(ctx context.Context, s Search) (page []User, next string, _ error) {
 	s.Find = folded(s.Find)
 	after := s.After
@@ -60,7 +60,8 @@ func (a *Accounts) Search(ctx context.Context, s Search) (page []User, next stri
 	return page, after, nil
 }
 
-// userAt returns the user of an entry in the index of addresses, nil if the search skips them.
+// userAt returns the user to whom a record in the index of addresses points. It returns nil if the
+// user does not match the search.
 func (a *Accounts) userAt(ctx context.Context, r cluster.Record, s Search) (*userRecord, error) {
 	address, err := url.PathUnescape(strings.TrimPrefix(r.Name, mailPrefix))
 	if err != nil {
@@ -70,16 +71,23 @@ func (a *Accounts) userAt(ctx context.Context, r cluster.Record, s Search) (*use
 	if !strings.Contains(address, s.Find) {
 		return nil, nil
 	}
-	name := innerAddress.ReplaceAllString(address, "")
-	if address != s.Find && (!strings.Contains(name, s.Find) || name != address && !s.Inner) {
-		return nil, nil
+	if address != s.Find {
+		// The made-up part of an address is not searched, unless Find is the whole address.
+		name := innerAddress.ReplaceAllString(address, "")
+		if !strings.Contains(name, s.Find) {
+			return nil, nil
+		}
+		isMadeUp := name != address
+		if isMadeUp && !s.Inner {
+			return nil, nil
+		}
 	}
 	id, err := decodeID(r.Name, r.Value)
 	if err != nil {
 		return nil, err
 	}
 	switch u, err := a.read(ctx, id); {
-	case errors.Is(err, fault.NotFound): // it was just deleted
+	case errors.Is(err, fault.NotFound): // the user was deleted after the index was read
 		return nil, nil
 	case err != nil || u.Account == 0 || s.Inner:
 		return u, err

@@ -22,7 +22,9 @@ func TestSpellingsNameOneUser(t *testing.T) {
 	for _, all := range spellings {
 		for _, first := range all {
 			a := open(t, newFake())
-			for i := range 8 { // more than a page, in the ranges that are searched and between them
+			// Add more than a page of other users, in the name ranges that the search reads and
+			// between them.
+			for i := range 8 {
 				create(t, a, fmt.Sprintf("%s%d@x.com", []string{"ä", "a", "bö", "emile"}[i%4], i))
 			}
 			u := create(t, a, first)
@@ -43,6 +45,8 @@ func TestSpellingsNameOneUser(t *testing.T) {
 	}
 }
 
+// TestSpellingsAtOnce checks that only one of two concurrent creations succeeds if their addresses
+// are spellings of each other.
 func TestSpellingsAtOnce(t *testing.T) {
 	t.Parallel()
 	for _, all := range spellings {
@@ -59,7 +63,8 @@ func TestSpellingsAtOnce(t *testing.T) {
 	}
 }
 
-// TestStoredSpellings has users that a release has stored as different ones.
+// TestStoredSpellings checks users whom an earlier release stored under different spellings of one
+// address. Each is found by their own spelling, and a third spelling is ambiguous.
 func TestStoredSpellings(t *testing.T) {
 	t.Parallel()
 	a := open(t, newFake())

@@ -8,23 +8,24 @@ import (
 	"ostor/internal/fault"
 )
 
-// Person is somebody who signs on to an account. Nothing has to be read to name them, so they can
-// be barred while the name server does not answer.
+// Person identifies somebody who uses an account through single sign-on. Both fields are known
+// without reading a record, so a person can be barred while the name server does not answer.
 type Person struct {
-	Account string // the e-mail address of its root user
-	Link    string // see entity.Details
+	Account string // the e-mail address of the account's root user
+	Link    string // who the person is at the identity provider: see entity.Details
 }
 
 // bars has the people whom this process refuses.
 type bars struct {
 	mu       sync.RWMutex
-	accounts map[string][]string // by link
+	accounts map[string][]string // the addresses of the accounts in which a person is barred, by link
 }
 
 var errBarred = fault.New(fault.Unavailable, "account: the rights of this user are being changed: try again")
 
-// Bar makes this process refuse all keys and sessions of a person's user with fault.Unavailable, or
-// accept them again. It is for the time in which a change of their rights cannot be stored.
+// Bar makes this process refuse all keys and sessions of a person with fault.Unavailable, or accept
+// them again if barred is false. It bridges the time in which the person's rights must change, but
+// the change cannot be stored.
 func (a *Accounts) Bar(p Person, barred bool) {
 	b := &a.bars
 	b.mu.Lock()
@@ -42,7 +43,7 @@ func (a *Accounts) Bar(p Person, barred bool) {
 	}
 }
 
-// has reports whether the holder of a credential is barred.
+// has reports whether a credential belongs to a barred person.
 func (b *bars) has(c *s3.Credential) bool {
 	return c.Profile != nil && c.Profile.Link != "" && b.find(c.Email, c.Profile.Link)
 }

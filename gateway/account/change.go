@@ -25,10 +25,10 @@ type CreateOptions struct {
 	Policy   json.RawMessage // null = none
 	Groups   []string
 	Roles    []entity.AdminRole
-	Keys     []NewKey // nil = a random one
+	Keys     []NewKey // nil = generate one random key pair
 }
 
-// Create makes a user with everything that o describes, or nothing. It returns fault.Invalid for an
+// Create makes the user that o describes, in one atomic batch. It returns fault.Invalid for an
 // invalid e-mail address or account, fault.Exists for an address or access key that is in use, and
 // fault.NotFound for a missing group.
 func (a *Accounts) Create(ctx context.Context, o CreateOptions) (User, error) {
@@ -50,6 +50,8 @@ func (a *Accounts) Create(ctx context.Context, o CreateOptions) (User, error) {
 		if _, err := a.makeKeys(u, &u.Keys, o.Keys); err != nil {
 			return User{}, err
 		}
+
+		// The batch has the user, the records that index the user, and checks against races.
 		changes, err := a.storeGroups(ctx, nil, u.Groups)
 		if err != nil {
 			return User{}, err
@@ -74,7 +76,7 @@ func (a *Accounts) Create(ctx context.Context, o CreateOptions) (User, error) {
 		}
 		err = a.apply(ctx, changes)
 		if err == nil {
-			a.forget(u.ID) // the user's access keys were unknown until now
+			a.forget(u.ID) // the cache may list the user's access keys as unknown
 			u.epoch = 1
 			return a.withSecrets(u)
 		}
@@ -100,7 +102,7 @@ func (a *Accounts) rootFor(ctx context.Context, o *CreateOptions) (*userRecord, 
 		return nil, err
 	case o.System:
 		return nil, fault.New(fault.Invalid, "a user in an account cannot be a system account")
-	case root.Disabled: // the account may be about to be deleted
+	case root.Disabled: // Delete disables an account before it removes it
 		return nil, fault.New(fault.Invalid, "user %s is disabled", root.ID)
 	case root.Account != 0:
 		return nil, fault.New(fault.Invalid, "%s is a user in account %s: name that account", root.ID,
@@ -167,7 +169,7 @@ func (a *Accounts) SetDisabled(ctx context.Context, id cluster.UserID, disabled 
 //
 // Delete first disables the user and then waits for [MaxTTL]. After that every gateway refuses the
 // user's keys, so that no bucket and no IAM user can be made between the last check and the
-// removal. When ctx ends before, the user stays and may be disabled.
+// removal. If ctx is cancelled earlier, the user is not deleted, but may be left disabled.
 func (a *Accounts) Delete(ctx context.Context, id cluster.UserID) error {
 	if err := a.checkUnused(ctx, id); err != nil {
 		return err
@@ -175,27 +177,35 @@ func (a *Accounts) Delete(ctx context.Context, id cluster.UserID) error {
 	if err := a.settleFirstUser(ctx); err != nil {
 		return err
 	}
+
+	// Disable the user, and wait until all gateways refuse the user's keys.
 	wasDisabled := false
 	wait := MaxTTL
-	if _, err := a.change(ctx, id, cluster.AnyEpoch, func(u *userRecord) error {
-		if u.Details != nil { // an IAM user owns nothing, and a customer may have made thousands
+	_, err := a.change(ctx, id, cluster.AnyEpoch, func(u *userRecord) error {
+		// An IAM user owns nothing, so there is no need to wait. Waiting would also be slow,
+		// because a customer may have made thousands of users.
+		if u.Details != nil {
 			wait = 0
 		}
 		wasDisabled = u.Disabled
 		u.setDisabled(true)
 		return nil
-	}); errors.Is(err, fault.NotFound) { // an earlier call may have ended before its last step
+	})
+	if errors.Is(err, fault.NotFound) {
+		// An earlier call may have removed the user, and failed before it dropped the entities.
 		if dropErr := a.dropEntities(ctx, id); dropErr != nil {
 			return dropErr
 		}
-		return err
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	if err := pause.For(ctx, wait); err != nil {
 		return fault.Wrap(fault.Unavailable, err,
 			"account: delete user %s: interrupted after the user was disabled, delete it again", id)
 	}
+
+	// A gateway may have made a bucket or an IAM user during the wait.
 	if err := a.checkUnused(ctx, id); err != nil {
 		if !wasDisabled {
 			err = errors.Join(err, a.SetDisabled(ctx, id, false))
@@ -236,13 +246,13 @@ type Change struct {
 	Disabled *bool
 	Limits   limits.Change
 	Policy   json.RawMessage // null removes it
-	Groups   *[]string       // all groups of the user
+	Groups   *[]string       // replaces the whole list of the user's groups
 	Trusts   *[]Trust
-	Roles    *[]entity.AdminRole // all roles of an administrator
+	Roles    *[]entity.AdminRole // replaces the whole list of administrator roles
 }
 
 // Change changes a user, and returns the user without secrets. It returns fault.Precondition when
-// the user does not have the expected epoch (cluster.AnyEpoch: any).
+// the user does not have the expected epoch. cluster.AnyEpoch matches every epoch.
 func (a *Accounts) Change(ctx context.Context, id cluster.UserID, expect cluster.Epoch, c Change) (User, error) {
 	if c.Roles != nil && len(*c.Roles) > 0 {
 		if err := a.checkMayGetRole(ctx, id); err != nil {
@@ -265,8 +275,9 @@ func (a *Accounts) Change(ctx context.Context, id cluster.UserID, expect cluster
 	return u.user(), nil
 }
 
-// checkMayGetRole refuses an account that is in use. With a role it could no longer use S3, and a
-// customer must not become an administrator because the operator has mistyped a name.
+// checkMayGetRole refuses to give an administrator role to an account that has buckets or IAM
+// users. An account with such a role cannot use S3. And a customer must not become an administrator
+// because the operator has mistyped a name.
 func (a *Accounts) checkMayGetRole(ctx context.Context, id cluster.UserID) error {
 	err := a.checkUnused(ctx, id)
 	if errors.Is(err, fault.NotEmpty) {
@@ -276,7 +287,7 @@ func (a *Accounts) checkMayGetRole(ctx context.Context, id cluster.UserID) error
 	return err
 }
 
-// forget makes this process read a user again.
+// forget drops a user from the caches of this process.
 func (a *Accounts) forget(id cluster.UserID) {
 	a.cache.forget(id)
 	a.users.forget(id)
@@ -312,8 +323,8 @@ func (a *Accounts) checkUnused(ctx context.Context, id cluster.UserID) error {
 }
 
 // change applies f to a user's record and stores it, with the records that index the user's keys,
-// groups and account. It starts over when the record changed meanwhile, unless the caller expects
-// an epoch. An error of f ends the change.
+// groups and account. If the record has changed meanwhile, it reads the record again and retries,
+// unless the caller expects a certain epoch. If f returns an error, nothing is stored.
 func (a *Accounts) change(ctx context.Context, id cluster.UserID, expect cluster.Epoch,
 	f func(*userRecord) error) (*userRecord, error) {
 	for range maxTries {
@@ -359,6 +370,8 @@ func (a *Accounts) change(ctx context.Context, id cluster.UserID, expect cluster
 		if !errors.Is(err, fault.Precondition) {
 			return nil, fmt.Errorf("account: change user %s: %w", id, err)
 		}
+
+		// The batch has lost a race. Retry, unless another user has taken one of the new keys.
 		if u.sealed { // the cluster key may have been replaced
 			if err := a.sealer.refresh(ctx); err != nil {
 				return nil, err
@@ -375,4 +388,5 @@ func errChanged(id cluster.UserID) error {
 	return fault.New(fault.Precondition, "account: user %s was changed meanwhile: read it again", id)
 }
 
+// milliseconds returns the current time as records store it: in UTC, truncated to milliseconds.
 func (a *Accounts) milliseconds() time.Time { return a.now().UTC().Truncate(time.Millisecond) }

@@ -9,30 +9,34 @@ import (
 	"ostor/internal/fault"
 )
 
-// What a name server accepts for one record, and for all records of a change.
+// The size limits of a name server: for one record, and for all records of a batch.
 const (
 	maxRecordBytes = 60 << 10
 	maxChangeBytes = 1 << 20
 )
 
-// CheckPolicy returns the error that a user, a group or a key set with this policy would get.
+// CheckPolicy returns an error if doc cannot be the policy of a user, an operator group or a key
+// set.
 func CheckPolicy(doc json.RawMessage) error {
 	_, err := checkPolicy(doc)
 	return err
 }
 
-// CheckFit returns fault.TooLarge unless a user with one key has room for a valid policy, groups
-// and key sets. It asks no server, so it may refuse a user who is just below a limit.
+// CheckFit returns fault.TooLarge if a user with one key, the valid policy doc, and these groups
+// and key sets would be too large to store. It asks no server and assumes the longest address and
+// key, so it may refuse a user who is just below a limit.
 func CheckFit(doc json.RawMessage, groups []Group, sets []NewKeySet) error {
 	longestTime := time.UnixMilli(1).UTC()
 	record := func(n NewKey) keyRecord {
 		return keyRecord{AccessKey: n.AccessKey, Created: longestTime, Expires: n.Expires,
 			SealedSecret: make([]byte, nonceBytes+len(n.Secret)+tagBytes)}
 	}
+	// JSON escapes quotes, so they take the most room.
 	longest := strings.Repeat(`"`, maxAccessKey)
 	u := userRecord{ID: 1, Account: 1, Email: longest, Created: longestTime, Policy: doc,
 		Keys: []keyRecord{record(NewKey{AccessKey: longest, Secret: longest, Expires: longestTime})}}
-	changeBytes := 2 * maxRecordBytes // the user, the account's root user, and the indexes
+	// Reserve room for the records of the user, of the account's root user, and of the indexes.
+	changeBytes := 2 * maxRecordBytes
 	for _, g := range groups {
 		u.Groups = append(u.Groups, g.Name)
 		changeBytes += len(control.Append(nil, groupKind, g))

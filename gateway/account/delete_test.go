@@ -8,7 +8,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestFailedDeleteKeepsUserEnabled loses a name server between the two checks of Delete.
+// TestFailedDeleteKeepsUserEnabled checks that Delete enables the user again if a name server fails
+// between its two checks for buckets.
 func TestFailedDeleteKeepsUserEnabled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

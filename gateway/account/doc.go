@@ -11,7 +11,7 @@
 //	key set              a [KeySet]: a named set of application keys of a User
 //	operator group       a [Group]
 //
-// [Accounts] is the store of all these. The field User.Accounts has key sets, and no accounts. In
+// [Accounts] stores all of these. Despite its name, the field User.Accounts lists key sets. In
 // credentials and requests, the field Member is the IAM user or role within the account.
 //
 // The operator changes one record at a time, with the methods of [Accounts]. Customers change
@@ -22,27 +22,27 @@
 // Secrets are encrypted with the cluster key: a copy of the name server's files does not reveal
 // them.
 //
-// Users can have policies (rights.go, entity_rights.go) and temporary keys (session.go). The rules
-// of a commit are in tx_commit.go, those that end temporary keys in session_end.go, and those for
-// keys that the operator disables in key_lock.go.
+// Users can have policies (rights.go, entity_rights.go) and temporary keys (session.go). Three
+// files begin with numbered rules: tx_commit.go for commits, session_end.go for revoking temporary
+// keys, and key_lock.go for keys that the operator disables.
 //
 // # Guarantees
 //
-//   - A change expects the epoch that it read. When two callers change a user at the same time, no
-//     change is lost.
+//   - A change is stored only if the record still has the epoch at which it was read. When two
+//     callers change a user at the same time, no change is lost.
 //   - A change is durable when its method returns nil. After fault.Unavailable it may have happened
 //     or not.
 //   - Every gateway refuses a revoked key, and the keys of a disabled or deleted user, after at
 //     most [MaxTTL]. A gateway that cannot reach the name server marks its credentials as stale.
-//   - A temporary key that was refused with its user or access key stays refused when they are
-//     enabled again.
+//   - Disabling a user or an access key ends its temporary keys for good. Enabling the user or the
+//     key again does not bring them back.
 //   - The owner of a bucket is never deleted.
 //
 // # Concurrency
 //
 // [Accounts] is safe for concurrent use. Lookups of the same key that miss the cache share one
-// read. It runs in a goroutine that ends after lookupTimeout at the latest. A request that is held
-// for the name server reads for itself. A read of the cluster keys runs in another goroutine, which
-// ends when the mount answers. Each cache has its own lock. No two are held together, and none
-// during I/O.
+// read, which runs in a goroutine for at most lookupTimeout. A request that the gateway holds until
+// the name server is back makes a read of its own. The cluster keys are read in another goroutine,
+// which ends when the mount answers. Each cache has its own lock. No two locks are held together,
+// and none during I/O.
 package account

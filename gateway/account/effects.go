@@ -6,10 +6,12 @@ import (
 	"ostor/internal/cluster"
 )
 
-// A user's record is changed by [Accounts.change], [Accounts.Delete] and [Tx.Commit]. Other records
-// must change in the same batch, whichever of them does it. This file has those changes.
+// Three functions write a user's record: [Accounts.change], [Accounts.Delete] and [Tx.Commit]. Each
+// of them must update related records in the same batch, such as cutoffs and key locks. This file
+// computes these side effects for all three.
 
-// userState is what they depend on. Take it before the record is changed.
+// userState is the state of a user before a change, from which the side effects of the change are
+// computed. Take it before the record is modified.
 type userState struct {
 	keys     keyStates
 	groups   []string
@@ -21,8 +23,9 @@ func (a *Accounts) stateOf(u *userRecord) userState {
 	return userState{u.keyStates(a.now()), u.Groups, u.Disabled, u.isImported()}
 }
 
-// effectsOfChange returns the changes that go with storing a user, except those of indexes. Call it
-// before the record is encoded: it corrects the policies of an imported user.
+// effectsOfChange returns the changes of other records that belong in the batch that stores a user,
+// except for the indexes. Call it before the user's record is encoded, because it also corrects the
+// policies of an imported user in that record.
 func (a *Accounts) effectsOfChange(ctx context.Context, u *userRecord, was userState) ([]cluster.RecordChange, error) {
 	changes, err := a.keyChanges(ctx, u, was.keys, u.keyStates(a.now()))
 	if err != nil {
@@ -42,7 +45,8 @@ func (a *Accounts) effectsOfChange(ctx context.Context, u *userRecord, was userS
 	return append(changes, ofGroups...), err
 }
 
-// effectsOfDelete returns the changes that go with deleting a user, except those of indexes.
+// effectsOfDelete returns the changes of other records that belong in the batch that deletes a
+// user, except for the indexes.
 func (a *Accounts) effectsOfDelete(ctx context.Context, u *userRecord, was userState) ([]cluster.RecordChange, error) {
 	changes, err := a.keyChanges(ctx, u, was.keys, nil)
 	changes = append(changes, u.lockChanges(nil)...)

@@ -11,29 +11,32 @@ import (
 	"ostor/internal/iam/miniopolicy"
 )
 
-// customerPolicies has the policies that customers have written, parsed. A parsed policy can need a
-// hundred times its size, so each account has a budget. A policy counts for as long as a cached
-// credential may refer to it.
+// customerPolicies caches the parsed form of the policies that customers have written. A parsed
+// policy can need a hundred times the size of its text, so each account has a memory budget. A
+// policy counts against the budget for as long as a cached credential may refer to it.
 type customerPolicies struct {
 	mu    sync.Mutex
 	m     map[customerText]cachedPolicy
-	spent map[entity.ID]int // bytes, by account
+	spent map[entity.ID]int // the bytes of the budget that are in use, by account
 	swept sweeper
 }
 
+// customerText is the key of a policy in customerPolicies.
 type customerText struct {
 	account entity.ID
 	text    string
-	source  string // see entity.Document
+	source  string // the MinIO policy from which text was translated, if any
 }
 
-// policyBudget is enough for 10,000 different policies of the usual kind.
+// policyBudget is the memory that the parsed policies of one account may use. It is enough for
+// 10,000 different policies of the usual kind.
 const policyBudget = 128 << 20
 
-// memory estimates what the texts and the parsed policy need.
+// memory estimates how many bytes the texts and the parsed policy need.
 func (t customerText) memory() int { return policy.Memory(t.text) + len(t.source) }
 
-// parse returns fault.Busy if the account has spent its budget.
+// parse returns the parsed policy, from the cache if possible. It returns fault.Busy if the account
+// has spent its budget.
 func (c *customerPolicies) parse(t customerText, now time.Time) (*policy.Policy, error) {
 	if p, err := c.keep(t, nil, now); p != nil || err != nil {
 		return p, err
@@ -45,7 +48,8 @@ func (c *customerPolicies) parse(t customerText, now time.Time) (*policy.Policy,
 	return c.keep(t, p, now)
 }
 
-// keep returns the known policy with a text, or else parsed, which is known from then on.
+// keep returns the cached policy for a text. If there is none, it caches and returns parsed. Pass
+// nil for parsed to only look the text up.
 func (c *customerPolicies) keep(t customerText, parsed *policy.Policy, now time.Time) (*policy.Policy, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -85,22 +89,25 @@ func (s *sweeper) isDue(now time.Time) bool {
 	return due
 }
 
-// rightsCache keeps the rights that many IAM users may share.
+// rightsCache caches the parsed policies of groups and managed policies, which many IAM users may
+// share.
 type rightsCache struct {
 	mu      sync.Mutex
 	m       map[rightsKey]rights
-	changes uint64 // as in lookupCache
+	changes uint64 // counts the calls of forget, so that put can drop what was read before one
 	swept   sweeper
 }
 
 type rightsKey struct{ account, id entity.ID }
 
+// get returns the cached rights, or the zero value. Pass change to put after reading the entity.
 func (c *rightsCache) get(k rightsKey) (r rights, change uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.m[k], c.changes
 }
 
+// put caches rights, unless forget was called since get returned change.
 func (c *rightsCache) put(change uint64, k rightsKey, r rights) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -34,8 +34,9 @@ func decodeEntity(name string, b []byte) (*entity.Entity, error) {
 		return nil, fmt.Errorf("account: record %s: %w", name, err)
 	}
 	_, hasDefault := r.Versions.Find(r.Versions.Default)
-	if name != entityName(r.Account, r.ID) || r.Kind.Noun() == "" || r.Kind.IsPrincipal() ||
-		hasDefault != (r.Kind == entity.Policy) {
+	isRightKind := r.Kind.Noun() != "" && !r.Kind.IsPrincipal()
+	hasRightVersions := hasDefault == (r.Kind == entity.Policy) // only a policy has versions
+	if name != entityName(r.Account, r.ID) || !isRightKind || !hasRightVersions {
 		return nil, fault.New(fault.Corrupt, "account: record %s has impossible values", name)
 	}
 	return &entity.Entity{ID: r.ID, Owner: r.Account, Created: r.Created, Details: r.Details}, nil
@@ -43,8 +44,8 @@ func decodeEntity(name string, b []byte) (*entity.Entity, error) {
 
 const iamPrefix = directory + "iam-"
 
-// iamName returns the name of the record that each [Tx] changes. It also begins the names of the
-// account's other records.
+// iamName returns the name of the record that every commit of a [Tx] in the account rewrites. The
+// name is also the prefix of the account's entity and index records.
 func iamName(account entity.ID) string { return iamPrefix + account.String() + ":" }
 
 func entityName(account, id entity.ID) string { return iamName(account) + "id:" + id.String() }
@@ -54,17 +55,19 @@ func nameIndex(account entity.ID, k entity.Kind, name string) string {
 	return keyRecordName(iamName(account)+"name:"+string(k)+":", entity.Fold(name))
 }
 
-// useIndex returns the prefix of the names that index the entities with a group or policy.
+// useIndex returns the name prefix of the index records that list who uses a group or policy.
 func useIndex(account, used entity.ID) string { return iamName(account) + "use:" + used.String() + ":" }
 
-// Ways to use a group or policy. They follow useIndex.
+// The ways to use a group or policy. In a record's name, one of them follows the prefix from
+// useIndex.
 const (
 	asBoundary = "boundary:"
 	asRights   = "rights:"
 )
 
-// linkIndex returns the name of the record that leads from a link to its user. It has a hash,
-// because the identity provider chooses the length and the characters of a link.
+// linkIndex returns the name of the record that leads from a single sign-on link to its user. The
+// name contains a hash of the link, because the identity provider chooses the link's length and
+// characters.
 func linkIndex(account entity.ID, link string) string {
 	sum := sha256.Sum256([]byte(link))
 	return iamName(account) + "link:" + hex.EncodeToString(sum[:])
@@ -94,9 +97,9 @@ func (u *userRecord) defaultDetails() entity.Details {
 	return entity.Details{Kind: entity.User, Name: u.Email, Path: "/", Provided: true}
 }
 
-// entity returns a user as their account sees them. The record has one flag that refuses the user's
-// keys, whoever has set it. Suspended says that the customer did, and without it the user is
-// Locked.
+// entity returns a user as their account sees them. The record's flag Disabled does not say who has
+// disabled the user. If Details.Suspended is set, it was the customer. Otherwise it was the
+// operator, and the entity is Locked.
 func (u *userRecord) entity() *entity.Entity {
 	e := &entity.Entity{ID: u.ID, Owner: cmp.Or(u.Account, u.ID), Created: u.Created, Details: u.defaultDetails(),
 		Keys: u.entityKeys(), ProviderPolicy: u.Policy, ProviderGroups: u.Groups, AdminRoles: u.Roles}
@@ -107,8 +110,8 @@ func (u *userRecord) entity() *entity.Entity {
 	return e
 }
 
-// adopt takes over the changes of the user's entity, except for its keys. Details that say nothing
-// are dropped, so that reading a user in a transaction does not change their record.
+// adopt copies the user's entity back into the record, except for the keys. It drops details that
+// equal the defaults, so that merely reading a user in a transaction does not change the record.
 func (u *userRecord) adopt(e *entity.Entity) {
 	d := e.Details
 	d.Suspended = d.Suspended && !e.Locked
@@ -120,14 +123,14 @@ func (u *userRecord) adopt(e *entity.Entity) {
 	switch {
 	case d.Kind == entity.Role:
 		u.Email = d.Name + "@roles." + u.Account.String()
-	case !d.Provided: // a customer must not take an address that others could want
+	case !d.Provided: // make an address up, so that a customer cannot take one that others need
 		u.Email = d.Name + "@" + u.Account.String()
 	case reflect.DeepEqual(d, u.defaultDetails()):
 		u.Details = nil
 	}
 }
 
-// setDisabled disables or enables a user for the operator. A customer can't undo it.
+// setDisabled disables or enables a user on behalf of the operator. A customer can't undo it.
 func (u *userRecord) setDisabled(disabled bool) {
 	u.Disabled = disabled
 	if u.Details != nil {

@@ -12,15 +12,16 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// maxRightsBytes bounds all policies of an IAM user together, and so the time of one decision.
+// maxRightsBytes bounds the total size of an IAM user's policies, and thereby the time that one
+// access decision takes.
 const maxRightsBytes = 256 << 10
 
-// addCustomerRights adds the rights that a customer has given to an IAM user or role. They join the
-// last layer of the credential, which is that user's. So a request reads no more records than
-// without them.
+// addCustomerRights adds to a credential the policies that a customer has given to an IAM user or
+// role. They join the credential's last layer, which belongs to that user or role. They are cached
+// with the credential, so they cost a request no extra reads.
 //
-// No policy is ever left out, because it may have a Deny. One that cannot be read is an error, and
-// too many allow nothing.
+// No policy is ever left out, because it may have a Deny. If a policy cannot be read, the lookup
+// fails. If the policies are too large in total, the user is allowed nothing.
 func (a *Accounts) addCustomerRights(ctx context.Context, f *found, e *entity.Entity) error {
 	c := &f.credential
 	c.Profile = &s3.Profile{ARN: e.ARN(), Name: e.Name, Role: e.Kind == entity.Role, Tags: map[string]string{},
@@ -29,7 +30,9 @@ func (a *Accounts) addCustomerRights(ctx context.Context, f *found, e *entity.En
 		c.Profile.Tags[entity.Fold(tag.Key)] = tag.Value
 	}
 	layers := c.Identity.Layers
-	if len(layers) > 1 { // the operator's limits must not depend on what the customer chooses
+	// With several layers, the first has the operator's policies for the account. Their
+	// aws:username must not be a name that the customer can choose.
+	if len(layers) > 1 {
 		layers[0].Username = c.Email
 		if e.Provided {
 			layers[0].Username = e.Name
@@ -41,8 +44,12 @@ func (a *Accounts) addCustomerRights(ctx context.Context, f *found, e *entity.En
 	}
 	layer := &layers[len(layers)-1]
 	layer.Policies = append(layer.Policies, own.policies...)
-	for todo, i := slices.Concat(e.Groups, e.Attached), 0; i < len(todo); i++ {
-		if slices.Index(todo, todo[i]) < i {
+
+	// Collect the policies of the user's groups and managed policies. The list grows as we go,
+	// because a group has managed policies of its own.
+	todo := slices.Concat(e.Groups, e.Attached)
+	for i := 0; i < len(todo); i++ {
+		if isRepeat := slices.Index(todo, todo[i]) < i; isRepeat {
 			continue
 		}
 		r, err := a.rightsOf(ctx, f, e.Owner, todo[i])
@@ -65,8 +72,8 @@ func (a *Accounts) addCustomerRights(ctx context.Context, f *found, e *entity.En
 		return nil
 	}
 	r, err := a.rightsOf(ctx, f, e.Owner, e.Boundary)
-	// Its silence does not limit what a bucket grants to a user, but what it grants to a role (IAM
-	// User Guide, "Permissions boundaries for IAM entities").
+	// A bucket policy can grant a user what the user's boundary does not mention. It cannot do so
+	// for a role (IAM User Guide, "Permissions boundaries for IAM entities").
 	c.Identity = c.Identity.With(policy.Layer{Of: "the permissions boundary", Policies: r.policies,
 		Kind: policy.PermissionsBoundary, Boundary: e.Kind == entity.User})
 	return err
@@ -74,17 +81,17 @@ func (a *Accounts) addCustomerRights(ctx context.Context, f *found, e *entity.En
 
 // rights are the parsed policies of an entity.
 type rights struct {
-	of        string // for people
+	of        string // the kind and name of the entity, for messages
 	policies  []policy.Named
 	attached  []entity.ID
 	suspended bool
-	size      int // of the documents
+	size      int // the total length of the policy documents, in bytes
 	read      time.Time
 }
 
-// rightsOf returns the rights of a group or managed policy, and notes their age in f. A credential
-// expires with its oldest part. Otherwise the times of the two caches would add up to more than
-// [MaxTTL].
+// rightsOf returns the rights of a group or managed policy. If they come from the cache, it moves
+// f.read back to the time when they were read, so that the credential expires with its oldest part.
+// Otherwise the ages in the two caches could add up to more than [MaxTTL].
 func (a *Accounts) rightsOf(ctx context.Context, f *found, account, id entity.ID) (rights, error) {
 	now := a.now()
 	if e := entity.BuiltInByID(id); e != nil {
@@ -98,7 +105,7 @@ func (a *Accounts) rightsOf(ctx context.Context, f *found, account, id entity.ID
 		return r, nil
 	}
 	record, err := a.record(ctx, entityName(account, id))
-	if errors.Is(err, fault.NotFound) { // detached and deleted since its holder was read
+	if errors.Is(err, fault.NotFound) { // it was detached and deleted after the user or group was read
 		return r, fault.New(fault.Busy, "account: the policies of account %s are being changed", account)
 	}
 	if err != nil {
@@ -115,6 +122,7 @@ func (a *Accounts) rightsOf(ctx context.Context, f *found, account, id entity.ID
 	return r, err
 }
 
+// parseRights parses the inline policies of an entity, and the default version of a managed policy.
 func (a *Accounts) parseRights(e *entity.Entity, read time.Time) (rights, error) {
 	r := rights{of: string(e.Kind) + " " + e.Name, attached: e.Attached, suspended: e.Suspended, read: read}
 	add := func(name string, d entity.Document) error {

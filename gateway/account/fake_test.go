@@ -19,10 +19,10 @@ type fakeNames struct {
 	mu      sync.Mutex
 	records map[string]cluster.Record
 	buckets []cluster.Bucket
-	reads   int           // GetRecord calls
-	down    error         // the result of every call
+	reads   int           // counts the calls of GetRecord
+	down    error         // if set, every call fails with this error
 	before  func()        // runs before the next ApplyRecords, once
-	gate    chan struct{} // GetRecord waits for it, when set
+	gate    chan struct{} // if set, GetRecord blocks until the channel is closed
 }
 
 func (f *fakeNames) GetRecord(ctx context.Context, name string) (cluster.Record, error) {

@@ -9,8 +9,9 @@ import (
 	"ostor/internal/observe/redact"
 )
 
-// The logs do not show an access key that is unknown, because it may be a secret key. But the
-// operator must be able to find what was tried with a key after it was deleted.
+// The logs do not show an unknown access key, because a client may have sent its secret key by
+// mistake. But the operator must be able to find the requests that used a key after it was deleted.
+// So logs show the keys that cannot be secrets, and a fingerprint of the others.
 
 // IsMadeByOstor reports whether a text has the form of the permanent or temporary access keys that
 // ostor makes. No secret key that ostor makes has that form, so logs may show it.
@@ -22,7 +23,8 @@ func IsMadeByOstor(accessKey string) bool {
 	return IsGenerated(accessKey)
 }
 
-// ShownKey returns an access key that nobody may have, as an error or a log may show it.
+// ShownKey returns the form in which an error or a log may show a possibly unknown access key. It
+// redacts the key unless it has the form of ostor's own access keys.
 func ShownKey(accessKey string) string {
 	if IsMadeByOstor(accessKey) {
 		return accessKey
@@ -30,8 +32,9 @@ func ShownKey(accessKey string) string {
 	return redact.UnknownKey(accessKey)
 }
 
-// Fingerprints returns texts by which a search recognizes an access key: one for each cluster key,
-// the newest last. Whoever has only the log cannot use them to test guesses at a secret.
+// Fingerprints returns keyed hashes by which a search of the logs recognizes an access key. There
+// is one for each cluster key, the newest last. Somebody who has only the log cannot use them to
+// test guesses at a secret.
 func (a *Accounts) Fingerprints(accessKey string) []string {
 	keys, _ := a.sealer.current()
 	all := make([]string, len(keys))

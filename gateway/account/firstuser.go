@@ -12,14 +12,16 @@ import (
 	"ostor/internal/fault"
 )
 
-// firstUser makes the first user of a volume of 0.1.0 a system account, as the first user of a new
-// volume is. Reading the user writes nothing, so it works on a full storage and after a restore.
-// The next change of the user stores the result, and then the record decides.
+// firstUser treats the first user of a volume that release 0.1.0 created as a system account, like
+// the first user of a new volume. This is decided on reading and writes nothing, so it works on
+// full storage and after a restore. The next change of the user stores the flag System, and from
+// then on the record decides.
 type firstUser struct {
-	// The user whose age was compared with the age of all others, and the result.
+	// known caches the result of the last call of isOldest.
 	known atomic.Pointer[age]
 }
 
+// age says whether a user was created before all others.
 type age struct {
 	user   cluster.UserID
 	oldest bool
@@ -30,7 +32,8 @@ func IsFirstAddress(email string) bool {
 	return folded(strings.TrimSpace(email)) == format1.FirstEmail
 }
 
-// userOf decodes the record of a user.
+// userOf decodes the record of a user, and adds what the record does not say: which keys are
+// locked, and whether a user of 0.1.0 is a system account (see firstUser).
 func (a *Accounts) userOf(ctx context.Context, r cluster.Record) (*userRecord, error) {
 	u, err := decodeUser(r.Name, r.Value)
 	if err != nil {
@@ -76,8 +79,9 @@ func (a *Accounts) isOldest(ctx context.Context, u *userRecord) (bool, error) {
 	}
 }
 
-// settleFirstUser stores whether the user with the first address is a system account. Call it
-// before a user is deleted: otherwise a customer with this address could become the oldest user.
+// settleFirstUser stores in the record of the user with the address format1.FirstEmail whether that
+// user is a system account. Call it before any user is deleted. Otherwise a customer with this
+// address could become the oldest user, and thereby a system account.
 func (a *Accounts) settleFirstUser(ctx context.Context) error {
 	var id cluster.UserID
 	r, err := a.record(ctx, mailName(format1.FirstEmail))

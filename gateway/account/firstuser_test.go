@@ -50,8 +50,8 @@ func createInFormat1(t *testing.T, f fakeTopology, emails ...string) (users []Us
 	return users
 }
 
-// checkSystem checks, as a gateway that starts, that the keys of all users work, and that only the
-// user want is a system account.
+// checkSystem checks that the keys of all users work on a newly started gateway, and that only the
+// user with the id want is a system account.
 func checkSystem(t *testing.T, f fakeTopology, want cluster.UserID) {
 	t.Helper()
 	users, err := open(t, f).List(t.Context())
@@ -82,7 +82,8 @@ func TestFirstUserBecomesSystemUser(t *testing.T) {
 		}
 		checkSystem(t, f, first.ID)
 
-		// A record of today's format decides by itself.
+		// Once the record is in the current format, its flag System decides, and not the user's
+		// age.
 		_, err := open(t, f).change(t.Context(), first.ID, cluster.AnyEpoch, func(u *userRecord) error {
 			u.System = false
 			return nil

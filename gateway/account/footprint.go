@@ -11,9 +11,9 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// Footprint returns an entity with its print, which includes the keys of a user. account is needed
-// only for groups, policies and identity providers. It returns fault.NotFound if there is no such
-// entity.
+// Footprint returns an entity and the digests of its parts (see package footprint). For a user, the
+// parts include the keys. account is needed only for groups, policies and identity providers. It
+// returns fault.NotFound if there is no such entity.
 func (a *Accounts) Footprint(ctx context.Context, account, id cluster.UserID) (
 	*entity.Entity, footprint.Print, error) {
 	if e := entity.BuiltInByID(id); e != nil {
@@ -55,8 +55,8 @@ func (t *Tx) Effects() ([]footprint.Effect, error) {
 	return footprint.Effects(before, after), nil
 }
 
-// addFootprint adds the print of a record of the entity. It decodes the record, so that the digests
-// are the same as when the record is read later.
+// addFootprint adds to a print the digests of the entity in an encoded record. It decodes the
+// record instead of using s.e, so that the digests are the same as when the record is read later.
 func (s *staged) addFootprint(to footprint.Print, record []byte) error {
 	if s.user != nil {
 		u, err := decodeUser(userName(s.e.ID), record)
@@ -74,6 +74,7 @@ func (s *staged) addFootprint(to footprint.Print, record []byte) error {
 	return nil
 }
 
+// thingOf returns how footprints identify an entity.
 func thingOf(e *entity.Entity) footprint.Thing {
 	t := footprint.Thing{Kind: footprint.Kind(e.Kind), Account: e.Owner.String(), ID: e.ID.String()}
 	if e.IsRoot() {
@@ -82,7 +83,8 @@ func thingOf(e *entity.Entity) footprint.Thing {
 	return t
 }
 
-// footprintOf returns the print of what a customer says about an entity, without its keys.
+// footprintOf returns the digests of the parts of an entity that a customer can set, except for its
+// keys.
 func footprintOf(e *entity.Entity) footprint.Print {
 	t := thingOf(e)
 	p := footprint.Of(t, true)
@@ -112,7 +114,8 @@ func footprintOf(e *entity.Entity) footprint.Print {
 	return p
 }
 
-// footprint returns the print of a user and their keys.
+// footprint returns the digests of all parts of a user, including the keys and what the operator
+// has set.
 func (u *userRecord) footprint() footprint.Print {
 	e := u.entity()
 	t := thingOf(e)

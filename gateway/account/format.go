@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 	"unicode/utf8"
 
 	"ostor/gateway/limits"
@@ -29,11 +30,13 @@ const (
 	maxKeySets    = 200
 	maxNameBytes  = 128
 
-	maxKeySets2 = 50 // in records of version 2
+	// A user with more key sets or groups than this needs a record of version 3.
+	maxKeySets2 = 50
 	maxGroups2  = 10
 )
 
-// A record has the lowest version that has all its fields: see version.
+// userKinds lists the versions of a user record. A record is written in the lowest version that has
+// all its fields: see userRecord.version.
 var userKinds = [...]control.Kind{{Name: "user", Version: 1}, {Name: "user", Version: 2}, {Name: "user", Version: 3},
 	{Name: "user", Version: 4}, {Name: "user", Version: 5}}
 
@@ -45,23 +48,23 @@ type userRecord struct {
 	Disabled bool           `json:"disabled"`
 	Created  time.Time      `json:"created"` // UTC, in milliseconds
 	Keys     []keyRecord    `json:"keys"`    // in the order of creation
-	// From version 2.
+	// These fields need version 2 of the record.
 	KeySets []keySetRecord  `json:"accounts,omitempty"` // ascending by name
 	Limits  limits.Limits   `json:"limits,omitzero"`
 	Account cluster.UserID  `json:"owner,omitzero"`
 	Policy  json.RawMessage `json:"policy,omitempty"`
 	Groups  []string        `json:"groups,omitempty"` // ascending
 	Trusts  []Trust         `json:"trusts,omitempty"`
-	// From version 4.
-	Details *entity.Details `json:"details,omitempty"` // of an IAM user or role
-	// From version 5.
+	// This field needs version 4.
+	Details *entity.Details `json:"details,omitempty"` // only IAM users and roles have details
+	// This field needs version 5.
 	Roles []entity.AdminRole `json:"admin_roles,omitempty"` // ascending
 
-	epoch  cluster.Epoch // of the record
-	sealed bool          // sealingKey has sealed a secret: store the record with its guard
+	epoch  cluster.Epoch // the epoch at which the record was read
+	sealed bool          // a secret was sealed with sealingKey, so the batch needs sealingKey.guard()
 
 	sealingKey  *clusterKey
-	storedLocks []string // the names of the records that lock its keys (key_lock.go)
+	storedLocks []string // the names of the stored lock records of the user's keys (key_lock.go)
 }
 
 // keySetRecord is a key set: see [KeySet].
@@ -75,19 +78,19 @@ type keySetRecord struct {
 
 // keyRecord is an access key pair as the name server stores it. The secret is encrypted.
 type keyRecord struct {
-	AccessKey    string    `json:"access_key"` // the user id and suffixBytes of suffixAlphabet, or the user's own
+	AccessKey    string    `json:"access_key"` // generated or chosen: see KeyPair
 	Created      time.Time `json:"created"`
 	Expires      time.Time `json:"expires,omitzero"`   // from version 2
 	Inactive     bool      `json:"inactive,omitempty"` // from version 4
-	SealedSecret []byte    `json:"sealed_secret"`      // see sealer; sealedBytes for a generated secret
+	SealedSecret []byte    `json:"sealed_secret"`      // encrypted by clusterKey.seal; a generated one has sealedBytes
 
-	locked bool // the operator has made it inactive (key_lock.go)
+	locked bool // the operator has disabled the key (key_lock.go)
 }
 
 func (u *userRecord) encode() []byte { return control.Append(nil, userKinds[u.version()-1], u) }
 
-// version returns the lowest version that has all fields of the record. So a new version does not
-// keep gateways of the last release from reading the other users.
+// version returns the lowest format version that can hold the record. So gateways of the previous
+// release can still read every user who uses no new feature.
 func (u *userRecord) version() int {
 	if len(u.Roles) > 0 {
 		return 5
@@ -96,10 +99,10 @@ func (u *userRecord) version() int {
 	if u.Details != nil || slices.ContainsFunc(u.KeySets, hasNotes) || u.hasInactiveKey() {
 		return 4
 	}
-	isNew := func(a keySetRecord) bool { return a.Disabled || a.Policy != nil }
-	isForeign := func(k keyRecord) bool { return strings.Trim(k.AccessKey, nameAlphabet) != "" }
+	hasSettings := func(a keySetRecord) bool { return a.Disabled || a.Policy != nil }
+	hasOtherCharacters := func(k keyRecord) bool { return strings.Trim(k.AccessKey, nameAlphabet) != "" }
 	if len(u.KeySets) > maxKeySets2 || len(u.Groups) > maxGroups2 ||
-		slices.ContainsFunc(u.KeySets, isNew) || slices.ContainsFunc(u.allKeys(), isForeign) {
+		slices.ContainsFunc(u.KeySets, hasSettings) || slices.ContainsFunc(u.allKeys(), hasOtherCharacters) {
 		return 3
 	}
 	if len(u.KeySets) > 0 || !u.Limits.IsZero() || u.Account != 0 || u.Policy != nil || len(u.Groups) > 0 ||
@@ -115,7 +118,7 @@ func (u *userRecord) version() int {
 	return 1
 }
 
-// keyLists returns the keys of the user and of their key sets.
+// keyLists returns pointers to all lists of keys: the user's own list, and that of each key set.
 func (u *userRecord) keyLists() []*[]keyRecord {
 	all := []*[]keyRecord{&u.Keys}
 	for i := range u.KeySets {
@@ -144,8 +147,8 @@ func (u *userRecord) setInactive(off bool) {
 	}
 }
 
-// key returns an access key and the key set that has it, nil for the user's own keys. k is nil when
-// the user does not have the key.
+// key finds an access key among all keys of the user. keySet is nil if it is one of the user's own
+// keys. k is nil if the user does not have the key.
 func (u *userRecord) key(accessKey string) (keySet *keySetRecord, k *keyRecord) {
 	find := func(keys []keyRecord) *keyRecord {
 		at := slices.IndexFunc(keys, func(k keyRecord) bool { return k.AccessKey == accessKey })
@@ -209,7 +212,8 @@ func (u *userRecord) indexNames() (names []string) {
 	return names
 }
 
-// userInKey returns the user id in a generated access key, and 0 for other access keys.
+// userInKey returns the user id with which a generated access key begins. It returns 0 for other
+// access keys.
 func userInKey(accessKey string) cluster.UserID {
 	if len(accessKey) != 16+suffixBytes || strings.Trim(accessKey[16:], suffixAlphabet) != "" {
 		return 0
@@ -245,6 +249,7 @@ func decodeUser(name string, b []byte) (*userRecord, error) {
 	if err != nil {
 		return bad("its policy is no JSON")
 	}
+	isPrincipalInAccount := u.Account != 0 && u.Details != nil && u.Details.Kind.IsPrincipal()
 	switch {
 	case name != userName(u.ID) || u.ID == 0:
 		return bad("it belongs to user " + u.ID.String())
@@ -254,7 +259,7 @@ func decodeUser(name string, b []byte) (*userRecord, error) {
 		return bad("too many key sets, or impossible limits")
 	case u.version() > version:
 		return bad("fields of a later version")
-	case u.Details != nil && (u.Account == 0 || !u.Details.Kind.IsPrincipal()):
+	case u.Details != nil && !isPrincipalInAccount:
 		return bad("details of something that is no IAM user or role")
 	case checkRights(u) != nil:
 		return bad("impossible groups, policies, trusts or roles")
@@ -265,7 +270,9 @@ func decodeUser(name string, b []byte) (*userRecord, error) {
 		}
 		for i := range *keys {
 			k := &(*keys)[i]
-			if id := userInKey(k.AccessKey); id != 0 && id != u.ID || len(k.AccessKey) < minAccessKey {
+			owner := userInKey(k.AccessKey)
+			isOfOtherUser := owner != 0 && owner != u.ID
+			if isOfOtherUser || len(k.AccessKey) < minAccessKey {
 				return bad("invalid access key")
 			}
 			if len(k.SealedSecret) < nonceBytes+minSecret+tagBytes {
@@ -274,7 +281,8 @@ func decodeUser(name string, b []byte) (*userRecord, error) {
 		}
 	}
 	for i := range u.KeySets {
-		if checkName(u.KeySets[i].Name) != nil || i > 0 && u.KeySets[i-1].Name >= u.KeySets[i].Name {
+		isAscending := i == 0 || u.KeySets[i-1].Name < u.KeySets[i].Name
+		if checkName(u.KeySets[i].Name) != nil || !isAscending {
 			return bad("invalid names of key sets")
 		}
 		u.KeySets[i].Policy, err = compact(u.KeySets[i].Policy)
@@ -297,35 +305,37 @@ func checkName(s string) error {
 	return nil
 }
 
-// Names of records.
+// The names of records, and their prefixes (FORMAT.md).
 const (
 	directory  = "/u/"
 	userPrefix = directory + "id-"
 	mailPrefix = directory + "mail-"
-	usedPrefix = directory + "used-" // of all access keys: when they were last used
-	keyPrefix  = directory + "key-"  // of access keys that do not begin with the id of their user
+	usedPrefix = directory + "used-" // when an access key was last used
+	keyPrefix  = directory + "key-"  // the owner of an access key that does not begin with a user id
 
-	spelledPrefix = directory + "spelled-" // of addresses that are not ASCII
+	spelledPrefix = directory + "spelled-" // guards the spellings of an address: see reserveEmail
 
 	groupPrefix  = directory + "group-"
-	targetPrefix = directory + "target-"  // of events
+	targetPrefix = directory + "target-"  // an event target
 	sessionsName = directory + "sessions" // the keys that encrypt session tokens
 
-	retiredPrefix = directory + "retired-" // of cluster keys that seal nothing any more
+	retiredPrefix = directory + "retired-" // marks a cluster key that must not encrypt new secrets
 )
 
-// inGroup returns the prefix of the names that index the users in a group. Names of groups have no
-// colon.
+// inGroup returns the prefix of the names that index the users in an operator group. The colon ends
+// the prefix unambiguously, because the name of a group cannot contain one.
 func inGroup(group string) string { return directory + "in-" + group + ":" }
 
 // inAccount returns the prefix of the names that index the IAM users and roles of an account.
 func inAccount(account cluster.UserID) string { return directory + "of-" + account.String() + ":" }
 
-// administratorsIn is inAccount for the users who have the role of an administrator.
+// administratorsIn returns the prefix of the names that index the administrators among the IAM
+// users of an account.
 func administratorsIn(account cluster.UserID) string {
 	return directory + "admin-" + account.String() + ":"
 }
 
+// userName returns the name of a user's record.
 func userName(id cluster.UserID) string { return userPrefix + id.String() }
 
 // mailName returns the name of the record that reserves an address.
@@ -339,8 +349,8 @@ func mailName(email string) string {
 	return keyRecordName(mailPrefix, string(b))
 }
 
-// keyRecordName returns the name of a record about an access key. Characters that names cannot have
-// are escaped as in a URL, because a slash would make a directory.
+// keyRecordName joins a prefix and an access key, or any other text, into the name of a record. It
+// escapes special characters as in a URL, because a slash would make a directory.
 func keyRecordName(prefix, accessKey string) string {
 	const upperHex = "0123456789ABCDEF"
 	b := append(make([]byte, 0, len(prefix)+len(accessKey)), prefix...)
@@ -356,14 +366,15 @@ func keyRecordName(prefix, accessKey string) string {
 	return string(b)
 }
 
-// checkEmail returns fault.Invalid for an address that would break a table or a record. It accepts
-// others, because the address only names the user and gets no mail.
+// checkEmail returns fault.Invalid for an address that would break a table or a record. It does not
+// check the syntax, because the address only names the user and gets no mail.
 func checkEmail(s string) error {
 	if s == "" || len(s) > maxEmailBytes || !utf8.ValidString(s) {
 		return fault.New(fault.Invalid, "an e-mail address has 1 to %d bytes of UTF-8", maxEmailBytes)
 	}
 	for _, r := range s {
-		if r <= ' ' || r == 0x7f || r >= 0x80 && r < 0xa1 {
+		const noBreakSpace = '\u00a0'
+		if r == ' ' || r == noBreakSpace || unicode.IsControl(r) {
 			return fault.New(fault.Invalid, "e-mail address %q has a space or control character", s)
 		}
 	}

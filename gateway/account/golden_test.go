@@ -39,10 +39,14 @@ func TestGoldenToken(t *testing.T) {
 	checkToken(t, "token-role", s)
 	s.Name = ""
 	checkToken(t, "token-issued", s)
-	s.Issued, s.Web = 0, s3.WebIdentity{} // as 0.2.0 makes it
+	// Release 0.2.0 made tokens without these two fields.
+	s.Issued = 0
+	s.Web = s3.WebIdentity{}
 	checkToken(t, "token", s)
 }
 
+// checkToken compares the token of a session with a golden file, and checks that it can be
+// decrypted only as its own version.
 func checkToken(t *testing.T, name string, s *session) {
 	t.Helper()
 	key := make([]byte, KeyBytes)
@@ -63,7 +67,8 @@ func checkToken(t *testing.T, name string, s *session) {
 		got.Issued != s.Issued || got.Web != s.Web {
 		t.Errorf("the token opens as %+v", got)
 	}
-	// An older gateway opens only version 1, and would ignore the tags.
+	// Changing the version byte must break the token. An older gateway accepts version 1, and would
+	// ignore the tags.
 	token[0] ^= tokenVersion ^ roleTokenVersion
 	if openSession([][]byte{key}, token, "ASIA") != nil {
 		t.Errorf("%s opens as version %d", name, token[0])

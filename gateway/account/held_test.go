@@ -14,8 +14,9 @@ import (
 // holdable is a request that can be held. fakeNames does not call it.
 type holdable struct{ hold.Request }
 
-// TestHeldLookups lets the name server be away for a minute. A request that can be held waits if it
-// has no usable answer, also when the client of the first one has left.
+// TestHeldLookups lets the name server hang for a minute. A request that can be held and has no
+// usable cached credential must wait for the server, even if the client that started the shared
+// read has disconnected.
 func TestHeldLookups(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

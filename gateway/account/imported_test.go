@@ -9,7 +9,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestImportStaysCorrected replaces the key by which an imported user is recognised.
+// TestImportStaysCorrected checks that the policies of an imported user stay corrected after the
+// key by which the user was recognised is revoked.
 func TestImportStaysCorrected(t *testing.T) {
 	t.Parallel()
 	imported := json.RawMessage(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:*"],` +

@@ -12,10 +12,10 @@ import (
 // Err, so it cannot tell a disabled key from an unknown one.
 type KeyError struct {
 	Err     *s3.Error
-	Reason  string         // for the operator and the key's account
-	User    cluster.UserID // who has the key
-	Account cluster.UserID // of User; 0 = not known
-	Name    string         // of User; "" = not known
+	Reason  string         // shown only to the operator and to the key's own account
+	User    cluster.UserID // the owner of the key
+	Account cluster.UserID // the user's account; 0 = not known
+	Name    string         // the user's name; "" = not known
 	Parent  string         // the access key from which a temporary key stems; "" = none
 	Locked  bool           // the operator has disabled the key, its user or its account
 }
@@ -25,7 +25,7 @@ func (e *KeyError) Error() string { return e.Err.Error() }
 // Unwrap returns the error for the client.
 func (e *KeyError) Unwrap() error { return e.Err }
 
-// refuse returns s3.ErrInvalidAccessKeyID for a key of the user.
+// refuse returns the KeyError for a key of this user. The client sees s3.ErrInvalidAccessKeyID.
 func (u *userRecord) refuse(reason string) *KeyError {
 	e := &KeyError{Err: s3.ErrInvalidAccessKeyID, Reason: reason, User: u.ID, Account: cmp.Or(u.Account, u.ID),
 		Name: u.Email}
@@ -35,7 +35,8 @@ func (u *userRecord) refuse(reason string) *KeyError {
 	return e
 }
 
-// ended adds the user and a reason to err, if it says that the session has ended.
+// ended turns an error that means the end of the session into a KeyError with the session's user
+// and a reason. It returns other errors unchanged.
 func (s *session) ended(err error) error {
 	const ended = "The temporary key has ended with its access key or its user. "
 	if cause, ok := errors.AsType[*KeyError](err); ok {
@@ -43,7 +44,7 @@ func (s *session) ended(err error) error {
 		if cause.User == s.User {
 			e.Account = cause.Account
 			e.Name = cause.Name
-		} else { // the cause may tell of another account
+		} else { // hide the cause, which may reveal something about another account
 			e.Reason = ended + "One of them is disabled or has expired."
 		}
 		return &e

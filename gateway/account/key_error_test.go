@@ -10,7 +10,8 @@ import (
 	"ostor/gateway/s3"
 )
 
-// TestKeyErrors: a key that does not work has a reason and a user, which the client does not see.
+// TestKeyErrors checks that the error for a key that does not work has a reason and a user, which
+// the client does not see.
 func TestKeyErrors(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -10,12 +10,13 @@ import (
 	"ostor/internal/fault"
 )
 
-// The operator disables a key that has leaked. The key is then inactive and locked.
+// The operator can disable a key that has leaked. The key is then inactive and locked. These rules
+// apply to locks:
 //
 //  1. Only the operator enables, changes or deletes a locked key.
 //
-//     Why: the thief may have made a second key of the account, and would enable the first one
-//     with it.
+//     Why: the thief may have made a second key in the account, and could use it to enable the
+//     leaked key again.
 //
 //  2. The lock is a record of its own, which changes in one batch with the record of the user.
 //
@@ -24,14 +25,17 @@ import (
 //
 //  3. A lock counts only while its key is inactive.
 //
-//     Why: a gateway of 0.5.0 can enable or delete the key, and leaves the lock.
+//     Why: a gateway of 0.5.0 knows no locks. It can enable or delete the key, and leaves the lock
+//     record behind.
 
+// keyLockName returns the name of the record that locks an access key.
 func keyLockName(user cluster.UserID, accessKey string) string {
 	return keyRecordName(directory+"locked-"+user.String()+":", accessKey)
 }
 
-// SetKeyDisabled disables or enables an access key for the operator. Enabling also undoes what the
-// customer has switched off. It returns fault.NotFound when the user does not have the key.
+// SetKeyDisabled disables or enables an access key on behalf of the operator. It also enables a key
+// that the customer has switched off. It returns fault.NotFound when the user does not have the
+// key.
 func (a *Accounts) SetKeyDisabled(ctx context.Context, id cluster.UserID, accessKey string, disabled bool) error {
 	_, err := a.change(ctx, id, cluster.AnyEpoch, func(u *userRecord) error {
 		_, k := u.key(accessKey)
@@ -45,17 +49,18 @@ func (a *Accounts) SetKeyDisabled(ctx context.Context, id cluster.UserID, access
 	return err
 }
 
-// Reissue describes the key that takes the place of another one.
+// Reissue holds the arguments of [Accounts.ReissueKey].
 type Reissue struct {
 	AccessKey string     // the old key
-	Expires   *time.Time // nil = as the old key; zero = never
+	Expires   *time.Time // when the new key expires; nil = like the old key; zero = never
 }
 
-// ReissueKey ends an access key, and gives its holder a new random one in the same step. The new
+// ReissueKey revokes an access key, and gives its owner a new random key in the same batch. The new
 // key is in the same key set, so the same policies restrict it.
 //
-// The old key is deleted. Only a chosen access key stays as a disabled key, if there is room for
-// it. Otherwise the setting or the file that has chosen it would make it again, with its secret.
+// A generated old key is deleted. A chosen one is kept as a disabled key, if there is room for it.
+// If it were deleted, the setting or file that declares it would create it again, with the same
+// secret.
 func (a *Accounts) ReissueKey(ctx context.Context, id cluster.UserID, r Reissue) (made KeyPair, err error) {
 	_, err = a.change(ctx, id, cluster.AnyEpoch, func(u *userRecord) error {
 		set, old := u.key(r.AccessKey)
@@ -77,7 +82,9 @@ func (a *Accounts) ReissueKey(ctx context.Context, id cluster.UserID, r Reissue)
 		}
 		old.Inactive = true
 		old.locked = true
-		made = a.makeKey(u, keys, n) // while the old key is there, so that the new one gets another name
+		// Make the new key before the old one is deleted, so that it cannot get the same access
+		// key.
+		made = a.makeKey(u, keys, n)
 		if IsGenerated(r.AccessKey) || len(*keys) > maxKeys {
 			*keys = slices.DeleteFunc(*keys, func(k keyRecord) bool { return k.AccessKey == r.AccessKey })
 		}
@@ -89,7 +96,8 @@ func (a *Accounts) ReissueKey(ctx context.Context, id cluster.UserID, r Reissue)
 	return made, nil
 }
 
-// readKeyLocks marks the locked keys of a user. It reads nothing if all keys are active (rule 3).
+// readKeyLocks reads the lock records of a user, and marks the locked keys. Only an inactive key
+// can be locked (rule 3 above), so it reads nothing if all keys are active.
 func (a *Accounts) readKeyLocks(ctx context.Context, u *userRecord) error {
 	if !u.hasInactiveKey() {
 		return nil
@@ -112,7 +120,8 @@ func (a *Accounts) readKeyLocks(ctx context.Context, u *userRecord) error {
 	return nil
 }
 
-// lockChanges returns the changes that leave a lock for each locked one of keys, and for no other.
+// lockChanges returns the changes after which the user has a lock record for each locked key in
+// keys, and no other lock records.
 func (u *userRecord) lockChanges(keys []keyRecord) (changes []cluster.RecordChange) {
 	var wanted []string
 	for _, k := range keys {

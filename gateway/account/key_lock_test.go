@@ -11,8 +11,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestLockStaysWithItsKey changes one of the two keys of a key set in a transaction of the
-// operator.
+// TestLockStaysWithItsKey locks one of the two keys of a key set, and then edits that key in a
+// transaction. The other key must keep working, and no lock record may be left at the end.
 func TestLockStaysWithItsKey(t *testing.T) {
 	t.Parallel()
 	f := newFake()
@@ -74,12 +74,11 @@ func TestReissueKey(t *testing.T) {
 		t.Errorf("the old key: %v", err)
 	}
 	made, err = a.ReissueKey(ctx, u.ID, Reissue{AccessKey: made.AccessKey, Expires: &time.Time{}})
-	if err != nil ||
-		!made.Expires.IsZero() {
+	if err != nil || !made.Expires.IsZero() {
 		t.Errorf("a permanent key expires at %v: %v", made.Expires, err)
 	}
 
-	// A chosen key stays, so that nothing makes it again.
+	// A chosen key is kept as a disabled key, so that nobody can create it again.
 	_, err = a.AddKeySet(ctx, u.ID, NewKeySet{Name: "old", Keys: []NewKey{{AccessKey: "chosen"}}})
 	must.Succeed(t, err)
 	_, err = a.ReissueKey(ctx, u.ID, Reissue{AccessKey: "chosen"})

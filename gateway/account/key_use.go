@@ -13,13 +13,15 @@ import (
 	"ostor/internal/fault"
 )
 
-// The last use of a key is right to the minute: each gateway stores the first use in each minute of
-// the clock. A use is lost if the name server does not store it, and the key is not used again.
+// The time of a key's last use is accurate to the minute: each gateway stores the first use in each
+// minute of the clock. A write that fails is not retried, so that use is lost unless the key is
+// used again later.
 
-// usedKeys are the access keys whose last use this process has noted.
+// usedKeys tracks which access keys this process has seen in use, and which uses it must still
+// store.
 type usedKeys struct {
 	mu      sync.RWMutex
-	m       map[string]int64 // the minute of the use, see minuteOf
+	m       map[string]int64 // the minute of the last noted use (see minuteOf), by access key
 	waiting []keyUse         // not stored yet
 	storing bool             // a goroutine runs storeUsed
 	closed  bool
@@ -33,11 +35,11 @@ type keyUse struct {
 
 func minuteOf(t time.Time) int64 { return t.Unix() / 60 }
 
-// maxUsedChanges bounds the keys that are stored at once.
+// maxUsedChanges is the largest number of uses that are stored in one batch.
 const maxUsedChanges = 100
 
-// Used notes that an access key was used. A goroutine stores it, unless this process has done so in
-// this minute.
+// Used notes that an access key was used. The use is stored in the background, unless this process
+// has already noted the key in this minute.
 func (a *Accounts) Used(accessKey string) {
 	now := a.now()
 	minute := minuteOf(now)
@@ -53,7 +55,7 @@ func (a *Accounts) Used(accessKey string) {
 		return
 	}
 	if len(a.used.waiting) >= maxCached {
-		return // the name server does not answer
+		return // the queue is full, because the name server does not answer
 	}
 	if a.used.m == nil {
 		a.used.m = map[string]int64{}
@@ -80,7 +82,7 @@ func (a *Accounts) storeUsed() {
 			return
 		}
 		a.used.mu.Unlock()
-		_ = a.storeUses(uses) // The first use in a later minute tries again.
+		_ = a.storeUses(uses) // after a failure, the key's first use in a later minute is stored again
 	}
 }
 
@@ -88,7 +90,7 @@ func (a *Accounts) storeUsed() {
 func (a *Accounts) storeUses(uses []keyUse) error {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
-	latest := map[string]time.Time{} // a batch names each record once
+	latest := map[string]time.Time{} // one use for each key, because a batch may name a record only once
 	for _, use := range uses {
 		latest[use.accessKey] = use.at
 	}
@@ -126,8 +128,9 @@ func (a *Accounts) LastUse(ctx context.Context, accessKey string) (time.Time, er
 	return decodeUse(r)
 }
 
-// LastUses is LastUse for a page of up to limit keys that were used (0: 1000). after is "" or the
-// next of the page before, and next is "" after the last page.
+// LastUses returns the times of last use for up to limit keys (0 means 1000). Keys that were never
+// used are left out. Pass "" as after for the first page, and then the returned next, which is ""
+// after the last page.
 func (a *Accounts) LastUses(ctx context.Context, after string, limit int) (
 	uses map[string]time.Time, next string, err error) {
 	page, more, err := a.list(ctx, usedPrefix, keyRecordName(usedPrefix, after), limit)

@@ -64,7 +64,7 @@ func CreateKey(m fsbackend.FS, name string) error {
 // writeKey writes a new key to an open file, and syncs it.
 func writeKey(f fsbackend.File) ([]byte, error) {
 	key := make([]byte, KeyBytes)
-	rand.Read(key) // never fails: crypto/rand, Go 1.24
+	rand.Read(key) // crypto/rand.Read never returns an error
 	if _, err := f.WriteAt(key, 0); err != nil {
 		return nil, fmt.Errorf("account: write cluster key: %w", err)
 	}
@@ -74,7 +74,7 @@ func writeKey(f fsbackend.File) ([]byte, error) {
 	return key, nil
 }
 
-// syncKey makes the name of a key durable.
+// syncKey syncs the directory of a key file, so that the file's name survives a crash.
 func syncKey(m fsbackend.FS, name string) error {
 	if err := m.SyncDir(path.Dir(name)); err != nil {
 		return fmt.Errorf("account: sync directory of cluster key: %w", err)
@@ -90,11 +90,13 @@ func LoadOrCreateKey(m fsbackend.FS, name string) ([]byte, error) {
 	key, err := LoadKey(m, name)
 	switch {
 	case err == nil:
-		// Its creator may not have made the name durable yet.
+		// The caller that created the file may not have synced the directory yet.
 		return key, syncKey(m, name)
 	case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fault.Corrupt):
 		return nil, err
 	}
+
+	// The file is missing or has the wrong length. Lock it, so that only one caller writes a key.
 	f, err := m.Create(name)
 	created := err == nil
 	if errors.Is(err, fs.ErrExist) {
@@ -115,8 +117,9 @@ func LoadOrCreateKey(m fsbackend.FS, name string) ([]byte, error) {
 	if !current { // another caller has replaced the file
 		return LoadOrCreateKey(m, name)
 	}
-	// The lock is held now. The file has a whole key when another caller was faster. It is short
-	// when a caller crashed before it could use the key.
+
+	// If the file has a whole key by now, another caller was faster. If it is short and we did not
+	// create it, its creator crashed before the key could be used, so it is safe to replace.
 	switch size, err := f.Size(); {
 	case err != nil:
 		return nil, fmt.Errorf("account: cluster key: %w", err)
@@ -125,7 +128,7 @@ func LoadOrCreateKey(m fsbackend.FS, name string) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := f.Sync(); err != nil { // its creator may have crashed before that
+		if err := f.Sync(); err != nil { // the creator may have crashed before it synced the file
 			return nil, fmt.Errorf("account: sync cluster key: %w", err)
 		}
 	case created:
@@ -152,11 +155,13 @@ func hasName(m fsbackend.FS, f fsbackend.File, name string) (bool, error) {
 	return fsbackend.SameFile(f, named)
 }
 
-// replaceKey puts a file with a new key in place of a short one. It must not write to the short
-// file: a write that has failed there may still happen, and would replace a key that is in use. The
-// caller holds the lock of that file.
+// replaceKey replaces a key file that is too short: it writes a new key to a temporary file, and
+// renames that. It must not write to the short file itself. An earlier write to that file may have
+// failed and still take effect later, and would then overwrite a key that is in use. The caller
+// holds the lock of the short file.
 func replaceKey(m fsbackend.FS, name string) ([]byte, error) {
-	// A rename that has failed cannot happen any more when its source is gone.
+	// First remove the temporary files of earlier attempts. A rename that seemed to fail may still
+	// take effect later, but not once its source is gone.
 	prefix := name + ".new-"
 	others, err := m.List(path.Dir(name))
 	if err != nil {
@@ -180,7 +185,7 @@ func replaceKey(m fsbackend.FS, name string) ([]byte, error) {
 		err = m.Rename(temporary, name)
 	}
 	if err != nil {
-		_ = m.Remove(temporary) // otherwise the next call does it
+		_ = m.Remove(temporary) // if this fails, the next call removes the file
 		return nil, fmt.Errorf("account: replace cluster key: %w", err)
 	}
 	return key, nil

@@ -8,8 +8,9 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 )
 
-// TestKeyOutlastsFailedCalls lets the mount fail from each change on, in two starts. These changes
-// happen after the third start has got its key.
+// TestKeyOutlastsFailedCalls checks that delayed writes cannot replace a cluster key that is in
+// use. Two starts fail, at every possible pair of points. Their failed calls take effect late,
+// after a third start has got its key.
 func TestKeyOutlastsFailedCalls(t *testing.T) {
 	t.Parallel()
 	const name, changes = "control/cluster.key", 7
@@ -21,8 +22,10 @@ func TestKeyOutlastsFailedCalls(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, skip := range []int{first, second} {
+				// Locking only pretends to succeed. Otherwise a delayed write would keep the file
+				// locked.
 				failing := faultfs.New(under, 1, faultfs.Rule{Ops: faultfs.Changes, Skip: skip, Stuck: stuck},
-					faultfs.Rule{Ops: faultfs.OpLock, Lie: true}) // or a delayed write would keep the lock
+					faultfs.Rule{Ops: faultfs.OpLock, Lie: true})
 				_, _ = LoadOrCreateKey(failing, name)
 			}
 			key, err := LoadOrCreateKey(under, name)

@@ -48,8 +48,8 @@ func TestKeyFile(t *testing.T) {
 	}
 }
 
-// TestKeyFileOfCrash checks that a short file, which a crash left and nobody used, is completed. A
-// file that is too long is refused.
+// TestKeyFileOfCrash checks that LoadOrCreateKey replaces a short file, as a crash leaves it before
+// anybody has used the key. It must refuse a file that is too long.
 func TestKeyFileOfCrash(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{0, 1, KeyBytes - 1} {
@@ -71,7 +71,7 @@ func TestKeyFileOfCrash(t *testing.T) {
 	if _, err := LoadOrCreateKey(m, keyName); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("a longer file: %v", err)
 	}
-	// Another process writes the file.
+	// Another process holds the lock, because it is writing the file.
 	m = newMount(t)
 	f, err := m.Create(keyName)
 	if err != nil {

@@ -14,13 +14,13 @@ import (
 	"ostor/internal/fault"
 )
 
-// NewKey describes a new key pair. The zero value is one with a random access key and secret that
-// never expires.
+// NewKey describes a new key pair. The zero value asks for a random access key and secret that
+// never expire.
 type NewKey struct {
 	AccessKey string // "" = the user id and 4 random characters
 	Secret    string // "" = random
 	Expires   time.Time
-	Account   string // "" = the user's own key
+	Account   string // the name of the key set that gets the key; "" = the user's own keys
 }
 
 // Limits of keys that people bring along from other systems.
@@ -33,17 +33,24 @@ const (
 	nameAlphabet = suffixAlphabet + "abcdefghijklmnopqrstuvwxyz-._@+"
 )
 
-// isAccessKey reports whether s can be an access key. It is part of a header where spaces and
-// commas separate the fields.
+// isAccessKey reports whether s can be an access key. Spaces and commas are not allowed, because
+// they separate the fields of the Authorization header.
 func isAccessKey(s string) bool {
 	return len(s) >= minAccessKey && len(s) <= maxAccessKey &&
 		!strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' || r == ',' })
 }
 
+// isSecret reports whether s can be a secret key.
+func isSecret(s string) bool {
+	return len(s) >= minSecret && len(s) <= maxSecret &&
+		utf8.ValidString(s) && !strings.ContainsFunc(s, unicode.IsControl)
+}
+
+// BLANK
 // IsGenerated reports whether an access key has the form of the keys that ostor makes.
 func IsGenerated(accessKey string) bool { return userInKey(accessKey) != 0 }
 
-// Check returns fault.Invalid for a key that nobody can have.
+// Check returns fault.Invalid if the access key, the secret or the expiry is not allowed.
 func (n *NewKey) Check(now time.Time) error {
 	if n.AccessKey != "" {
 		switch {
@@ -55,8 +62,7 @@ func (n *NewKey) Check(now time.Time) error {
 				"their user: choose another one", n.AccessKey)
 		}
 	}
-	if n.Secret != "" && (len(n.Secret) < minSecret || len(n.Secret) > maxSecret ||
-		!utf8.ValidString(n.Secret) || strings.ContainsFunc(n.Secret, unicode.IsControl)) {
+	if n.Secret != "" && !isSecret(n.Secret) {
 		return fault.New(fault.Invalid, "a secret key has %d to %d bytes of text without control characters",
 			minSecret, maxSecret)
 	}
@@ -72,12 +78,12 @@ func (n *NewKey) Check(now time.Time) error {
 	return nil
 }
 
-// errByteOrderMark is the error about a secret that a program has taken from a file, with the mark
-// that some editors put in front. No client would send the mark.
+// errByteOrderMark refuses a secret that begins with a byte order mark, as some editors put at the
+// start of a file. No client would sign with the mark, so the secret would never work.
 var errByteOrderMark = fault.New(fault.Invalid, "the secret begins with a byte order mark (U+FEFF): remove it")
 
 // AddKey adds a key pair to a user and returns it, with its secret. It returns fault.TooLarge when
-// the user or the key set has two, and fault.Exists when somebody has this access key.
+// the user or the key set already has two keys, and fault.Exists when the access key is taken.
 func (a *Accounts) AddKey(ctx context.Context, id cluster.UserID, n NewKey) (KeyPair, error) {
 	if err := n.Check(a.now()); err != nil {
 		return KeyPair{}, err
@@ -97,9 +103,9 @@ func (a *Accounts) AddKey(ctx context.Context, id cluster.UserID, n NewKey) (Key
 	return made, nil
 }
 
-// SetChosenKey makes n the only key pair of a user that has a chosen access key. The user's
+// SetChosenKey replaces all of a user's own keys that have a chosen access key by n. The user's
 // generated keys and the keys of their key sets stay. It returns fault.TooLarge when the user has
-// two generated ones.
+// two generated keys, which leave no room for n.
 func (a *Accounts) SetChosenKey(ctx context.Context, id cluster.UserID, n NewKey) error {
 	if err := n.Check(a.now()); err != nil {
 		return err
@@ -171,8 +177,8 @@ func (a *Accounts) FindKey(ctx context.Context, accessKey string) (cluster.UserI
 	return u.ID, nil
 }
 
-// userWithKey returns the record of the user who has an access key, or fault.NotFound. The id in a
-// key proves nothing, because anybody can write it. Only the record does.
+// userWithKey returns the record of the user who has an access key, or fault.NotFound. Anybody can
+// make up a key that begins with a user's id, so it checks that the record really lists the key.
 // The caller must not modify the record.
 func (a *Accounts) userWithKey(ctx context.Context, accessKey string) (*userRecord, error) {
 	id := userInKey(accessKey)
@@ -200,7 +206,7 @@ func errTaken(accessKey string) error {
 	return fault.New(fault.Exists, "account: somebody has the access key %s already", accessKey)
 }
 
-// GenerateKey is AddKey for a random key pair.
+// GenerateKey adds a random key pair to a user, as [Accounts.AddKey] does.
 func (a *Accounts) GenerateKey(ctx context.Context, id cluster.UserID) (KeyPair, error) {
 	return a.AddKey(ctx, id, NewKey{})
 }
@@ -234,7 +240,8 @@ func checkKeys(keys []NewKey, now time.Time) error {
 	return nil
 }
 
-// makeKeys gives a new holder the described key pairs, or a random one for nil.
+// makeKeys adds the wanted key pairs to the key list of a new user or key set. If want is nil, it
+// adds one random pair.
 func (a *Accounts) makeKeys(u *userRecord, to *[]keyRecord, want []NewKey) (made []KeyPair, err error) {
 	if want == nil {
 		want = []NewKey{{}}
@@ -249,7 +256,8 @@ func (a *Accounts) makeKeys(u *userRecord, to *[]keyRecord, want []NewKey) (made
 	return made, nil
 }
 
-// addKey is makeKey, unless the holder has no room or the user has this access key.
+// addKey calls makeKey after checking that the list has room, and that the user does not have the
+// access key already.
 func (a *Accounts) addKey(u *userRecord, keys *[]keyRecord, n NewKey) (KeyPair, error) {
 	if len(*keys) >= maxKeys {
 		return KeyPair{}, fault.New(fault.TooLarge,
@@ -261,7 +269,7 @@ func (a *Accounts) addKey(u *userRecord, keys *[]keyRecord, n NewKey) (KeyPair, 
 	return a.makeKey(u, keys, n), nil
 }
 
-// makeKey adds the key pair that n describes.
+// makeKey appends the key pair that n describes to one of the user's key lists, without any check.
 func (a *Accounts) makeKey(u *userRecord, keys *[]keyRecord, n NewKey) KeyPair {
 	pair := KeyPair{AccessKey: n.AccessKey, Secret: n.Secret, Created: a.milliseconds(),
 		Expires: n.Expires.UTC().Truncate(time.Millisecond)}
@@ -278,7 +286,8 @@ func (a *Accounts) makeKey(u *userRecord, keys *[]keyRecord, n NewKey) KeyPair {
 	return pair
 }
 
-// checkFree returns fault.Exists when another user has one of the new access keys.
+// checkFree returns fault.Exists if another user has one of the access keys that a change adds.
+// before and after are the names of the user's index records around that change.
 func (a *Accounts) checkFree(ctx context.Context, after, before []string) error {
 	for _, name := range after {
 		if slices.Contains(before, name) || !strings.HasPrefix(name, keyPrefix) {

@@ -48,7 +48,7 @@ func TestOwnKeys(t *testing.T) {
 	if _, err := a.Lookup(t.Context(), brought.AccessKey); !errors.Is(err, s3.ErrInvalidAccessKeyID) {
 		t.Errorf("revoked: %v", err)
 	}
-	if _, err := a.AddKey(t.Context(), v.ID, brought); err != nil { // it is free again
+	if _, err := a.AddKey(t.Context(), v.ID, brought); err != nil { // the revoked access key is free again
 		t.Errorf("another user: %v", err)
 	}
 }
@@ -121,6 +121,7 @@ func TestLastUse(t *testing.T) {
 		a := open(t, f)
 		u := create(t, a, "u@example.com")
 		key := u.Keys[0].AccessKey
+		// used checks the stored time of the key's last use.
 		used := func(want time.Time) {
 			t.Helper()
 			if at, err := a.LastUse(t.Context(), key); err != nil || !at.Equal(want) {
@@ -142,6 +143,8 @@ func TestLastUse(t *testing.T) {
 		if all, next, err := a.LastUses(t.Context(), "", 0); err != nil || next != "" || !all[key].Equal(time.Now()) {
 			t.Errorf("all last uses: %v, %q, %v", all, next, err)
 		}
+
+		// A use that could not be stored does not keep later ones from being stored.
 		time.Sleep(time.Hour)
 		f.users.set(func() { f.users.down = fault.New(fault.Unavailable, "down") })
 		a.Used(key)
@@ -181,7 +184,8 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// TestWithoutNameServer reads keys and limits while the name server of users does not answer.
+// TestWithoutNameServer checks that cached keys and limits keep working for MaxStale while the name
+// server is down, and no longer.
 func TestWithoutNameServer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -197,53 +201,65 @@ func TestWithoutNameServer(t *testing.T) {
 		if _, err := a.Change(t.Context(), u.ID, cluster.AnyEpoch, change); err != nil {
 			t.Fatal(err)
 		}
-		look := func(k KeyPair, stale bool, want error) {
+		checkKey := func(k KeyPair, stale bool, want error) {
 			t.Helper()
 			c, err := a.Lookup(t.Context(), k.AccessKey)
-			if !errors.Is(err, want) || c.Stale != stale || err == nil && c.Secret != k.Secret {
+			if !errors.Is(err, want) || c.Stale != stale {
 				t.Errorf("%+v, %v; want stale %t, %v", c, err, stale, want)
 			}
-		}
-		limited := func(known error) {
-			t.Helper()
-			l, err := a.Limits(t.Context(), u.ID)
-			if !errors.Is(err, known) || err == nil && l.User != want {
-				t.Errorf("limits %+v, %v; want error %v", l, err, known)
+			if err == nil && c.Secret != k.Secret {
+				t.Errorf("the secret is %q, want %q", c.Secret, k.Secret)
 			}
 		}
-		look(u.Keys[0], false, nil)
-		look(short, false, nil)
-		limited(nil)
+		checkLimits := func(wantErr error) {
+			t.Helper()
+			l, err := a.Limits(t.Context(), u.ID)
+			if !errors.Is(err, wantErr) {
+				t.Errorf("limits %+v, %v; want error %v", l, err, wantErr)
+			}
+			if err == nil && l.User != want {
+				t.Errorf("limits %+v, want %+v", l.User, want)
+			}
+		}
+		const fresh, stale = false, true
+		checkKey(u.Keys[0], fresh, nil)
+		checkKey(short, fresh, nil)
+		checkLimits(nil)
+
+		// The name server goes down.
 		f.users.set(func() { f.users.down = fault.New(fault.Unavailable, "down") })
 		time.Sleep(MaxTTL)
-		look(other.Keys[0], false, fault.Unavailable) // never seen before
-		limited(nil)
+		checkKey(other.Keys[0], fresh, fault.Unavailable) // this key was never cached
+		checkLimits(nil)
 		reads := f.users.readCount()
 		for range 100 {
-			look(u.Keys[0], true, nil)
+			checkKey(u.Keys[0], stale, nil)
 		}
 		if n := f.users.readCount() - reads; n != 1 {
 			t.Errorf("%d questions for 100 requests, want 1", n)
 		}
 		time.Sleep(MaxStale / 2)
-		look(u.Keys[0], true, nil)
-		look(short, false, fault.Unavailable) // expired
+		checkKey(u.Keys[0], stale, nil)
+		checkKey(short, fresh, fault.Unavailable) // this key has expired
 		time.Sleep(MaxStale / 2)
-		look(u.Keys[0], false, fault.Unavailable)
-		limited(fault.Unavailable)
+		checkKey(u.Keys[0], fresh, fault.Unavailable)
+		checkLimits(fault.Unavailable)
 
+		// The name server is back.
 		f.users.set(func() { f.users.down = nil })
 		time.Sleep(retryAfter)
-		look(u.Keys[0], false, nil)
-		limited(nil)
-		elsewhere := open(t, f) // revokes the key
+		checkKey(u.Keys[0], fresh, nil)
+		checkLimits(nil)
+
+		// Another gateway revokes the key. It must not come back during the next outage.
+		elsewhere := open(t, f)
 		if err := elsewhere.RevokeKey(t.Context(), u.ID, u.Keys[0].AccessKey); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(MaxTTL)
-		look(u.Keys[0], false, s3.ErrInvalidAccessKeyID)
+		checkKey(u.Keys[0], fresh, s3.ErrInvalidAccessKeyID)
 		f.users.set(func() { f.users.down = fault.New(fault.Unavailable, "down") })
 		time.Sleep(MaxTTL)
-		look(u.Keys[0], false, fault.Unavailable) // known to be revoked
+		checkKey(u.Keys[0], fresh, fault.Unavailable)
 	})
 }

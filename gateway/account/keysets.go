@@ -13,8 +13,8 @@ import (
 type NewKeySet struct {
 	Name     string
 	Disabled bool
-	Policy   json.RawMessage // must allow each request too; null = none
-	Keys     []NewKey        // nil = a random one
+	Policy   json.RawMessage // a request needs both this policy and the user's to allow it; null = none
+	Keys     []NewKey        // nil = generate one random key pair
 }
 
 // AddKeySet adds a key set to a user. It returns fault.Exists when there is one with this name, or

@@ -13,7 +13,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestNobodyTakesKeysOfOthers tries every way to get an access key that somebody has.
+// TestNobodyTakesKeysOfOthers checks that no method lets a user take, change or revoke the access
+// key of another user.
 func TestNobodyTakesKeysOfOthers(t *testing.T) {
 	t.Parallel()
 	f := newFake()
@@ -70,7 +71,7 @@ func TestNobodyTakesKeysOfOthers(t *testing.T) {
 	if _, err := a.AddKey(ctx, thief.ID, NewKey{AccessKey: "Backup%2FJob=1"}); err != nil {
 		t.Error(err)
 	}
-	// Somebody else is faster.
+	// Another user takes the access key just before Create stores its batch.
 	f.users.before = func() {
 		if _, err := a.AddKey(context.Background(), root.ID, NewKey{AccessKey: "late"}); err != nil {
 			t.Error(err)
@@ -82,8 +83,8 @@ func TestNobodyTakesKeysOfOthers(t *testing.T) {
 	}
 }
 
-// TestRestrictedKeySets checks that the keys of a key set with a policy cannot do more than that,
-// in any way.
+// TestRestrictedKeySets checks that the keys of a key set can do only what the set's policy allows,
+// also by way of temporary keys.
 func TestRestrictedKeySets(t *testing.T) {
 	t.Parallel()
 	a := open(t, newFake())
@@ -108,6 +109,8 @@ func TestRestrictedKeySets(t *testing.T) {
 	if err := a.ChangeKeySet(ctx, u.ID, "app", KeySetChange{Policy: readOnly}); err != nil {
 		t.Fatal(err)
 	}
+
+	// The key and its temporary keys may read, and nothing else.
 	decide := func(c s3.Credential, action string) policy.Decision {
 		d, _ := c.Identity.Decide(&policy.Request{User: u.ID.String(), Action: action, Resource: "b/k"})
 		return d
@@ -127,6 +130,8 @@ func TestRestrictedKeySets(t *testing.T) {
 	}
 	c, err = a.Session(ctx, own.AccessKey, own.Token)
 	check("its temporary key", c, err)
+
+	// The key cannot escape its policy by way of another user.
 	if _, err := a.CreateSession(ctx, NewSession{User: other.ID, Parent: key, Duration: time.Hour}); !errors.Is(err,
 		s3.ErrAccessDenied) {
 		t.Errorf("it has a temporary key of another user: %v", err)
@@ -137,6 +142,8 @@ func TestRestrictedKeySets(t *testing.T) {
 	if c, err := a.Lookup(ctx, u.Keys[0].AccessKey); err != nil || !c.System || c.Identity != nil {
 		t.Errorf("the user's own key is limited: %+v, %v", c, err)
 	}
+
+	// Disabling the key set ends its key and its temporary key, and keeps the policy.
 	disabled := true
 	if err := a.ChangeKeySet(ctx, u.ID, "app", KeySetChange{Disabled: &disabled}); err != nil {
 		t.Fatal(err)

@@ -22,7 +22,8 @@ const defaultsName = directory + "defaults"
 var defaultsKind = control.Kind{Name: "defaults", Version: 1}
 
 // Defaults returns the limits of users and buckets that have none of their own, and the epoch of
-// their record. It is 0 when there are none. It returns the epoch also when the record is damaged.
+// the record that stores them. The epoch is 0 if there is no record. It is also returned when the
+// record is damaged.
 func (a *Accounts) Defaults(ctx context.Context) (d limits.Defaults, epoch cluster.Epoch, err error) {
 	r, err := a.record(ctx, defaultsName)
 	if errors.Is(err, fault.NotFound) {
@@ -42,7 +43,7 @@ func (a *Accounts) Defaults(ctx context.Context) (d limits.Defaults, epoch clust
 }
 
 // ChangeDefaults changes the default limits. It returns fault.Precondition when their record does
-// not have the expected epoch (cluster.AnyEpoch: any). It replaces a damaged record.
+// not have the expected epoch. cluster.AnyEpoch matches every epoch. It replaces a damaged record.
 func (a *Accounts) ChangeDefaults(ctx context.Context, expect cluster.Epoch, user, bucket limits.Change) (
 	d limits.Defaults, epoch cluster.Epoch, err error) {
 	for range maxTries {
@@ -62,7 +63,7 @@ func (a *Accounts) ChangeDefaults(ctx context.Context, expect cluster.Epoch, use
 		if err != nil {
 			return d, 0, err
 		}
-		// The record stays also without limits, so that an epoch never comes again.
+		// Keep the record even if it has no limits left. Deleting it would restart its epochs at 1.
 		err = a.apply(ctx, []cluster.RecordChange{
 			{Name: defaultsName, Expect: epoch, Value: control.Append(nil, defaultsKind, d)}})
 		if err == nil {
@@ -76,13 +77,13 @@ func (a *Accounts) ChangeDefaults(ctx context.Context, expect cluster.Epoch, use
 	return d, 0, errGaveUp("change default limits")
 }
 
-// Effective are the limits that apply to a user, and the defaults of their buckets.
+// Effective holds the limits that apply to a user, and the default limits for their buckets.
 type Effective struct {
 	User   limits.Values
 	Bucket limits.Limits
 }
 
-// limitCache keeps the limits of users, and the defaults under the user 0.
+// limitCache caches the limits of users by id. The entry with the id 0 has the default limits.
 type limitCache struct {
 	flight singleflight.Group
 
@@ -91,13 +92,14 @@ type limitCache struct {
 }
 
 type cachedLimits struct {
-	limits.Defaults           // User has the limits of the user; both are set for the defaults
-	err             error     // they could not be read
-	until           time.Time // then the name server is asked
-	last            time.Time // then they do not apply any more
+	limits.Defaults           // a user's entry sets only User; the entry of the defaults also sets Bucket
+	err             error     // why the limits could not be read
+	until           time.Time // after this time, the limits are read again
+	last            time.Time // after this time, they are not used even if that read fails
 }
 
-// forget makes the next request read the limits of a user again; 0 = the defaults.
+// forget makes the next request read the limits of a user again. The id 0 stands for the default
+// limits.
 func (c *limitCache) forget(id cluster.UserID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -107,7 +109,8 @@ func (c *limitCache) forget(id cluster.UserID) {
 // get returns the defaults and the limits of a user.
 func (c *limitCache) get(id cluster.UserID) (defaults, own cachedLimits) {
 	c.mu.RLock()
-	defaults, own = c.m[0], c.m[id]
+	defaults = c.m[0]
+	own = c.m[id]
 	c.mu.RUnlock()
 	return defaults, own
 }
@@ -122,8 +125,8 @@ func (c *limitCache) put(id cluster.UserID, l cachedLimits, now time.Time) {
 	c.m[id] = l
 }
 
-// makeRoom removes entries from a full map before the entry k is added: first the entries that are
-// out of date, and then others.
+// makeRoom evicts entries from a full cache before the key k is added. It removes all outdated
+// entries, and then arbitrary ones until the map has fewer than three quarters of limit.
 func makeRoom[K comparable, V any](m map[K]V, k K, limit int, outdated func(V) bool) {
 	if _, known := m[k]; known || len(m) < limit {
 		return
@@ -144,7 +147,8 @@ func (a *Accounts) Limits(ctx context.Context, id cluster.UserID) (Effective, er
 	now := a.now()
 	defaults, err := a.readLimits(ctx, 0, &knownDefaults, now, func(ctx context.Context) (limits.Defaults, error) {
 		d, _, err := a.Defaults(ctx)
-		if errors.Is(err, fault.Corrupt) || fault.IsNewer(err) { // this must not stop all requests
+		// Ignore defaults that are damaged or of a newer format, or all requests would fail.
+		if errors.Is(err, fault.Corrupt) || fault.IsNewer(err) {
 			err = nil
 		}
 		return d, err
@@ -154,7 +158,7 @@ func (a *Accounts) Limits(ctx context.Context, id cluster.UserID) (Effective, er
 	}
 	own, err := a.readLimits(ctx, id, &knownOwn, now, func(ctx context.Context) (limits.Defaults, error) {
 		u, err := a.read(ctx, id)
-		if errors.Is(err, fault.NotFound) { // deleted, but a bucket is left
+		if errors.Is(err, fault.NotFound) { // the user was deleted, but still owns a bucket
 			return limits.Defaults{}, nil
 		}
 		if err != nil {
@@ -165,8 +169,9 @@ func (a *Accounts) Limits(ctx context.Context, id cluster.UserID) (Effective, er
 	return Effective{own.User.Values(&defaults.User), defaults.Bucket}, err
 }
 
-// readLimits reads the limits of a user, unless the old ones are still valid. Without any, a
-// request that can be held waits for them.
+// readLimits returns the cached limits old while they are fresh, and otherwise reads them. If the
+// name server is unreachable and old cannot stand in, a request that the gateway can hold waits for
+// the server.
 func (a *Accounts) readLimits(ctx context.Context, id cluster.UserID, old *cachedLimits, now time.Time,
 	read func(context.Context) (limits.Defaults, error)) (limits.Defaults, error) {
 	d, err := a.sharedLimits(ctx, id, old, now, read)
@@ -176,7 +181,9 @@ func (a *Accounts) readLimits(ctx context.Context, id cluster.UserID, old *cache
 	return d, err
 }
 
-// sharedLimits is readLimits with one read for all requests.
+// sharedLimits returns the cached limits old while they are fresh. Otherwise it reads and caches
+// the limits, with one read for all concurrent requests. If the read fails, it falls back on old
+// until old.last.
 func (a *Accounts) sharedLimits(ctx context.Context, id cluster.UserID, old *cachedLimits, now time.Time,
 	read func(context.Context) (limits.Defaults, error)) (limits.Defaults, error) {
 	if now.Before(old.until) {
@@ -193,7 +200,7 @@ func (a *Accounts) sharedLimits(ctx context.Context, id cluster.UserID, old *cac
 				next.Defaults = old.Defaults
 				next.err = nil
 			} else {
-				next.until = a.now().Add(retryAfter) // reading may have taken longer than that
+				next.until = a.now().Add(retryAfter) // read the clock again: the failed read may have been slow
 			}
 		}
 		a.limits.put(id, next, now)
@@ -203,7 +210,7 @@ func (a *Accounts) sharedLimits(ctx context.Context, id cluster.UserID, old *cac
 	return d, err
 }
 
-// noteLimits stores the limits of a user whose record was read for another reason.
+// noteLimits caches the limits of a user whose record was read for another reason.
 func (a *Accounts) noteLimits(u *userRecord, now time.Time) {
 	a.limits.put(u.ID, cachedLimits{Defaults: limits.Defaults{User: u.Limits}, until: now.Add(MaxTTL),
 		last: now.Add(MaxTTL + MaxStale)}, now)

@@ -20,8 +20,8 @@ import (
 	"ostor/internal/iam/adminpolicy"
 )
 
-// Lookup returns the credential of an access key. It is an s3.Lookup. The answer is at most
-// [MaxTTL] old, or marked as stale. An answer from memory costs no allocation.
+// Lookup returns the credential of an access key. It is an s3.Lookup. The credential is at most
+// [MaxTTL] old, or marked as stale. A cache hit allocates nothing.
 //
 // It returns s3.ErrInvalidAccessKeyID when there is no such key or its user is disabled, so that a
 // client cannot tell these cases apart. Any other error means that the user could not be read.
@@ -64,8 +64,9 @@ func (a *Accounts) Identity(ctx context.Context, id cluster.UserID) (s3.Credenti
 
 type withoutStaleKey struct{}
 
-// WithoutStale returns a context for a request that has no use for stale credentials. If the
-// gateway can hold that request, its lookups wait for the name server instead.
+// WithoutStale returns a context for a request that must not use stale credentials. If the gateway
+// can hold that request, its lookups wait for the name server instead. Otherwise ctx is returned
+// unchanged, and lookups may still return stale credentials.
 func WithoutStale(ctx context.Context) context.Context {
 	if hold.Of(ctx) == nil {
 		return ctx
@@ -73,26 +74,29 @@ func WithoutStale(ctx context.Context) context.Context {
 	return context.WithValue(ctx, withoutStaleKey{}, true)
 }
 
+// wantsFresh reports whether a request waits for the name server rather than use a stale
+// credential.
 func wantsFresh(ctx context.Context) bool {
 	return ctx.Value(withoutStaleKey{}) != nil && hold.Of(ctx) != nil
 }
 
 func isTooOld(ctx context.Context, c *s3.Credential) bool { return c.Stale && wantsFresh(ctx) }
 
-// found is what the name server says about a key.
+// found is the result of reading a credential from the name server.
 type found struct {
 	credential s3.Credential
 	expires    time.Time // zero = never
-	read       time.Time // when the oldest part was read
+	read       time.Time // when the oldest record behind the credential was read
 }
 
 type fetcher func(ctx context.Context, key string) (found, error)
 
-// ask fetches the credential of a key, and stores it in the cache. Other callers wait for the same
-// read, so it goes on when the client of the first one disconnects.
+// ask fetches the credential of a key, and stores it in the cache. Concurrent callers share one
+// read, which continues even if the client of the first caller disconnects.
 //
-// That read is never held, because it belongs to no single request. A request that can be held, and
-// has no use for an older answer, reads for itself when the shared read is slow or fails.
+// The shared read belongs to no single request, so the gateway never holds it while the name server
+// moves. If it is slow or fails, a request that can be held and has no usable stale credential
+// makes a read of its own.
 func (a *Accounts) ask(ctx context.Context, cache *lookupCache, accessKey string, fetch fetcher) (
 	s3.Credential, error) {
 	key := strings.Clone(accessKey)
@@ -102,13 +106,18 @@ func (a *Accounts) ask(ctx context.Context, cache *lookupCache, accessKey string
 		defer cancel()
 		return a.lookup(ctx, cache, key, change, fetch)
 	})
+
+	// The channel slow stays nil, and never fires, if this request only waits for the shared read.
 	var slow <-chan time.Time
-	if _, known := cache.stale(key, a.now()); hold.Of(ctx) != nil && (!known || wantsFresh(ctx)) {
+	_, hasStale := cache.stale(key, a.now())
+	canUseStale := hasStale && !wantsFresh(ctx)
+	if hold.Of(ctx) != nil && !canUseStale {
 		slow = time.After(sharedWait)
 	}
 	select {
 	case r := <-done:
-		if c, _ := r.Val.(s3.Credential); !isWorthWaiting(ctx, r.Err) && !isTooOld(ctx, &c) {
+		c, _ := r.Val.(s3.Credential)
+		if !isWorthWaiting(ctx, r.Err) && !isTooOld(ctx, &c) {
 			return c, r.Err
 		}
 	case <-slow:
@@ -120,23 +129,30 @@ func (a *Accounts) ask(ctx context.Context, cache *lookupCache, accessKey string
 
 const (
 	lookupTimeout = 10 * time.Second       // the longest that a shared read may take
-	sharedWait    = 100 * time.Millisecond // after which it counts as slow
+	sharedWait    = 100 * time.Millisecond // a shared read counts as slow after this time
 )
 
-// shared returns the context for a read for which several requests wait.
+// shared returns the context for a read that several requests wait for. The read is neither
+// cancelled nor held with the request that starts it.
 func shared(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(hold.Without(ctx)), timeout)
 }
 
-// isWorthWaiting reports whether a request should repeat a shared read that has failed with err.
+// isWorthWaiting reports whether a request should repeat a failed shared read by itself. It should
+// if the name server was unreachable, and the gateway can hold the request until the server is
+// back.
 func isWorthWaiting(ctx context.Context, err error) bool { return isAway(err) && hold.Of(ctx) != nil }
 
+// lookup fetches the credential of a key, and caches the result. While the name server is
+// unreachable, it returns the last credential instead, marked as stale. change comes from
+// cache.lastChange.
 func (a *Accounts) lookup(ctx context.Context, cache *lookupCache, key string, change uint64, fetch fetcher) (
 	s3.Credential, error) {
-	now := a.now() // before the read, because a change may follow at any moment
-	old, known := cache.stale(key, now)
-	known = known && !wantsFresh(ctx)
-	if known {
+	// Take the time before the read, because the record may change as soon as it has been read.
+	now := a.now()
+	old, hasStale := cache.stale(key, now)
+	canUseStale := hasStale && !wantsFresh(ctx)
+	if canUseStale {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, staleTimeout)
 		defer cancel()
@@ -151,8 +167,8 @@ func (a *Accounts) lookup(ctx context.Context, cache *lookupCache, key string, c
 		if !f.expires.IsZero() && f.expires.Before(next.last) {
 			next.last = f.expires
 		}
-	case errors.Is(err, s3.ErrInvalidAccessKeyID):
-	case known && isAway(err):
+	case errors.Is(err, s3.ErrInvalidAccessKeyID): // a refusal is cached too
+	case canUseStale && isAway(err):
 		next.credential = old.credential
 		next.err = nil
 		next.last = old.last
@@ -204,7 +220,9 @@ func (a *Accounts) fetch(ctx context.Context, key string) (f found, err error) {
 			return f, err
 		}
 	}
-	if u.Account != 0 { // others in the account can make keys for this user
+	// The access key of an IAM user never carries administrator roles, because others in the
+	// account can make keys for this user.
+	if u.Account != 0 {
 		f.credential.AdminRoles = nil
 	}
 	f.expires = k.Expires
@@ -216,8 +234,8 @@ func (a *Accounts) fetch(ctx context.Context, key string) (f found, err error) {
 	return f, err
 }
 
-// restrict limits a credential to what the policy of its key set allows too. No policy can allow
-// the management API.
+// restrict limits a credential by the policy of its key set, which must then allow each request
+// too. It also takes away the management API, which such a policy cannot grant.
 func (a *Accounts) restrict(c *s3.Credential, u *userRecord, keySet *keySetRecord) error {
 	var p *policy.Policy
 	var err error
@@ -270,6 +288,8 @@ func (a *Accounts) credentialOf(ctx context.Context, u *userRecord) (found, erro
 		f.credential.System = false
 		f.credential.AdminRoles = adminpolicy.LayerOf(u.Roles)
 	}
+
+	// The credential gets a layer of policies for the root user, and one for the IAM user or role.
 	all := []*userRecord{root}
 	if u != root {
 		f.credential.Member = uint64(u.ID)
@@ -278,7 +298,7 @@ func (a *Accounts) credentialOf(ctx context.Context, u *userRecord) (found, erro
 	}
 	for _, u := range all {
 		if u.Account == 0 && u.Policy == nil && len(u.Groups) == 0 && len(u.Roles) == 0 {
-			continue // users may do everything in their own buckets
+			continue // a root user without policies may do everything in their own buckets
 		}
 		layer, read, err := a.layerOf(ctx, u, now)
 		if err != nil {
@@ -297,29 +317,31 @@ func (a *Accounts) credentialOf(ctx context.Context, u *userRecord) (found, erro
 	return f, nil
 }
 
-// senderOf returns the user whose credential it is: the IAM user or role, or else the root user.
+// senderOf returns the id of the user to whom a credential belongs: the IAM user or role, or else
+// the root user.
 func senderOf(c *s3.Credential) cluster.UserID { return cluster.UserID(cmp.Or(c.Member, c.UserID)) }
 
-// lookupCache keeps answers for a short time. Valid and invalid keys have separate tables, so that
-// invented keys cannot displace real ones.
+// lookupCache caches the results of lookups for a short time. Valid and invalid keys have separate
+// tables, so that made-up keys cannot evict real ones.
 type lookupCache struct {
 	flight singleflight.Group
 
 	mu      sync.RWMutex
 	valid   map[string]cached
 	invalid map[string]cached
-	changes uint64 // number of changes through these Accounts; answers from before the last one are not stored
+	changes uint64 // counts the calls of forget, so that put can drop what was read before one
 	swept   sweeper
 }
 
 type cached struct {
 	credential s3.Credential
 	err        error     // nil, or matches s3.ErrInvalidAccessKeyID
-	until      time.Time // then the name server is asked
-	last       time.Time // then the answer is worthless also when the name server does not answer
+	until      time.Time // after this time, the credential is read again
+	last       time.Time // after this time, it is not used even if the name server is unreachable
 }
 
-const maxCached = 32768 // per table
+// maxCached is the largest number of entries in one table of a cache.
+const maxCached = 32768
 
 func (c *lookupCache) get(key string, now time.Time) (s3.Credential, bool, error) {
 	c.mu.RLock()
@@ -334,7 +356,8 @@ func (c *lookupCache) get(key string, now time.Time) (s3.Credential, bool, error
 	return e.credential, true, e.err
 }
 
-// stale returns the last answer about a valid key, if it may still be used without the name server.
+// stale returns the cached credential of a valid key, and whether it may still be used while the
+// name server is unreachable.
 func (c *lookupCache) stale(key string, now time.Time) (cached, bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -342,21 +365,24 @@ func (c *lookupCache) stale(key string, now time.Time) (cached, bool) {
 	return e, ok && now.Before(e.last)
 }
 
-// lastChange returns the number of the last change. Take it before a read and pass it to put.
+// lastChange returns how often forget was called. Call it before a read, and pass the result to
+// put.
 func (c *lookupCache) lastChange() uint64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return c.changes
 }
 
-// put stores an answer, unless a change was made since the number change was taken.
+// put caches the result of a read. It drops the result if forget was called since lastChange
+// returned change, because the result may then be outdated.
 func (c *lookupCache) put(change uint64, key string, e cached) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if change != c.changes {
 		return
 	}
-	if now := e.until.Add(-MaxTTL); c.swept.isDue(now) { // their policies may be large
+	// Drop expired credentials even if the table is not full, because their policies may be large.
+	if now := e.until.Add(-MaxTTL); c.swept.isDue(now) {
 		maps.DeleteFunc(c.valid, func(_ string, old cached) bool { return old.last.Before(now) })
 	}
 	table := &c.valid
@@ -373,8 +399,9 @@ func (c *lookupCache) put(change uint64, key string, e cached) {
 	(*table)[key] = e
 }
 
-// forget drops the answers about a user and their IAM users, or about all users for 0, so that a
-// change made through these Accounts takes effect here immediately. Unknown keys may exist now.
+// forget drops the cached credentials of a user and of their IAM users, or of all users if id is 0.
+// A change made in this process then takes effect here at once. It also drops all invalid keys,
+// because the change may have made one of them valid.
 func (c *lookupCache) forget(id cluster.UserID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

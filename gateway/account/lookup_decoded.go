@@ -7,9 +7,10 @@ import (
 	"ostor/internal/cluster"
 )
 
-// decodedUsers saves decoding the record of each active user again after every [MaxTTL]. With
-// thousands of them, that is a large part of a small request. The record is still read each time,
-// and an entry only serves for exactly the same bytes.
+// decodedUsers caches decoded user records, so that the record of an active user is not decoded
+// again after every [MaxTTL]. With thousands of active users, decoding would be a large part of the
+// cost of a small request. The record is still read each time, and an entry is used only if the
+// bytes are exactly the same.
 type decodedUsers struct {
 	mu sync.Mutex
 	m  map[string]decodedUser // by the name of the record
@@ -22,10 +23,10 @@ type decodedUser struct {
 
 const (
 	maxDecoded      = 16384
-	maxDecodedBytes = 1 << 10 // of one record
+	maxDecodedBytes = 1 << 10 // larger records are not cached
 )
 
-// sharedUserOf is userOf for a caller that does not modify the result.
+// sharedUserOf is like userOf, but may return a cached record, which the caller must not modify.
 func (a *Accounts) sharedUserOf(ctx context.Context, r cluster.Record) (*userRecord, error) {
 	c := &a.decoded
 	c.mu.Lock()

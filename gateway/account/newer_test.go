@@ -11,8 +11,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestNewerRecords gives each kind of record a later version. Reads and changes must say so, and
-// leave the record alone.
+// TestNewerRecords gives each kind of record a format version from the future. Reads and changes
+// must fail with an error that says so, and leave the record alone.
 func TestNewerRecords(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()

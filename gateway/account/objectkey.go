@@ -8,25 +8,25 @@ import (
 	"ostor/internal/fault"
 )
 
-// ObjectKeyID identifies a key for objects.
+// ObjectKeyID identifies a key that encrypts the keys of objects with SSE-S3.
 type ObjectKeyID [8]byte
 
-// ObjectKey returns the newest key that encrypts the keys of objects, and its id. Each cluster key
-// has one of its own (FORMAT.md, "Encryption of objects").
+// ObjectKey returns the newest key for encrypting the keys of objects, and its id. One such key is
+// derived from each cluster key (FORMAT.md, "Encryption of objects").
 func (a *Accounts) ObjectKey() (ObjectKeyID, []byte) {
 	k := a.sealer.newest()
 	return k.id, k.objects
 }
 
-// ObjectKeyOf returns the key for objects with an id. It returns fault.Corrupt when its cluster key
-// is missing.
+// ObjectKeyOf returns the key that ObjectKey once returned with this id. It returns fault.Corrupt
+// when the cluster key from which it is derived is missing.
 func (a *Accounts) ObjectKeyOf(ctx context.Context, id ObjectKeyID) ([]byte, error) {
-	for again := false; ; again = true {
+	for reloaded := false; ; reloaded = true {
 		keys, loaded := a.sealer.current()
 		if i := slices.IndexFunc(keys, func(k *clusterKey) bool { return k.id == id }); i >= 0 {
 			return keys[i].objects, nil
 		}
-		if again || time.Since(loaded) < reloadEvery {
+		if reloaded || time.Since(loaded) < reloadEvery {
 			return nil, fault.New(fault.Corrupt, "account: the cluster key %x, which encrypts the object, is missing: "+
 				"restore control/cluster.key* from a copy", id)
 		}

@@ -13,7 +13,7 @@ import (
 	"ostor/internal/iam/miniopolicy"
 )
 
-// StoredPolicy is a policy, and what has it.
+// StoredPolicy is a policy together with the bucket, user or other entity that has it.
 type StoredPolicy struct {
 	Kind    string          `json:"kind" enum:"bucket,user,key,group,role,trust,managed"`
 	Account string          `json:"account,omitempty" doc:"Id of the account. Operator groups have none."`
@@ -22,8 +22,9 @@ type StoredPolicy struct {
 	MinIO   bool            `json:"minio,omitempty" doc:"It counts as the translation of a policy of MinIO."`
 }
 
-// Policies returns the policies in up to limit records after a name. next is the name for the next
-// call, "" at the end. Many records have no policy.
+// Policies reads up to limit records whose names sort after the name after, and returns the
+// policies in them. Many records have no policy, so a page can be empty. next is the value of after
+// for the next call, or "" at the end.
 func (a *Accounts) Policies(ctx context.Context, after string, limit int) (all []StoredPolicy, next string, _ error) {
 	page, more, err := a.list(ctx, directory, after, limit)
 	if err != nil {
@@ -47,7 +48,8 @@ func policiesIn(r *cluster.Record) ([]StoredPolicy, error) {
 	switch {
 	case strings.HasPrefix(r.Name, groupPrefix):
 		g, err := decodeGroup(r)
-		minio := isTranslation(g.Policy, true) // for its imported IAM users
+		// The group may have imported users, for whom its policy counts as a translation.
+		minio := isTranslation(g.Policy, true)
 		return []StoredPolicy{{Kind: "group", Name: g.Name, Policy: g.Policy, MinIO: minio}}, err
 	case strings.HasPrefix(r.Name, userPrefix):
 		u, err := decodeUser(r.Name, r.Value)
@@ -65,8 +67,8 @@ func policiesIn(r *cluster.Record) ([]StoredPolicy, error) {
 	return nil, nil
 }
 
-// isTranslation reports whether a policy has the Id of a translation, or gets it for an imported
-// user.
+// isTranslation reports whether a policy counts as translated from MinIO, which its Id says. If
+// imported is set, it looks at the policy as it is corrected for an imported user.
 func isTranslation(doc []byte, imported bool) bool {
 	if imported {
 		doc = miniopolicy.CorrectImport(doc)
@@ -74,6 +76,8 @@ func isTranslation(doc []byte, imported bool) bool {
 	return bytes.Contains(doc, []byte(policy.MinIOID))
 }
 
+// policiesOf returns all policies of an entity, including those of its keys and all versions of a
+// managed policy.
 func policiesOf(e *entity.Entity, imported bool) (all []StoredPolicy) {
 	add := func(kind, detail string, d entity.Document) {
 		if doc := []byte(d.Text); len(doc) > 0 {

@@ -9,8 +9,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// All records of this package are in one directory, and so on one name server. Only therefore can
-// a batch change a user together with their indexes.
+// All records of this package are in one directory, and so on one name server. That is what lets
+// one atomic batch change a user together with their indexes.
 
 // record returns a record, or fault.NotFound.
 func (a *Accounts) record(ctx context.Context, name string) (cluster.Record, error) {
@@ -21,6 +21,7 @@ func (a *Accounts) record(ctx context.Context, name string) (cluster.Record, err
 	return ns.GetRecord(ctx, name)
 }
 
+// unlessMissing returns err, or nil if err is fault.NotFound.
 func unlessMissing(err error) error {
 	if errors.Is(err, fault.NotFound) {
 		return nil
@@ -38,7 +39,7 @@ func (a *Accounts) list(ctx context.Context, prefix, after string, limit int) ([
 	return page, more && len(page) > 0, err
 }
 
-// eachPage calls f with all records whose names begin with prefix.
+// eachPage calls f for each page of the records whose names begin with prefix.
 func (a *Accounts) eachPage(ctx context.Context, prefix string, f func([]cluster.Record) error) error {
 	for after := ""; ; {
 		page, more, err := a.list(ctx, prefix, after, 0)
@@ -62,19 +63,21 @@ func (a *Accounts) apply(ctx context.Context, changes []cluster.RecordChange) er
 	return ns.ApplyRecords(ctx, changes)
 }
 
-// removal returns the change that deletes a record, if there is one.
+// removal returns the change that deletes a record. The change also succeeds if the record does not
+// exist.
 func removal(name string) cluster.RecordChange {
 	return cluster.RecordChange{Name: name, Expect: cluster.AnyEpoch}
 }
 
-// maxTries bounds how often a change is repeated after another change of the same record.
+// maxTries bounds how often a change is tried while it conflicts with other changes of the same
+// record.
 const maxTries = 20
 
 func errGaveUp(what string) error {
 	return fault.New(fault.Unavailable, "account: %s: gave up after %d conflicting changes: try again", what, maxTries)
 }
 
-// encodeID returns the value of the record of an index.
+// encodeID encodes a user id as the value of an index record.
 func encodeID(id cluster.UserID) []byte { return binary.LittleEndian.AppendUint64(nil, uint64(id)) }
 
 func decodeID(name string, b []byte) (cluster.UserID, error) {

@@ -20,7 +20,7 @@ import (
 	"ostor/internal/iam/miniopolicy"
 )
 
-// Limits of what a user can have.
+// Limits on the policy, the groups and the trusts of a user.
 const (
 	maxPolicyBytes = 10 << 10
 	maxGroups      = 50
@@ -29,8 +29,8 @@ const (
 	maxTrustText   = 512
 )
 
-// Trust lets somebody get temporary keys of a user: another user, or the users of an OpenID Connect
-// provider.
+// Trust lets somebody else get temporary keys of a user. It names either another user, or some
+// users of an OpenID Connect provider.
 type Trust struct {
 	User     string            `json:"user,omitempty" doc:"Id of a user who may call AssumeRole."`
 	Issuer   string            `json:"issuer,omitempty" doc:"URL of an OpenID Connect provider."`
@@ -42,10 +42,10 @@ type Trust struct {
 // who has an account at an identity provider.
 func (t *Trust) Check() error {
 	texts := []string{t.Issuer, t.Audience}
-	selects := false
+	selectsUsers := false // a claim is more than wildcards
 	for name, value := range t.Claims {
 		texts = append(texts, name, value)
-		selects = selects || strings.Trim(value, "*?") != ""
+		selectsUsers = selectsUsers || strings.Trim(value, "*?") != ""
 		if name == "" || value == "" {
 			return fault.New(fault.Invalid, "a claim needs a name and a value, such as sub=alice")
 		}
@@ -53,7 +53,9 @@ func (t *Trust) Check() error {
 	tooLong := func(s string) bool { return len(s) > maxTrustText }
 	if t.User != "" {
 		id, err := cluster.ParseID(t.User)
-		if err != nil || cluster.UserID(id).String() != t.User || t.Issuer+t.Audience != "" || len(t.Claims) > 0 {
+		isUserID := err == nil && cluster.UserID(id).String() == t.User
+		describesTokens := t.Issuer != "" || t.Audience != "" || len(t.Claims) > 0
+		if !isUserID || describesTokens {
 			return fault.New(fault.Invalid,
 				"a trust has either the id of a user, or the issuer, audience and claims of tokens")
 		}
@@ -62,7 +64,7 @@ func (t *Trust) Check() error {
 	switch err := CheckIssuer(t.Issuer); {
 	case err != nil:
 		return err
-	case t.Audience == "" || !selects:
+	case t.Audience == "" || !selectsUsers:
 		return fault.New(fault.Invalid, "an issuer needs an audience, and a claim that selects its users, such as "+
 			"sub=repo:example/shop:*. Others may have accounts there. For an identity provider of your own, "+
 			"iss=%s selects all", t.Issuer)
@@ -87,7 +89,8 @@ func checkRights(u *userRecord) error {
 			maxTrusts, maxPolicyBytes)
 	}
 	for i := range u.Groups {
-		if checkName(u.Groups[i]) != nil || i > 0 && u.Groups[i-1] >= u.Groups[i] {
+		isAscending := i == 0 || u.Groups[i-1] < u.Groups[i]
+		if checkName(u.Groups[i]) != nil || !isAscending {
 			return fault.New(fault.Invalid, "%q is no group", u.Groups[i])
 		}
 	}
@@ -124,7 +127,8 @@ func (c *Change) changeRights(u *userRecord) error {
 	return checkRights(u)
 }
 
-// checkPolicy returns a policy as it is stored, nil for null.
+// checkPolicy validates a policy, and returns it in the compact form in which it is stored. It
+// returns nil for an empty document or JSON's null.
 func checkPolicy(doc json.RawMessage) (json.RawMessage, error) {
 	doc = bytes.TrimSpace(doc)
 	if len(doc) == 0 || string(doc) == "null" {
@@ -145,8 +149,8 @@ func checkPolicy(doc json.RawMessage) (json.RawMessage, error) {
 	return doc, nil
 }
 
-// compact removes the spaces of JSON. Control files are indented, and so are policies that are read
-// from one.
+// compact removes the white space from JSON. A policy that is decoded from a record needs this,
+// because records are stored with indentation.
 func compact(doc json.RawMessage) (json.RawMessage, error) {
 	if doc == nil {
 		return nil, nil
@@ -156,8 +160,8 @@ func compact(doc json.RawMessage) (json.RawMessage, error) {
 	return b.Bytes(), err
 }
 
-// Group is an operator group: users of any accounts to whom the operator gives one policy. The
-// groups that customers make are entities.
+// Group is an operator group: a policy that the operator gives to users of any accounts. The groups
+// that customers make are something else: see entity.Group.
 type Group struct {
 	Name   string          `json:"name"`
 	Policy json.RawMessage `json:"policy"`
@@ -213,7 +217,7 @@ func (a *Accounts) Groups(ctx context.Context, after string, limit int) (groups 
 }
 
 // PutGroup makes a group or changes its policy. It returns fault.Precondition when the group does
-// not have the expected epoch (cluster.AnyEpoch: any).
+// not have the expected epoch. cluster.AnyEpoch matches every epoch.
 func (a *Accounts) PutGroup(ctx context.Context, name string, expect cluster.Epoch, doc json.RawMessage) (
 	Group, error) {
 	if checkName(name) != nil {
@@ -263,8 +267,8 @@ func (a *Accounts) DeleteGroup(ctx context.Context, name string) error {
 	return errGaveUp("delete group " + name)
 }
 
-// storeGroups returns changes that store the groups again, unchanged, that a user joins. So a
-// deletion at the same time fails.
+// storeGroups returns changes that rewrite, unchanged, the record of each group that a user joins.
+// That raises the group's epoch, so a concurrent DeleteGroup fails.
 func (a *Accounts) storeGroups(ctx context.Context, before, after []string) (
 	changes []cluster.RecordChange, err error) {
 	for _, name := range after {
@@ -298,6 +302,7 @@ func (a *Accounts) HasAdministrators(ctx context.Context, account cluster.UserID
 	return len(ids) > 0, err
 }
 
+// indexedPage returns a page of the users in the index with the given prefix.
 func (a *Accounts) indexedPage(ctx context.Context, prefix string, after cluster.UserID, limit int, secrets bool) (
 	users []User, more bool, err error) {
 	ids, more, err := a.indexedUsers(ctx, prefix, after, limit)
@@ -310,7 +315,7 @@ func (a *Accounts) indexedPage(ctx context.Context, prefix string, after cluster
 	}
 	for _, id := range ids {
 		u, err := read(ctx, id)
-		if errors.Is(err, fault.NotFound) { // deleted since
+		if errors.Is(err, fault.NotFound) { // the user was deleted after the index was read
 			continue
 		}
 		if err != nil {
@@ -321,7 +326,8 @@ func (a *Accounts) indexedPage(ctx context.Context, prefix string, after cluster
 	return users, more, nil
 }
 
-// indexedUsers returns the ids in the names of records that begin with prefix.
+// indexedUsers returns a page of the user ids in the index with the given prefix, and whether there
+// are more.
 func (a *Accounts) indexedUsers(ctx context.Context, prefix string, after cluster.UserID, limit int) (
 	ids []cluster.UserID, more bool, err error) {
 	page, more, err := a.list(ctx, prefix, prefix+after.String(), limit)
@@ -335,19 +341,21 @@ func (a *Accounts) indexedUsers(ctx context.Context, prefix string, after cluste
 	return ids, more, err
 }
 
-// policyCache has the policies of users and groups, parsed.
+// policyCache caches the parsed form of the policies that the operator has given to users, key sets
+// and groups.
 type policyCache struct {
 	mu sync.Mutex
 	m  map[policyName]cachedPolicy
 }
 
-// policyName is the key of a policy in the cache. A group may have imported users and others.
+// policyName is the key of a policy in policyCache. The policy of one group can have two entries,
+// because it is corrected only for the group's imported users.
 type policyName struct {
 	record   string
-	imported bool // see miniopolicy.CorrectImport
+	imported bool // the policy is corrected with miniopolicy.CorrectImport
 }
 
-// policyName returns the key of the user's policy in a record.
+// policyName returns the cache key under which the policy in a record applies to this user.
 func (u *userRecord) policyName(record string) policyName { return policyName{record, u.isImported()} }
 
 type cachedPolicy struct {
@@ -362,8 +370,8 @@ func (c *policyCache) get(name policyName) cachedPolicy {
 	return c.m[name]
 }
 
-// parse returns the policy in a record that was read at some time. It parses doc only when that has
-// changed.
+// parse returns doc as a parsed policy, and caches it with the time when its record was read. It
+// reuses the cached policy if doc has not changed.
 func (c *policyCache) parse(name policyName, doc []byte, read time.Time) (*policy.Policy, error) {
 	p := c.get(name)
 	if p.policy == nil || !bytes.Equal(p.doc, doc) {
@@ -395,7 +403,8 @@ func (a *Accounts) layerOf(ctx context.Context, u *userRecord, now time.Time) (
 	l policy.Layer, read time.Time, err error) {
 	l = policy.Layer{Of: "user " + u.Email, Member: u.Account != 0}
 	read = now
-	if len(u.Roles) > 0 && !l.Member { // so the account can do nothing in S3 and IAM
+	// An account with administrator roles gets their policies, which allow nothing in S3 and IAM.
+	if len(u.Roles) > 0 && !l.Member {
 		l.Policies = adminpolicy.LayerOf(u.Roles).Policies
 	}
 	if u.Policy != nil {
@@ -410,7 +419,7 @@ func (a *Accounts) layerOf(ctx context.Context, u *userRecord, now time.Time) (
 		known := a.policies.get(key)
 		if known.policy == nil || now.Sub(known.read) >= MaxTTL/2 {
 			g, err := a.Group(ctx, name)
-			if errors.Is(err, fault.NotFound) { // the user has left it since their record was read
+			if errors.Is(err, fault.NotFound) { // the user has left the group since the user's record was read
 				err = fault.Wrap(fault.Unavailable, err, "account: read the groups of user %s", u.ID)
 			}
 			if err != nil {
@@ -430,7 +439,7 @@ func (a *Accounts) layerOf(ctx context.Context, u *userRecord, now time.Time) (
 	return l, read, nil
 }
 
-// forgetAll makes this process read all users again.
+// forgetAll drops all credentials and the operator's policies from the caches of this process.
 func (a *Accounts) forgetAll() {
 	a.policies.mu.Lock()
 	a.policies.m = nil

@@ -25,11 +25,11 @@ const KeyBytes = 32
 // secret and its tag. Random nonces are safe for 2^32 seals (NIST SP 800-38D, 8.3), and a cluster
 // makes some thousands.
 //
-// The additional data are the name of the record and the access key, so a sealed secret that is
-// copied to another user or access key does not open.
+// The additional data of GCM are the name of the record and the access key. So a sealed secret
+// cannot be decrypted after it was copied to another user or access key.
 type clusterKey struct {
 	cipher.AEAD
-	retired string // name of the record that says that the key seals nothing any more
+	retired string // the name of the record that exists once this key is retired
 	id      ObjectKeyID
 	objects []byte // encrypts the keys of objects
 	logs    []byte // makes the fingerprints of access keys
@@ -63,7 +63,8 @@ func newGCM(key []byte) (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// setSecret seals the secret of one of a user's keys, and notes that the record needs the guard.
+// setSecret seals the secret of one of a user's keys. It notes that the batch which stores the user
+// must include sealingKey.guard().
 func (u *userRecord) setSecret(k *keyRecord, secret string) {
 	k.SealedSecret = u.sealingKey.seal(secret, userName(u.ID), k.AccessKey)
 	u.sealed = true
@@ -71,7 +72,7 @@ func (u *userRecord) setSecret(k *keyRecord, secret string) {
 
 func (k *clusterKey) seal(secret, name, accessKey string) []byte {
 	nonce := make([]byte, nonceBytes, nonceBytes+len(secret)+tagBytes)
-	rand.Read(nonce) // never fails: crypto/rand, Go 1.24
+	rand.Read(nonce) // crypto/rand.Read never returns an error
 	return k.Seal(nonce, nonce, []byte(secret), []byte(name+accessKey))
 }
 
@@ -83,12 +84,13 @@ func (k *clusterKey) open(sealed []byte, name, accessKey string) (secret string,
 	return string(b), err == nil
 }
 
-// guard returns a change that fails when the key was retired. It must be in each batch that stores
-// a secret that this key has sealed. So no secret is ever sealed only under a key that somebody has
-// replaced, however long the request took.
+// guard returns a change that fails its batch if this cluster key was retired. Every batch that
+// stores a secret sealed with the key must include it. So even a very slow request cannot store a
+// secret under a key that has been replaced meanwhile.
 func (k *clusterKey) guard() cluster.RecordChange { return cluster.RecordChange{Name: k.retired} }
 
-// sealer has the cluster keys. All of them open secrets, and the newest one seals.
+// sealer holds the cluster keys. It decrypts (opens) secrets with any of them, and encrypts (seals)
+// with the newest.
 type sealer struct {
 	load   func() ([][]byte, error)
 	flight singleflight.Group
@@ -98,10 +100,11 @@ type sealer struct {
 	loaded time.Time
 }
 
-// reloadEvery limits how often a secret that does not open makes the sealer read the keys again.
+// reloadEvery limits how often a secret that cannot be decrypted makes the sealer reload the
+// cluster keys.
 const reloadEvery = time.Second
 
-// read reads the cluster keys.
+// read loads the cluster keys, and replaces those in memory.
 func (s *sealer) read() error {
 	all, err := s.load()
 	if err != nil {
@@ -122,8 +125,8 @@ func (s *sealer) read() error {
 	return nil
 }
 
-// refresh is read for keys that may have been replaced. It does not wait longer than ctx for a
-// mount that hangs.
+// refresh reloads the cluster keys, for a caller that suspects that a new one was added. If the
+// mount hangs, it returns when ctx is done.
 func (s *sealer) refresh(ctx context.Context) error {
 	done := s.flight.DoChan("", func() (any, error) { return nil, s.read() })
 	select {
@@ -143,23 +146,24 @@ func (s *sealer) current() (keys []*clusterKey, loaded time.Time) {
 	return s.keys, s.loaded
 }
 
-// newest returns the key that seals. Call refresh when its guard has failed.
+// newest returns the key that seals new secrets. If a batch with that key's guard fails, call
+// refresh before retrying.
 func (s *sealer) newest() *clusterKey {
 	keys, _ := s.current()
 	return keys[len(keys)-1]
 }
 
-// open returns the secret. It returns fault.Corrupt when the secret was changed, or was sealed
-// under another cluster key or for another access key.
+// open decrypts a sealed secret. It returns fault.Corrupt when the secret was changed, or was
+// sealed under an unknown cluster key or for another access key.
 func (s *sealer) open(sealed []byte, name, accessKey string) (string, error) {
-	for again := false; ; again = true {
+	for reloaded := false; ; reloaded = true {
 		keys, loaded := s.current()
 		for _, key := range slices.Backward(keys) {
 			if secret, ok := key.open(sealed, name, accessKey); ok {
 				return secret, nil
 			}
 		}
-		if again || time.Since(loaded) < reloadEvery {
+		if reloaded || time.Since(loaded) < reloadEvery {
 			return "", fault.New(fault.Corrupt, "account: cannot decrypt a secret in record %s: it is damaged, or the "+
 				"cluster key was lost", name)
 		}
@@ -179,7 +183,8 @@ const (
 
 // randomText returns n characters of an alphabet, each equally likely.
 func randomText(n int, alphabet string) string {
-	limit := 256 - 256%len(alphabet) // bytes from here on would favour the first characters
+	// Random bytes of limit or more are skipped, because they would favour the first characters.
+	limit := 256 - 256%len(alphabet)
 	text := make([]byte, 0, n)
 	var r [64]byte
 	for {

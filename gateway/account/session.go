@@ -32,34 +32,36 @@ import (
 )
 
 // A session is a temporary key. It is not stored: its token contains it, encrypted with a key that
-// all gateways know (FORMAT.md). So there is nothing to clean up, and a changed or invented token
-// does not open.
+// all gateways know (FORMAT.md). So there is nothing to clean up, and a changed or forged token
+// cannot be decrypted. The parent of a session is the access key that asked for it.
 //
-//  1. A token has no rights in it, only the user whose rights it has. Each request looks that user
-//     up, and the access key that asked for the token.
+//  1. A token has no rights in it, only the user whose rights it has. Each request looks up that
+//     user and the parent.
 //
-//     Why: a token lasts up to 36 hours. Revoking its key, or taking a policy from its user, must
-//     count within [MaxTTL].
+//     Why: a token lasts up to 36 hours. Revoking its parent, or taking a policy from its user,
+//     must take effect within [MaxTTL].
 //
 //  2. A token has a hash of its parent's secret, and the time at which the parent was made.
 //
-//     Why: people choose access keys. If somebody makes a deleted one again, its tokens must not
-//     come back.
+//     Why: people can choose access keys, so a deleted key can be created again. The tokens of the
+//     deleted key must not work again then.
 //
-//  3. A session inherits the restrictions of its parent: that it expires, or belongs to an
-//     application. A parent with a policy of its own gets no session of another user. No session
-//     may use the management API, except an administrator's session from single sign-on.
+//  3. A session inherits two restrictions from its parent: that the parent expires, and that it is
+//     an application key. A parent with a policy of its own gets no session of another user. No
+//     session may use the management API, except an administrator's session from single sign-on.
 //
 //     Why: otherwise assuming a role would be the way out of each restriction.
 //
 //  4. A token with tags or a source identity has version 2, and another encryption key.
 //
 //     Why: a gateway of 0.3.0 ignores fields that it does not know, and would miss a Deny that
-//     depends on them. With the same key, the holder could change the version byte.
+//     depends on them. If both versions had the same key, a client could simply change the version
+//     byte.
 //
 //  5. Tokens are encrypted with random keys, which the cluster key wraps.
 //
-//     Why: these keys are in a record, so all gateways drop a stolen one within [MaxTTL].
+//     Why: these keys are in a record, so all gateways stop accepting a stolen key within [MaxTTL]
+//     of its removal.
 
 // Temporary is a temporary key.
 type Temporary struct {
@@ -69,15 +71,15 @@ type Temporary struct {
 
 // NewSession describes a temporary key.
 type NewSession struct {
-	User     cluster.UserID  // whose rights it has: a root user, an IAM user or a role
-	Parent   string          // the access key that asks for it; "" = a web identity does
-	Policy   json.RawMessage // must allow each request too; nil = none
+	User     cluster.UserID  // whose rights the session has: a root user, an IAM user or a role
+	Parent   string          // the access key that asks for the session; "" if a web identity asks
+	Policy   json.RawMessage // a request needs both this policy and the user's to allow it; nil = none
 	Duration time.Duration
-	Web      s3.WebIdentity // that asks for it; zero = an access key does
-	Name     string         // of the session of a role
+	Web      s3.WebIdentity // the web identity that asks for the session; zero if an access key asks
+	Name     string         // the session name, if User is a role
 	SignedIn bool           // it is a session of the console, which [Accounts.SignOut] can end
 
-	// Of the session of a role.
+	// These fields are only for the session of a role.
 	Tags           []entity.Tag // replace the role's tags with the same keys
 	SourceIdentity string
 }
@@ -86,72 +88,77 @@ type NewSession struct {
 type session struct {
 	User    cluster.UserID  `json:"user"`
 	Parent  string          `json:"parent,omitempty"`
-	Proof   []byte          `json:"proof,omitempty"` // of the parent's secret: see proofOf
+	Proof   []byte          `json:"proof,omitempty"` // a hash of the parent's secret: see proofOf
 	Secret  string          `json:"secret"`
 	Expires int64           `json:"expires"` // seconds since 1970
 	Policy  json.RawMessage `json:"policy,omitempty"`
-	Issued  int64           `json:"issued,omitempty"` // like Expires; 0 in tokens of 0.2.0
+	Issued  int64           `json:"issued,omitempty"` // seconds since 1970; 0 in tokens of 0.2.0
 	Web     s3.WebIdentity  `json:"web,omitzero"`
 	Name    string          `json:"session,omitempty"`
-	// SignedIn is when a session of the console began, in nanoseconds since 1970; 0 = it is none.
+	// SignedIn is when a session of the console began, in nanoseconds since 1970. It is 0 for other
+	// sessions.
 	SignedIn int64 `json:"signed_in,omitempty"`
-	// After is one more than the latest cutoff when the token was made (session_end.go); 0 in
-	// tokens of 0.3.0.
+	// After is one more than the latest cutoff that existed when the token was made. A cutoff of
+	// After or later ends the session (session_end.go). It is 0 in tokens of 0.3.0.
 	After int64 `json:"after,omitempty"`
-	// ParentCreated tells the parent from a later key with the same secret. It is in milliseconds
-	// since 1970, and 0 in tokens of 0.3.0.
+	// ParentCreated distinguishes the parent from a key that was created again later with the same
+	// secret. It is in milliseconds since 1970, and 0 in tokens of 0.3.0.
 	ParentCreated int64 `json:"parent_created,omitempty"`
-	// From version 2.
+	// These fields need a token of version 2.
 	Tags           map[string]string `json:"tags,omitempty"` // by key in lower case
 	SourceIdentity string            `json:"source_identity,omitempty"`
 
 	token  string
-	key    []byte // that encrypted it
+	key    []byte // the key that encrypted the token
 	parsed *policy.Policy
 }
 
 const (
 	tokenVersion = 1
-	// roleTokenVersion has fields that a gateway must not ignore. Only tokens with them have it.
+	// roleTokenVersion is the version of tokens with tags or a source identity, which a gateway
+	// must not ignore. All other tokens keep tokenVersion.
 	roleTokenVersion = 2
-	// maxTokenBytes bounds such a token: proxies take 8 KiB in a header.
+	// maxTokenBytes bounds a token of roleTokenVersion, because proxies accept only 8 KiB in a
+	// header.
 	maxTokenBytes = 8000
 
 	saltBytes      = 16
-	temporaryBytes = 16 // of an access key, after its prefix
+	temporaryBytes = 16 // the length of a temporary access key without its prefix
 	// TemporaryPrefix begins the access keys of temporary keys, as at Amazon.
 	TemporaryPrefix = "ASIA"
 	// MaxSession is the longest time that a temporary key works.
 	MaxSession = 36 * time.Hour
-	// maxKnown bounds the tokens that are kept in memory. The policy of one can need 100 KB.
+	// maxKnown bounds the number of decrypted tokens in the cache. The parsed policy of one token
+	// can need 100 KB.
 	maxKnown = 1024
 )
 
-// tokenKeys is the record with the keys that encrypt tokens, the newest first. The newest one
-// encrypts. The others open the tokens that they have encrypted, until these tokens have expired.
+// tokenKeys is the record with the keys that encrypt tokens, the newest first. Only the newest key
+// encrypts new tokens. An older key is kept until all tokens that it has encrypted have expired.
 type tokenKeys struct {
 	Keys []tokenKey `json:"keys"`
 }
 
 type tokenKey struct {
 	Made   time.Time `json:"made"`
-	Sealed []byte    `json:"sealed_key"` // like the secret of a user
+	Sealed []byte    `json:"sealed_key"` // encrypted with the cluster key, like the secret of a user
 }
 
 var sessionsKind = control.Kind{Name: "sessions", Version: 1}
 
-// sessionCache has the keys for tokens, and tokens that were decrypted.
+// sessionCache caches the keys that encrypt tokens, and the sessions of decrypted tokens.
 type sessionCache struct {
 	flight singleflight.Group
 
 	mu     sync.Mutex
 	keys   [][]byte
 	read   time.Time // when keys was read; zero = never
-	failed time.Time // when the name server did not answer
+	failed time.Time // when a read of the keys last failed because the name server was unreachable
 	known  map[string]*session
 }
 
-// errRestricted keeps the policy of a key set in force: the keys of another user would not have it.
+// errRestricted refuses a session of another user to a key whose key set has a policy. That session
+// would escape the policy.
 var errRestricted = s3.ErrAccessDenied.With("The access key has a policy of its own, so it cannot assume other roles.")
 
 // CreateSession makes a temporary key. It returns the errors of Lookup for the parent and the
@@ -161,8 +168,10 @@ func (a *Accounts) CreateSession(ctx context.Context, n NewSession) (Temporary, 
 	if err != nil {
 		return Temporary{}, err
 	}
-	keys, err := a.fetchTokenKeys(ctx) // not from memory: all temporary keys may just have been ended
+	// Bypass the cache: the keys may just have been replaced in order to end all sessions.
+	keys, err := a.fetchTokenKeys(ctx)
 	if err == nil && len(keys) == 0 {
+		// This is the first session, so there is no key for tokens yet.
 		err = a.changeTokenKeys(ctx, func(k *tokenKeys, _ *clusterKey) bool { return len(k.Keys) == 0 })
 		if err == nil {
 			keys, err = a.fetchTokenKeys(ctx)
@@ -182,12 +191,13 @@ func (a *Accounts) CreateSession(ctx context.Context, n NewSession) (Temporary, 
 		return Temporary{}, err
 	}
 	salt := make([]byte, saltBytes)
-	rand.Read(salt) // never fails: crypto/rand, Go 1.24
+	rand.Read(salt) // crypto/rand.Read never returns an error
 	aead, err := tokenCipher(keys[0], salt, s.version())
 	if err != nil {
 		return Temporary{}, err
 	}
 	sealed := append([]byte{s.version()}, salt...)
+	// Each token has its own key, so the nonce can be all zeros.
 	sealed = aead.Seal(sealed, make([]byte, nonceBytes), b, []byte(t.AccessKey))
 	t.Token = base64.URLEncoding.EncodeToString(sealed)
 	if len(t.Token) > maxTokenBytes && s.version() == roleTokenVersion {
@@ -230,7 +240,7 @@ func (s *session) version() byte {
 	return tokenVersion
 }
 
-// describe returns the profile of a role with what the session adds.
+// describe returns the profile of a role, extended by the session's name, tags and source identity.
 func (s *session) describe(role s3.Profile) *s3.Profile {
 	role.Session = s.Name
 	role.SourceIdentity = s.SourceIdentity
@@ -241,19 +251,22 @@ func (s *session) describe(role s3.Profile) *s3.Profile {
 	return &role
 }
 
+// issued returns when the token was made. For a token of 0.2.0, which does not say, it returns the
+// earliest possible time.
 func (s *session) issued() time.Time {
 	return time.Unix(cmp.Or(s.Issued, s.Expires-int64(MaxSession/time.Second)), 0)
 }
 
-// proofOf returns a hash of the secret that made a temporary key. If somebody makes the same access
-// key again, with another secret, the temporary keys of the old one stay invalid.
+// proofOf returns the hash of a parent's secret that its tokens contain. If somebody creates the
+// same access key again with another secret, the tokens of the old key stay invalid.
 func proofOf(secret string) []byte {
 	sum := sha256.Sum256([]byte("ostor session " + secret))
 	return sum[:8]
 }
 
-// tokenCipher returns the cipher of one token. Each has its own key, so the nonce is always 0. The
-// key depends on the version, or the holder could present the token as one of version 1.
+// tokenCipher returns the cipher of one token. The salt gives each token its own key, so the nonce
+// is always 0. The key also depends on the version, so that a client cannot pass a token off as
+// version 1.
 func tokenCipher(key, salt []byte, version byte) (cipher.AEAD, error) {
 	use := "ostor session token"
 	if version != tokenVersion {
@@ -267,8 +280,9 @@ func tokenCipher(key, salt []byte, version byte) (cipher.AEAD, error) {
 }
 
 // Session returns the credential of a temporary key. It returns s3.ErrInvalidToken for a token that
-// does not belong to the access key, s3.ErrExpiredToken, and the errors of Lookup when the access
-// key that made the temporary one, or its user, is refused or has been since.
+// does not belong to the access key, and s3.ErrExpiredToken for an expired one. It returns the
+// errors of Lookup if the parent or the user is refused, or has been at any time since the token
+// was made.
 func (a *Accounts) Session(ctx context.Context, accessKey, token string) (c s3.Credential, err error) {
 	s, err := a.openToken(ctx, accessKey, token)
 	if err != nil {
@@ -309,8 +323,9 @@ func (a *Accounts) Session(ctx context.Context, accessKey, token string) (c s3.C
 	return c, nil
 }
 
-// walk visits the credentials that a session depends on: the access key that asked for it, and its
-// user. It returns the last one, or the first error.
+// walk calls visit for each credential that a session depends on: first that of the parent, and
+// then that of the session's user, unless this user owns the parent. It returns the last
+// credential, or the first error.
 func (a *Accounts) walk(ctx context.Context, s *session, visit func(*s3.Credential) error) (
 	c s3.Credential, err error) {
 	if s.Parent != "" {
@@ -318,7 +333,7 @@ func (a *Accounts) walk(ctx context.Context, s *session, visit func(*s3.Credenti
 		if err != nil {
 			return c, err
 		}
-		if !bytes.Equal(s.Proof, proofOf(c.Secret)) || s.ParentCreated != 0 && s.ParentCreated != c.Issued.UnixMilli() {
+		if !s.wasMadeBy(&c) {
 			return c, s3.ErrInvalidAccessKeyID
 		}
 		if err := visit(&c); err != nil || s.User == senderOf(&c) {
@@ -340,26 +355,42 @@ func (a *Accounts) walk(ctx context.Context, s *session, visit func(*s3.Credenti
 	return c, err
 }
 
+// wasMadeBy reports whether parent is the very key that asked for the session, and not a later key
+// with the same name (rule 2 above).
+func (s *session) wasMadeBy(parent *s3.Credential) bool {
+	if !bytes.Equal(s.Proof, proofOf(parent.Secret)) {
+		return false
+	}
+	return s.ParentCreated == 0 || s.ParentCreated == parent.Issued.UnixMilli()
+}
+
+// BLANK
 // openToken decrypts a token.
 func (a *Accounts) openToken(ctx context.Context, accessKey, token string) (*session, error) {
 	keys, err := a.knownTokenKeys(ctx)
 	if err != nil {
 		return nil, err
 	}
+
+	// A cached session counts only while the key that encrypted its token is still accepted.
 	a.sessions.mu.Lock()
 	s := a.sessions.known[accessKey]
 	a.sessions.mu.Unlock()
 	if s != nil && s.token == token && slices.ContainsFunc(keys, func(k []byte) bool { return bytes.Equal(k, s.key) }) {
 		return s, nil
 	}
+
 	b, err := base64.URLEncoding.DecodeString(token)
-	if err != nil || len(b) < 1+saltBytes+tagBytes || b[0] != tokenVersion && b[0] != roleTokenVersion {
+	if err != nil || len(b) < 1+saltBytes+tagBytes {
+		return nil, s3.ErrInvalidToken
+	}
+	if version := b[0]; version != tokenVersion && version != roleTokenVersion {
 		return nil, s3.ErrInvalidToken
 	}
 	s = openSession(keys, b, accessKey)
 	if s == nil {
-		// Another gateway may have made a key a moment ago. An invented token costs one read, like
-		// an invented access key.
+		// Another gateway may have made a new key a moment ago, so read the keys again. A forged
+		// token thus costs one read, just as a made-up access key does.
 		keys, err = a.fetchTokenKeys(ctx)
 		if err != nil {
 			return nil, err
@@ -381,8 +412,8 @@ func (a *Accounts) openToken(ctx context.Context, accessKey, token string) (*ses
 	return s, nil
 }
 
-// openSession decrypts a token with the key that has encrypted it. It returns nil when there is
-// none.
+// openSession tries to decrypt a token with each of the keys. It returns nil if no key fits, or if
+// the content is invalid.
 func openSession(keys [][]byte, b []byte, accessKey string) *session {
 	for _, key := range keys {
 		aead, err := tokenCipher(key, b[1:1+saltBytes], b[0])
@@ -406,8 +437,8 @@ func openSession(keys [][]byte, b []byte, accessKey string) *session {
 	return nil
 }
 
-// knownTokenKeys returns the keys for tokens, which are at most MaxTTL old. While the name server
-// does not answer, the last known ones are used.
+// knownTokenKeys returns the keys that encrypt tokens, from a cache that is at most MaxTTL old.
+// While the name server does not answer, it returns the last known keys.
 func (a *Accounts) knownTokenKeys(ctx context.Context) ([][]byte, error) {
 	now := a.now()
 	a.sessions.mu.Lock()
@@ -416,7 +447,9 @@ func (a *Accounts) knownTokenKeys(ctx context.Context) ([][]byte, error) {
 	failed := a.sessions.failed
 	a.sessions.mu.Unlock()
 	isUsable := len(keys) > 0 && now.Sub(read) < MaxTTL+MaxStale
-	if !read.IsZero() && now.Sub(read) < MaxTTL || isUsable && now.Sub(failed) < retryAfter {
+	isFresh := !read.IsZero() && now.Sub(read) < MaxTTL
+	hasJustFailed := now.Sub(failed) < retryAfter
+	if isFresh || (isUsable && hasJustFailed) {
 		return keys, nil
 	}
 	v, err, _ := a.sessions.flight.Do("", func() (any, error) {
@@ -437,7 +470,8 @@ func (a *Accounts) knownTokenKeys(ctx context.Context) ([][]byte, error) {
 	return keys, err
 }
 
-// fetchTokenKeys reads the keys for tokens, and decrypts them.
+// fetchTokenKeys reads the keys that encrypt tokens from the name server, decrypts them, and caches
+// them.
 func (a *Accounts) fetchTokenKeys(ctx context.Context) (keys [][]byte, err error) {
 	now := a.now()
 	stored, _, err := a.readTokenKeys(ctx)
@@ -460,7 +494,8 @@ func (a *Accounts) fetchTokenKeys(ctx context.Context) (keys [][]byte, err error
 	return keys, nil
 }
 
-// readTokenKeys returns the record, without keys whose tokens have expired.
+// readTokenKeys returns the record of the keys that encrypt tokens. It leaves out the keys whose
+// tokens have all expired.
 func (a *Accounts) readTokenKeys(ctx context.Context) (k tokenKeys, epoch cluster.Epoch, err error) {
 	r, err := a.record(ctx, sessionsName)
 	if errors.Is(err, fault.NotFound) {
@@ -472,7 +507,9 @@ func (a *Accounts) readTokenKeys(ctx context.Context) (k tokenKeys, epoch cluste
 	if err := control.Decode(r.Value, sessionsKind, &k); err != nil {
 		return k, r.Epoch, fmt.Errorf("account: the keys of session tokens: %w", err)
 	}
-	for i := 1; i < len(k.Keys); i++ { // a key makes tokens until the next one is made
+	// A key encrypts tokens until its successor is made, so its last token expires MaxSession
+	// later.
+	for i := 1; i < len(k.Keys); i++ {
 		if a.now().Sub(k.Keys[i-1].Made) > MaxSession {
 			k.Keys = k.Keys[:i]
 		}
@@ -480,8 +517,9 @@ func (a *Accounts) readTokenKeys(ctx context.Context) (k tokenKeys, epoch cluste
 	return k, r.Epoch, nil
 }
 
-// changeTokenKeys lets change change the record, with the key that seals now. change returns
-// whether a new key for tokens is necessary. If not, nothing is stored.
+// changeTokenKeys reads the record of token keys, and passes it to change with the newest cluster
+// key. If change returns true, it adds a new token key, seals all keys with that cluster key, and
+// stores the record. Otherwise it stores nothing.
 func (a *Accounts) changeTokenKeys(ctx context.Context, change func(k *tokenKeys, sealer *clusterKey) bool) error {
 	for range maxTries {
 		sealer := a.sealer.newest()
@@ -500,7 +538,7 @@ func (a *Accounts) changeTokenKeys(ctx context.Context, change func(k *tokenKeys
 			k.Keys[i].Sealed = sealer.seal(key, sessionsName, "")
 		}
 		key := make([]byte, KeyBytes)
-		rand.Read(key) // never fails: crypto/rand, Go 1.24
+		rand.Read(key) // crypto/rand.Read never returns an error
 		k.Keys = append([]tokenKey{{a.milliseconds(), sealer.seal(string(key), sessionsName, "")}}, k.Keys...)
 		err = a.apply(ctx, []cluster.RecordChange{sealer.guard(),
 			{Name: sessionsName, Value: control.Append(nil, sessionsKind, k), Expect: epoch}})
@@ -514,8 +552,8 @@ func (a *Accounts) changeTokenKeys(ctx context.Context, change func(k *tokenKeys
 	return errGaveUp("change the keys of session tokens")
 }
 
-// dropLostTokenKeys removes the keys for tokens when they do not open, because the cluster key was
-// lost.
+// dropLostTokenKeys deletes the record of token keys if one of them cannot be decrypted, as after
+// the loss of the cluster key.
 func (a *Accounts) dropLostTokenKeys(ctx context.Context) error {
 	k, epoch, err := a.readTokenKeys(ctx)
 	if err != nil {
@@ -529,18 +567,22 @@ func (a *Accounts) dropLostTokenKeys(ctx context.Context) error {
 	return nil
 }
 
-// AdoptNewestKey encrypts all secrets with the newest cluster key. From then on, no gateway
-// encrypts with the others. With endSessions, all temporary keys end. It returns for how many users
-// it did so. progress gets the number of users that were looked at. After an error, call it again.
+// AdoptNewestKey encrypts all secrets with the newest cluster key, and retires the older keys, so
+// that no gateway encrypts with them again. If endSessions is set, it also revokes all temporary
+// keys. It returns the number of users whose secrets it has encrypted again. It calls progress with
+// the number of users checked so far. After an error, call it again.
 func (a *Accounts) AdoptNewestKey(ctx context.Context, endSessions bool, progress func(users int)) (changed int64,
 	err error) {
 	if err := a.sealer.refresh(ctx); err != nil {
 		return 0, err
 	}
-	// Gateways that have just read the keys do not do so again for a moment.
+	// A gateway reloads the cluster keys at most once in reloadEvery. Wait until all gateways are
+	// ready to reload when they meet a secret under the new key.
 	if err := pause.For(ctx, 2*reloadEvery); err != nil {
 		return 0, fault.Wrap(fault.Unavailable, err, "account: replace the cluster key")
 	}
+
+	// Retire the older keys first, so that nobody stores a new secret under them.
 	keys, _ := a.sealer.current()
 	newest := keys[len(keys)-1]
 	for _, key := range keys[:len(keys)-1] {
@@ -549,6 +591,8 @@ func (a *Accounts) AdoptNewestKey(ctx context.Context, endSessions bool, progres
 			return 0, err
 		}
 	}
+
+	// Replace the key for tokens, unless the sessions stay and an earlier call has done it.
 	if err := a.changeTokenKeys(ctx, func(k *tokenKeys, sealer *clusterKey) bool {
 		if endSessions {
 			k.Keys = nil
@@ -564,11 +608,13 @@ func (a *Accounts) AdoptNewestKey(ctx context.Context, endSessions bool, progres
 	if err := a.resealTargets(ctx); err != nil {
 		return 0, err
 	}
+
+	// Encrypt the secrets of the users again.
 	isOld := func(u *userRecord, k *keyRecord) bool {
 		_, isNew := newest.open(k.SealedSecret, userName(u.ID), k.AccessKey)
 		return !isNew
 	}
-	const atOnce = 16 // the name server stores them together
+	const atOnce = 16 // the name server commits concurrent changes together
 	var (
 		group, working = errgroup.WithContext(ctx)
 		resealed       atomic.Int64
@@ -585,7 +631,7 @@ func (a *Accounts) AdoptNewestKey(ctx context.Context, endSessions bool, progres
 		}
 		group.Go(func() error {
 			_, err := a.change(working, u.ID, cluster.AnyEpoch, a.reseal)
-			if errors.Is(err, fault.NotFound) { // deleted since
+			if errors.Is(err, fault.NotFound) { // the user was deleted meanwhile
 				return nil
 			}
 			resealed.Add(1)

@@ -12,9 +12,10 @@ import (
 	"ostor/internal/control"
 )
 
-// A temporary key is refused while a user or access key that it depends on is refused. It must stay
-// refused when they are enabled again: people disable a user because a key was stolen, and the
-// thief may have made tokens with it. No list of tokens exists, so a cutoff ends them.
+// A temporary key is refused while a user or access key that it depends on is disabled. It must
+// stay refused when they are enabled again: people disable a user because a key was stolen, and the
+// thief may have made tokens with it. Tokens are not stored, so they cannot be deleted. Instead the
+// user or key gets a cutoff: a stored time that ends all older tokens.
 //
 //  1. The change that enables a user or an access key stores a cutoff with its time, in the same
 //     batch. So does a change of a key's secret.
@@ -25,28 +26,32 @@ import (
 //     Why for a secret: a token has a hash of its parent's secret, and that secret may be set
 //     again.
 //
-//  2. A token has the latest cutoff that existed when it was made, and any later cutoff ends it for
-//     good.
+//  2. A token records the latest cutoff that existed when it was made, and any later cutoff ends it
+//     for good.
 //
-//     Why not its own time: it is from another gateway's clock than the cutoff. With a clock that
-//     is ahead, an old token would look younger than the cutoff, and work again.
+//     Why not compare the token's own time: the token and the cutoff get their times from different
+//     gateways. If the token's gateway had a clock that is ahead, an old token would look younger
+//     than the cutoff, and work again.
 //
 //  3. A new token reads its cutoffs from the name server, never from memory.
 //
 //     Why: with an outdated cutoff, a token that is made just after its user was enabled would end
 //     at once.
 
+// keyCutoffName returns the name of the record with the cutoff of an access key.
 func keyCutoffName(user cluster.UserID, accessKey string) string {
 	return keyRecordName(signOutsName(user)+":", accessKey)
 }
 
-// newCutoff is the change that goes with enabling a user or an access key (rule 1).
+// newCutoff returns the change that stores the current time as a cutoff in the named record. It
+// belongs in the batch that enables a user or an access key (rule 1 above).
 func (a *Accounts) newCutoff(name string) cluster.RecordChange {
 	return cluster.RecordChange{Name: name, Expect: cluster.AnyEpoch,
 		Value: control.Append(nil, signOutsKind, signOuts{Enabled: a.now().UnixNano()})}
 }
 
-// keyStates has the sealed secrets of a user by access key, and nil for a key that is refused.
+// keyStates maps each access key of a user to its sealed secret, or to nil if the key is disabled
+// or has expired.
 type keyStates map[string][]byte
 
 func (u *userRecord) keyStates(now time.Time) keyStates {
@@ -66,13 +71,16 @@ func (u *userRecord) keyStates(now time.Time) keyStates {
 	return states
 }
 
+// works reports whether the key is active and has not expired.
 func (k *keyRecord) works(now time.Time) bool {
-	return !k.Inactive && (k.Expires.IsZero() || now.Before(k.Expires))
+	hasExpired := !k.Expires.IsZero() && !now.Before(k.Expires)
+	return !k.Inactive && !hasExpired
 }
 
-// keyChanges returns the changes that go with a change of a user's keys. A key gets a cutoff when
-// it works again, or has another secret: that may be one which it had before. A deleted key loses
-// its cutoff and its last use.
+// keyChanges returns the changes of other records that go with a change of a user's keys. A key
+// gets a cutoff when it works again. It also gets one when its secret changes, because the new
+// secret may be an earlier one, whose tokens would work again. A deleted key loses its cutoff and
+// the record of its last use.
 func (a *Accounts) keyChanges(ctx context.Context, u *userRecord, before, after keyStates) (
 	changes []cluster.RecordChange, _ error) {
 	removed := false
@@ -81,14 +89,16 @@ func (a *Accounts) keyChanges(ctx context.Context, u *userRecord, before, after 
 		case !kept:
 			removed = true
 			changes = append(changes, removal(keyRecordName(usedPrefix, key)))
-		case sealed != nil && (old == nil || !a.sameSecret(u, key, old, sealed)):
+		case sealed == nil: // the key is refused, and gets its cutoff when it works again
+		case old == nil || !a.sameSecret(u, key, old, sealed):
 			changes = append(changes, a.newCutoff(keyCutoffName(u.ID, key)))
 		}
 	}
 	if !removed {
 		return changes, nil
 	}
-	// Few keys have a cutoff, and a batch has no room for one more change for every key.
+	// List the stored cutoffs, and remove only those. Few keys have one, and a batch has no room
+	// for a blind removal for every deleted key.
 	var kept []string
 	for key := range after {
 		kept = append(kept, keyCutoffName(u.ID, key))
@@ -104,8 +114,9 @@ func (a *Accounts) keyChanges(ctx context.Context, u *userRecord, before, after 
 	return changes, err
 }
 
-// sameSecret compares two sealed secrets. The same secret has other bytes each time that it is
-// sealed, and a new cluster key must not end all temporary keys.
+// sameSecret reports whether two sealed secrets decrypt to the same text. Comparing the bytes is
+// not enough, because they differ each time a secret is sealed. Replacing the cluster key would
+// then look like a change of every secret, and end all temporary keys.
 func (a *Accounts) sameSecret(u *userRecord, accessKey string, sealed, other []byte) bool {
 	if bytes.Equal(sealed, other) {
 		return true
@@ -136,8 +147,9 @@ func (a *Accounts) readCutoff(ctx context.Context, who *s3.Credential) (latest i
 	return latest, nil
 }
 
-// checkCutoff returns s3.ErrInvalidAccessKeyID if a cutoff of who has ended a session. The answer
-// is as old as one of Lookup, and may make who stale.
+// checkCutoff returns s3.ErrInvalidAccessKeyID if a cutoff of the credential who has ended the
+// session. Cutoffs are cached like the results of Lookup. If it has to use a stale cutoff, it marks
+// who as stale.
 func (a *Accounts) checkCutoff(ctx context.Context, s *session, who *s3.Credential) error {
 	key := senderOf(who).String() + " " + who.AccessKey
 	known, ok, err := a.users.get(key, a.now())
@@ -146,7 +158,8 @@ func (a *Accounts) checkCutoff(ctx context.Context, s *session, who *s3.Credenti
 		known, err = a.ask(ctx, &a.users, key, func(ctx context.Context, _ string) (found, error) {
 			f := found{credential: c, read: a.now()}
 			cutoff, err := a.readCutoff(ctx, &c)
-			f.credential.Issued = time.Unix(0, cutoff) // the cache has only credentials
+			// The cache stores only credentials, so the field Issued carries the cutoff.
+			f.credential.Issued = time.Unix(0, cutoff)
 			return f, err
 		})
 	}
@@ -160,13 +173,14 @@ func (a *Accounts) checkCutoff(ctx context.Context, s *session, who *s3.Credenti
 	return nil
 }
 
-// endedBy reports whether a cutoff is later than the session. A token of 0.3.0 has only the second
-// in which it was made, and ends with each cutoff in that second.
+// endedBy reports whether a cutoff is later than the session. A token of 0.3.0 knows only the
+// second in which it was made, so every cutoff within that second ends it too.
 func (s *session) endedBy(cutoff int64) bool {
 	return cutoff >= cmp.Or(s.After, s.issued().UnixNano())
 }
 
-// latestCutoff reads the latest cutoff of all that a new session depends on.
+// latestCutoff reads the cutoffs of the users and the access key that a new session depends on, and
+// returns the latest.
 func (a *Accounts) latestCutoff(ctx context.Context, s *session) (latest int64, _ error) {
 	_, err := a.walk(ctx, s, func(who *s3.Credential) error {
 		cutoff, err := a.readCutoff(ctx, who)

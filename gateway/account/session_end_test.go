@@ -11,8 +11,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// team is an account whose IAM user has an application key that they have chosen, and a role of
-// another account. Changes go through a gateway whose clock is a minute behind.
+// team is a fixture with two accounts. The account root has iamUser, who has the application key
+// chosen. The account host has role. Changes go through admin, a gateway whose clock is a minute
+// behind.
 type team struct {
 	*testing.T
 	fake                      fakeTopology
@@ -26,8 +27,10 @@ func newTeam(t *testing.T) *team {
 	w := &team{T: t, fake: newFake()}
 	w.admin = open(t, w.fake)
 	w.admin.now = func() time.Time { return time.Now().Add(-time.Minute) }
-	w.root, w.host = create(t, w.admin, "owner@example.com").ID, create(t, w.admin, "host@example.com").ID
-	w.iamUser, w.role = w.add(w.root, entity.User, "member"), w.add(w.host, entity.Role, "role")
+	w.root = create(t, w.admin, "owner@example.com").ID
+	w.host = create(t, w.admin, "host@example.com").ID
+	w.iamUser = w.add(w.root, entity.User, "member")
+	w.role = w.add(w.host, entity.Role, "role")
 	_, err := w.admin.AddKeySet(t.Context(), w.iamUser, NewKeySet{Name: "app", Keys: []NewKey{chosen}})
 	must.Succeed(t, err)
 	return w
@@ -59,6 +62,7 @@ func (w *team) editKey(change func(*entity.Key)) error {
 	})
 }
 
+// works reports whether a newly started gateway accepts a temporary key.
 func (w *team) works(key Temporary) bool {
 	w.Helper()
 	_, err := open(w.T, w.fake).Session(w.Context(), key.AccessKey, key.Token)
@@ -75,10 +79,17 @@ func pick[T any](first bool, a, b T) T {
 	return b
 }
 
-// TestEndedKeysStayEnded switches something off and on, all within one second.
+// TestEndedKeysStayEnded switches a user, role or key off and on again within one second. The
+// temporary keys that depend on it must stay refused, and all others must keep working.
 func TestEndedKeysStayEnded(t *testing.T) {
 	t.Parallel()
-	const own, role, web = 1, 2, 4 // the IAM user's key, their key of the role, a web identity's of it
+
+	// The kinds of temporary keys, as bits of the mask ends.
+	const (
+		own  = 1 << iota // the IAM user's session with their own rights
+		role             // the IAM user's session of the role
+		web              // a web identity's session of the role
+	)
 	for name, c := range map[string]struct {
 		ends   int
 		toggle func(w *team, off bool) error
@@ -146,7 +157,8 @@ func TestEndedKeysStayEnded(t *testing.T) {
 					time.Sleep(time.Millisecond)
 					must.Succeed(t, c.toggle(w, off))
 					for kind, key := range old {
-						if got := w.works(key); got != (c.ends&kind == 0) {
+						want := c.ends&kind == 0
+						if got := w.works(key); got != want {
 							t.Errorf("off: %v; key %d works: %v", off, kind, got)
 						}
 					}
@@ -161,6 +173,8 @@ func TestEndedKeysStayEnded(t *testing.T) {
 	}
 }
 
+// TestMarksEndTokensOfReleases checks that cutoffs end the tokens of earlier releases, which lack
+// the field After.
 func TestMarksEndTokensOfReleases(t *testing.T) {
 	t.Parallel()
 	const second = int64(time.Second)

@@ -11,7 +11,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// keyring stands for the files of cluster keys. Each gateway can see them at another time.
+// keyring simulates the files of the cluster keys. n is the number of keys. A gateway sees a new
+// key only when it reads the files again.
 type keyring struct{ n atomic.Int32 }
 
 func (k *keyring) read() (keys [][]byte, err error) {
@@ -32,8 +33,8 @@ func openWith(t *testing.T, f fakeTopology, keys func() ([][]byte, error)) *Acco
 	return a
 }
 
-// TestAdoptNewestKey replaces the cluster key while another gateway makes users and keys. It knows
-// only the old key. No secret may be left under that.
+// TestAdoptNewestKey replaces the cluster key while a gateway that knows only the old key makes
+// users and keys. No secret may stay encrypted with the old key.
 func TestAdoptNewestKey(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -51,7 +52,7 @@ func TestAdoptNewestKey(t *testing.T) {
 		}
 		files.n.Store(2)
 		admin := openWith(t, f, files.read)
-		// The gateway read the user before, and stores the user after the key was retired.
+		// Replace the cluster key between the gateway's read of the user and its write.
 		f.users.set(func() {
 			f.users.before = func() {
 				if _, err := admin.AdoptNewestKey(t.Context(), false, func(int) {}); err != nil {
@@ -79,15 +80,20 @@ func TestAdoptNewestKey(t *testing.T) {
 				t.Errorf("the gateway refuses %s: %v", key, err)
 			}
 		}
+
+		// The temporary key survives until AdoptNewestKey is told to end the sessions.
 		session := func(want error) {
 			t.Helper()
-			if c, err := gateway.Session(t.Context(), old.AccessKey, old.Token); !errors.Is(err, want) ||
-				err == nil && c.Secret != old.Secret {
+			c, err := gateway.Session(t.Context(), old.AccessKey, old.Token)
+			if !errors.Is(err, want) {
 				t.Errorf("temporary key: %v, want %v", err, want)
+			}
+			if err == nil && c.Secret != old.Secret {
+				t.Error("the temporary key has another secret")
 			}
 		}
 		session(nil)
-		for range 3 { // also when it is repeated
+		for range 3 { // repeating the call must not end the session either
 			if _, err := admin.AdoptNewestKey(t.Context(), false, func(int) {}); err != nil {
 				t.Fatal(err)
 			}
@@ -102,8 +108,8 @@ func TestAdoptNewestKey(t *testing.T) {
 	})
 }
 
-// TestOldTokenKeyEnds replaces the cluster key without ending temporary keys. The key for tokens of
-// before must end with the last of them, because somebody may know it.
+// TestOldTokenKeyEnds replaces the cluster key without ending temporary keys. The old key for
+// tokens must be dropped after MaxSession, because somebody may know it.
 func TestOldTokenKeyEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -133,7 +139,8 @@ func TestOldTokenKeyEnds(t *testing.T) {
 	})
 }
 
-// TestSessionEnds checks what ends a temporary key.
+// TestSessionEnds checks that a temporary key ends with its parent, its parent's secret or its
+// expiry, but survives an outage of the name server.
 func TestSessionEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -13,60 +13,68 @@ import (
 	"ostor/internal/fault"
 )
 
-// Sessions of the console are not stored, so people can sign in to a store that is full. Only their
-// early end is stored. A session is known by its user and the nanosecond at which it began.
+// Sessions of the console are not stored, so that people can sign in even when the store is full.
+// Only a sign-out is stored. A session is identified by its user and the nanosecond at which it
+// began.
 
 // signOuts is the record of the sessions of a user that have ended early. Times are nanoseconds
 // since 1970.
 type signOuts struct {
-	Ended []int64 `json:"ended,omitempty"` // when these sessions began, ascending
-	UpTo  int64   `json:"up_to,omitempty"` // all that began until then have ended
-	// Enabled is when the user was last enabled: a cutoff (session_end.go). Earlier sessions have
-	// ended, for a root user also those of the IAM users and roles.
+	Ended []int64 `json:"ended,omitempty"` // the start times of signed-out sessions, ascending
+	UpTo  int64   `json:"up_to,omitempty"` // all sessions that began up to this time have ended
+	// Enabled is the cutoff (session_end.go): the time when the user was last enabled. All earlier
+	// sessions have ended. The cutoff of a root user also ends the sessions of the account's IAM
+	// users and roles.
 	Enabled int64 `json:"enabled,omitempty"`
 }
 
 var signOutsKind = control.Kind{Name: "sign-outs", Version: 1}
 
-// maxSignOuts bounds Ended. Beyond it, the user's oldest sessions end too: merely forgetting an
-// entry would bring its session back.
+// maxSignOuts bounds the length of signOuts.Ended. Simply dropping the oldest entry would bring its
+// session back. So SignOut raises UpTo to that entry, which also ends all older sessions of the
+// user.
 const maxSignOuts = 256
 
 func signOutsName(user cluster.UserID) string { return directory + "out-" + user.String() }
 
-// CheckSignIn returns s3.ErrInvalidAccessKeyID if the session that a user began at a time has ended
-// early. The answer is as old as one of Lookup.
+// CheckSignIn returns s3.ErrInvalidAccessKeyID if the console session that who began at the given
+// time has been ended early. The result is cached like that of Lookup.
 func (a *Accounts) CheckSignIn(ctx context.Context, who *s3.Credential, began time.Time) error {
 	user := senderOf(who)
 	at := began.UnixNano()
 	key := fmt.Sprint(user, "@", at)
-	marked := s3.Credential{UserID: who.UserID, Member: who.Member, AccessKey: who.AccessKey, Temporary: who.Temporary}
+	caller := s3.Credential{UserID: who.UserID, Member: who.Member, AccessKey: who.AccessKey, Temporary: who.Temporary}
 	if _, ok, err := a.users.get(key, a.now()); ok {
 		return err
 	}
 	_, err := a.ask(ctx, &a.users, key, func(ctx context.Context, _ string) (found, error) {
-		f := found{credential: s3.Credential{UserID: marked.UserID, Member: marked.Member}, read: a.now()} // for forget
+		// The cache entry needs the ids, so that forget can find it.
+		f := found{credential: s3.Credential{UserID: caller.UserID, Member: caller.Member}, read: a.now()}
 		own, _, err := a.readSignOuts(ctx, signOutsName(user))
 		if err != nil {
 			return f, err
 		}
-		cutoff, err := a.readCutoff(ctx, &marked)
-		if err == nil && (at <= max(own.UpTo, cutoff) || slices.Contains(own.Ended, at)) {
-			err = s3.ErrInvalidAccessKeyID
+		cutoff, err := a.readCutoff(ctx, &caller)
+		if err != nil {
+			return f, err
 		}
-		return f, err
+		if at <= max(own.UpTo, cutoff) || slices.Contains(own.Ended, at) {
+			return f, s3.ErrInvalidAccessKeyID
+		}
+		return f, nil
 	})
 	return err
 }
 
-// SignOut ends the session that a user began at a time: here at once, and on all gateways within
-// [MaxTTL].
+// SignOut ends the console session that who began at the given time. It takes effect at once in
+// this process, and on all gateways within [MaxTTL].
 func (a *Accounts) SignOut(ctx context.Context, who *s3.Credential, began time.Time) error {
 	return a.changeSignOuts(ctx, senderOf(who), func(s *signOuts) {
 		expired := a.now().Add(-MaxSession).UnixNano()
 		s.Ended = append(s.Ended, began.UnixNano())
 		slices.Sort(s.Ended)
-		for len(s.Ended) > maxSignOuts || len(s.Ended) > 0 && s.Ended[0] < expired {
+		// Fold the entries that are too many, or whose sessions have expired, into UpTo.
+		for len(s.Ended) > maxSignOuts || (len(s.Ended) > 0 && s.Ended[0] < expired) {
 			s.UpTo = max(s.UpTo, s.Ended[0])
 			s.Ended = s.Ended[1:]
 		}

@@ -10,7 +10,8 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// TestSessionsEnd ends sessions of an IAM user on one gateway, and uses them on another one.
+// TestSessionsEnd ends console sessions of an IAM user in various ways on one gateway. That gateway
+// must refuse them at once, and another one after MaxTTL.
 func TestSessionsEnd(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -94,6 +95,8 @@ func TestSessionsEnd(t *testing.T) {
 	})
 }
 
+// TestSignOutUnderFaults checks that neither conflicting changes nor a damaged record bring a
+// signed-out session back.
 func TestSignOutUnderFaults(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
@@ -101,6 +104,7 @@ func TestSignOutUnderFaults(t *testing.T) {
 	a := open(t, f)
 	who := &s3.Credential{UserID: 1, Member: 2}
 	began := time.Now()
+	// signOutDuring signs out while other sign-outs make the given number of its tries fail.
 	signOutDuring := func(conflicts int) error {
 		var conflict func()
 		conflict = func() {

@@ -2,7 +2,8 @@ package account
 
 import "testing"
 
-// TestInactiveKeysTakeNoRoom has keys at both depths of a record, whose lines differ in length.
+// TestInactiveKeysTakeNoRoom checks that switching keys off does not change countedBytes. It uses
+// own keys and keys of a key set, because their lines in the record are indented differently.
 func TestInactiveKeysTakeNoRoom(t *testing.T) {
 	t.Parallel()
 	u := &userRecord{Keys: []keyRecord{{AccessKey: "own"}},

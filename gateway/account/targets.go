@@ -11,14 +11,15 @@ import (
 	"ostor/internal/fault"
 )
 
-// Target is where events of buckets can go. Package notify says what its URL means.
+// Target is a destination for the event notifications of buckets. Package notify says what its URL
+// means.
 type Target struct {
 	Name   string
 	URL    string
 	Secret string           // password or token; "" = none
 	Users  []cluster.UserID // whose buckets may send events to it; none = the buckets of all users
 	Epoch  cluster.Epoch
-	Lost   error // why the secret cannot be decrypted; nil = it was
+	Lost   error // why the secret cannot be decrypted; nil if it can
 }
 
 // targetRecord is a target as the name server stores it.
@@ -37,8 +38,8 @@ const (
 	maxTargetUsers  = 1000
 )
 
-// Targets returns all targets by name, with their secrets. A secret that does not open is missing,
-// so that the other targets still work.
+// Targets returns all targets with their secrets, sorted by name. A secret that cannot be decrypted
+// only sets Lost in its target, so that the other targets still work.
 func (a *Accounts) Targets(ctx context.Context) (targets []Target, err error) {
 	for after, more := "", true; more; {
 		var page []cluster.Record
@@ -102,7 +103,7 @@ func (a *Accounts) PutTarget(ctx context.Context, t Target) error {
 	return a.storeTarget(ctx, t, cluster.AnyEpoch)
 }
 
-// storeTarget stores a target if it still has an epoch.
+// storeTarget stores a target if its record has the expected epoch.
 func (a *Accounts) storeTarget(ctx context.Context, t Target, expect cluster.Epoch) error {
 	for range maxTries {
 		sealer := a.sealer.newest()

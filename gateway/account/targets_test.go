@@ -42,7 +42,8 @@ func TestTargets(t *testing.T) {
 		t.Errorf("with the new key alone: %+v, %v", list, err)
 	}
 
-	// Without its cluster key, a target has no secret. The others work.
+	// If its cluster key is missing, a target loses its secret. Targets without a secret still
+	// work.
 	lost := openWith(t, f, OneKey(make([]byte, KeyBytes)))
 	list, err = lost.Targets(t.Context())
 	if err != nil || len(list) != 2 || list[0].Lost != nil ||

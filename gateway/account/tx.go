@@ -18,26 +18,28 @@ import (
 // account. The caller changes the entities that it gets, and calls [Tx.Commit]. Reads see these
 // changes. A Tx checks neither rights nor limits, and belongs to one goroutine.
 //
-// The commits of an account are serial, also on several gateways (tx_commit.go). Reads are no
-// snapshot: a transaction can see parts of a later commit, and then its own commit fails.
+// The commits of an account are serialized, even across gateways (tx_commit.go). A Tx does not read
+// from a snapshot: it can see parts of a later commit, but then its own commit fails.
 type Tx struct {
 	a       *Accounts
 	root    *staged
 	epoch   cluster.Epoch
 	key     *clusterKey // seals new secrets
 	staged  map[entity.ID]*staged
-	scanned map[string]map[string]entity.ID // stored indexes, by prefix and name
+	scanned map[string]map[string]entity.ID // the ids in the indexes read so far, by prefix and rest of the name
 }
 
 // staged is an entity that the transaction has read or made, with its changes so far.
 type staged struct {
 	e       *entity.Entity
-	user    *userRecord // of a user or role
+	user    *userRecord // nil unless the entity is a user or a role
 	deleted bool
-	found   []string // of foundBy
+
+	// foundBy caches its result in found, which is valid while the entity still matches foundAs.
+	found   []string
 	foundAs identity
 
-	// As it is stored; zero for a new entity.
+	// These fields describe the entity as it is stored. They are zero for a new entity.
 	epoch   cluster.Epoch
 	value   []byte
 	shown   json.RawMessage
@@ -46,15 +48,16 @@ type staged struct {
 	was     userState
 }
 
-// identity is what an entity is found by.
+// identity holds the fields by which an entity can be looked up.
 type identity struct {
 	name, link string
-	keys       *entity.Key // each change of keys makes a new list
+	keys       *entity.Key // points to the first key; every change of the keys allocates a new list
 	deleted    bool
 }
 
-// foundBy is indexNames, except that the names for groups and policies may be outdated. Each lookup
-// asks all staged entities, which may be thousands.
+// foundBy returns the entity's index names, like indexNames, but from a cache. The cache matters
+// because each lookup asks all staged entities, which may be thousands. The names in the indexes of
+// groups and policies may be outdated.
 func (s *staged) foundBy() []string {
 	now := identity{name: s.e.Name, link: s.e.Link, deleted: s.deleted}
 	if len(s.e.Keys) > 0 {
@@ -86,11 +89,16 @@ func (a *Accounts) Begin(ctx context.Context, account cluster.UserID) (*Tx, erro
 	return t, nil
 }
 
-// stage notes an entity as it is stored, for the comparison at the commit.
+// stage adds a stored entity to the transaction. It remembers the entity's state, so that Commit
+// can tell what has changed.
 func (t *Tx) stage(s *staged) *staged {
-	s.value, s.shown, s.indexes = s.encode(), s.show(), s.indexNames()
+	s.value = s.encode()
+	s.shown = s.show()
+	s.indexes = s.indexNames()
 	if s.user != nil {
-		s.size, s.was, s.user.sealingKey = s.user.countedBytes(s.value), t.a.stateOf(s.user), t.key
+		s.size = s.user.countedBytes(s.value)
+		s.was = t.a.stateOf(s.user)
+		s.user.sealingKey = t.key
 	}
 	t.staged[s.e.ID] = s
 	return s
@@ -102,9 +110,11 @@ func (t *Tx) Root() *entity.Entity { return t.root.e }
 // WasUsed reports whether a transaction has ever changed the account.
 func (t *Tx) WasUsed() bool { return t.epoch != 0 }
 
-// ByID returns an entity of the account or a built-in policy, nil if there is none. Ids and some
-// indexes span all accounts. Every lookup ends here, where a user of another account counts as
-// missing. Each call for an id returns the same pointer.
+// ByID returns an entity of the account or a built-in policy, nil if there is none. Each call for
+// an id returns the same pointer.
+//
+// Ids and some indexes span all accounts, so a lookup can find a user of another account. All
+// lookups go through ByID, which treats such a user as missing.
 func (t *Tx) ByID(ctx context.Context, id entity.ID) (*entity.Entity, error) {
 	if s := t.staged[id]; s != nil {
 		if s.deleted {
@@ -132,8 +142,9 @@ func (t *Tx) ByID(ctx context.Context, id entity.ID) (*entity.Entity, error) {
 	return t.stage(&staged{e: e, epoch: r.Epoch}).e, nil
 }
 
-// ByName returns an entity other than the root user, nil if there is none. A user whom the operator
-// has made is in no index of names, and is found by their address.
+// ByName returns the entity of a kind with a name, nil if there is none. It never returns the root
+// user. A user whom the operator has made is not in the index of names, and is found by their
+// address instead.
 func (t *Tx) ByName(ctx context.Context, k entity.Kind, name string) (*entity.Entity, error) {
 	if len(name) > maxEmailBytes+1 {
 		return nil, nil
@@ -149,7 +160,7 @@ func (t *Tx) ByName(ctx context.Context, k entity.Kind, name string) (*entity.En
 	return e, nil
 }
 
-// ByLink returns the user with a link, nil if there is none.
+// ByLink returns the user with a single sign-on link, nil if there is none.
 func (t *Tx) ByLink(ctx context.Context, link string) (*entity.Entity, error) {
 	return t.byIndex(ctx, linkIndex(t.root.e.ID, link))
 }
@@ -162,8 +173,9 @@ func (t *Tx) byIndex(ctx context.Context, name string) (*entity.Entity, error) {
 	return t.ByID(ctx, id)
 }
 
-// indexed returns the id in the record of an index, 0 if there is none. Staged changes count: the
-// stored holder may have given the name up, and another entity may have taken it.
+// indexed returns the id to which an index record points, 0 if there is none. It takes the changes
+// of this transaction into account: the stored entity may have given the name up, and another
+// entity may have taken it.
 func (t *Tx) indexed(ctx context.Context, name string) (entity.ID, error) {
 	r, err := t.a.record(ctx, name)
 	var id entity.ID
@@ -173,8 +185,12 @@ func (t *Tx) indexed(ctx context.Context, name string) (entity.ID, error) {
 	if unlessMissing(err) != nil {
 		return 0, err
 	}
-	if s := t.staged[id]; id != 0 && (s == nil || slices.Contains(s.foundBy(), name)) {
-		return id, nil
+	if id != 0 {
+		s := t.staged[id]
+		stillHasName := s == nil || slices.Contains(s.foundBy(), name)
+		if stillHasName {
+			return id, nil
+		}
 	}
 	for id, s := range t.staged {
 		if slices.Contains(s.foundBy(), name) {
@@ -184,8 +200,8 @@ func (t *Tx) indexed(ctx context.Context, name string) (entity.ID, error) {
 	return 0, nil
 }
 
-// scanUntouched returns the ids in the records of an index, by what follows the prefix in their
-// names. It leaves out the staged entities.
+// scanUntouched returns the ids in the stored index with the given prefix, except those of staged
+// entities. The keys of the map are the records' names without the prefix.
 func (t *Tx) scanUntouched(ctx context.Context, prefix string) (map[string]entity.ID, error) {
 	stored := t.scanned[prefix]
 	if stored == nil {
@@ -206,7 +222,7 @@ func (t *Tx) scanUntouched(ctx context.Context, prefix string) (map[string]entit
 	return ids, nil
 }
 
-// scan is scanUntouched with these entities, as they are now.
+// scan is like scanUntouched, but includes the staged entities in their current state.
 func (t *Tx) scan(ctx context.Context, prefix string) (map[string]entity.ID, error) {
 	ids, err := t.scanUntouched(ctx, prefix)
 	if err != nil {
@@ -222,8 +238,8 @@ func (t *Tx) scan(ctx context.Context, prefix string) (map[string]entity.ID, err
 	return ids, nil
 }
 
-// Count returns how many entities of a kind the account has, without the root user. Users are
-// counted as all users and roles less the roles, because not every user is in the index of names.
+// Count returns how many entities of a kind the account has, without the root user. Not every user
+// is in the index of names, so it counts users as all principals minus the roles.
 func (t *Tx) Count(ctx context.Context, k entity.Kind) (int, error) {
 	if k != entity.User {
 		named, err := t.scan(ctx, nameIndex(t.root.e.ID, k, ""))
@@ -256,6 +272,8 @@ func (t *Tx) Names(ctx context.Context, k entity.Kind) (map[string]entity.ID, er
 	if k != entity.User {
 		return ids, nil
 	}
+
+	// Add the users whom the operator has made, who are not in the index of names.
 	principals, err := t.scan(ctx, inAccount(t.root.e.ID))
 	for _, id := range principals {
 		if known[id] {
@@ -272,8 +290,9 @@ func (t *Tx) Names(ctx context.Context, k entity.Kind) (map[string]entity.ID, er
 	return ids, err
 }
 
-// IdentitiesOf returns the entities that are in a group or have a policy attached, and the users
-// and roles whose boundary the policy is.
+// IdentitiesOf returns who uses the group or policy with an id. rights has the members of the
+// group, or the identities to which the policy is attached. boundary has the users and roles whose
+// permissions boundary is the policy.
 func (t *Tx) IdentitiesOf(ctx context.Context, id entity.ID) (rights, boundary []entity.ID, err error) {
 	all, err := t.scanUntouched(ctx, useIndex(t.root.e.ID, id))
 	for name, identity := range all {
@@ -284,10 +303,13 @@ func (t *Tx) IdentitiesOf(ctx context.Context, id entity.ID) (rights, boundary [
 		}
 	}
 	for identity, s := range t.staged {
-		if !s.deleted && s.e.Boundary == id {
+		if s.deleted {
+			continue
+		}
+		if s.e.Boundary == id {
 			boundary = append(boundary, identity)
 		}
-		if !s.deleted && (slices.Contains(s.e.Groups, id) || slices.Contains(s.e.Attached, id)) {
+		if slices.Contains(s.e.Groups, id) || slices.Contains(s.e.Attached, id) {
 			rights = append(rights, identity)
 		}
 	}
@@ -305,6 +327,7 @@ func (t *Tx) Add(d entity.Details) *entity.Entity {
 	return e
 }
 
-// Delete removes an entity that no identity uses, with its keys. An IAM user or role owns no
-// buckets, so there is nothing to wait for.
+// Delete removes an entity with its keys. The caller has checked that no identity uses it. Unlike
+// [Accounts.Delete] it need not wait for other gateways, because an IAM user or role owns no
+// buckets.
 func (t *Tx) Delete(e *entity.Entity) { t.staged[e.ID].deleted = true }

@@ -23,12 +23,13 @@ import (
 //     Why: a transaction also depends on what it has not found. Two gateways could each see 999
 //     users and add one, and no record of a user would show the conflict.
 //
-//     Why first: a commit between an earlier read and this one would go unnoticed.
+//     Why first: otherwise a commit that happens between the first read and the read of iamName
+//     would go unnoticed.
 //
 //  2. Each changed entity also expects its own epoch.
 //
-//     Why: the operator's changes do not touch iamName. A commit would undo a change that disables
-//     the user meanwhile.
+//     Why: the operator's changes do not touch iamName. If the operator disabled a user during the
+//     transaction, the commit would overwrite that.
 //
 //  3. A new record of an index expects that there is none, unless this commit has freed the name.
 //
@@ -44,8 +45,8 @@ import (
 //  5. A customer can fill the record of a user only up to maxUserBytes. Switching a key or the user
 //     off is possible beyond that.
 //
-//     Why: both make the record longer. A user who fills their own record must not become
-//     impossible to lock out, or to restrict for the operator.
+//     Why: switching off makes the record longer. Users who fill their own record must not be able
+//     to keep others from locking them out, or the operator from restricting them.
 //
 //  6. This process forgets the account's credentials after each batch, also after one that failed.
 //
@@ -66,8 +67,9 @@ func (t *Tx) Changes() (before, after map[string]json.RawMessage) {
 	return before, after
 }
 
-// changed returns the entities whose records would differ. Callers change entities in place and
-// report nothing, so only the bytes can tell. A change that was undone is none.
+// changed returns the entities whose records Commit would change. Callers modify entities in place
+// without telling the transaction, so it compares the encoded bytes. An entity that was modified
+// and restored does not count.
 func (t *Tx) changed() (all []*staged) {
 	for _, id := range slices.Sorted(maps.Keys(t.staged)) {
 		if s := t.staged[id]; !bytes.Equal(s.value, s.encode()) {
@@ -92,14 +94,17 @@ func (t *Tx) Commit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(all, func(s *staged) bool { return s.epoch == 0 }) { // rule 4
+	// A commit that makes an entity also rewrites the root user, who must be enabled (rule 4
+	// above).
+	if slices.ContainsFunc(all, func(s *staged) bool { return s.epoch == 0 }) {
 		if t.root.e.Disabled() {
 			return fault.New(fault.Invalid, "user %s is disabled", t.root.e.ID)
 		}
 		all = append(all, t.root)
 	}
 	err = t.a.apply(ctx, t.records(all, effects))
-	t.a.rights.forget(t.root.e.ID) // rule 6
+	// Drop the cached rights even if the batch has failed (rule 6 above).
+	t.a.rights.forget(t.root.e.ID)
 	t.a.forget(t.root.e.ID)
 	switch {
 	case errors.Is(err, fault.Precondition): // the cluster key may have been replaced
@@ -111,7 +116,8 @@ func (t *Tx) Commit(ctx context.Context) error {
 	return err
 }
 
-// effects returns the changes that go with those of some users (effects.go).
+// effects returns the changes of other records that go with changing or deleting the users in all
+// (effects.go).
 func (t *Tx) effects(ctx context.Context, all []*staged) (changes []cluster.RecordChange, _ error) {
 	for _, s := range all {
 		if s.user == nil {
@@ -126,12 +132,15 @@ func (t *Tx) effects(ctx context.Context, all []*staged) (changes []cluster.Reco
 			return nil, err
 		}
 		changes = append(changes, more...)
-		s.e.ProviderPolicy = s.user.Policy // or encode would undo its correction
+		// effectsOfChange may have corrected the policy in the record. Copy it to the entity, or
+		// encode would put the old policy back.
+		s.e.ProviderPolicy = s.user.Policy
 	}
 	return changes, nil
 }
 
-// maxUserBytes leaves room in the record of a user for the operator's limits and policy.
+// maxUserBytes is how far a customer can fill the record of a user. The rest is left for the
+// operator's limits and policy.
 const maxUserBytes = 48 << 10
 
 // isTooLarge reports whether a change makes the record of a user too large. A record that is above
@@ -142,14 +151,18 @@ func (s *staged) isTooLarge() bool {
 	}
 	size := s.user.countedBytes(s.encode())
 	limit := maxUserBytes
-	if size-s.size < 40 { // the user can still be switched off
-		limit += 4 << 10
+
+	// Switching a user off adds a few bytes, and must work even if the record is full.
+	const smallGrowth, extraRoom = 40, 4 << 10
+	if size-s.size < smallGrowth {
+		limit += extraRoom
 	}
 	return size > max(limit, s.size)
 }
 
-// countedBytes returns the size that the record would have if all keys were active. So all keys of
-// a full record can be switched off. encoded is the record as it is.
+// countedBytes returns the size of the record that counts against maxUserBytes: the size that it
+// would have if all keys were active. So switching keys off never exceeds the limit. encoded is the
+// current encoding of the record.
 func (u *userRecord) countedBytes(encoded []byte) int {
 	if !u.hasInactiveKey() {
 		return len(encoded)
@@ -163,8 +176,9 @@ func (u *userRecord) countedBytes(encoded []byte) int {
 	return len(active.encode())
 }
 
-// records returns the batch: the records of some entities, their indexes, and the effects. It names
-// each record once, although several users may need the same guard.
+// records returns the batch of a commit: the records of the entities in all, their indexes, and the
+// effects. The batch names each record only once, although several users may add the same guard to
+// the effects.
 func (t *Tx) records(all []*staged, effects []cluster.RecordChange) []cluster.RecordChange {
 	changes := map[string]cluster.RecordChange{}
 	for _, c := range effects {
@@ -182,7 +196,9 @@ func (t *Tx) records(all []*staged, effects []cluster.RecordChange) []cluster.Re
 	}
 	for _, s := range all {
 		for _, name := range without(s.indexNames(), s.indexes) {
-			set(name, encodeID(s.e.ID), changes[name].Expect) // it is free, or was freed above
+			// Expect that the name is free (epoch 0), unless the loop above has freed it
+			// (AnyEpoch).
+			set(name, encodeID(s.e.ID), changes[name].Expect)
 		}
 		if s.user == nil {
 			set(entityName(s.e.Owner, s.e.ID), s.encode(), s.epoch)
@@ -195,6 +211,7 @@ func (t *Tx) records(all []*staged, effects []cluster.RecordChange) []cluster.Re
 	})
 }
 
+// without returns a copy of names without the elements of others.
 func without(names, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(n string) bool { return slices.Contains(others, n) })
 }
@@ -223,15 +240,16 @@ func (s *staged) indexNames() []string {
 	return append(s.user.indexNames(), mailName(s.user.Email))
 }
 
+// show returns the entity as JSON without secrets.
 func (s *staged) show() json.RawMessage {
 	b, err := json.Marshal(s.e)
 	invariant.Assert(err == nil, "entity %s: %v", s.e.ID, err)
 	return b
 }
 
-// dropEntities removes the groups, policies and identity providers of an account that was deleted.
-// There may be more than one batch takes. What a crash leaves is out of reach: [Accounts.Begin]
-// needs the root user.
+// dropEntities removes the groups, policies and identity providers of a deleted account. That may
+// take several batches. If a crash leaves some records behind, nobody can reach them, because
+// [Accounts.Begin] needs the root user.
 func (a *Accounts) dropEntities(ctx context.Context, account cluster.UserID) error {
 	return a.eachPage(ctx, iamName(account), func(page []cluster.Record) error {
 		changes := make([]cluster.RecordChange, len(page))

@@ -13,12 +13,12 @@ import (
 
 // An application key is a key of one of the user's key sets (see [KeySet]).
 
-// keyNotes is what a customer says about the keys of a key set. A key set whose policy a customer
-// has written always has them.
+// keyNotes holds the label and description that a customer has given to the keys of a key set. If a
+// customer has written the policy of a key set, the set always has notes.
 type keyNotes struct {
 	Label       string `json:"label"`
 	Description string `json:"description,omitempty"`
-	Source      string `json:"source,omitempty"` // of the policy: see entity.Document
+	Source      string `json:"source,omitempty"` // the MinIO policy from which the set's policy was translated
 }
 
 // entityKeys returns the keys of a user as IAM shows them: one list without secrets, in which each
@@ -61,8 +61,8 @@ func (t *Tx) ByKey(ctx context.Context, accessKey string) (e *entity.Entity, err
 }
 
 // AddKey gives a user a key, and returns it with its secret. An empty access key or secret is
-// replaced by a random one. An application key gets a key set of its own, so that its policy is its
-// own. The set has the name of the label, if that is free and allowed.
+// replaced by a random one. An application key gets a key set of its own, so that it shares its
+// policy with no other key. The set is named after the key's label, if that name is free and valid.
 func (t *Tx) AddKey(ctx context.Context, user *entity.Entity, k entity.Key) (entity.Key, error) {
 	n := NewKey{AccessKey: k.AccessKey, Secret: k.Secret, Expires: k.Expires}
 	if err := n.Check(t.a.now()); err != nil {
@@ -105,15 +105,18 @@ func (t *Tx) AddKey(ctx context.Context, user *entity.Entity, k entity.Key) (ent
 	return k, nil
 }
 
-// describe gives a key set the settings of its key. It adds notes only where they say something:
-// they make the record one of version 4, which gateways of 0.2.0 cannot read.
+// describe copies the policy, label and other settings of a key into its key set. It adds notes
+// only if they are needed, because notes require version 4 of the record, which gateways of 0.2.0
+// cannot read.
 func (a *keySetRecord) describe(k *entity.Key) error {
 	doc, err := checkPolicy(json.RawMessage(k.Policy.Text))
 	if err != nil {
 		return err
 	}
 	notes := keyNotes{k.Label, k.Description, k.Policy.Source}
-	if a.Notes != nil || notes != (keyNotes{Label: a.Name}) || !slices.Equal(doc, a.Policy) {
+	hasOwnNotes := notes != keyNotes{Label: a.Name}
+	changesPolicy := !slices.Equal(doc, a.Policy)
+	if a.Notes != nil || hasOwnNotes || changesPolicy {
 		a.Notes = &notes
 	}
 	a.Policy = doc
@@ -121,21 +124,25 @@ func (a *keySetRecord) describe(k *entity.Key) error {
 	return nil
 }
 
-// SetKey changes a key that the user has. An empty secret stays as it is.
+// SetKey changes a key that the user has. If k.Secret is empty, the key keeps its secret.
 func (t *Tx) SetKey(user *entity.Entity, k entity.Key) error {
 	u := t.staged[user.ID].user
 	keySet, r := u.key(k.AccessKey)
 	if r == nil {
 		return errNoKey(u.ID, k.AccessKey)
 	}
-	n, expires := NewKey{Secret: k.Secret}, k.Expires.UTC().Truncate(time.Millisecond)
-	if !expires.Equal(r.Expires) { // an expired key can still be changed
+	n := NewKey{Secret: k.Secret}
+	expires := k.Expires.UTC().Truncate(time.Millisecond)
+	// Check the expiry only if it changes, so that an expired key can still be edited.
+	if !expires.Equal(r.Expires) {
 		n.Expires = expires
 	}
 	if err := n.Check(t.a.now()); err != nil {
 		return err
 	}
-	if r.locked && k.Locked { // the lock stays with this key, and does not spread to its key set
+	// describe disables the whole key set if k.Locked is set. A lock on this key alone must not
+	// have that effect.
+	if r.locked && k.Locked {
 		k.Inactive = true
 		k.Locked = keySet != nil && keySet.Disabled
 	} else {
@@ -146,7 +153,8 @@ func (t *Tx) SetKey(user *entity.Entity, k entity.Key) error {
 			return err
 		}
 	}
-	if old, _ := t.a.secretOf(u, *r); k.Secret != "" && k.Secret != old { // a damaged one is replaced
+	// A secret that cannot be decrypted counts as different, and is replaced.
+	if old, _ := t.a.secretOf(u, *r); k.Secret != "" && k.Secret != old {
 		u.setSecret(r, k.Secret)
 	}
 	r.Expires = expires
@@ -162,7 +170,7 @@ func (t *Tx) DeactivateKeys(user *entity.Entity) {
 	user.Keys = u.entityKeys()
 }
 
-// DeleteKey removes a key of a user, and a key set with its last key.
+// DeleteKey removes a key of a user. If it is the last key of a key set, it removes the set too.
 func (t *Tx) DeleteKey(user *entity.Entity, accessKey string) {
 	u := t.staged[user.ID].user
 	isIt := func(k keyRecord) bool { return k.AccessKey == accessKey }
