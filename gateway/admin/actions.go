@@ -10,9 +10,10 @@ import (
 	may "ostor/internal/iam/adminpolicy"
 )
 
-// actionsOf has the actions of each operation, by its id. The caller needs one of them. If there
-// are several, the operation asks again for each part of the request. An operation without a row is
-// refused to every administrator with a policy or a role.
+// actionsOf lists the policy actions of each operation, by the operation's id. To be admitted, a
+// caller needs at least one of them. An operation with several actions then checks the exact action
+// for each part of the request. An operation that is missing here is refused to every administrator
+// who has a policy or a role.
 var actionsOf = map[string][]may.Action{
 	"get-info":    may.Actions(),
 	"list-rights": may.Actions(),
@@ -93,8 +94,8 @@ var actionsOf = map[string][]may.Action{
 var changesOfUser = []may.Action{may.SetAccountState, may.SetLimits, may.PutAccountPolicy, may.ManageIdentities,
 	may.ManageAdministrators}
 
-// admit refuses a request before its operation reads the body, unless the caller may do one of the
-// operation's actions to what the path names.
+// admit returns the middleware that authorizes a request before its body is read. The caller must
+// be allowed at least one of the operation's actions on the bucket or user in the path.
 func (m *Manager) admit(api huma.API) func(huma.Context, func(huma.Context)) {
 	return func(ctx huma.Context, next func(huma.Context)) {
 		if err := m.permitOperation(ctx); err != nil {
@@ -108,13 +109,15 @@ func (m *Manager) admit(api huma.API) func(huma.Context, func(huma.Context)) {
 
 func (m *Manager) permitOperation(ctx huma.Context) error {
 	id := ctx.Operation().OperationID
-	if id == "apply" || id == "create-user" { // their bodies name the account, so they ask themselves
+	// These operations name the account in their body, so they check the rights themselves.
+	if id == "apply" || id == "create-user" {
 		return nil
 	}
 	return m.permitOne(ctx.Context(), m.aboutPath(ctx), actionsOf[id])
 }
 
-// aboutPath returns what the path of a request names. The operation refuses an id that is wrong.
+// aboutPath returns the bucket or user that the path of a request names, or else the whole store. A
+// malformed user id is no error here, because the operation refuses it later.
 func (m *Manager) aboutPath(ctx huma.Context) subject {
 	if name := ctx.Param("bucket"); name != "" {
 		return m.aboutBucket(name)
@@ -125,7 +128,7 @@ func (m *Manager) aboutPath(ctx huma.Context) subject {
 	return aboutStore
 }
 
-// describeActions says in the OpenAPI document what an operation needs.
+// describeActions adds to the OpenAPI description of an operation which policy actions it needs.
 func describeActions(_ *huma.OpenAPI, o *huma.Operation) {
 	var names []string
 	for _, a := range actionsOf[o.OperationID] {

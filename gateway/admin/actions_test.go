@@ -11,8 +11,9 @@ import (
 	"ostor/internal/iam/adminpolicy"
 )
 
-// TestEachOperationHasActions also checks that admin:Get* and admin:List* open exactly the
-// operations that change nothing.
+// TestEachOperationHasActions checks that actionsOf and legacyCalls give each operation its
+// actions. It also checks that admin:Get* and admin:List* allow exactly the operations that change
+// nothing.
 func TestEachOperationHasActions(t *testing.T) {
 	t.Parallel()
 	unused := maps.Clone(actionsOf)

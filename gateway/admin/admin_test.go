@@ -11,8 +11,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write docs/openapi.yaml again")
 
-// TestDocument compares docs/openapi.yaml with the API. Each operation and each field needs a name
-// that generators of clients can use.
+// TestDocument checks that docs/openapi.yaml matches the API. When the document changes, see to it
+// that each new operation and field has a name that generators of clients can use.
 func TestDocument(t *testing.T) {
 	t.Parallel()
 	const name = "../../docs/openapi.yaml"

@@ -73,7 +73,8 @@ func (p operator) CreateBucket(ctx context.Context, b cluster.Bucket) error {
 	})
 }
 
-// UpdateBucket tries the change on a copy first, to learn which actions it needs.
+// UpdateBucket changes a bucket. It first applies the change to a copy, to learn which actions the
+// caller must be allowed.
 func (p operator) UpdateBucket(ctx context.Context, name string, change func(*cluster.Bucket) error) error {
 	before, err := p.m.readBucket(ctx, name)
 	if err != nil {

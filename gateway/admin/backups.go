@@ -14,7 +14,8 @@ import (
 	"ostor/internal/health"
 )
 
-// BackupList is what backups have recorded in the store. No backend is asked for it.
+// BackupList is what backups have recorded about themselves in the store. Listing it does not
+// contact the backends of the repositories.
 type BackupList struct {
 	Backup       Backup       `json:"backup"`
 	Repositories []Repository `json:"repositories" doc:"The one with the newest backup first."`
@@ -22,7 +23,7 @@ type BackupList struct {
 	Problems     []Problem    `json:"problems,omitempty" doc:"Those of ostor status that are about backups."`
 }
 
-// Repository is a repository as the last backup into it has left it.
+// Repository describes a backup repository as it was at the end of its last backup.
 type Repository struct {
 	ID        string     `json:"id"`
 	Location  string     `json:"location" doc:"A directory, or s3://BUCKET/PREFIX."`
@@ -34,7 +35,7 @@ type Repository struct {
 	Snapshots []Snapshot `json:"snapshots" doc:"The newest 100, the newest first."`
 }
 
-// Snapshot is the store as of one moment.
+// Snapshot describes a saved copy of the store, as it was at one moment.
 type Snapshot struct {
 	Time    time.Time `json:"time"`
 	Bytes   int64     `json:"bytes" doc:"What the object servers held, about. Embedded objects do not count."`

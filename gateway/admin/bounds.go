@@ -16,27 +16,27 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Decoders and the validator take memory for each value of a request, and an error has an entry for
-// each wrong value. So a request is measured before any of them sees it.
+// The JSON decoder and the validator use memory for each value of a request, and an error reply has
+// an entry for each wrong value. So the size of a request is checked before either of them sees it.
 
 // bodyBounds says how large a body may be.
 type bodyBounds struct{ bytes, values int }
 
 var (
 	usualBody = bodyBounds{bytes: 128 << 10, values: 4000}
-	applyBody = bodyBounds{bytes: MaxBodyBytes, values: 100_000} // it describes a whole account
+	applyBody = bodyBounds{bytes: MaxBodyBytes, values: 100_000} // the body of apply describes a whole account
 )
 
 const (
-	maxParameters = 200  // of a query
-	maxDetails    = 20   // of an error
-	maxErrorText  = 2000 // bytes
-	maxDetailText = 300  // bytes of a detail's location, and of its message
+	maxParameters = 200  // parameters in a query
+	maxDetails    = 20   // details in an error reply
+	maxErrorText  = 2000 // bytes in the text of an error reply
+	maxDetailText = 300  // bytes in the location of a detail, and in its message
 )
 
-// bounded refuses requests beyond the bounds. Of the requests that exceed usualBody and are
-// allowed to, it passes on one at a time. The request that next gets has a [readBody], and a
-// context that ends when the reply is written.
+// bounded is a middleware that refuses requests that are too large. Requests that may exceed
+// usualBody, and do, run one at a time. next gets a copy of the request whose body is a [readBody],
+// and whose context is cancelled once the reply is written.
 func bounded(next http.Handler) http.Handler {
 	large := make(chan struct{}, 1)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -57,7 +57,8 @@ func bounded(next http.Handler) http.Handler {
 			refuse(w, status, err.Error())
 			return
 		}
-		if len(doc) > usualBody.bytes || parse.CheckJSONSize(doc, usualBody.values) != nil {
+		isLarge := len(doc) > usualBody.bytes || parse.CheckJSONSize(doc, usualBody.values) != nil
+		if isLarge {
 			select {
 			case large <- struct{}{}:
 				defer func() { <-large }()
@@ -96,7 +97,7 @@ func (b bodyBounds) read(r *http.Request) ([]byte, error) {
 	return text, nil
 }
 
-// readBody is the body of a request that is in memory.
+// readBody is a request body that has been read into memory.
 type readBody struct {
 	io.ReadCloser
 	doc []byte
@@ -107,14 +108,15 @@ func setBody(r *http.Request, doc []byte) {
 	r.ContentLength = int64(len(doc))
 }
 
-// refuse sends an error for a request that no operation has seen.
+// refuse sends an error reply for a request that is rejected before it reaches an operation.
 func refuse(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(huma.NewError(status, escape.Shortened(text, maxErrorText))) // the client has left
+	// The write fails only if the client has disconnected.
+	_ = json.NewEncoder(w).Encode(huma.NewError(status, escape.Shortened(text, maxErrorText)))
 }
 
-// briefError keeps an error short. It also removes the values that the client has sent, because
+// briefError shortens an error reply. It also removes the values that the client has sent, because
 // these may be secret keys.
 func briefError(_ huma.Context, _ string, reply any) (any, error) {
 	e, ok := reply.(*huma.ErrorModel)
@@ -123,7 +125,8 @@ func briefError(_ huma.Context, _ string, reply any) (any, error) {
 	}
 	e.Detail = escape.Shortened(e.Detail, maxErrorText)
 	if len(e.Errors) > maxDetails {
-		e.Detail += fmt.Sprintf(" (the first %d mistakes follow)", maxDetails) // huma does not count them all
+		// The total number is not known, because huma does not count all mistakes.
+		e.Detail += fmt.Sprintf(" (the first %d mistakes follow)", maxDetails)
 		e.Errors = e.Errors[:maxDetails]
 	}
 	for _, d := range e.Errors {

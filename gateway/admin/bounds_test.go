@@ -34,7 +34,8 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-// TestOneFullGatewayRefusesAWatcher also checks that the refused watcher keeps no place elsewhere.
+// TestOneFullGatewayRefusesAWatcher checks that a watch is refused if one gateway has too many
+// watchers, and that it does not stay registered on the other gateways.
 func TestOneFullGatewayRefusesAWatcher(t *testing.T) {
 	t.Parallel()
 	full, idle := requests.NewLog("full", 0), requests.NewLog("idle", 0)
@@ -57,7 +58,7 @@ func TestOneFullGatewayRefusesAWatcher(t *testing.T) {
 	}
 }
 
-// slowClient reads a reply only after a channel is closed.
+// slowClient is a client that does not read its reply until the channel reads is closed.
 type slowClient struct {
 	*httptest.ResponseRecorder
 	reads chan struct{}
@@ -68,6 +69,8 @@ func (c slowClient) Write(p []byte) (int, error) {
 	return c.ResponseRecorder.Write(p)
 }
 
+// TestAccountHasOneLargeAnswerAtATime checks that a slow client blocks only further large answers
+// of its own account.
 func TestAccountHasOneLargeAnswerAtATime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -104,10 +104,11 @@ func (m *Manager) ListBuckets(ctx context.Context, in *ListBucketsInput) (page B
 	return m.findBuckets(ctx, in, "")
 }
 
-// maxSearched bounds the buckets that one call of findBuckets looks at.
+// maxSearched bounds the number of buckets that one call of findBuckets examines.
 const maxSearched = 10_000
 
-// findBuckets is ListBuckets for the buckets that have a part in their names.
+// findBuckets is like ListBuckets, but returns only the buckets whose names contain part, ignoring
+// case.
 func (m *Manager) findBuckets(ctx context.Context, in *ListBucketsInput, part string) (page BucketPage, err error) {
 	r := cluster.ListBucketsRequest{Prefix: in.Prefix, After: in.After}
 	if in.Owner != "" {
@@ -134,7 +135,8 @@ func (m *Manager) findBuckets(ctx context.Context, in *ListBucketsInput, part st
 	}
 	page.Buckets = []Bucket{}
 	var ids []cluster.BucketID
-	for searched, last := 0, ""; ; searched++ {
+	last := "" // the name of the last bucket that was examined
+	for searched := 0; ; searched++ {
 		b, err := walk.Next(ctx)
 		if err != nil {
 			return page, err
@@ -142,7 +144,9 @@ func (m *Manager) findBuckets(ctx context.Context, in *ListBucketsInput, part st
 		if b == nil {
 			break
 		}
-		if len(ids) == in.Limit || part != "" && searched == maxSearched {
+		isPageFull := len(ids) == in.Limit
+		hasSearchedEnough := part != "" && searched == maxSearched
+		if isPageFull || hasSearchedEnough {
 			page.Next = last
 			break
 		}
@@ -164,8 +168,8 @@ func (m *Manager) findBuckets(ctx context.Context, in *ListBucketsInput, part st
 	return page, err
 }
 
-// readUsage returns what buckets use, or nothing while a name server cannot say it. Everything else
-// about buckets can be managed then.
+// readUsage returns the usage of buckets. While a name server cannot report it, readUsage returns
+// nil and no error, so that the buckets can still be listed and managed.
 func (m *Manager) readUsage(ctx context.Context, ids []cluster.BucketID) ([]cluster.Usage, error) {
 	used, err := cluster.ReadUsage(ctx, m.Topology, ids)
 	switch fault.KindOf(err) {
@@ -268,13 +272,14 @@ type BucketChange struct {
 // changeTries bounds how often a change starts over because the record has changed.
 const changeTries = 20
 
-// bucketETag returns the ETag of a bucket. A new bucket has another id than the one that had its
-// name before.
+// bucketETag returns the ETag of a bucket. It includes the id, so that it never matches a bucket
+// that was deleted and created again under the same name.
 func bucketETag(b *cluster.Bucket) string {
 	return `"` + b.ID.String() + "-" + strconv.FormatUint(uint64(b.Epoch), 10) + `"`
 }
 
-// ChangeBucket makes a change. expect is the ETag of the record that it is based on, or "".
+// ChangeBucket changes the owner or the limits of a bucket. expect is the ETag that the bucket must
+// have, or "" for any.
 func (m *Manager) ChangeBucket(ctx context.Context, name, expect string, c *BucketChange) error {
 	if err := m.permitBucketChange(ctx, name, c); err != nil {
 		return err
@@ -293,7 +298,7 @@ func (m *Manager) changeBucket(ctx context.Context, name, expect string, c *Buck
 			return err
 		}
 		u, err := m.Accounts.Describe(ctx, owner)
-		if err == nil && u.Disabled { // maybe the user is being deleted
+		if err == nil && u.Disabled { // a user is also disabled while being deleted
 			err = fault.New(fault.Denied, "user %s is disabled and cannot get a bucket", owner)
 		}
 		if err == nil && u.Owner != 0 {
@@ -330,7 +335,7 @@ func (m *Manager) changeBucket(ctx context.Context, name, expect string, c *Buck
 	})
 }
 
-// updateBucket reads a bucket, and stores it as change leaves it. It starts over when somebody else
+// updateBucket reads a bucket, applies change to it, and stores it. It retries when somebody else
 // has changed the bucket meanwhile.
 func (m *Manager) updateBucket(ctx context.Context, name string, change func(b *cluster.Bucket) error) error {
 	ns, err := m.Topology.NameServerOfBucket(name)
@@ -361,9 +366,9 @@ func checkBucket(b *cluster.Bucket, expect string) error {
 	return fault.New(fault.Precondition, "bucket %s was changed meanwhile: read it again", b.Name)
 }
 
-// withOwner returns the attributes of a bucket for a new owner. The objects of the former one
-// belong to the new owner: see access.Settings. ACL, policy and replication go, because they say
-// whom the former owner trusted.
+// withOwner returns the attributes that a bucket gets with a new owner. It records the former
+// owner, whose objects then belong to the new one (see access.Settings). It removes the ACL, the
+// policy and the replication, because they say whom the former owner trusted.
 func withOwner(b *cluster.Bucket, owner cluster.UserID) ([]cluster.Attribute, error) {
 	s, err := access.ParseSettings(b)
 	if err != nil {
@@ -379,14 +384,15 @@ func withOwner(b *cluster.Bucket, owner cluster.UserID) ([]cluster.Attribute, er
 	return cluster.SetAttribute(attrs, cluster.AttrOwners, access.EncodeOwners(former)), nil
 }
 
-// DeleteBucket deletes a bucket with all versions and uploads. Clients do not see it any more when
-// it returns. Garbage collection frees the space.
+// DeleteBucket deletes a bucket with all versions and uploads. A bucket with object lock is refused
+// unless locked is set. When DeleteBucket returns, clients do not see the bucket any more. Garbage
+// collection frees the space later.
 func (m *Manager) DeleteBucket(ctx context.Context, name, expect string, locked bool) error {
 	return m.deleteBucket(ctx, name, expect, locked, false)
 }
 
-// deleteBucket is DeleteBucket. With onlyEmpty it returns fault.NotEmpty in place of deleting an
-// object, so object lock does not matter.
+// deleteBucket implements DeleteBucket. If onlyEmpty is set, it returns fault.NotEmpty for a bucket
+// with objects. It then deletes no object, so object lock does not matter.
 func (m *Manager) deleteBucket(ctx context.Context, name, expect string, locked, onlyEmpty bool) error {
 	if err := m.permitBucketDeletion(ctx, name, locked && !onlyEmpty); err != nil {
 		return err
@@ -401,8 +407,8 @@ func (m *Manager) deleteBucket(ctx context.Context, name, expect string, locked,
 			if err != nil {
 				return err
 			}
-			// If the customer has changed something since, for example to protect objects, this
-			// fails.
+			// Store the bucket unchanged. That fails if the customer has changed the bucket since
+			// it was read, for example by enabling object lock.
 			b, err = ns.UpdateBucket(ctx, b)
 			if errors.Is(err, fault.Stale) {
 				continue
@@ -420,18 +426,22 @@ func (m *Manager) deleteBucket(ctx context.Context, name, expect string, locked,
 	})
 }
 
-// deletable returns a bucket that may be deleted.
+// deletable reads a bucket, and checks that it may be deleted: it must have the expected ETag, and
+// may have object lock only if locked is set.
 func (m *Manager) deletable(ctx context.Context, name, expect string, locked bool) (cluster.Bucket, error) {
 	b, err := m.readBucket(ctx, name)
 	if err == nil {
 		err = checkBucket(&b, expect)
 	}
-	if err == nil && !locked && slices.ContainsFunc(b.Attrs,
-		func(a cluster.Attribute) bool { return a.ID == cluster.AttrLock }) {
-		err = fault.New(fault.Denied, "bucket %s has object lock: some objects may be protected. "+
+	if err != nil {
+		return b, err
+	}
+	hasLock := slices.ContainsFunc(b.Attrs, func(a cluster.Attribute) bool { return a.ID == cluster.AttrLock })
+	if hasLock && !locked {
+		return b, fault.New(fault.Denied, "bucket %s has object lock: some objects may be protected. "+
 			"Add locked=true to delete them too", name)
 	}
-	return b, err
+	return b, nil
 }
 
 func errBucketBusy(name string) error {

@@ -19,8 +19,9 @@ import (
 	"ostor/internal/cluster/overflow"
 )
 
-// BucketAccess has the settings that say who reaches the objects of a bucket, and where they or
-// their names go. It has no keys or passwords of other servers.
+// BucketAccess has the settings that say who can reach the objects of a bucket, and where objects
+// or their names are sent, as by replication, events and logs. It has no keys or passwords of other
+// servers.
 type BucketAccess struct {
 	Public bool            `json:"public" doc:"The policy or the ACL allows something to everybody."`
 	Policy json.RawMessage `json:"policy,omitempty"`
@@ -43,7 +44,7 @@ type BucketAccess struct {
 	Lifecycle   []json.RawMessage   `json:"lifecycle" doc:"The rules."`
 }
 
-// DefaultRetention protects each new version.
+// DefaultRetention is the object lock retention that each new version in a bucket gets.
 type DefaultRetention struct {
 	Mode  string `json:"mode" enum:"GOVERNANCE,COMPLIANCE"`
 	Days  *int64 `json:"days,omitempty"`
@@ -66,13 +67,13 @@ type BucketWebsite struct {
 	Rules      int    `json:"routingRules,omitempty"`
 }
 
-// BucketCORS lets the pages of some origins send requests.
+// BucketCORS is a CORS rule, which lets web pages from some origins send requests to a bucket.
 type BucketCORS struct {
 	Origins []string `json:"origins"`
 	Methods []string `json:"methods"`
 }
 
-// BucketReplication is a rule that copies objects.
+// BucketReplication is a replication rule, which copies objects to another bucket.
 type BucketReplication struct {
 	ID       string `json:"id"`
 	Enabled  bool   `json:"enabled"`
@@ -81,7 +82,7 @@ type BucketReplication struct {
 	Endpoint string `json:"endpoint,omitempty" doc:"Missing: the bucket is in this store."`
 }
 
-// BucketEvents is a rule that sends events.
+// BucketEvents is a notification rule, which sends the events of a bucket to a target.
 type BucketEvents struct {
 	Target string   `json:"target" doc:"Its ARN."`
 	Events []string `json:"events"`
@@ -89,7 +90,8 @@ type BucketEvents struct {
 	Suffix string   `json:"suffix,omitempty"`
 }
 
-// BucketInventory lists the objects of a bucket into another one.
+// BucketInventory is an inventory configuration, which writes lists of a bucket's objects to
+// another bucket.
 type BucketInventory struct {
 	ID      string `json:"id"`
 	Enabled bool   `json:"enabled"`
@@ -136,7 +138,7 @@ func (m *Manager) bucketAccess(ctx context.Context, name string) (a BucketAccess
 	return a, nil
 }
 
-// readRights reads the settings that decide about requests.
+// readRights fills in the settings that decide who may access a bucket.
 func (a *BucketAccess) readRights(b *cluster.Bucket) error {
 	s, err := access.ParseSettings(b)
 	if err != nil {
@@ -157,7 +159,8 @@ func (a *BucketAccess) readRights(b *cluster.Bucket) error {
 	return nil
 }
 
-// read reads one of the other settings of a bucket.
+// read fills in the setting in one attribute of a bucket. It ignores the attributes that readRights
+// handles.
 func (a *BucketAccess) read(b *cluster.Bucket, attr cluster.Attribute) error {
 	switch attr.ID {
 	case cluster.AttrABAC:

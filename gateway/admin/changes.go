@@ -18,23 +18,26 @@ import (
 	"ostor/internal/settings"
 )
 
-// All changes pass these functions, so that the audit log has them.
+// Every change of the management API goes through [Manager.change], which records it in the audit
+// log.
 
 type callerKey struct{}
 
-// WithCaller returns a context for requests of a caller. The fields Via, Address and User of e say
-// who it is.
+// WithCaller returns a context that tells the audit log who sends the requests. The fields Via,
+// Address and User of e identify the caller.
 func WithCaller(ctx context.Context, e audit.Entry) context.Context {
 	return context.WithValue(ctx, callerKey{}, e)
 }
 
-// look returns what will be changed, without secrets.
+// stateFunc returns the current state of what a change affects, without secrets. The audit log
+// records that state before and after the change.
 type look func(ctx context.Context) (any, error)
 
-// seen is what a look returns for something that an intruder could leave behind.
+// trackedState is what a stateFunc returns for things whose changes can be traced later, in order
+// to find what a stolen key has left behind.
 type seen struct {
-	value any // for the audit log
-	print footprint.Print
+	value any             // shown in the audit log as the state before or after the change
+	print footprint.Print // the digests from which the effects of the change are computed
 }
 
 func valueOf(found any) any {
@@ -49,10 +52,11 @@ func printOf(found any) footprint.Print {
 	return s.print
 }
 
+// stateTimeout bounds the time for reading the state after a change.
 const lookTimeout = 5 * time.Second
 
-// change makes a change between two lines of the audit log. They have what now returns before and
-// after it.
+// change calls do between two lines of the audit log. The second line has the states that now
+// returns before and after the call.
 func (m *Manager) change(ctx context.Context, action, subject string, now look, do func() error) error {
 	if m.Audit == nil {
 		return do()
@@ -64,30 +68,35 @@ func (m *Manager) change(ctx context.Context, action, subject string, now look, 
 	if err != nil {
 		return err
 	}
+
+	// The change goes ahead if the thing is missing or damaged, because it may create or repair it.
 	before, err := now(ctx)
 	if err != nil {
 		before = nil
-		if !isMissing(err) && !errors.Is(err, fault.Corrupt) { // a change can repair what is damaged
+		if !isMissing(err) && !errors.Is(err, fault.Corrupt) {
 			change.End(nil, nil, err)
 			return err
 		}
 	}
+
 	err = do()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookTimeout) // the client may have left
+
+	// Read the new state even if the client has disconnected.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookTimeout)
 	defer cancel()
-	after, lerr := now(ctx)
-	if lerr != nil {
+	after, readErr := now(ctx)
+	if readErr != nil {
 		after = nil
 	}
 	change.Effects = footprint.Effects(printOf(before), printOf(after))
-	if lerr != nil && !isMissing(lerr) {
+	if readErr != nil && !isMissing(readErr) {
 		change.Effects = []footprint.Effect{{Spot: footprint.Thing{Kind: footprint.Unknown}.Whole()}}
 	}
 	change.End(valueOf(before), valueOf(after), err)
 	return err
 }
 
-// lookUser returns a user as the audit log shows them.
+// userState returns the function that reads a user for the audit log.
 func (m *Manager) lookUser(id cluster.UserID) look {
 	return func(ctx context.Context) (any, error) {
 		u, err := m.Accounts.Describe(ctx, id)
@@ -99,7 +108,8 @@ func (m *Manager) lookUser(id cluster.UserID) look {
 	}
 }
 
-// lookEmail is lookUser for a user who has no id yet.
+// userStateByEmail is like userState, but finds the user by address. It is for the creation of a
+// user, whose id is not known beforehand.
 func (m *Manager) lookEmail(email string) look {
 	return func(ctx context.Context) (any, error) {
 		id, err := m.Accounts.FindEmailID(ctx, email)
@@ -130,8 +140,9 @@ func (m *Manager) CreateUser(ctx context.Context, n *NewUser) (u account.User, e
 	return u, err
 }
 
-// changeUser makes a change of an existing user. It asks for an action of the operation, because
-// one request of the older API can lead to several operations.
+// changeUser authorizes a change of an existing user, and makes it with an entry in the audit log.
+// action is the id of the operation. The rights are checked again here, because a request of the
+// older API is admitted for any of several operations.
 func (m *Manager) changeUser(ctx context.Context, action string, id cluster.UserID, do func() error) error {
 	if err := m.permitOne(ctx, m.aboutUser(id), actionsOf[action]); err != nil {
 		return err
@@ -153,7 +164,7 @@ func (m *Manager) ChangeUser(ctx context.Context, id cluster.UserID, expect clus
 	return u, err
 }
 
-// changeGroup makes a change of a group.
+// changeGroup calls do, and records the change of the operator group in the audit log.
 func (m *Manager) changeGroup(ctx context.Context, action, name string, do func() error) error {
 	return m.change(ctx, action, name, m.lookGroup(name), do)
 }
@@ -198,7 +209,8 @@ func (m *Manager) AddKey(ctx context.Context, id cluster.UserID, n *NewKey) (k K
 	return k, err
 }
 
-// ReplaceKey gives an access key another secret key and expiry. Nothing happens when it has them.
+// ReplaceKey gives an access key another secret key and expiry. It does nothing if the key has both
+// already.
 func (m *Manager) ReplaceKey(ctx context.Context, id cluster.UserID, n *NewKey) error {
 	if same, err := m.Accounts.HasKey(ctx, id, n.options()); same || err != nil {
 		return err
@@ -211,7 +223,7 @@ func (m *Manager) DeleteKey(ctx context.Context, id cluster.UserID, accessKey st
 	return m.changeUser(ctx, "delete-key", id, func() error { return m.Accounts.RevokeKey(ctx, id, accessKey) })
 }
 
-// AddAccount adds an account with a key, and returns it with the secret.
+// AddAccount adds a key set with its keys to a user, and returns it with the secrets.
 func (m *Manager) AddAccount(ctx context.Context, id cluster.UserID, n *NewAccount) (a Account, err error) {
 	err = m.changeUser(ctx, "create-account", id, func() error {
 		made, err := m.Accounts.AddKeySet(ctx, id, account.NewKeySet{Name: n.Name, Disabled: n.Disabled,
@@ -222,7 +234,7 @@ func (m *Manager) AddAccount(ctx context.Context, id cluster.UserID, n *NewAccou
 	return a, err
 }
 
-// Account returns an account of a user.
+// Account returns a key set of a user.
 func (m *Manager) Account(ctx context.Context, id cluster.UserID, name string) (Account, error) {
 	u, err := m.read(ctx, id)
 	if err != nil {
@@ -236,7 +248,7 @@ func (m *Manager) Account(ctx context.Context, id cluster.UserID, name string) (
 	return Account{}, fault.New(fault.NotFound, "user %s has no account %q", id, name)
 }
 
-// ChangeAccount changes an account, and returns it.
+// ChangeAccount changes a key set, and returns it.
 func (m *Manager) ChangeAccount(ctx context.Context, id cluster.UserID, name string, c *AccountChange) (
 	Account, error) {
 	if err := m.permit(ctx, m.aboutUser(id), c.action()); err != nil {
@@ -251,7 +263,7 @@ func (m *Manager) ChangeAccount(ctx context.Context, id cluster.UserID, name str
 	return m.Account(ctx, id, name)
 }
 
-// DeleteAccount deletes an account with its keys.
+// DeleteAccount deletes a key set with its keys.
 func (m *Manager) DeleteAccount(ctx context.Context, id cluster.UserID, name string) error {
 	return m.changeUser(ctx, "delete-account", id, func() error { return m.Accounts.DeleteKeySet(ctx, id, name) })
 }
@@ -274,7 +286,7 @@ func (m *Manager) lookDefaults(ctx context.Context) (any, error) {
 	return seen{d, footprint.Of(footprint.Thing{Kind: footprint.Defaults}, []any{d})}, err
 }
 
-// DeleteTraffic deletes the counts of a period.
+// DeleteTraffic deletes the traffic counters of the period with this name.
 func (m *Manager) DeleteTraffic(ctx context.Context, name string) error {
 	nothing := func(context.Context) (any, error) { return nil, nil }
 	return m.change(ctx, "delete-traffic", name, nothing, func() error { return m.Traffic.Delete(name) })
@@ -292,6 +304,7 @@ func (m *Manager) ChangeSettings(ctx context.Context, changes ...discovery.Setti
 	})
 }
 
+// settingsState returns the function that reads the named settings for the audit log.
 func (m *Manager) lookSettings(names ...string) look {
 	return func(context.Context) (any, error) {
 		s, err := m.Settings.LoadSettings()
@@ -311,7 +324,7 @@ func (m *Manager) lookSettings(names ...string) look {
 	}
 }
 
-// lookBucket returns a bucket as the audit log shows it.
+// bucketState returns the function that reads a bucket for the audit log.
 func (m *Manager) lookBucket(name string) look {
 	return func(ctx context.Context) (any, error) {
 		b, err := m.readBucket(ctx, name)

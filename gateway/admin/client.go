@@ -14,8 +14,8 @@ import (
 // endpoint and the signature.
 type Sender func(r *http.Request) (*http.Response, error)
 
-// Call sends a request and decodes the reply. Without a body, request is nil. ifMatch is the ETag
-// that the resource must have, "" = any. Call returns the new one.
+// Call sends a request to the management API, and returns the decoded reply and its ETag. request
+// is the body, or nil for none. ifMatch is the ETag that the resource must have, or "" for any.
 func Call[R any](ctx context.Context, send Sender, method, path, ifMatch string, request any) (reply R, etag string,
 	err error) {
 	body := []byte{}
@@ -47,8 +47,11 @@ func Call[R any](ctx context.Context, send Sender, method, path, ifMatch string,
 	if got.StatusCode >= http.StatusBadRequest {
 		return reply, "", problem(got.StatusCode, text)
 	}
-	empty := got.StatusCode == http.StatusNoContent
-	if !empty && (got.StatusCode >= http.StatusMultipleChoices || json.Unmarshal(text, &reply) != nil) {
+	if got.StatusCode == http.StatusNoContent {
+		return reply, got.Header.Get("ETag"), nil
+	}
+	// Take a redirect, or a body that does not decode, as the reply of some other server.
+	if got.StatusCode >= http.StatusMultipleChoices || json.Unmarshal(text, &reply) != nil {
 		return reply, "", &fault.Error{Kind: fault.Invalid, Err: foreignReply(got.StatusCode)}
 	}
 	return reply, got.Header.Get("ETag"), nil

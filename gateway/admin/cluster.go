@@ -13,7 +13,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// Info says what answers.
+// Info identifies the volume behind an endpoint.
 type Info struct {
 	Volume string `json:"volume" doc:"Id of the volume that this endpoint serves."`
 }
@@ -46,7 +46,8 @@ func (t *settingText) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, (*string)(t))
 }
 
-// Schema implements huma.SchemaProvider. Generated clients send numbers.
+// Schema implements huma.SchemaProvider. It declares an integer, so that generated clients send
+// numbers.
 func (settingText) Schema(huma.Registry) *huma.Schema {
 	return &huma.Schema{Type: huma.TypeInteger, Format: "int64"}
 }
@@ -141,7 +142,8 @@ type UserUsage struct {
 
 // UserUsage returns what all buckets of a user use.
 func (m *Manager) UserUsage(ctx context.Context, id cluster.UserID) (UserUsage, error) {
-	if _, err := m.Accounts.Describe(ctx, id); err != nil { // a bill must not say 0
+	// Refuse an unknown user, whose usage would otherwise be billed as 0.
+	if _, err := m.Accounts.Describe(ctx, id); err != nil {
 		return UserUsage{}, err
 	}
 	total, n, err := cluster.ReadUserUsage(ctx, m.Topology, id)

@@ -43,7 +43,8 @@ type HostValue struct {
 	Value string `json:"value"`
 }
 
-// configText is the new value of a setting: a string, a number or a switch.
+// configText is the new value of a setting as text. In JSON it can be a string, a number or a
+// boolean.
 type configText string
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -141,6 +142,7 @@ func (m *Manager) ChangeConfig(ctx context.Context, c stored.Change) error {
 		names = append(names, name)
 	}
 	names = append(names, c.Unset...)
+	// The audit log needs the canonical names, however the caller has spelt them.
 	for i, name := range names {
 		if row, err := stored.Find(name); err == nil {
 			names[i] = row.Name

@@ -12,8 +12,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// deleteUser deletes a user or an account. The history of an account stays, so it first stores the
-// address by which people will ask for that history.
+// deleteUser deletes a user or an account. The usage history of an account outlives it. So the
+// account's address is stored first, and people can still find the history by that address.
 func (m *Manager) deleteUser(ctx context.Context, id cluster.UserID) error {
 	if u, err := m.Accounts.Describe(ctx, id); err == nil && u.Owner == 0 {
 		record := history.DeletedAccount{ID: id, Address: u.Email, Deleted: time.Now().UTC().Truncate(time.Second)}
@@ -31,15 +31,19 @@ func (m *Manager) findDeleted(ctx context.Context, text string) (Who, error) {
 	if err != nil {
 		return Who{}, err
 	}
-	wanted, _ := account.FoldEmail(text) // what is no address equals none
+	// wanted is "" if the text is not a valid address.
+	wanted, _ := account.FoldEmail(text)
 	var found []Who
 	err = history.Reader{Topology: m.Topology}.EachDeletedAccount(ctx, func(d history.DeletedAccount) error {
 		address, _ := account.FoldEmail(d.Address)
-		if !(len(ids) == 1 && ids[0] == d.ID) && (wanted == "" || address != wanted) {
+		matchesID := len(ids) == 1 && ids[0] == d.ID
+		matchesAddress := wanted != "" && address == wanted
+		if !matchesID && !matchesAddress {
 			return nil
 		}
 		_, err := m.Accounts.Describe(ctx, d.ID)
-		if !isMissing(err) { // its deletion has failed
+		// Skip an account that still exists. Its deletion has failed after the record was stored.
+		if !isMissing(err) {
 			return err
 		}
 		found = append(found, Who{ID: d.ID.String(), AccountID: d.ID.String(), Account: d.Address, Deleted: d.Deleted})
@@ -53,12 +57,12 @@ func (m *Manager) findDeleted(ctx context.Context, text string) (Who, error) {
 	case len(found) == 1:
 		return found[0], nil
 	}
-	var ones []string
+	var candidates []string
 	for _, w := range found {
-		ones = append(ones, fmt.Sprintf("%s (deleted %s)", w.ID, w.Deleted.Format(time.RFC3339)))
+		candidates = append(candidates, fmt.Sprintf("%s (deleted %s)", w.ID, w.Deleted.Format(time.RFC3339)))
 	}
 	return Who{}, fault.New(fault.Invalid, "%d deleted accounts had the address %q; write one of their ids: %s",
-		len(found), text, strings.Join(ones, ", "))
+		len(found), text, strings.Join(candidates, ", "))
 }
 
 // checkKnown returns fault.NotFound unless a user exists, or was an account that has been deleted.

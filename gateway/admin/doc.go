@@ -1,15 +1,20 @@
 // Package admin manages users, buckets, limits and settings.
 //
 // [Manager.Handler] serves the management API: JSON under [Prefix], with an OpenAPI document. The
-// commands use the same API: through an endpoint, or in their own process (ostor-s3-admin).
-// legacy.go serves the older calls with ?ostor-... parameters by the same functions.
+// commands use the same API, either through an endpoint or in their own process (ostor-s3-admin).
+// legacy.go serves the older API, whose requests have ?ostor-... parameters, with the same
+// functions.
+//
+// The API's names differ from those of the manual. A [User] is a whole account, an IAM user or a
+// role, and an [Account] is a key set of a user.
 //
 // # Guarantees
 //
-//   - The package authenticates nobody. Its caller names an administrator with [WithRights], or can
-//     read the files of the cluster. Only [RequestsPath] is for others too, with [WithScope].
-//   - Each operation has actions (actions.go), about which it asks the administrator's policies
-//     before it reads or changes anything (permit.go).
+//   - The package authenticates nobody. Its caller either names an administrator with [WithRights],
+//     or is trusted because it can read the files of the cluster. Only [RequestsPath] also serves
+//     customers, whom the caller names with [WithScope].
+//   - Each operation needs certain actions (actions.go). It checks them against the administrator's
+//     policies before it reads or changes anything (permit.go).
 //   - A change is durable when its reply has status 2xx.
 //   - A change can name the version that it is based on (If-Match). Without that, the last change
 //     wins, and changes of different fields never undo each other.
@@ -19,6 +24,6 @@
 // # Goroutines and locks
 //
 // Requests that read the mount do it in a goroutine, and do not wait for it when the mount hangs
-// (mount.go). These goroutines end when the mount answers, and their number is bounded. latest.mu
-// is never held during I/O.
+// (mount.go). These goroutines end when the mount answers, and their number is bounded. The lock
+// latest.mu is never held during I/O.
 package admin

@@ -11,7 +11,8 @@ import (
 	"ostor/internal/iam/adminpolicy"
 )
 
-// explain answers a question about an action of management, and passes the others on.
+// explain says whether somebody may do an action, and why. It decides the actions of the management
+// API itself, and passes all others to Options.Explain.
 func (m *Manager) explain(ctx context.Context, q *Question) (Explanation, error) {
 	actions := adminpolicy.Actions()
 	at := slices.IndexFunc(actions, func(a adminpolicy.Action) bool { return strings.EqualFold(string(a), q.Action) })

@@ -11,14 +11,14 @@ import (
 	"ostor/internal/fault"
 )
 
-// CopyQuery selects versions that lack a copy.
+// CopyQuery selects the versions in a bucket that have not been replicated.
 type CopyQuery struct {
 	Prefix  string `query:"prefix" doc:"Only keys that begin with this text."`
 	Pending bool   `query:"pending" doc:"Also versions that are PENDING."`
 	After   string `query:"after" doc:"The value of next in the page before. Repeat the other parameters."`
 }
 
-// FailedCopy is a version that a destination of replication lacks.
+// FailedCopy is a version that has not been replicated to one of its destinations.
 type FailedCopy struct {
 	Key       string    `json:"key"`
 	VersionID string    `json:"versionId"`
@@ -28,7 +28,9 @@ type FailedCopy struct {
 	Current   bool      `json:"current" doc:"It is the current version of its key."`
 	Lacking   []string  `json:"lacking,omitempty" doc:"Destinations without the version. Others lack a change of it."`
 
-	Version cluster.VersionID `json:"-"` // VersionID can be null, or the id in another store
+	// Version is the internal id. It is needed because VersionID can be "null", or the id that the
+	// version has in another store.
+	Version cluster.VersionID `json:"-"`
 }
 
 // FailedCopyPage has what a search of up to 1000 versions has found.
@@ -38,7 +40,7 @@ type FailedCopyPage struct {
 	Next     string       `json:"next,omitempty" doc:"If there are more: the value of after for the next page."`
 }
 
-// RetryPage says what happened to a page of versions.
+// RetryPage is the result of retrying the replication of a page of versions.
 type RetryPage struct {
 	Searched int    `json:"searched" doc:"Versions in this page, with any status."`
 	Retried  int    `json:"retried" doc:"Versions that are PENDING again, and that gateways copy now."`
@@ -77,7 +79,8 @@ func (m *Manager) findFailedCopies(ctx context.Context, name string, q *CopyQuer
 	return b, page, err
 }
 
-// retryFailedCopies retries a page. One without failed copies has no entry in the audit log.
+// retryFailedCopies retries the failed replications in one page of versions. A page without any
+// gets no entry in the audit log.
 func (m *Manager) retryFailedCopies(ctx context.Context, name string, q *CopyQuery) (page RetryPage, err error) {
 	b, found, err := m.findFailedCopies(ctx, name, q)
 	if err == nil && len(found.Copies) > 0 {
@@ -91,7 +94,8 @@ func (m *Manager) retryFailedCopies(ctx context.Context, name string, q *CopyQue
 	return page, err
 }
 
-// lookAt shows a result in the audit log, for a change that has no state to show.
+// resultState returns a stateFunc that reports the result of a change. It is for changes that have
+// no state to show in the audit log.
 func lookAt[T any](result *T) look {
 	return func(context.Context) (any, error) { return *result, nil }
 }

@@ -37,7 +37,7 @@ type UsagePoint struct {
 	StorageSize int64 `json:"storageTotalBytes,omitempty" doc:"The same for its size."`
 }
 
-// row returns the columns of a CSV file.
+// row returns the point as a row of a CSV file. storage adds the columns of the file system.
 func (p *UsagePoint) row(storage bool) []string {
 	row := []string{p.Time.Format(time.RFC3339)}
 	numbers := []int64{p.Bytes, p.Objects, p.Requests, p.BytesIn, p.BytesOut, p.StorageUsed, p.StorageSize}
@@ -50,7 +50,8 @@ func (p *UsagePoint) row(storage bool) []string {
 	return row
 }
 
-// WriteCSV writes the points with a line of names. storage adds the columns of the file system.
+// WriteCSV writes the points as CSV, with a header row. storage adds the columns of the file
+// system.
 func (h *UsageHistory) WriteCSV(w io.Writer, storage bool) error {
 	out := csv.NewWriter(w)
 	names := []string{"time", "bytes", "objects", "requests", "bytesIn", "bytesOut", "storageUsedBytes",
@@ -58,7 +59,7 @@ func (h *UsageHistory) WriteCSV(w io.Writer, storage bool) error {
 	if !storage {
 		names = names[:6]
 	}
-	_ = out.Write(names) // Error returns the first error
+	_ = out.Write(names) // out.Error below reports a failed write
 	for i := range h.Points {
 		_ = out.Write(h.Points[i].row(storage))
 	}
@@ -74,7 +75,8 @@ type UsageQuery struct {
 	To     time.Time `query:"to" doc:"The default is now."`
 }
 
-// hourlyDays is the longest time for which a history has a point for each hour.
+// hourlyDays is the longest range, in days, for which a history has hourly points instead of daily
+// ones.
 const hourlyDays = 7
 
 func (m *Manager) registerHistory(api huma.API) {
@@ -92,9 +94,11 @@ func (m *Manager) registerHistory(api huma.API) {
 				return nil, err
 			}
 			return &huma.StreamResponse{Body: func(c huma.Context) {
-				if in.Format == "csv" || in.Format == "" && strings.Contains(in.Accept, "text/csv") {
+				acceptsCSV := in.Format == "" && strings.Contains(in.Accept, "text/csv")
+				if in.Format == "csv" || acceptsCSV {
 					c.SetHeader("Content-Type", "text/csv; charset=utf-8")
-					_ = h.WriteCSV(c.BodyWriter(), in.User == "" && in.Bucket == "") // the client has left
+					isWholeVolume := in.User == "" && in.Bucket == ""
+					_ = h.WriteCSV(c.BodyWriter(), isWholeVolume) // fails only if the client has disconnected
 					return
 				}
 				c.SetHeader("Content-Type", "application/json")
@@ -123,12 +127,16 @@ func (m *Manager) UsageHistory(ctx context.Context, q *UsageQuery) (h UsageHisto
 	}
 	step := 24 * time.Hour
 	h = UsageHistory{Step: "day", Points: []UsagePoint{}}
-	if to.Sub(from) <= hourlyDays*step && now.Sub(from) <= 2*hourlyDays*step {
+	isShort := to.Sub(from) <= hourlyDays*step
+	isRecent := now.Sub(from) <= 2*hourlyDays*step
+	if isShort && isRecent {
 		h.Step = "hour"
 		step = time.Hour
 	}
-	// A point belongs to the range in which it begins, so that adjacent ranges share none.
-	from, to = from.Add(step-1).Truncate(step), to.Add(step-1).Truncate(step)
+	// Round both ends up to a whole step. A point then belongs to the range in which it begins, and
+	// adjacent ranges share no point.
+	from = from.Add(step - 1).Truncate(step)
+	to = to.Add(step - 1).Truncate(step)
 	s, storage, err := m.series(ctx, q)
 	if err != nil {
 		return h, err
@@ -147,7 +155,8 @@ func (m *Manager) UsageHistory(ctx context.Context, q *UsageQuery) (h UsageHisto
 	return h.withStorage(storage.Samples(from, to, step, last)), nil
 }
 
-// withStorage adds the size of the storage. It may be known for more or for fewer points.
+// withStorage merges the samples of the file system into the points, by time. Either list may have
+// times that the other lacks.
 func (h UsageHistory) withStorage(storage []history.Sample) UsageHistory {
 	all := []UsagePoint{}
 	for _, p := range storage {
@@ -157,18 +166,19 @@ func (h UsageHistory) withStorage(storage []history.Sample) UsageHistory {
 		}
 		u := UsagePoint{Time: p.Begin}
 		if len(h.Points) > 0 && h.Points[0].Time.Equal(p.Begin) {
-			u, h.Points = h.Points[0], h.Points[1:]
+			u = h.Points[0]
+			h.Points = h.Points[1:]
 		}
 		u.StorageUsed = p.Bytes
-		u.StorageSize = p.Objects
+		u.StorageSize = p.Objects // the history of the storage keeps its size in this field
 		all = append(all, u)
 	}
 	h.Points = append(all, h.Points...)
 	return h
 }
 
-// series returns the history that a query selects, and the history of the storage for the whole
-// volume.
+// series returns the history that a query selects. For a query about the whole volume, it also
+// returns the history of the file system.
 func (m *Manager) series(ctx context.Context, q *UsageQuery) (s, storage history.Series, err error) {
 	r := history.Reader{Topology: m.Topology}
 	switch {
@@ -180,7 +190,9 @@ func (m *Manager) series(ctx context.Context, q *UsageQuery) (s, storage history
 			return s, storage, err
 		}
 		s, err = r.User(ctx, id)
-		if err == nil && len(s.Points) == 0 { // deleted users may have a history
+		// Check that the user exists only if there is no history, because a deleted user keeps
+		// theirs.
+		if err == nil && len(s.Points) == 0 {
 			err = m.checkKnown(ctx, id)
 		}
 		return s, storage, err
@@ -209,7 +221,7 @@ func (m *Manager) forecast(ctx context.Context, c *Capacity) {
 	defer cancel()
 	s, err := history.Reader{Topology: m.Topology}.Storage(ctx)
 	if err != nil {
-		return // the name server is away, which is among the problems
+		return // no forecast; the cluster's problems already show an unreachable name server
 	}
 	if full, perDay, found := s.FullAt(time.Now(), c.FreeBytes); found {
 		c.FullAt = full

@@ -23,7 +23,7 @@ type KeyState struct {
 	Disabled bool `json:"disabled" doc:"The key and its temporary keys are refused. The customer cannot undo it."`
 }
 
-// KeyReissue describes the key that takes the place of another one.
+// KeyReissue describes the new key that replaces a reissued one.
 type KeyReissue struct {
 	Expires   *time.Time `json:"expires,omitempty" doc:"When the new key stops working. Missing: as the old key."`
 	Permanent bool       `json:"permanent,omitempty" doc:"The new key never expires."`

@@ -35,14 +35,15 @@ type KeyEvent struct {
 	ParentKey string    `json:"parentKey,omitempty" doc:"If accessKey is temporary: the key that it stems from."`
 }
 
-// Leftovers is what an access key has left behind.
+// Leftovers lists the changes made with an access key that are still in effect. The operator
+// reviews them after a key has leaked.
 type Leftovers struct {
 	Items    []Leftover `json:"items" doc:"Keys first, then other changes by time, and last objects."`
 	Keys     []string   `json:"keys" doc:"The key, and all keys that stem from it, also deleted ones."`
 	Warnings []string   `json:"warnings" doc:"Why the list may be incomplete."`
 }
 
-// Leftover is a change that still shows in the store.
+// Leftover is a change made with an access key that is still in effect.
 type Leftover struct {
 	Kind    string `json:"kind"`
 	Name    string `json:"name,omitempty" doc:"The id, if the name is not known."`
@@ -59,7 +60,7 @@ type Leftover struct {
 	KeyEvent
 }
 
-// KeyName names an access key in a path. It may be deleted.
+// KeyName names an access key in a path. The key need not exist any more.
 type KeyName struct {
 	Key string `path:"key" maxLength:"128"`
 }
@@ -82,24 +83,26 @@ func (m *Manager) registerKeyPast(api huma.API) {
 		})
 }
 
-// past is the audit log while one request reads it.
+// auditReader holds the state of one request that searches the audit log.
 type past struct {
 	m      *Manager
 	ctx    context.Context
-	known  former.Register
-	damage error // of the hash chains
+	known  former.Register // the keys and entities that the log mentions, also deleted ones
+	damage error           // set if the hash chains of the log are broken
 }
 
 // longestRead bounds the time for reading the whole audit log once.
 const longestRead = 10 * time.Minute
 
-// each calls fn for all entries. Damage is noted, and does not end the reading.
+// each calls fn for all entries of the audit log. If the log is damaged, it sets p.damage and reads
+// on.
 func (p *past) each(fn func(*audit.Entry)) error {
 	log := p.m.Audit
 	if log == nil {
 		return fault.New(fault.NotSupported, "this program has no audit log")
 	}
-	// A short read comes first, so that a mount that hangs is noticed soon.
+	// Read one entry first, with the usual short timeout. Otherwise a hanging mount would only be
+	// noticed after longestRead.
 	_, err := readMount(p.ctx, p.m, func() (audit.Page, error) { return log.Page(audit.Query{Limit: 1}) })
 	if err != nil && !errors.Is(err, fault.Corrupt) {
 		return err
@@ -131,7 +134,8 @@ func (p *past) ownerOf(key string) (string, error) {
 		account.ShownKey(key))
 }
 
-// who returns the names of a user, also of a deleted one. An id stands for a name that is lost.
+// who returns the names of the user with an id, even of a deleted user. If the name is not known
+// any more, it returns the id in its place.
 func (p *past) who(text string) Who {
 	if id, err := userID(text); err == nil {
 		if w, err := p.m.Who(p.ctx, id); err == nil {
@@ -182,7 +186,8 @@ func (m *Manager) keyHistory(ctx context.Context, key string) (h KeyHistory, _ e
 func (m *Manager) leftovers(ctx context.Context, key string, since time.Time) (Leftovers, error) {
 	p := &past{m: m, ctx: ctx}
 	l := Leftovers{Items: []Leftover{}, Warnings: []string{}}
-	keyless := map[string]time.Time{} // by user: their last change whose entry names no key
+	// keyless has, by user, the time of their last change that was logged without an access key.
+	keyless := map[string]time.Time{}
 	err := p.each(func(e *audit.Entry) {
 		p.known.Add(e)
 		if e.User != "" && e.AccessKey == "" && e.State == audit.Done && !e.Time.Before(since) {
@@ -192,6 +197,9 @@ func (m *Manager) leftovers(ctx context.Context, key string, since time.Time) (L
 	if err != nil {
 		return l, err
 	}
+
+	// Find the changes of the key and of the keys that stem from it, and keep those still in
+	// effect.
 	owner, err := p.ownerOf(key)
 	if err != nil {
 		return l, err
@@ -231,7 +239,7 @@ func (m *Manager) leftovers(ctx context.Context, key string, since time.Time) (L
 	return l, err
 }
 
-// describe gives an item the names that people know.
+// describe converts an item into a Leftover, with names in place of ids.
 func (p *past) describe(item *leftover.Item) (Leftover, error) {
 	l := Leftover{Kind: string(item.Kind), Name: item.Name, ID: item.ID, Part: item.Part, Item: item.Item,
 		Change: "changed", ChangedSince: item.ChangedSince, KeyEvent: *p.event(item.Last),
@@ -268,7 +276,8 @@ func (p *past) describe(item *leftover.Item) (Leftover, error) {
 	return l, nil
 }
 
-// namesOfEntity returns no ARN for an entity that is deleted.
+// namesOfEntity returns the name and the ARN of an entity. For a deleted entity the ARN is "", and
+// the name comes from the audit log, or else is the id.
 func (p *past) namesOfEntity(owner, id string) (name, arn string, _ error) {
 	e, _, err := p.m.readEntity(p.ctx, owner, id)
 	if err == nil {
@@ -295,7 +304,8 @@ func (m *Manager) readEntity(ctx context.Context, owner, id string) (*entity.Ent
 	return m.Accounts.Footprint(ctx, cluster.UserID(accountID), cluster.UserID(entityID))
 }
 
-// footprintOf returns today's print of a thing. It is empty if the thing is gone.
+// footprintOf returns the current digests of a thing's parts. They are empty if the thing has been
+// deleted.
 func (m *Manager) footprintOf(ctx context.Context, t footprint.Thing) (footprint.Print, error) {
 	var now look
 	switch t.Kind {

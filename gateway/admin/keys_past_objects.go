@@ -15,17 +15,22 @@ import (
 	"ostor/internal/observe/requests"
 )
 
-// Objects and most new buckets are not in the audit log, because there are too many of them. The
-// access log marks the requests whose effect outlasts their key: see requests.Request.Lasting.
+// Objects and most new buckets are not in the audit log, because there are too many of them.
+// Instead, the access log marks each request whose effect remains after its key is revoked: see
+// requests.Request.Lasting.
 
 const (
-	maxLasting      = 1000 // objects and buckets that one request looks at
-	maxSearchedKeys = 100  // and users: each costs a search of all access logs
-	maxVersions     = 100  // of one object
+	// maxLasting bounds the objects and buckets that one request for leftovers examines.
+	maxLasting = 1000
+	// maxSearchedKeys bounds the keys and users to search for. Each costs a search of all access
+	// logs.
+	maxSearchedKeys = 100
+	// maxVersions bounds the versions that are examined for one object.
+	maxVersions = 100
 )
 
-// addFromAccessLogs adds the buckets that l.Keys and some users have made, and the objects that
-// they have shared or locked.
+// addFromAccessLogs adds to l the buckets that were created, and the objects that were shared or
+// locked, with one of l.Keys or by one of the users.
 func (p *past) addFromAccessLogs(l *Leftovers, users []string, since time.Time) error {
 	if err := p.m.permit(p.ctx, aboutStore, adminpolicy.ServerTrace); err != nil {
 		l.Warnings = append(l.Warnings, "Objects and new buckets are missing: "+Text(err))
@@ -53,6 +58,8 @@ func (p *past) addFromAccessLogs(l *Leftovers, users []string, since time.Time) 
 			l.addBucket(&b, r, event)
 			continue
 		}
+		// If redaction would hide a character appended to the name, it may have cut the name in the
+		// log.
 		if whole := r.Key + "x"; redact.Text(whole) != whole {
 			l.Warnings = append(l.Warnings, "The access log hides the end of a name, so check these objects yourself: "+
 				r.Bucket+"/"+r.Key)
@@ -70,7 +77,8 @@ func (p *past) addFromAccessLogs(l *Leftovers, users []string, since time.Time) 
 const noAccessLog = "No access log was searched, so new buckets and the ACLs and locks of objects are missing. " +
 	"The setting access-log turns it on."
 
-// lastingRequests returns one request for each bucket and object, the oldest first. It adds
+// lastingRequests searches the access logs for requests with lasting effects. It returns one
+// request for each bucket and object, the oldest first. If the result may be incomplete, it adds
 // warnings to l.
 func (p *past) lastingRequests(l *Leftovers, users []string, since time.Time) (found []requests.Request, _ error) {
 	ask := func(ctx context.Context, q *requests.Query) (requests.Answer, error) {
@@ -121,7 +129,7 @@ func (p *past) lastingRequests(l *Leftovers, users []string, since time.Time) (f
 	return found, nil
 }
 
-// gapsOf says what a finished search has missed.
+// gapsOf returns warnings about the hosts and logs that a finished search could not cover.
 func gapsOf(s *requests.Search) (gaps []string) {
 	for _, silent := range s.Silent {
 		gaps = append(gaps, "Objects may be missing. No answer from "+silent)
@@ -132,9 +140,11 @@ func gapsOf(s *requests.Search) (gaps []string) {
 	return append(gaps, s.Gaps()...)
 }
 
-// addBucket adds a bucket that a request has made, unless the audit log has had it too.
+// addBucket adds a bucket that a request has created, unless it is listed already from the audit
+// log.
 func (l *Leftovers) addBucket(b *cluster.Bucket, r *requests.Request, event KeyEvent) {
-	// CreateBucket also succeeds for a bucket that the account has already.
+	// CreateBucket also succeeds for a bucket that the account has already. So a bucket that is
+	// older than the request was not created by it.
 	isOlder := b.Created.Before(r.Time.Add(-time.Second))
 	isListed := slices.ContainsFunc(l.Items, func(item Leftover) bool {
 		return item.ID == b.ID.String() && item.Part == ""
@@ -145,8 +155,8 @@ func (l *Leftovers) addBucket(b *cluster.Bucket, r *requests.Request, event KeyE
 	}
 }
 
-// leftOnObject returns an item for the ACL, the retention and the legal hold of an object, each
-// with the newest version that has one.
+// leftOnObject returns up to three items for an object: for its ACL, its retention and its legal
+// hold. Each item names the newest version that has this setting.
 func (p *past) leftOnObject(b *cluster.Bucket, key string, event KeyEvent) (items []Leftover, _ error) {
 	page, err := listing.Versions(p.ctx, p.m.Topology,
 		cluster.ListVersionsRequest{Bucket: b.ID, Prefix: key, Limit: maxVersions})
@@ -178,7 +188,8 @@ func (p *past) leftOnObject(b *cluster.Bucket, key string, event KeyEvent) (item
 	return items, nil
 }
 
-// lastingParts returns what lets others use a version, or keeps its owner from deleting it.
+// lastingParts returns the settings of a version that let others use it, or keep its owner from
+// deleting it: "acl", "retention" and "legal-hold".
 func lastingParts(e *cluster.Entry) (parts []string) {
 	if cluster.GetAttribute(e.Attrs, cluster.AttrACL) != nil { // a private ACL is not stored
 		parts = append(parts, "acl")

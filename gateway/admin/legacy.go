@@ -22,8 +22,8 @@ import (
 // Older billing systems use requests such as PUT /?ostor-users&emailAddress=user@email.com. The
 // first parameter selects the resource. Numbers in replies are strings, as these systems expect.
 
-// Query has the parameters of a request. If it also has a method Names() []string that lists them,
-// misspelt ones are refused.
+// Query has the parameters of a request to the older API. If it also has a method Names() []string
+// that lists the parameters, ServeLegacy refuses misspelt ones.
 type Query interface {
 	Lookup(name string) (value string, given bool)
 }
@@ -41,8 +41,9 @@ func IsLegacy(parameter string) bool {
 	return len(parameter) >= len(prefix) && strings.EqualFold(parameter[:len(prefix)], prefix)
 }
 
-// ServeLegacy answers a request, and writes the reply to w: JSON, or nothing. resource is the first
-// parameter. After an error the reply is incomplete.
+// ServeLegacy answers a request of the older API, and writes the reply to w: JSON, or nothing.
+// resource is the name of the first parameter, such as ostor-users. After an error the reply is
+// incomplete.
 func (m *Manager) ServeLegacy(ctx context.Context, resource, method string, q Query, w io.Writer) error {
 	calls := legacyCalls[resource]
 	if calls == nil {
@@ -66,8 +67,8 @@ func (m *Manager) ServeLegacy(ctx context.Context, resource, method string, q Qu
 	return b.Flush()
 }
 
-// replyBuffer is how much of a reply is held back. If an error comes before that, the client gets
-// an error document.
+// replyBuffer is how many bytes of a reply are buffered. If an error occurs before the buffer is
+// full, the client gets an error document instead of a truncated reply.
 const replyBuffer = 64 << 10
 
 // list writes a JSON list. next returns the items of the next page, and whether there are more.
@@ -112,7 +113,8 @@ func write(w io.Writer, v any) error {
 	return e.Encode(v)
 }
 
-// user returns the id of the user that emailAddress or id names, 0 for none.
+// user returns the id of the user that the parameter emailAddress or id names. It returns 0 if the
+// request has neither.
 func (q *Legacy) user(ctx context.Context) (cluster.UserID, error) {
 	email, byEmail := q.Lookup("emailAddress")
 	text, byID := q.Lookup("id")
@@ -154,19 +156,20 @@ type LegacyKey struct {
 	AWSSecretAccessKey string `json:",omitempty"`
 }
 
-// LegacyOwner is an account in the older API.
+// LegacyOwner is a key set in the older API, which calls it an account.
 type LegacyOwner struct {
 	Name          string
 	AWSAccessKeys []LegacyKey
 }
 
-// LegacySpace says what a user uses: bytes now, and in the last hour their largest number and their
-// sum over time in byte hours.
+// LegacySpace is a user's storage usage in the older API. SizeCurr is the current number of bytes.
+// LastTs identifies the last hour, SizeHMax is the peak of bytes in that hour, and SizeHInt the
+// byte hours.
 type LegacySpace struct {
 	LastTs, SizeCurr, SizeHMax, SizeHInt string
 }
 
-// noOwner is the owner of root users.
+// noOwner is the owner id that the older API shows for root users.
 const noOwner = "0000000000000000"
 
 // LegacyUserOf returns a user as the older API lists it, without keys.
@@ -196,7 +199,7 @@ func LegacyKeys(keys []Key) []LegacyKey {
 	return all
 }
 
-// full adds keys and accounts to a user.
+// legacyUserWithKeys returns a user as the older API shows a single one: with keys and key sets.
 func full(u *User) LegacyUser {
 	out := LegacyUserOf(u)
 	keys := LegacyKeys(u.Keys)
@@ -204,7 +207,9 @@ func full(u *User) LegacyUser {
 	for _, a := range u.Accounts {
 		accounts = append(accounts, LegacyOwner{a.Name, LegacyKeys(a.Keys)})
 	}
-	out.AWSAccessKeys, out.Accounts, out.AccountCount = &keys, &accounts, strconv.Itoa(len(accounts))
+	out.AWSAccessKeys = &keys
+	out.Accounts = &accounts
+	out.AccountCount = strconv.Itoa(len(accounts))
 	return out
 }
 
@@ -288,6 +293,8 @@ func (q *Legacy) changeUser(ctx context.Context, w *bufio.Writer) error {
 	if err != nil {
 		return err
 	}
+
+	// Reply with the whole user, and with the secret of the new key.
 	found, err := q.manager.read(ctx, id)
 	if err != nil {
 		return err
@@ -335,10 +342,11 @@ func (q *Legacy) deleteAccount(ctx context.Context, _ *bufio.Writer) error {
 	return q.manager.DeleteAccount(ctx, id, q.get("accountName"))
 }
 
-// legacyBucket is a bucket in the older API. Its numbers are numbers.
+// legacyBucket is a bucket in the older API. Unlike in most other replies, its numbers are not sent
+// as strings.
 type legacyBucket struct {
 	Name    string     `json:"name"`
-	Epoch   int64      `json:"epoch"` // tells a bucket from a deleted one of this name
+	Epoch   int64      `json:"epoch"` // the creation time; distinguishes buckets that had the same name
 	Created string     `json:"creation_date"`
 	Owner   string     `json:"owner_id"`
 	Size    legacySize `json:"size"`
@@ -351,7 +359,7 @@ type legacySize struct {
 	Hour    int64  `json:"last_ts"`
 }
 
-// errNoUsage is the error of requests that are about nothing else.
+// errNoUsage fails a request for the usage of buckets while a name server cannot report it.
 var errNoUsage = fault.New(fault.Unavailable,
 	"a name server does not say at the moment what the buckets use: try again later")
 
@@ -375,7 +383,7 @@ func (q *Legacy) getBuckets(ctx context.Context, w *bufio.Writer) error {
 		}
 		for _, bucket := range page.Buckets {
 			u := bucket.Usage
-			if u == nil { // a bill must not say 0
+			if u == nil { // fail, or the bucket would be billed as empty
 				return nil, false, errNoUsage
 			}
 			size := legacySize{u.TotalBytes, &u.LastHour.PeakBytes, &u.LastHour.AverageBytes,
@@ -392,19 +400,22 @@ func (q *Legacy) getBuckets(ctx context.Context, w *bufio.Writer) error {
 	})
 }
 
-// limited is what limits are for: a user, a bucket, or everybody without limits of their own.
+// limitScope says whose limits a request is about: those of a user, of a bucket, or the defaults.
 type limited struct {
 	kind   string // "user" or "bucket"
 	user   cluster.UserID
 	bucket string
 }
 
+// limitScope returns whose limits the parameters of the request name.
 func (q *Legacy) limited(ctx context.Context) (l limited, err error) {
 	named := 0
 	for _, name := range []string{"emailAddress", "id", "bucket", "default"} {
 		value, given := q.Lookup(name)
-		if given && (name != "default" || !q.has("ops") || value == "user" || value == "bucket") {
-			named++ // &ops&default=5 sets a limit of that name
+		// In &ops&default=5, default is the name of a limit, and does not select the defaults.
+		isLimitName := name == "default" && q.has("ops") && value != "user" && value != "bucket"
+		if given && !isLimitName {
+			named++
 		}
 	}
 	if named != 1 {
@@ -464,7 +475,8 @@ func (m *Manager) changeLimits(ctx context.Context, of limited, c limits.Change)
 	return err
 }
 
-// limits returns what a request about limits is about, and the limits that apply.
+// limits returns whose limits a request is about, and the limits that apply to them now. It checks
+// that the caller may read them.
 func (q *Legacy) limits(ctx context.Context) (of limited, now limits.Values, err error) {
 	of, err = q.limited(ctx)
 	if err != nil {
@@ -490,8 +502,9 @@ func (q *Legacy) getLimits(ctx context.Context, w *bufio.Writer) error {
 	})
 }
 
-// putLimits sets limits in one of two forms: &ops&get=1&put=2, which resets what it does not name,
-// and &limit-type=ops&limit-resource=get&limit-value=1.
+// putLimits sets limits. The request has one of two forms. &ops&get=1&put=2 sets several limits,
+// and resets the other limits of operations. &limit-type=ops&limit-resource=get&limit-value=1 sets
+// a single limit.
 func (q *Legacy) putLimits(ctx context.Context, _ *bufio.Writer) error {
 	of, err := q.limited(ctx)
 	if err != nil {
@@ -519,15 +532,17 @@ func (q *Legacy) putLimits(ctx context.Context, _ *bufio.Writer) error {
 	}
 	given := false
 	for name, field := range names {
-		if text, ok := q.Lookup(name); !ok {
+		text, ok := q.Lookup(name)
+		if !ok {
 			if kind == "ops" {
 				c[field] = nil
 			}
-		} else if err := c.Set(kind, name, text); err != nil {
-			return err
-		} else {
-			given = true
+			continue
 		}
+		if err := c.Set(kind, name, text); err != nil {
+			return err
+		}
+		given = true
 	}
 	if !given {
 		return fault.New(fault.Invalid, "name at least one of %s, with a number",

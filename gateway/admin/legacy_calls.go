@@ -8,15 +8,16 @@ import (
 	may "ostor/internal/iam/adminpolicy"
 )
 
-// legacyCall is a method of a resource of the older API. The caller needs one of its actions for
-// what the request is about. If there are several, serve asks again.
+// legacyCall implements one HTTP method of a resource of the older API. To be admitted, the caller
+// needs at least one of actions on the subject that about returns. If there are several actions,
+// serve checks the exact one.
 type legacyCall struct {
 	serve   func(*Legacy, context.Context, *bufio.Writer) error
 	about   func(*Legacy) subject
 	actions []may.Action
 }
 
-// legacyCalls are the resources, and the call for each method.
+// legacyCalls has the calls of the older API, by resource and HTTP method.
 var legacyCalls = map[string]map[string]legacyCall{
 	"ostor-users": {
 		http.MethodGet:    {(*Legacy).getUsers, namedUser, []may.Action{may.ListAccounts, may.GetAccount}},
@@ -59,8 +60,9 @@ var (
 
 func wholeStore(*Legacy) subject { return aboutStore }
 
-// namedUser returns the user that the parameters name. If they name nobody who exists, the call
-// says so to a caller who may do its action in the whole store.
+// namedUser returns the user that the parameters name as the subject of the request. If they name
+// no existing user, the subject is the whole store. So only a caller who is allowed the action on
+// the whole store learns that the user is missing.
 func namedUser(q *Legacy) subject {
 	return func(ctx context.Context) (may.Target, error) {
 		id, err := q.user(ctx)
@@ -71,7 +73,8 @@ func namedUser(q *Legacy) subject {
 	}
 }
 
-// namedLimited is namedUser for a request about limits.
+// namedLimited returns the user or bucket whose limits a request names as its subject. Like
+// namedUser, it falls back on the whole store.
 func namedLimited(q *Legacy) subject {
 	return func(ctx context.Context) (may.Target, error) {
 		of, err := q.limited(ctx)
@@ -82,7 +85,8 @@ func namedLimited(q *Legacy) subject {
 	}
 }
 
-// unlessMistake drops an error that the request has caused, and that its call will meet again.
+// unlessClientError returns err, or nil if the request itself has caused it. The operation meets
+// such an error again and reports it, after the caller has been authorized.
 func unlessMistake(err error) error {
 	if StatusOf(err) < http.StatusInternalServerError {
 		return nil
@@ -100,7 +104,7 @@ func (m *Manager) aboutLimited(of limited) subject {
 	return aboutStore
 }
 
-// reading returns the action that shows these limits.
+// reading returns the action that a caller needs to read these limits.
 func (l limited) reading() may.Action {
 	switch {
 	case l.bucket != "":

@@ -21,8 +21,9 @@ var legacyParameters = map[string]string{
 	"ostor-settings": "name value",
 }
 
-// checkParameters refuses a request that would do something else than it says. Billing systems may
-// add parameters of their own, so an unknown one is refused only if it is nearly a known one.
+// checkParameters refuses a request with a misspelt or contradictory parameter, which would
+// otherwise be ignored silently. Billing systems may add parameters of their own, so an unknown
+// name is refused only if it looks like a typo of a known one.
 func (q *Legacy) checkParameters(resource string) error {
 	known := strings.Fields(legacyParameters[resource])
 	if all, ok := q.Query.(interface{ Names() []string }); ok {
@@ -42,7 +43,8 @@ func (q *Legacy) checkParameters(resource string) error {
 	return nil
 }
 
-// checkOneChange refuses several changes of a user, and a switch whose value says no.
+// checkOneChange refuses a request that asks for several changes of a user at once. It also refuses
+// a switch with a false value, such as disable=false, because only a switch's presence counts.
 func (q *Legacy) checkOneChange() error {
 	given := slices.DeleteFunc([]string{"genKey", "revokeKey", "disable", "enable"},
 		func(name string) bool { return !q.has(name) })
@@ -70,17 +72,22 @@ func (q *Legacy) checkOneKind() error {
 	return nil
 }
 
-// isTypo reports whether two names differ in case, in one letter, or in the order of two letters.
+// isTypo reports whether two names differ at most in case, in one letter, or in the order of two
+// adjacent letters.
 func isTypo(a, b string) bool {
 	a, b = strings.ToLower(a), strings.ToLower(b)
 	if min(len(a), len(b)) <= 2 { // most short names are one letter from each other
 		return a == b
 	}
+
+	// Strip the common prefix and suffix, and look at what is left.
 	for a != "" && b != "" && a[0] == b[0] {
 		a, b = a[1:], b[1:]
 	}
 	for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
 		a, b = a[:len(a)-1], b[:len(b)-1]
 	}
-	return len(a) <= 1 && len(b) <= 1 || len(a) == 2 && b == a[1:]+a[:1]
+	differInOneLetter := len(a) <= 1 && len(b) <= 1
+	haveSwappedLetters := len(a) == 2 && b == a[1:]+a[:1]
+	return differInOneLetter || haveSwappedLetters
 }

@@ -45,8 +45,8 @@ func (m *Manager) registerLoad(api huma.API) {
 		})
 }
 
-// currentLoad returns a measurement that is some seconds old at most. All callers share it, so the
-// hosts get the same number of questions however many people watch.
+// currentLoad returns a recent measurement of the load. All callers share one measurement, so the
+// hosts are polled equally often however many people watch.
 func (m *Manager) currentLoad(ctx context.Context) (ClusterLoad, error) {
 	if m.Load == nil {
 		return ClusterLoad{}, fault.New(fault.NotSupported, "this program can't measure the load of the cluster")

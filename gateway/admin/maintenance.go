@@ -76,8 +76,8 @@ func (m *Manager) findHost(ctx context.Context, text string) (id cluster.HostID,
 	return cluster.HostID(number), found[0].Name, err
 }
 
-// AnnounceMaintenance lets the maintenance of a host last for some time from now on. name is for
-// the audit log.
+// AnnounceMaintenance announces that a host is in maintenance for the duration d, from now on. name
+// is the host's name, for the audit log.
 func (m *Manager) AnnounceMaintenance(ctx context.Context, host cluster.HostID, name string, d time.Duration) (
 	Maintenance, error) {
 	if err := maintenance.Check(d); err != nil {
@@ -89,7 +89,8 @@ func (m *Manager) AnnounceMaintenance(ctx context.Context, host cluster.HostID, 
 	return Maintenance{Host: host.String(), HostName: name, Until: until}, err
 }
 
-// EndMaintenance ends the maintenance of a host, if it has one. name is for the audit log.
+// EndMaintenance ends the maintenance of a host, if it has one. name is the host's name, for the
+// audit log.
 func (m *Manager) EndMaintenance(ctx context.Context, host cluster.HostID, name string) error {
 	return m.changeMaintenance(ctx, "end-maintenance", host, name,
 		func() error { return maintenance.End(m.Mount, host) })
@@ -104,10 +105,10 @@ func (m *Manager) changeMaintenance(ctx context.Context, action string, host clu
 	if subject == "" {
 		subject = host.String()
 	}
-	look := func(context.Context) (any, error) {
+	state := func(context.Context) (any, error) {
 		ends, err := maintenance.Read(m.Mount, time.Now())
 		return seen{value: Maintenance{Host: host.String(), HostName: name, Until: ends[host].UTC()}}, err
 	}
 	defer m.cluster.expire()
-	return m.change(ctx, action, subject, look, do)
+	return m.change(ctx, action, subject, state, do)
 }

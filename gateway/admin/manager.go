@@ -35,46 +35,49 @@ type Settings interface {
 	PutSettings(changes ...discovery.Setting) (discovery.Settings, error)
 }
 
-// Options of New. All are required, unless they say what nil means.
+// Options configure a [Manager]. All fields are required, unless their comment says what nil means.
 type Options struct {
 	Volume   cluster.ServiceID
 	Topology cluster.Topology
 	Accounts *account.Accounts
 	Settings Settings
-	Config   *stored.Store // has all settings of the cluster, with those for its hosts; nil = not supported
+	Config   *stored.Store // all settings of the cluster, also those for its hosts; nil = not supported
 	Traffic  traffic.Periods
-	Mount    fsbackend.FS // has what backups have recorded; nil = not supported
-	// Cluster describes the cluster. It may be slow, or hang with the mount. Package daemon has it.
-	// nil = not supported
+	Mount    fsbackend.FS // the store, with the records of backups and maintenance; nil = not supported
+	// Cluster describes the cluster. It may be slow, and hangs if the mount does. Package daemon
+	// implements it. nil = not supported
 	Cluster func(ctx context.Context) (Cluster, error)
-	// Jobs lists the background jobs of the cluster, and may hang in the same way. nil = not
+	// Jobs lists the background jobs of the cluster. It hangs if the mount does. nil = not
 	// supported
 	Jobs func(ctx context.Context) (JobList, error)
-	// Load measures what the hosts do at the moment, and may hang in the same way. Its calls do not
-	// overlap. nil = not supported
+	// Load measures the current load of the hosts. It hangs if the mount does. The Manager never
+	// calls it concurrently. nil = not supported
 	Load func(ctx context.Context) (ClusterLoad, error)
-	// Requests asks all gateways what they have answered. It takes some seconds at most, also when
-	// the mount hangs. nil = not supported
+	// Requests asks all gateways for the requests that they have answered. It returns within some
+	// seconds, even if the mount hangs. nil = not supported
 	Requests func(ctx context.Context, q *requests.Question) (requests.Answer, error)
-	// DeleteBucket deletes a bucket with its content. Package intent has it.
+	// DeleteBucket deletes a bucket, with its content if force is set. Package intent implements
+	// it.
 	DeleteBucket func(ctx context.Context, b cluster.Bucket, force bool) error
-	// Explain says who may do what. Package gateway has it.
+	// Explain says whether somebody may do an action, and why. Package gateway implements it.
 	Explain func(ctx context.Context, q *Question) (Explanation, error)
-	// TryTarget sends a test event. Package notify has it.
+	// TryTarget sends a test event to a target. Package notify implements it.
 	TryTarget func(ctx context.Context, t *account.Target) error
-	// WithTarget returns the new replication of a bucket, with a destination on another server. It
-	// checks that server. ReplicateOld lets a page of objects be copied. Package gateway has them.
+	// WithTarget returns a bucket's replication attribute with a destination on another server
+	// added. It checks that server first. ReplicateOld starts the replication of a page of existing
+	// objects. Package gateway implements both.
 	WithTarget   func(ctx context.Context, b *cluster.Bucket, t *ReplicationTarget) ([]byte, error)
 	ReplicateOld func(ctx context.Context, b *cluster.Bucket, after string) (ReplicationPage, error)
-	// FailedCopies searches a page of versions, and RetryCopies lets the versions that it has found
-	// be copied. Package gateway has them. nil = not supported
+	// FailedCopies searches a page of versions for failed replications, and RetryCopies replicates
+	// the versions that it has found again. Package gateway implements both. nil = not supported
 	FailedCopies func(ctx context.Context, b *cluster.Bucket, q *CopyQuery) (FailedCopyPage, error)
 	RetryCopies  func(ctx context.Context, b *cluster.Bucket, found []FailedCopy) (RetryPage, error)
 
 	Tenants *iam.Service // manages the accounts of customers. Package gateway sets it
 
-	Audit *audit.Log // gets all changes; nil = none
-	// Secrets returns whether replies have the secret keys that were made earlier. nil = no
+	Audit *audit.Log // records all changes; nil = no audit log
+	// Secrets reports whether replies include the secrets of existing keys, not only of new ones.
+	// nil = they do not
 	Secrets func() bool
 }
 
@@ -84,8 +87,8 @@ type Manager struct {
 	handler    http.Handler
 	cluster    latest[Cluster]
 	load       latest[ClusterLoad]
-	mountReads chan struct{} // see readMount
-	askers     chan struct{} // see AskRequests
+	mountReads chan struct{} // a semaphore for the goroutines of readMount
+	askers     chan struct{} // a semaphore for customers' calls of AskRequests
 
 	largeAnswers answerLimiter // see awaitLargeAnswer
 }
@@ -150,7 +153,8 @@ func (m *Manager) register(mux *http.ServeMux) huma.API {
 	return api
 }
 
-// refuseVersion refuses the header If-Match where it would have no effect.
+// refuseVersion returns a middleware that refuses the header If-Match. It guards the operations
+// that would otherwise ignore the header.
 func refuseVersion(api huma.API) func(huma.Context, func(huma.Context)) {
 	return func(ctx huma.Context, next func(huma.Context)) {
 		if ctx.Header("If-Match") == "" {
@@ -161,8 +165,8 @@ func refuseVersion(api huma.API) func(huma.Context, func(huma.Context)) {
 	}
 }
 
-// operation registers one operation. Its id is also the name in the audit log, and needs a row in
-// actionsOf.
+// operation registers one operation of the API. Its id is also its name in the audit log, and must
+// be listed in actionsOf.
 func operation[I, O any](api huma.API, id, method, path, summary string, status int,
 	do func(ctx context.Context, in *I) (*O, error), more ...func(*huma.Operation)) {
 	var middlewares huma.Middlewares
@@ -189,8 +193,8 @@ func operation[I, O any](api huma.API, id, method, path, summary string, status 
 
 type causeKey struct{}
 
-// WithCause returns a context for requests in the same process. If a request fails, its error is
-// stored in cause.
+// WithCause returns a context for a caller that sends requests within the same process. If a
+// request fails, the original Go error is stored in *cause.
 func WithCause(ctx context.Context, cause *error) context.Context {
 	return context.WithValue(ctx, causeKey{}, cause)
 }
@@ -240,7 +244,7 @@ func StatusOf(err error) int {
 // Text returns the text of an error without the names of packages at its beginning.
 func Text(err error) string { return fault.ForUsers(err) }
 
-// Version is the header by which a change names the version that it is based on.
+// Version holds the header If-Match, by which a change names the ETag that it is based on.
 type Version struct {
 	IfMatch string `header:"If-Match" doc:"ETag of what you read. If it is outdated, nothing changes: status 412."`
 }

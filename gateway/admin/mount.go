@@ -9,23 +9,25 @@ import (
 	"ostor/internal/fault"
 )
 
-// A mount can hang, and then a read of it never returns. Requests must not wait for that.
+// A mount can hang, and then a read of it blocks indefinitely. This file keeps requests from
+// blocking with it.
 
-// latest keeps the last result of a slow read. One read runs at a time. Its goroutine ends when the
-// mount answers.
+// latest caches the last result of a slow read. Only one read runs at a time, in a goroutine that
+// ends when the mount answers.
 type latest[T any] struct {
 	mu      sync.Mutex
 	value   T
 	err     error
-	expired bool          // value was read before a change
+	expired bool          // expire was called, so value may be outdated
 	at      time.Time     // when the read of value began; zero = never
 	begun   time.Time     // when the running read began
-	running chan struct{} // closed at its end; nil = none runs
+	running chan struct{} // closed when the running read ends; nil if no read runs
 }
 
-// get returns the result of read, which is less than clusterAge old. If read takes long or fails,
-// it returns the last result and its age. Without a result, value is zero, and age is the time
-// since read began.
+// get returns the cached result of read if it is younger than clusterAge. Otherwise it starts a
+// read and waits for a limited time. If the read is slow or fails, get returns the last result. age
+// is the age of the returned result. If there has never been one, value is zero, and age is the
+// time since the read began.
 func (l *latest[T]) get(ctx context.Context, read func(context.Context) (T, error)) (value T, age time.Duration,
 	err error) {
 	l.mu.Lock()
@@ -39,6 +41,8 @@ func (l *latest[T]) get(ctx context.Context, read func(context.Context) (T, erro
 		l.expired = false
 		go l.read(context.WithoutCancel(hold.Without(ctx)), read)
 	}
+
+	// Wait longer if there is no result to fall back on, or if it is about to become too old.
 	wait := clusterWait
 	if l.at.IsZero() || time.Since(l.at) >= clusterDoubt-clusterWait {
 		wait = clusterFirst
@@ -53,7 +57,7 @@ func (l *latest[T]) get(ctx context.Context, read func(context.Context) (T, erro
 	case <-ctx.Done():
 	}
 	l.mu.Lock()
-	if l.running != done {
+	if l.running != done { // the read that we waited for has finished
 		err = l.err
 	}
 	if l.at.IsZero() {
@@ -83,17 +87,17 @@ func (l *latest[T]) read(ctx context.Context, read func(context.Context) (T, err
 }
 
 const (
-	maxMountReads = 8 // at a time, for all requests
+	maxMountReads = 8 // the most reads that run at a time, for all requests together
 	mountWait     = 10 * time.Second
 )
 
-// readMount calls read, but does not wait for a mount that hangs. The goroutine of read ends when
-// the mount answers. There are maxMountReads at most.
+// readMount calls read in a goroutine, and returns errHangs if that takes longer than mountWait.
+// The goroutine ends only when the mount answers, so at most maxMountReads run at a time.
 func readMount[T any](ctx context.Context, m *Manager, read func() (T, error)) (T, error) {
 	return readMountWithin(ctx, m, mountWait, read)
 }
 
-// readMountWithin is readMount for a read that may take another time.
+// readMountWithin is like readMount, but with the timeout wait.
 func readMountWithin[T any](ctx context.Context, m *Manager, wait time.Duration, read func() (T, error)) (T, error) {
 	type result struct {
 		value T

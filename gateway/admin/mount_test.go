@@ -23,6 +23,8 @@ func TestHangingMount(t *testing.T) {
 			<-hang
 			return Cluster{Time: time.Now(), State: "well", Hosts: []Host{{ID: "1"}}}, failure
 		}})
+		// ask checks the state and the number of hosts in a description, and that it comes within
+		// most.
 		ask := func(state string, hosts int, most time.Duration) {
 			t.Helper()
 			begun := time.Now()
@@ -35,24 +37,30 @@ func TestHangingMount(t *testing.T) {
 		ask(StateUnknown, 0, 0)
 		close(hang)
 		synctest.Wait()
-		time.Sleep(clusterAge) // what was read began so long ago
+		time.Sleep(clusterAge) // the age of a description counts from the start of its read
 		ask("well", 1, 0)
 		ask("well", 1, 0)
 		if reads != 2 {
 			t.Errorf("it was read %d times, want 2", reads)
 		}
+
+		// While the mount hangs again, requests get the last description until that is too old.
 		hang = make(chan struct{})
 		time.Sleep(clusterAge)
-		ask("well", 1, clusterWait) // the last state
+		ask("well", 1, clusterWait)
 		time.Sleep(clusterUnknown)
 		ask(StateUnknown, 1, 0)
 		close(hang)
 		synctest.Wait()
+
+		// A mount that fails makes the state unknown at once.
 		time.Sleep(clusterAge)
 		failure = errors.New("input/output error")
 		ask(StateUnknown, 1, 0)
 		failure = nil
 		ask("well", 1, 0)
+
+		// Hanging reads use up the limit of readMount, until the mount answers.
 		hang = make(chan struct{})
 		for range maxMountReads {
 			go func() {

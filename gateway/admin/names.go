@@ -29,8 +29,9 @@ type Who struct {
 	Deleted time.Time `json:"deleted,omitzero" doc:"When the account was deleted. Its history of usage stays."`
 }
 
-// String returns the address of an account, or ACCOUNT/NAME. [Manager.FindWho] takes both.
-// Customers choose names, so escape the result for a terminal.
+// String returns the address of an account, or ACCOUNT/NAME for a user or role. [Manager.FindWho]
+// accepts both forms. Customers choose the names, so escape the result before printing it to a
+// terminal.
 func (w Who) String() string {
 	if w.User == "" {
 		return w.Account
@@ -46,7 +47,7 @@ func (w Who) IsQualified(text string) bool {
 	})
 }
 
-// Who returns the names of a user whose account has an address.
+// Who returns the names of the user. address is the e-mail address of the user's account.
 func (u *User) Who(address string) Who {
 	w := Who{ID: u.ID, AccountID: cmp.Or(u.Owner, u.ID), Account: address}
 	if u.Owner != "" {
@@ -55,8 +56,8 @@ func (u *User) Who(address string) Who {
 	return w
 }
 
-// UserName returns the name in the address that ostor makes up for a user or role of an account.
-// Any other address is its own name.
+// UserName extracts the name from the address that ostor makes up for a user or role of an account.
+// It returns any other address unchanged.
 func UserName(address, accountID string) (name string, role bool) {
 	if name, ok := strings.CutSuffix(address, "@roles."+accountID); ok {
 		return name, true
@@ -64,7 +65,8 @@ func UserName(address, accountID string) (name string, role bool) {
 	return strings.TrimSuffix(address, "@"+accountID), false
 }
 
-// Who returns the names of an id, or fault.NotFound. It reads at most two records.
+// Who returns the names of the account, user or role with an id, or fault.NotFound. It reads at
+// most two records.
 func (m *Manager) Who(ctx context.Context, id cluster.UserID) (Who, error) {
 	u, err := m.Accounts.Describe(ctx, id)
 	if err != nil {
@@ -85,13 +87,14 @@ func (m *Manager) Who(ctx context.Context, id cluster.UserID) (Who, error) {
 // that account and its users count. It returns fault.NotFound, or fault.Invalid with the candidates
 // if there are several.
 //
-// An id wins over an address, and an address over the rest. Customers choose names and keys, and
-// must not be able to hide somebody else with them. Nor must they get what was meant for a mistyped
-// address, so a name or key with an @ finds nobody without its account.
+// An id wins over an address, and an address over the other forms. Customers choose names and keys,
+// and must not be able to impersonate somebody else with them. A customer could also choose a name
+// that looks like a mistyped address. So a name or key with an @ matches only together with its
+// account.
 func (m *Manager) FindWho(ctx context.Context, text string, within cluster.UserID) (Who, error) {
 	for _, by := range []struct {
 		find   func(context.Context, string) ([]cluster.UserID, error)
-		chosen bool // by customers
+		chosen bool // customers choose the texts that find matches
 	}{{byID, false}, {m.byAddress, false}, {m.byARN, false}, {m.byKeyOrName, true}} {
 		ids, err := by.find(ctx, text)
 		if err != nil {
@@ -121,9 +124,12 @@ func (m *Manager) FindWho(ctx context.Context, text string, within cluster.UserI
 	return Who{}, fault.New(fault.NotFound, "no account or user has the address, name, access key or id %q", text)
 }
 
-// withID matches a candidate in the text of [errAmbiguous].
+// withID matches the suffix " (id ...)" of a candidate that [errAmbiguous] lists. So people can
+// paste such a candidate.
 var withID = regexp.MustCompile(` \(id ([0-9a-f]{16})\)$`)
 
+// byID returns the id in a text, if it has one with all 16 digits. It does not check that the user
+// exists.
 func byID(_ context.Context, text string) ([]cluster.UserID, error) {
 	if m := withID.FindStringSubmatch(text); m != nil {
 		text = m[1]
@@ -134,16 +140,20 @@ func byID(_ context.Context, text string) ([]cluster.UserID, error) {
 	return nil, nil
 }
 
+// byAddress returns the user who has an e-mail address, or nothing.
 func (m *Manager) byAddress(ctx context.Context, text string) ([]cluster.UserID, error) {
 	id, err := m.Accounts.FindEmailID(ctx, text)
-	if isMissing(err) || errors.Is(err, fault.Invalid) && !errors.Is(err, account.ErrAmbiguousEmail) {
+	isNoAddress := errors.Is(err, fault.Invalid) && !errors.Is(err, account.ErrAmbiguousEmail)
+	if isMissing(err) || isNoAddress {
 		return nil, nil
 	}
 	return []cluster.UserID{id}, err
 }
 
 func (m *Manager) byKeyOrName(ctx context.Context, text string) ([]cluster.UserID, error) {
-	if principalARN.MatchString(text) { // a customer could choose the ARN of a deleted user as a key
+	// An ARN never counts as a key or name. A customer could choose the ARN of a deleted user as a
+	// key.
+	if principalARN.MatchString(text) {
 		return nil, nil
 	}
 	ids, err := m.byName(ctx, text)
@@ -159,10 +169,11 @@ func (m *Manager) byKeyOrName(ctx context.Context, text string) ([]cluster.UserI
 
 // byName returns the users and roles that a text names. It walks the index of addresses.
 func (m *Manager) byName(ctx context.Context, text string) (ids []cluster.UserID, _ error) {
-	if name, owner, ok := strings.Cut(text, " in "); ok { // as the console prints it
+	if name, owner, ok := strings.Cut(text, " in "); ok { // the console prints NAME in ACCOUNT
 		text = owner + "/" + name
 	}
-	part, _, _ := strings.Cut(text[strings.LastIndex(text, "/")+1:], "@") // is in each spelling of the name
+	// Search for the bare name, which is part of both ACCOUNT/NAME and NAME@ACCOUNT.
+	part, _, _ := strings.Cut(text[strings.LastIndex(text, "/")+1:], "@")
 	s := account.Search{Find: part, Inner: true, Limit: 1000}
 	for more := part != ""; more; more = s.After != "" {
 		users, next, err := m.Accounts.Search(ctx, s)
@@ -170,9 +181,11 @@ func (m *Manager) byName(ctx context.Context, text string) (ids []cluster.UserID
 			return nil, err
 		}
 		for i := range users {
-			if is, err := m.isNamed(ctx, &users[i], text); err != nil {
+			matches, err := m.isNamed(ctx, &users[i], text)
+			if err != nil {
 				return nil, err
-			} else if is {
+			}
+			if matches {
 				ids = append(ids, users[i].ID)
 			}
 		}
@@ -186,21 +199,28 @@ func (m *Manager) isNamed(ctx context.Context, u *account.User, text string) (bo
 	name, _ := UserName(u.Email, u.Owner.String())
 	name = strings.ToLower(name)
 	text = strings.ToLower(text)
-	if u.Owner == 0 || text == name {
-		return u.Owner != 0, nil
+	if u.Owner == 0 { // a root user has only an address
+		return false, nil
+	}
+	if text == name {
+		return true, nil
 	}
 	owner, qualified := strings.CutSuffix(text, "/"+name)
 	if !qualified {
 		owner, qualified = strings.CutPrefix(text, name+"@")
 	}
-	if !qualified || owner == u.Owner.String() {
-		return qualified, nil
+	if !qualified {
+		return false, nil
+	}
+	if owner == u.Owner.String() {
+		return true, nil
 	}
 	ids, err := m.byAddress(ctx, owner)
 	return slices.Contains(ids, u.Owner), err
 }
 
-// existing returns the names of the ids that exist, each once.
+// existing returns the names of the users with these ids. It skips duplicates, and users who do not
+// exist.
 func (m *Manager) existing(ctx context.Context, ids []cluster.UserID) ([]Who, error) {
 	found := []Who{}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
@@ -228,7 +248,7 @@ func errAmbiguous(text string, found []Who) error {
 		strings.Join(names, ", "))
 }
 
-// WhoList has the names of ids.
+// WhoList has the names of several accounts, users or roles.
 type WhoList struct {
 	Names []Who `json:"names" doc:"Without the ids that do not exist."`
 }

@@ -9,8 +9,8 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// principalARN matches the ARN of an account, a user, a role, or the session of a role. Its groups
-// are the account, the kind, and the name with its path.
+// principalARN matches the ARN of an account, a user, a role, or the session of a role. Its
+// submatches are the account, the kind, and the name with its path.
 var principalARN = regexp.MustCompile(`^arn:aws:(?:iam|sts)::([0-9a-f]*):(root$|user/|role/|assumed-role/)(.*)$`)
 
 // byARN returns the account, user or role that has an ARN.
@@ -24,11 +24,12 @@ func (m *Manager) byARN(ctx context.Context, text string) ([]cluster.UserID, err
 		return byID(ctx, owner)
 	}
 	if kind == "assumed-role/" {
-		name, _, _ = strings.Cut(name, "/") // the name of the session follows
+		name, _, _ = strings.Cut(name, "/") // drop the session name, which follows the role's name
 	}
 	name = name[strings.LastIndex(name, "/")+1:]
 
-	// ostor prints ids in place of names, too. An id wins, because customers choose the names.
+	// ostor also prints ARNs with an id in place of the name. Try the id first, because a customer
+	// could choose a name that looks like an id.
 	ids, err := byID(ctx, name)
 	if err != nil {
 		return nil, err
@@ -37,13 +38,17 @@ func (m *Manager) byARN(ctx context.Context, text string) ([]cluster.UserID, err
 	if err != nil {
 		return nil, err
 	}
-	if len(found) == 1 && (owner == "" || owner == found[0].AccountID) {
-		return ids, nil
+	if len(found) == 1 {
+		isInNamedAccount := owner == "" || owner == found[0].AccountID
+		if isInNamedAccount {
+			return ids, nil
+		}
 	}
 	return m.byNameIn(ctx, owner, kind == "user/", name)
 }
 
-// byNameIn returns the user, or else the role, that has a name in the account with an id.
+// byNameIn returns the user with a name, or the role if isUser is false. owner is the id of the
+// account to search.
 func (m *Manager) byNameIn(ctx context.Context, owner string, isUser bool, name string) ([]cluster.UserID, error) {
 	accounts, err := byID(ctx, owner)
 	if err != nil || len(accounts) == 0 {

@@ -22,15 +22,15 @@ func FindWho(ctx context.Context, send Sender, text string) (Who, error) {
 	return w, err
 }
 
-// FindWhoOrDeleted is [FindWho] for a history. If nobody has the name, it returns the deleted
-// account that had it.
+// FindWhoOrDeleted is like [FindWho], but falls back on the deleted accounts if nobody has the
+// name. It is for commands that show a usage history, which outlives its account.
 func FindWhoOrDeleted(ctx context.Context, send Sender, text string) (Who, error) {
 	w, err := FindWho(ctx, send, text)
 	if !errors.Is(err, fault.NotFound) {
 		return w, err
 	}
 	deleted, _, other := Call[Who](ctx, send, http.MethodGet, "/who?deleted=true&is="+url.QueryEscape(text), "", nil)
-	// An endpoint of 0.5.0 refuses the parameter.
+	// An endpoint of 0.5.0 refuses the parameter deleted. Treat that as not found.
 	if errors.Is(other, fault.NotFound) || refusesAt(other, "query.deleted") {
 		return w, err
 	}
@@ -40,7 +40,8 @@ func FindWhoOrDeleted(ctx context.Context, send Sender, text string) (Who, error
 // Names has the names of accounts and users by id. An id that does not exist has the zero Who.
 type Names map[string]Who
 
-// Learn asks the API for the ids that n lacks. It skips texts that are no id.
+// Learn asks the API for the names of the ids that n lacks, and adds them. It skips texts that are
+// not ids.
 func (n Names) Learn(ctx context.Context, send Sender, ids ...string) error {
 	var missing []string
 	for _, text := range ids {

@@ -7,7 +7,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 )
 
-// schemaName keeps the types of package declared apart from the types with the same names here.
+// schemaName names the OpenAPI schema of a type. Types of the packages declared and requests get a
+// prefix, so that they do not collide with types of this package.
 func schemaName(t reflect.Type, hint string) string {
 	name := huma.DefaultSchemaNamer(t, hint)
 	if strings.HasSuffix(t.PkgPath(), "/declared") {
@@ -19,8 +20,9 @@ func schemaName(t reflect.Type, hint string) string {
 	return name
 }
 
-// describe completes the OpenAPI document: how requests are signed, and that later versions may add
-// fields to replies. Requests with unknown fields are refused, because these are mistakes.
+// describe completes the OpenAPI document. It says how requests are signed, and that later versions
+// may add fields to replies. The schemas of requests stay closed, because an unknown field in a
+// request is a mistake.
 func describe(api *huma.OpenAPI) {
 	const scheme = "sigv4"
 	api.Components.SecuritySchemes = map[string]*huma.SecurityScheme{scheme: {
@@ -30,14 +32,18 @@ func describe(api *huma.OpenAPI) {
 	}}
 	api.Security = []map[string][]string{{scheme: {}}}
 
+	// Collect the schemas that request bodies refer to.
 	schemas := api.Components.Schemas
 	requests := map[string]bool{}
 	var visit func(s *huma.Schema)
 	visit = func(s *huma.Schema) {
-		if s == nil || s.Ref != "" && requests[s.Ref] {
+		if s == nil {
 			return
 		}
 		if s.Ref != "" {
+			if requests[s.Ref] {
+				return
+			}
 			requests[s.Ref] = true
 			s = schemas.SchemaFromRef(s.Ref)
 		}

@@ -78,7 +78,8 @@ type Problem struct {
 	Host  string `json:"host,omitempty" doc:"Its name, if the problem is about one host."`
 }
 
-// Note is something that an administrator should know, and that leaves the cluster well.
+// Note is something that an administrator should know, but that does not make the cluster
+// unhealthy.
 type Note struct {
 	ID     string `json:"id" doc:"Of the check. docs/reference/status.md lists the ids."`
 	What   string `json:"what"`
@@ -170,13 +171,20 @@ type SlotMove struct {
 // StateUnknown is the state of a cluster whose storage or some other part does not answer.
 const StateUnknown = "unknown"
 
-// How long requests wait for the mount, and how old their replies can be.
+// These constants say how long a request waits for a description of the cluster, and how old a
+// description may be.
 const (
-	clusterAge     = 5 * time.Second  // a younger description is not made again
-	clusterWait    = 2 * time.Second  // then a request gets the last description
-	clusterFirst   = 10 * time.Second // the same if there is none yet. A silent host takes 7 s
-	clusterDoubt   = 15 * time.Second // from this age on, a description does not say that all is well
-	clusterUnknown = time.Minute      // from this age on, the state is unknown
+	// clusterAge is how long a description is cached.
+	clusterAge = 5 * time.Second
+	// clusterWait is how long a request waits for a new description before it gets the last one.
+	clusterWait = 2 * time.Second
+	// clusterFirst replaces clusterWait if there is no recent description to fall back on. It
+	// leaves time for a host that does not answer, which takes 7 s.
+	clusterFirst = 10 * time.Second
+	// clusterDoubt is the age from which a description is too old to report that all is well.
+	clusterDoubt = 15 * time.Second
+	// clusterUnknown is the age from which the state of the cluster counts as unknown.
+	clusterUnknown = time.Minute
 )
 
 func (m *Manager) registerOverview(api huma.API) {
@@ -189,8 +197,9 @@ func (m *Manager) registerOverview(api huma.API) {
 		})
 }
 
-// DescribeCluster returns a description that is some seconds old at most. While the mount hangs or
-// fails, it returns the last one with the state "unknown", and with that as its only problem.
+// DescribeCluster returns a description of the cluster that is at most some seconds old. While the
+// mount hangs or fails, it returns the last description with the state "unknown", and reports the
+// mount as the only problem.
 func (m *Manager) DescribeCluster(ctx context.Context) (Cluster, error) {
 	if m.Cluster == nil {
 		return Cluster{}, fault.New(fault.NotSupported, "this program can't describe the cluster")

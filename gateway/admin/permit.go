@@ -17,8 +17,9 @@ import (
 
 type rightsKey struct{}
 
-// WithRights returns a context for the requests of an administrator, whose policies and roles then
-// decide. Without it the caller may do everything, as a command on a host with the mount may.
+// WithRights returns a context whose requests are authorized by the policies and roles of an
+// administrator. A context without rights may do everything, like a command that runs on a host
+// with the mount.
 func WithRights(ctx context.Context, c adminpolicy.Caller) context.Context {
 	if adminpolicy.IsUnlimited(c.Credential) {
 		return ctx
@@ -26,7 +27,8 @@ func WithRights(ctx context.Context, c adminpolicy.Caller) context.Context {
 	return context.WithValue(ctx, rightsKey{}, c)
 }
 
-// limitedCaller returns the caller, unless they may do everything.
+// limitedCaller returns the administrator that WithRights has stored. limited is false if the
+// caller may do everything.
 func limitedCaller(ctx context.Context) (c adminpolicy.Caller, limited bool) {
 	c, limited = ctx.Value(rightsKey{}).(adminpolicy.Caller)
 	return c, limited
@@ -38,7 +40,7 @@ func IsRefusal(err error) bool {
 	return is
 }
 
-// permit refuses a caller who lacks any of the actions.
+// permit returns an error unless the caller may do all of the actions to the subject.
 func (m *Manager) permit(ctx context.Context, about subject, actions ...adminpolicy.Action) error {
 	caller, limited := limitedCaller(ctx)
 	if !limited || len(actions) == 0 {
@@ -56,7 +58,7 @@ func (m *Manager) permit(ctx context.Context, about subject, actions ...adminpol
 	return nil
 }
 
-// permitOne refuses a caller who lacks all of the actions.
+// permitOne returns an error unless the caller may do at least one of the actions to the subject.
 func (m *Manager) permitOne(ctx context.Context, about subject, actions []adminpolicy.Action) error {
 	caller, limited := limitedCaller(ctx)
 	switch {
@@ -88,22 +90,23 @@ func permitted(ctx context.Context, about subject) ([]adminpolicy.Action, error)
 	return slices.DeleteFunc(adminpolicy.Actions(), isRefused), nil
 }
 
-// SessionIn returns the caller's session in any account. It asks the caller's policies for each
-// change.
+// SessionIn returns an IAM session in which the caller administers the account with an id. The
+// session checks each change against the caller's policies.
 func (m *Manager) SessionIn(ctx context.Context, id cluster.UserID) *iam.Session {
 	who, _ := ctx.Value(callerKey{}).(audit.Entry)
 	permit := func(a adminpolicy.Action, to cluster.UserID) error { return m.permit(ctx, m.aboutEntity(id, to), a) }
 	return m.Tenants.AsAdministrator(id, who, permit)
 }
 
-// subject finds out what a request is about. It is a function because that takes calls to a name
-// server, which a caller without limits does not need. Something that does not exist is no error
-// here, so that a refused caller does not learn whether it exists.
+// subject returns the target of a request, against which policies are checked. It is a function so
+// that it runs only when needed: it calls a name server, and an unlimited caller needs no check. A
+// missing user or bucket is no error here, so that a refused caller does not learn whether it
+// exists.
 type subject func(context.Context) (adminpolicy.Target, error)
 
 func aboutStore(context.Context) (adminpolicy.Target, error) { return adminpolicy.Target{}, nil }
 
-// aboutUser stands for an account, or for a user or role in one.
+// aboutUser returns the subject for an account, or for a user or role in an account.
 func (m *Manager) aboutUser(id cluster.UserID) subject {
 	return func(ctx context.Context) (adminpolicy.Target, error) {
 		u, err := m.Accounts.Describe(ctx, id)
@@ -114,7 +117,9 @@ func (m *Manager) aboutUser(id cluster.UserID) subject {
 			return adminpolicy.Target{}, err
 		}
 		target := adminpolicy.Target{Account: cmp.Or(u.Owner, u.ID), Administrator: isAdministrator(&u)}
-		if u.Owner == 0 { // its state and its policy also bind the administrators among its users
+		// An account counts as an administrator if one of its users is one, because disabling the
+		// account or changing its policy affects that user too.
+		if u.Owner == 0 {
 			has, err := m.Accounts.HasAdministrators(ctx, id)
 			target.Administrator = target.Administrator || has
 			return target, err
@@ -129,8 +134,8 @@ func (m *Manager) aboutUser(id cluster.UserID) subject {
 	}
 }
 
-// aboutEntity stands for a user or role of an account. For any other entity, and for one that is
-// not stored yet, it stands for the account.
+// aboutEntity returns the subject for a user or role of an account. For any other entity, and for
+// one that is not stored yet, the subject is the account.
 func (m *Manager) aboutEntity(account, id cluster.UserID) subject {
 	return func(ctx context.Context) (adminpolicy.Target, error) {
 		target, err := m.aboutUser(cmp.Or(id, account))(ctx)
@@ -143,7 +148,7 @@ func (m *Manager) aboutEntity(account, id cluster.UserID) subject {
 
 func isAdministrator(u *account.User) bool { return u.System || len(u.Roles) > 0 }
 
-// aboutBucket stands for a bucket, which belongs to an account.
+// aboutBucket returns the subject for a bucket, which includes the account that owns it.
 func (m *Manager) aboutBucket(name string) subject {
 	return func(ctx context.Context) (adminpolicy.Target, error) {
 		b, err := m.readBucket(ctx, name)
@@ -157,7 +162,7 @@ func (m *Manager) aboutBucket(name string) subject {
 	}
 }
 
-// aboutBucketOf stands for a bucket that an account has, or is about to get.
+// aboutBucketOf returns the subject for a bucket that an account has, or is about to get.
 func (m *Manager) aboutBucketOf(owner cluster.UserID, name string) subject {
 	return func(ctx context.Context) (adminpolicy.Target, error) {
 		target, err := m.aboutUser(owner)(ctx)
@@ -166,7 +171,8 @@ func (m *Manager) aboutBucketOf(owner cluster.UserID, name string) subject {
 	}
 }
 
-// permitNewUser asks for all that a new account or user would get.
+// permitNewUser checks that the caller may create the account or user, with all the rights that n
+// gives it.
 func (m *Manager) permitNewUser(ctx context.Context, n *NewUser) error {
 	if n.Owner != "" {
 		owner, err := userID(n.Owner)
@@ -179,15 +185,17 @@ func (m *Manager) permitNewUser(ctx context.Context, n *NewUser) error {
 	if n.Policy != nil || len(n.Groups) > 0 {
 		actions = append(actions, adminpolicy.PutAccountPolicy)
 	}
-	// The settings root-user and default-buckets apply to whoever has the first account's address.
+	// The first account's address counts as a privilege, because the settings root-user and
+	// default-buckets apply to whoever has it.
 	if n.System || len(n.Roles) > 0 || account.IsFirstAddress(n.Email) {
 		actions = append(actions, adminpolicy.ManageAdministrators)
 	}
 	return m.permit(ctx, aboutStore, actions...)
 }
 
-// permitUserChange asks for each part of a change. A policy limits an account, but it gives rights
-// to a user in an account.
+// permitUserChange checks that the caller may make each part of a change. Setting a policy needs
+// different actions for an account and for an IAM user: a policy only limits an account, but it
+// gives rights to an IAM user.
 func (m *Manager) permitUserChange(ctx context.Context, id cluster.UserID, c *UserChange) error {
 	if _, limited := limitedCaller(ctx); !limited {
 		return nil
@@ -208,7 +216,8 @@ func (m *Manager) permitUserChange(ctx context.Context, id cluster.UserID, c *Us
 	if setsPolicy && isAccount {
 		actions = append(actions, adminpolicy.PutAccountPolicy)
 	}
-	if setsPolicy && !isAccount || c.Trusts != nil {
+	grantsRights := setsPolicy && !isAccount
+	if grantsRights || c.Trusts != nil {
 		actions = append(actions, adminpolicy.ManageIdentities)
 	}
 	if c.Roles != nil {
@@ -217,7 +226,8 @@ func (m *Manager) permitUserChange(ctx context.Context, id cluster.UserID, c *Us
 	return m.permit(ctx, func(context.Context) (adminpolicy.Target, error) { return target, nil }, actions...)
 }
 
-// action returns what a change of a key set needs. Only disabling is sure to give its keys nothing.
+// action returns the policy action that a change of a key set needs. Any change but merely
+// disabling the set could give its keys more rights, and so counts as creating a key.
 func (c *AccountChange) action() adminpolicy.Action {
 	if c.Disabled != nil && *c.Disabled && c.Policy == nil {
 		return adminpolicy.RevokeKey
@@ -225,7 +235,8 @@ func (c *AccountChange) action() adminpolicy.Action {
 	return adminpolicy.CreateKey
 }
 
-// permitBucketChange asks for each part of a change. A transfer concerns both accounts.
+// permitBucketChange checks that the caller may make each part of a change. To transfer a bucket,
+// the caller needs the action for both the old and the new owner.
 func (m *Manager) permitBucketChange(ctx context.Context, name string, c *BucketChange) error {
 	if c.Limits != nil {
 		if err := m.permit(ctx, m.aboutBucket(name), adminpolicy.SetLimits); err != nil {
@@ -245,7 +256,8 @@ func (m *Manager) permitBucketChange(ctx context.Context, name string, c *Bucket
 	return m.permit(ctx, m.aboutBucketOf(owner, name), adminpolicy.SetBucketOwner)
 }
 
-// permitBucketDeletion asks for the deletion, and for overriding object lock if that is wanted.
+// permitBucketDeletion checks that the caller may delete a bucket. If locked is set, the caller
+// must also be allowed to bypass object lock.
 func (m *Manager) permitBucketDeletion(ctx context.Context, name string, locked bool) error {
 	actions := []adminpolicy.Action{adminpolicy.DeleteBucket}
 	if locked {
@@ -254,8 +266,8 @@ func (m *Manager) permitBucketDeletion(ctx context.Context, name string, locked 
 	return m.permit(ctx, m.aboutBucket(name), actions...)
 }
 
-// permitApply refuses a caller who may change nothing in an account, or may not see it. The steps
-// of the work ask for their own actions.
+// permitApply admits a caller to apply only if they may read the account, and change something in
+// it. Each step of apply then checks the action that it needs.
 func (m *Manager) permitApply(ctx context.Context, address string) error {
 	if _, limited := limitedCaller(ctx); !limited {
 		return nil
@@ -273,8 +285,8 @@ func (m *Manager) permitApply(ctx context.Context, address string) error {
 	return m.permit(ctx, about, adminpolicy.GetAccount)
 }
 
-// permitBucketSettings asks for what differs between two records of a bucket that apply makes or
-// changes.
+// permitBucketSettings checks that the caller may make the changes between two states of a bucket,
+// when apply creates or updates it.
 func (m *Manager) permitBucketSettings(ctx context.Context, before, after *cluster.Bucket) error {
 	var actions []adminpolicy.Action
 	if before.ID != after.ID || before.Versioning != after.Versioning {

@@ -13,7 +13,8 @@ import (
 	"ostor/internal/iam/miniopolicy"
 )
 
-// ListedPolicy is a stored policy, with what may surprise its author.
+// ListedPolicy is a stored policy, with warnings about parts that do not work as its author may
+// expect.
 type ListedPolicy struct {
 	account.StoredPolicy
 	Warnings []string `json:"warnings,omitempty" doc:"Conditions that do not work as they are written."`
@@ -25,7 +26,8 @@ type PolicyPage struct {
 	Next     string         `json:"next,omitempty" doc:"If there are more: the value of after for the next page."`
 }
 
-// afterBucket begins the values of next when the users are done.
+// afterBucket is the prefix of the page token once the listing has passed all users and goes on
+// with the buckets.
 const afterBucket = "bucket:"
 
 func (m *Manager) registerPolicies(api huma.API) {
@@ -43,6 +45,8 @@ func (m *Manager) registerPolicies(api huma.API) {
 		})
 }
 
+// storedPolicies returns a page of policies: first those of users and their accounts, and then
+// those of buckets.
 func (m *Manager) storedPolicies(ctx context.Context, after string, limit int) (
 	all []account.StoredPolicy, next string, err error) {
 	name, inBuckets := strings.CutPrefix(after, afterBucket)

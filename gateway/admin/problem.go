@@ -14,12 +14,12 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// ErrOnlyAsName is in the error of [FindWho] if no account has an address, but a user has it as
-// their name or access key. The text of the error says how to name that user.
+// ErrOnlyAsName is wrapped by the error of [FindWho] if no account has an address, but a user has
+// it as their name or access key. The text of the error says how to name that user.
 var ErrOnlyAsName = errors.New("only a user has this address, as a name or key")
 
-// problemTypes has the causes that a client must tell from others with the same status. The keys
-// are the field type of a reply (RFC 9457), and never change.
+// problemTypes lists the errors that a client must be able to tell from others with the same HTTP
+// status. The keys are sent in the reply's field "type" (RFC 9457), and must never change.
 var problemTypes = map[string]error{
 	"urn:ostor:problem:only-as-name": ErrOnlyAsName,
 }
@@ -35,12 +35,12 @@ func problemFor(err error) error {
 	return reply
 }
 
-// replyError is the error in a reply of the API, as a client has it.
+// replyError is an error reply of the API, as the client has decoded it.
 type replyError struct {
 	status    int
 	detail    string   // for people, on one line
 	cause     error    // one of problemTypes, or errNoRoute; nil for all others
-	locations []string // of the mistakes in the request, such as query.limit
+	locations []string // where the request has mistakes, such as query.limit
 }
 
 func (e *replyError) Error() string { return fmt.Sprintf("%s (status %d)", e.detail, e.status) }
@@ -54,7 +54,7 @@ func foreignReply(status int) *replyError {
 	return &replyError{status: status, detail: errNoRoute.Error(), cause: errNoRoute}
 }
 
-// problem returns the error in a reply.
+// problem converts an error reply of the API into a Go error.
 func problem(status int, text []byte) error {
 	kind, known := kinds[status]
 	if !known {
@@ -86,8 +86,9 @@ func decodeProblem(status int, text []byte) *replyError {
 	return e
 }
 
-// causeOfOldEndpoint returns the cause in a reply of 0.5.0, which has no types. It is the only
-// place that reads the detail of a reply, and the texts of a release never change.
+// causeOfOldEndpoint recognizes the cause of an error by its text, for replies of 0.5.0, which have
+// no field "type". No other code may decide by a reply's text. Here it is safe, because the texts
+// of a past release cannot change.
 func causeOfOldEndpoint(detail string) error {
 	if strings.HasPrefix(detail, "no account has the address ") {
 		return ErrOnlyAsName
@@ -95,18 +96,19 @@ func causeOfOldEndpoint(detail string) error {
 	return nil
 }
 
-// kinds are the kinds of errors by status.
+// kinds maps the HTTP status of a reply to the kind of its error.
 var kinds = map[int]fault.Kind{
 	http.StatusBadRequest: fault.Invalid, http.StatusUnprocessableEntity: fault.Invalid,
 	http.StatusForbidden: fault.Denied, http.StatusNotFound: fault.NotFound, http.StatusConflict: fault.Exists,
 	http.StatusPreconditionFailed: fault.Precondition, http.StatusTooManyRequests: fault.Busy,
 }
 
-// LacksRoute reports whether an error of [Call] says that the endpoint does not know the request.
-// It may run an older release.
+// LacksRoute reports whether an error of [Call] says that the endpoint does not know the operation,
+// for example because it runs an older release.
 func LacksRoute(err error) bool { return errors.Is(err, errNoRoute) }
 
-// Detail is [Text] without the HTTP status, which the errors of [Call] end with.
+// Detail returns the text of an error like [Text], but without the HTTP status with which the
+// errors of [Call] end.
 func Detail(err error) string {
 	if reply, ok := errors.AsType[*replyError](err); ok {
 		return reply.detail

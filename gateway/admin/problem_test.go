@@ -10,7 +10,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestCausesOfProblems sends errors through a reply. Their causes must not depend on their words.
+// TestCausesOfProblems encodes errors as replies and decodes them again. The client must recognize
+// an error's cause by the reply's type, not by its text.
 func TestCausesOfProblems(t *testing.T) {
 	t.Parallel()
 	through := func(err error) error {

@@ -19,15 +19,15 @@ type ReplicationTarget struct {
 	SecretKey string `json:"secretKey" doc:"Its secret. No reply has it."`
 }
 
-// ReplicationPage says what happened to a page of objects.
+// ReplicationPage is the result of starting the replication of a page of existing objects.
 type ReplicationPage struct {
 	Objects int    `json:"objects" doc:"Versions in this page."`
 	Copied  int    `json:"copied" doc:"Versions that gateways copy now."`
 	Next    string `json:"next,omitempty" doc:"If there are more: the value of after for the next page."`
 }
 
-// SetReplicationTarget stores how to access a destination on another server. The rules of the
-// bucket say what goes there.
+// SetReplicationTarget stores the endpoint and the keys for a destination on another server. The
+// bucket's replication rules decide which objects are copied there.
 func (m *Manager) SetReplicationTarget(ctx context.Context, name string, t *ReplicationTarget) error {
 	if s3.CheckExistingBucketName(t.Bucket) != nil {
 		return fault.New(fault.Invalid, "%q is not the name of a bucket", t.Bucket)

@@ -10,15 +10,17 @@ import (
 	"ostor/internal/observe/requests"
 )
 
-// RequestsPath is where the management API shows what the gateways have answered.
+// RequestsPath is the path of the operation that lists the requests that the gateways have
+// answered.
 const RequestsPath = "/requests"
 
-// maxAskers is how many questions of accounts a gateway passes on at a time. Each calls all hosts.
+// maxAskers bounds how many customers' queries for requests a gateway runs at a time. Each query
+// calls all hosts.
 const maxAskers = 4
 
-// An answer with more than smallAnswer requests takes megabytes until its client has read it. A
-// gateway has largeAnswers places for these, of which each account can use only one. Operators have
-// a further place.
+// An answer that lists more than smallAnswer requests uses megabytes of memory until its client has
+// read it. A gateway makes at most largeAnswers of these at a time for customers, and only one for
+// each account. All operators together get one more.
 const (
 	smallAnswer  = 100
 	largeAnswers = 4
@@ -46,8 +48,9 @@ func (m *Manager) registerRequests(api huma.API) {
 		}, func(o *huma.Operation) { o.Errors = append(o.Errors, http.StatusTooManyRequests) })
 }
 
-// awaitLargeAnswer waits for a place if the answer to a query may be large, and keeps that place
-// until ctx ends. The answers of a watch need none, because gateways bound them.
+// awaitLargeAnswer waits for m.largeAnswers if the answer to a query may be large. The query counts
+// against that limit until ctx is done. A watch is exempt, because the gateways keep its answers
+// small.
 func (m *Manager) awaitLargeAnswer(ctx context.Context, q *requests.Query, s requests.Scope) error {
 	if q.Watch != "" || q.Most() <= smallAnswer {
 		return nil
@@ -88,7 +91,9 @@ func (m *Manager) AskRequests(ctx context.Context, q *requests.Query, s requests
 	if err != nil {
 		return a, err
 	}
-	if a.Full { // a watcher gets the requests of all gateways, or of none
+	// A gateway has too many watchers. End the watch on the other gateways too, because a watcher
+	// must get the requests of all gateways or of none.
+	if a.Full {
 		requests.EndWatch(ctx, q.Watch, func(ctx context.Context, end *requests.Query) (requests.Answer, error) {
 			return m.Requests(ctx, &requests.Question{Query: *end, Scope: s, Volume: question.Volume})
 		})

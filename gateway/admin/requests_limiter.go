@@ -10,12 +10,13 @@ import (
 // answerLimiter limits how many large answers are made at a time. The zero value is ready for use.
 type answerLimiter struct {
 	mu        sync.Mutex
-	taken     map[requests.ID]bool // by account; 0 stands for all operators
+	taken     map[requests.ID]bool // who has a large answer, by account; 0 stands for all operators
 	customers int
-	freed     chan struct{} // closed when a place is left; nil = nobody waits
+	freed     chan struct{} // closed by the next release; nil = nobody waits
 }
 
-// take waits for a place, and reports false if ctx ends first.
+// acquire waits until the caller may make a large answer, and returns the function to call when
+// that answer is done. ok is false if ctx is done first.
 func (p *answerLimiter) take(ctx context.Context, s requests.Scope) (leave func(), ok bool) {
 	owner := s.Account
 	if s.Operator {
@@ -34,11 +35,14 @@ func (p *answerLimiter) take(ctx context.Context, s requests.Scope) (leave func(
 	}
 }
 
-// try takes a place and returns nil, or returns a channel that says when to try again.
+// try admits a large answer for owner and returns nil. If a limit is reached, it returns a channel
+// that is closed when it is worth trying again.
 func (p *answerLimiter) try(owner requests.ID) <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.taken[owner] || owner != 0 && p.customers == largeAnswers {
+	isCustomer := owner != 0
+	isFull := isCustomer && p.customers == largeAnswers
+	if p.taken[owner] || isFull {
 		if p.freed == nil {
 			p.freed = make(chan struct{})
 		}
@@ -48,7 +52,7 @@ func (p *answerLimiter) try(owner requests.ID) <-chan struct{} {
 		p.taken = map[requests.ID]bool{}
 	}
 	p.taken[owner] = true
-	if owner != 0 {
+	if isCustomer {
 		p.customers++
 	}
 	return nil

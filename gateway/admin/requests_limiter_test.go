@@ -7,7 +7,8 @@ import (
 	"ostor/internal/observe/requests"
 )
 
-// TestLimitOfLargeAnswers checks that an account blocks nobody else, until the limit is reached.
+// TestLimitOfLargeAnswers checks that each account gets one large answer, that customers together
+// get largeAnswers, and that operators get one more.
 func TestLimitOfLargeAnswers(t *testing.T) {
 	t.Parallel()
 	var p answerLimiter

@@ -12,16 +12,17 @@ import (
 	"ostor/internal/observe/requests"
 )
 
-// The access log has the ids of accounts, and not their addresses. This file translates between the
-// two for a search.
+// The access log has the ids of accounts, but people search by e-mail address. This file translates
+// between the two.
 
-// namesWait is how long a search waits for the name servers. People also search when these fail.
+// namesWait is the timeout for translating between ids and addresses. It is short, because people
+// also search the logs while the name servers are down.
 const namesWait = 2 * time.Second
 
 // prepareQuestion adds what the hosts need to recognize the key and the user of a query.
 func (m *Manager) prepareQuestion(ctx context.Context, q *requests.Question) error {
 	f := &q.Query.Filter
-	if q.Scope.Operator && f.Key() != "" { // nobody else sees requests with unknown keys
+	if q.Scope.Operator && f.Key() != "" { // only operators see requests with unknown keys
 		q.Fingerprints = m.Accounts.Fingerprints(f.Key())
 	}
 	if q.Query.Log && strings.Contains(f.User, "@") {
@@ -31,11 +32,12 @@ func (m *Manager) prepareQuestion(ctx context.Context, q *requests.Question) err
 		}
 		q.Named = account
 	}
-	f.User = cmp.Or(f.User, f.AccessKey) // a gateway of 0.5.0 knows only this filter
+	f.User = cmp.Or(f.User, f.AccessKey) // a gateway of 0.5.0 looks for an access key only in the filter User
 	return nil
 }
 
-// namedAccount returns the account whose address may be in the filter of a question.
+// namedAccount returns the account whose address may appear in the question's filter User. For a
+// customer, that is their own account.
 func (m *Manager) namedAccount(ctx context.Context, q *requests.Question) (requests.Sender, error) {
 	ctx, cancel := context.WithTimeout(hold.Without(ctx), namesWait)
 	defer cancel()

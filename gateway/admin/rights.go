@@ -19,7 +19,7 @@ type Question struct {
 	Action     string         // as policies name it, or an operation
 	Resource   string         // a bucket or an object: BUCKET/KEY, an ARN or an s3:// address
 	Conditions map[string][]string
-	Key        string // an access key of User, whose own policy counts too; "" = none
+	Key        string // an access key of User, whose policy applies too; "" = none
 }
 
 // Explanation answers a Question.
@@ -40,7 +40,7 @@ type GroupPath struct {
 	Group string `path:"group"`
 }
 
-// Anonymous is the user of questions about requests without a signature.
+// Anonymous stands in place of a user id, to ask about requests without a signature.
 const Anonymous = "anonymous"
 
 func (m *Manager) registerRights(api huma.API) {

@@ -1,7 +1,7 @@
 package admin
 
-// Space says where the space of a store is. The other figures add up to Total, with Shared
-// subtracted. A figure that is not known is nil.
+// Space breaks the space of a store down by its use. Total is the sum of the other figures, with
+// Shared subtracted instead of added. A figure that is not known is nil.
 type Space struct {
 	Total    *int64 `json:"totalBytes,omitempty" doc:"All files of the store, as du shows them."`
 	Current  *int64 `json:"currentBytes,omitempty" doc:"Current versions of objects."`
@@ -18,7 +18,7 @@ type Space struct {
 	Notices     []Notice `json:"notices,omitempty" doc:"How to get space back. A notice is no problem."`
 }
 
-// Notice is advice about a store that may be healthy.
+// Notice is advice on how to get space back. It does not mean that the store is unhealthy.
 type Notice struct {
 	Kind   string `json:"kind" doc:"For scripts, such as abandoned-uploads."`
 	Bytes  int64  `json:"bytes" doc:"At least so much space can come back."`
@@ -26,7 +26,7 @@ type Notice struct {
 	Advice string `json:"advice"`
 }
 
-// SpaceLine is a part of the space, for people.
+// SpaceLine is one figure of a Space, formatted for people.
 type SpaceLine struct {
 	Name, Size, Remark string
 }

@@ -12,9 +12,10 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// respelled lets requests have values as people type them for commands, such as "10GB" and "30d".
-// It writes them as the schema has them before next sees them. It also refuses the bodies of which
-// a decoder of JSON would drop a part. It changes the request, which [bounded] has copied.
+// respelled is a middleware that accepts values as people type them for commands, such as "10GB"
+// and "30d". It rewrites them into the form of the schema before next sees them. It also refuses a
+// body of which the JSON decoder would silently drop a part, such as a duplicate field. It modifies
+// the request in place, which is safe because [bounded] has copied it.
 func respelled(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		err := respellQuery(r, time.Now())
@@ -30,7 +31,8 @@ func respelled(next http.Handler) http.Handler {
 }
 
 func respellQuery(r *http.Request, now time.Time) error {
-	r.URL.RawQuery = strings.ReplaceAll(r.URL.RawQuery, ";", "%3B") // net/url would drop the parameter
+	// Escape semicolons, because net/url drops a parameter that contains one.
+	r.URL.RawQuery = strings.ReplaceAll(r.URL.RawQuery, ";", "%3B")
 	q := r.URL.Query()
 	for name, values := range q {
 		var err error
@@ -58,7 +60,7 @@ func respellQuery(r *http.Request, now time.Time) error {
 
 func respellBody(r *http.Request, now time.Time) error {
 	body, _ := r.Body.(readBody)
-	if len(body.doc) == 0 { // the operation says whether it needs one
+	if len(body.doc) == 0 { // the operation itself checks whether it needs a body
 		return nil
 	}
 	s := speller{doc: body.doc, now: now}
@@ -77,7 +79,7 @@ func respellBody(r *http.Request, now time.Time) error {
 }
 
 // speller copies a body and replaces values in it. The rest stays byte for byte, so that errors in
-// policies have the right lines.
+// policies report the right line numbers.
 type speller struct {
 	doc    []byte
 	now    time.Time
@@ -85,15 +87,16 @@ type speller struct {
 	copied int
 }
 
+// members rewrites the members of a JSON object or array, recursively. It refuses duplicate names.
 func (s *speller) members(parent parse.JSON) error {
 	seen := map[string]bool{}
 	for _, v := range parent.Items {
-		name := strings.ToLower(v.Name) // as decoders compare names
+		name := strings.ToLower(v.Name) // the JSON decoder ignores the case of names
 		if seen[name] && name != "" {
 			return parse.ErrorAt(s.doc, v.Start, "%.80q is given twice", v.Name)
 		}
 		seen[name] = true
-		if name == "policy" || name == "claims" { // others choose the names in them
+		if name == "policy" || name == "claims" { // their members are free-form, not fields of the API
 			continue
 		}
 		if err := s.value(strings.ToLower(parent.Name), v); err != nil {
@@ -106,17 +109,20 @@ func (s *speller) members(parent parse.JSON) error {
 	return nil
 }
 
-// value replaces a member of the object that has the name in, if it is typed text.
+// value rewrites v if it is a limit or an expiry that is written as text. in is the name of the
+// object that contains v.
 func (s *speller) value(in string, v parse.JSON) error {
 	raw := s.doc[v.Start:v.End]
-	text := ""
-	if raw[0] == '-' || raw[0] >= '0' && raw[0] <= '9' {
-		_, err := parse.Decimal(string(raw)) // a decoder reads 1e-999 as 0, which is no limit
+	isNumber := raw[0] == '-' || (raw[0] >= '0' && raw[0] <= '9')
+	if isNumber {
+		// Refuse numbers out of range. The decoder would read 1e-999 as 0, which means no limit.
+		_, err := parse.Decimal(string(raw))
 		return err
 	}
 	if raw[0] != '"' {
 		return nil
 	}
+	text := ""
 	if err := json.Unmarshal(raw, &text); err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 
 func TestRespelled(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) { // it is 2000-01-01
+	synctest.Test(t, func(t *testing.T) { // the fake clock starts at 2000-01-01
 		echo := bounded(respelled(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			io.WriteString(w, r.URL.Query().Get("from")+r.URL.Query().Get("locked")+r.URL.Query().Get("prefix"))
 			io.Copy(w, r.Body)
@@ -39,7 +39,8 @@ func TestRespelled(t *testing.T) {
 	})
 }
 
-// TestRefusedBodies goes through the handler of a Manager, which has nothing to change.
+// TestRefusedBodies checks that ambiguous or malformed bodies are refused. The Manager needs no
+// store, because no request reaches an operation.
 func TestRefusedBodies(t *testing.T) {
 	t.Parallel()
 	api := New(Options{}).Handler()
@@ -89,7 +90,11 @@ func TestLegacyTypos(t *testing.T) {
 		values, _ := url.ParseQuery(query)
 		resource, _, _ := strings.Cut(query, "&")
 		err := (&Legacy{Query: parameters(values)}).checkParameters(resource)
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if want == "" {
+			if err != nil {
+				t.Errorf("%s: %v, want no error", query, err)
+			}
+		} else if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", query, err, want)
 		}
 	}

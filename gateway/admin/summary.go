@@ -12,7 +12,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// UsageSummary says what all buckets use together, and who uses most.
+// UsageSummary has the total usage of all buckets, and the accounts and buckets that use most.
 type UsageSummary struct {
 	Counted    time.Time  `json:"counted"`
 	Recorded   bool       `json:"recorded" doc:"The figures are from the daily count of a store with many buckets."`
@@ -45,6 +45,8 @@ func (m *Manager) registerSummary(api huma.API) {
 		})
 }
 
+// summarize returns the recorded daily count if there is one and the query allows it. Otherwise it
+// counts all buckets now.
 func (m *Manager) summarize(ctx context.Context, q *summaryQuery) (s UsageSummary, err error) {
 	var c *census.Census
 	if !q.Fresh && !q.All {
@@ -73,7 +75,8 @@ func (m *Manager) summarize(ctx context.Context, q *summaryQuery) (s UsageSummar
 		}
 		c = counter.Result(time.Now(), accounts)
 	}
-	s.Counted, s.Total = c.Time, consumerOf(&c.Total)
+	s.Counted = c.Time
+	s.Total = consumerOf(&c.Total)
 	s.Accounts = consumersOf(c.Accounts)
 	s.Buckets = consumersOf(c.Buckets)
 	return s, nil

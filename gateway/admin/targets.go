@@ -13,7 +13,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// Target is where events of buckets can go.
+// Target is a destination for the event notifications of buckets.
 type Target struct {
 	Name      string   `json:"name"`
 	ARN       string   `json:"arn" doc:"Names the target in the TopicConfiguration of a bucket."`
@@ -82,7 +82,7 @@ func (m *Manager) registerTargets(api huma.API) {
 		})
 }
 
-// changeTarget makes a change of a target.
+// changeTarget calls do, and records the change of the event target in the audit log.
 func (m *Manager) changeTarget(ctx context.Context, action, name string, do func() error) error {
 	return m.change(ctx, action, name, m.lookTarget(name), do)
 }

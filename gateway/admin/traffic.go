@@ -13,7 +13,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// Period says for which time and which gateway there are counts.
+// Period is a span of time in which one gateway has counted requests and bytes.
 type Period struct {
 	Name    string    `json:"name"`
 	Gateway string    `json:"gateway"`
@@ -96,8 +96,8 @@ func (m *Manager) registerTraffic(api huma.API) {
 		func(ctx context.Context, in *namePath) error { return m.DeleteTraffic(ctx, in.Name) })
 }
 
-// The older API calls the same counts usage. It lists only periods that are over, because its
-// clients read each one once.
+// The older API calls these traffic counters "usage". It lists only periods that are over, because
+// its clients read each period only once.
 
 type legacyTraffic struct {
 	Version int                 `json:"fmt_version"`
@@ -129,7 +129,8 @@ type legacyTrafficItem struct {
 	} `json:"counters"`
 }
 
-// maxLegacyPeriods bounds a list of periods without a limit.
+// maxLegacyPeriods is the default and the maximum for the length of a list of periods in the older
+// API.
 const maxLegacyPeriods = 10_000
 
 func (q *Legacy) getUsage(_ context.Context, w *bufio.Writer) error {
@@ -142,7 +143,9 @@ func (q *Legacy) getUsage(_ context.Context, w *bufio.Writer) error {
 			Period: int64(p.Length.Seconds()), Number: len(p.Items), Items: []legacyTrafficItem{}}
 		for _, i := range p.Items {
 			var x legacyTrafficItem
-			x.Key.Bucket, x.Key.Epoch, x.Key.User = i.Bucket, i.Created, i.User.String()
+			x.Key.Bucket = i.Bucket
+			x.Key.Epoch = i.Created
+			x.Key.User = i.User.String()
 			x.Counters.Ops.Put = i.Put
 			x.Counters.Ops.Get = i.Get
 			x.Counters.Ops.List = i.List

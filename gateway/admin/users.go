@@ -18,7 +18,7 @@ import (
 	"ostor/internal/iam/adminpolicy"
 )
 
-// User is a user in the API.
+// User is an account with its root user, an IAM user, or a role.
 type User struct {
 	ID       string        `json:"id" doc:"16 hexadecimal digits"`
 	Email    string        `json:"email"`
@@ -40,7 +40,7 @@ type User struct {
 // OwnerID returns the owner as the older API and the commands show it.
 func (u *User) OwnerID() string { return cmp.Or(u.Owner, noOwner) }
 
-// Account is an account of a user.
+// Account is a key set of a user, despite its name: a named set of application keys.
 type Account struct {
 	Name     string          `json:"name"`
 	Label    *string         `json:"label,omitempty" doc:"What the customer calls the keys. Missing: the name."`
@@ -116,12 +116,14 @@ type userReply struct {
 	Body User
 }
 
-// reply returns a reply with a user. made says that the request has made the user's keys.
+// reply returns a reply with a user. made says that this request has created the user's keys, so
+// that the reply includes their secrets.
 func (m *Manager) reply(u *account.User, made bool) *userReply {
 	return &userReply{ETag: etag(u.Epoch), Body: userOf(u, made || m.Secrets())}
 }
 
-// read returns a user, with secrets if replies have them and they are not damaged.
+// read returns a user. It includes the secrets if Options.Secrets asks for them and they can be
+// decrypted.
 func (m *Manager) read(ctx context.Context, id cluster.UserID) (account.User, error) {
 	if m.Secrets() {
 		if u, err := m.Accounts.Get(ctx, id); !errors.Is(err, fault.Corrupt) {
@@ -144,9 +146,12 @@ type ListUsersInput struct {
 // ListUsers returns a page of users.
 func (m *Manager) ListUsers(ctx context.Context, in *ListUsersInput) (page UserPage, err error) {
 	page.Users = []User{}
-	if filters := []string{in.Email, in.Key, in.Group, in.Owner}; len(slices.DeleteFunc(filters, isEmpty)) > 1 {
+	filters := slices.DeleteFunc([]string{in.Email, in.Key, in.Group, in.Owner}, isEmpty)
+	if len(filters) > 1 {
 		return page, fault.New(fault.Invalid, "name only one of email, key, group and owner")
 	}
+
+	// An address or an access key selects at most one user.
 	if in.Email != "" || in.Key != "" {
 		find := m.Accounts.FindEmailID
 		value := in.Email
@@ -240,7 +245,8 @@ func (n *NewKey) options() account.NewKey {
 	return out
 }
 
-// newKeys returns the keys of a new user or account, nil for a random one.
+// newKeys converts the keys of a new user or key set. It returns nil for no keys, which asks for
+// one random key.
 func newKeys(keys []NewKey) (all []account.NewKey) {
 	for i := range keys {
 		all = append(all, keys[i].options())
@@ -254,7 +260,7 @@ type KeyChange struct {
 	Expires   *time.Time `json:"expires,omitempty" doc:"When the key stops working. Missing: never."`
 }
 
-// NewAccount describes a new account.
+// NewAccount describes a new key set.
 type NewAccount struct {
 	Name     string          `json:"name" minLength:"1" maxLength:"128"`
 	Disabled bool            `json:"disabled,omitempty"`
@@ -262,13 +268,13 @@ type NewAccount struct {
 	Keys     []NewKey        `json:"keys,omitempty" doc:"Access keys from another system. Missing: a new one."`
 }
 
-// AccountChange describes a change of an account. What is missing stays as it is.
+// AccountChange describes a change of a key set. What is missing stays as it is.
 type AccountChange struct {
 	Disabled *bool           `json:"disabled,omitempty"`
 	Policy   json.RawMessage `json:"policy,omitempty" doc:"A policy without principals. null removes it."`
 }
 
-// addLastUse adds when the keys of a user were used.
+// addLastUse fills in when each key of a user was last used.
 func (m *Manager) addLastUse(ctx context.Context, u *User) error {
 	keyLists := [][]Key{u.Keys}
 	for _, a := range u.Accounts {
@@ -288,7 +294,7 @@ func (m *Manager) addLastUse(ctx context.Context, u *User) error {
 	return nil
 }
 
-// AccountPath names an account of a user in a path.
+// AccountPath names a key set of a user in a path.
 type AccountPath struct {
 	UserPath
 	Account string `path:"account"`

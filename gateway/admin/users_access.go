@@ -16,7 +16,8 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// UserAccess has what decides about the requests of an account's root user, a user or a role.
+// UserAccess has the policies and settings that decide what an account's root user, an IAM user or
+// a role may do.
 type UserAccess struct {
 	ARN        string            `json:"arn"`
 	DisabledBy string            `json:"disabledBy,omitempty" enum:"operator,account"`
@@ -34,7 +35,7 @@ type UserAccess struct {
 	IdentityProviders []string `json:"identityProviders,omitempty" doc:"Of an account: their URLs."`
 }
 
-// HeldPolicy is a policy that counts for a user.
+// HeldPolicy is a policy that applies to a user.
 type HeldPolicy struct {
 	Kind   string          `json:"kind" enum:"inline,attached,boundary,trust,key,operator,operator-group"`
 	Name   string          `json:"name,omitempty" doc:"Of the policy, the operator group or the access key."`
@@ -72,7 +73,7 @@ func (m *Manager) userAccess(ctx context.Context, id cluster.UserID) (UserAccess
 	if owner == 0 {
 		owner = id
 	}
-	tx, err := m.Accounts.Begin(ctx, owner) // it only reads
+	tx, err := m.Accounts.Begin(ctx, owner) // the transaction only reads, and is never committed
 	if err != nil {
 		return UserAccess{}, err
 	}
@@ -231,7 +232,7 @@ func (r *accessReader) readAccount(ctx context.Context) error {
 	return nil
 }
 
-// resolve returns the entities with some ids. It leaves out the id 0, and what was deleted.
+// resolve returns the entities with these ids. It skips the id 0, and entities that were deleted.
 func (r *accessReader) resolve(ctx context.Context, ids ...entity.ID) (all []*entity.Entity, _ error) {
 	for _, id := range ids {
 		if id == 0 {

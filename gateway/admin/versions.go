@@ -35,7 +35,7 @@ type Locks struct {
 	FirstKey   string    `json:"firstKey,omitempty" doc:"The key of the first protected version."`
 }
 
-// Add adds the versions of a later page.
+// Add adds the counts of a later page to l.
 func (l *Locks) Add(o *Locks) {
 	if l.Protected == 0 {
 		l.FirstKey = o.FirstKey
@@ -49,7 +49,7 @@ func (l *Locks) Add(o *Locks) {
 	}
 }
 
-// DeletedPage says what happened to a page of versions.
+// DeletedPage is the result of deleting a page of versions.
 type DeletedPage struct {
 	Deleted   int64  `json:"deleted" doc:"Versions and delete markers."`
 	Protected int64  `json:"protected" doc:"Versions that stay, because object lock protects them."`
@@ -104,13 +104,14 @@ func (m *Manager) findLocks(ctx context.Context, in *VersionsPath) (page LockPag
 	return page, nil
 }
 
+// locksOf returns the Locks of a single version, in which each count is 0 or 1.
 func locksOf(e *cluster.Entry, now time.Time) (l Locks, _ error) {
 	if value := cluster.GetAttribute(e.Attrs, cluster.AttrRetention); value != nil {
 		r, err := cluster.ParseRetention(value)
 		switch {
 		case err != nil:
 			return l, err
-		case !now.Before(r.Until):
+		case !now.Before(r.Until): // the retention has ended
 		case r.Compliance:
 			l = Locks{Compliance: 1, Until: r.Until}
 		default:
@@ -133,14 +134,16 @@ func locksOf(e *cluster.Entry, now time.Time) (l Locks, _ error) {
 	return l, nil
 }
 
-// deleteWorkers is how many versions are deleted at once. They share the syncs of name servers.
+// deleteWorkers is how many versions are deleted concurrently, so that a name server can commit
+// them with one sync.
 const deleteWorkers = 32
 
-// deleteVersions deletes a page of versions. The name server checks the locks of a version in the
-// step that removes it, so a lock that is set meanwhile holds. No event is sent, and nothing is
-// replicated, as for the deletion of a whole bucket.
+// deleteVersions deletes a page of versions. The name server checks a version's object lock
+// atomically with its removal, so a lock that is set after the listing still protects it. As with
+// the deletion of a whole bucket, no event is sent and nothing is replicated.
 func (m *Manager) deleteVersions(ctx context.Context, in *VersionsPath, expect string) (page DeletedPage, err error) {
-	b, err := m.deletable(ctx, in.Bucket, expect, true)
+	const withObjectLock = true // the name server protects each locked version
+	b, err := m.deletable(ctx, in.Bucket, expect, withObjectLock)
 	if err != nil {
 		return page, err
 	}
@@ -179,8 +182,8 @@ func (m *Manager) deleteVersion(ctx context.Context, b *cluster.Bucket, e *clust
 	return err
 }
 
-// listVersions returns a page of versions, and where the next page begins. A bucket whose deletion
-// has begun has none.
+// listVersions returns a page of versions, and where the next page begins. For a bucket that is
+// being deleted, it returns an empty page.
 func (m *Manager) listVersions(ctx context.Context, id cluster.BucketID, after string) (
 	entries []*cluster.Entry, next string, err error) {
 	r := cluster.ListVersionsRequest{Bucket: id, Limit: listing.MaxItems}

@@ -6,11 +6,11 @@ import (
 	"ostor/internal/cluster"
 )
 
-// BucketWalk lists the buckets of all name servers by name. It forwards to the walk of package
-// cluster.
+// BucketWalk lists the buckets of all name servers, sorted by name. It wraps [cluster.BucketWalk].
 type BucketWalk struct{ walk *cluster.BucketWalk }
 
-// WalkBuckets begins a walk over the buckets after r.After. About limit of them will be needed.
+// WalkBuckets begins a walk over the buckets after r.After. limit is a hint of how many buckets the
+// caller will read.
 func WalkBuckets(t cluster.Topology, r cluster.ListBucketsRequest, limit int) (*BucketWalk, error) {
 	walk, err := cluster.WalkBuckets(t, r, limit)
 	if err != nil {
