@@ -38,11 +38,11 @@ const Inventories = "s3.amazonaws.com"
 
 // Caller is the user or service that sends a request.
 type Caller struct {
-	User      cluster.UserID // for an IAM user, their account, in whose buckets they work
-	Anonymous bool           // User is 0
-	Service   string         // such as LogDelivery; then User is 0. "" = a user
+	User      cluster.UserID // the account; for an IAM user, the account that they belong to
+	Anonymous bool           // if set, User is 0
+	Service   string         // such as LogDelivery, in which case User is 0; "" for a user
 
-	Member   cluster.UserID   // the IAM user that sends the request; 0 = User sends it
+	Member   cluster.UserID   // the IAM user or role that sends the request; 0 for the root user
 	Identity *policy.Identity // the caller's policies; nil = none, so only the bucket decides
 }
 
@@ -51,8 +51,9 @@ func (c Caller) is(user cluster.UserID) bool {
 	return !c.Anonymous && c.Service == "" && c.User == user
 }
 
-// PolicyIDs returns the id or name of the caller in policies, "" for an anonymous one, and for an
-// IAM user the id of their account.
+// PolicyIDs returns how policies identify the caller. user is the caller's id, the name of a
+// service, or "" for an anonymous caller. owner is the id of the account for an IAM user, and ""
+// for others.
 func (c Caller) PolicyIDs() (user, owner string) {
 	switch {
 	case c.Anonymous:
@@ -72,9 +73,9 @@ type Request struct {
 	Versioned bool // the request names a version by its id
 
 	Bucket   string
-	Owner    cluster.UserID // of the bucket
-	Settings *Settings      // of the bucket
-	Key      string         // of the object; "" when the action is about the bucket
+	Owner    cluster.UserID // the owner of the bucket
+	Settings *Settings      // the access settings of the bucket
+	Key      string         // the key of the object; "" when the action is about the bucket
 
 	// Condition returns the values of a condition key (see policy.Request). It is only called when
 	// the bucket or the caller has a policy.
@@ -88,8 +89,8 @@ type Request struct {
 // refusal does not evaluate a policy again.
 type Why struct {
 	Identity   policy.Reason    // what the caller's policies said
-	Denier     policy.Statement // in the policy of the bucket
-	Restricted bool             // RestrictPublicBuckets has overruled an Allow in that policy
+	Denier     policy.Statement // the statement of the bucket policy that denies the request
+	Restricted bool             // RestrictPublicBuckets has overruled an Allow of the bucket policy
 }
 
 // Effect is the result of a decision.
@@ -146,8 +147,13 @@ func Decide(r *Request) Decision {
 		return Decision{Allowed, OwnerManagesPolicy}
 	}
 	user, ownerOfUser := r.Caller.PolicyIDs()
-	if identity == policy.None && (!owner || r.askPolicy(user, "") != policy.Allow) {
-		return Decision{Denied, IdentityDenies}
+	if identity == policy.None {
+		// The caller's policies are silent. In a bucket of their own account, the bucket policy can
+		// allow the request instead. It must allow it to this user, not merely to the account.
+		bucketAllowsUser := owner && r.askPolicy(user, "") == policy.Allow
+		if !bucketAllowsUser {
+			return Decision{Denied, IdentityDenies}
+		}
 	}
 	switch r.askPolicy(user, ownerOfUser) {
 	case policy.Deny:
@@ -181,13 +187,14 @@ func (r *Request) AskIdentity() (policy.Decision, policy.Reason) {
 	return r.Caller.Identity.Decide(&q)
 }
 
-// ConditionFor returns the condition values that the policy p of a bucket sees. They are the values
-// of [Caller.BucketCondition], unless p has the whole address of the caller: then its author knows
-// the address already. That does not hold for IAM users, whose account can give them any free
-// address.
+// ConditionFor returns the condition values that the bucket policy p may see. Usually these are the
+// values of [Caller.BucketCondition], which hide the caller's address from other accounts. If p
+// contains the caller's whole address, its author knows the address already, and nothing is hidden.
+// This exception is not made for IAM users, because their account can give them any free address.
 func (c Caller) ConditionFor(p *policy.Policy, owner cluster.UserID, values func(string) []string,
 ) func(string) []string {
-	if c.User != 0 && c.User != owner && c.Member == 0 && values != nil {
+	isOtherRootUser := c.User != 0 && c.User != owner && c.Member == 0
+	if isOtherRootUser && values != nil {
 		if name := values("aws:username"); len(name) == 1 && p.NamesUser(name[0]) {
 			return values
 		}
@@ -195,11 +202,13 @@ func (c Caller) ConditionFor(p *policy.Policy, owner cluster.UserID, values func
 	return c.BucketCondition(owner, values)
 }
 
-// BucketCondition returns the condition values that every policy of a bucket sees. aws:username is
-// an e-mail address, so it is only for policies of the caller and of their account. Others could
-// guess it letter by letter: a condition that holds changes the reply and the access log. The same
-// holds for the subject of a web identity. Tags of the caller prove nothing to others, because any
-// customer can set them.
+// BucketCondition returns the condition values that any bucket policy may see. If the bucket
+// belongs to another account, it hides three kinds of values.
+//
+// aws:username is an e-mail address. The bucket's owner could guess it letter by letter, because a
+// matching condition changes the reply and the access log. The subject of a web identity is hidden
+// for the same reason. The caller's tags are hidden because they prove nothing to another account:
+// any customer can set them.
 func (c Caller) BucketCondition(owner cluster.UserID, values func(string) []string) func(string) []string {
 	if c.User == owner || values == nil {
 		return values
@@ -212,8 +221,9 @@ func (c Caller) BucketCondition(owner cluster.UserID, values func(string) []stri
 	}
 }
 
-// askPolicy returns the decision of the bucket policy about a user and the account of an IAM user.
-// An Allow of a restricted public policy counts as no statement, except for services.
+// askPolicy returns the decision of the bucket policy about user. owner is the account of an IAM
+// user, or "". If the policy is public and RestrictPublicBuckets is on, an Allow counts only for
+// the bucket's owner and for services.
 func (r *Request) askPolicy(user, owner string) policy.Decision {
 	if r.Settings.Policy == nil || r.Action.NameFor(r.Versioned) == "" {
 		return policy.None
@@ -235,7 +245,8 @@ func (r *Request) askPolicy(user, owner string) policy.Decision {
 // decideByACL decides in a bucket where ACLs count, when the policy says nothing.
 func decideByACL(r *Request, owner bool) Decision {
 	a := &r.Action
-	if owner && r.Settings.emptyACL() && (a.BucketACL == acl.Read || a.BucketACL == acl.Write) {
+	listsOrWrites := a.BucketACL == acl.Read || a.BucketACL == acl.Write
+	if owner && r.Settings.emptyACL() && listsOrWrites {
 		return Decision{Denied, EmptyACL}
 	}
 	if owner && a.ObjectACL == 0 {
@@ -254,11 +265,18 @@ func decideByACL(r *Request, owner bool) Decision {
 // object behind a delete marker, but never delete a version. The delivery of logs also needs
 // READ_ACP, as in S3.
 func (r *Request) bucketACLAllows() bool {
-	if r.Action.BucketACL == 0 || r.Versioned && r.Action.VersionName != "" {
+	if r.Action.BucketACL == 0 {
 		return false
 	}
-	list, caller := r.Settings.ACL, r.Settings.aclCaller(r.Caller)
-	return list.Allows(caller, r.Action.BucketACL) && (!caller.LogDelivery || list.Allows(caller, acl.ReadACP))
+	if r.Versioned && r.Action.VersionName != "" {
+		return false
+	}
+	grants := r.Settings.ACL
+	caller := r.Settings.aclCaller(r.Caller)
+	if caller.LogDelivery && !grants.Allows(caller, acl.ReadACP) {
+		return false
+	}
+	return grants.Allows(caller, r.Action.BucketACL)
 }
 
 func decideByInitiator(r *Request) Decision {
@@ -271,14 +289,17 @@ func decideByInitiator(r *Request) Decision {
 // Object has the facts that DecideObject needs besides the request.
 type Object struct {
 	Owner   cluster.UserID
-	ACL     acl.ACL // nil: the private one, which grants everything to the owner
+	ACL     acl.ACL // nil stands for the private ACL, which grants everything to the owner
 	Written time.Time
 }
 
 // DecideObject finishes a decision with the effect AskObject. An owner can always read and write
 // the ACL, so that they cannot lock themselves out.
 func DecideObject(caller Caller, s *Settings, p acl.Permission, o *Object) Decision {
-	if caller.is(s.ObjectOwner(o.Owner, o.Written)) && (o.ACL == nil || p == acl.ReadACP || p == acl.WriteACP) {
+	isOwner := caller.is(s.ObjectOwner(o.Owner, o.Written))
+	isPrivate := o.ACL == nil
+	isAboutACL := p == acl.ReadACP || p == acl.WriteACP
+	if isOwner && (isPrivate || isAboutACL) {
 		return Decision{Allowed, ObjectOwner}
 	}
 	if s.ObjectGrants(o.ACL, o.Written).Allows(s.aclCaller(caller), p) {

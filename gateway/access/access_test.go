@@ -39,7 +39,8 @@ func canned(t *testing.T, name string) acl.ACL {
 	return a
 }
 
-// statement returns a policy with one statement for everybody about all of bucket "box".
+// statement returns a policy whose one statement applies to everybody, in bucket "box" and all its
+// objects.
 func statement(t *testing.T, effect, action string) *policy.Policy {
 	t.Helper()
 	return statementFor(t, effect, `"Principal":"*"`, action)
@@ -154,8 +155,7 @@ func TestRules(t *testing.T) {
 			Decision{Allowed, PolicyAllows}},
 		{"logs into a private bucket", logs, putObject, Settings{}, Decision{Denied, ImplicitDeny}},
 
-		// Setting tags with a write: WRITE of an ACL includes it, s3:PutObject of a policy does
-		// not.
+		// An ACL's WRITE permission includes setting tags. A policy's s3:PutObject does not.
 		{"tags with an ACL", nobody, putTags, Settings{ACL: public}, Decision{Allowed, BucketACL}},
 		{"tags with a policy of writes", nobody, putTags, Settings{Policy: allowWrites},
 			Decision{Denied, ImplicitDeny}},
@@ -175,8 +175,8 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// TestMembers: a member needs their own policies, or a bucket policy of their owner that names
-// them.
+// TestMembers checks that an IAM user needs an Allow in their own policies, or in a bucket policy
+// of their account that names them.
 func TestMembers(t *testing.T) {
 	t.Parallel()
 	const member cluster.UserID = 7
@@ -224,8 +224,8 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-// TestFormerOwners: what a former owner wrote until they gave the bucket away belongs to the
-// present owner, also the grants to the former owner.
+// TestFormerOwners checks that the objects that a former owner wrote before the bucket's transfer
+// belong to the present owner, and so do their grants to the former owner.
 func TestFormerOwners(t *testing.T) {
 	t.Parallel()
 	until := time.UnixMilli(1_700_000_000_000)
@@ -287,7 +287,8 @@ func TestIsPublic(t *testing.T) {
 	}
 }
 
-// TestPolicyCanAllow: with and without a version, but not by a Deny.
+// TestPolicyCanAllow checks that an Allow counts for either name of an action, with or without a
+// version, and that a Deny does not count.
 func TestPolicyCanAllow(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -304,9 +305,9 @@ func TestPolicyCanAllow(t *testing.T) {
 	}
 }
 
-// TestNamesStayHidden: the policy of a bucket learns e-mail addresses only of its owner and the
-// owner's members. A member's own policies always know their address. Other customers are
-// recognised by their whole address.
+// TestNamesStayHidden checks that a bucket policy can match patterns against aws:username only for
+// the owner and the owner's IAM users. The root user of another account matches only if the policy
+// contains their whole address.
 func TestNamesStayHidden(t *testing.T) {
 	t.Parallel()
 	named := func(doc string) *policy.Policy {
@@ -335,14 +336,18 @@ func TestNamesStayHidden(t *testing.T) {
 				}
 				return nil
 			}}
-		if got := Decide(&r); got.Effect != tc.want || got.Effect == Allowed && got.Rule != PolicyAllows {
+		got := Decide(&r)
+		if got.Effect != tc.want {
 			t.Errorf("%+v as %s: got %v, want %v", tc.caller, tc.name, got, tc.want)
+		}
+		if got.Effect == Allowed && got.Rule != PolicyAllows {
+			t.Errorf("%+v as %s: allowed by %s, not by the policy", tc.caller, tc.name, got.Rule)
 		}
 	}
 }
 
-// TestConditions: an action on the bucket has its name as resource. A request without condition
-// keys meets no condition.
+// TestConditions checks that the resource of an action on a bucket is the bucket's name, and that a
+// request without condition keys meets no condition.
 func TestConditions(t *testing.T) {
 	t.Parallel()
 	p, err := policy.Parse([]byte(`{"Statement":[
@@ -366,7 +371,8 @@ func TestConditions(t *testing.T) {
 	}
 }
 
-// TestVersions: an action on a version has a name of its own, and no ACL of a bucket allows it.
+// TestVersions checks that an action on a version has a name of its own in policies, and that no
+// ACL of a bucket allows it.
 func TestVersions(t *testing.T) {
 	t.Parallel()
 	byPolicy := Settings{Policy: statement(t, "Allow", "s3:DeleteObjectVersion")}
@@ -380,7 +386,7 @@ func TestVersions(t *testing.T) {
 	}{
 		{&byPolicy, deleteObject, true, Allowed}, {&byPolicy, deleteObject, false, Denied},
 		{&byACL, deleteObject, true, Denied}, {&byACL, deleteObject, false, Allowed},
-		// putTags has one name for both.
+		// putTags has no VersionName, so naming a version makes no difference.
 		{&tagsByPolicy, putTags, true, Allowed}, {&byACL, putTags, true, Allowed},
 	} {
 		r := Request{
@@ -435,7 +441,8 @@ func TestDecideUpload(t *testing.T) {
 	}
 }
 
-// TestDamagedSettings: attributes that cannot be understood are fault.Corrupt, and never settings.
+// TestDamagedSettings checks that ParseSettings returns an error, and no settings, for an attribute
+// that is damaged or has a newer version.
 func TestDamagedSettings(t *testing.T) {
 	t.Parallel()
 	for name, attr := range map[string]cluster.Attribute{
@@ -456,13 +463,18 @@ func TestDamagedSettings(t *testing.T) {
 	} {
 		b := &cluster.Bucket{Name: "box", Owner: owner, Attrs: []cluster.Attribute{attr}}
 		s, err := ParseSettings(b)
-		if s != nil || !errors.Is(err, fault.Corrupt) && !fault.IsNewer(err) || !HasSettings(b) {
+		isRefused := errors.Is(err, fault.Corrupt) || fault.IsNewer(err)
+		if s != nil || !isRefused {
 			t.Errorf("%s: %v, %v", name, s, err)
+		}
+		if !HasSettings(b) {
+			t.Errorf("%s: HasSettings overlooks the attribute", name)
 		}
 	}
 }
 
-// TestNoSettings: other attributes, such as the tags of a bucket, give no access.
+// TestNoSettings checks that other attributes, such as the tags of a bucket, do not count as access
+// settings.
 func TestNoSettings(t *testing.T) {
 	t.Parallel()
 	if HasSettings(&cluster.Bucket{Attrs: []cluster.Attribute{{ID: cluster.AttrTags}}}) {
@@ -470,7 +482,7 @@ func TestNoSettings(t *testing.T) {
 	}
 }
 
-// TestSettingBytes pins the bytes of gateway/FORMAT.md.
+// TestSettingBytes checks that the attributes have the bytes that gateway/FORMAT.md describes.
 func TestSettingBytes(t *testing.T) {
 	t.Parallel()
 	b := &cluster.Bucket{Name: "box", Attrs: []cluster.Attribute{

@@ -13,10 +13,10 @@
 //     them allows it. For an IAM user in their account's buckets, a bucket policy that names them
 //     is enough.
 //  1. [OwnerManagesPolicy]: the owner of a bucket can always read, replace and delete its policy.
-//     This is not so for the IAM users of that account.
+//     The account's IAM users do not have this privilege.
 //  2. [PolicyDenies]: a statement of the bucket policy denies the action.
-//  3. [PolicyAllows]: a statement of the bucket policy allows it. RestrictPublicBuckets limits this
-//     rule to the owner while the policy is public.
+//  3. [PolicyAllows]: a statement of the bucket policy allows it. If the policy is public and
+//     RestrictPublicBuckets is on, this rule applies only to the owner and to services.
 //  4. [EmptyACL]: an ACL without grants denies listing and writing, also to the owner.
 //  5. [BucketOwner]: the owner may do everything else in the bucket, except use objects that have
 //     another owner.
@@ -28,7 +28,9 @@
 //  9. [ImplicitDeny]: no rule allows it.
 //
 // [NeedsSignature] comes before all of these. Anonymous callers cannot change ACLs, or the settings
-// that say whether ACLs count. Such a change would outlast the policy that allowed it.
+// that say whether ACLs count. Such a change would stay in effect after the policy that allowed it
+// is removed.
 //
-// ACLs do not count (rules 4, 6 and 7) in a bucket with the ownership BucketOwnerEnforced.
+// Rules 4, 6 and 7 are about ACLs, and do not apply in a bucket with the ownership
+// BucketOwnerEnforced.
 package access

@@ -2,18 +2,24 @@ package access
 
 import "strings"
 
-// Folder is a place in which a caller may list or upload.
+// Folder is a prefix in a bucket under which a caller may list or upload.
 type Folder struct {
 	Bucket string
-	Prefix string // "" = the top of the bucket. It lacks a last slash if a policy says "logs*"
+	// Prefix is "" for the top of the bucket. It need not end in a slash, because a policy can say
+	// "logs*".
+	Prefix string
 
-	Lists      bool // the caller may list it
-	ListsBelow bool // and its subfolders
+	Lists      bool // the caller may list the folder
+	ListsBelow bool // the caller may also list its subfolders
 	Uploads    bool
 }
 
 // Covers reports whether another folder lies in f, and allows nothing that f does not allow.
 func (f Folder) Covers(other Folder) bool {
-	return f.Bucket == other.Bucket && strings.HasPrefix(other.Prefix, f.Prefix) &&
-		(f.ListsBelow || !other.Lists) && (f.Uploads || !other.Uploads)
+	if f.Bucket != other.Bucket || !strings.HasPrefix(other.Prefix, f.Prefix) {
+		return false
+	}
+	coversListing := f.ListsBelow || !other.Lists
+	coversUploads := f.Uploads || !other.Uploads
+	return coversListing && coversUploads
 }

@@ -4,13 +4,14 @@ import (
 	"encoding/json"
 )
 
-// EncodePrincipals returns the value of cluster.AttrPrincipals, nil for none. ids has the IAM user
-// that each named principal of the bucket's policy meant when the policy was set.
+// EncodePrincipals returns the value of cluster.AttrPrincipals, or nil if ids is empty. ids maps
+// each principal that the bucket policy names to the id of the IAM user who had that name when the
+// policy was set.
 func EncodePrincipals(ids map[string]string) []byte {
 	if len(ids) == 0 {
 		return nil
 	}
-	b, _ := json.Marshal(ids) // strings
+	b, _ := json.Marshal(ids) // a map of strings always encodes
 	return append([]byte{settingVersion}, b...)
 }
 

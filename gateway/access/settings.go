@@ -16,7 +16,7 @@ import (
 // Settings has the access settings in the record of a bucket. The zero value describes a new
 // bucket: only the owner has access. Settings are not modified after ParseSettings returned them.
 type Settings struct {
-	ACL           acl.ACL // nil: the private one, which grants everything to the owner
+	ACL           acl.ACL // nil stands for the private ACL, which grants everything to the owner
 	Policy        *policy.Policy
 	PublicPolicy  bool // the policy allows something to everybody
 	Ownership     Ownership
@@ -24,22 +24,23 @@ type Settings struct {
 	RequesterPays bool // callers other than the owner must confirm that they pay
 	Limits        limits.Limits
 	FormerOwners  []FormerOwner
-	owner         cluster.UserID // of the bucket; set together with FormerOwners
+	owner         cluster.UserID // the bucket's owner; set only together with FormerOwners
 }
 
-// FormerOwner had the bucket until some time. The objects that they wrote until then belong to the
-// present owner.
+// FormerOwner is a user who owned the bucket before it was transferred. The objects that they wrote
+// up to the time Until belong to the present owner.
 type FormerOwner struct {
 	User  cluster.UserID
 	Until time.Time
 }
 
-// OwnerMargin is the time from a change of the owner to FormerOwner.Until. It has the second for
-// which gateways use the old record of a bucket, and the time in which the short uploads end that
-// began with it.
+// OwnerMargin is how long after the transfer of a bucket the former owner's writes still count as
+// the new owner's (FormerOwner.Until). It covers the second for which gateways may use the cached
+// old record of the bucket, plus the time for short uploads that began under that record to finish.
 const OwnerMargin = time.Second + cluster.LongUpload
 
-// ObjectOwner returns the owner of an object that a user has written.
+// ObjectOwner returns who owns an object that writer wrote at a given time. That is the writer,
+// unless the object was transferred with the bucket.
 func (s *Settings) ObjectOwner(writer cluster.UserID, written time.Time) cluster.UserID {
 	for _, f := range s.FormerOwners {
 		if f.User == writer && !written.After(f.Until) {
@@ -49,22 +50,23 @@ func (s *Settings) ObjectOwner(writer cluster.UserID, written time.Time) cluster
 	return writer
 }
 
-// ObjectGrants returns the ACL of an object as it counts: what it grants to former owners of the
-// bucket belongs to the present one.
+// ObjectGrants returns the effective ACL of an object. If the object was transferred with the
+// bucket, the grants to the former owner go to the present owner.
 func (s *Settings) ObjectGrants(list acl.ACL, written time.Time) acl.ACL {
 	if len(s.FormerOwners) == 0 {
 		return list
 	}
 	list = slices.Clone(list)
 	for i := range list {
-		g := &list[i].Grantee // of a group: its User is 0, which was never an owner
+		// A grant to a group stays as it is: its User is 0, which is never a former owner.
+		g := &list[i].Grantee
 		g.User = uint64(s.ObjectOwner(cluster.UserID(g.User), written))
 	}
 	return list
 }
 
-// Settle writes the owner and the ACL of an object into its entry as they count. Then they no
-// longer depend on when it was written.
+// Settle stores the effective owner and ACL of an object in its entry. Afterwards they do not
+// depend on when the object was written.
 func (s *Settings) Settle(e *cluster.Entry, written time.Time) error {
 	e.Owner = s.ObjectOwner(e.Owner, written)
 	stored := cluster.GetAttribute(e.Attrs, cluster.AttrACL)
@@ -79,8 +81,9 @@ func (s *Settings) Settle(e *cluster.Entry, written time.Time) error {
 	return nil
 }
 
-// Ownership selects the owner of an object that another user than the bucket's owner writes (S3
-// User Guide, "Controlling ownership of objects"). The numbers are stored: only append.
+// Ownership decides who owns an object that somebody other than the bucket's owner writes (S3 User
+// Guide, "Controlling ownership of objects"). The numbers are stored, so only add new ones at the
+// end.
 type Ownership uint8
 
 // The values of ownership.
@@ -104,8 +107,8 @@ func ParseOwnership(name string) (Ownership, bool) {
 	return 0, false
 }
 
-// PublicAccessBlock is a set of the four settings of a public access block. The bits are stored:
-// only append.
+// PublicAccessBlock is a set of the four settings of a public access block. The bits are stored, so
+// only add new ones at the end.
 type PublicAccessBlock uint8
 
 // The settings of a public access block.
@@ -123,7 +126,7 @@ const (
 func (b PublicAccessBlock) Has(other PublicAccessBlock) bool { return b&other != 0 }
 
 const (
-	settingVersion = 1 // first byte of the attributes below: gateway/FORMAT.md
+	settingVersion = 1 // the first byte of the attributes encoded below (gateway/FORMAT.md)
 	requesterPays  = 1 // second byte of cluster.AttrPayer
 )
 
@@ -245,8 +248,8 @@ func (s *Settings) PolicyCanAllow(caller Caller, a Action) bool {
 	return s.Policy.Grants(user, owner, a.NameFor(false)) || s.Policy.Grants(user, owner, a.NameFor(true))
 }
 
-// Public reports whether the bucket's policy or ACL allows something to everybody. What the public
-// access block switches off does not count.
+// Public reports whether the bucket's policy or ACL allows something to everybody. It ignores
+// grants that the public access block disables.
 func (s *Settings) Public() bool {
 	byPolicy := s.PublicPolicy && !s.Block.Has(RestrictPublicBuckets)
 	byACL := s.Ownership != BucketOwnerEnforced && s.ACL.Public() && !s.Block.Has(IgnorePublicACLs)
