@@ -15,13 +15,14 @@ import (
 	"strings"
 )
 
-// Permission is the right that one grant gives. The numbers are stored: only append.
+// Permission is the right that one grant gives. The numbers are stored, so only add new ones at the
+// end.
 type Permission uint8
 
 // The permissions.
 const (
 	Read        Permission = 1 // list a bucket, read an object
-	Write       Permission = 2 // write and delete a bucket's objects; nothing on an object
+	Write       Permission = 2 // write and delete a bucket's objects; means nothing in an object's ACL
 	ReadACP     Permission = 3 // read the ACL
 	WriteACP    Permission = 4 // write the ACL
 	FullControl Permission = 5 // all of the above
@@ -45,8 +46,8 @@ func ParsePermission(s string) (Permission, error) {
 	return 0, ErrMalformed
 }
 
-// Kind says whether a grantee is a user or a group, and which group. The numbers are stored: only
-// append.
+// Kind says whether a grantee is a user or a group, and which group. The numbers are stored, so
+// only add new ones at the end.
 type Kind uint8
 
 // The kinds of grantees.
@@ -171,9 +172,9 @@ func (a ACL) Only(user uint64) bool {
 	return !slices.ContainsFunc(a, func(g Grant) bool { return g.Grantee != Grantee{User, user} })
 }
 
-// CannedObject returns the ACL that a canned name stands for, for an object of owner in a bucket of
-// bucketOwner (S3 User Guide, "Canned ACL"). The name "" means private. CannedObject returns
-// ErrCanned for unknown names.
+// CannedObject returns the ACL that a canned name stands for in an object (S3 User Guide, "Canned
+// ACL"). owner owns the object, and bucketOwner its bucket. The name "" means private. CannedObject
+// returns ErrCanned for unknown names.
 func CannedObject(name string, owner, bucketOwner uint64) (ACL, error) {
 	a := Private(owner)
 	switch name {
@@ -222,9 +223,9 @@ func CannedBucket(name string, owner uint64) (ACL, error) {
 
 // Named is a grantee as a request names it. Exactly one field is set.
 type Named struct {
-	ID    string // of a user
+	ID    string // the id of a user
 	Email string
-	URI   string // of a group
+	URI   string // the URI of a group
 }
 
 // ParseHeader parses the value of an x-amz-grant-* header: grantees of the form id="...",
@@ -233,6 +234,7 @@ type Named struct {
 func ParseHeader(v string) ([]Named, error) {
 	var out []Named
 	for rest := v; ; {
+		// Cut off one grantee. Its value is quoted, or else ends at the next comma.
 		kind, after, _ := strings.Cut(rest, "=")
 		after = strings.TrimSpace(after)
 		var value string

@@ -113,7 +113,8 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 }
 
-// TestMostGrants: an ACL never has more than MaxGrants. The rest would not be read again.
+// TestMostGrants checks that Encode keeps at most MaxGrants grants, because Decode would refuse a
+// longer ACL.
 func TestMostGrants(t *testing.T) {
 	t.Parallel()
 	most := slices.Repeat(Private(owner), MaxGrants)
@@ -139,7 +140,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// FuzzParseHeader: each grantee in a header has exactly one name.
+// FuzzParseHeader checks that each parsed grantee has exactly one of its fields set.
 func FuzzParseHeader(f *testing.F) {
 	f.Add(`id="0000000000000b0b", emailAddress="a@b.c",uri=http://acs.amazonaws.com/groups/global/AllUsers`)
 	f.Add(`id=""`)
@@ -150,15 +151,13 @@ func FuzzParseHeader(f *testing.F) {
 			t.Fatalf("%q: %d grantees, error %v", v, len(named), err)
 		}
 		for _, n := range named {
-			if names := len(strings.Fields(strings.Map(notSpace, n.ID) + " " + strings.Map(notSpace, n.Email) + " " +
-				strings.Map(notSpace, n.URI))); names != 1 {
+			fields := slices.DeleteFunc([]string{n.ID, n.Email, n.URI}, func(s string) bool { return s == "" })
+			if len(fields) != 1 {
 				t.Fatalf("%q: %+v", v, n)
 			}
 		}
 	})
 }
-
-func notSpace(rune) rune { return 'x' }
 
 func TestAllows(t *testing.T) {
 	t.Parallel()
@@ -168,7 +167,7 @@ func TestAllows(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		list ACL
-		want map[string][]Permission // the rest is refused
+		want map[string][]Permission // the permissions of each caller; all others are refused
 	}{
 		{"nobody", nil, nil},
 		{"private", Private(owner), map[string][]Permission{"owner": {Read, Write, ReadACP, WriteACP}}},
@@ -206,7 +205,7 @@ func TestCanned(t *testing.T) {
 	own := Grant{Grantee{User, owner}, FullControl}
 	for _, tc := range []struct {
 		name           string
-		bucket, object ACL // nil: unknown
+		bucket, object ACL // nil if the name must be refused
 		public         bool
 	}{
 		{"", ACL{own}, ACL{own}, false},
@@ -231,9 +230,15 @@ func TestCanned(t *testing.T) {
 		if !slices.Equal(object, tc.object) || (err != nil) != (tc.object == nil) {
 			t.Errorf("object %q: got %v, %v", tc.name, object, err)
 		}
-		if bucket.Public() != tc.public || len(bucket) > 0 && bucket.Only(owner) != (len(bucket) == 1) ||
-			bucket.IsPrivate(owner) != (len(bucket) == 1) {
+		if bucket.Public() != tc.public {
 			t.Errorf("%q: public %v", tc.name, bucket.Public())
+		}
+		hasOnlyOwner := len(bucket) == 1
+		if len(bucket) > 0 && bucket.Only(owner) != hasOnlyOwner {
+			t.Errorf("%q: Only is %v", tc.name, bucket.Only(owner))
+		}
+		if bucket.IsPrivate(owner) != hasOnlyOwner {
+			t.Errorf("%q: IsPrivate is %v", tc.name, bucket.IsPrivate(owner))
 		}
 	}
 	for _, name := range []string{"bucket-owner-read", "bucket-owner-full-control"} {

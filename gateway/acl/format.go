@@ -13,11 +13,12 @@ const (
 	grantBytes    = 10
 )
 
-// The largest ACL has 1004 bytes. Another size does not compile.
+// These two constants compile only if the largest ACL has exactly 1004 bytes.
 const _ = uint(headerBytes + MaxGrants*grantBytes - 1004)
 const _ = uint(1004 - headerBytes - MaxGrants*grantBytes)
 
-// Encode returns the bytes of an ACL. It drops grants after MaxGrants, but no ACL has more.
+// Encode returns the bytes of an ACL. It drops any grants beyond MaxGrants, which a valid ACL does
+// not have.
 func (a ACL) Encode() []byte {
 	a = a[:min(len(a), MaxGrants)]
 	b := make([]byte, 0, headerBytes+len(a)*grantBytes)
@@ -47,7 +48,9 @@ func Decode(b []byte) (ACL, error) {
 	for i := range a {
 		f := b[headerBytes+i*grantBytes:]
 		g := Grant{Grantee{Kind(f[0]), binary.LittleEndian.Uint64(f[2:])}, Permission(f[1])}
-		if g.Permission < Read || g.Permission > FullControl || g.Grantee.Kind < User || g.Grantee.Kind > LogDelivery {
+		isKnownPermission := g.Permission >= Read && g.Permission <= FullControl
+		isKnownKind := g.Grantee.Kind >= User && g.Grantee.Kind <= LogDelivery
+		if !isKnownPermission || !isKnownKind {
 			return nil, ErrMalformed
 		}
 		if g.Grantee.Kind != User && g.Grantee.User != 0 {
@@ -58,8 +61,9 @@ func Decode(b []byte) (ACL, error) {
 	return a, nil
 }
 
-// newerError is the error for an ACL of a later version. It is an ErrMalformed for callers, which
-// refuse access, but does not read like one.
+// newerError is the error for an ACL in a later format version. It matches ErrMalformed, so that
+// callers refuse access. But its text says that a newer ostor wrote the ACL, not that it is
+// malformed.
 type newerError struct{ error }
 
 func (e newerError) Unwrap() error      { return e.error }
