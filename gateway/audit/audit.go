@@ -28,7 +28,7 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// Dir has the files of all hosts.
+// Dir is the directory in the store that has the audit logs of all hosts.
 const Dir = "audit"
 
 // Entry is a line of the log.
@@ -36,19 +36,21 @@ type Entry struct {
 	Time    time.Time       `json:"time"`
 	ID      string          `json:"id"` // the two lines of a change have the same id
 	State   State           `json:"state"`
-	Via     string          `json:"via"`               // "api", "s3", ViaRepair, or "command" on the mount
-	Address string          `json:"address,omitempty"` // of the client
+	Via     string          `json:"via"`               // "api", "s3", ViaRepair, or "command" (run on the mount)
+	Address string          `json:"address,omitempty"` // the client's network address
 	User    string          `json:"user,omitempty"`    // id of the user that sent the request
 	Action  string          `json:"action"`            // such as change-user
 	Subject string          `json:"subject,omitempty"` // what it is about: a user, a bucket, a setting
 	Before  json.RawMessage `json:"before,omitempty"`
 	After   json.RawMessage `json:"after,omitempty"`
 	Error   string          `json:"error,omitempty"`
-	Skipped int64           `json:"skipped,omitempty"` // refused requests since the last line that got none
-	// AccessKey has signed the request. If it is a temporary key, ParentKey has asked for it.
+	Skipped int64           `json:"skipped,omitempty"` // earlier refused requests that got no line of their own
+	// AccessKey is the key that signed the request. If it is a temporary key, ParentKey is the key
+	// that created it.
 	AccessKey string `json:"accessKey,omitempty"`
 	ParentKey string `json:"parentKey,omitempty"`
-	// Effects says what exactly the change has altered. Only its second line has them.
+	// Effects says what exactly the change has altered. It is set only in the second line of a
+	// change.
 	Effects []footprint.Effect `json:"effects,omitempty"`
 	// Previous is the SHA-256 of the line before, "" in the first line of a host.
 	Previous string `json:"previous"`
@@ -61,7 +63,7 @@ type State string
 const (
 	Begun   State = "begun" // a change follows
 	Done    State = "done"
-	Failed  State = "failed"  // nothing was changed, or Error says what is not known
+	Failed  State = "failed"  // nothing was changed, unless Error says that the outcome is unknown
 	Refused State = "refused" // the caller may not do this
 )
 
@@ -69,21 +71,22 @@ const (
 type Log struct {
 	fs   fsbackend.FS
 	host cluster.HostID
-	send func(line []byte) // to the webhook; may be nil
+	send func(line []byte) // passes each stored line to the webhook; may be nil
 	log  *slog.Logger
 	now  func() time.Time
 
 	writeLock chan struct{} // capacity 1: held while a line is written
-	begun     atomic.Int64  // when that began, in nanoseconds since 1970; 0 = nobody writes
-	tail      tail          // used while turn is held
-	doubt     *pendingWrite // likewise; nil = no write may still happen
+	begun     atomic.Int64  // when the running write began, in nanoseconds since 1970; 0 = none runs
+	tail      tail          // guarded by writeLock
+	doubt     *pendingWrite // a failed write that may still happen, or nil; guarded by writeLock
 
 	mu      sync.Mutex           // guards the rest; never held during I/O
-	refused map[string]time.Time // when a user's last refused request got a line
-	skipped int64                // refused requests since the last line
+	refused map[string]time.Time // by user: when a refused request last got a line
+	skipped int64                // the refused requests that got no line since then
 }
 
-// New returns the log of a host. send gets each line after it was stored; nil = nobody.
+// New returns the log of a host. If send is not nil, it is called with each line after the line was
+// stored.
 func New(fsys fsbackend.FS, host cluster.HostID, send func(line []byte), log *slog.Logger) *Log {
 	return &Log{fs: fsys, host: host, send: send, log: log, now: time.Now, writeLock: make(chan struct{}, 1),
 		refused: map[string]time.Time{}}
@@ -91,18 +94,18 @@ func New(fsys fsbackend.FS, host cluster.HostID, send func(line []byte), log *sl
 
 // Change is a change whose first line is stored.
 type Change struct {
-	Effects []footprint.Effect // for the second line
+	Effects []footprint.Effect // set by the caller before End, which stores them
 
 	log   *Log
 	ctx   context.Context
 	entry Entry
 }
 
-// Start stores that a change follows. The caller makes the change only if the error is nil, and
-// then calls [Change.End].
+// Start stores the first line of a change. The caller makes the change only if the error is nil,
+// and then calls [Change.End].
 //
-// On a full disk, deletions go on without the log, because they are the way out. So does the
-// disabling of a key, whose thief may have filled the disk.
+// If the disk is full, two kinds of changes go ahead without their line: deletions, because they
+// free space, and disabling a key, because the key's thief may have filled the disk.
 func (l *Log) Start(ctx context.Context, e Entry) (*Change, error) {
 	e.ID = cluster.NewObjectID().String()
 	e.State = Begun
@@ -130,13 +133,14 @@ func (c *Change) End(before, after any, failure error) {
 	var berr, aerr error
 	e.Before, berr = content(before)
 	e.After, aerr = content(after)
-	// A line without its content is better than no line.
+	// Write the line even if its states could not be encoded, because that is better than no line.
 	if err := errors.Join(berr, aerr, c.log.write(afterwards(c.ctx), e)); err != nil {
-		c.log.failed(&e, err) // the change was made, so its caller must get the result
+		c.log.failed(&e, err) // only log it: the change was made, and the client must get its result
 	}
 }
 
-// Begin is Start for a change without effects. end is its [Change.End].
+// Begin is like Start, for a change without Effects. It returns the method [Change.End] of that
+// change.
 func (l *Log) Begin(ctx context.Context, e Entry) (end func(before, after any, failure error), err error) {
 	c, err := l.Start(ctx, e)
 	if err != nil {
@@ -145,17 +149,21 @@ func (l *Log) Begin(ctx context.Context, e Entry) (end func(before, after any, f
 	return c.End, nil
 }
 
-// SignedWith reports whether an access key has signed the request, or a temporary key that stems
-// from it.
+// SignedWith reports whether the request was signed with an access key, or with one of that key's
+// temporary keys.
 func (e *Entry) SignedWith(accessKey string) bool {
-	return accessKey != "" && (e.AccessKey == accessKey || e.ParentKey == accessKey)
+	if accessKey == "" {
+		return false
+	}
+	return e.AccessKey == accessKey || e.ParentKey == accessKey
 }
 
-// maxText bounds the subject and the error of a change, which may quote any text of a request. The
-// longest name of an object fits.
+// maxText bounds the length of an entry's Subject and Error, which may quote any text of a request.
+// It leaves room for the longest name of an object.
 const maxText = 1400
 
-// ViaRepair marks the lines of object servers. Their After says what was damaged.
+// ViaRepair is the value of Entry.Via in the lines that object servers write about repairs. The
+// field After of such a line says what was damaged.
 const ViaRepair = "repair"
 
 // Add stores lines about ostor's own changes, with one sync. The caller sets their ID and State.
@@ -166,8 +174,9 @@ func (l *Log) Add(ctx context.Context, entries ...Entry) error {
 	return l.write(afterwards(ctx), entries...)
 }
 
-// afterwards returns the context for a line that does not decide about its request. It is written
-// also when the client has left, and the request is not held for it.
+// detached returns the context for writing a line that its request does not depend on. The write
+// continues if the client disconnects, and the gateway does not hold the request while the mount
+// hangs.
 func afterwards(ctx context.Context) context.Context { return context.WithoutCancel(hold.Without(ctx)) }
 
 func (l *Log) failed(e *Entry, err error) {
@@ -192,14 +201,15 @@ func encode(v any) ([]byte, error) {
 }
 
 const (
-	// refusedEvery is the time between two lines about refused requests of a user. All strangers
-	// together count as one.
+	// refusedEvery is the shortest time between two lines about refused requests of one user. All
+	// unauthenticated senders together count as one user.
 	refusedEvery = time.Second
-	maxRefused   = 10_000 // users
+	maxRefused   = 10_000 // bounds the number of users in Log.refused
 )
 
-// Refuse stores that a request was refused. If there are many, or while the mount does not answer,
-// it only counts them.
+// Refuse logs that a request was refused. If the user has had such a line within refusedEvery, or
+// the mount does not answer, it only counts the request. The next line about a refusal has that
+// count.
 func (l *Log) Refuse(ctx context.Context, e Entry) {
 	now := l.now()
 	l.mu.Lock()
@@ -230,17 +240,20 @@ const (
 	monthForm    = "2006-01"
 	extension    = ".jsonl"
 	lockName     = "lock"
-	lockTries    = 500 // of 10 ms
+	lockTries    = 500 // how often to try to get the lock, 10 ms apart
 	maxLine      = 1 << 20
 	writeTimeout = 5 * time.Second
 )
 
 var errHangs = fault.New(fault.Unavailable, "the audit log cannot be written, because its file system does not answer")
 
-// write adds lines, each with the hash of the line before. It waits for a short time only, unless
-// its request is held. The lines may still be written after an error.
+// write appends lines, each with the hash of the line before. It gives up after writeTimeout,
+// unless the gateway holds the request while the mount hangs. The lines may still be written after
+// an error.
 func (l *Log) write(ctx context.Context, entries ...Entry) error {
 	wait := writeTimeout
+	// If another write has hung for writeTimeout already, do not wait that long again. Fail at
+	// once, or let the gateway hold the request at once.
 	if begun := l.begun.Load(); begun != 0 && time.Since(time.Unix(0, begun)) > writeTimeout {
 		if hold.Of(ctx) == nil {
 			return errHangs
@@ -256,7 +269,9 @@ func (l *Log) write(ctx context.Context, entries ...Entry) error {
 	}
 	l.begun.Store(time.Now().UnixNano())
 	done := make(chan error, 1)
-	go func() { // ends when the file system answers; there is one at most
+	// The goroutine ends when the file system answers. It keeps writeLock until then, so at most
+	// one runs.
+	go func() {
 		lines, err := l.append(entries)
 		for i := 0; err == nil && l.send != nil && i < len(lines); i++ {
 			l.send(lines[i])
@@ -280,11 +295,11 @@ func (l *Log) write(ctx context.Context, entries ...Entry) error {
 	}
 }
 
-// tail is the end of the newest file. It stays open, so that a line needs few operations on the
-// mount.
+// tail caches the end of the newest file. The file stays open, so that writing a line needs few
+// operations on the mount.
 type tail struct {
 	name     string
-	file     fsbackend.File // nil = not known
+	file     fsbackend.File // nil if the end must be looked up again
 	end      int64
 	previous string // hash of the last line
 }
@@ -298,8 +313,8 @@ func (t *tail) close() error {
 	return f.Close()
 }
 
-// append adds lines while it holds the lock of the host. All lines go to the newest file, also
-// when the clock was set back.
+// append adds lines to the log, under the lock that the processes of this host share. All lines go
+// to the newest file, even if the clock was set back to an earlier month.
 func (l *Log) append(entries []Entry) (lines [][]byte, err error) {
 	lock, err := l.lock()
 	if err != nil {
@@ -323,7 +338,9 @@ func (l *Log) append(entries []Entry) (lines [][]byte, err error) {
 	for _, e := range entries {
 		e.Time = now
 		e.Previous = previous
-		e.Action, e.Subject, e.Error = redact.Text(e.Action), redact.Text(e.Subject), redact.Text(e.Error)
+		e.Action = redact.Text(e.Action)
+		e.Subject = redact.Text(e.Subject)
+		e.Error = redact.Text(e.Error)
 		line, err := encode(e)
 		if err != nil {
 			return nil, err
@@ -343,8 +360,9 @@ func (l *Log) append(entries []Entry) (lines [][]byte, err error) {
 	return lines, nil
 }
 
-// findTail finds the end of the newest file, and begins a new one for a new month. It is the known
-// end, unless another process of this host has written since.
+// findTail sets l.tail to the end of the newest file, and starts a new file in a new month. month
+// is the file name for the current month. The cached tail is kept, unless another process of this
+// host has written since.
 func (l *Log) findTail(month string) error {
 	names, err := files(l.fs, l.dir())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -363,8 +381,11 @@ func (l *Log) findTail(month string) error {
 	if err := l.tail.close(); err != nil {
 		return err
 	}
+
+	// Find the last line, whose hash the next line needs. The newest file may have no line yet, so
+	// go back through the files until one has a line.
 	var last []byte
-	for i := len(names) - 1; i >= 0 && last == nil; i-- { // a new file may have no line yet
+	for i := len(names) - 1; i >= 0 && last == nil; i-- {
 		if names[i] != name {
 			last, err = l.lastLine(names[i])
 			if err != nil {
@@ -388,8 +409,9 @@ func (l *Log) findTail(month string) error {
 	return nil
 }
 
-// openTail opens the newest file and returns its last line. It turns what a process that died has
-// left after that into a blank line. A truncation that fails could cut off later lines.
+// openTail opens the newest file and returns its last whole line. If a crash has left a partial
+// line after that, it overwrites the partial line with spaces. It does not truncate the file: a
+// truncation that fails may still happen later, and would then cut off new lines.
 func (l *Log) openTail(name string) (last []byte, err error) {
 	t := &l.tail
 	t.name = name
@@ -421,7 +443,8 @@ func (l *Log) Close() error {
 	}
 }
 
-// lock waits until no other process of this host writes.
+// lock locks the host's lock file, which keeps the other processes of this host from writing.
+// Closing the file unlocks it.
 func (l *Log) lock() (f fsbackend.File, err error) {
 	f, err = l.open(lockName)
 	if err != nil {
@@ -480,8 +503,9 @@ func (l *Log) lastLine(name string) (line []byte, err error) {
 // lastLine returns the last whole line of a file, and where it ends. line is nil when there is
 // none.
 //
-// A power cut can leave parts of a line that was being written, also its end without its beginning.
-// Such a line is no JSON. Nobody got a reply for it.
+// A power cut can leave parts of a line that was being written, even its end without its beginning.
+// Such a line is not valid JSON, and is skipped. That loses nothing, because its write was never
+// acknowledged.
 func lastLine(f fsbackend.File) (end int64, line []byte, err error) {
 	size, err := f.Size()
 	if err != nil {
@@ -497,7 +521,7 @@ func lastLine(f fsbackend.File) (end int64, line []byte, err error) {
 		end = size
 		for i := len(lines) - 1; i >= 0; i-- {
 			if i == 0 && begin > 0 {
-				break // maybe only the end of a line: read more
+				break // the window may begin in the middle of this line, so read a larger one
 			}
 			if text, whole := bytes.CutSuffix(lines[i], []byte("\n")); whole && json.Valid(text) {
 				return end, text, nil
@@ -510,7 +534,7 @@ func lastLine(f fsbackend.File) (end int64, line []byte, err error) {
 	}
 }
 
-// files returns the files with lines, the oldest first.
+// files returns the names of the monthly log files in a host's directory, the oldest first.
 func files(fsys fsbackend.FS, dir string) ([]string, error) {
 	names, err := fsys.List(dir)
 	return slices.DeleteFunc(names, func(n string) bool { return !strings.HasSuffix(n, extension) }), err

@@ -33,6 +33,7 @@ func read(t *testing.T, fsys fsbackend.FS) (entries []Entry, err error) {
 	return entries, err
 }
 
+// TestChain checks the lines that changes and refusals write, and that Read detects tampering.
 func TestChain(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -55,12 +56,24 @@ func TestChain(t *testing.T) {
 	}
 	l.Refuse(t.Context(), Entry{Action: "list-users", User: "alice"})
 	all, err := read(t, fsys)
-	if err != nil || len(all) != 6 || all[0].State != Begun || all[1].State != Done ||
-		string(all[1].Before) != `{"n":1}` || string(all[1].After) != `{"n":2}` || all[1].ID != all[0].ID ||
-		all[3].State != Failed || all[3].After != nil || all[4].State != Refused || all[5].Skipped != 4 {
+	if err != nil || len(all) != 6 {
 		t.Fatalf("%+v, %v", all, err)
 	}
-	// Every change of a line is noticed, except in the last one.
+	begun, done := all[0], all[1]
+	if begun.State != Begun || done.State != Done || done.ID != begun.ID {
+		t.Fatalf("the lines of a change: %+v, %+v", begun, done)
+	}
+	if string(done.Before) != `{"n":1}` || string(done.After) != `{"n":2}` {
+		t.Fatalf("the states of a change: %s, %s", done.Before, done.After)
+	}
+	if failed := all[3]; failed.State != Failed || failed.After != nil {
+		t.Fatalf("a change that failed: %+v", failed)
+	}
+	if all[4].State != Refused || all[5].Skipped != 4 {
+		t.Fatalf("the refusals: %+v", all[4:])
+	}
+
+	// Read must detect a line that was changed, removed or duplicated, unless it is the last line.
 	for _, month := range []string{"2026-12", "2027-01"} {
 		name := l.dir() + "/" + month + extension
 		content, err := fsbackend.ReadFile(fsys, name, 1<<20)
@@ -84,14 +97,17 @@ func TestChain(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := read(t, damaged); !errors.Is(err, fault.Corrupt) && (month != "2026-12" || what != "removed") {
+			// A log without its very first line looks like one whose old files were removed.
+			mayPass := month == "2026-12" && what == "removed"
+			if _, err := read(t, damaged); !errors.Is(err, fault.Corrupt) && !mayPass {
 				t.Errorf("%s: a line is %s: %v", month, what, err)
 			}
 		}
 	}
 }
 
-// TestOldFiles takes the oldest file away, and sets the clock back.
+// TestOldFiles checks that the chain stays valid when the clock is set back to an earlier month,
+// and when the oldest file is removed.
 func TestOldFiles(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -121,7 +137,8 @@ func TestOldFiles(t *testing.T) {
 	}
 }
 
-// TestTornLine leaves a damaged line with its end, as a power cut can.
+// TestTornLine appends the end of a line without its beginning, as a power cut can. Reading and
+// writing must skip it.
 func TestTornLine(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -154,8 +171,8 @@ func TestTornLine(t *testing.T) {
 	add(3)
 }
 
-// TestHangingMount lets the file system hang. Nobody may wait for long, and callers that leave must
-// not wait at all.
+// TestHangingMount lets the file system hang. The first write must fail after writeTimeout, and
+// later ones at once.
 func TestHangingMount(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -179,8 +196,8 @@ func TestHangingMount(t *testing.T) {
 	})
 }
 
-// TestHeldForTheMount: changes whose requests can be held outlast a stall, also those that come
-// when the log is known to hang.
+// TestHeldForTheMount checks that a change succeeds after a stall of the mount if its request can
+// be held, even if it arrives when the log is known to hang.
 func TestHeldForTheMount(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -211,6 +228,7 @@ func TestHeldForTheMount(t *testing.T) {
 	})
 }
 
+// hanging is a file system whose Open blocks until the channel until is closed.
 type hanging struct {
 	fsbackend.FS
 	until chan struct{}
@@ -221,8 +239,8 @@ func (h *hanging) Open(name string) (fsbackend.File, error) {
 	return h.FS.Open(name)
 }
 
-// TestProcesses writes with several logs of one host at the same time, and after a process that
-// died while it was writing.
+// TestProcesses checks that the chain stays valid when several processes of one host write at the
+// same time, and after a process has died in the middle of a line.
 func TestProcesses(t *testing.T) {
 	t.Parallel()
 	fsys, err := fsbackend.NewOS(t.TempDir())
@@ -322,7 +340,7 @@ func TestWebhookRefuses(t *testing.T) {
 	}
 }
 
-// TestCost counts the operations on the mount. Each takes some time on a slow one.
+// TestCost bounds the file operations that one line needs, because each takes time on a slow mount.
 func TestCost(t *testing.T) {
 	t.Parallel()
 	fsys, counted := fsbackend.Count(memfs.New())

@@ -10,7 +10,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestFullDisk checks that only the urgent changes go on without their lines.
+// TestFullDisk checks that only deletions and the disabling of keys go ahead when their line cannot
+// be written.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	full := faultfs.New(memfs.New(), 1)

@@ -6,7 +6,8 @@ import (
 	"ostor/internal/testkit/goldentest"
 )
 
-// TestGolden checks two lines, of which the second has the hash of the first.
+// TestGolden compares the encoding of a change's two lines, including the hash that links them,
+// with golden files.
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	e := goldentest.Full[Entry]()

@@ -11,8 +11,9 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 )
 
-// TestFailedCallsLandLate lets each change of a file fail, also the one that removes a torn line.
-// It happens after some later lines of the same process, or of another one.
+// TestFailedCallsLandLate lets each modifying file operation fail in turn, including the one that
+// blanks a torn line. The failed call takes effect late, after the same or another process has
+// written more lines. No acknowledged line may be lost.
 func TestFailedCallsLandLate(t *testing.T) {
 	t.Parallel()
 	for _, next := range []string{"same", "another"} {
@@ -25,6 +26,8 @@ func TestFailedCallsLandLate(t *testing.T) {
 	}
 }
 
+// landLate runs one case of TestFailedCallsLandLate. The call after skip others fails, and takes
+// effect after delay more lines.
 func landLate(t *testing.T, skip, delay int, changeProcess bool) {
 	mount := faultfs.New(memfs.New(), 1)
 	l := New(mount, 1, nil, slog.New(slog.DiscardHandler))
@@ -62,7 +65,8 @@ func landLate(t *testing.T, skip, delay int, changeProcess bool) {
 	}
 }
 
-// TestUselessRecords puts records into the file pending that must not change the log.
+// TestUselessRecords checks that invalid or outdated records of pending writes do not change the
+// log.
 func TestUselessRecords(t *testing.T) {
 	t.Parallel()
 	const line = `"eyJhY3Rpb24iOiJ5In0K"` // {"action":"y"}

@@ -21,8 +21,8 @@ type Query struct {
 	From, To time.Time // From <= Time < To; zero = no limit
 	User     string    // id of the user that sent the request; "" = anybody
 	Action   string    // such as change-user; "" = all
-	Text     string    // somewhere in the entry, also in what was changed; case does not matter
-	Limit    int       // entries
+	Text     string    // must occur in the entry or its states, ignoring case
+	Limit    int       // the most entries in the page
 	Next     string    // Page.Next of the page before; "" = begin with the newest entry
 
 	AccessKey string // see [Entry.SignedWith]; "" = any
@@ -31,8 +31,8 @@ type Query struct {
 // Page is a page of entries, the newest first.
 type Page struct {
 	Entries []PageEntry
-	// Next is not empty when there may be more. A page can have fewer than Limit entries, or none,
-	// because ReadPage reads only some megabytes.
+	// Next is not empty when there may be more entries. Even then the page can have fewer than
+	// Limit entries, or none, because ReadPage reads only some megabytes in one call.
 	Next string
 }
 
@@ -43,16 +43,17 @@ type PageEntry struct {
 }
 
 const (
-	pageChunk = 64 << 10 // read at a time
-	maxScan   = 8 << 20  // bytes that a page reads, besides the newest lines of each host
-	// clockError is how far the clock of a host may have been set back. Lines are in the order in
-	// which they were written, and their times nearly are.
+	pageChunk = 64 << 10 // how many bytes are read at a time
+	maxScan   = 8 << 20  // the most bytes that a page reads, besides the first line of each host
+	// maxClockSetback is how far the clock of a host is assumed to be set back at most. Lines are
+	// in the order in which they were written, so their times can be out of order by this much.
 	clockError = time.Hour
-	maxPending = 1000
+	maxPending = 1000 // bounds the length of cursor.Ended
 )
 
-// ReadPage returns entries from new to old. It does not verify the hashes: see [Read]. A change has
-// one entry, the entry of its end. It has the state Begun if its end is not in the log.
+// ReadPage returns a page of entries, the newest first. It does not verify the hashes: see [Read].
+// A change appears once, with its second line. If the log lacks that line, the change appears with
+// its first line, whose state is Begun.
 func ReadPage(fsys fsbackend.FS, q Query) (p Page, err error) {
 	c, err := decodeCursor(q.Next)
 	if err != nil {
@@ -71,18 +72,17 @@ func ReadPage(fsys fsbackend.FS, q Query) (p Page, err error) {
 		}
 		logs = append(logs, l)
 	}
+
+	// Merge the logs of the hosts by time.
 	before := scanned(logs)
 	for consumed := false; ; consumed = true {
-		var newest *backward
-		for _, l := range logs {
-			if l.line != nil && (newest == nil || l.entry.Time.After(newest.entry.Time)) {
-				newest = l
-			}
-		}
+		newest := newestOf(logs)
 		if newest == nil {
 			return p, nil
 		}
-		if len(p.Entries) == q.Limit || consumed && scanned(logs)-before > maxScan {
+		// Each page consumes at least one line, however long, so that paging makes progress.
+		hasScannedEnough := consumed && scanned(logs)-before > maxScan
+		if len(p.Entries) == q.Limit || hasScannedEnough {
 			p.Next = c.encode(logs)
 			return p, nil
 		}
@@ -95,17 +95,31 @@ func ReadPage(fsys fsbackend.FS, q Query) (p Page, err error) {
 			return p, err
 		}
 		if !q.From.IsZero() && e.Time.Before(q.From.Add(-clockError)) {
-			newest.line = nil
+			newest.line = nil // all remaining lines of this host are before q.From
 		}
 	}
 }
 
-// Page is ReadPage for the logs that l is one of.
+// Page calls [ReadPage] on the store to which l writes, so it reads the logs of all hosts.
 func (l *Log) Page(q Query) (Page, error) { return ReadPage(l.fs, q) }
 
-// Read is [Read] for the logs that l is one of.
+// Read calls [Read] on the store to which l writes, so it reads the logs of all hosts.
 func (l *Log) Read(fn func(host string, e *Entry) error) ([]*Chain, error) { return Read(l.fs, fn) }
 
+// newestOf returns the reader whose current line is the newest, or nil if all are at their end.
+func newestOf(logs []*backward) (newest *backward) {
+	for _, l := range logs {
+		if l.line == nil {
+			continue
+		}
+		if newest == nil || l.entry.Time.After(newest.entry.Time) {
+			newest = l
+		}
+	}
+	return newest
+}
+
+// scanned returns how many bytes the readers have read in total.
 func scanned(logs []*backward) (n int64) {
 	for _, l := range logs {
 		n += l.read
@@ -113,9 +127,18 @@ func scanned(logs []*backward) (n int64) {
 	return n
 }
 
+// matches reports whether the query selects an entry. line is the entry as it is stored.
 func (q *Query) matches(e *Entry, line []byte) bool {
-	if e.Time.Before(q.From) || !q.To.IsZero() && !e.Time.Before(q.To) ||
-		q.User != "" && e.User != q.User || q.Action != "" && e.Action != q.Action {
+	if e.Time.Before(q.From) {
+		return false
+	}
+	if !q.To.IsZero() && !e.Time.Before(q.To) {
+		return false
+	}
+	if q.User != "" && e.User != q.User {
+		return false
+	}
+	if q.Action != "" && e.Action != q.Action {
 		return false
 	}
 	if q.AccessKey != "" && !e.SignedWith(q.AccessKey) {
@@ -124,23 +147,26 @@ func (q *Query) matches(e *Entry, line []byte) bool {
 	if q.Text == "" {
 		return true
 	}
+
+	// Do not search the hash of the previous line or the digests of the effects, which could match
+	// the text by chance.
 	if at := bytes.LastIndex(line, []byte(`,"previous":`)); at > 0 {
 		line = line[:at]
 	}
 	if at := bytes.LastIndex(line, []byte(`,"effects":[{"kind":`)); at > 0 && len(e.Effects) > 0 {
-		line = line[:at] // its digests would match by chance
+		line = line[:at]
 	}
 	return bytes.Contains(bytes.ToLower(line), []byte(strings.ToLower(q.Text)))
 }
 
 // cursor says where the next page begins.
 type cursor struct {
-	Hosts map[string]position `json:"h"` // the hosts that have more
+	Hosts map[string]position `json:"h"` // where to go on, for each host that has more lines
 	// Ended has the ids of changes whose second line was read, but not yet the first one.
 	Ended []string `json:"e,omitempty"`
 }
 
-// position is the end of the next line.
+// position is the end of a line in a host's log. Reading backwards continues there.
 type position struct {
 	File string `json:"f"`
 	End  int64  `json:"o"`
@@ -169,16 +195,19 @@ func (c *cursor) encode(logs []*backward) string {
 	}
 	b, err := json.Marshal(next)
 	if err != nil {
-		panic(err) // strings and numbers
+		panic(err) // strings and numbers always encode
 	}
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
-// isNew reports whether an entry is not the first line of a change whose second line was read.
+// isNew reports whether an entry belongs in the page. It is false for the first line of a change
+// whose second line was read already. It keeps track of these changes in c.Ended.
 func (c *cursor) isNew(e *Entry) bool {
 	switch e.State {
 	case Done, Failed:
-		if len(c.Ended) == maxPending { // the first lines are missing
+		// Bound the list by dropping the oldest id. Its first line is probably missing from the
+		// log.
+		if len(c.Ended) == maxPending {
 			c.Ended = c.Ended[1:]
 		}
 		c.Ended = append(c.Ended, e.ID)
@@ -191,19 +220,19 @@ func (c *cursor) isNew(e *Entry) bool {
 	return true
 }
 
-// backward reads the lines of a host from the last one to the first one.
+// backwardReader reads the lines of a host from the last one to the first one.
 type backward struct {
 	fs    fsbackend.FS
 	host  string
-	files []string // that were not read to their beginnings, the oldest first
+	files []string // the files that are not finished, the oldest first
 	file  fsbackend.File
-	buf   []byte // of file, up to the end of the next line
-	off   int64  // of buf
-	read  int64  // bytes
+	buf   []byte // the part of file that was read but not consumed; it ends with the next line
+	off   int64  // the offset of buf in file
+	read  int64  // the number of bytes read so far
 
-	line  []byte   // the present one; nil = none is left
-	entry Entry    // its content
-	at    position // its end
+	line  []byte   // the current line; nil if none is left
+	entry Entry    // the current line, decoded
+	at    position // where the current line ends
 }
 
 func (l *backward) close() {
@@ -213,12 +242,13 @@ func (l *backward) close() {
 	}
 }
 
-// begin finds the first line: at the position of a cursor, or the last one before q.To. A file has
-// no line of a later month than the month in its name.
+// begin moves to the first line to read: the one at the cursor's position, or else about the last
+// one before q.To. It skips the files of months before q.From, because no line is from a later
+// month than its file's name.
 func (l *backward) begin(q *Query, at map[string]position) error {
 	start, known := at[l.host]
 	if at != nil && !known {
-		return nil // all was read
+		return nil // earlier pages have read all lines of this host
 	}
 	all, err := files(l.fs, path.Join(Dir, l.host))
 	if err != nil {
@@ -226,7 +256,8 @@ func (l *backward) begin(q *Query, at map[string]position) error {
 	}
 	for _, f := range all {
 		tooOld := !q.From.IsZero() && f < q.From.UTC().Format(monthForm)+extension
-		if !tooOld && (!known || f <= start.File) {
+		wasRead := known && f > start.File
+		if !tooOld && !wasRead {
 			l.files = append(l.files, f)
 		}
 	}
@@ -260,12 +291,14 @@ func (l *backward) open() (err error) {
 	return err
 }
 
-// seek moves the end of the next line back, to a place after all lines before a time.
+// seek skips lines from the time to onwards, by a binary search in the open file. It moves l.off
+// back, but never past a line that is older than to.
 func (l *backward) seek(to time.Time) error {
 	buf := make([]byte, pageChunk)
 	for begin := int64(0); l.off-begin > 4*pageChunk; {
 		middle := (begin + l.off) / 2
-		n, err := l.file.ReadUncachedAt(buf, middle) // other hosts write
+		// Bypass the cache, because other hosts write to their files.
+		n, err := l.file.ReadUncachedAt(buf, middle)
 		if err != nil && err != io.EOF {
 			return err
 		}
@@ -275,7 +308,7 @@ func (l *backward) seek(to time.Time) error {
 		found := false
 		for i, line := range lines[:len(lines)-1] {
 			var e Entry
-			found = i > 0 && json.Unmarshal(line, &e) == nil
+			found = i > 0 && json.Unmarshal(line, &e) == nil // the first piece may be only the end of a line
 			if found {
 				if e.Time.Before(to) {
 					begin = middle
@@ -286,20 +319,22 @@ func (l *backward) seek(to time.Time) error {
 			}
 			at += int64(len(line))
 		}
-		if !found { // a very long line
+		if !found { // the chunk has no whole line, so give up the search
 			return nil
 		}
 	}
 	return nil
 }
 
-// advance goes to the line before the present one. It skips text that is no JSON, which a power cut
-// can leave.
+// advance moves to the line before the current one. It skips text that is not valid JSON, which a
+// power cut can leave.
 func (l *backward) advance() error {
 	for l.line = nil; len(l.files) > 0; {
-		end := bytes.LastIndexByte(l.buf, '\n') + 1 // without a line that is being written
+		end := bytes.LastIndexByte(l.buf, '\n') + 1 // leaves out a line that is still being written
 		begin := bytes.LastIndexByte(l.buf[:max(end-1, 0)], '\n') + 1
-		if begin > 0 || end > 0 && l.off == 0 {
+		isFirstLineOfFile := end > 0 && l.off == 0
+		hasWholeLine := begin > 0 || isFirstLineOfFile
+		if hasWholeLine {
 			line := l.buf[begin : end-1]
 			at := position{l.files[len(l.files)-1], l.off + int64(end)}
 			l.buf = l.buf[:begin]
@@ -327,12 +362,12 @@ func (l *backward) advance() error {
 	return nil
 }
 
-// more reads the part of the file before buf.
+// more extends buf backwards by the preceding part of the file.
 func (l *backward) more() error {
 	if len(l.buf) > 2*maxLine {
 		return fault.New(fault.Corrupt, "%s has a line that is too long", l.file.Name())
 	}
-	n := min(l.off, max(pageChunk, int64(len(l.buf)))) // long lines need few steps
+	n := min(l.off, max(pageChunk, int64(len(l.buf)))) // double buf, so that a long line needs few reads
 	b := make([]byte, n, n+int64(len(l.buf)))
 	if _, err := l.file.ReadUncachedAt(b, l.off-n); err != nil && err != io.EOF {
 		return err

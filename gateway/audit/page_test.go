@@ -39,11 +39,11 @@ func TestPages(t *testing.T) {
 			t.Fatal(err)
 		}
 		now = now.Add(time.Second)
-		if i%10 != 0 { // else its process has died
+		if i%10 != 0 { // every tenth change has no second line, as after a crash
 			end(nil, map[string]string{"x": padding}, nil)
 		}
 	}
-	var all []PageEntry // what pages should have
+	var all []PageEntry // the expected entries, with one for each change
 	if _, err := Read(fsys, func(host string, e *Entry) error {
 		if n := len(all); e.State == Done && all[n-1].ID == e.ID {
 			all = all[:n-1]
@@ -103,8 +103,8 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// TestPageIsBounded looks for an entry that a large log does not have. Each page must read some
-// megabytes only, and together they read everything once.
+// TestPageIsBounded searches a large log for an entry that it does not have. Each page must read
+// only some megabytes, and all pages together must read the log once.
 func TestPageIsBounded(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "writes and searches 25 MB")
@@ -129,7 +129,7 @@ func TestPageIsBounded(t *testing.T) {
 			break
 		}
 	}
-	if pages < 3 || pages > 5 { // 25 MB
+	if pages < 3 || pages > 5 { // the log has 25 MB, and a page reads about maxScan bytes
 		t.Errorf("it took %d pages", pages)
 	}
 }

@@ -12,11 +12,13 @@ import (
 
 const pendingName = "pending"
 
-// pendingWrite is a write of lines that has not succeeded yet. If it fails, it may still happen
-// later, and would then overwrite other lines in its place. So whichever process of the host comes
-// next first writes the same bytes to the same place.
+// pendingWrite is a write of lines that has not succeeded yet. On a shared mount, a write that
+// fails may still happen later, and would then overwrite the lines that were written at its offset
+// since. So the next process of the host that writes first repeats the write, with the same bytes
+// at the same offset. The late write then changes nothing.
 //
-// For that, the file pendingName has the write as one line of JSON. It is empty at other times.
+// To tell the other processes, the file pendingName has the write as one line of JSON. The file is
+// empty at other times.
 type pendingWrite struct {
 	File   string `json:"file"`
 	Offset int64  `json:"offset"`
@@ -50,8 +52,9 @@ func (w *pendingWrite) writeTo(f fsbackend.File) error {
 	return f.Datasync()
 }
 
-// finishPending repeats the writes that may still happen. A process also remembers its own, because
-// an older change of the file pending can happen late too, and remove the record.
+// finishPending repeats the failed writes that may still happen: the one that this process
+// remembers, and the one recorded in the file. The file alone is not enough, because a delayed
+// earlier change of that file can erase the record.
 func (l *Log) finishPending(pending fsbackend.File) error {
 	if err := l.repeat(l.doubt); err != nil {
 		return err
@@ -64,7 +67,8 @@ func (l *Log) finishPending(pending fsbackend.File) error {
 	return l.repeat(recorded)
 }
 
-// readPending returns nil if the file has no whole record.
+// readPending returns the write that is recorded in the file, or nil if the file has no whole
+// record.
 func readPending(pending fsbackend.File) (*pendingWrite, error) {
 	size, err := pending.Size()
 	if err != nil || size == 0 {
@@ -82,10 +86,12 @@ func readPending(pending fsbackend.File) (*pendingWrite, error) {
 	return w, nil
 }
 
-// maxRecord bounds the memory for a damaged file. Real records have some kilobytes.
+// maxRecord bounds the memory for reading a damaged record of a pending write. Real records have
+// some kilobytes.
 const maxRecord = 16 * maxLine
 
-// repeat writes the lines again, unless the log has gone on without them. w may be nil.
+// repeat performs a pending write again, unless the log has moved on to another file or has other
+// lines at that offset. It does nothing if w is nil.
 func (l *Log) repeat(w *pendingWrite) error {
 	if w == nil {
 		return nil

@@ -15,12 +15,12 @@ import (
 	"ostor/internal/fault"
 )
 
-// Chain is the log of one host, as Read has found it.
+// Chain summarizes the hash chain of one host's log, as Read has verified it.
 type Chain struct {
 	Host  string
 	Lines int64
-	First string // hash that the first line names: "" unless older files were taken away
-	Last  string // hash of the last line: keep it elsewhere to notice when the end is cut
+	First string // the field Previous of the first line: "" unless older files were removed
+	Last  string // the hash of the last line; keep it elsewhere to detect that the end was cut off
 }
 
 func (c *Chain) String() string {
@@ -32,8 +32,8 @@ func (c *Chain) String() string {
 }
 
 // Read calls fn with the lines of all hosts, in the order of their times, and verifies their
-// hashes. If lines do not follow the lines before them, it goes on, and returns fault.Corrupt at
-// the end.
+// hashes. If a line lacks the hash of the line before it, Read goes on, and returns fault.Corrupt
+// at the end.
 func Read(fsys fsbackend.FS, fn func(host string, e *Entry) error) (chains []*Chain, err error) {
 	hosts, err := listHosts(fsys)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -42,6 +42,8 @@ func Read(fsys fsbackend.FS, fn func(host string, e *Entry) error) (chains []*Ch
 	if err != nil {
 		return nil, err
 	}
+
+	// advance[i] reads the next line of host i into next[i]. It collects damage instead of failing.
 	var damage []error
 	next := make([]*Entry, len(hosts)) // the next line of each host
 	advance := make([]func() error, len(hosts))
@@ -67,10 +69,15 @@ func Read(fsys fsbackend.FS, fn func(host string, e *Entry) error) (chains []*Ch
 			return chains, err
 		}
 	}
+
+	// Merge the logs of the hosts by time.
 	for {
 		first := -1
 		for i, e := range next {
-			if e != nil && (first < 0 || e.Time.Before(next[first].Time)) {
+			if e == nil {
+				continue
+			}
+			if first < 0 || e.Time.Before(next[first].Time) {
 				first = i
 			}
 		}
@@ -86,8 +93,8 @@ func Read(fsys fsbackend.FS, fn func(host string, e *Entry) error) (chains []*Ch
 	}
 }
 
-// lines returns the lines of a host, and an error before each that does not follow the line before
-// it.
+// lines yields the entries of a host. Before each entry that breaks the hash chain, it yields an
+// error.
 func (c *Chain) lines(fsys fsbackend.FS) iter.Seq2[*Entry, error] {
 	return func(yield func(*Entry, error) bool) {
 		names, err := files(fsys, path.Join(Dir, c.Host))
@@ -108,8 +115,9 @@ func errChain(line int, file string) error {
 		"somebody has changed, removed or inserted lines, or the file is damaged", line, file)
 }
 
-// file yields the lines of a file. Text that is no JSON can be a line that a power cut has
-// interrupted. It does no harm if the next line follows the one before it.
+// file yields the entries of one file. It skips text that is not valid JSON, which a power cut can
+// leave. That hides no tampering, because the next line must still have the hash of the last valid
+// one.
 func (c *Chain) file(fsys fsbackend.FS, name string, yield func(*Entry, error) bool) (more bool) {
 	f, err := fsys.OpenRead(name)
 	if err != nil {
@@ -119,7 +127,8 @@ func (c *Chain) file(fsys fsbackend.FS, name string, yield func(*Entry, error) b
 	var rest []byte
 	buf := make([]byte, 64<<10)
 	for off, number := int64(0), 1; ; {
-		n, err := f.ReadUncachedAt(buf, off) // other hosts write
+		// Bypass the cache, because other hosts write to their files.
+		n, err := f.ReadUncachedAt(buf, off)
 		if err != nil && err != io.EOF {
 			return yield(nil, err)
 		}
@@ -134,7 +143,8 @@ func (c *Chain) file(fsys fsbackend.FS, name string, yield func(*Entry, error) b
 			e := new(Entry)
 			if json.Unmarshal(line, e) == nil {
 				if c.Lines == 0 {
-					c.First, c.Last = e.Previous, e.Previous
+					c.First = e.Previous
+					c.Last = e.Previous
 				}
 				if e.Previous != c.Last && !yield(nil, errChain(number, name)) {
 					return false

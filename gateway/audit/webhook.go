@@ -16,8 +16,9 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// Webhook sends lines to a URL, one POST request for each, in their order. While the URL does not
-// answer, it keeps up to maxQueued lines and tries again. The log on the mount has all of them.
+// Webhook sends the lines of the audit log to a URL, in order, with one POST request for each.
+// While the URL does not answer, it queues up to maxQueued lines and retries. Further lines are
+// dropped, but the log on the mount still has them.
 type Webhook struct {
 	client *webhook.Client
 	log    *slog.Logger
@@ -26,7 +27,7 @@ type Webhook struct {
 	next   []byte        // the line that the job tries to send; nil = none
 
 	sent    atomic.Int64
-	refused atomic.Pointer[error] // why the URL has refused the last line for good; nil = it has not
+	refused atomic.Pointer[error] // why the URL has rejected the last line for good; nil if it accepted it
 
 	mu     sync.Mutex
 	closed bool
@@ -77,7 +78,7 @@ func (w *Webhook) Send(line []byte) {
 	w.log.Error("an entry of the audit log is not sent to the webhook, which does not answer")
 }
 
-// Close sends the queued lines, but waits only for some seconds.
+// Close sends the queued lines and stops the webhook. It gives up after closeWait.
 func (w *Webhook) Close() {
 	w.mu.Lock()
 	if !w.closed {
@@ -92,7 +93,8 @@ func (w *Webhook) Close() {
 	w.client.Close()
 }
 
-// sendNext sends the oldest line. After an error it keeps the line for the next round.
+// sendNext sends the oldest queued line. After a temporary error it keeps the line for a retry. It
+// drops a line that the URL rejects as invalid.
 func (w *Webhook) sendNext(ctx context.Context) (time.Duration, error) {
 	if w.next == nil {
 		select {
