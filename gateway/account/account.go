@@ -83,20 +83,20 @@ const (
 
 // Accounts is the database of all accounts and their users.
 type Accounts struct {
-	topology cluster.Topology
-	sealer   sealer
-	now      func() time.Time
-	cache    lookupCache // credentials by access key
-	users    lookupCache // credentials by user id, without secrets; also cutoffs and sign-ins
-	decoded  decodedUsers
-	policies policyCache
-	rights   rightsCache
-	written  customerPolicies
-	sessions sessionCache
-	limits   limitCache
-	used     usedKeys
-	first    firstUser
-	bars     bars
+	topology         cluster.Topology
+	sealer           sealer
+	now              func() time.Time
+	cache            lookupCache // credentials by access key
+	users            lookupCache // credentials by user id, without secrets; also cutoffs and sign-ins
+	decoded          decodedUsers
+	policies         policyCache
+	rights           rightsCache
+	customerPolicies customerPolicies
+	sessions         sessionCache
+	limits           limitCache
+	used             usedKeys
+	first            firstUser
+	bars             bars
 }
 
 // OneKey returns a function for Options.Keys that always gives this one cluster key.

@@ -70,7 +70,7 @@ func TestStoredSpellings(t *testing.T) {
 	a := open(t, newFake())
 	stored := []string{"Émile@x.com", "émile@x.com", "\ufeffbob@x.com"}
 	for i, email := range stored {
-		u := &userRecord{ID: cluster.UserID(i + 1), Email: email, Created: a.milliseconds()}
+		u := &userRecord{ID: cluster.UserID(i + 1), Email: email, Created: a.recordTime()}
 		if err := a.apply(t.Context(), []cluster.RecordChange{{Name: userName(u.ID), Value: u.encode()},
 			{Name: mailName(email), Value: encodeID(u.ID)}}); err != nil {
 			t.Fatal(err)

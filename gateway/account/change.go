@@ -42,7 +42,7 @@ func (a *Accounts) Create(ctx context.Context, o CreateOptions) (User, error) {
 	}
 	for range maxTries {
 		u := &userRecord{ID: cluster.UserID(cluster.RandomID()), Email: o.Email, System: o.System, Disabled: o.Disabled,
-			Created: a.milliseconds(), Account: o.Owner, sealingKey: a.sealer.newest()}
+			Created: a.recordTime(), Account: o.Owner, sealingKey: a.sealer.newest()}
 		rights := Change{Policy: o.Policy, Groups: &o.Groups, Roles: &o.Roles}
 		if err := rights.changeRights(u); err != nil {
 			return User{}, err
@@ -388,5 +388,5 @@ func errChanged(id cluster.UserID) error {
 	return fault.New(fault.Precondition, "account: user %s was changed meanwhile: read it again", id)
 }
 
-// milliseconds returns the current time as records store it: in UTC, truncated to milliseconds.
-func (a *Accounts) milliseconds() time.Time { return a.now().UTC().Truncate(time.Millisecond) }
+// recordTime returns the current time as records store it: in UTC, truncated to milliseconds.
+func (a *Accounts) recordTime() time.Time { return a.now().UTC().Truncate(time.Millisecond) }

@@ -22,7 +22,7 @@ const maxRightsBytes = 256 << 10
 //
 // No policy is ever left out, because it may have a Deny. If a policy cannot be read, the lookup
 // fails. If the policies are too large in total, the user is allowed nothing.
-func (a *Accounts) addCustomerRights(ctx context.Context, f *found, e *entity.Entity) error {
+func (a *Accounts) addCustomerRights(ctx context.Context, f *fetchResult, e *entity.Entity) error {
 	c := &f.credential
 	c.Profile = &s3.Profile{ARN: e.ARN(), Name: e.Name, Role: e.Kind == entity.Role, Tags: map[string]string{},
 		OwnKeys: e.OwnKeys}
@@ -92,7 +92,7 @@ type rights struct {
 // rightsOf returns the rights of a group or managed policy. If they come from the cache, it moves
 // f.read back to the time when they were read, so that the credential expires with its oldest part.
 // Otherwise the ages in the two caches could add up to more than [MaxTTL].
-func (a *Accounts) rightsOf(ctx context.Context, f *found, account, id entity.ID) (rights, error) {
+func (a *Accounts) rightsOf(ctx context.Context, f *fetchResult, account, id entity.ID) (rights, error) {
 	now := a.now()
 	if e := entity.BuiltInByID(id); e != nil {
 		return a.parseRights(e, now)
@@ -126,7 +126,7 @@ func (a *Accounts) rightsOf(ctx context.Context, f *found, account, id entity.ID
 func (a *Accounts) parseRights(e *entity.Entity, read time.Time) (rights, error) {
 	r := rights{of: string(e.Kind) + " " + e.Name, attached: e.Attached, suspended: e.Suspended, read: read}
 	add := func(name string, d entity.Document) error {
-		p, err := a.written.parse(customerText{e.Owner, d.Text, d.Source}, read)
+		p, err := a.customerPolicies.parse(customerText{e.Owner, d.Text, d.Source}, read)
 		r.size += len(d.Text)
 		r.policies = append(r.policies, policy.Named{Name: name, Policy: p})
 		return err

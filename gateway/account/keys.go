@@ -271,7 +271,7 @@ func (a *Accounts) addKey(u *userRecord, keys *[]keyRecord, n NewKey) (KeyPair, 
 
 // makeKey appends the key pair that n describes to one of the user's key lists, without any check.
 func (a *Accounts) makeKey(u *userRecord, keys *[]keyRecord, n NewKey) KeyPair {
-	pair := KeyPair{AccessKey: n.AccessKey, Secret: n.Secret, Created: a.milliseconds(),
+	pair := KeyPair{AccessKey: n.AccessKey, Secret: n.Secret, Created: a.recordTime(),
 		Expires: n.Expires.UTC().Truncate(time.Millisecond)}
 	if pair.Secret == "" {
 		pair.Secret = randomText(secretBytes, secretAlphabet)

@@ -94,8 +94,8 @@ type limitCache struct {
 type cachedLimits struct {
 	limits.Defaults           // a user's entry sets only User; the entry of the defaults also sets Bucket
 	err             error     // why the limits could not be read
-	until           time.Time // after this time, the limits are read again
-	last            time.Time // after this time, they are not used even if that read fails
+	freshUntil      time.Time // after this time, the limits are read again
+	staleUntil      time.Time // after this time, they are not used even if that read fails
 }
 
 // forget makes the next request read the limits of a user again. The id 0 stands for the default
@@ -121,7 +121,7 @@ func (c *limitCache) put(id cluster.UserID, l cachedLimits, now time.Time) {
 	if c.m == nil {
 		c.m = map[cluster.UserID]cachedLimits{}
 	}
-	makeRoom(c.m, id, maxCached, func(old cachedLimits) bool { return !now.Before(old.until) })
+	makeRoom(c.m, id, maxCached, func(old cachedLimits) bool { return !now.Before(old.freshUntil) })
 	c.m[id] = l
 }
 
@@ -183,24 +183,24 @@ func (a *Accounts) readLimits(ctx context.Context, id cluster.UserID, old *cache
 
 // sharedLimits returns the cached limits old while they are fresh. Otherwise it reads and caches
 // the limits, with one read for all concurrent requests. If the read fails, it falls back on old
-// until old.last.
+// until old.staleUntil.
 func (a *Accounts) sharedLimits(ctx context.Context, id cluster.UserID, old *cachedLimits, now time.Time,
 	read func(context.Context) (limits.Defaults, error)) (limits.Defaults, error) {
-	if now.Before(old.until) {
+	if now.Before(old.freshUntil) {
 		return old.Defaults, old.err
 	}
 	v, err, _ := a.limits.flight.Do(id.String(), func() (any, error) {
-		ctx, cancel := shared(ctx, staleTimeout)
+		ctx, cancel := sharedContext(ctx, staleTimeout)
 		defer cancel()
-		next := cachedLimits{until: now.Add(MaxTTL), last: now.Add(MaxTTL + MaxStale)}
+		next := cachedLimits{freshUntil: now.Add(MaxTTL), staleUntil: now.Add(MaxTTL + MaxStale)}
 		next.Defaults, next.err = read(ctx)
 		if next.err != nil {
-			next.last = old.last
-			if now.Before(old.last) {
+			next.staleUntil = old.staleUntil
+			if now.Before(old.staleUntil) {
 				next.Defaults = old.Defaults
 				next.err = nil
 			} else {
-				next.until = a.now().Add(retryAfter) // read the clock again: the failed read may have been slow
+				next.freshUntil = a.now().Add(retryAfter) // read the clock again: the failed read may have been slow
 			}
 		}
 		a.limits.put(id, next, now)
@@ -212,6 +212,6 @@ func (a *Accounts) sharedLimits(ctx context.Context, id cluster.UserID, old *cac
 
 // noteLimits caches the limits of a user whose record was read for another reason.
 func (a *Accounts) noteLimits(u *userRecord, now time.Time) {
-	a.limits.put(u.ID, cachedLimits{Defaults: limits.Defaults{User: u.Limits}, until: now.Add(MaxTTL),
-		last: now.Add(MaxTTL + MaxStale)}, now)
+	a.limits.put(u.ID, cachedLimits{Defaults: limits.Defaults{User: u.Limits}, freshUntil: now.Add(MaxTTL),
+		staleUntil: now.Add(MaxTTL + MaxStale)}, now)
 }

@@ -31,7 +31,7 @@ func (a *Accounts) Lookup(ctx context.Context, accessKey string) (s3.Credential,
 		if !isAccessKey(accessKey) {
 			return s3.Credential{}, s3.ErrInvalidAccessKeyID
 		}
-		c, err = a.ask(ctx, &a.cache, accessKey, a.fetch)
+		c, err = a.fetchShared(ctx, &a.cache, accessKey, a.fetch)
 	}
 	if a.bars.has(&c) {
 		return s3.Credential{}, errBarred
@@ -45,13 +45,13 @@ func (a *Accounts) Identity(ctx context.Context, id cluster.UserID) (s3.Credenti
 	key := id.String()
 	c, ok, err := a.users.get(key, a.now())
 	if !ok || isTooOld(ctx, &c) {
-		c, err = a.ask(ctx, &a.users, key, func(ctx context.Context, _ string) (found, error) {
+		c, err = a.fetchShared(ctx, &a.users, key, func(ctx context.Context, _ string) (fetchResult, error) {
 			u, err := a.read(ctx, id)
 			if errors.Is(err, fault.NotFound) {
-				return found{}, s3.ErrInvalidAccessKeyID
+				return fetchResult{}, s3.ErrInvalidAccessKeyID
 			}
 			if err != nil {
-				return found{}, err
+				return fetchResult{}, err
 			}
 			return a.credentialOf(ctx, u)
 		})
@@ -82,27 +82,27 @@ func wantsFresh(ctx context.Context) bool {
 
 func isTooOld(ctx context.Context, c *s3.Credential) bool { return c.Stale && wantsFresh(ctx) }
 
-// found is the result of reading a credential from the name server.
-type found struct {
+// fetchResult is the result of reading a credential from the name server.
+type fetchResult struct {
 	credential s3.Credential
 	expires    time.Time // zero = never
 	read       time.Time // when the oldest record behind the credential was read
 }
 
-type fetcher func(ctx context.Context, key string) (found, error)
+type fetcher func(ctx context.Context, key string) (fetchResult, error)
 
-// ask fetches the credential of a key, and stores it in the cache. Concurrent callers share one
-// read, which continues even if the client of the first caller disconnects.
+// fetchShared fetches the credential of a key, and stores it in the cache. Concurrent callers share
+// one read, which continues even if the client of the first caller disconnects.
 //
 // The shared read belongs to no single request, so the gateway never holds it while the name server
 // moves. If it is slow or fails, a request that can be held and has no usable stale credential
 // makes a read of its own.
-func (a *Accounts) ask(ctx context.Context, cache *lookupCache, accessKey string, fetch fetcher) (
+func (a *Accounts) fetchShared(ctx context.Context, cache *lookupCache, accessKey string, fetch fetcher) (
 	s3.Credential, error) {
 	key := strings.Clone(accessKey)
 	change := cache.lastChange()
 	done := cache.flight.DoChan(key+"/"+strconv.FormatUint(change, 36), func() (any, error) {
-		ctx, cancel := shared(ctx, lookupTimeout)
+		ctx, cancel := sharedContext(ctx, lookupTimeout)
 		defer cancel()
 		return a.lookup(ctx, cache, key, change, fetch)
 	})
@@ -132,16 +132,18 @@ const (
 	sharedWait    = 100 * time.Millisecond // a shared read counts as slow after this time
 )
 
-// shared returns the context for a read that several requests wait for. The read is neither
+// sharedContext returns the context for a read that several requests wait for. The read is neither
 // cancelled nor held with the request that starts it.
-func shared(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+func sharedContext(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(hold.Without(ctx)), timeout)
 }
 
 // isWorthWaiting reports whether a request should repeat a failed shared read by itself. It should
 // if the name server was unreachable, and the gateway can hold the request until the server is
 // back.
-func isWorthWaiting(ctx context.Context, err error) bool { return isAway(err) && hold.Of(ctx) != nil }
+func isWorthWaiting(ctx context.Context, err error) bool {
+	return isUnreachable(err) && hold.Of(ctx) != nil
+}
 
 // lookup fetches the credential of a key, and caches the result. While the name server is
 // unreachable, it returns the last credential instead, marked as stale. change comes from
@@ -158,38 +160,39 @@ func (a *Accounts) lookup(ctx context.Context, cache *lookupCache, key string, c
 		defer cancel()
 	}
 	f, err := fetch(ctx, key)
-	next := cached{credential: f.credential, err: err, until: now.Add(MaxTTL), last: now.Add(MaxTTL + MaxStale)}
+	next := cached{credential: f.credential, err: err, freshUntil: now.Add(MaxTTL),
+		staleUntil: now.Add(MaxTTL + MaxStale)}
 	switch {
 	case err == nil:
 		if f.read.Before(now) {
-			next.until = f.read.Add(MaxTTL)
+			next.freshUntil = f.read.Add(MaxTTL)
 		}
-		if !f.expires.IsZero() && f.expires.Before(next.last) {
-			next.last = f.expires
+		if !f.expires.IsZero() && f.expires.Before(next.staleUntil) {
+			next.staleUntil = f.expires
 		}
 	case errors.Is(err, s3.ErrInvalidAccessKeyID): // a refusal is cached too
-	case canUseStale && isAway(err):
+	case canUseStale && isUnreachable(err):
 		next.credential = old.credential
 		next.err = nil
-		next.last = old.last
+		next.staleUntil = old.staleUntil
 		next.credential.Stale = true
 	default:
 		return f.credential, err
 	}
-	if next.last.Before(next.until) {
-		next.until = next.last
+	if next.staleUntil.Before(next.freshUntil) {
+		next.freshUntil = next.staleUntil
 	}
 	cache.put(change, key, next)
 	return next.credential, next.err
 }
 
-// isAway reports whether a name server did not answer.
-func isAway(err error) bool {
+// isUnreachable reports whether a name server did not answer.
+func isUnreachable(err error) bool {
 	return errors.Is(err, fault.Unavailable) || errors.Is(err, context.DeadlineExceeded)
 }
 
 // fetch reads the user of an access key, and decrypts its secret.
-func (a *Accounts) fetch(ctx context.Context, key string) (f found, err error) {
+func (a *Accounts) fetch(ctx context.Context, key string) (f fetchResult, err error) {
 	u, err := a.userWithKey(ctx, key)
 	if errors.Is(err, fault.NotFound) {
 		return f, s3.ErrInvalidAccessKeyID
@@ -241,7 +244,7 @@ func (a *Accounts) restrict(c *s3.Credential, u *userRecord, keySet *keySetRecor
 	var err error
 	if keySet.Notes != nil {
 		text := customerText{cluster.UserID(c.UserID), string(keySet.Policy), keySet.Notes.Source}
-		p, err = a.written.parse(text, a.now())
+		p, err = a.customerPolicies.parse(text, a.now())
 	} else {
 		p, err = a.policies.parse(u.policyName(userName(u.ID)+"/"+keySet.Name), keySet.Policy, a.now())
 	}
@@ -259,9 +262,9 @@ func (a *Accounts) restrict(c *s3.Credential, u *userRecord, keySet *keySetRecor
 
 // credentialOf returns who a user is and what they may do. It returns s3.ErrInvalidAccessKeyID when
 // the user or their account is disabled.
-func (a *Accounts) credentialOf(ctx context.Context, u *userRecord) (found, error) {
+func (a *Accounts) credentialOf(ctx context.Context, u *userRecord) (fetchResult, error) {
 	now := a.now()
-	f := found{read: now}
+	f := fetchResult{read: now}
 	root := u
 	if u.Account != 0 {
 		var err error
@@ -336,8 +339,8 @@ type lookupCache struct {
 type cached struct {
 	credential s3.Credential
 	err        error     // nil, or matches s3.ErrInvalidAccessKeyID
-	until      time.Time // after this time, the credential is read again
-	last       time.Time // after this time, it is not used even if the name server is unreachable
+	freshUntil time.Time // after this time, the credential is read again
+	staleUntil time.Time // after this time, it is not used even if the name server is unreachable
 }
 
 // maxCached is the largest number of entries in one table of a cache.
@@ -350,7 +353,7 @@ func (c *lookupCache) get(key string, now time.Time) (s3.Credential, bool, error
 		e, ok = c.invalid[key]
 	}
 	c.mu.RUnlock()
-	if !ok || !now.Before(e.until) {
+	if !ok || !now.Before(e.freshUntil) {
 		return s3.Credential{}, false, nil
 	}
 	return e.credential, true, e.err
@@ -362,7 +365,7 @@ func (c *lookupCache) stale(key string, now time.Time) (cached, bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	e, ok := c.valid[key]
-	return e, ok && now.Before(e.last)
+	return e, ok && now.Before(e.staleUntil)
 }
 
 // lastChange returns how often forget was called. Call it before a read, and pass the result to
@@ -382,8 +385,8 @@ func (c *lookupCache) put(change uint64, key string, e cached) {
 		return
 	}
 	// Drop expired credentials even if the table is not full, because their policies may be large.
-	if now := e.until.Add(-MaxTTL); c.swept.isDue(now) {
-		maps.DeleteFunc(c.valid, func(_ string, old cached) bool { return old.last.Before(now) })
+	if now := e.freshUntil.Add(-MaxTTL); c.swept.isDue(now) {
+		maps.DeleteFunc(c.valid, func(_ string, old cached) bool { return old.staleUntil.Before(now) })
 	}
 	table := &c.valid
 	other := c.invalid
@@ -395,7 +398,7 @@ func (c *lookupCache) put(change uint64, key string, e cached) {
 	if *table == nil {
 		*table = make(map[string]cached)
 	}
-	makeRoom(*table, key, maxCached, func(old cached) bool { return e.until.After(old.until.Add(MaxTTL)) })
+	makeRoom(*table, key, maxCached, func(old cached) bool { return e.freshUntil.After(old.freshUntil.Add(MaxTTL)) })
 	(*table)[key] = e
 }
 

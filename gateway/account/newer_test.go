@@ -40,7 +40,7 @@ func TestNewerRecords(t *testing.T) {
 			return err
 		}},
 		{"entity", entityName(u.ID, 99), func() error {
-			_, err := a.rightsOf(ctx, &found{}, u.ID, 99)
+			_, err := a.rightsOf(ctx, &fetchResult{}, u.ID, 99)
 			return err
 		}},
 		{"event-target", targetPrefix + "t", func() error {

@@ -453,11 +453,11 @@ func (a *Accounts) knownTokenKeys(ctx context.Context) ([][]byte, error) {
 		return keys, nil
 	}
 	v, err, _ := a.sessions.flight.Do("", func() (any, error) {
-		ctx, cancel := shared(ctx, staleTimeout)
+		ctx, cancel := sharedContext(ctx, staleTimeout)
 		defer cancel()
 		return a.fetchTokenKeys(ctx)
 	})
-	if err != nil && isUsable && isAway(err) {
+	if err != nil && isUsable && isUnreachable(err) {
 		a.sessions.mu.Lock()
 		defer a.sessions.mu.Unlock()
 		a.sessions.failed = a.now()
@@ -539,7 +539,7 @@ func (a *Accounts) changeTokenKeys(ctx context.Context, change func(k *tokenKeys
 		}
 		key := make([]byte, KeyBytes)
 		rand.Read(key) // crypto/rand.Read never returns an error
-		k.Keys = append([]tokenKey{{a.milliseconds(), sealer.seal(string(key), sessionsName, "")}}, k.Keys...)
+		k.Keys = append([]tokenKey{{a.recordTime(), sealer.seal(string(key), sessionsName, "")}}, k.Keys...)
 		err = a.apply(ctx, []cluster.RecordChange{sealer.guard(),
 			{Name: sessionsName, Value: control.Append(nil, sessionsKind, k), Expect: epoch}})
 		if !errors.Is(err, fault.Precondition) {

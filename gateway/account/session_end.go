@@ -155,8 +155,8 @@ func (a *Accounts) checkCutoff(ctx context.Context, s *session, who *s3.Credenti
 	known, ok, err := a.users.get(key, a.now())
 	if !ok || isTooOld(ctx, &known) {
 		c := s3.Credential{UserID: who.UserID, Member: who.Member, AccessKey: who.AccessKey}
-		known, err = a.ask(ctx, &a.users, key, func(ctx context.Context, _ string) (found, error) {
-			f := found{credential: c, read: a.now()}
+		known, err = a.fetchShared(ctx, &a.users, key, func(ctx context.Context, _ string) (fetchResult, error) {
+			f := fetchResult{credential: c, read: a.now()}
 			cutoff, err := a.readCutoff(ctx, &c)
 			// The cache stores only credentials, so the field Issued carries the cutoff.
 			f.credential.Issued = time.Unix(0, cutoff)

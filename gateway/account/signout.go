@@ -47,9 +47,9 @@ func (a *Accounts) CheckSignIn(ctx context.Context, who *s3.Credential, began ti
 	if _, ok, err := a.users.get(key, a.now()); ok {
 		return err
 	}
-	_, err := a.ask(ctx, &a.users, key, func(ctx context.Context, _ string) (found, error) {
+	_, err := a.fetchShared(ctx, &a.users, key, func(ctx context.Context, _ string) (fetchResult, error) {
 		// The cache entry needs the ids, so that forget can find it.
-		f := found{credential: s3.Credential{UserID: caller.UserID, Member: caller.Member}, read: a.now()}
+		f := fetchResult{credential: s3.Credential{UserID: caller.UserID, Member: caller.Member}, read: a.now()}
 		own, _, err := a.readSignOuts(ctx, signOutsName(user))
 		if err != nil {
 			return f, err

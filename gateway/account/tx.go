@@ -37,7 +37,7 @@ type staged struct {
 
 	// foundBy caches its result in found, which is valid while the entity still matches foundAs.
 	found   []string
-	foundAs identity
+	foundAs lookupFields
 
 	// These fields describe the entity as it is stored. They are zero for a new entity.
 	epoch   cluster.Epoch
@@ -48,8 +48,8 @@ type staged struct {
 	was     userState
 }
 
-// identity holds the fields by which an entity can be looked up.
-type identity struct {
+// lookupFields holds the fields by which an entity can be looked up.
+type lookupFields struct {
 	name, link string
 	keys       *entity.Key // points to the first key; every change of the keys allocates a new list
 	deleted    bool
@@ -59,7 +59,7 @@ type identity struct {
 // because each lookup asks all staged entities, which may be thousands. The names in the indexes of
 // groups and policies may be outdated.
 func (s *staged) foundBy() []string {
-	now := identity{name: s.e.Name, link: s.e.Link, deleted: s.deleted}
+	now := lookupFields{name: s.e.Name, link: s.e.Link, deleted: s.deleted}
 	if len(s.e.Keys) > 0 {
 		now.keys = &s.e.Keys[0]
 	}
@@ -318,7 +318,7 @@ func (t *Tx) IdentitiesOf(ctx context.Context, id entity.ID) (rights, boundary [
 
 // Add makes an entity. Its name must be free.
 func (t *Tx) Add(d entity.Details) *entity.Entity {
-	e := &entity.Entity{ID: entity.ID(cluster.RandomID()), Owner: t.root.e.ID, Created: t.a.milliseconds(), Details: d}
+	e := &entity.Entity{ID: entity.ID(cluster.RandomID()), Owner: t.root.e.ID, Created: t.a.recordTime(), Details: d}
 	s := &staged{e: e}
 	if d.Kind.IsPrincipal() {
 		s.user = &userRecord{ID: e.ID, Account: e.Owner, Created: e.Created, sealingKey: t.key}
