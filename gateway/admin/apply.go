@@ -43,7 +43,7 @@ func (p operator) CreateAccount(ctx context.Context, email string, system bool) 
 	if err := p.m.permitNewUser(ctx, &NewUser{Email: email, System: system}); err != nil {
 		return err
 	}
-	return p.m.change(ctx, "create-user", email, p.m.lookEmail(email), func() error {
+	return p.m.change(ctx, "create-user", email, p.m.userStateByEmail(email), func() error {
 		o := account.CreateOptions{Email: email, System: system, Keys: []account.NewKey{}}
 		_, err := p.m.Accounts.Create(ctx, o)
 		return err
@@ -64,7 +64,7 @@ func (p operator) CreateBucket(ctx context.Context, b cluster.Bucket) error {
 	if err := p.m.permitBucketSettings(ctx, &cluster.Bucket{}, &b); err != nil {
 		return err
 	}
-	return p.m.change(ctx, "create-bucket", b.Name, p.m.lookBucket(b.Name), func() error {
+	return p.m.change(ctx, "create-bucket", b.Name, p.m.bucketState(b.Name), func() error {
 		ns, err := p.m.Topology.NameServerOfBucket(b.Name)
 		if err == nil {
 			_, err = ns.CreateBucket(ctx, b)
@@ -88,7 +88,7 @@ func (p operator) UpdateBucket(ctx context.Context, name string, change func(*cl
 	if err := p.m.permitBucketSettings(ctx, &before, &after); err != nil {
 		return err
 	}
-	return p.m.change(ctx, "change-bucket", name, p.m.lookBucket(name), func() error {
+	return p.m.change(ctx, "change-bucket", name, p.m.bucketState(name), func() error {
 		return p.m.updateBucket(ctx, name, change)
 	})
 }

@@ -284,7 +284,7 @@ func (m *Manager) ChangeBucket(ctx context.Context, name, expect string, c *Buck
 	if err := m.permitBucketChange(ctx, name, c); err != nil {
 		return err
 	}
-	return m.change(ctx, "change-bucket", name, m.lookBucket(name), func() error {
+	return m.change(ctx, "change-bucket", name, m.bucketState(name), func() error {
 		return m.changeBucket(ctx, name, expect, c)
 	})
 }
@@ -397,7 +397,7 @@ func (m *Manager) deleteBucket(ctx context.Context, name, expect string, locked,
 	if err := m.permitBucketDeletion(ctx, name, locked && !onlyEmpty); err != nil {
 		return err
 	}
-	return m.change(ctx, "delete-bucket", name, m.lookBucket(name), func() error {
+	return m.change(ctx, "delete-bucket", name, m.bucketState(name), func() error {
 		for range changeTries {
 			b, err := m.deletable(ctx, name, expect, locked || onlyEmpty)
 			if err != nil {

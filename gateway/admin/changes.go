@@ -31,33 +31,33 @@ func WithCaller(ctx context.Context, e audit.Entry) context.Context {
 
 // stateFunc returns the current state of what a change affects, without secrets. The audit log
 // records that state before and after the change.
-type look func(ctx context.Context) (any, error)
+type stateFunc func(ctx context.Context) (any, error)
 
 // trackedState is what a stateFunc returns for things whose changes can be traced later, in order
 // to find what a stolen key has left behind.
-type seen struct {
+type trackedState struct {
 	value any             // shown in the audit log as the state before or after the change
 	print footprint.Print // the digests from which the effects of the change are computed
 }
 
 func valueOf(found any) any {
-	if s, ok := found.(seen); ok {
+	if s, ok := found.(trackedState); ok {
 		return s.value
 	}
 	return found
 }
 
 func printOf(found any) footprint.Print {
-	s, _ := found.(seen)
+	s, _ := found.(trackedState)
 	return s.print
 }
 
 // stateTimeout bounds the time for reading the state after a change.
-const lookTimeout = 5 * time.Second
+const stateTimeout = 5 * time.Second
 
 // change calls do between two lines of the audit log. The second line has the states that now
 // returns before and after the call.
-func (m *Manager) change(ctx context.Context, action, subject string, now look, do func() error) error {
+func (m *Manager) change(ctx context.Context, action, subject string, now stateFunc, do func() error) error {
 	if m.Audit == nil {
 		return do()
 	}
@@ -82,7 +82,7 @@ func (m *Manager) change(ctx context.Context, action, subject string, now look, 
 	err = do()
 
 	// Read the new state even if the client has disconnected.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stateTimeout)
 	defer cancel()
 	after, readErr := now(ctx)
 	if readErr != nil {
@@ -97,26 +97,26 @@ func (m *Manager) change(ctx context.Context, action, subject string, now look, 
 }
 
 // userState returns the function that reads a user for the audit log.
-func (m *Manager) lookUser(id cluster.UserID) look {
+func (m *Manager) userState(id cluster.UserID) stateFunc {
 	return func(ctx context.Context) (any, error) {
 		u, err := m.Accounts.Describe(ctx, id)
 		if err != nil {
 			return nil, err
 		}
 		_, p, err := m.Accounts.Footprint(ctx, 0, id)
-		return seen{userOf(&u, false), p}, err
+		return trackedState{userOf(&u, false), p}, err
 	}
 }
 
 // userStateByEmail is like userState, but finds the user by address. It is for the creation of a
 // user, whose id is not known beforehand.
-func (m *Manager) lookEmail(email string) look {
+func (m *Manager) userStateByEmail(email string) stateFunc {
 	return func(ctx context.Context) (any, error) {
 		id, err := m.Accounts.FindEmailID(ctx, email)
 		if err != nil {
 			return nil, err
 		}
-		return m.lookUser(id)(ctx)
+		return m.userState(id)(ctx)
 	}
 }
 
@@ -125,7 +125,7 @@ func (m *Manager) CreateUser(ctx context.Context, n *NewUser) (u account.User, e
 	if err := m.permitNewUser(ctx, n); err != nil {
 		return u, err
 	}
-	err = m.change(ctx, "create-user", n.Email, m.lookEmail(n.Email), func() (err error) {
+	err = m.change(ctx, "create-user", n.Email, m.userStateByEmail(n.Email), func() (err error) {
 		o := account.CreateOptions{Email: n.Email, System: n.System, Disabled: n.Disabled, Policy: n.Policy,
 			Groups: n.Groups, Roles: n.Roles, Keys: newKeys(n.Keys)}
 		if n.Owner != "" {
@@ -147,7 +147,7 @@ func (m *Manager) changeUser(ctx context.Context, action string, id cluster.User
 	if err := m.permitOne(ctx, m.aboutUser(id), actionsOf[action]); err != nil {
 		return err
 	}
-	return m.change(ctx, action, id.String(), m.lookUser(id), do)
+	return m.change(ctx, action, id.String(), m.userState(id), do)
 }
 
 // ChangeUser changes a user. expect is the epoch that the change is based on, or AnyEpoch.
@@ -166,16 +166,17 @@ func (m *Manager) ChangeUser(ctx context.Context, id cluster.UserID, expect clus
 
 // changeGroup calls do, and records the change of the operator group in the audit log.
 func (m *Manager) changeGroup(ctx context.Context, action, name string, do func() error) error {
-	return m.change(ctx, action, name, m.lookGroup(name), do)
+	return m.change(ctx, action, name, m.groupState(name), do)
 }
 
-func (m *Manager) lookGroup(name string) look {
+func (m *Manager) groupState(name string) stateFunc {
 	return func(ctx context.Context) (any, error) {
 		g, err := m.Accounts.Group(ctx, name)
 		if err != nil {
 			return nil, err
 		}
-		return seen{g, footprint.Of(footprint.Thing{Kind: footprint.OperatorGroup, Name: name}, []any{g.Policy})}, nil
+		thing := footprint.Thing{Kind: footprint.OperatorGroup, Name: name}
+		return trackedState{g, footprint.Of(thing, []any{g.Policy})}, nil
 	}
 }
 
@@ -274,16 +275,16 @@ func (m *Manager) ChangeDefaults(ctx context.Context, expect cluster.Epoch, c *D
 	if err := m.permit(ctx, aboutStore, adminpolicy.SetDefaultLimits); err != nil {
 		return d, epoch, err
 	}
-	err = m.change(ctx, "change-defaults", "", m.lookDefaults, func() (err error) {
+	err = m.change(ctx, "change-defaults", "", m.defaultsState, func() (err error) {
 		d, epoch, err = m.Accounts.ChangeDefaults(ctx, expect, c.User, c.Bucket)
 		return err
 	})
 	return d, epoch, err
 }
 
-func (m *Manager) lookDefaults(ctx context.Context) (any, error) {
+func (m *Manager) defaultsState(ctx context.Context) (any, error) {
 	d, _, err := m.Accounts.Defaults(ctx)
-	return seen{d, footprint.Of(footprint.Thing{Kind: footprint.Defaults}, []any{d})}, err
+	return trackedState{d, footprint.Of(footprint.Thing{Kind: footprint.Defaults}, []any{d})}, err
 }
 
 // DeleteTraffic deletes the traffic counters of the period with this name.
@@ -298,14 +299,14 @@ func (m *Manager) ChangeSettings(ctx context.Context, changes ...discovery.Setti
 	for _, c := range changes {
 		names = append(names, c.Key)
 	}
-	return m.change(ctx, "change-settings", "", m.lookSettings(names...), func() error {
+	return m.change(ctx, "change-settings", "", m.settingsState(names...), func() error {
 		_, err := m.Settings.PutSettings(changes...)
 		return err
 	})
 }
 
 // settingsState returns the function that reads the named settings for the audit log.
-func (m *Manager) lookSettings(names ...string) look {
+func (m *Manager) settingsState(names ...string) stateFunc {
 	return func(context.Context) (any, error) {
 		s, err := m.Settings.LoadSettings()
 		values := map[string]string{}
@@ -320,18 +321,18 @@ func (m *Manager) lookSettings(names ...string) look {
 				p.Add(footprint.Thing{Kind: footprint.Setting, Name: setting.Key}.Whole(), setting.Value)
 			}
 		}
-		return seen{values, p}, err
+		return trackedState{values, p}, err
 	}
 }
 
 // bucketState returns the function that reads a bucket for the audit log.
-func (m *Manager) lookBucket(name string) look {
+func (m *Manager) bucketState(name string) stateFunc {
 	return func(ctx context.Context) (any, error) {
 		b, err := m.readBucket(ctx, name)
 		if err != nil {
 			return nil, err
 		}
 		shown, err := bucketOf(&b)
-		return seen{shown, footprint.OfBucket(&b)}, err
+		return trackedState{shown, footprint.OfBucket(&b)}, err
 	}
 }

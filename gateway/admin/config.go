@@ -148,7 +148,7 @@ func (m *Manager) ChangeConfig(ctx context.Context, c stored.Change) error {
 			names[i] = row.Name
 		}
 	}
-	return m.change(ctx, "change-settings", "", m.lookSettings(names...), func() error {
+	return m.change(ctx, "change-settings", "", m.settingsState(names...), func() error {
 		checked, err := m.Config.Check(c)
 		if err != nil {
 			return err

@@ -84,7 +84,7 @@ func (m *Manager) findFailedCopies(ctx context.Context, name string, q *CopyQuer
 func (m *Manager) retryFailedCopies(ctx context.Context, name string, q *CopyQuery) (page RetryPage, err error) {
 	b, found, err := m.findFailedCopies(ctx, name, q)
 	if err == nil && len(found.Copies) > 0 {
-		err = m.change(ctx, "retry-failed-copies", name, lookAt(&page), func() (err error) {
+		err = m.change(ctx, "retry-failed-copies", name, resultState(&page), func() (err error) {
 			page, err = m.RetryCopies(ctx, &b, found.Copies)
 			return err
 		})
@@ -96,6 +96,6 @@ func (m *Manager) retryFailedCopies(ctx context.Context, name string, q *CopyQue
 
 // resultState returns a stateFunc that reports the result of a change. It is for changes that have
 // no state to show in the audit log.
-func lookAt[T any](result *T) look {
+func resultState[T any](result *T) stateFunc {
 	return func(context.Context) (any, error) { return *result, nil }
 }

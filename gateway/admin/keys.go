@@ -78,7 +78,7 @@ func (m *Manager) setKeyDisabled(ctx context.Context, p KeyPath, disabled bool) 
 	if err := m.permit(ctx, m.aboutUser(id), needed); err != nil {
 		return err
 	}
-	return m.change(ctx, action, id.String(), m.lookUser(id), func() error {
+	return m.change(ctx, action, id.String(), m.userState(id), func() error {
 		return m.Accounts.SetKeyDisabled(ctx, id, p.Key, disabled)
 	})
 }

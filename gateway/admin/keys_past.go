@@ -84,7 +84,7 @@ func (m *Manager) registerKeyPast(api huma.API) {
 }
 
 // auditReader holds the state of one request that searches the audit log.
-type past struct {
+type auditReader struct {
 	m      *Manager
 	ctx    context.Context
 	known  former.Register // the keys and entities that the log mentions, also deleted ones
@@ -96,7 +96,7 @@ const longestRead = 10 * time.Minute
 
 // each calls fn for all entries of the audit log. If the log is damaged, it sets p.damage and reads
 // on.
-func (p *past) each(fn func(*audit.Entry)) error {
+func (p *auditReader) each(fn func(*audit.Entry)) error {
 	log := p.m.Audit
 	if log == nil {
 		return fault.New(fault.NotSupported, "this program has no audit log")
@@ -122,7 +122,7 @@ func (p *past) each(fn func(*audit.Entry)) error {
 
 // ownerOf returns the id of the user who has a key or has had it, "" if that is not known. It
 // returns fault.NotFound if neither the store nor the entries in p.known have the key.
-func (p *past) ownerOf(key string) (string, error) {
+func (p *auditReader) ownerOf(key string) (string, error) {
 	id, err := p.m.Accounts.FindKey(p.ctx, key)
 	if !isMissing(err) {
 		return id.String(), err
@@ -136,7 +136,7 @@ func (p *past) ownerOf(key string) (string, error) {
 
 // who returns the names of the user with an id, even of a deleted user. If the name is not known
 // any more, it returns the id in its place.
-func (p *past) who(text string) Who {
+func (p *auditReader) who(text string) Who {
 	if id, err := userID(text); err == nil {
 		if w, err := p.m.Who(p.ctx, id); err == nil {
 			return w
@@ -153,7 +153,7 @@ func (p *past) who(text string) Who {
 		Role: e.Kind == entity.Role}
 }
 
-func (p *past) event(e *audit.Entry) *KeyEvent {
+func (p *auditReader) event(e *audit.Entry) *KeyEvent {
 	if e == nil {
 		return nil
 	}
@@ -165,7 +165,7 @@ func (p *past) event(e *audit.Entry) *KeyEvent {
 }
 
 func (m *Manager) keyHistory(ctx context.Context, key string) (h KeyHistory, _ error) {
-	p := &past{m: m, ctx: ctx}
+	p := &auditReader{m: m, ctx: ctx}
 	if err := p.each(p.known.Add); err != nil {
 		return h, err
 	}
@@ -184,7 +184,7 @@ func (m *Manager) keyHistory(ctx context.Context, key string) (h KeyHistory, _ e
 }
 
 func (m *Manager) leftovers(ctx context.Context, key string, since time.Time) (Leftovers, error) {
-	p := &past{m: m, ctx: ctx}
+	p := &auditReader{m: m, ctx: ctx}
 	l := Leftovers{Items: []Leftover{}, Warnings: []string{}}
 	// keyless has, by user, the time of their last change that was logged without an access key.
 	keyless := map[string]time.Time{}
@@ -240,7 +240,7 @@ func (m *Manager) leftovers(ctx context.Context, key string, since time.Time) (L
 }
 
 // describe converts an item into a Leftover, with names in place of ids.
-func (p *past) describe(item *leftover.Item) (Leftover, error) {
+func (p *auditReader) describe(item *leftover.Item) (Leftover, error) {
 	l := Leftover{Kind: string(item.Kind), Name: item.Name, ID: item.ID, Part: item.Part, Item: item.Item,
 		Change: "changed", ChangedSince: item.ChangedSince, KeyEvent: *p.event(item.Last),
 		Disabled: item.Now[footprint.Spot{Thing: item.Thing, Part: footprint.State}] != ""}
@@ -278,7 +278,7 @@ func (p *past) describe(item *leftover.Item) (Leftover, error) {
 
 // namesOfEntity returns the name and the ARN of an entity. For a deleted entity the ARN is "", and
 // the name comes from the audit log, or else is the id.
-func (p *past) namesOfEntity(owner, id string) (name, arn string, _ error) {
+func (p *auditReader) namesOfEntity(owner, id string) (name, arn string, _ error) {
 	e, _, err := p.m.readEntity(p.ctx, owner, id)
 	if err == nil {
 		return e.Name, e.ARN(), nil
@@ -307,22 +307,22 @@ func (m *Manager) readEntity(ctx context.Context, owner, id string) (*entity.Ent
 // footprintOf returns the current digests of a thing's parts. They are empty if the thing has been
 // deleted.
 func (m *Manager) footprintOf(ctx context.Context, t footprint.Thing) (footprint.Print, error) {
-	var now look
+	var now stateFunc
 	switch t.Kind {
 	case footprint.Bucket:
-		now = m.lookBucket(t.Name)
+		now = m.bucketState(t.Name)
 	case footprint.OperatorGroup:
-		now = m.lookGroup(t.Name)
+		now = m.groupState(t.Name)
 	case footprint.Target:
-		now = m.lookTarget(t.Name)
+		now = m.targetState(t.Name)
 	case footprint.Setting:
-		now = m.lookSettings(t.Name)
+		now = m.settingsState(t.Name)
 	case footprint.Defaults:
-		now = m.lookDefaults
+		now = m.defaultsState
 	default:
 		now = func(ctx context.Context) (any, error) {
 			_, p, err := m.readEntity(ctx, t.Account, t.ID)
-			return seen{print: p}, err
+			return trackedState{print: p}, err
 		}
 	}
 	found, err := now(ctx)

@@ -31,7 +31,7 @@ const (
 
 // addFromAccessLogs adds to l the buckets that were created, and the objects that were shared or
 // locked, with one of l.Keys or by one of the users.
-func (p *past) addFromAccessLogs(l *Leftovers, users []string, since time.Time) error {
+func (p *auditReader) addFromAccessLogs(l *Leftovers, users []string, since time.Time) error {
 	if err := p.m.permit(p.ctx, aboutStore, adminpolicy.ServerTrace); err != nil {
 		l.Warnings = append(l.Warnings, "Objects and new buckets are missing: "+Text(err))
 		return nil
@@ -80,7 +80,8 @@ const noAccessLog = "No access log was searched, so new buckets and the ACLs and
 // lastingRequests searches the access logs for requests with lasting effects. It returns one
 // request for each bucket and object, the oldest first. If the result may be incomplete, it adds
 // warnings to l.
-func (p *past) lastingRequests(l *Leftovers, users []string, since time.Time) (found []requests.Request, _ error) {
+func (p *auditReader) lastingRequests(l *Leftovers, users []string, since time.Time) (
+	found []requests.Request, _ error) {
 	ask := func(ctx context.Context, q *requests.Query) (requests.Answer, error) {
 		return p.m.AskRequests(ctx, q, requests.Scope{Operator: true})
 	}
@@ -157,7 +158,7 @@ func (l *Leftovers) addBucket(b *cluster.Bucket, r *requests.Request, event KeyE
 
 // leftOnObject returns up to three items for an object: for its ACL, its retention and its legal
 // hold. Each item names the newest version that has this setting.
-func (p *past) leftOnObject(b *cluster.Bucket, key string, event KeyEvent) (items []Leftover, _ error) {
+func (p *auditReader) leftOnObject(b *cluster.Bucket, key string, event KeyEvent) (items []Leftover, _ error) {
 	page, err := listing.Versions(p.ctx, p.m.Topology,
 		cluster.ListVersionsRequest{Bucket: b.ID, Prefix: key, Limit: maxVersions})
 	if err != nil {

@@ -200,7 +200,7 @@ func LegacyKeys(keys []Key) []LegacyKey {
 }
 
 // legacyUserWithKeys returns a user as the older API shows a single one: with keys and key sets.
-func full(u *User) LegacyUser {
+func legacyUserWithKeys(u *User) LegacyUser {
 	out := LegacyUserOf(u)
 	keys := LegacyKeys(u.Keys)
 	accounts := []LegacyOwner{}
@@ -229,7 +229,7 @@ func (q *Legacy) getUsers(ctx context.Context, w *bufio.Writer) error {
 		return err
 	}
 	u := userOf(&found, q.manager.Secrets())
-	out := full(&u)
+	out := legacyUserWithKeys(&u)
 	if q.has("space") {
 		if err := q.manager.permit(ctx, q.manager.aboutUser(id), adminpolicy.GetUsage); err != nil {
 			return err
@@ -311,7 +311,7 @@ func (q *Legacy) changeUser(ctx context.Context, w *bufio.Writer) error {
 	for i := range u.Accounts {
 		show(u.Accounts[i].Keys)
 	}
-	return write(w, full(&u))
+	return write(w, legacyUserWithKeys(&u))
 }
 
 func (q *Legacy) deleteUser(ctx context.Context, _ *bufio.Writer) error {
@@ -401,14 +401,14 @@ func (q *Legacy) getBuckets(ctx context.Context, w *bufio.Writer) error {
 }
 
 // limitScope says whose limits a request is about: those of a user, of a bucket, or the defaults.
-type limited struct {
+type limitScope struct {
 	kind   string // "user" or "bucket"
 	user   cluster.UserID
 	bucket string
 }
 
 // limitScope returns whose limits the parameters of the request name.
-func (q *Legacy) limited(ctx context.Context) (l limited, err error) {
+func (q *Legacy) limitScope(ctx context.Context) (l limitScope, err error) {
 	named := 0
 	for _, name := range []string{"emailAddress", "id", "bucket", "default"} {
 		value, given := q.Lookup(name)
@@ -425,11 +425,11 @@ func (q *Legacy) limited(ctx context.Context) (l limited, err error) {
 		if name == "" {
 			return l, fault.New(fault.Invalid, "bucket is empty: name a bucket")
 		}
-		return limited{kind: "bucket", bucket: name}, nil
+		return limitScope{kind: "bucket", bucket: name}, nil
 	}
 	l.user, err = q.user(ctx)
 	if err != nil || l.user != 0 {
-		return limited{kind: "user", user: l.user}, err
+		return limitScope{kind: "user", user: l.user}, err
 	}
 	l.kind = q.get("default")
 	if l.kind != "user" && l.kind != "bucket" {
@@ -439,7 +439,7 @@ func (q *Legacy) limited(ctx context.Context) (l limited, err error) {
 }
 
 // limitsOf returns the limits that apply.
-func (m *Manager) limitsOf(ctx context.Context, of limited) (v limits.Values, err error) {
+func (m *Manager) limitsOf(ctx context.Context, of limitScope) (v limits.Values, err error) {
 	d, _, err := m.Accounts.Defaults(ctx)
 	if err != nil {
 		return v, err
@@ -461,7 +461,7 @@ func (m *Manager) limitsOf(ctx context.Context, of limited) (v limits.Values, er
 	return d.User.Values(&limits.Limits{}), nil
 }
 
-func (m *Manager) changeLimits(ctx context.Context, of limited, c limits.Change) (err error) {
+func (m *Manager) changeLimits(ctx context.Context, of limitScope, c limits.Change) (err error) {
 	switch {
 	case of.bucket != "":
 		err = m.ChangeBucket(ctx, of.bucket, "", &BucketChange{Limits: c})
@@ -477,8 +477,8 @@ func (m *Manager) changeLimits(ctx context.Context, of limited, c limits.Change)
 
 // limits returns whose limits a request is about, and the limits that apply to them now. It checks
 // that the caller may read them.
-func (q *Legacy) limits(ctx context.Context) (of limited, now limits.Values, err error) {
-	of, err = q.limited(ctx)
+func (q *Legacy) limits(ctx context.Context) (of limitScope, now limits.Values, err error) {
+	of, err = q.limitScope(ctx)
 	if err != nil {
 		return of, now, err
 	}
@@ -506,7 +506,7 @@ func (q *Legacy) getLimits(ctx context.Context, w *bufio.Writer) error {
 // and resets the other limits of operations. &limit-type=ops&limit-resource=get&limit-value=1 sets
 // a single limit.
 func (q *Legacy) putLimits(ctx context.Context, _ *bufio.Writer) error {
-	of, err := q.limited(ctx)
+	of, err := q.limitScope(ctx)
 	if err != nil {
 		return err
 	}
@@ -552,7 +552,7 @@ func (q *Legacy) putLimits(ctx context.Context, _ *bufio.Writer) error {
 }
 
 func (q *Legacy) deleteLimits(ctx context.Context, _ *bufio.Writer) error {
-	of, err := q.limited(ctx)
+	of, err := q.limitScope(ctx)
 	if err != nil {
 		return err
 	}
@@ -572,7 +572,7 @@ func (q *Legacy) getQuota(ctx context.Context, w *bufio.Writer) error {
 }
 
 func (q *Legacy) putQuota(ctx context.Context, _ *bufio.Writer) error {
-	of, err := q.limited(ctx)
+	of, err := q.limitScope(ctx)
 	if err != nil {
 		return err
 	}
@@ -584,7 +584,7 @@ func (q *Legacy) putQuota(ctx context.Context, _ *bufio.Writer) error {
 }
 
 func (q *Legacy) deleteQuota(ctx context.Context, _ *bufio.Writer) error {
-	of, err := q.limited(ctx)
+	of, err := q.limitScope(ctx)
 	if err != nil {
 		return err
 	}

@@ -67,7 +67,7 @@ func namedUser(q *Legacy) subject {
 	return func(ctx context.Context) (may.Target, error) {
 		id, err := q.user(ctx)
 		if err != nil || id == 0 {
-			return may.Target{}, unlessMistake(err)
+			return may.Target{}, unlessClientError(err)
 		}
 		return q.manager.aboutUser(id)(ctx)
 	}
@@ -77,9 +77,9 @@ func namedUser(q *Legacy) subject {
 // namedUser, it falls back on the whole store.
 func namedLimited(q *Legacy) subject {
 	return func(ctx context.Context) (may.Target, error) {
-		of, err := q.limited(ctx)
+		of, err := q.limitScope(ctx)
 		if err != nil {
-			return may.Target{}, unlessMistake(err)
+			return may.Target{}, unlessClientError(err)
 		}
 		return q.manager.aboutLimited(of)(ctx)
 	}
@@ -87,14 +87,14 @@ func namedLimited(q *Legacy) subject {
 
 // unlessClientError returns err, or nil if the request itself has caused it. The operation meets
 // such an error again and reports it, after the caller has been authorized.
-func unlessMistake(err error) error {
+func unlessClientError(err error) error {
 	if StatusOf(err) < http.StatusInternalServerError {
 		return nil
 	}
 	return err
 }
 
-func (m *Manager) aboutLimited(of limited) subject {
+func (m *Manager) aboutLimited(of limitScope) subject {
 	switch {
 	case of.bucket != "":
 		return m.aboutBucket(of.bucket)
@@ -105,7 +105,7 @@ func (m *Manager) aboutLimited(of limited) subject {
 }
 
 // reading returns the action that a caller needs to read these limits.
-func (l limited) reading() may.Action {
+func (l limitScope) reading() may.Action {
 	switch {
 	case l.bucket != "":
 		return may.GetBucket

@@ -107,7 +107,7 @@ func (m *Manager) changeMaintenance(ctx context.Context, action string, host clu
 	}
 	state := func(context.Context) (any, error) {
 		ends, err := maintenance.Read(m.Mount, time.Now())
-		return seen{value: Maintenance{Host: host.String(), HostName: name, Until: ends[host].UTC()}}, err
+		return trackedState{value: Maintenance{Host: host.String(), HostName: name, Until: ends[host].UTC()}}, err
 	}
 	defer m.cluster.expire()
 	return m.change(ctx, action, subject, state, do)

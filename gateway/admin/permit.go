@@ -276,7 +276,7 @@ func (m *Manager) permitApply(ctx context.Context, address string) error {
 	id, err := m.Accounts.FindEmailID(ctx, address)
 	if err == nil {
 		about = m.aboutUser(id)
-	} else if unlessMistake(err) != nil {
+	} else if unlessClientError(err) != nil {
 		return err
 	}
 	if err := m.permitOne(ctx, about, actionsOf["apply"]); err != nil {

@@ -32,7 +32,7 @@ func (m *Manager) SetReplicationTarget(ctx context.Context, name string, t *Repl
 	if s3.CheckExistingBucketName(t.Bucket) != nil {
 		return fault.New(fault.Invalid, "%q is not the name of a bucket", t.Bucket)
 	}
-	return m.change(ctx, "set-replication-target", name, m.lookBucket(name), func() error {
+	return m.change(ctx, "set-replication-target", name, m.bucketState(name), func() error {
 		return m.updateBucket(ctx, name, func(b *cluster.Bucket) error {
 			value, err := m.WithTarget(ctx, b, t)
 			if err == nil {
@@ -63,7 +63,7 @@ func (m *Manager) registerReplication(api huma.API) {
 				return nil, err
 			}
 			var page ReplicationPage
-			err = m.change(ctx, "replicate-bucket", b.Name, lookAt(&page), func() (err error) {
+			err = m.change(ctx, "replicate-bucket", b.Name, resultState(&page), func() (err error) {
 				page, err = m.ReplicateOld(ctx, &b, in.After)
 				return err
 			})

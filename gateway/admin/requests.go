@@ -57,11 +57,11 @@ func (m *Manager) awaitLargeAnswer(ctx context.Context, q *requests.Query, s req
 	}
 	waiting, cancel := context.WithTimeout(ctx, mountWait)
 	defer cancel()
-	leave, ok := m.largeAnswers.take(waiting, s)
+	release, ok := m.largeAnswers.acquire(waiting, s)
 	if !ok {
 		return fault.New(fault.Busy, "too many are asking for requests: try again, or ask for at most %d", smallAnswer)
 	}
-	context.AfterFunc(ctx, leave)
+	context.AfterFunc(ctx, release)
 	return nil
 }
 

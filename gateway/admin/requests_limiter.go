@@ -17,7 +17,7 @@ type answerLimiter struct {
 
 // acquire waits until the caller may make a large answer, and returns the function to call when
 // that answer is done. ok is false if ctx is done first.
-func (p *answerLimiter) take(ctx context.Context, s requests.Scope) (leave func(), ok bool) {
+func (p *answerLimiter) acquire(ctx context.Context, s requests.Scope) (release func(), ok bool) {
 	owner := s.Account
 	if s.Operator {
 		owner = 0
@@ -25,7 +25,7 @@ func (p *answerLimiter) take(ctx context.Context, s requests.Scope) (leave func(
 	for {
 		freed := p.try(owner)
 		if freed == nil {
-			return func() { p.leave(owner) }, true
+			return func() { p.release(owner) }, true
 		}
 		select {
 		case <-freed:
@@ -58,7 +58,7 @@ func (p *answerLimiter) try(owner requests.ID) <-chan struct{} {
 	return nil
 }
 
-func (p *answerLimiter) leave(owner requests.ID) {
+func (p *answerLimiter) release(owner requests.ID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.taken, owner)

@@ -16,21 +16,21 @@ func TestLimitOfLargeAnswers(t *testing.T) {
 	cancel()
 	want := func(s requests.Scope, free bool) func() {
 		t.Helper()
-		leave, ok := p.take(brief, s)
+		release, ok := p.acquire(brief, s)
 		if ok != free {
 			t.Fatalf("%+v gets a place: %v", s, ok)
 		}
-		return leave
+		return release
 	}
-	leave := want(requests.Scope{Account: 4}, true)
+	release := want(requests.Scope{Account: 4}, true)
 	want(requests.Scope{Account: 4}, false)
 	for _, account := range []requests.ID{8, 12, 16} {
 		want(requests.Scope{Account: account}, true)
 	}
 	want(requests.Scope{Account: 1}, false)
 	want(requests.Scope{Account: 4, Operator: true}, true)
-	go leave()
-	if _, ok := p.take(t.Context(), requests.Scope{Account: 1}); !ok {
+	go release()
+	if _, ok := p.acquire(t.Context(), requests.Scope{Account: 1}); !ok {
 		t.Error("a place that was left stays taken")
 	}
 }

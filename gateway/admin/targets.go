@@ -84,17 +84,17 @@ func (m *Manager) registerTargets(api huma.API) {
 
 // changeTarget calls do, and records the change of the event target in the audit log.
 func (m *Manager) changeTarget(ctx context.Context, action, name string, do func() error) error {
-	return m.change(ctx, action, name, m.lookTarget(name), do)
+	return m.change(ctx, action, name, m.targetState(name), do)
 }
 
-func (m *Manager) lookTarget(name string) look {
+func (m *Manager) targetState(name string) stateFunc {
 	return func(ctx context.Context) (any, error) {
 		t, err := m.Accounts.Target(ctx, name)
 		if err != nil {
 			return nil, err
 		}
 		shown := targetOf(&t)
-		return seen{shown, footprint.Of(footprint.Thing{Kind: footprint.Target, Name: name}, shown)}, nil
+		return trackedState{shown, footprint.Of(footprint.Thing{Kind: footprint.Target, Name: name}, shown)}, nil
 	}
 }
 

@@ -76,7 +76,7 @@ func (m *Manager) registerVersions(api huma.API) {
 			Version
 		}) (*struct{ Body DeletedPage }, error) {
 			var page DeletedPage
-			err := m.change(ctx, "delete-versions", in.Bucket, lookAt(&page), func() (err error) {
+			err := m.change(ctx, "delete-versions", in.Bucket, resultState(&page), func() (err error) {
 				page, err = m.deleteVersions(ctx, &in.VersionsPath, in.IfMatch)
 				return err
 			})
