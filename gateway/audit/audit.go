@@ -78,7 +78,7 @@ type Log struct {
 	writeLock chan struct{} // capacity 1: held while a line is written
 	begun     atomic.Int64  // when the running write began, in nanoseconds since 1970; 0 = none runs
 	tail      tail          // guarded by writeLock
-	doubt     *pendingWrite // a failed write that may still happen, or nil; guarded by writeLock
+	unsettled *pendingWrite // a failed write that may still happen, or nil; guarded by writeLock
 
 	mu      sync.Mutex           // guards the rest; never held during I/O
 	refused map[string]time.Time // by user: when a refused request last got a line
@@ -134,7 +134,7 @@ func (c *Change) End(before, after any, failure error) {
 	e.Before, berr = content(before)
 	e.After, aerr = content(after)
 	// Write the line even if its states could not be encoded, because that is better than no line.
-	if err := errors.Join(berr, aerr, c.log.write(afterwards(c.ctx), e)); err != nil {
+	if err := errors.Join(berr, aerr, c.log.write(detached(c.ctx), e)); err != nil {
 		c.log.failed(&e, err) // only log it: the change was made, and the client must get its result
 	}
 }
@@ -171,13 +171,13 @@ func (l *Log) Add(ctx context.Context, entries ...Entry) error {
 	if len(entries) == 0 {
 		return nil
 	}
-	return l.write(afterwards(ctx), entries...)
+	return l.write(detached(ctx), entries...)
 }
 
 // detached returns the context for writing a line that its request does not depend on. The write
 // continues if the client disconnects, and the gateway does not hold the request while the mount
 // hangs.
-func afterwards(ctx context.Context) context.Context { return context.WithoutCancel(hold.Without(ctx)) }
+func detached(ctx context.Context) context.Context { return context.WithoutCancel(hold.Without(ctx)) }
 
 func (l *Log) failed(e *Entry, err error) {
 	l.log.Error("the audit log lacks a line about a change", "action", e.Action, "subject", e.Subject,
@@ -227,7 +227,7 @@ func (l *Log) Refuse(ctx context.Context, e Entry) {
 	l.mu.Unlock()
 	e.ID = cluster.NewObjectID().String()
 	e.State = Refused
-	if err := l.write(afterwards(ctx), e); err != nil {
+	if err := l.write(detached(ctx), e); err != nil {
 		l.mu.Lock()
 		l.skipped += e.Skipped + 1
 		l.mu.Unlock()

@@ -47,8 +47,8 @@ const (
 	maxScan   = 8 << 20  // the most bytes that a page reads, besides the first line of each host
 	// maxClockSetback is how far the clock of a host is assumed to be set back at most. Lines are
 	// in the order in which they were written, so their times can be out of order by this much.
-	clockError = time.Hour
-	maxPending = 1000 // bounds the length of cursor.Ended
+	maxClockSetback = time.Hour
+	maxPending      = 1000 // bounds the length of cursor.Ended
 )
 
 // ReadPage returns a page of entries, the newest first. It does not verify the hashes: see [Read].
@@ -63,9 +63,9 @@ func ReadPage(fsys fsbackend.FS, q Query) (p Page, err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return p, err
 	}
-	var logs []*backward
+	var logs []*backwardReader
 	for _, host := range hosts {
-		l := &backward{fs: fsys, host: host}
+		l := &backwardReader{fs: fsys, host: host}
 		defer l.close()
 		if err := l.begin(&q, c.Hosts); err != nil {
 			return p, err
@@ -88,13 +88,13 @@ func ReadPage(fsys fsbackend.FS, q Query) (p Page, err error) {
 		}
 		e := newest.entry
 		line := newest.line
-		if c.isNew(&e) && q.matches(&e, line) {
+		if c.belongsInPage(&e) && q.matches(&e, line) {
 			p.Entries = append(p.Entries, PageEntry{newest.host, e})
 		}
 		if err := newest.advance(); err != nil {
 			return p, err
 		}
-		if !q.From.IsZero() && e.Time.Before(q.From.Add(-clockError)) {
+		if !q.From.IsZero() && e.Time.Before(q.From.Add(-maxClockSetback)) {
 			newest.line = nil // all remaining lines of this host are before q.From
 		}
 	}
@@ -107,7 +107,7 @@ func (l *Log) Page(q Query) (Page, error) { return ReadPage(l.fs, q) }
 func (l *Log) Read(fn func(host string, e *Entry) error) ([]*Chain, error) { return Read(l.fs, fn) }
 
 // newestOf returns the reader whose current line is the newest, or nil if all are at their end.
-func newestOf(logs []*backward) (newest *backward) {
+func newestOf(logs []*backwardReader) (newest *backwardReader) {
 	for _, l := range logs {
 		if l.line == nil {
 			continue
@@ -120,7 +120,7 @@ func newestOf(logs []*backward) (newest *backward) {
 }
 
 // scanned returns how many bytes the readers have read in total.
-func scanned(logs []*backward) (n int64) {
+func scanned(logs []*backwardReader) (n int64) {
 	for _, l := range logs {
 		n += l.read
 	}
@@ -186,7 +186,7 @@ func decodeCursor(text string) (c cursor, err error) {
 	return c, nil
 }
 
-func (c *cursor) encode(logs []*backward) string {
+func (c *cursor) encode(logs []*backwardReader) string {
 	next := cursor{Hosts: map[string]position{}, Ended: c.Ended}
 	for _, l := range logs {
 		if l.line != nil {
@@ -200,9 +200,9 @@ func (c *cursor) encode(logs []*backward) string {
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
-// isNew reports whether an entry belongs in the page. It is false for the first line of a change
-// whose second line was read already. It keeps track of these changes in c.Ended.
-func (c *cursor) isNew(e *Entry) bool {
+// belongsInPage reports whether an entry belongs in the page. It is false for the first line of a
+// change whose second line was read already. It keeps track of these changes in c.Ended.
+func (c *cursor) belongsInPage(e *Entry) bool {
 	switch e.State {
 	case Done, Failed:
 		// Bound the list by dropping the oldest id. Its first line is probably missing from the
@@ -221,7 +221,7 @@ func (c *cursor) isNew(e *Entry) bool {
 }
 
 // backwardReader reads the lines of a host from the last one to the first one.
-type backward struct {
+type backwardReader struct {
 	fs    fsbackend.FS
 	host  string
 	files []string // the files that are not finished, the oldest first
@@ -235,7 +235,7 @@ type backward struct {
 	at    position // where the current line ends
 }
 
-func (l *backward) close() {
+func (l *backwardReader) close() {
 	if l.file != nil {
 		_ = l.file.Close()
 		l.file = nil
@@ -245,7 +245,7 @@ func (l *backward) close() {
 // begin moves to the first line to read: the one at the cursor's position, or else about the last
 // one before q.To. It skips the files of months before q.From, because no line is from a later
 // month than its file's name.
-func (l *backward) begin(q *Query, at map[string]position) error {
+func (l *backwardReader) begin(q *Query, at map[string]position) error {
 	start, known := at[l.host]
 	if at != nil && !known {
 		return nil // earlier pages have read all lines of this host
@@ -271,7 +271,7 @@ func (l *backward) begin(q *Query, at map[string]position) error {
 	case known && l.files[len(l.files)-1] == start.File:
 		l.off = min(l.off, max(start.End, 0))
 	case !known && !q.To.IsZero():
-		if err := l.seek(q.To.Add(clockError)); err != nil {
+		if err := l.seek(q.To.Add(maxClockSetback)); err != nil {
 			return err
 		}
 	}
@@ -279,7 +279,7 @@ func (l *backward) begin(q *Query, at map[string]position) error {
 }
 
 // open opens the newest file that is left.
-func (l *backward) open() (err error) {
+func (l *backwardReader) open() (err error) {
 	l.close()
 	l.file, err = l.fs.OpenRead(path.Join(Dir, l.host, l.files[len(l.files)-1]))
 	if err != nil {
@@ -293,7 +293,7 @@ func (l *backward) open() (err error) {
 
 // seek skips lines from the time to onwards, by a binary search in the open file. It moves l.off
 // back, but never past a line that is older than to.
-func (l *backward) seek(to time.Time) error {
+func (l *backwardReader) seek(to time.Time) error {
 	buf := make([]byte, pageChunk)
 	for begin := int64(0); l.off-begin > 4*pageChunk; {
 		middle := (begin + l.off) / 2
@@ -328,7 +328,7 @@ func (l *backward) seek(to time.Time) error {
 
 // advance moves to the line before the current one. It skips text that is not valid JSON, which a
 // power cut can leave.
-func (l *backward) advance() error {
+func (l *backwardReader) advance() error {
 	for l.line = nil; len(l.files) > 0; {
 		end := bytes.LastIndexByte(l.buf, '\n') + 1 // leaves out a line that is still being written
 		begin := bytes.LastIndexByte(l.buf[:max(end-1, 0)], '\n') + 1
@@ -363,7 +363,7 @@ func (l *backward) advance() error {
 }
 
 // more extends buf backwards by the preceding part of the file.
-func (l *backward) more() error {
+func (l *backwardReader) more() error {
 	if len(l.buf) > 2*maxLine {
 		return fault.New(fault.Corrupt, "%s has a line that is too long", l.file.Name())
 	}

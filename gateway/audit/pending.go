@@ -38,7 +38,7 @@ func (l *Log) writeLines(pending fsbackend.File, lines []byte) error {
 	}
 	err = w.writeTo(l.tail.file)
 	if fsbackend.MayStillHappen(err) {
-		l.doubt = w
+		l.unsettled = w
 		return err
 	}
 	_ = pending.Truncate(0) // If the record stays, the next writer only repeats the write.
@@ -56,10 +56,10 @@ func (w *pendingWrite) writeTo(f fsbackend.File) error {
 // remembers, and the one recorded in the file. The file alone is not enough, because a delayed
 // earlier change of that file can erase the record.
 func (l *Log) finishPending(pending fsbackend.File) error {
-	if err := l.repeat(l.doubt); err != nil {
+	if err := l.repeat(l.unsettled); err != nil {
 		return err
 	}
-	l.doubt = nil
+	l.unsettled = nil
 	recorded, err := readPending(pending)
 	if err != nil {
 		return err
