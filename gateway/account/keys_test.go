@@ -75,7 +75,7 @@ func TestKeySets(t *testing.T) {
 			t.Errorf("a third key: %v", err)
 		}
 		if _, err := a.AddKey(t.Context(), u.ID, NewKey{Account: "other"}); !errors.Is(err, fault.NotFound) {
-			t.Errorf("no such account: %v", err)
+			t.Errorf("no such key set: %v", err)
 		}
 		for _, k := range []KeyPair{made.Keys[0], own} {
 			if c, err := a.Lookup(t.Context(), k.AccessKey); err != nil || c.UserID != uint64(u.ID) ||
@@ -100,7 +100,7 @@ func TestKeySets(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := a.Lookup(t.Context(), made.Keys[0].AccessKey); !errors.Is(err, s3.ErrInvalidAccessKeyID) {
-			t.Errorf("key of a deleted account: %v", err)
+			t.Errorf("key of a deleted key set: %v", err)
 		}
 		if err := a.DeleteKeySet(t.Context(), u.ID, "backup"); !errors.Is(err, fault.NotFound) {
 			t.Errorf("deleted twice: %v", err)
@@ -236,7 +236,7 @@ func TestWithoutNameServer(t *testing.T) {
 			checkKey(u.Keys[0], stale, nil)
 		}
 		if n := f.users.readCount() - reads; n != 1 {
-			t.Errorf("%d questions for 100 requests, want 1", n)
+			t.Errorf("%d reads for 100 requests, want 1", n)
 		}
 		time.Sleep(MaxStale / 2)
 		checkKey(u.Keys[0], stale, nil)

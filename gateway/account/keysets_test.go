@@ -159,7 +159,7 @@ func TestRestrictedKeySets(t *testing.T) {
 		}(),
 	} {
 		if !errors.Is(err, s3.ErrInvalidAccessKeyID) {
-			t.Errorf("the account is disabled, but %s works: %v", what, err)
+			t.Errorf("the key set is disabled, but %s works: %v", what, err)
 		}
 	}
 	if got, err := a.Describe(ctx, u.ID); err != nil || string(got.Accounts[0].Policy) != string(readOnly) {

@@ -181,7 +181,7 @@ func TestMarksEndTokensOfReleases(t *testing.T) {
 	for _, s := range []session{{Issued: 100}, {Expires: 100 + int64(MaxSession)/second}} {
 		for cutoff, want := range map[int64]bool{0: false, 100*second - 1: false, 100 * second: true} {
 			if s.endedBy(cutoff) != want {
-				t.Errorf("%+v is ended by the mark %d: %v", s, cutoff, !want)
+				t.Errorf("%+v is ended by the cutoff %d: %v", s, cutoff, !want)
 			}
 		}
 	}
@@ -204,7 +204,7 @@ func TestConsoleSessionEndsWithItsKey(t *testing.T) {
 		}
 		must.Succeed(t, w.admin.RevokeKey(t.Context(), w.iamUser, chosen.AccessKey))
 		if _, left := w.fake.users.records[keyCutoffName(w.iamUser, chosen.AccessKey)]; left {
-			t.Error("the mark of a revoked key is left")
+			t.Error("the cutoff of a revoked key is left")
 		}
 	})
 }

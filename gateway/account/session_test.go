@@ -181,7 +181,7 @@ func TestSessionEnds(t *testing.T) {
 		want("another one", nil)
 		f.users.set(func() { f.users.down = fault.New(fault.Unavailable, "down") })
 		time.Sleep(MaxTTL + time.Second)
-		want("the name server is away", nil)
+		want("the name server is down", nil)
 		if c, _ := a.Session(t.Context(), key.AccessKey, key.Token); !c.Stale {
 			t.Error("the credential is not stale")
 		}

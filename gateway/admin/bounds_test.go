@@ -54,7 +54,7 @@ func TestOneFullGatewayRefusesAWatcher(t *testing.T) {
 		t.Errorf("got %d %s", w.Code, w.Body)
 	}
 	if idle.IsWatched() {
-		t.Error("the refused watcher has a place")
+		t.Error("the refused watcher is still registered")
 	}
 }
 

@@ -18,7 +18,7 @@ func TestLimitOfLargeAnswers(t *testing.T) {
 		t.Helper()
 		release, ok := p.acquire(brief, s)
 		if ok != free {
-			t.Fatalf("%+v gets a place: %v", s, ok)
+			t.Fatalf("%+v is admitted: %v", s, ok)
 		}
 		return release
 	}
@@ -31,6 +31,6 @@ func TestLimitOfLargeAnswers(t *testing.T) {
 	want(requests.Scope{Account: 4, Operator: true}, true)
 	go release()
 	if _, ok := p.acquire(t.Context(), requests.Scope{Account: 1}); !ok {
-		t.Error("a place that was left stays taken")
+		t.Error("a large answer that was released still counts")
 	}
 }
