@@ -141,7 +141,7 @@ func (a *Accounts) reserveEmail(ctx context.Context, email string, id cluster.Us
 	}
 	changes := []cluster.RecordChange{guard, {Name: mailName(email), Value: encodeID(id)}}
 	if ascii := folded(email); isASCII(ascii) && !isASCII(email) && len(ascii) <= maxEmailBytes {
-		// A new user with the ASCII spelling may not write the guard record. So also expect that
+		// A new user with the ASCII spelling usually writes no guard record. So also expect that
 		// this spelling still has no record.
 		changes = append(changes, cluster.RecordChange{Name: mailName(ascii)})
 	}
