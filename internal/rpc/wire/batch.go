@@ -9,7 +9,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// batchTime keeps a reply well within the timeout of callers.
+// batchTime is the time after which READ_OBJECTS stops reading further objects. So its reply comes
+// well within the caller's timeout.
 const batchTime = time.Second
 
 var readObjects = newCall(82, "READ_OBJECTS", idempotent,
@@ -26,8 +27,12 @@ var readObjects = newCall(82, "READ_OBJECTS", idempotent,
 		n := int64(0)
 		begun := time.Now()
 		for _, o := range objects {
-			if o.Size < 1 || o.Size > cluster.MaxBatchBytes-n || time.Since(begun) > batchTime ||
-				srv.ReadObject(ctx, o.ID, 0, o.Size, bytes.NewBuffer(room[n:n])) != nil {
+			// Stop without an error. The caller sees from the length which objects it has got.
+			fits := o.Size >= 1 && o.Size <= cluster.MaxBatchBytes-n
+			if !fits || time.Since(begun) > batchTime {
+				break
+			}
+			if srv.ReadObject(ctx, o.ID, 0, o.Size, bytes.NewBuffer(room[n:n])) != nil {
 				break
 			}
 			n += o.Size

@@ -20,32 +20,34 @@ type Caller interface {
 }
 
 // call is one operation of a server: the fields of its request and its reply, and the method that
-// serves it. S is the contract that the server implements.
+// serves it. S is the contract that the server implements, Q the request, and R the reply.
 type call[S, Q, R any] struct {
 	code    uint16
 	request func(*codec, *Q)
 	reply   func(*codec, *R)
 	method  func(S, context.Context, Q) (R, error)
-	settled func(*Q, *cluster.Receipt) R // see newChange
+	settled func(*Q, *cluster.Receipt) R // makes the reply from a receipt; see newChange
 }
 
 // repetition says how a client continues when it does not know whether a call was executed.
 type repetition uint8
 
 const (
-	// atMostOnce: return the error. For example, a repeated conditional write could fail because of
-	// its own first effect.
+	// atMostOnce means that the client returns the error. For example, a repeated conditional write
+	// could fail because of its own first effect.
 	atMostOnce repetition = iota
-	// idempotent: send the call again. It changes nothing, or doing it twice has the effect of
-	// doing it once.
+	// idempotent means that the client sends the call again. The call changes nothing, or doing it
+	// twice has the effect of doing it once.
 	idempotent
-	// repeatable: a request that is held sends the call again. It does no harm twice, but it is a
-	// write, and fault.Stale is one of its answers.
+	// repeatable means that only a held S3 request sends the call again. Doing the call twice is
+	// harmless. It does not count as idempotent, because it is a write that has fault.Stale among
+	// its regular answers.
 	repeatable
-	// losable: a request that is held goes on as if the call was executed. A later call tells it
-	// if that was wrong.
+	// losable means that a held S3 request goes on as if the call was executed. If it was not, a
+	// later call of the request fails.
 	losable
-	// ticketed: a request that is held sends the call with a ticket, and asks for its receipt.
+	// ticketed means that a held S3 request sends the call with a ticket. If the reply is lost, it
+	// asks for the ticket's receipt.
 	ticketed
 )
 
@@ -81,8 +83,8 @@ func (c *call[S, Q, R]) do(ctx context.Context, to Caller, request Q) error {
 	return err
 }
 
-// decodeReply returns fault.Unavailable for a malformed reply, because it does not say whether the
-// call was executed.
+// decodeReply decodes the reply in b. The error for a malformed reply has the kind
+// fault.Unavailable, because such a reply does not say whether the call was executed.
 func decodeReply[R any](b []byte, fields func(*codec, *R)) (R, error) {
 	r, err := decode(b, fields)
 	if err != nil {
@@ -134,7 +136,9 @@ func (b *buffer) free() {
 type operation struct {
 	name       string
 	repetition repetition
-	server     any // a server of the contract that the operation belongs to; nil: package rpc streams it
+	// server is a server[S] for the contract S that the operation belongs to. It is nil if another
+	// package answers the operation.
+	server any
 }
 
 // server answers the requests of one operation with an implementation of contract S.
@@ -172,16 +176,19 @@ func Idempotent(op uint16, request []byte) bool {
 // Repeatable reports whether a request that is not [Idempotent] does no harm when it is sent again.
 func Repeatable(op uint16) bool { return operations[op].repetition == repeatable }
 
-// Losable reports whether a caller can take an unknown outcome for success.
+// Losable reports whether a caller may treat an unknown outcome of the operation as a success.
 func Losable(op uint16) bool { return operations[op].repetition == losable }
 
-// CanWait reports whether an operation is worth holding a request for. Requests can do without
-// shares of rate limits.
+// CanWait reports whether an S3 request should be held until the operation can be answered. That is
+// so for all operations but TAKE_RATES, because a request can go on without a share of a rate
+// limit.
 func CanWait(op uint16) bool { return op != takeRates.code }
 
 // ServeName answers a request with srv and appends the reply to reply.
 func ServeName(ctx context.Context, srv cluster.NameServer, op uint16, request, reply []byte) ([]byte, error) {
 	reply, err := serveName(ctx, srv, op, request, reply)
+	// If the server has lost its service, fault.Stale does not say whether a change was made.
+	// fault.Unavailable tells the caller that the outcome is unknown.
 	if fault.KindOf(err) == fault.Stale && !Idempotent(op, request) {
 		if s, ok := srv.(cluster.Settler); ok && s.Lost() {
 			err = fault.Wrap(fault.Unavailable, err, "")

@@ -8,7 +8,8 @@ import (
 
 // Calls about the list of changes, and the notes in requests that change names.
 
-// notes are the notes of a request, if it has any. A bit before them says so.
+// notes encodes the notes of a request. The list must not be empty: a request without notes clears
+// a bit in an earlier field, and leaves the list out.
 func notes(c *codec, v *[]cluster.Note) {
 	list(c, v, func(c *codec, v *cluster.Note) {
 		u8(c, &v.Queue)

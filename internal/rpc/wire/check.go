@@ -15,7 +15,8 @@ var (
 	_ cluster.ObjectChecker = ObjectChecker{}
 )
 
-// newCheckCall describes a call that servers of both types answer if they implement S.
+// newCheckCall describes a call that both name servers and object servers answer, if they implement
+// the interface S.
 func newCheckCall[S, Q, R any](code uint16, name string, request func(*codec, *Q), reply func(*codec, *R),
 	method func(S, context.Context, Q) (R, error)) *call[any, Q, R] {
 	return newCall(code, name, idempotent, request, reply, ifServed(method))
@@ -29,6 +30,8 @@ func newObjectCheckCall[Q, R any](code uint16, name string, request func(*codec,
 	})
 }
 
+// ifServed adapts a method of the interface S to any server. A server that does not implement S
+// answers with fault.NotSupported.
 func ifServed[S, Q, R any](method func(S, context.Context, Q) (R, error)) func(any, context.Context, Q) (R, error) {
 	return func(srv any, ctx context.Context, q Q) (r R, err error) {
 		if s, ok := srv.(S); ok {

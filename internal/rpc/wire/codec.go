@@ -17,13 +17,13 @@ import (
 // them. After the first error of a decoder all further fields are set to zero.
 type codec struct {
 	decoding bool
-	b        []byte // the message: encoded so far, or to be decoded
+	b        []byte // the message: what is encoded so far, or all that is to be decoded
 	off      int    // when decoding: how much of b was read
-	text     string // when decoding: b as a string, made for the first string field
-	err      string // when decoding: the error in b
+	text     string // when decoding: a copy of b, of which all decoded strings are substrings
+	err      string // when decoding: the first thing that was wrong with b
 }
 
-// encoders saves encode an allocation.
+// encoders is a pool of codecs, which saves an allocation in each call of encode.
 var encoders = sync.Pool{New: func() any { return new(codec) }}
 
 // encode appends v to b.
@@ -39,7 +39,7 @@ func encode[T any](b []byte, v *T, fields func(*codec, *T)) []byte {
 
 // decode returns the value in b. It returns fault.Invalid for bytes that encode does not make.
 func decode[T any](b []byte, fields func(*codec, *T)) (T, error) {
-	m := &struct { // one allocation for both
+	m := &struct { // one allocation for the codec and the value
 		codec codec
 		value T
 	}{codec: codec{decoding: true, b: b}}
@@ -107,7 +107,7 @@ func u64[T ~uint64 | ~int64 | ~int](c *codec, v *T) {
 	}
 }
 
-// id is an id of 16 bytes.
+// id encodes or decodes an id of 16 bytes.
 func id[T ~[16]byte](c *codec, v *T) {
 	if !c.decoding {
 		c.b = append(c.b, (*v)[:]...)
@@ -118,7 +118,7 @@ func id[T ~[16]byte](c *codec, v *T) {
 
 func (c *codec) bool(v *bool) { c.bits(v) }
 
-// bits stores up to eight truth values in one byte, the first one in the lowest bit.
+// bits encodes or decodes up to eight booleans in one byte, the first one in the lowest bit.
 func (c *codec) bits(flags ...*bool) {
 	var b uint8
 	if !c.decoding {
@@ -141,11 +141,11 @@ func (c *codec) bits(flags ...*bool) {
 	}
 }
 
-// appendLength encodes a length in one byte for every seven bits.
+// appendLength encodes a length as an unsigned varint.
 func (c *codec) appendLength(n int) { c.b = binary.AppendUvarint(c.b, uint64(n)) }
 
-// length decodes a length. It accepts at most one more than the bytes that are left, because an
-// empty slice of bytes has the length 1.
+// length decodes a length, and refuses one that reaches beyond the end of the message. It allows
+// one more than the remaining bytes, because the method bytes encodes n bytes with the length n+1.
 func (c *codec) length() int {
 	if c.err != "" {
 		return 0
@@ -183,7 +183,8 @@ func (c *codec) string(v *string) {
 	*v = c.text[c.off-n : c.off]
 }
 
-// bytes distinguishes nil from empty: the length 0 is nil, and n+1 stands for n bytes.
+// bytes encodes or decodes a byte slice. It distinguishes nil from empty: the length 0 stands for
+// nil, and n+1 for n bytes.
 func (c *codec) bytes(v *[]byte) {
 	if !c.decoding {
 		if *v == nil {
@@ -206,7 +207,7 @@ func (c *codec) bytes(v *[]byte) {
 // noTime stands for the zero time, which means "not set".
 const noTime = math.MinInt64
 
-// time is in UTC and has milliseconds.
+// time encodes or decodes a time as milliseconds since 1970. A decoded time is in UTC.
 func (c *codec) time(v *time.Time) {
 	ms := int64(noTime)
 	if !c.decoding && !v.IsZero() {
@@ -230,7 +231,7 @@ func (c *codec) float(v *float64) {
 	*v = math.Float64frombits(bits)
 }
 
-// optional is a value that may be missing.
+// optional encodes or decodes a pointer that may be nil.
 func optional[T any](c *codec, v **T, fields func(*codec, *T)) {
 	set := *v != nil
 	c.bool(&set)
@@ -243,7 +244,7 @@ func optional[T any](c *codec, v **T, fields func(*codec, *T)) {
 	fields(c, *v)
 }
 
-// list is a slice. Empty and nil are the same: both are decoded as nil.
+// list encodes or decodes a slice. An empty slice is decoded as nil.
 func list[T any](c *codec, v *[]T, fields func(*codec, *T)) {
 	if !c.decoding {
 		c.appendLength(len(*v))
@@ -256,9 +257,9 @@ func list[T any](c *codec, v *[]T, fields func(*codec, *T)) {
 	if n == 0 {
 		return
 	}
-	// The length may be wrong. So the first allocation takes at most four times the bytes that are
-	// left. That is enough for a valid list, unless its elements are much larger than their
-	// encoding.
+	// A malformed message may claim far too many elements. So the first allocation takes at most
+	// four times the bytes that are left. That is enough for a valid list, unless its elements are
+	// much larger than their encoding.
 	var element T
 	room := 4*(len(c.b)-c.off)/int(unsafe.Sizeof(element)) + 1
 	l := make([]T, 0, min(n, room))

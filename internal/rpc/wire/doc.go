@@ -18,7 +18,8 @@
 // # The list of fields
 //
 // The fields of a message are listed once, in a function that both encodes and decodes them. So the
-// two directions cannot differ.
+// two directions cannot differ. Such a function takes a codec and a pointer to the value, and is
+// named after what it encodes.
 //
 // A decoder accepts only what an encoder makes: each value has one encoding, and nothing may follow
 // it. For other bytes it returns fault.Invalid. It never panics, and it allocates at most a small

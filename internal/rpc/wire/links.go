@@ -85,7 +85,9 @@ type refuseRequest struct {
 	Order  cluster.GuardOrder
 }
 
-var refuseGuards = newCall(55, "REFUSE_GUARDS", atMostOnce, // so that fault.Stale is an answer
+// REFUSE_GUARDS is not declared idempotent, so that its fault.Stale reaches the caller as an
+// answer, and causes no retry.
+var refuseGuards = newCall(55, "REFUSE_GUARDS", atMostOnce,
 	func(c *codec, v *refuseRequest) {
 		u64(c, &v.Server)
 		u64(c, &v.Epoch)
@@ -115,8 +117,8 @@ var confirmNames = newCall(38, "CONFIRM_NAMES", atMostOnce, empty, empty,
 		return fault.New(fault.NotSupported, "the names of this server cannot be confirmed")
 	}))
 
-// ConfirmNames tells the name server that it has all names that it will ever have. An administrator
-// does so after a restore. See nameserver.Server.
+// ConfirmNames tells the name server that no more of its lost names will be restored. An
+// administrator does so after a restore. See nameserver.Server.
 func (s NameServer) ConfirmNames(ctx context.Context) error {
 	return confirmNames.do(ctx, s.To, nothing{})
 }

@@ -43,7 +43,8 @@ var holdBucket = newCall(74, "HOLD_BUCKET", repeatable, sealFields, empty,
 		return srv.HoldBucket(ctx, r.ID, r.Epoch)
 	}))
 
-// HoldBucket implements cluster.NameServer. A name server of 0.2.0 can only seal.
+// HoldBucket implements cluster.NameServer. A name server of 0.2.0 cannot close a bucket, so it is
+// asked to seal the bucket instead.
 func (s NameServer) HoldBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch) error {
 	err := holdBucket.do(ctx, s.To, sealRequest{ID: id, Epoch: epoch})
 	if fault.KindOf(err) == fault.NotSupported {
@@ -62,7 +63,8 @@ func (s NameServer) UnsealBucket(ctx context.Context, id cluster.BucketID, epoch
 	return unsealBucket.do(ctx, s.To, sealRequest{ID: id, Epoch: epoch})
 }
 
-// An object gets one guard at most. A second one could revive it while its deletion is under way.
+// GUARD is never sent twice, because an object must get at most one guard. A second guard could
+// revive the object while its deletion is under way.
 var guard = newCall(2, "GUARD", losable,
 	func(c *codec, v *cluster.Guard) {
 		u64(c, &v.Bucket)
@@ -182,14 +184,15 @@ func (s NameServer) ReadEntry(ctx context.Context, r cluster.LookupRequest) (clu
 }
 
 func lookupFields(c *codec, v *cluster.LookupRequest) {
-	var unused bool // UPDATE has notes there
+	var unused bool // only UPDATE may set this bit, which announces notes
 	lookupWith(c, v, &unused)
 	if unused {
 		c.fail("unknown bits")
 	}
 }
 
-// lookupWith also has the bit noted.
+// lookupWith encodes or decodes a LookupRequest with one more bit, noted, which says that notes
+// follow.
 func lookupWith(c *codec, v *cluster.LookupRequest, noted *bool) {
 	imported := v.Imported != ""
 	u64(c, &v.Bucket)

@@ -14,9 +14,10 @@ import (
 // ObjectCaller is a Caller that can also send and receive the bytes of objects.
 type ObjectCaller interface {
 	Caller
-	// Upload is Call with a body. size is its length.
+	// Upload is Call with a body of size bytes.
 	Upload(ctx context.Context, op uint16, request []byte, body io.Reader, size int64, reply []byte) ([]byte, error)
-	// Download is Call, and writes the data that the server sends to w. size is its length.
+	// Download is Call, and writes the data that the server sends to w. size is the expected length
+	// of the data.
 	Download(ctx context.Context, op uint16, request []byte, w io.Writer, size int64, reply []byte) ([]byte, error)
 }
 
@@ -36,7 +37,7 @@ var (
 	_ cluster.Trash        = ObjectServer{}
 )
 
-// objectServer serves one call.
+// objectServer is an object server together with the data stream of the one call that it serves.
 type objectServer struct {
 	cluster.ObjectServer
 	data Data
@@ -156,7 +157,9 @@ func (s ObjectServer) ReadSome(ctx context.Context, id cluster.ObjectID, offset,
 		b.request = encode(b.request[:0], &r, readAhead.request)
 		b.reply, err = s.To.Download(ctx, readAhead.code, b.request, exact, length, b.reply)
 	}
-	if r.Window == 0 || errors.Is(err, fault.NotSupported) && exact.left == length { // a server of 0.2.0
+	// A server of 0.2.0 does not know READ_AHEAD, and gets a plain READ.
+	refused := errors.Is(err, fault.NotSupported) && exact.left == length
+	if r.Window == 0 || refused {
 		b.request = encode(b.request[:0], &r.Range, readObject.request)
 		b.reply, err = s.To.Download(ctx, readObject.code, b.request, exact, length, b.reply)
 	}
@@ -264,7 +267,7 @@ func (s ObjectServer) StatObject(ctx context.Context, id cluster.ObjectID) (clus
 
 var deleteObjects = newCall(30, "DELETE_OBJECTS", idempotent, objectIDs, empty, noReply(objectServer.DeleteObjects))
 
-// maxDelete is the most objects of one request.
+// maxDelete is the largest number of objects in one DELETE_OBJECTS request.
 const maxDelete = 10000
 
 // DeleteObjects implements cluster.ObjectServer.

@@ -30,7 +30,9 @@ var createBucket = newChange(11, "CREATE_BUCKET", bucket,
 	},
 	func(srv cluster.Records, ctx context.Context, b cluster.Bucket) (bucketCreated, error) {
 		b, err := srv.CreateBucket(ctx, b)
-		if errors.Is(err, fault.Exists) { // the contract returns a bucket with this error
+		// CreateBucket returns the existing bucket with this error, but an error frame cannot carry
+		// a bucket.
+		if errors.Is(err, fault.Exists) {
 			return bucketCreated{Exists: true, Text: err.Error(), Bucket: b}, nil
 		}
 		return bucketCreated{Bucket: b}, err
@@ -41,7 +43,8 @@ var createBucket = newChange(11, "CREATE_BUCKET", bucket,
 		return made
 	})
 
-// storedAs returns a bucket as a name server has stored it.
+// storedAs returns the bucket that a name server returns after it has stored b with the given
+// epoch. It rebuilds a reply that was lost.
 func storedAs(b *cluster.Bucket, epoch cluster.Epoch) cluster.Bucket {
 	stored := *b
 	stored.Epoch = epoch
@@ -83,7 +86,7 @@ func bucketStateFields(c *codec, v *bucketState) {
 	c.string(&v.Name)
 }
 
-// bucketSince is the reply of GET_BUCKET_SINCE: nil when the bucket has not changed.
+// bucketSince is the reply of GET_BUCKET_SINCE. Changed is nil if the bucket has not changed.
 type bucketSince struct{ Changed *cluster.Bucket }
 
 var getBucketSince = newCall(34, "GET_BUCKET_SINCE", idempotent, bucketStateFields,
@@ -100,8 +103,11 @@ var getBucketSince = newCall(34, "GET_BUCKET_SINCE", idempotent, bucketStateFiel
 func (s Records) GetBucketSince(ctx context.Context, name string, id cluster.BucketID, epoch cluster.Epoch) (
 	b cluster.Bucket, same bool, err error) {
 	r, err := getBucketSince.send(ctx, s.To, bucketState{name, id, epoch})
-	if err != nil || r.Changed == nil {
-		return b, err == nil, err
+	if err != nil {
+		return b, false, err
+	}
+	if r.Changed == nil {
+		return b, true, nil
 	}
 	return *r.Changed, false, nil
 }

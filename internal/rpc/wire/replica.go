@@ -68,8 +68,8 @@ func (c copyOf) Call(ctx context.Context, op uint16, request, reply []byte) ([]b
 	return c.to.Call(ctx, opRecordsOf, encode(nil, &recordsOf{c.home, op, request}, recordsOfFields), reply)
 }
 
-// recordsOf is a request about the records of name server Home, which is sent to its partner. It
-// gets the reply of operation Op.
+// recordsOf is a request about the records of name server Home, which is sent to Home's partner. It
+// wraps a request of the operation Op, and its reply is the reply of Op.
 type recordsOf struct {
 	Home    cluster.ServiceID
 	Op      uint16

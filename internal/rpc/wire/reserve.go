@@ -28,7 +28,10 @@ func (s NameServer) ReserveVersion(ctx context.Context, bucket cluster.BucketID,
 }
 
 // sendReserved sends a request that creates a version. reserved points to the request's field
-// Reserved. During an upgrade, a host with 0.5.0 may have taken the name server over since the
+// Reserved. If the server calls a request with a reserved id invalid, sendReserved sends it again
+// without the id.
+//
+// This is for upgrades: a host with 0.5.0 may have taken the name server over since the
 // reservation. That server refuses the field, and changes nothing.
 func sendReserved[Q any](ctx context.Context, to Caller, c *call[cluster.NameServer, Q, cluster.Entry], request *Q,
 	reserved *cluster.VersionID) (cluster.Entry, error) {

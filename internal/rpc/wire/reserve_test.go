@@ -8,7 +8,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// serverWithoutReservations is a name server of 0.5.0, which gives this id to a new version.
+// serverWithoutReservations plays a name server of 0.5.0, which refuses reserved ids. Its value is
+// the id that it gives to a new version.
 type serverWithoutReservations cluster.VersionID
 
 func (s serverWithoutReservations) Call(_ context.Context, _ uint16, request, reply []byte) ([]byte, error) {
@@ -19,7 +20,8 @@ func (s serverWithoutReservations) Call(_ context.Context, _ uint16, request, re
 	return encode(reply[:0], &cluster.Entry{Version: cluster.VersionID(s)}, entry), nil
 }
 
-// A request must not fail because an older host has taken its name server over.
+// TestReservationAtOlderServer checks that a request with a reserved id succeeds after an older
+// host has taken its name server over.
 func TestReservationAtOlderServer(t *testing.T) {
 	t.Parallel()
 	want := cluster.VersionID{Generation: 4, Sequence: 1}

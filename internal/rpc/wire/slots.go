@@ -11,7 +11,8 @@ import (
 
 var _ cluster.SlotReceiver = NameServer{}
 
-// slots is a set of slots: the words that are not zero, each with its position.
+// slots encodes or decodes a set of slots. Only the 64-bit words that are not zero are sent, each
+// with its index.
 func slots(c *codec, v *cluster.SlotSet) {
 	type word struct {
 		At   uint8
@@ -154,7 +155,8 @@ func (s NameServer) Leftovers(ctx context.Context) (cluster.Leftovers, error) {
 	return leftovers.send(ctx, s.To, nothing{})
 }
 
-// OthersAdded implements cluster.SlotMover. Only the name server itself needs it.
+// OthersAdded implements cluster.SlotMover. It always returns false, because only the name server
+// itself asks this question.
 func (s NameServer) OthersAdded() bool { return false }
 
 func mover(srv cluster.NameServer) (cluster.SlotMover, error) {
@@ -164,7 +166,8 @@ func mover(srv cluster.NameServer) (cluster.SlotMover, error) {
 	return nil, fault.New(fault.NotSupported, "this name server cannot move slots")
 }
 
-// Listings that name slots have codes of their own: the others have no bytes for the field.
+// A listing that names slots has an operation code of its own, because the requests of the plain
+// listings have no field for slots.
 
 var listShare = newCall(50, "LIST_SHARE", idempotent,
 	func(c *codec, v *cluster.ListRequest) {

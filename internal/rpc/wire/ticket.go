@@ -12,16 +12,17 @@ import (
 	"ostor/internal/fault"
 )
 
-// A change of a name server can have a ticket. If its caller gets no answer, it asks for the
-// receipt, and makes the reply from that.
+// A request that changes a name server can carry a ticket. If the caller gets no answer, it asks
+// for the ticket's receipt, and rebuilds the reply from the receipt.
 
 const (
-	ticketBit   = 0x8000 // in the code of a request that ends with a ticket
+	ticketBit   = 0x8000 // is set in the operation code if the request ends with a ticket
 	ticketBytes = 16
 )
 
-// newChange describes a ticketed operation whose reply is not empty. settled returns the reply of a
-// request that was executed.
+// newChange describes a ticketed operation whose reply is not empty. settled rebuilds that reply
+// from the request and its receipt, for the case that the request was executed but the reply was
+// lost.
 func newChange[S, Q, R any](code uint16, name string, request func(*codec, *Q), reply func(*codec, *R),
 	method func(S, context.Context, Q) (R, error), settled func(*Q, *cluster.Receipt) R,
 ) *call[S, Q, R] {
@@ -36,16 +37,21 @@ func Ticketed(op uint16) bool { return operations[op].repetition == ticketed }
 // WithTicket appends a ticket to a request, and returns the code to send it with. A name server of
 // 0.3.0 does not know that code: see [RefusesTicket].
 func WithTicket(op uint16, request []byte, t cluster.Ticket) (uint16, []byte) {
-	return op | ticketBit, binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(request, t.Book), t.Number)
+	request = binary.LittleEndian.AppendUint64(request, t.Book)
+	request = binary.LittleEndian.AppendUint64(request, t.Number)
+	return op | ticketBit, request
 }
 
 // RefusesTicket reports whether err, the result of a request with a ticket, can be due to the
 // ticket. The request has changed nothing, and may succeed without it.
 func RefusesTicket(op uint16, err error) bool {
 	switch fault.KindOf(err) {
-	case fault.NotSupported, fault.Invalid: // from 0.3.0; the second one for the records of its partner
+	case fault.NotSupported, fault.Invalid:
+		// A name server of 0.3.0 knows no tickets. It answers with fault.Invalid if the request is
+		// about the records of its partner.
 		return true
-	case fault.NoSpace: // a change that only removes records needs none, but its receipt does
+	case fault.NoSpace:
+		// A change that only removes records needs no space, but its receipt does.
 		return op == applyRecords.code || op == deleteBucket.code
 	}
 	return false
@@ -63,18 +69,21 @@ func takeTicket(ctx context.Context, keeps bool, op uint16, request []byte) (con
 		return nil, 0, nil, fault.New(fault.Invalid, "wire: malformed message: too short for a ticket")
 	}
 	t := cluster.Ticket{
-		Book: binary.LittleEndian.Uint64(request[end:]), Number: binary.LittleEndian.Uint64(request[end+8:])}
+		Book:   binary.LittleEndian.Uint64(request[end:]),
+		Number: binary.LittleEndian.Uint64(request[end+8:]),
+	}
 	return cluster.WithTicket(ctx, t), op, request[:end], nil
 }
 
-// Executed is what a [Caller] returns in place of a reply, when it has only the receipt of a
-// change. The methods of [NameServer] return their usual results then, except that an entry that
-// they create lacks its table, and the link to embedded bytes.
+// Executed is the error that a [Caller] returns when a change has lost its reply, and the receipt
+// shows that it was made. The methods of [NameServer] then return their usual results, with one
+// exception: a created entry lacks its Table, and the link to its embedded bytes.
 type Executed struct{ cluster.Receipt }
 
 func (Executed) Error() string { return "the change was executed, but its reply was lost" }
 
-// fromReceipt returns the reply of a request, if err is Executed.
+// fromReceipt rebuilds the reply of a request from the receipt in err. ok is false if err is not
+// Executed.
 func (c *call[S, Q, R]) fromReceipt(request *Q, err error) (reply R, ok bool) {
 	done, ok := errors.AsType[Executed](err)
 	if ok && c.settled != nil {
@@ -83,13 +92,18 @@ func (c *call[S, Q, R]) fromReceipt(request *Q, err error) (reply R, ok bool) {
 	return reply, ok
 }
 
-// created returns the version that a request has created.
+// created rebuilds, from a request and its receipt, the version that the request has created.
 func created(r *cluster.CreateEntryRequest, done *cluster.Receipt) cluster.Entry {
-	if done.Entry != nil { // the name server may have answered with the first copy of a replica
+	// The receipt has a whole entry if the request repeated a replica, and the name server answered
+	// with the stored one.
+	if done.Entry != nil {
 		return entryOf(r.Entry.Key, done)
 	}
 	e := r.Entry
-	e.Version, e.Null, e.Latest, e.Modified = done.Version, done.Null, done.Found, inMillis(e.Modified)
+	e.Version = done.Version
+	e.Null = done.Null
+	e.Latest = done.Found
+	e.Modified = inMillis(e.Modified)
 	e.Attrs = sortedAttrs(e.Attrs)
 	return e
 }
@@ -100,7 +114,7 @@ func sortedAttrs(attrs []cluster.Attribute) []cluster.Attribute {
 	return slices.SortedFunc(slices.Values(attrs), func(a, b cluster.Attribute) int { return cmp.Compare(a.ID, b.ID) })
 }
 
-// entryOf returns the entry in a receipt.
+// entryOf returns the entry in a receipt, completed with its key.
 func entryOf(key string, done *cluster.Receipt) (e cluster.Entry) {
 	if done.Entry != nil {
 		e = *done.Entry

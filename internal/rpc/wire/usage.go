@@ -13,7 +13,8 @@ type classUsage struct {
 	cluster.ClassUsage
 }
 
-// usage is what a bucket uses: the storage classes that are used, ascending.
+// usage encodes or decodes what a bucket uses. Only the storage classes that are in use are sent,
+// in ascending order.
 func usage(c *codec, v *cluster.Usage) {
 	u64(c, &v.Hour)
 	u64(c, &v.ByteHours)
@@ -75,7 +76,8 @@ var readClosingUsage = newCall(112, "USAGE_CLOSING", idempotent,
 	},
 	cluster.NameServer.Usage)
 
-// Usage implements cluster.NameServer. For a server of 0.5.0, it estimates the end of an hour.
+// Usage implements cluster.NameServer. A server of 0.5.0 does not know the usage at the end of an
+// hour, so Usage estimates it from that server's current figures.
 func (s NameServer) Usage(ctx context.Context, r cluster.UsageRequest) ([]cluster.Usage, error) {
 	if r.EndOf == 0 {
 		return readUsage.send(ctx, s.To, r)

@@ -18,7 +18,8 @@ func (s serverWithoutClosing) Call(_ context.Context, op uint16, _, reply []byte
 	return encode(reply[:0], (*[]cluster.Usage)(&s), readUsage.reply), nil
 }
 
-// During an upgrade, the end of an hour is estimated from what an older server knows.
+// TestClosingUsageOfOlderServer checks how the usage at the end of an hour is estimated from the
+// figures of an older server, as during an upgrade.
 func TestClosingUsageOfOlderServer(t *testing.T) {
 	t.Parallel()
 	const hour = 500_000

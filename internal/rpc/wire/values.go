@@ -2,7 +2,7 @@ package wire
 
 import "ostor/internal/cluster"
 
-// The fields of values that several messages have (WIRE.md, "Values").
+// This file encodes the values that occur in several messages (WIRE.md, "Values").
 
 func version(c *codec, v *cluster.VersionID) {
 	u64(c, &v.Generation)
@@ -90,7 +90,7 @@ func upload(c *codec, v *cluster.Upload) {
 	entry(c, &v.Template)
 }
 
-// condition is a request's condition, together with its notes.
+// condition encodes or decodes the condition of a request, together with the request's notes.
 func condition(c *codec, v *cluster.Condition, n *[]cluster.Note) {
 	var none cluster.VersionID
 	conditionWith(c, v, n, &none)

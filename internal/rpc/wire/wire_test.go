@@ -29,14 +29,14 @@ var rewrite = flag.Bool("rewrite", false, "add new messages to the golden file")
 
 // message is a request or a reply of an operation.
 type message struct {
-	name   string                       // "LOOKUP request"
+	name   string                       // such as "LOOKUP request"
 	zero   func() any                   // returns a pointer to a zero value
-	encode func(b []byte, v any) []byte // v is a pointer
-	decode func(b []byte) (any, error)  // returns a pointer
+	encode func(b []byte, v any) []byte // v is a pointer to the value
+	decode func(b []byte) (any, error)  // returns a pointer to the value
 }
 
-// hasMore reports whether the message has what others leave out: the slots of a listing, or the
-// pieces of a part.
+// hasMore reports whether the named message has fields that similar messages leave out: the slots
+// of a listing, or the pieces of a part.
 func hasMore(message string) bool {
 	return strings.Contains(message, "_SHARE") || strings.HasPrefix(message, "USAGE") ||
 		strings.Contains(message, "_PIECES")
@@ -55,7 +55,8 @@ func (c *call[S, Q, R]) messages(name string) []message {
 	return []message{messageOf(name+" request", c.request), messageOf(name+" reply", c.reply)}
 }
 
-// It gets the reply of the operation inside.
+// messages returns only the request of RECORDS_OF, because its reply is the reply of the wrapped
+// operation.
 func (serveRecordsOf) messages(name string) []message {
 	return []message{messageOf(name+" request", recordsOfFields)}
 }
@@ -70,10 +71,23 @@ var messages = sync.OnceValue(func() (all []message) {
 	return all
 })
 
-// fill sets every field below v to something random: also nil, empty and zero. full leaves nothing
-// out. message is the name of the message.
+// leavesZero reports whether fill must not set the named field of a message.
+func leavesZero(field string, full bool, message string) bool {
+	switch field {
+	case "Encrypted", "Notes", "Imported", "Reserved":
+		// The full messages are in the golden file, which is older than these fields.
+		return full
+	case "Pieces":
+		return full && !hasMore(message)
+	case "EndOf", "Closing":
+		return !strings.HasPrefix(message, "USAGE_CLOSING") // no other message encodes them
+	}
+	return false
+}
+
+// fill sets every field below v to a random value, which may be nil, empty or zero. With full, it
+// avoids such values. message is the name of the message that v belongs to.
 func fill(r *rand.Rand, v reflect.Value, full bool, message string) {
-	withMore := hasMore(message)
 	if v.Type() == reflect.TypeFor[time.Time]() {
 		if full || r.IntN(4) > 0 {
 			v.Set(reflect.ValueOf(time.UnixMilli(r.Int64N(1 << 42)).UTC()))
@@ -83,18 +97,12 @@ func fill(r *rand.Rand, v reflect.Value, full bool, message string) {
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
-			name := v.Type().Field(i).Name
-			if full && (name == "Encrypted" || name == "Notes" || name == "Imported" || name == "Reserved" ||
-				name == "Pieces" && !withMore) {
-				continue // the golden file is older than this field, so its messages have it not set
+			if !leavesZero(v.Type().Field(i).Name, full, message) {
+				fill(r, v.Field(i), full, message)
 			}
-			if (name == "EndOf" || name == "Closing") && !strings.HasPrefix(message, "USAGE_CLOSING") {
-				continue
-			}
-			fill(r, v.Field(i), full, message)
 		}
 	case reflect.Pointer:
-		if v.Type() == reflect.TypeFor[*cluster.SlotSet]() && !withMore {
+		if v.Type() == reflect.TypeFor[*cluster.SlotSet]() && !hasMore(message) {
 			return
 		}
 		if full || r.IntN(2) == 0 {
@@ -106,9 +114,12 @@ func fill(r *rand.Rand, v reflect.Value, full bool, message string) {
 		if full {
 			n = 2
 		}
-		bytes := v.Type().Elem().Kind() == reflect.Uint8
-		if n == 0 && (!bytes || r.IntN(2) == 0) {
-			return // nil; an empty list is nil too, empty bytes are not
+		if n == 0 {
+			// An empty list is decoded as nil, but a slice of bytes can be either nil or empty.
+			isBytes := v.Type().Elem().Kind() == reflect.Uint8
+			if !isBytes || r.IntN(2) == 0 {
+				return
+			}
 		}
 		v.Set(reflect.MakeSlice(v.Type(), n, n))
 		for i := range n {
@@ -172,7 +183,8 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// A reply must not change when the buffer that it came in is used again.
+// TestNothingShared checks that a decoded message does not change when its input buffer is used
+// again.
 func TestNothingShared(t *testing.T) {
 	t.Parallel()
 	for _, m := range messages() {
@@ -200,7 +212,7 @@ func TestGolden(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := map[string]string{} // by the bytes of the message in hex
+	names := map[string]string{} // maps the bytes of a message, in hex, to its name
 	for line := range strings.Lines(string(golden)) {
 		i := strings.LastIndexByte(line, ' ')
 		names[strings.TrimSpace(line[i+1:])] = line[:i]
