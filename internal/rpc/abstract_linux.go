@@ -13,9 +13,9 @@ import (
 
 // A full disk may have no room for the file of a socket. Then the server listens under the same
 // name in the abstract namespace, and clients look there when the file is missing. That namespace
-// has no permissions. So both sides check the user of the other one.
+// has no permissions, so each side checks which user runs the other side.
 
-// listenAbstract listens in place of the socket file at path.
+// listenAbstract listens in the abstract namespace, as a substitute for the socket file at path.
 func listenAbstract(ctx context.Context, path string) (net.Listener, error) {
 	l, err := new(net.ListenConfig).Listen(ctx, "unix", "@"+path)
 	if err != nil {
@@ -29,7 +29,7 @@ type abstractListener struct {
 	path string
 }
 
-// Accept closes the connections of other users.
+// Accept returns the next connection that passes checkUser. It closes the connections that fail.
 func (l abstractListener) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
@@ -64,10 +64,10 @@ func checkUser(c net.Conn, path string) error {
 		return err
 	}
 	var peer *unix.Ucred
-	ended := raw.Control(func(fd uintptr) {
+	controlErr := raw.Control(func(fd uintptr) {
 		peer, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
 	})
-	if err := errors.Join(ended, err); err != nil {
+	if err := errors.Join(controlErr, err); err != nil {
 		return err
 	}
 	if peer.Uid != 0 && peer.Uid != dir.Uid {

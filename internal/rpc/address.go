@@ -18,7 +18,8 @@ import (
 // splitAddress parses "unix:/path" or "tcp:host:port".
 func splitAddress(addr string) (network, rest string, err error) {
 	network, rest, ok := strings.Cut(addr, ":")
-	if !ok || rest == "" || network != "unix" && network != "tcp" {
+	knownNetwork := network == "unix" || network == "tcp"
+	if !ok || rest == "" || !knownNetwork {
 		return "", "", fault.New(fault.Invalid, "rpc: invalid address %q: want unix:/path or tcp:host:port", addr)
 	}
 	return network, rest, nil
@@ -26,7 +27,8 @@ func splitAddress(addr string) (network, rest string, err error) {
 
 // Listen opens a listener on "unix:/path" or "tcp:host:port". A socket file gets the mode 0600.
 // Listen replaces the socket file of a process that was killed. It returns fault.Exists when
-// another process listens on the address. On Linux a socket also works without room for its file.
+// another process listens on the address. On Linux it also works when the disk has no room for the
+// socket file.
 func Listen(ctx context.Context, addr string) (net.Listener, error) {
 	network, rest, err := splitAddress(addr)
 	if err != nil {
@@ -77,6 +79,8 @@ func removeDead(ctx context.Context, path string) error {
 	return os.Remove(path)
 }
 
+// inUse gives the error "address already in use" the kind fault.Exists. Other errors pass
+// unchanged.
 func inUse(err error, addr string) error {
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return fault.Wrap(fault.Exists, err, "rpc: listen on %s", addr)
@@ -84,8 +88,9 @@ func inUse(err error, addr string) error {
 	return err
 }
 
-// unixBufferBytes is half of what a unix socket takes from a client, if the system allows it. So an
-// upload sends several messages before it waits, but less than a frame of package frames.
+// unixBufferBytes is the send buffer that a client requests for a unix socket. The kernel doubles
+// it, if the system's limit allows. So an upload can send several messages before it has to wait,
+// but less than one 1 MiB buffer of package frames.
 const unixBufferBytes = 448 << 10
 
 // dial connects to a service. TCP needs TLS, because any process could listen on the port of a
@@ -105,8 +110,8 @@ func dial(ctx context.Context, addr string, cfg *tls.Config) (net.Conn, error) {
 			return nc, nil
 		}
 	}
-	if near, isUnix := nc.(*net.UnixConn); isUnix {
-		_ = near.SetWriteBuffer(unixBufferBytes) // it only saves wake-ups
+	if local, isUnix := nc.(*net.UnixConn); isUnix {
+		_ = local.SetWriteBuffer(unixBufferBytes) // a failure is harmless: the buffer only saves wake-ups
 	}
 	if err != nil || network != "tcp" {
 		return nc, err

@@ -18,7 +18,10 @@ import (
 
 // checkListener refuses a TCP listener that does not require client certificates.
 func (s *Server) checkListener(l net.Listener) error {
-	if l.Addr().Network() != "tcp" || s.opts.TLS != nil && s.opts.TLS.ClientAuth == tls.RequireAndVerifyClientCert {
+	if l.Addr().Network() != "tcp" {
+		return nil
+	}
+	if s.opts.TLS != nil && s.opts.TLS.ClientAuth == tls.RequireAndVerifyClientCert {
 		return nil
 	}
 	return fault.New(fault.Invalid, "rpc: cannot serve TCP address %s without TLS and client certificates", l.Addr())
@@ -50,4 +53,5 @@ func checkPeer(nc net.Conn) error {
 	return nil
 }
 
+// mayCall reports whether the user id peer may call a service that runs as the user id self.
 func mayCall(peer, self int) bool { return peer == self || peer == 0 }

@@ -60,7 +60,8 @@ func (c *Client) startSpan(ctx context.Context, op uint16) (context.Context, *tr
 // serviceAttribute names the called service in spans.
 const serviceAttribute = "ostor.service"
 
-// endSpan is for defer, when the result is known.
+// endSpan ends a span with the error in *err. It takes a pointer, so that a deferred call sees the
+// final result.
 func endSpan(s *trace.Span, err *error) { s.End(*err) }
 
 // Ping checks that the server answers and has the right generation.
@@ -82,9 +83,9 @@ func (c *Client) Ping(ctx context.Context) error {
 }
 
 // Upload is Call with a body. size is a hint; it is negative when the size is not known. Upload
-// needs at most 256 KiB of memory. While body is slow, the call does not count for
-// ClientOptions.MaxConns. If there are too many of them, the user with the most loses their last
-// one, which ends with ErrSlow.
+// needs at most 256 KiB of memory. While body is slow, the call does not count towards
+// ClientOptions.MaxConns. If there are too many slow uploads, the user who has the most loses their
+// newest one, which ends with ErrSlow.
 //
 // When body fails, Upload returns its error, wrapped, and the handler reads fault.Truncated. When
 // the server answers before the end of body, Upload does not read the rest.
@@ -115,24 +116,24 @@ func (c *Client) Upload(ctx context.Context, op uint16, request []byte, body io.
 // ends and Download returns the error, wrapped.
 func (c *Client) Download(ctx context.Context, op uint16, request []byte, w io.Writer, size int64, reply []byte) (
 	[]byte, error) {
-	return c.download(ctx, op, request, w, size, reply, false)
+	return c.download(ctx, op, request, w, size, reply, false /* resumable */)
 }
 
-// slowAfter is how long a reader or a body may take for a message before its connection is set
-// aside.
+// slowAfter is how long a call may wait for the writer of a download, or for the body of an upload,
+// before its connection is set aside (see Client.setAside). It applies to each message.
 const slowAfter = 250 * time.Millisecond
 
-// ErrSlow says that the connection of a call was closed because its reader or body was slow, and
-// others were too or the server did not wait. Its kind is fault.Busy.
+// ErrSlow says that the connection of a call was closed because the call's writer or body was slow.
+// Either there were too many slow calls, or the server stopped waiting. Its kind is fault.Busy.
 var ErrSlow = fault.New(fault.Busy, "rpc: too many slow transfers")
 
-// DownloadPart is Download for data of which the caller can request the rest with another call. A
-// call with a slow w does not count for ClientOptions.MaxConns. If there are too many of them, the
-// user with the most loses their last one. It ends with ErrSlow, after w has taken what it was
-// given. So does a call with a slow w whose connection breaks.
+// DownloadPart is Download for a caller that can resume with another call. A call with a slow w
+// does not count towards ClientOptions.MaxConns. If there are too many slow downloads, the user who
+// has the most loses their newest one. That call ends with ErrSlow, after the current write to w
+// has returned. A call with a slow w also ends with ErrSlow when its connection breaks.
 func (c *Client) DownloadPart(ctx context.Context, op uint16, request []byte, w io.Writer, size int64, reply []byte) (
 	[]byte, error) {
-	return c.download(ctx, op, request, w, size, reply, true)
+	return c.download(ctx, op, request, w, size, reply, true /* resumable */)
 }
 
 func (c *Client) download(ctx context.Context, op uint16, request []byte, w io.Writer, size int64, reply []byte,
@@ -159,25 +160,26 @@ func (c *Client) download(ctx context.Context, op uint16, request []byte, w io.W
 	return reply, x.end(err)
 }
 
-// exchange is one call on its connection.
+// exchange is the state of one call that has a connection for itself.
 type exchange struct {
 	c     *Client
 	cc    *clientConn
 	ctx   context.Context
-	stop  func() bool // stops waiting for the end of ctx; nil when ctx cannot end
-	spoil bool        // the connection cannot be used again
-	part  bool        // the call may end with ErrSlow
-	slow  bool        // the connection was set aside
-	wait  time.Duration
-	sent  int64  // bytes of data
-	h     header // of the frame after the data
-	sum   uint32
+	stop  func() bool   // stops watching ctx; nil if ctx cannot end
+	spoil bool          // the connection cannot be used again
+	part  bool          // the call is a DownloadPart, so it may end with ErrSlow
+	slow  bool          // the connection was set aside
+	wait  time.Duration // the timeout for the reply
+	sent  int64         // how many bytes of the body were sent
+	h     header        // the header of the frame that was received last
+	sum   uint32        // the checksum of h, as conn.receive returns it
 
-	lender bufferedBody // the body, once the socket refers to its buffers
+	// lender is the body of the call, once the body has lent its buffers to the socket.
+	lender bufferedBody
 }
 
-// open takes a connection for a call. When ctx ends, the connection is closed, which also tells the
-// server.
+// open takes a connection for a call. When ctx ends, the connection is closed, and so the server
+// learns that the call was cancelled.
 func (c *Client) open(ctx context.Context) (exchange, error) {
 	if ctx.Err() != nil {
 		return exchange{}, refusal{fault.Wrap(fault.Unavailable, context.Cause(ctx), "rpc")}
@@ -209,7 +211,7 @@ func (c *Client) begin(ctx context.Context, op uint16, flags uint8, request []by
 	var left time.Duration
 	if t, ok := ctx.Deadline(); ok {
 		left = max(time.Until(t), 1)
-		x.wait = min(x.wait, left+deadlineSlack) // usually ctx ends the call before that
+		x.wait = min(x.wait, left+deadlineSlack) // a fallback: ctx usually ends the call first
 	}
 	h := header{
 		kind:       typeRequest,
@@ -229,7 +231,12 @@ func (c *Client) begin(ctx context.Context, op uint16, flags uint8, request []by
 // broken returns the error of a call after which the connection cannot be used again.
 func (x *exchange) broken(err error) error {
 	x.spoil = true
-	if x.cc.cut.Load() || x.part && x.slow { // a server waits only for its StreamTimeout
+	if x.cc.cut.Load() {
+		return ErrSlow
+	}
+	// A server waits for a slow reader only until its StreamTimeout. So the slowness of a download
+	// is the likely reason why its connection broke.
+	if x.part && x.slow {
 		return ErrSlow
 	}
 	return x.c.broken(err)
@@ -238,14 +245,15 @@ func (x *exchange) broken(err error) error {
 // end returns the connection to the pool. It returns the error of the call, or the error of ctx if
 // the call failed because ctx has ended.
 func (x *exchange) end(err error) error {
-	ended := x.stop != nil && !x.stop()
-	if ended && err != nil && x.ctx.Err() != nil {
+	aborted := x.stop != nil && !x.stop() // ctx has ended, which closes the connection
+	if aborted && err != nil && x.ctx.Err() != nil {
 		err = fmt.Errorf("rpc: %w", context.Cause(x.ctx))
 	}
 	if x.slow {
 		x.c.endSlow(x.cc)
 	} else {
-		x.c.release(x.cc, !ended && !x.spoil)
+		reusable := !aborted && !x.spoil
+		x.c.release(x.cc, reusable)
 	}
 	return err
 }
@@ -307,7 +315,8 @@ func (x *exchange) reportDelivery() {
 	}
 }
 
-// sendData sends one message of a body. owner is the body if data is in its buffer, else nil.
+// sendData sends one message of a body. If data lies in the body's own buffer, owner is that body.
+// Otherwise owner is nil.
 func (x *exchange) sendData(h header, data []byte, owner bufferedBody) error {
 	x.sent += int64(len(data))
 	if owner != nil && x.cc.unix != nil && len(data) >= frames.MinLent {
@@ -327,9 +336,11 @@ func (x *exchange) sendData(h header, data []byte, owner bufferedBody) error {
 // sendBody sends body until it ends or the server has answered. After an error, the connection
 // cannot be used again.
 func (x *exchange) sendBody(body io.Reader, size int64) error {
+	// The bytes go into the body's buffer if it offers one, and otherwise into own, which comes
+	// from a pool.
 	var own []byte
 	buffered, _ := body.(bufferedBody)
-	if size >= 0 && size < writeBufferBytes/2 { // with room for one more byte, to see the end
+	if size >= 0 && size < writeBufferBytes/2 { // the buffer needs one spare byte, so that fill reads io.EOF
 		b := smallBuffers.Get().(*[writeBufferBytes / 2]byte)
 		defer smallBuffers.Put(b)
 		own = b[:]
@@ -340,8 +351,10 @@ func (x *exchange) sendBody(body io.Reader, size int64) error {
 			largeBuffers.Put(large)
 		}
 	}()
+
 	h := header{kind: typeData, request: logkey.RequestIDOf(x.ctx), generation: x.c.opts.Generation}
 	for {
+		// Read the next message from the body.
 		x.await(uploads)
 		var buf []byte
 		owner := buffered
@@ -363,6 +376,8 @@ func (x *exchange) sendBody(body io.Reader, size int64) error {
 			x.spoil = true
 			return x.abort(err)
 		}
+
+		// Send the message.
 		x.cc.sendWithin(x.c.opts.StreamTimeout)
 		if end {
 			h.flags |= flagEnd
@@ -414,7 +429,10 @@ func (x *exchange) abort(why error) error {
 	return fmt.Errorf("rpc: body: %w", why)
 }
 
-// fill reads until buf is full, body ends, or bytes have waited for sendAfter.
+// maxEmptyReads is how often in a row a body may return neither bytes nor an error.
+const maxEmptyReads = 100
+
+// fill reads until buf is full, body ends, or the first bytes in buf have waited for sendAfter.
 func fill(body io.Reader, buf []byte) (n int, end bool, err error) {
 	var began time.Time
 	for empty := 0; n < len(buf); {
@@ -427,7 +445,7 @@ func fill(body io.Reader, buf []byte) (n int, end bool, err error) {
 			return n, false, err
 		case k == 0:
 			empty++
-			if empty > 100 {
+			if empty > maxEmptyReads {
 				return n, false, io.ErrNoProgress
 			}
 			continue
@@ -503,8 +521,8 @@ func (x *exchange) write(w io.Writer, b []byte) (int, error) {
 	return w.Write(b)
 }
 
-// await is called before the call waits for a reader or a body. The connection is set aside unless
-// arrived is called soon.
+// await starts a timer before the call waits for the writer of a download or the body of an upload.
+// The timer sets the connection aside, unless arrived is called within slowAfter.
 func (x *exchange) await(kind int) {
 	if x.slow {
 		return
@@ -519,6 +537,8 @@ func (x *exchange) await(kind int) {
 	cc.late = time.AfterFunc(slowAfter, func() { c.setAside(cc) })
 }
 
+// arrived stops the timer of await. If the timer has fired already, the call counts as slow until
+// its end.
 func (x *exchange) arrived() {
 	if !x.slow {
 		x.slow = !x.cc.late.Stop()

@@ -23,16 +23,27 @@ import (
 type ClientOptions struct {
 	Address    string // "unix:/path" or "tcp:host:port"
 	Service    uint64
-	Generation uint64 // of the owner of the service
+	Generation uint64 // the generation of the service's owner
 
-	TLS           *tls.Config   // required for TCP; not used on unix sockets
-	Dial          Dialer        // for simulated networks; nil: connect to a socket, with TLS
-	MaxConns      int           // concurrent calls, and as many small ones; others wait. Default 256
-	DialTimeout   time.Duration // for connecting, TLS and hello. Default 5 s
-	ReplyTimeout  time.Duration // for the reply or its first data, plus one second for each 32 MiB sent. Default 2 min
-	IOTimeout     time.Duration // for writing a request, and for the rest of a frame. Default 30 s
-	StreamTimeout time.Duration // between two data messages. Default 2 min
-	IdleTimeout   time.Duration // after which unused connections are closed. Default 2 min
+	// TLS is required for TCP, and not used on unix sockets.
+	TLS *tls.Config
+	// Dial connects through a simulated network. If it is nil, the client connects to a socket,
+	// with TLS on TCP.
+	Dial Dialer
+	// MaxConns limits the concurrent calls with a connection of their own, and separately the calls
+	// on the shared connection. Further calls wait. The default is 256.
+	MaxConns int
+	// DialTimeout limits connecting, the TLS handshake and the hello. The default is 5 s.
+	DialTimeout time.Duration
+	// ReplyTimeout limits the wait for the reply, or for the first data of a download. An upload
+	// gets one more second for each 32 MiB that it has sent. The default is 2 min.
+	ReplyTimeout time.Duration
+	// IOTimeout limits writing a request, and reading the rest of a frame. The default is 30 s.
+	IOTimeout time.Duration
+	// StreamTimeout limits the time between two data messages. The default is 2 min.
+	StreamTimeout time.Duration
+	// IdleTimeout is the time after which an unused connection is closed. The default is 2 min.
+	IdleTimeout time.Duration
 
 	OpName func(op uint16) string // names calls in traces. Default: their numbers
 }
@@ -65,25 +76,25 @@ func numberOf(op uint16) string { return fmt.Sprintf("call %d", op) }
 // Client calls one generation of one service. It is safe for concurrent use.
 type Client struct {
 	opts    ClientOptions
-	slots   *fair.Queue   // places of connections in use, except the shared one
-	small   *fair.Queue   // places of calls on the shared connection
-	active  atomic.Int64  // places that are taken in both
-	company atomic.Int64  // so many more calls share although they run alone
+	slots   *fair.Queue   // has a permit for each call with a connection of its own
+	small   *fair.Queue   // has a permit for each call on the shared connection
+	active  atomic.Int64  // how many permits of slots and small are taken
+	company atomic.Int64  // how many more small calls use the shared connection even if they run alone
 	highest atomic.Uint64 // the highest generation that a server has reported
 
-	shared  atomic.Pointer[sharedConn] // nil: there is none
-	sharing chan struct{}              // lock, capacity 1: held while the shared connection is opened
-	calls   sync.Pool                  // *sharedCall
+	shared  atomic.Pointer[sharedConn] // nil while there is no shared connection
+	sharing chan struct{}              // a lock that is held while the shared connection is opened
+	calls   sync.Pool                  // a pool of *sharedCall
 
 	mu     sync.Mutex
-	idle   []*clientConn // the last one was used last
-	slow   [2]aside      // of downloads and of uploads
-	most   [2]int        // how many are set aside at most; constant
+	idle   []*clientConn // the unused connections, the most recently used one last
+	slow   [2]aside      // the connections that were set aside; the index is downloads or uploads
+	most   [2]int        // the limit of each list in slow; it never changes
 	closed bool
 }
 
-// aside has the connections that were set aside, the oldest first. Their calls wait for a slow
-// reader or body. They do not count for MaxConns.
+// slowConns lists the connections that were set aside, the oldest first. Their calls wait for a
+// slow writer or body, and do not count towards MaxConns.
 type aside []*clientConn
 
 // Types of calls that can be slow.
@@ -92,9 +103,9 @@ const (
 	uploads
 )
 
-// How many connections of each type are set aside at most. A download that loses its connection
-// can go on with another call, but an upload fails. With MaxConns others, they are less than half
-// of a server's connections, which is what one address can have.
+// The limits of the connections that are set aside. Uploads get more, because a download that loses
+// its connection can resume with another call, but an upload fails. A server allows one address
+// half of its connections. Both limits and the default of MaxConns together stay below that half.
 const (
 	maxSlowDownloads = 128
 	maxSlowUploads   = 1536
@@ -103,23 +114,28 @@ const (
 // clientConn is a connection of a client.
 type clientConn struct {
 	*conn
-	permit fair.Permit       // of the running call, unless it was set aside
+	permit fair.Permit       // the permit of the running call; setAside gives it back early
 	spans  bool              // the server traces its calls
 	first  [prefixBytes]byte // buffer for the prefix of a call
-	used   time.Time         // when its last call ended
+	used   time.Time         // when the last call on the connection ended
 	abort  func()            // closes the connection; may run concurrently with a call
-	user   uint64            // for whom the call is, 0 if it is not known
-	kind   int               // of the call: downloads or uploads
-	late   *time.Timer       // calls setAside when the call waits for long; nil before the first data
-	ended  bool              // the call that was set aside has ended; under Client.mu
+	user   uint64            // the user of the running call; 0 if it is not known
+	kind   int               // the type of the running call: downloads or uploads
+	late   *time.Timer       // calls setAside when the call has waited for slowAfter; nil until first used
+	ended  bool              // the call that was set aside has ended; guarded by Client.mu
 	cut    atomic.Bool       // the connection was closed because too many were set aside
 }
 
 // NewClient returns a client. It connects at the first call. See also Dial.
 func NewClient(opts ClientOptions) *Client {
 	opts.EnsureDefaults()
-	c := &Client{opts: opts, slots: fair.NewFixed(opts.MaxConns), small: fair.NewFixed(opts.MaxConns),
-		sharing: make(chan struct{}, 1), most: [2]int{downloads: maxSlowDownloads, uploads: maxSlowUploads}}
+	c := &Client{
+		opts:    opts,
+		slots:   fair.NewFixed(opts.MaxConns),
+		small:   fair.NewFixed(opts.MaxConns),
+		sharing: make(chan struct{}, 1),
+		most:    [2]int{downloads: maxSlowDownloads, uploads: maxSlowUploads},
+	}
 	c.highest.Store(opts.Generation)
 	return c
 }
@@ -160,8 +176,8 @@ func (c *Client) errClosed() error {
 // higher than ClientOptions.Generation, the client refuses all calls with fault.Stale.
 func (c *Client) Highest() uint64 { return c.highest.Load() }
 
-// occupy waits for one of MaxConns places in slots, which is c.slots or c.small. The next one goes
-// to the user with the fewest. Its errors are marked NotExecuted.
+// occupy waits for one of the MaxConns permits of slots, which is c.slots or c.small. A free permit
+// goes to the user who has the fewest. The errors of occupy are marked NotExecuted.
 func (c *Client) occupy(ctx context.Context, slots *fair.Queue) (p fair.Permit, err error) {
 	if err := p.Enter(ctx, slots, fair.Sender{User: fair.UserOf(ctx)}, fair.Reads); err != nil {
 		return p, refusal{
@@ -173,7 +189,7 @@ func (c *Client) occupy(ctx context.Context, slots *fair.Queue) (p fair.Permit, 
 	return p, nil
 }
 
-// vacate gives a place back.
+// vacate gives back a permit that occupy has returned.
 func (c *Client) vacate(p *fair.Permit) {
 	c.active.Add(-1)
 	p.Leave()
@@ -226,52 +242,61 @@ func (c *Client) take(ctx context.Context) (*clientConn, error) {
 }
 
 // release returns a connection to the pool, or closes it when it cannot be used again.
-func (c *Client) release(cc *clientConn, inOrder bool) {
-	permit := cc.permit
-	if inOrder {
-		cc.used = time.Now()
-		var old *clientConn
-		c.mu.Lock()
-		if !c.closed {
-			c.idle = append(c.idle, cc)
-			if o := c.idle[0]; cc.used.Sub(o.used) > c.opts.IdleTimeout {
-				old = o
-				c.idle = c.idle[1:]
-			}
-			cc = nil
-		}
-		c.mu.Unlock()
-		if old != nil {
-			old.close()
-		}
-	}
-	if cc != nil {
+func (c *Client) release(cc *clientConn, reusable bool) {
+	permit := cc.permit // copied first, because another call can take cc as soon as it is in the pool
+	pooled := reusable && c.putIdle(cc)
+	if !pooled {
 		cc.close()
 	}
 	c.vacate(&permit)
 }
 
-// setAside frees the place of a connection whose call waits for a slow reader or body. If there are
-// too many of them, the user with the most loses their last one, and its call ends with ErrSlow.
-func (c *Client) setAside(cc *clientConn) {
-	var last *clientConn
+// putIdle adds a connection to the pool, and closes the oldest one there if it has been idle for
+// too long. It returns false if the client is closed.
+func (c *Client) putIdle(cc *clientConn) bool {
+	cc.used = time.Now()
 	c.mu.Lock()
-	if slow, most := &c.slow[cc.kind], c.most[cc.kind]; !cc.ended {
+	if c.closed {
+		c.mu.Unlock()
+		return false
+	}
+	c.idle = append(c.idle, cc)
+	oldest := c.idle[0]
+	expired := cc.used.Sub(oldest.used) > c.opts.IdleTimeout
+	if expired {
+		c.idle = c.idle[1:]
+	}
+	c.mu.Unlock()
+	if expired {
+		oldest.close()
+	}
+	return true
+}
+
+// setAside gives back the permit of a call that waits for a slow writer or body, so that other
+// calls can run. If too many connections are set aside, the user who has the most loses their
+// newest one, and its call ends with ErrSlow.
+func (c *Client) setAside(cc *clientConn) {
+	var victim *clientConn
+	c.mu.Lock()
+	if !cc.ended {
+		slow := &c.slow[cc.kind]
 		*slow = append(*slow, cc)
-		if len(*slow) > most {
-			last = slow.lastOfMost()
-			slow.remove(last)
+		if len(*slow) > c.most[cc.kind] {
+			victim = slow.lastOfMost()
+			slow.remove(victim)
 		}
 	}
 	c.mu.Unlock()
 	c.vacate(&cc.permit)
-	if last != nil {
-		last.cut.Store(true)
-		last.abort()
+	if victim != nil {
+		victim.cut.Store(true)
+		victim.abort()
 	}
 }
 
-// lastOfMost returns the last connection of the user with the most.
+// newestOfTopUser returns the newest connection of the user who has the most connections in the
+// list.
 func (a aside) lastOfMost() (last *clientConn) {
 	count := map[uint64]int{}
 	most := 0
@@ -311,8 +336,8 @@ func (c *Client) connect(ctx context.Context, flags uint8) (*clientConn, error) 
 		return nil, fault.Wrap(fault.Unavailable, err, "rpc: connect to %s", c.opts.Address)
 	}
 	if local, ok := nc.(*net.UnixConn); ok {
-		// The default holds less than one message, so both processes would wake up for each. A
-		// system with a lower limit gives what it can.
+		// The default send buffer is smaller than one message, so both processes would wake up for
+		// each message. A system with a lower limit grants what it can.
 		_ = local.SetWriteBuffer(2 * dataBytes)
 	}
 	cc := &clientConn{conn: newConn(nc), abort: func() { _ = nc.Close() }}
@@ -331,6 +356,7 @@ func (c *Client) connect(ctx context.Context, flags uint8) (*clientConn, error) 
 	return cc, nil
 }
 
+// hello names the service to the server, and reads the welcome or the refusal.
 func (c *Client) hello(cc *clientConn, flags uint8) error {
 	var b [helloBytes]byte
 	binary.LittleEndian.PutUint64(b[:], c.opts.Service)

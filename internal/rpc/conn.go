@@ -23,34 +23,35 @@ import (
 const (
 	readBufferBytes  = 16 << 10
 	writeBufferBytes = 32 << 10  // frames are collected up to this size and written together
-	dataBytes        = 256 << 10 // of a message of a stream. Smaller ones cost large GETs more CPU time
-	keepBytes        = 64 << 10  // larger message buffers are not kept with an idle connection
+	dataBytes        = 256 << 10 // the size of a data message. Smaller messages cost large GETs more CPU time
+	keepBytes        = 64 << 10  // an idle connection keeps its message buffers only up to this size
 	deadlineSlack    = 5 * time.Second
 )
 
 // conn reads and writes the frames of one connection. One goroutine uses it at a time.
 type conn struct {
 	nc     net.Conn
-	rw     net.Conn // nc, for reading and for writing single buffers
+	rw     net.Conn // nc, wrapped by package socket if it is a unix socket; for reads and plain writes
 	tls    bool
-	below  *socket.Conn    // carries TLS; nil = something else does
+	below  *socket.Conn    // the connection below TLS; nil without TLS, or if it has another type
 	unix   *net.UnixConn   // nc, if it is a unix socket
 	plain  bool            // payloads need no checksum, because this is a unix socket or TLS
-	raw    syscall.RawConn // nil: we cannot ask whether there is something to read
+	raw    syscall.RawConn // lets pending poll the socket; nil if there is no socket
 	br     *bufio.Reader
-	wbuf   *[writeBufferBytes]byte // from a pool; nil when it is empty
+	wbuf   *[writeBufferBytes]byte // the write buffer, from a pool; nil while nothing is buffered
 	wlen   int
-	failed error // the error of a write; nothing is sent after it
+	failed error // the error of the write that failed; nothing is sent after it
 	vec    [2][]byte
 	vecs   net.Buffers
-	readBy time.Time // the deadlines that are set
-	sendBy time.Time
+	readBy time.Time // the read deadline that is set on nc
+	sendBy time.Time // the write deadline that is set on nc
 	poll   []unix.PollFd
-	peek   func(fd uintptr)
+	peek   func(fd uintptr) // polls the socket, and stores the result in ready
 	ready  bool
 }
 
-// pender is a connection of a simulated network. It says itself whether there is something to read.
+// pendingReporter is a connection of a simulated network. It has no socket to poll, so it reports
+// itself whether there is something to read.
 type pender interface{ Pending() bool }
 
 var writeBuffers = sync.Pool{New: func() any { return new([writeBufferBytes]byte) }}
@@ -74,7 +75,7 @@ func newConn(nc net.Conn) *conn {
 		}
 	}
 	c.peek = func(fd uintptr) {
-		c.poll[0] = unix.PollFd{Fd: int32(fd), Events: unix.POLLIN} // also set at the end of the stream
+		c.poll[0] = unix.PollFd{Fd: int32(fd), Events: unix.POLLIN} // POLLIN also reports the end of the stream
 		n, err := unix.Poll(c.poll, 0)
 		c.ready = err == nil && n > 0
 	}
@@ -89,8 +90,14 @@ func (c *conn) pending() bool {
 	if p, ok := c.nc.(pender); ok {
 		return p.Pending()
 	}
+	if c.raw == nil {
+		return false
+	}
 	c.ready = false
-	return c.raw != nil && (c.raw.Control(c.peek) != nil || c.ready)
+	if err := c.raw.Control(c.peek); err != nil {
+		return true // the connection is closed
+	}
+	return c.ready
 }
 
 // readWithin sets the deadline of the next reads to between d and d + slack(d).
@@ -101,7 +108,8 @@ func (c *conn) readWithin(d time.Duration) {
 	}
 }
 
-// readRest sets the deadline for the payload of a frame, unless it was received already.
+// readRest sets the read deadline for the payload of a frame, unless the payload is in the buffer
+// already.
 func (c *conn) readRest(h header, d time.Duration) {
 	if c.br.Buffered() < int(h.length) {
 		c.readWithin(d)
@@ -116,11 +124,12 @@ func (c *conn) sendWithin(d time.Duration) {
 	}
 }
 
-// slack is the time by which a deadline may be too late. So it need not be set for every frame.
+// slack returns how much later than requested a timeout of d may expire. This tolerance saves
+// setting the deadline for every frame.
 func slack(d time.Duration) time.Duration { return min(max(d, 0)/8, deadlineSlack) }
 
-// send adds a frame to the write buffer, and writes the buffer when it is full. The payload
-// consists of first, which is short, and payload, which is not kept.
+// send adds a frame to the write buffer, and writes the buffer when it is full. The frame's payload
+// is first, which must be short, followed by payload. send keeps no reference to payload.
 func (c *conn) send(h header, first, payload []byte) error {
 	if err := c.begin(h, first, payload); err != nil {
 		return err
@@ -145,7 +154,7 @@ func (c *conn) lend(h header, payload []byte) error {
 	return c.failed
 }
 
-// begin adds all of a frame but payload to the write buffer.
+// begin adds the header of a frame and first to the write buffer. The caller sends payload itself.
 func (c *conn) begin(h header, first, payload []byte) error {
 	h.length = uint32(len(first) + len(payload))
 	if !c.plain && h.length > 0 {
@@ -195,7 +204,7 @@ func (c *conn) writeOut(payload []byte) (err error) {
 			_, err = c.nc.Write(payload)
 		}
 	default:
-		c.vec[0], c.vec[1] = c.wbuf[:c.wlen], payload
+		c.vec = [2][]byte{c.wbuf[:c.wlen], payload}
 		c.vecs = c.vec[:]
 		_, err = c.vecs.WriteTo(c.nc)
 		c.vec = [2][]byte{}
@@ -285,6 +294,8 @@ func (c *conn) sendMessage(h header, first, b []byte) error {
 	return c.send(h, first, b)
 }
 
+// truncated turns io.EOF into io.ErrUnexpectedEOF, for reads that must not meet the end of the
+// stream.
 func truncated(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -295,7 +306,7 @@ func truncated(err error) error {
 // timedOut reports whether err is a timeout of the connection.
 func timedOut(err error) bool { return errors.Is(err, os.ErrDeadlineExceeded) }
 
-// close closes the connection.
+// close closes the connection, and returns its write buffer to the pool.
 func (c *conn) close() {
 	_ = c.nc.Close()
 	if c.wbuf != nil {

@@ -8,18 +8,25 @@ import (
 	"ostor/internal/fault"
 )
 
-// Longer texts are cut.
+// The size limits of the texts in an encoded error. Longer texts are truncated.
 const (
 	maxTextBytes     = 4096
 	maxLocationBytes = 1024
 )
 
-// The first byte of an encoded error.
+// The first byte of an encoded error is its form, which says what follows. A release that does not
+// know a form takes it for formText.
 const (
-	formText       = 0 // the text
-	formCorruption = 1 // the offset, then file, what, want, got and the text before them, each after a 2-byte length
-	formNewer      = 2 // the text of a fault.ErrNewer. Releases without this form take it for formText
-	formLock       = 3 // the text of a fault.Lock. Releases without this form take it for formText
+	// formText is followed by the text of the error.
+	formText = 0
+	// formCorruption is followed by the fields of a fault.Corruption: Offset, File, What, Want and
+	// Got. The text that precedes the corruption in the error comes last. Each string has a 2-byte
+	// length before it.
+	formCorruption = 1
+	// formNewer is followed by the text of a fault.ErrNewer.
+	formNewer = 2
+	// formLock is followed by the text of a fault.Lock.
+	formLock = 3
 )
 
 // refusal marks the error of a call that no handler saw.
@@ -30,9 +37,9 @@ func (r refusal) Unwrap() error { return r.error }
 // NotExecuted says that the call had no effect and may be sent to another server.
 func (refusal) NotExecuted() bool { return true }
 
-// ErrFull is in the error of a call whose server has answered that it has too many connections. So
-// the server is alive. Calls that wait for a stalled mount keep their places, also after their
-// clients have left.
+// ErrFull is in the error of a call whose server has answered that it has too many connections. The
+// answer proves that the server is alive. A server can fill up during a stall of the mount, because
+// calls that wait for the mount keep their connections even after their clients have left.
 var ErrFull = errors.New("rpc: the server is full")
 
 // fullError adds ErrFull to the refusal of a hello.
@@ -76,7 +83,8 @@ func decodeError(kind fault.Kind, b []byte) error {
 	if len(b) == 0 {
 		return &fault.Error{Kind: kind, Msg: kind.Error()}
 	}
-	form, rest := b[0], b[1:]
+	form := b[0]
+	rest := b[1:]
 	if form == formNewer {
 		return &fault.Error{Kind: kind, Err: newerError(cut(string(rest), maxTextBytes))}
 	}
@@ -90,11 +98,15 @@ func decodeError(kind fault.Kind, b []byte) error {
 	rest = rest[8:]
 	var before string
 	for _, s := range [...]*string{&c.File, &c.What, &c.Want, &c.Got, &before} {
-		if len(rest) < 2 || len(rest)-2 < int(binary.LittleEndian.Uint16(rest)) {
+		if len(rest) < 2 {
 			break
 		}
-		n := int(binary.LittleEndian.Uint16(rest))
-		*s, rest = string(rest[2:2+n]), rest[2+n:]
+		end := 2 + int(binary.LittleEndian.Uint16(rest))
+		if len(rest) < end {
+			break
+		}
+		*s = string(rest[2:end])
+		rest = rest[end:]
 	}
 	return &fault.Error{Kind: kind, Msg: before, Err: c}
 }
@@ -103,6 +115,7 @@ func appendText(b []byte, s string) []byte {
 	return append(binary.LittleEndian.AppendUint16(b, uint16(len(s))), s...)
 }
 
+// clip returns at most the first n bytes of s.
 func cut(s string, n int) string {
 	if len(s) > n {
 		return s[:n]

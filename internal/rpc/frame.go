@@ -20,18 +20,18 @@ const (
 
 	// MaxFrameBytes is the size of the largest payload of a frame.
 	MaxFrameBytes = 1 << 20
-	// MaxMessageBytes is the size of the largest request or reply. Those above MaxFrameBytes need
-	// several frames.
+	// MaxMessageBytes is the size of the largest request or reply. A message above MaxFrameBytes
+	// needs several frames.
 	MaxMessageBytes = 16 << 20
 
 	helloBytes    = 16
 	deadlineBytes = 4
 	userBytes     = 8
-	prefixBytes   = deadlineBytes + userBytes + trace.ParentBytes // at most, before a request
+	prefixBytes   = deadlineBytes + userBytes + trace.ParentBytes // the size of the longest prefix of a request
 
-	// In the request field of a welcome: flags that the server understands.
-	featureUsers  = 1 << 0 // flagUser. Only 0.1.0 does not set it
-	featureTraces = 1 << 1 // flagTrace
+	// A welcome has these bits in its request field, to say which flags the server understands.
+	featureUsers  = 1 << 0 // the server understands flagUser, as all releases but 0.1.0 do
+	featureTraces = 1 << 1 // the server understands flagTrace
 )
 
 // frameType is the type of a frame. Only append new ones.
@@ -46,18 +46,18 @@ const (
 	typeError   frameType = 6 // server: ends a call that failed
 	typeAbort   frameType = 7 // client: the body has failed
 	typePing    frameType = 8 // client: asks for an empty reply
-	typeCancel  frameType = 9 // client: nobody waits for a call on a shared connection
+	typeCancel  frameType = 9 // client: gives up a call on a shared connection
 )
 
 const lastType = typeCancel
 
-// Flags.
+// The flags of a frame. Each comment begins with the types of frames that can have the flag.
 const (
 	flagBody       = 1 << 0 // request: data frames follow
 	flagEnd        = 1 << 1 // data: the last piece
 	flagMore       = 1 << 2 // request, reply: the message continues in the next frame
 	flagRefused    = 1 << 3 // error: no handler saw the call
-	flagPayloadCRC = 1 << 4 // the checksum covers the payload too
+	flagPayloadCRC = 1 << 4 // all types: the checksum covers the payload too
 	flagShared     = 1 << 5 // hello: the connection carries many calls at the same time
 	flagUser       = 1 << 6 // request: the number of a user follows the deadline
 	flagTrace      = 1 << 7 // request: the span of the caller follows the user
@@ -66,20 +66,23 @@ const (
 
 // header is the beginning of each frame.
 type header struct {
-	kind       frameType
-	flags      uint8
-	code       uint16 // request: operation; error: fault kind
-	length     uint32 // bytes of payload
-	crc        uint32 // CRC32C of the other 28 bytes, and of the payload with flagPayloadCRC
-	request    uint64 // id of the S3 request to which the call belongs, for logs; 0: none
-	generation uint64 // of the service; after the hello of a shared connection, the number of the call
+	kind    frameType
+	flags   uint8
+	code    uint16 // the operation in a request, the fault kind in an error
+	length  uint32 // bytes of payload
+	crc     uint32 // CRC32C of the other 28 bytes, and of the payload with flagPayloadCRC
+	request uint64 // the id of the S3 request to which the call belongs, for logs; 0 if there is none
+
+	// generation is the generation of the service. On a shared connection, all frames after the
+	// welcome have the number of their call here instead.
+	generation uint64
 }
 
-// prefix comes before a request.
+// prefix has the facts about a call that precede its request in the payload.
 type prefix struct {
-	limit time.Duration // until the deadline; 0 = there is none
-	user  uint64        // 0 = there is none, or the server doesn't know flagUser
-	span  trace.Parent  // zero = the call is not traced, or the server doesn't know flagTrace
+	limit time.Duration // the time until the deadline; 0 if there is no deadline
+	user  uint64        // 0 if the call has no user, or the server doesn't know flagUser
+	span  trace.Parent  // zero if the call is not traced, or the server doesn't know flagTrace
 }
 
 // append appends the prefix to b, and sets its flags in h.
@@ -125,7 +128,12 @@ func splitPrefix(h header, b []byte) (p prefix, request []byte, err error) {
 // put writes h to b. The checksum covers only the header; the caller adds the payload.
 func (h *header) put(b *[headerBytes]byte) {
 	le := binary.LittleEndian
-	b[0], b[1], b[2], b[3], b[4], b[5] = magic0, magic1, version, byte(h.kind), h.flags, 0
+	b[0] = magic0
+	b[1] = magic1
+	b[2] = version
+	b[3] = byte(h.kind)
+	b[4] = h.flags
+	b[5] = 0 // reserved for more flags
 	le.PutUint16(b[6:], h.code)
 	le.PutUint32(b[8:], h.length)
 	le.PutUint64(b[16:], h.request)
@@ -139,8 +147,8 @@ func headerCRC(b *[headerBytes]byte) uint32 {
 	return checksum.Update(checksum.CRC32C(b[:12]), b[16:])
 }
 
-// decodeHeader reads a header. It verifies the checksum unless that covers the payload too. Then
-// the reader of the payload must verify it, beginning with sum.
+// decodeHeader decodes a header and verifies its checksum. If the checksum covers the payload too,
+// the reader of the payload must verify it instead, by continuing sum over the payload.
 func decodeHeader(b *[headerBytes]byte) (h header, sum uint32, err error) {
 	le := binary.LittleEndian
 	if b[0] != magic0 || b[1] != magic1 {

@@ -47,7 +47,7 @@ func TestDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[string]bool{} // "| 4 | more |"
+	want := map[string]bool{} // the beginnings of the rows, such as "| 4 | more |"
 	for _, m := range regexp.MustCompile(`(?m)^\ttype(\w+) +frameType = (\d+)`).FindAllSubmatch(source, -1) {
 		want[fmt.Sprintf("| %s | %s |", m[2], bytes.ToLower(m[1]))] = true
 	}
@@ -58,7 +58,8 @@ func TestDocumented(t *testing.T) {
 	if len(want) != int(lastType)+bits.OnesCount8(knownFlags) {
 		t.Fatalf("found %d types and flags in frame.go: %v", len(want), want)
 	}
-	// Rows of other tables do not have a name in the second of several columns.
+	// The pattern matches only the tables of types and flags. The other tables have no name in
+	// their second column, or no column after it.
 	for _, m := range regexp.MustCompile(`(?m)^(\| \d+ \| [a-z][a-z ]* \|) `).FindAllSubmatch(doc, -1) {
 		row := string(m[1])
 		if !want[row] {
@@ -160,12 +161,13 @@ func FuzzServer(f *testing.F) {
 // its own connection.
 func TestBadFrames(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t, "unix", ServerOptions{IOTimeout: time.Minute}) // no case waits for so long
+	f := newFixture(t, "unix", ServerOptions{IOTimeout: time.Minute}) // so long that no case runs into it
 	_, path, _ := splitAddress(f.addr)
 	good := f.client(t)
 	if err := good.Ping(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+	// encoded returns the bytes of a header, after change has modified them.
 	make32 := func(h header, change func(b []byte)) []byte {
 		var b [headerBytes]byte
 		h.generation = testGeneration
@@ -177,10 +179,10 @@ func TestBadFrames(t *testing.T) {
 	}
 	tests := []struct {
 		name  string
-		hello bool
+		hello bool // exchange a valid hello first
 		send  []byte
-		close bool // close our side for writing after the bytes
-		want  fault.Kind
+		close bool       // close our side for writing after the bytes
+		want  fault.Kind // fault.Other: the server closes the connection without an error frame
 	}{
 		{"HTTP", false, []byte("GET / HTTP/1.1\r\nHost: example.com\r\n\r\n"), false, fault.Invalid},
 		{"request before hello", false, make32(header{kind: typeRequest}, nil), false, fault.Invalid},

@@ -16,7 +16,8 @@ func TestNewerCrossesTheWire(t *testing.T) {
 	}
 }
 
-// TestLockKeepsItsType also fixes the bytes, which a release without this form reads as a text.
+// TestLockKeepsItsType checks that a fault.Lock survives encoding. It also pins the encoded bytes,
+// because releases without formLock read them as a plain text.
 func TestLockKeepsItsType(t *testing.T) {
 	t.Parallel()
 	const lock = fault.Lock("any words")

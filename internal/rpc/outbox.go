@@ -10,34 +10,36 @@ import (
 	"ostor/internal/base/checksum"
 )
 
-// maxWaitingBytes is the size from which new frames wait until the others are written.
+// maxWaitingBytes limits the unwritten frames in an outbox. Above it, callers wait for a write
+// before they add more.
 const maxWaitingBytes = 1 << 20
 
-// maxYields is how often a write lets other goroutines run first.
+// maxYields is how often a writer yields to other goroutines, so that they can add frames to its
+// write.
 const maxYields = 4
 
 // outbox sends the frames of many calls on one connection. While one goroutine writes, the others
 // add their frames. One of them writes all these frames next, with one system call.
 type outbox struct {
 	nc     net.Conn
-	plain  bool // see conn
-	within time.Duration
+	plain  bool          // payloads need no checksum, as in conn.plain
+	within time.Duration // the timeout of a write
 
-	write chan struct{} // lock, capacity 1: held during I/O; comes before mu
-	by    time.Time     // the deadline that is set; guarded by write
+	write chan struct{} // a lock that is held during I/O; take it before mu
+	by    time.Time     // the write deadline that is set on nc; guarded by write
 
 	mu     sync.Mutex
-	buf    []byte // frames that wait
-	spare  []byte // an empty buffer for the next ones
-	failed error  // of a write; nothing is sent after it
+	buf    []byte // the frames that wait for the next write
+	spare  []byte // a free buffer, which replaces buf at the next write
+	failed error  // the error of the write that failed; nothing is sent after it
 }
 
 func newOutbox(c *conn, within time.Duration) outbox {
 	return outbox{nc: c.rw, plain: c.plain, within: within, write: make(chan struct{}, 1)}
 }
 
-// begin lets the caller add frames, until end. No other goroutine can add frames meanwhile. So all
-// frames of a message lie together.
+// begin locks the outbox until end, so that the caller can add all frames of a message in a row.
+// first reports whether the outbox is empty. The caller must pass it to end.
 func (o *outbox) begin() (first bool) {
 	o.mu.Lock()
 	for len(o.buf) > maxWaitingBytes && o.failed == nil {
@@ -49,7 +51,7 @@ func (o *outbox) begin() (first bool) {
 	return len(o.buf) == 0
 }
 
-// add adds a frame. The payload consists of first and payload, which are not kept.
+// add adds a frame whose payload is first followed by payload. It copies both.
 func (o *outbox) add(h header, first, payload []byte) {
 	h.length = uint32(len(first) + len(payload))
 	if !o.plain && h.length > 0 {
@@ -76,16 +78,17 @@ func (o *outbox) addMessage(h header, first, b []byte) {
 	o.add(h, first, b)
 }
 
-// end sends the frames that were added. first is the result of begin: the goroutine that added the
-// first frame after a write does the next one. The others return at once. They learn of a failure
-// by the end of the connection.
+// end unlocks the outbox and sends the frames that were added. first is the result of begin. Only
+// the goroutine that found the outbox empty writes, and its write includes the frames that others
+// have added since. The other goroutines return at once. If the write fails, they learn it from the
+// end of the connection.
 func (o *outbox) end(first bool) error {
 	if !first {
 		err := o.failed
 		o.mu.Unlock()
 		return err
 	}
-	// Goroutines that are ready can add their frames, as long as some do.
+	// Let other runnable goroutines add their frames. Stop as soon as a yield brings no new frame.
 	for i, had := 0, 0; i < maxYields && had < len(o.buf); i++ {
 		had = len(o.buf)
 		o.mu.Unlock()
@@ -93,6 +96,8 @@ func (o *outbox) end(first bool) error {
 		o.mu.Lock()
 	}
 	o.mu.Unlock()
+
+	// Wait for the previous write, and take all frames that have been added by then.
 	o.write <- struct{}{}
 	defer func() { <-o.write }()
 	o.mu.Lock()
@@ -101,6 +106,7 @@ func (o *outbox) end(first bool) error {
 	o.buf = o.spare[:0]
 	o.spare = nil
 	o.mu.Unlock()
+
 	if err == nil {
 		if now := time.Now(); o.by.Before(now.Add(o.within)) {
 			o.by = now.Add(o.within + slack(o.within))
@@ -108,11 +114,12 @@ func (o *outbox) end(first bool) error {
 		}
 		_, err = o.nc.Write(b)
 	}
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.failed = err
 	if err != nil {
-		_ = o.nc.Close() // so that the reader ends all calls
+		_ = o.nc.Close() // makes the goroutine that reads the connection end all calls
 	} else if cap(b) <= 4*keepBytes {
 		o.spare = b
 	}

@@ -12,7 +12,8 @@ import (
 )
 
 // TestCallsOfOtherUsers checks that a unix socket refuses the processes of other users, whatever
-// the modes of its files are. Only root can connect as another user.
+// the modes of its files are. The second half runs only as root, because only root can connect as
+// another user.
 func TestCallsOfOtherUsers(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -55,7 +56,7 @@ func readAs(user int, path string) (int, error) {
 	if err := unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &unix.Timeval{Sec: 10}); err != nil {
 		return 0, err
 	}
-	const same = ^uintptr(0)
+	const same = ^uintptr(0) // -1 tells setresuid to leave an id unchanged
 	if _, _, errno := unix.RawSyscall(unix.SYS_SETRESUID, same, uintptr(user), same); errno != 0 {
 		return 0, errno
 	}

@@ -16,8 +16,9 @@ const reportEvery = 10 * time.Second
 
 // WithCheck returns a handler that answers op by running check, and passes all other calls to h. A
 // check may take hours. Meanwhile the server sends an empty line from time to time, and at the end
-// one line for each problem. An error of check is a problem if its kind is Corrupt or Internal, or
-// if several errors are joined. Other errors end the call. Only one check runs at a time.
+// one line for each problem. An error of check counts as a problem if its kind is Corrupt or
+// Internal. Each of several joined errors counts as a problem too. Any other error fails the call.
+// Only one check runs at a time.
 func WithCheck(h Handler, op uint16, check func(ctx context.Context) error) Handler {
 	var running atomic.Bool
 	return func(ctx context.Context, c *Call) error {
@@ -65,7 +66,7 @@ func ProblemsOf(err error) (problems []error, failed error) {
 	if err == nil {
 		return nil, nil
 	}
-	if fault.IsNewer(err) { // the check cannot say what is wrong
+	if fault.IsNewer(err) { // the check cannot judge data of a newer ostor
 		return nil, err
 	}
 	if j, ok := err.(interface{ Unwrap() []error }); ok { //nolint:errorlint // only a join itself

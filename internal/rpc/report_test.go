@@ -9,7 +9,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestCheck runs checks in a server. They find nothing, one problem, or several, or they fail.
+// TestCheck checks what a client learns when the check in a server finds nothing, finds one or
+// several problems, or fails.
 func TestCheck(t *testing.T) {
 	t.Parallel()
 	const op = 60
@@ -42,7 +43,7 @@ func TestCheck(t *testing.T) {
 	} {
 		result = tc.result
 		got, err := client.Check(t.Context(), op)
-		if !slices.Equal(got, tc.want) || !errors.Is(err, tc.err) || (err == nil) != (tc.err == nil) {
+		if !slices.Equal(got, tc.want) || !errors.Is(err, tc.err) {
 			t.Errorf("%v: got %q, %v", tc.result, got, err)
 		}
 	}

@@ -34,26 +34,26 @@ const (
 	opEarly   // fails without reading the body
 	opSink    // reads 10 bytes of the body, then waits
 	opDiscard // reads the body in pieces of 256 KiB
-	opInfo    // replies with request id, whether there is a deadline, and users of the call and of its context
+	opInfo    // replies with the request ids and users of the call and its context, and whether it has a deadline
 )
 
 const testService, testGeneration = 0x0800000000000000, 7
 
-// fixture is a server with the test service. It records the events in the handlers.
+// fixture is a server with the test service. It records what happens in the handlers.
 type fixture struct {
 	srv     *Server
-	tls     *tls.Config // of both sides, on TCP
+	tls     *tls.Config // server and clients both use it on TCP
 	addr    string
-	ended   chan error // why the contexts of waiting handlers ended
-	bodyErr chan error
-	running atomic.Int64
-	most    atomic.Int64
-	sent    atomic.Int64 // bytes, by opSend
+	ended   chan error   // gets the errors with which the handlers of opWait and opSend end
+	bodyErr chan error   // gets the errors that handlers read from their bodies
+	running atomic.Int64 // how many handlers run
+	most    atomic.Int64 // the highest value that running has had
+	sent    atomic.Int64 // how many bytes opSend has sent
 }
 
 func newFixture(t testing.TB, network string, opts ServerOptions) *fixture {
 	t.Helper()
-	opts.HelloTimeout = cmp.Or(opts.HelloTimeout, 5*time.Minute) // the same as for the clients
+	opts.HelloTimeout = cmp.Or(opts.HelloTimeout, 5*time.Minute) // as generous as the clients' DialTimeout
 	if network == "tcp" && opts.TLS == nil {
 		opts.TLS = rpctest.NewAuthority(t).Config(t)
 	}
@@ -90,8 +90,8 @@ func (f *fixture) client(t testing.TB, change ...func(*ClientOptions)) *Client {
 		TLS:         f.tls,
 		Service:     testService,
 		Generation:  testGeneration,
-		DialTimeout: 5 * time.Minute,
-	} // a busy machine needs long for hundreds of new connections
+		DialTimeout: 5 * time.Minute, // a busy machine is slow to open hundreds of connections
+	}
 	for _, c := range change {
 		c(&o)
 	}
@@ -105,7 +105,11 @@ var zeroes [1 << 20]byte
 func (f *fixture) handle(ctx context.Context, c *Call) error {
 	n := f.running.Add(1)
 	defer f.running.Add(-1)
-	for m := f.most.Load(); n > m && !f.most.CompareAndSwap(m, n); m = f.most.Load() {
+	for { // raise f.most to n
+		most := f.most.Load()
+		if n <= most || f.most.CompareAndSwap(most, n) {
+			break
+		}
 	}
 	switch c.Op {
 	case opEcho:
@@ -153,9 +157,11 @@ func (f *fixture) handle(ctx context.Context, c *Call) error {
 	case opDiscard:
 		buf := make([]byte, dataBytes)
 		for {
-			if _, err := c.Body().Read(buf); err == io.EOF {
+			_, err := c.Body().Read(buf)
+			if err == io.EOF {
 				return nil
-			} else if err != nil {
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -168,6 +174,7 @@ func (f *fixture) handle(ctx context.Context, c *Call) error {
 	return fault.New(fault.NotSupported, "operation %d", c.Op)
 }
 
+// both runs a test over a unix socket and over TCP.
 func both(t *testing.T, test func(t *testing.T, network string)) {
 	for _, n := range []string{"unix", "tcp"} {
 		t.Run(n, func(t *testing.T) {
@@ -213,9 +220,8 @@ func TestErrors(t *testing.T) {
 	c := f.client(t)
 	_, err := c.Call(t.Context(), opFail, nil, nil)
 	corr, ok := errors.AsType[*fault.Corruption](err)
-	if !ok ||
-		*corr != (fault.Corruption{File: "pool-03.1", Offset: 1 << 40, What: "block 7", Want: "crc 1", Got: "crc 2"}) ||
-		fault.KindOf(err) != fault.Corrupt {
+	sent := fault.Corruption{File: "pool-03.1", Offset: 1 << 40, What: "block 7", Want: "crc 1", Got: "crc 2"}
+	if !ok || *corr != sent || fault.KindOf(err) != fault.Corrupt {
 		t.Errorf("got %v (%#v)", err, corr)
 	}
 	want := "scrub: corrupt: block 7 at pool-03.1+1099511627776: want crc 1, got crc 2"
@@ -250,20 +256,19 @@ func TestUploadDownload(t *testing.T) {
 			data := bytes.Repeat([]byte("0123456789abcdef"), n/16+1)[:n]
 			want := fmt.Sprintf("%d %x", n, sha256.Sum256(data))
 			for _, body := range []io.Reader{bytes.NewReader(data), iotestOneByte(bytes.NewReader(data), n)} {
-				if got, err := c.Upload(t.Context(), opSum, nil, body, int64(n), nil); err != nil ||
-					string(got) != want {
+				got, err := c.Upload(t.Context(), opSum, nil, body, int64(n), nil)
+				if err != nil || string(got) != want {
 					t.Fatalf("upload of %d: got %q, %v", n, got, err)
 				}
 			}
-			if got, err := c.Upload(t.Context(), opSum, nil, bytes.NewReader(data), -1, nil); err != nil ||
-				string(got) != want {
+			got, err := c.Upload(t.Context(), opSum, nil, bytes.NewReader(data), -1, nil)
+			if err != nil || string(got) != want {
 				t.Fatalf("upload of %d, size unknown: got %q, %v", n, got, err)
 			}
 			for _, piece := range []int{1000, 64 << 10, 1 << 20} {
 				var w counter
-				if _, err := c.Download(t.Context(), opSend, fmt.Appendf(nil, "%d %d", n, piece), &w,
-					-1, nil); err != nil ||
-					int(w) != n {
+				_, err := c.Download(t.Context(), opSend, fmt.Appendf(nil, "%d %d", n, piece), &w, -1, nil)
+				if err != nil || int(w) != n {
 					t.Fatalf("download of %d in pieces of %d: got %d, %v", n, piece, w, err)
 				}
 			}
@@ -274,7 +279,8 @@ func TestUploadDownload(t *testing.T) {
 	})
 }
 
-// lendingBody offers a buffer for each second message.
+// lendingBody is a bufferedBody that offers its buffer for every other message. It counts the reads
+// into that buffer.
 type lendingBody struct {
 	io.Reader
 	buf         []byte
@@ -311,8 +317,8 @@ func TestUploadFromBufferOfBody(t *testing.T) {
 	}
 }
 
-// iotestOneByte reads pieces of odd sizes, as from a network. Large bodies are read as a whole, to
-// save time.
+// inOddPieces returns a reader that delivers the n bytes of r in about seven pieces of an odd size,
+// as a network would.
 func iotestOneByte(r io.Reader, n int) io.Reader { return &oddReader{r: r, max: n/7 + 1} }
 
 type oddReader struct {
@@ -401,7 +407,7 @@ func TestCancel(t *testing.T) {
 			}
 		})
 		t.Run("deadline", func(t *testing.T) {
-			for wait := 50 * time.Millisecond; ; wait *= 2 { // until the handler has received some bytes
+			for wait := 50 * time.Millisecond; ; wait *= 2 { // retry until a call reaches the handler
 				ctx, cancel := context.WithTimeout(t.Context(), wait)
 				before := f.srv.Stats().Calls
 				_, err := c.Call(ctx, opWait, nil, nil)
@@ -540,7 +546,7 @@ func TestServerGoesAway(t *testing.T) {
 	}
 }
 
-// Close must let running calls finish.
+// TestCloseWaits checks that Close lets running calls finish.
 func TestCloseWaits(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "tcp", ServerOptions{})
@@ -568,8 +574,8 @@ func TestCloseWaits(t *testing.T) {
 	}
 }
 
-// An upload that waits for its body gives up its place. In simulated time none waits, however busy
-// the machine is.
+// TestBounded checks that a client runs at most MaxConns uploads at a time. It needs simulated
+// time: on a busy machine an upload could look slow, and a slow upload does not count.
 func TestBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -598,8 +604,8 @@ func TestCallWithoutPlace(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "unix", ServerOptions{})
 	c := f.client(t, func(o *ClientOptions) { o.MaxConns = 4 })
-	// A call that gets no place must end with its context. The first call has its own connection,
-	// and the others share one.
+	// A call that gets no permit must end with its context. Five calls use up the permits: the
+	// first has its own connection, and the other four fill the shared one.
 	for n := range int64(5) {
 		go func() { _, _ = c.Call(t.Context(), opWait, nil, nil) }()
 		for f.running.Load() <= n {
@@ -617,7 +623,7 @@ func TestTooManyConnections(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "unix", ServerOptions{MaxConns: 2})
 	c := f.client(t)
-	for n := range int64(3) { // the first has its own connection, and the others share one
+	for n := range int64(3) { // the first call has its own connection, and the others share one
 		go func() { _, _ = c.Call(t.Context(), opWait, nil, nil) }()
 		for f.running.Load() <= n {
 			time.Sleep(time.Millisecond)
@@ -652,12 +658,12 @@ func TestThousandCalls(t *testing.T) {
 	})
 }
 
-// The server must close connections whose peers send nothing or do not read.
+// TestSlowPeers checks that the server closes connections whose peers send nothing or do not read.
 func TestSlowPeers(t *testing.T) {
 	t.Parallel()
 	short := 20 * time.Millisecond
-	f := newFixture(t, "unix",
-		ServerOptions{IOTimeout: short, StreamTimeout: short}) // a slow machine may send its hello late
+	// The timeout of the hello stays long, because a slow machine may send its hello late.
+	f := newFixture(t, "unix", ServerOptions{IOTimeout: short, StreamTimeout: short})
 	t.Run("silent", func(t *testing.T) {
 		t.Parallel()
 		f := newFixture(t, "unix", ServerOptions{HelloTimeout: short})
@@ -687,10 +693,9 @@ func TestSlowPeers(t *testing.T) {
 				<-stop
 				return len(p), nil
 			}), -1, nil)
-		if !errors.Is(err, fault.Unavailable) ||
-			timedOut(
-				err,
-			) { // the client would take the error frame for the rest of the frame that the server could not finish
+		// The server must close the connection without an error frame. The client would take that
+		// frame for the rest of the unfinished data frame, and wait for more until its timeout.
+		if !errors.Is(err, fault.Unavailable) || timedOut(err) {
 			t.Errorf("got %v, want the end of the connection", err)
 		}
 	})

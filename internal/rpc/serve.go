@@ -19,28 +19,32 @@ import (
 )
 
 const (
-	watchAfter    = 100 * time.Millisecond // calls that run for longer end when their client closes the connection
-	unwatched     = time.Second            // a call with a shorter deadline just ends with it
-	maxDrainBytes = 64 << 20               // of a body that the handler did not read
+	// A call that runs for longer than watchAfter is cancelled when its client closes the
+	// connection.
+	watchAfter = 100 * time.Millisecond
+	// The connection of a call is not watched if the call's timeout is at most maxUnwatchedTimeout.
+	unwatched = time.Second
+
+	// These two limit how much of a body the server discards after the handler has left it unread.
+	maxDrainBytes = 64 << 20
 	maxDrainTime  = 5 * time.Second
 )
 
 // Call is a call at the server.
 type Call struct {
 	Op        uint16
-	RequestID uint64 // of the S3 request to which the call belongs, for logs; 0: none
-	User      uint64 // for whom it is: see fair.WithUser. 0: not known
+	RequestID uint64 // the id of the S3 request to which the call belongs, for logs; 0 if there is none
+	User      uint64 // the user for whom the call is made (see fair.WithUser); 0 if it is not known
 	Request   []byte // valid until the handler returns
 	Reply     []byte // append the reply here, at most MaxMessageBytes
 
 	c      *serverConn
-	sent   bool        // data was sent
-	shared *servedCall // nil: the call has the connection for itself
+	shared *servedCall // nil if the call has the connection for itself
 }
 
 // Body returns the data that the client sends. It is empty when the call has none. It ends with
-// io.EOF only if the client's body did so, and with fault.Truncated when the client's body failed
-// or the client closed the connection.
+// io.EOF only if the client has sent its whole body. It ends with fault.Truncated if the client's
+// body failed, or the client closed the connection.
 func (c *Call) Body() io.Reader {
 	if c.shared != nil {
 		return &c.shared.body
@@ -51,7 +55,6 @@ func (c *Call) Body() io.Reader {
 // Write sends p as data to the client, in messages of up to 256 KiB. Small pieces are collected
 // until the handler returns. It does not keep p.
 func (c *Call) Write(p []byte) (int, error) {
-	c.sent = true
 	if c.shared != nil {
 		return c.shared.write(p)
 	}
@@ -85,18 +88,19 @@ type serverConn struct {
 	refused bool        // the server has too many connections
 	shared  bool        // the connection carries many calls at the same time
 
-	state atomic.Int32 // idle, busy or retired
-	// starved is the time at which the call began to wait for its body, in milliseconds since 1970.
-	// It is 0 while the call does not wait.
+	state atomic.Int32 // stateIdle, stateBusy or stateRetired
+	// waitingSince is the time at which the call began to wait for its body, in milliseconds
+	// since 1970. It is 0 while the call does not wait.
 	starved atomic.Int64
-	user    atomic.Uint64 // of a call that has a body
-	upload  atomic.Int64  // number of that call at the server; 0: none runs
+	user    atomic.Uint64 // the user of the last call that has waited for its body
+	upload  atomic.Int64  // the server's number for the running call, if that call has a body; otherwise 0
 	call    Call
 	body    body
 	watch   watch
 }
 
-// States of a connection. retire closes an idle one immediately, and a busy one after its call.
+// The states of a connection. retire closes an idle connection immediately, and a busy connection
+// after its call.
 const (
 	stateIdle int32 = iota
 	stateBusy
@@ -114,12 +118,14 @@ func newServerConn(s *Server, nc net.Conn) *serverConn {
 // retire closes the connection when no call runs on it.
 func (c *serverConn) retire() {
 	if c.state.Swap(stateRetired) == stateIdle {
-		_ = c.nc.SetReadDeadline(time.Unix(1, 0)) // not Close, so that a request that was just read can be refused
+		// Interrupt the read instead of closing, so that a request that was just read can still be
+		// refused.
+		_ = c.nc.SetReadDeadline(time.Unix(1, 0))
 	}
 }
 
-// cut closes the connection at once. TLS would first wait until the client has room for its last
-// message.
+// cut closes the connection at once. It bypasses TLS, whose Close would wait until the client has
+// room for the closing alert.
 func (c *serverConn) cut() {
 	nc := c.nc
 	if t, ok := nc.(*tls.Conn); ok {
@@ -147,7 +153,7 @@ func (c *serverConn) serve() {
 	c.watch.cancel = cancel
 	for {
 		c.readWithin(c.s.opts.IdleTimeout)
-		if c.state.Load() == stateRetired { // retire may have set its deadline before this one
+		if c.state.Load() == stateRetired { // readWithin may have overwritten the deadline that retire set
 			return
 		}
 		h, sum, err := c.receive()
@@ -185,7 +191,8 @@ func (c *serverConn) hello() error {
 	if err != nil {
 		return err
 	}
-	id, highest := binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])
+	id := binary.LittleEndian.Uint64(b)
+	highest := binary.LittleEndian.Uint64(b[8:]) // the highest generation that the client knows
 	if c.refused {
 		return c.refuse(h, fault.New(fault.Unavailable, "rpc: too many connections"))
 	}
@@ -312,6 +319,7 @@ func (c *serverConn) serveFrame(ctx context.Context, h header, sum uint32) error
 	}
 	c.call.User = p.user
 	err = c.handle(ctx, h, &p, request)
+	// Keep the buffers for the next call, unless they have grown large.
 	if cap(c.call.Request) > keepBytes {
 		c.call.Request = nil
 	} else {
@@ -325,7 +333,9 @@ func (c *serverConn) serveFrame(ctx context.Context, h header, sum uint32) error
 
 // handle runs the handler and sends its result.
 func (c *serverConn) handle(ctx context.Context, h header, p *prefix, request []byte) error {
-	if number := c.s.calls.Add(1); h.flags&flagBody != 0 {
+	hasBody := h.flags&flagBody != 0
+	number := c.s.calls.Add(1)
+	if hasBody {
 		c.upload.Store(number)
 		defer c.upload.Store(0)
 	}
@@ -339,16 +349,19 @@ func (c *serverConn) handle(ctx context.Context, h header, p *prefix, request []
 	c.call.RequestID = h.request
 	c.call.Request = request
 	c.call.Reply = c.call.Reply[:0]
-	c.call.sent = false
-	c.body.begin(h.flags&flagBody != 0)
-	// Even a timer that is stopped wakes up the process once. This was a large part of the cost of
-	// an idle name server.
+	c.body.begin(hasBody)
+
+	// Run the handler. A call with a short timeout is not watched, because even a timer that is
+	// stopped wakes up the process once. Those wake-ups would be a large part of the cost of an
+	// idle name server.
 	c.watch.off = p.limit > 0 && p.limit <= unwatched
-	if c.body.err != nil {
+	if !hasBody { // with a body, reading its end arms the watch
 		c.watch.arm()
 	}
 	err := c.runHandler(ctx, &c.call, p.span)
 	c.watch.disarm()
+
+	// Send the result.
 	if err == nil && len(c.call.Reply) > MaxMessageBytes {
 		err = fault.New(fault.TooLarge, "rpc: the reply has %d bytes: at most %d are allowed", len(c.call.Reply),
 			MaxMessageBytes)
@@ -363,14 +376,18 @@ func (c *serverConn) handle(ctx context.Context, h header, p *prefix, request []
 	if err == nil {
 		err = c.flush()
 	}
-	switch {
-	case err != nil:
-	case c.body.err == nil:
-		err = c.drain()
-	case c.body.err != io.EOF: // we do not know where the next frame begins
-		err = errRefused
+	if err != nil {
+		return err
 	}
-	return err
+
+	// The connection can carry another call only if the body is read to its end.
+	if c.body.err == nil {
+		return c.drain()
+	}
+	if c.body.err != io.EOF { // we do not know where the next frame begins
+		return errRefused
+	}
+	return nil
 }
 
 // runHandler runs the handler of the service, below the span of the caller if the call is traced.
@@ -385,12 +402,15 @@ func (c *serverConn) runHandler(ctx context.Context, call *Call, parent trace.Pa
 	return err
 }
 
-// drain reads the rest of a body that the handler did not read. The client looks for an answer only
-// between two data messages, and would not see it if we closed the connection before.
+// drain discards the rest of a body that the handler did not read. The client checks for an answer
+// only between two data messages. If we closed the connection at once, the client would miss the
+// answer.
 func (c *serverConn) drain() error {
 	buf := writeBuffers.Get().(*[writeBufferBytes]byte)
 	defer writeBuffers.Put(buf)
-	defer c.watch.disarm() // reading the end of the body arms it, but the next request must be read by us
+	// Reading the end of the body arms the watch, which must not compete with us for the next
+	// request.
+	defer c.watch.disarm()
 	end := time.Now().Add(maxDrainTime)
 	for n := 0; c.body.err == nil; {
 		k, _ := c.body.Read(buf[:])
@@ -408,12 +428,13 @@ func (c *serverConn) drain() error {
 // body reads the data of a call.
 type body struct {
 	c    *serverConn
-	h    header // of the current message
-	sum  uint32
-	left int   // bytes of it that were not read yet
-	err  error // once set, it stays; io.EOF at the end
+	h    header // the header of the current data message
+	sum  uint32 // the checksum of that message so far
+	left int    // how many bytes of the current message are unread
+	err  error  // the result of all further reads; io.EOF at the end of the body
 }
 
+// begin resets b for a new call. If the request has not announced a body, the body is empty.
 func (b *body) begin(announced bool) {
 	b.h = header{}
 	b.sum = 0
@@ -435,7 +456,7 @@ func (b *body) Read(p []byte) (int, error) {
 	for b.left == 0 {
 		if b.h.flags&flagEnd != 0 {
 			b.err = io.EOF
-			b.c.watch.arm() // from now on the handler may wait for disks
+			b.c.watch.arm() // the handler reads no more, and may now wait long for the disks
 			return 0, b.err
 		}
 		if err := b.next(); err != nil {
@@ -498,11 +519,11 @@ type watch struct {
 	c      *serverConn
 	cancel context.CancelFunc
 	timer  *time.Timer
-	off    bool // for this call
+	off    bool // the current call is not watched
 
 	mu      sync.Mutex
 	armed   bool
-	running chan struct{} // closed when wait returns; nil: it does not run
+	running chan struct{} // closed when wait returns; nil if wait has not started to read
 }
 
 // arm starts the watch after watchAfter. The body must have been read to its end.
@@ -529,7 +550,9 @@ func (w *watch) wait() {
 	}
 	done := make(chan struct{})
 	w.running = done
-	_ = w.c.nc.SetReadDeadline(time.Time{}) // under mu, because disarm sets it after this
+	// Clear the deadline under mu, so that this cannot overwrite the deadline with which disarm
+	// interrupts the read.
+	_ = w.c.nc.SetReadDeadline(time.Time{})
 	w.mu.Unlock()
 	if _, err := w.c.br.Peek(1); err != nil && !timedOut(err) {
 		w.cancel()

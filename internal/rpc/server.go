@@ -39,13 +39,23 @@ type Service struct {
 
 // ServerOptions are the options of NewServer. Zero fields mean the default.
 type ServerOptions struct {
-	TLS           *tls.Config   // required for TCP, with client certificates; not used on unix sockets
-	MaxConns      int           // others are refused. One IP address can have half of them. Default 4096
-	HelloTimeout  time.Duration // for TLS, and then for the hello. Default 5 s
-	IdleTimeout   time.Duration // after which connections without calls are closed. Default 5 min
-	IOTimeout     time.Duration // for writing a reply, and for the rest of a frame. Default 30 s
-	StreamTimeout time.Duration // between two data messages. Default 2 min
-	Logger        *slog.Logger  // default: none
+	// TLS is required for TCP, and must require client certificates. It is not used on unix
+	// sockets.
+	TLS *tls.Config
+	// MaxConns limits the connections. Further ones are refused. One IP address can have half of
+	// them. The default is 4096.
+	MaxConns int
+	// HelloTimeout limits the TLS handshake, and then separately the hello. The default is 5 s.
+	HelloTimeout time.Duration
+	// IdleTimeout is the time after which a connection without calls is closed. The default is 5
+	// min.
+	IdleTimeout time.Duration
+	// IOTimeout limits writing a reply, and reading the rest of a frame. The default is 30 s.
+	IOTimeout time.Duration
+	// StreamTimeout limits the time between two data messages. The default is 2 min.
+	StreamTimeout time.Duration
+	// Logger gets the log of the server. By default nothing is logged.
+	Logger *slog.Logger
 
 	Tracer *trace.Tracer          // continues the traces of callers. Default: none
 	OpName func(op uint16) string // names calls in traces. Default: their numbers
@@ -97,8 +107,8 @@ type Server struct {
 	closed    bool
 }
 
-// maxUnauthenticated is how many connections may be in the TLS handshake. The handshake takes
-// milliseconds, so the members of the cluster need few places.
+// maxUnauthenticated is how many connections may be in the TLS handshake at the same time. The
+// handshake takes milliseconds, so the hosts of the cluster need only a few of them.
 const maxUnauthenticated = 512
 
 // registered is a service with the context of its calls.
@@ -111,16 +121,22 @@ type registered struct {
 // ServerStats are the counters of a server.
 type ServerStats struct {
 	Conns   int   // open connections
-	Calls   int64 // since NewServer
+	Calls   int64 // calls that a handler got, since NewServer
 	Refused int64 // connections and calls that no handler saw, since NewServer
 }
 
 // NewServer returns a server without services and listeners.
 func NewServer(opts ServerOptions) *Server {
 	opts.EnsureDefaults()
-	s := &Server{opts: opts, log: opts.Logger.With("component", "rpc"), services: map[uint64]*registered{},
-		listeners: map[net.Listener]struct{}{}, conns: map[*serverConn]struct{}{}, from: map[string]int{},
-		unauthenticated: unauthenticated.New(maxUnauthenticated, opts.HelloTimeout)}
+	s := &Server{
+		opts:            opts,
+		log:             opts.Logger.With("component", "rpc"),
+		services:        map[uint64]*registered{},
+		listeners:       map[net.Listener]struct{}{},
+		conns:           map[*serverConn]struct{}{},
+		from:            map[string]int{},
+		unauthenticated: unauthenticated.New(maxUnauthenticated, opts.HelloTimeout),
+	}
 	if opts.TLS != nil {
 		s.opts.TLS = role.Require(opts.TLS, role.Host)
 	}
@@ -177,6 +193,7 @@ func (s *Server) Serve(l net.Listener) error {
 	s.mu.Unlock()
 	defer s.work.Done()
 	defer func() { _ = l.Close() }()
+
 	secure := l.Addr().Network() == "tcp"
 	retry := worker.Backoff{First: 5 * time.Millisecond, Max: time.Second}
 	for {
@@ -188,11 +205,12 @@ func (s *Server) Serve(l net.Listener) error {
 			if errors.Is(err, net.ErrClosed) {
 				return err
 			}
-			if (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)) && s.unauthenticated.CloseOne() {
-				continue // there were too many open files
+			outOfFiles := errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+			if outOfFiles && s.unauthenticated.CloseOne() {
+				continue // a file descriptor is free again
 			}
 			s.log.Warn("cannot accept connections", logkey.Error, err)
-			_ = pause.For(s.ctx, retry.Next()) // after Close the next Accept fails
+			_ = pause.For(s.ctx, retry.Next()) // if Close interrupts the pause, the next Accept fails
 			continue
 		}
 		retry.Reset()
@@ -211,8 +229,9 @@ func (s *Server) Serve(l net.Listener) error {
 	}
 }
 
-// greet starts a TCP connection after the client has shown its certificate. Until then, it takes no
-// place from others.
+// handshake runs the TLS handshake of a TCP connection in a goroutine, and then starts to serve the
+// connection. The connection counts towards MaxConns only once the client has shown its
+// certificate.
 func (s *Server) greet(nc net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -259,40 +278,56 @@ func (s *Server) start(nc net.Conn) {
 	})
 }
 
-// add gives a connection a place. It returns false if there are too many even for an answer.
+// add registers a connection from the IP address from. If the server is full, add marks the
+// connection to be refused at its hello. It returns false if the server is closed, or too full even
+// to send a refusal.
 func (s *Server) add(c *serverConn, from string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return false
 	}
-	n := len(s.conns)
-	whose := ""                                         // whose slow upload may end: "" is everybody
-	if own := 2 * s.from[from]; from != "" && own > n { // one address can have half of the places
-		n = own
-		whose = from
+
+	// One address can have half of the connections, so its own connections count twice. If the
+	// address is closer to its limit than the whole server is, only its own slow uploads may make
+	// room.
+	load := len(s.conns)
+	evictFrom := "" // all addresses
+	if own := 2 * s.from[from]; from != "" && own > load {
+		load = own
+		evictFrom = from
 	}
-	if n >= s.opts.MaxConns+s.opts.MaxConns/4+16 {
+
+	// A connection that waits for its refusal needs resources too, so these have a limit as well.
+	maxRefused := s.opts.MaxConns/4 + 16
+	if load >= s.opts.MaxConns+maxRefused {
 		s.refused.Add(1)
 		return false
 	}
-	c.refused = n >= s.opts.MaxConns && !s.endSlowUpload(whose)
+	if load >= s.opts.MaxConns {
+		madeRoom := s.endSlowUpload(evictFrom)
+		c.refused = !madeRoom
+	}
 	s.conns[c] = struct{}{}
 	s.from[from]++
 	return true
 }
 
-// endSlowUpload closes the connection of an upload that sends nothing: the last one of the user who
-// has most of them. from is the address of the client, or "" for all clients. It returns false if
-// there is no such upload.
+// endSlowUpload closes the connection of one upload that has sent nothing for slowAfter. It chooses
+// the user who has the most such uploads, and of these the one that stalled last. from restricts
+// the choice to one IP address, unless it is empty. The result is false if there is no such upload.
 //
-// Each client allows only some slow uploads. But many clients together can fill the server.
+// Each client limits its own slow uploads, but many clients together can still fill the server.
 func (s *Server) endSlowUpload(from string) bool {
 	before := time.Now().Add(-slowAfter).UnixMilli()
 	slow := map[uint64][]*serverConn{}
 	var most []*serverConn
 	for c := range s.conns {
-		if t := c.starved.Load(); t == 0 || t > before || from != "" && unauthenticated.Address(c.nc) != from {
+		since := c.starved.Load()
+		if since == 0 || since > before {
+			continue
+		}
+		if from != "" && unauthenticated.Address(c.nc) != from {
 			continue
 		}
 		user := c.user.Load()
@@ -304,8 +339,12 @@ func (s *Server) endSlowUpload(from string) bool {
 	if len(most) == 0 {
 		return false
 	}
-	last := slices.MaxFunc(most, func(a, b *serverConn) int { return cmp.Compare(a.starved.Load(), b.starved.Load()) })
-	last.starved.Store(0) // its goroutine may do that only after the next connection has come
+	last := slices.MaxFunc(most, func(a, b *serverConn) int {
+		return cmp.Compare(a.starved.Load(), b.starved.Load())
+	})
+	// The upload's own goroutine may clear this time too late. The next new connection would then
+	// choose the same upload again.
+	last.starved.Store(0)
 	_ = last.nc.Close()
 	return true
 }
@@ -323,14 +362,15 @@ func (s *Server) lookup(id uint64) *registered {
 	return s.services[id]
 }
 
-// Stats returns counters.
+// Stats returns the counters of the server.
 func (s *Server) Stats() ServerStats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return ServerStats{Conns: len(s.conns), Calls: s.calls.Load(), Refused: s.refused.Load()}
 }
 
-// longUpload is how long AwaitUploads watches an upload. Shorter ones are like other calls.
+// longUpload is the interval at which AwaitUploads polls. An upload counts as long if two polls in
+// a row see it.
 const longUpload = 100 * time.Millisecond
 
 // AwaitUploads returns when no long upload runs, or when ctx ends. The server goes on as usual, and
@@ -357,10 +397,10 @@ func (s *Server) uploads() (calls []int64) {
 	return calls
 }
 
-// Close stops accepting connections and waits for running calls until ctx ends. Then it closes
-// their connections and ends their contexts. So their clients see a broken connection, and not what
-// a handler makes of the interruption. Close returns when all goroutines of the server have ended,
-// with the error of ctx if calls were interrupted.
+// Close stops accepting connections and waits for running calls until ctx ends. Then it closes the
+// connections of these calls, and only afterwards cancels their contexts. So a client sees a broken
+// connection, and not the error that a cancelled handler returns. Close returns when all goroutines
+// of the server have ended, with the error of ctx if calls were interrupted.
 func (s *Server) Close(ctx context.Context) error {
 	s.mu.Lock()
 	s.closed = true
@@ -370,7 +410,7 @@ func (s *Server) Close(ctx context.Context) error {
 	for c := range s.conns {
 		c.retire()
 	}
-	for s.unauthenticated.CloseOne() { // no new ones come, because s is closed
+	for s.unauthenticated.CloseOne() { // the loop ends, because a closed server starts no handshakes
 	}
 	s.mu.Unlock()
 	done := make(chan struct{})

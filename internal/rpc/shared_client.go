@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// sharedBytes is the size up to which requests and bodies are sent on a shared connection. To
-	// copy more would cost as much as it saves.
+	// sharedBytes is the size up to which requests and bodies are sent on a shared connection. For
+	// larger ones, the extra copy would cost as much as sharing saves.
 	sharedBytes = 16 << 10
 	// sharedBuffer is the size of the buffer from which the frames of a shared connection are read.
 	// A whole request must fit.
@@ -24,7 +24,8 @@ const (
 	// silentAfter is how long a server may answer no call at all before new calls use another
 	// connection.
 	silentAfter = time.Second
-	// expectCompany is how many calls in a row must run alone before they stop sharing.
+	// maxLoneSharedCalls is how many calls in a row still use the shared connection although no
+	// other call runs at the same time.
 	expectCompany = 16
 )
 
@@ -36,9 +37,9 @@ type sharedConn struct {
 	out outbox
 
 	mu      sync.Mutex
-	calls   map[uint64]*sharedCall // that wait for an answer
-	last    uint64                 // number of the last call
-	heard   uint64                 // number of answers
+	calls   map[uint64]*sharedCall // the calls that wait for an answer, by their numbers
+	last    uint64                 // the number of the newest call
+	heard   uint64                 // how many answers have arrived
 	retired bool                   // no new calls; the connection is closed after the last answer
 	err     error                  // why the connection has ended
 }
@@ -51,18 +52,18 @@ type sharedCall struct {
 	number uint64
 	start  [prefixBytes]byte // buffer for the prefix of the request
 	began  time.Time
-	heard  uint64 // sharedConn.heard at that time
+	heard  uint64 // the value of sharedConn.answers when the call began
 }
 
 // answer consists of data and a reply, or an error.
 type answer struct {
-	h           header // of the reply or the error
+	h           header // the header of the reply or the error frame
 	data, reply []byte
-	err         error // the connection has ended
+	err         error // not nil if the connection ended before the answer came
 }
 
-// newCall returns a call without an answer. Each client has its own pool: the tests with simulated
-// time do not allow channels and timers that belong to another simulation.
+// newCall returns an unused sharedCall. Each client has its own pool of them, because a test with
+// simulated time must not use the channels and timers of another simulation.
 func (c *Client) newCall() *sharedCall {
 	if s, ok := c.calls.Get().(*sharedCall); ok {
 		return s
@@ -80,9 +81,11 @@ func (c *Client) freeCall(s *sharedCall) {
 }
 
 // shares reports whether a call should use the shared connection. size is the largest of its
-// request, its body, and the expected data; it is negative when it is not known. For calls that
-// run one after the other, a connection of their own is cheaper, because the caller itself reads
-// the answer. But one that is only the first of several would be missing from their common write.
+// request, its body, and the expected data; it is negative when it is not known.
+//
+// A call that runs alone is cheaper on a connection of its own, because the caller itself reads the
+// answer. But the first call of a burst also seems to run alone, and would miss the common write of
+// the others. So calls go on sharing for a while after the last concurrent call.
 func (c *Client) shares(size int64) bool {
 	if size < 0 || size > sharedBytes {
 		return false
@@ -108,7 +111,7 @@ func (c *Client) callShared(ctx context.Context, op uint16, request []byte, body
 	s := c.newCall()
 	defer c.freeCall(s)
 	err = c.exchangeShared(ctx, s, op, request, body)
-	c.vacate(&permit) // before w, which may be slow
+	c.vacate(&permit) // a slow w must not keep the permit
 	if err != nil {
 		return reply, err
 	}
@@ -215,7 +218,9 @@ func (c *Client) connectShared(ctx context.Context) (*sharedConn, error) {
 	c.mu.Lock()
 	closed := c.closed
 	c.mu.Unlock()
-	if closed { // or the calls that wait here would each try a frozen server, one after the other
+	// Check this before connecting. Otherwise the calls that wait for the lock would each try to
+	// connect to a frozen server, one after the other.
+	if closed {
 		return nil, refusal{c.errClosed()}
 	}
 	cc, err := c.connect(ctx, flagShared)
@@ -252,8 +257,8 @@ func (sc *sharedConn) begin(s *sharedCall) bool {
 	return true
 }
 
-// send sends a call. It returns how long to wait for the answer. If it fails, the connection ends,
-// and the reader ends the call.
+// send sends a call, and returns how long to wait for the answer. If the write fails, the
+// connection is closed, and the goroutine that reads it fails the call.
 func (sc *sharedConn) send(ctx context.Context, s *sharedCall, op uint16, request, data []byte, body bool) (
 	wait time.Duration) {
 	s.began = time.Now()
@@ -261,7 +266,7 @@ func (sc *sharedConn) send(ctx context.Context, s *sharedCall, op uint16, reques
 	wait = math.MaxInt64
 	if t, ok := ctx.Deadline(); ok {
 		left = max(t.Sub(s.began), 1)
-		wait = left + deadlineSlack // usually ctx ends the call before that
+		wait = left + deadlineSlack // a fallback: ctx usually ends the call first
 	}
 	h := header{kind: typeRequest, code: op, request: logkey.RequestIDOf(ctx), generation: s.number}
 	if body {
@@ -278,7 +283,8 @@ func (sc *sharedConn) send(ctx context.Context, s *sharedCall, op uint16, reques
 	return wait
 }
 
-// forget gives up a call. It returns false if the answer is here after all.
+// forget stops waiting for the answer to a call. It returns false if the answer has arrived after
+// all.
 func (sc *sharedConn) forget(s *sharedCall) bool {
 	sc.mu.Lock()
 	_, waiting := sc.calls[s.number]
@@ -304,7 +310,9 @@ func (sc *sharedConn) cancel(s *sharedCall) {
 		return
 	}
 	h := header{kind: typeCancel, generation: s.number}
-	go func() { // so that the caller need not wait; ends with the write, at the latest after IOTimeout
+	// Send in the background, so that the caller need not wait. The goroutine ends with its write,
+	// at the latest after IOTimeout.
+	go func() {
 		first := sc.out.begin()
 		sc.out.add(h, nil, nil)
 		_ = sc.out.end(first)
@@ -356,9 +364,10 @@ func (sc *sharedConn) read() error {
 	}
 }
 
-// deliver hands an answer to its caller. The buffers of the caller take the place of those in a.
+// deliver hands an answer to its caller. To avoid a copy, it swaps the buffers of a with the
+// caller's buffers.
 func (sc *sharedConn) deliver(a *answer) {
-	if a.h.generation == 0 { // the server is closing
+	if a.h.generation == 0 { // an answer to call 0 says that the server is closing
 		sc.retire()
 		return
 	}
@@ -376,7 +385,7 @@ func (sc *sharedConn) deliver(a *answer) {
 	}
 }
 
-// end ends the calls that have no answer.
+// end closes the connection, and fails all calls that still wait for an answer.
 func (sc *sharedConn) end(why error) {
 	sc.c.shared.CompareAndSwap(sc, nil)
 	_ = sc.nc.Close()

@@ -22,10 +22,11 @@ type sharedServer struct {
 	idle atomic.Int64 // goroutines that wait for next
 
 	mu    sync.Mutex
-	calls map[uint64]context.CancelFunc // that run
+	calls map[uint64]context.CancelFunc // the running calls, by their numbers
 }
 
-// maxIdle is how many goroutines wait for the next call. Their stacks have the right size already.
+// maxIdle is how many goroutines may wait for the next call. Reusing a goroutine saves growing a
+// new stack.
 const maxIdle = 64
 
 // servedCall is a call of a shared connection at the server.
@@ -33,9 +34,9 @@ type servedCall struct {
 	call   Call
 	h      header
 	span   trace.Parent
-	bytes  []byte // of the request, after the deadline; then the body
+	bytes  []byte // the payload of the request frame, followed by the body
 	body   bytes.Reader
-	data   []byte // for the client
+	data   []byte // what the handler has written for the client
 	ctx    context.Context
 	cancel context.CancelFunc
 }
@@ -48,7 +49,7 @@ func (s *servedCall) free() {
 	}
 }
 
-// write keeps the data of a call until its end. The client expects at most sharedBytes.
+// write buffers the handler's data until the call ends. The client expects at most sharedBytes.
 func (s *servedCall) write(p []byte) (int, error) {
 	if len(s.data)+len(p) > sharedBytes {
 		return 0, fault.New(fault.Invalid, "rpc: more than %d bytes of data on a shared connection", sharedBytes)
@@ -58,7 +59,7 @@ func (s *servedCall) write(p []byte) (int, error) {
 }
 
 // serveShared reads calls and runs each in a goroutine of its own, until the connection ends. It
-// returns after all of them.
+// returns after all calls have ended.
 func (c *serverConn) serveShared(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &sharedServer{serverConn: c, out: newOutbox(c.conn, c.s.opts.IOTimeout),
@@ -77,28 +78,34 @@ func (c *serverConn) serveShared(ctx context.Context) error {
 			c.readWithin(time.Second)
 		} else {
 			c.readWithin(c.s.opts.IdleTimeout)
-			if c.state.Load() == stateRetired { // retire may have set its deadline before this one
+			if c.state.Load() == stateRetired { // readWithin may have overwritten the deadline that retire set
 				continue
 			}
 		}
 		h, sum, err := c.receive()
-		switch {
-		case err == nil:
+		if err == nil {
 			if err := s.receiveCall(ctx, h, sum, closing); err != nil {
 				return err
 			}
-		case !timedOut(err) || closing && s.running() == 0:
+			continue
+		}
+		if !timedOut(err) {
 			return err
-		default:
-			c.readBy = time.Time{} // retire sets another deadline
-			if !closing && s.running() == 0 {
-				c.retire() // nobody uses the connection
-			}
+		}
+
+		// The read has timed out, or retire has interrupted it.
+		if closing && s.running() == 0 {
+			return err
+		}
+		c.readBy = time.Time{} // retire may have changed the deadline, so readWithin must set it again
+		if !closing && s.running() == 0 {
+			c.retire() // nobody uses the connection
 		}
 	}
 }
 
-// buffer waits until the buffer has n bytes.
+// buffer waits until the read buffer has n bytes. It retries once after a timeout, because retire
+// interrupts a read by setting a deadline.
 func (s *sharedServer) buffer(n uint32) error {
 	for again := false; ; again = true {
 		s.readRest(header{length: n}, s.s.opts.IOTimeout)
@@ -106,7 +113,7 @@ func (s *sharedServer) buffer(n uint32) error {
 		if err == nil || again || !timedOut(err) {
 			return truncated(err)
 		}
-		s.readBy = time.Time{} // retire interrupts a read
+		s.readBy = time.Time{} // so that readRest sets the deadline again
 	}
 }
 
@@ -116,20 +123,25 @@ func (s *sharedServer) running() int {
 	return len(s.calls)
 }
 
-// receiveCall reads the rest of a call and starts it, or cancels one.
+// receiveCall handles the frame with header h. It reads the rest of a request and starts the call,
+// or it cancels a running call.
 func (s *sharedServer) receiveCall(ctx context.Context, h header, sum uint32, closing bool) error {
-	switch {
-	case h.kind == typeCancel && h.length == 0:
+	if h.kind == typeCancel && h.length == 0 {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if cancel := s.calls[h.generation]; cancel != nil {
 			cancel()
 		}
 		return nil
-	case h.kind != typeRequest || h.flags&flagMore != 0 || h.length < deadlineBytes ||
-		h.length > sharedBytes+prefixBytes || h.generation == 0:
+	}
+	isWholeRequest := h.kind == typeRequest && h.flags&flagMore == 0
+	validLength := h.length >= deadlineBytes && h.length <= sharedBytes+prefixBytes
+	hasNumber := h.generation != 0
+	if !isWholeRequest || !validLength || !hasNumber {
 		return frameError("type %d of %d bytes where a small request begins", h.kind, h.length)
 	}
+
+	// Read the request, and the one data frame of its body.
 	call := servedCalls.Get().(*servedCall)
 	err := s.buffer(h.length)
 	if err != nil {
@@ -147,7 +159,9 @@ func (s *sharedServer) receiveCall(ctx context.Context, h header, sum uint32, cl
 		if err != nil {
 			return err
 		}
-		if d.kind != typeData || d.flags&flagEnd == 0 || d.length > sharedBytes || d.generation != h.generation {
+		isWholeBody := d.kind == typeData && d.flags&flagEnd != 0
+		sameCall := d.generation == h.generation
+		if !isWholeBody || !sameCall || d.length > sharedBytes {
 			return frameError("type %d of %d bytes instead of a small body", d.kind, d.length)
 		}
 		if err := s.buffer(d.length); err != nil {
@@ -162,6 +176,7 @@ func (s *sharedServer) receiveCall(ctx context.Context, h header, sum uint32, cl
 	if err != nil {
 		return err
 	}
+
 	if closing {
 		s.refuse(h.generation, h.request, fault.New(fault.Unavailable, "rpc: the server is closing"))
 		return nil
@@ -171,6 +186,8 @@ func (s *sharedServer) receiveCall(ctx context.Context, h header, sum uint32, cl
 		s.refuse(h.generation, h.request, fault.New(fault.Unavailable, "rpc: too many calls"))
 		return nil
 	}
+
+	// Give the call to an idle goroutine, or else to a new one.
 	s.s.calls.Add(1)
 	call.h = h
 	call.span = p.span
@@ -183,7 +200,7 @@ func (s *sharedServer) receiveCall(ctx context.Context, h header, sum uint32, cl
 		call.ctx, call.cancel = context.WithCancel(ctx)
 	}
 	s.mu.Lock()
-	s.calls[h.generation] = call.cancel // the numbers of a client are unique
+	s.calls[h.generation] = call.cancel // a client never uses the number of a call twice
 	s.mu.Unlock()
 	select {
 	case s.next <- call:
@@ -193,7 +210,8 @@ func (s *sharedServer) receiveCall(ctx context.Context, h header, sum uint32, cl
 	return nil
 }
 
-// serveCalls runs a call, and then others.
+// serveCalls runs call, and then the calls from s.next. It returns when s.next is closed, or when
+// enough other goroutines are idle.
 func (s *sharedServer) serveCalls(call *servedCall) {
 	for ok := true; ok; {
 		s.run(call)
@@ -213,7 +231,6 @@ func (s *sharedServer) run(call *servedCall) {
 	c.Op = h.code
 	c.RequestID = h.request
 	c.Reply = c.Reply[:0]
-	c.sent = false
 	c.shared = call
 	call.body.Reset(call.bytes[h.length:])
 	call.data = call.data[:0]
@@ -223,6 +240,7 @@ func (s *sharedServer) run(call *servedCall) {
 	s.mu.Lock()
 	delete(s.calls, h.generation)
 	s.mu.Unlock()
+
 	if err == nil && len(c.Reply) > MaxMessageBytes {
 		err = fault.New(fault.TooLarge, "rpc: the reply has %d bytes: at most %d are allowed", len(c.Reply),
 			MaxMessageBytes)
@@ -241,11 +259,11 @@ func (s *sharedServer) run(call *servedCall) {
 	}
 	call.free()
 	s.s.shared.Add(-1)
-	_ = s.out.end(first) // after an error, the reader ends the other calls
+	_ = s.out.end(first) // a failed write closes the connection, which ends the other calls
 }
 
-// refuse says that no handler saw a call. Call 0 means all calls that the client begins from now
-// on.
+// refuse tells the client that no handler saw the call with the given number. The number 0 stands
+// for all calls that the client begins from now on.
 func (s *sharedServer) refuse(number, request uint64, why error) {
 	if number != 0 {
 		s.s.refused.Add(1)

@@ -82,7 +82,8 @@ func (c countedConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// TestSharedWrites checks that calls which begin during a write are sent together by the next one.
+// TestSharedWrites checks that all calls which begin during a write are sent together by the next
+// write.
 func TestSharedWrites(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "unix", ServerOptions{})
@@ -97,7 +98,7 @@ func TestSharedWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	sc := c.shared.Load()
-	sc.out.write <- struct{}{} // as if a write took long
+	sc.out.write <- struct{}{} // take the lock, as a long write would
 	before := writes.Load()
 	const calls = 100
 	var wg sync.WaitGroup
@@ -108,6 +109,7 @@ func TestSharedWrites(t *testing.T) {
 			}
 		})
 	}
+	// Release the lock when the frames of all calls are in the outbox.
 	const frame = headerBytes + deadlineBytes + 1
 	for n := 0; n < calls*frame; time.Sleep(time.Millisecond) {
 		sc.out.mu.Lock()
@@ -146,7 +148,8 @@ func TestSharedErrors(t *testing.T) {
 		t.Error("the handler sends too much: no error")
 	}
 	<-f.ended
-	// A caller gives up, and its handler learns of it. Other calls go on.
+
+	// When a caller gives up, the context of its handler ends. Other calls go on.
 	ctx, cancel := context.WithCancel(t.Context())
 	other := make(chan error, 1)
 	go func() {
@@ -181,7 +184,8 @@ func TestSharedErrors(t *testing.T) {
 			t.Fatalf("afterwards: %v", err)
 		}
 	}
-	// The service ends.
+
+	// When the service is unregistered, the remaining call loses its connection.
 	f.srv.Unregister(testService)
 	if err := <-other; !errors.Is(err, fault.Unavailable) || notExecuted(err) {
 		t.Errorf("cut off: got %v", err)
@@ -193,8 +197,8 @@ type truncatedReader struct{}
 
 func (*truncatedReader) Read([]byte) (int, error) { return 0, io.ErrUnexpectedEOF }
 
-// TestSharedClose closes a server while many calls run. All of them must end well, or must say that
-// they were not executed.
+// TestSharedClose closes a server while many calls run. Each call must either succeed, or report
+// that it was not executed.
 func TestSharedClose(t *testing.T) {
 	t.Parallel()
 	for range 20 {
@@ -223,8 +227,8 @@ func TestSharedClose(t *testing.T) {
 	}
 }
 
-// TestSharedFrozen calls a server that stops answering. The call ends with a timeout, and the next
-// one tries another connection.
+// TestSharedFrozen calls a server that stops answering. The call must end with a timeout, and the
+// next call must use a new connection.
 func TestSharedFrozen(t *testing.T) {
 	t.Parallel()
 	var conns atomic.Int64

@@ -16,8 +16,9 @@ import (
 	"ostor/internal/testkit/shortdir"
 )
 
-// frozen is a server that stops answering, like a process that was stopped. The kernel still
-// accepts connections. talk answers the first messages.
+// frozen starts a server that stops answering, like a process that got SIGSTOP, for which the
+// kernel still accepts connections. talk handles the messages of each connection before the
+// silence.
 func frozen(t *testing.T, talk func(nc net.Conn)) (addr string) {
 	t.Helper()
 	path := filepath.Join(shortdir.New(t), "s")
@@ -48,7 +49,7 @@ func frozen(t *testing.T, talk func(nc net.Conn)) (addr string) {
 	return "unix:" + path
 }
 
-// welcome answers hellos only.
+// welcome answers the hello of a connection, and nothing else.
 func welcome(nc net.Conn) { welcomeWith(nc, featureUsers) }
 
 func welcomeWith(nc net.Conn, features uint64) {
@@ -62,7 +63,8 @@ func welcomeWith(nc net.Conn, features uint64) {
 	}
 }
 
-// TestServerOfFirstRelease calls a server of 0.1.0. It must get no request.
+// TestServerOfFirstRelease checks that a client sends no request to a server of 0.1.0, and says how
+// to upgrade.
 func TestServerOfFirstRelease(t *testing.T) {
 	t.Parallel()
 	addr := frozen(t, func(nc net.Conn) { welcomeWith(nc, 0) })
@@ -75,7 +77,8 @@ func TestServerOfFirstRelease(t *testing.T) {
 	}
 }
 
-// answerOnce answers a hello and one request without tracing. flags gets the request's flags.
+// answerOnce plays a server without tracing, which answers a hello and one request. It sends the
+// flags of that request to the channel.
 func answerOnce(flags chan<- uint8) func(net.Conn) {
 	return func(nc net.Conn) {
 		welcome(nc)
@@ -113,7 +116,7 @@ func TestFrozenServer(t *testing.T) {
 	}
 	hour, cancel := context.WithTimeout(t.Context(), time.Hour)
 	t.Cleanup(cancel)
-	half := func(nc net.Conn) { // one message of two, then silence
+	half := func(nc net.Conn) { // sends one data message, then falls silent
 		welcome(nc)
 		c := newConn(nc)
 		if _, _, err := c.receive(); err == nil &&
@@ -124,7 +127,7 @@ func TestFrozenServer(t *testing.T) {
 	for _, tc := range []struct {
 		name     string
 		talk     func(net.Conn)
-		executed bool // as far as the client knows
+		executed bool // the client must assume that the call may have been executed
 		call     func(ctx context.Context, c *Client) error
 	}{
 		{"at the hello", func(net.Conn) {}, false, func(ctx context.Context, c *Client) error { return c.Ping(ctx) }},
@@ -155,15 +158,22 @@ func TestFrozenServer(t *testing.T) {
 				t.Parallel()
 				dial := timeout
 				if tc.executed {
-					dial = time.Minute // it is answered
+					dial = time.Minute // this server answers the hello
 				}
 				err := tc.call(ctx, client(tc.talk, dial))
-				for tries := 0; tc.executed && notExecuted(err) && timedOut(err) && tries < 100; tries++ {
-					err = tc.call(ctx,
-						client(tc.talk, dial)) // the machine was too slow to send the hello before the timeout
+				// Retry if the machine was too slow to send the hello before the timeout.
+				for range 100 {
+					missedHello := tc.executed && notExecuted(err) && timedOut(err)
+					if !missedHello {
+						break
+					}
+					err = tc.call(ctx, client(tc.talk, dial))
 				}
-				if !errors.Is(err, fault.Unavailable) || !timedOut(err) && !errors.Is(err, context.DeadlineExceeded) ||
-					notExecuted(err) == tc.executed {
+				isTimeout := timedOut(err) || errors.Is(err, context.DeadlineExceeded)
+				if !errors.Is(err, fault.Unavailable) || !isTimeout {
+					t.Errorf("got %v, want a timeout of the kind fault.Unavailable", err)
+				}
+				if notExecuted(err) == tc.executed {
 					t.Errorf("got %v (not executed: %t)", err, notExecuted(err))
 				}
 			})
@@ -171,9 +181,9 @@ func TestFrozenServer(t *testing.T) {
 	}
 }
 
-// TestAnswerBeforeShortBody calls a handler that answers before it reads the body. While the server
-// read the rest of the body, it once began to watch for the end of the client. Then two goroutines
-// read the next request at the same time, and bufio panicked in one of some hundred test runs.
+// TestAnswerBeforeShortBody calls a handler that answers before it reads the body. Discarding the
+// rest of the body must not leave the watch of the connection armed. Otherwise two goroutines would
+// read the next request at the same time, and bufio could panic.
 func TestAnswerBeforeShortBody(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "unix", ServerOptions{})

@@ -33,9 +33,9 @@ func (b *stalledBody) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// TestSlowUploads lets two users begin many more uploads than there are connections, and stop in
-// the middle. Another upload must not wait for them. The user with most of them loses those that
-// are too many, and the other one none.
+// TestSlowUploads lets two users begin many more uploads than there are connections, and stall them
+// in the middle. A fast upload must not wait for them. Only the user who has the most slow uploads
+// may lose those above the limit.
 func TestSlowUploads(t *testing.T) {
 	t.Parallel()
 	const most, few, extra = 64, 3, 10
@@ -63,7 +63,7 @@ func TestSlowUploads(t *testing.T) {
 	}
 	begin(1, most-few+extra)
 	begin(2, few)
-	for range extra { // the server sees the end of those that are too many
+	for range extra { // wait until the uploads above the limit have ended
 		select {
 		case <-f.bodyErr:
 		case <-time.After(time.Minute):
@@ -82,8 +82,8 @@ func TestSlowUploads(t *testing.T) {
 	}
 }
 
-// TestFullOfSlowUploads fills a server with the slow uploads of a user, through a client that sets
-// them aside. Another client must still get connections, and its user loses no slow upload.
+// TestFullOfSlowUploads fills a server with slow uploads, most of them by user 1. Other clients
+// must still get connections, and only user 1 may lose uploads for them.
 func TestFullOfSlowUploads(t *testing.T) {
 	t.Parallel()
 	const most, others = 24, 5
@@ -124,7 +124,8 @@ func TestFullOfSlowUploads(t *testing.T) {
 	}
 }
 
-// TestSlowUploadEndsOnce asks for places faster than the goroutine of a closed connection wakes up.
+// TestSlowUploadEndsOnce checks that one slow upload makes room only once, even if the goroutine of
+// its closed connection has not woken up yet.
 func TestSlowUploadEndsOnce(t *testing.T) {
 	t.Parallel()
 	near, far := net.Pipe()
@@ -132,12 +133,14 @@ func TestSlowUploadEndsOnce(t *testing.T) {
 	c := &serverConn{conn: &conn{nc: near}}
 	c.starved.Store(time.Now().Add(-2 * slowAfter).UnixMilli())
 	s := &Server{conns: map[*serverConn]struct{}{c: {}}}
-	if first, second := s.endSlowUpload(""), s.endSlowUpload(""); !first || second {
+	first := s.endSlowUpload("")
+	second := s.endSlowUpload("")
+	if !first || second {
 		t.Errorf("one slow upload made room: %t, and again: %t; want true and false", first, second)
 	}
 }
 
-// starved returns how many calls have waited for their bodies for long.
+// stalledUploads returns how many calls at the server have waited long for their bodies.
 func (f *fixture) starved() (n int) {
 	f.srv.mu.Lock()
 	defer f.srv.mu.Unlock()
@@ -149,8 +152,9 @@ func (f *fixture) starved() (n int) {
 	return n
 }
 
-// TestSlowDownloads lets a reader on another host stop. The kernel must not take much of the rest,
-// because hundreds of such readers would keep the server busy.
+// TestSlowDownloads checks that the server sends little to a reader on another host that has
+// stopped reading. If the kernel buffered much, hundreds of such readers would keep the server
+// busy.
 func TestSlowDownloads(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "tcp", ServerOptions{})
@@ -162,6 +166,7 @@ func TestSlowDownloads(t *testing.T) {
 			t.Error("a reader that stops got everything")
 		}
 	})
+	// Wait until the server makes no more progress.
 	for last := int64(-1); last != f.sent.Load() || last == 0; time.Sleep(100 * time.Millisecond) {
 		last = f.sent.Load()
 	}
@@ -172,7 +177,7 @@ func TestSlowDownloads(t *testing.T) {
 	work.Wait()
 }
 
-// stuck takes nothing until its context ends.
+// stuck is a writer that blocks until its context ends.
 type stuck struct{ ctx context.Context }
 
 func (s stuck) Write([]byte) (int, error) {

@@ -45,7 +45,8 @@ func (p *pipes) dial(context.Context, string) (net.Conn, error) {
 	}
 }
 
-// overPipes serves h, and returns a function that makes clients.
+// overPipes starts a server with the handler h on a network in memory. It also returns a function
+// that makes clients of that server.
 func overPipes(t *testing.T, opts ServerOptions, h Handler) (*Server, func(...func(*ClientOptions)) *Client) {
 	t.Helper()
 	s := NewServer(opts)
@@ -78,7 +79,7 @@ func TestAwaitUploads(t *testing.T) {
 	t.Parallel()
 	const limit = 10 * time.Second
 	type upload struct{ begins, takes time.Duration }
-	short := make([]upload, 100) // one of them runs at each moment
+	short := make([]upload, 100) // they overlap, so that some upload runs at every moment
 	for i := range short {
 		short[i] = upload{time.Duration(i) * longUpload / 4, longUpload / 2}
 	}
@@ -103,7 +104,8 @@ func TestAwaitUploads(t *testing.T) {
 				})
 				var calls sync.WaitGroup
 				defer calls.Wait()
-				calls.Go(func() { _, _ = client().Call(t.Context(), opWait, nil, nil) }) // it has no body
+				// A long call without a body is no upload, so AwaitUploads must not wait for it.
+				calls.Go(func() { _, _ = client().Call(t.Context(), opWait, nil, nil) })
 				for _, u := range c.uploads {
 					calls.Go(func() {
 						time.Sleep(u.begins)
@@ -127,8 +129,8 @@ func TestAwaitUploads(t *testing.T) {
 	}
 }
 
-// TestCutCallsAreUnavailable interrupts calls of each type. Their clients must not see the error
-// with which the handler ends.
+// TestCutCallsAreUnavailable closes a server while calls of each type run. Their clients must see a
+// broken connection, and not the error that the cancelled handler returns.
 func TestCutCallsAreUnavailable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -169,15 +171,15 @@ func TestCutCallsAreUnavailable(t *testing.T) {
 	})
 }
 
-// TestStalledHandlers blocks all calls for a minute, while clients give up and try again. The
-// server keeps its bounds, shows that it is alive, and serves afterwards.
+// TestStalledHandlers blocks all handlers for a minute, while clients give up and try again. The
+// server must stay within its limits, show that it is alive, and serve again afterwards.
 func TestStalledHandlers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const places = 16
-		moves := make(chan struct{})
-		s, client := overPipes(t, ServerOptions{MaxConns: places}, func(context.Context, *Call) error {
-			<-moves
+		const maxConns = 16
+		stallEnded := make(chan struct{})
+		s, client := overPipes(t, ServerOptions{MaxConns: maxConns}, func(context.Context, *Call) error {
+			<-stallEnded
 			return nil
 		})
 		agent := client()
@@ -212,12 +214,12 @@ func TestStalledHandlers(t *testing.T) {
 			if err := client().Ping(t.Context()); !errors.Is(err, ErrFull) || !notExecuted(err) {
 				t.Errorf("a ping on a new connection: %v", err)
 			}
-			if n := s.Stats().Calls; n > 2*places {
-				t.Errorf("%d calls run, want at most %d", n, 2*places)
+			if n := s.Stats().Calls; n > 2*maxConns {
+				t.Errorf("%d calls run, want at most %d", n, 2*maxConns)
 			}
 		}
 		gateways.Wait()
-		close(moves)
+		close(stallEnded)
 		time.Sleep(time.Second)
 		if _, err := client().Call(t.Context(), opEcho, nil, nil); err != nil {
 			t.Errorf("a call after the stall: %v", err)

@@ -11,8 +11,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// BenchmarkDetour compares the CPU time of a download between two hosts with that of a bare TLS
-// pipe. Both ends of both are in this process, and the two take turns.
+// BenchmarkDetour compares the CPU time of a download over rpc with the CPU time of the same
+// download over a bare TLS connection. All clients and servers run in this process, and the two
+// kinds of download alternate.
 func BenchmarkDetour(b *testing.B) {
 	for _, size := range []int{256 << 10, 1 << 20, 16 << 20} {
 		b.Run(fmt.Sprint(size>>10, "KiB"), func(b *testing.B) {
@@ -46,7 +47,8 @@ func ourDownload(b *testing.B, config *tls.Config, size int) func() {
 	}
 }
 
-// bareDownload returns a download from a server that answers each byte with size bytes.
+// bareDownload returns a function that downloads size bytes over a bare TLS connection. Its server
+// answers each byte that it reads with size bytes.
 func bareDownload(b *testing.B, config *tls.Config, size int) func() {
 	l, err := tls.Listen("tcp", "127.0.0.1:0", config)
 	must.Succeed(b, err)

@@ -23,12 +23,13 @@ import (
 
 func TestTLS(t *testing.T) {
 	t.Parallel()
-	ours, others := rpctest.NewAuthority(t), rpctest.NewAuthority(t)
+	ours := rpctest.NewAuthority(t)
+	others := rpctest.NewAuthority(t)
 	f := newFixture(t, "tcp", ServerOptions{TLS: ours.Config(t)})
 	c := f.client(t, func(o *ClientOptions) { o.TLS = ours.Config(t) })
 	data := bytes.Repeat([]byte("tls"), 400_000)
-	if got, err := c.Upload(t.Context(), opSum, nil, bytes.NewReader(data), int64(len(data)), nil); err != nil ||
-		string(got) != fmt.Sprintf("%d %x", len(data), sha256.Sum256(data)) {
+	got, err := c.Upload(t.Context(), opSum, nil, bytes.NewReader(data), int64(len(data)), nil)
+	if err != nil || string(got) != fmt.Sprintf("%d %x", len(data), sha256.Sum256(data)) {
 		t.Errorf("upload: got %q, %v", got, err)
 	}
 	var n counter
@@ -38,11 +39,13 @@ func TestTLS(t *testing.T) {
 	if _, err := c.Upload(t.Context(), opEarly, nil, zeroReader{}, -1, nil); !errors.Is(err, fault.NoSpace) {
 		t.Errorf("early answer: got %v", err)
 	}
+
+	// No call may get through unless both sides trust each other.
 	before := f.srv.Stats().Calls
 	none := ours.Config(t)
 	none.Certificates = nil
 	wrong := others.Config(t)
-	wrong.RootCAs = ours.Pool // the server trusts the client, but the client does not trust the server
+	wrong.RootCAs = ours.Pool // the client trusts the server, but the server does not trust the client
 	for name, cfg := range map[string]*tls.Config{"no TLS": nil, "no certificate": none,
 		"certificate of another CA": wrong, "does not trust the server": others.Config(t)} {
 		c := f.client(t, func(o *ClientOptions) { o.TLS = cfg })
@@ -73,7 +76,8 @@ func TestCertificatesOfOthers(t *testing.T) {
 		if err := f.client(t, func(o *ClientOptions) { o.TLS = other }).Ping(t.Context()); err == nil {
 			t.Errorf("a server accepts a client with the certificate of %s", name)
 		}
-		// This server has its certificate accepted only if the client does not look at its role.
+		// The certificate of this server is valid, so only the check of its role can make a client
+		// refuse it.
 		l, err := tls.Listen("tcp", "127.0.0.1:0", other)
 		if err != nil {
 			t.Fatal(err)
@@ -134,8 +138,8 @@ func TestModeOfSockets(t *testing.T) {
 	}
 }
 
-// TestSilentStrangers opens more connections than the server has places, and says nothing. A client
-// with a certificate must still be served.
+// TestSilentStrangers opens more connections than may be in the TLS handshake, and sends nothing on
+// them. A client with a certificate must still be served.
 func TestSilentStrangers(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "tcp", ServerOptions{MaxConns: 8})
@@ -157,8 +161,8 @@ func TestSilentStrangers(t *testing.T) {
 	}
 }
 
-// TestPlacesOfOneAddress opens connections with a certificate that never say which service they
-// want. The server must keep places for other addresses, and close the silent ones soon.
+// TestPlacesOfOneAddress opens many connections with a valid certificate that never send a hello.
+// The server must keep room for other addresses, and close the silent connections soon.
 func TestPlacesOfOneAddress(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "tcp", ServerOptions{MaxConns: 100, HelloTimeout: 3 * time.Second})
@@ -203,7 +207,7 @@ func TestTooManyFiles(t *testing.T) {
 	}
 	defer func() { _ = nc.Close() }()
 	close(full)
-	_ = nc.SetReadDeadline(time.Now().Add(3 * time.Second)) // less than the time for a handshake
+	_ = nc.SetReadDeadline(time.Now().Add(3 * time.Second)) // shorter than the server's HelloTimeout
 	if _, err := nc.Read(make([]byte, 1)); err == nil || timedOut(err) {
 		t.Errorf("the stranger keeps its file: %v", err)
 	}
@@ -212,7 +216,7 @@ func TestTooManyFiles(t *testing.T) {
 	}
 }
 
-// fullListener accepts one connection. Then it has no more files until that was closed.
+// fullListener fails its second Accept with EMFILE, as soon as full is closed.
 type fullListener struct {
 	net.Listener
 	full  chan struct{}

@@ -13,7 +13,8 @@ func TestTrace(t *testing.T) {
 	t.Parallel()
 	both(t, func(t *testing.T, network string) {
 		collector := tracetest.New(t)
-		there, here := collector.Tracer("there"), collector.Tracer("here")
+		there := collector.Tracer("there")
+		here := collector.Tracer("here")
 		f := newFixture(t, network, ServerOptions{Tracer: there})
 		ctx, request := here.Request(t.Context(), nil)
 		for _, c := range []*Client{f.client(t), f.sharing(t)} {
@@ -55,7 +56,7 @@ func TestTrace(t *testing.T) {
 	})
 }
 
-// TestServerWithoutTraces makes a traced call to a server that does not want to know of traces.
+// TestServerWithoutTraces checks that a traced call sends no span to a server without tracing.
 func TestServerWithoutTraces(t *testing.T) {
 	t.Parallel()
 	flags := make(chan uint8, 1)

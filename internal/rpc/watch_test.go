@@ -12,9 +12,8 @@ import (
 )
 
 // TestNoWatchAfterAnswer calls a handler that answers before it has read its body. The server
-// reads the rest, and the connection is used again. No goroutine may watch the connection during
-// that time. When one did, two goroutines read the same connection, and a run of integration/sim
-// panicked.
+// discards the rest of the body, and the connection is used again. No goroutine may watch the
+// connection between the calls, because two goroutines would then read from it at the same time.
 func TestNoWatchAfterAnswer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -31,7 +31,7 @@ const scheme = "ostor"
 // URI returns the alternative name for the certificates with this role.
 func (r Role) URI() *url.URL { return &url.URL{Scheme: scheme, Opaque: string(r)} }
 
-// Of returns the role of a valid certificate, "" if it has none.
+// Of returns the role of a valid certificate, or "" if it has none.
 func Of(cert *x509.Certificate) Role {
 	for _, u := range cert.URIs {
 		if r, ok := strings.CutPrefix(u.String(), scheme+":"); ok {
@@ -57,7 +57,7 @@ func Check(cert *x509.Certificate, r Role) error {
 		"use: make another one as docs/reference/cluster.md says in \"Certificates\"", cert.Subject, r.URI())
 }
 
-// Require returns cfg with the rule that the certificate of the other side has the role r.
+// Require returns a copy of cfg that also demands the role r in the certificate of the other side.
 func Require(cfg *tls.Config, r Role) *tls.Config {
 	cfg = cfg.Clone()
 	cfg.VerifyConnection = func(s tls.ConnectionState) error {

@@ -39,8 +39,11 @@ func TestOf(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", tc.name, got, tc.want)
 		}
 		err := Check(&tc.cert, Host)
-		if tc.want == Host && err != nil || tc.want != Host && !errors.Is(err, fault.Denied) {
+		if tc.want == Host && err != nil {
 			t.Errorf("%s: %v", tc.name, err)
+		}
+		if tc.want != Host && !errors.Is(err, fault.Denied) {
+			t.Errorf("%s: got %v, want fault.Denied", tc.name, err)
 		}
 		if err != nil && !strings.Contains(err.Error(), "URI:ostor:host") {
 			t.Errorf("%s: the error does not say what is missing: %v", tc.name, err)

@@ -44,14 +44,14 @@ func NewAuthority(t testing.TB) *Authority {
 	return a
 }
 
-// Config returns the TLS configuration of a service on 127.0.0.1 and of its clients. Its
-// certificate comes from a, and it trusts only certificates from a.
+// Config returns the TLS configuration of a service on 127.0.0.1 and of its clients. This authority
+// signs its certificate, and is the only authority that it trusts.
 func (a *Authority) Config(t testing.TB) *tls.Config {
 	t.Helper()
 	return a.ConfigFor(t, role.Host.URI())
 }
 
-// ConfigFor is Config with other URIs than a host's URI in the certificate.
+// ConfigFor is like Config, but the certificate has the given URIs instead of the URI of a host.
 func (a *Authority) ConfigFor(t testing.TB, uris ...*url.URL) *tls.Config {
 	t.Helper()
 	key := newKey(t)
@@ -59,11 +59,10 @@ func (a *Authority) ConfigFor(t testing.TB, uris ...*url.URL) *tls.Config {
 		SerialNumber: big.NewInt(2),
 		IPAddresses:  []net.IP{net.IPv4(127, 0, 0, 1)},
 		URIs:         uris,
-		NotBefore: time.Now().
-			Add(-time.Hour),
-		NotAfter:    time.Now().Add(time.Hour),
-		KeyUsage:    x509.KeyUsageDigitalSignature,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
+		NotBefore:    time.Now().Add(-time.Hour),
+		NotAfter:     time.Now().Add(time.Hour),
+		KeyUsage:     x509.KeyUsageDigitalSignature,
+		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
 	}
 	der, err := x509.CreateCertificate(rand.Reader, tmpl, a.cert, &key.PublicKey, a.key)
 	if err != nil {

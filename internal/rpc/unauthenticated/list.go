@@ -1,6 +1,6 @@
-// Package unauthenticated limits the connections of clients that have not shown who they are. There
-// is room for a few, and each client has little time. So strangers cannot keep members of the
-// cluster out.
+// Package unauthenticated limits the connections of clients that have not shown who they are. Only
+// a few such connections may exist, and each only for a short time. So strangers cannot keep the
+// hosts of the cluster out.
 package unauthenticated
 
 import (
@@ -13,7 +13,7 @@ import (
 // List has the unauthenticated connections of a server. It is safe for concurrent use.
 type List struct {
 	max  int
-	time time.Duration
+	time time.Duration // how long a connection may stay unauthenticated
 
 	mu   sync.Mutex
 	list []*entry // the oldest first
@@ -21,15 +21,16 @@ type List struct {
 
 type entry struct {
 	conn net.Conn
-	from string // IP address
-	left *time.Timer
+	from string      // IP address
+	left *time.Timer // closes conn at the timeout
 }
 
-// New returns a list for up to places connections. It closes each of them after limit.
+// New returns a list for up to capacity connections. It closes each connection that is still in the
+// list after limit.
 func New(capacity int, limit time.Duration) *List { return &List{max: capacity, time: limit} }
 
-// Enter gives a connection a place. When there is none, it makes one with CloseOne. The caller
-// calls leave when the client has authenticated, or the connection has ended.
+// Enter adds a connection to the list. If the list is full, it first makes room as CloseOne does.
+// The caller calls leave when the client has authenticated, or the connection has ended.
 func (g *List) Enter(c net.Conn) (leave func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -45,8 +46,8 @@ func (g *List) Enter(c net.Conn) (leave func()) {
 	}
 }
 
-// CloseOne closes the oldest connection of the address that has most. So strangers only take places
-// away from themselves. It returns false if there is none.
+// CloseOne closes the oldest connection of the address that has the most connections. So a stranger
+// who opens many loses only their own. It returns false if the list is empty.
 func (g *List) CloseOne() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// conn is a connection from an address that notes when it is closed.
+// conn is a fake connection from the address 10.0.0.from. It records whether it was closed.
 type conn struct {
 	net.Conn
 	from   byte
