@@ -61,7 +61,7 @@ func (ls *Links) Fail(server uint64, fail bool) {
 	ls.failed[cluster.NewServiceID(cluster.TypeObject, server)] = fail
 }
 
-// BeforeDelete lets every later call that deletes objects begin with fn.
+// BeforeDelete makes every later call that deletes objects run fn first.
 func (ls *Links) BeforeDelete(fn func()) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()

@@ -31,10 +31,15 @@ func (n *Names) Keys() (keys []string) {
 	return keys
 }
 
-// Find returns a version. Without v and null it returns the current version.
+// Find returns the null version of a key if null is set, the current version if v is zero, and
+// otherwise the version v.
 func (n *Names) Find(key string, v cluster.VersionID, null bool) (cluster.Entry, bool) {
-	for i, e := range n.keys[key] {
-		if null && e.Null || !null && (v == e.Version || v.IsZero() && i == 0) {
+	for _, e := range n.keys[key] {
+		matches := v.IsZero() || v == e.Version // the current version comes first
+		if null {
+			matches = e.Null
+		}
+		if matches {
 			return e, true
 		}
 	}
@@ -97,7 +102,10 @@ func (n *Names) Delete(r cluster.DeleteEntryRequest,
 	marker cluster.VersionID) (d cluster.Deleted, removed *cluster.Entry) {
 	cur, found := n.Find(r.Key, r.Version, r.Null)
 	byVersion := !r.Version.IsZero() || r.Null
-	if byVersion || r.Versioning == cluster.Unversioned && (!found || cur.Null) {
+	// An unversioned bucket needs no delete marker, unless the current version has an id.
+	currentHasID := found && !cur.Null
+	needsNoMarker := r.Versioning == cluster.Unversioned && !currentHasID
+	if byVersion || needsNoMarker {
 		if !found {
 			return d, nil
 		}
@@ -136,6 +144,18 @@ func commonPrefix(name, prefix, delimiter string) string {
 	return ""
 }
 
+// appendPrefix adds the common prefix cp to a listing that begins after marker. It leaves cp out if
+// the listing has it already, or if it belongs to an earlier page.
+func appendPrefix(items []item, cp, marker string) []item {
+	if cp <= marker || strings.HasPrefix(marker, cp) {
+		return items
+	}
+	if len(items) > 0 && items[len(items)-1].name == cp {
+		return items
+	}
+	return append(items, item{name: cp, prefix: true})
+}
+
 // page returns the first page of items.
 func page(items []item, limit int) (p cluster.ListPage) {
 	if limit == 0 {
@@ -168,13 +188,10 @@ func (n *Names) List(r cluster.ListRequest) cluster.ListPage {
 		if e.DeleteMarker || !strings.HasPrefix(k, r.Prefix) {
 			continue
 		}
-		cp := commonPrefix(k, r.Prefix, r.Delimiter)
-		switch {
-		case cp == "" && k > r.After:
+		if cp := commonPrefix(k, r.Prefix, r.Delimiter); cp != "" {
+			items = appendPrefix(items, cp, r.After)
+		} else if k > r.After {
 			items = append(items, item{name: k, entry: e})
-		case cp != "" && cp > r.After && !strings.HasPrefix(r.After, cp) &&
-			(len(items) == 0 || items[len(items)-1].name != cp):
-			items = append(items, item{name: cp, prefix: true})
 		}
 	}
 	p := page(items, r.Limit)
@@ -190,15 +207,12 @@ func (n *Names) ListVersions(r cluster.ListVersionsRequest) cluster.ListPage {
 			continue
 		}
 		if cp := commonPrefix(k, r.Prefix, r.Delimiter); cp != "" {
-			if cp > r.KeyMarker && !strings.HasPrefix(r.KeyMarker, cp) &&
-				(len(items) == 0 || items[len(items)-1].name != cp) {
-				items = append(items, item{name: cp, prefix: true})
-			}
+			items = appendPrefix(items, cp, r.KeyMarker)
 			continue
 		}
 		for _, e := range n.keys[k] {
-			if k > r.KeyMarker ||
-				k == r.KeyMarker && !r.VersionMarker.IsZero() && e.Version.Compare(r.VersionMarker) < 0 {
+			olderThanMarker := k == r.KeyMarker && !r.VersionMarker.IsZero() && e.Version.Compare(r.VersionMarker) < 0
+			if k > r.KeyMarker || olderThanMarker {
 				items = append(items, item{name: k, entry: e})
 			}
 		}

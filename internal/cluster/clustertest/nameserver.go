@@ -18,10 +18,11 @@ import (
 // NameServerSetup is a new name server without buckets.
 type NameServerSetup struct {
 	Server cluster.NameServer
-	Links  *Links // its object servers
-	// Collect expires guards and collects garbage that is due. There must be no delay for garbage.
-	// Advance moves the clock of the server. Tests that need them are skipped if they are nil.
+	Links  *Links // the object servers of the name server
+	// Collect expires guards and collects the garbage that is due. The server must be set up
+	// without a delay for garbage. If Collect is nil, the checks that need it are skipped.
 	Collect func(ctx context.Context) error
+	// Advance moves the clock of the server. If it is nil, the tests that need it are skipped.
 	Advance func(d time.Duration)
 }
 
@@ -87,6 +88,7 @@ func NameServer(t *testing.T, open func(t *testing.T) NameServerSetup) {
 	}
 }
 
+// suite is one subtest, with its own name server and the id of a bucket.
 type suite struct {
 	*testing.T
 	NameServerSetup
@@ -97,6 +99,7 @@ type suite struct {
 
 var day = time.Date(2024, 2, 29, 12, 30, 15, 123e6, time.UTC)
 
+// no ends the test if there is an error.
 func (s *suite) no(err error) {
 	s.Helper()
 	if err != nil {
@@ -104,6 +107,7 @@ func (s *suite) no(err error) {
 	}
 }
 
+// want ends the test unless err has the given kind.
 func (s *suite) want(err error, kind fault.Kind) {
 	s.Helper()
 	if !errors.Is(err, kind) {
@@ -175,7 +179,8 @@ func (s *suite) delete(key string, v cluster.Versioning) cluster.Deleted {
 	return d
 }
 
-// collected collects garbage and checks that only the links in kept remain.
+// collected collects garbage. Then it checks that, of the links in all, exactly those in kept
+// remain.
 func (s *suite) collected(all []cluster.Link, kept ...cluster.Link) {
 	s.Helper()
 	if s.Collect == nil {
@@ -214,6 +219,7 @@ func testBuckets(s *suite) {
 	s.no(err)
 	equal(s, got, b)
 
+	// since calls GetBucketSince with id and epoch, and expects the results same and want.
 	since := func(id cluster.BucketID, epoch cluster.Epoch, same bool, want cluster.Bucket) {
 		s.Helper()
 		got, ok, err := s.ns.GetBucketSince(s.ctx, "photos", id, epoch)
@@ -223,7 +229,7 @@ func testBuckets(s *suite) {
 	}
 	since(b.ID, b.Epoch, true, cluster.Bucket{})
 	since(b.ID, b.Epoch-1, false, b)
-	since(b.ID+1, b.Epoch, false, b) // a deleted bucket of the same name
+	since(b.ID+1, b.Epoch, false, b) // the caller knows a deleted bucket of the same name
 	_, _, err = s.ns.GetBucketSince(s.ctx, "none", b.ID, b.Epoch)
 	s.want(err, fault.NoBucket)
 
@@ -297,7 +303,8 @@ func testBucketPages(s *suite) {
 		for _, prefix := range []string{"", "b1", "c"} {
 			var got, want []string
 			for i, n := range names {
-				if strings.HasPrefix(n, prefix) && (owner == 0 || owner == cluster.UserID(1+i%2)) {
+				ownerMatches := owner == 0 || owner == cluster.UserID(1+i%2)
+				if strings.HasPrefix(n, prefix) && ownerMatches {
 					want = append(want, n)
 				}
 			}
@@ -326,10 +333,12 @@ func testBucketPages(s *suite) {
 	}
 }
 
+// testSeal checks that only an empty bucket can be sealed, that a seal refuses all calls and aborts
+// the uploads, and that the bucket works again after UnsealBucket.
 func testSeal(s *suite) {
 	e := s.create("a", cluster.Unversioned)
 	s.want(s.ns.SealBucket(s.ctx, s.bucket, 3, false), fault.NotEmpty)
-	s.delete("a", cluster.VersioningEnabled) // a delete marker counts
+	s.delete("a", cluster.VersioningEnabled) // a delete marker also keeps the bucket from being empty
 	s.want(s.ns.SealBucket(s.ctx, s.bucket, 3, false), fault.NotEmpty)
 	p, err := s.ns.ListVersions(s.ctx, cluster.ListVersionsRequest{Bucket: s.bucket})
 	s.no(err)
@@ -343,18 +352,20 @@ func testSeal(s *suite) {
 		)
 		s.no(err)
 	}
+
+	// The bucket is empty now. A running upload and a running write do not prevent the seal.
 	id := cluster.NewUploadID()
 	s.no(s.ns.CreateUpload(s.ctx, s.bucket, cluster.Upload{ID: id, Key: "up", Initiated: day}))
 	part := s.guarded("up")
-	s.no(
-		s.ns.PutPart(s.ctx, s.bucket, "up", id,
-			cluster.Part{Number: 1, Size: 1, Content: part, ETag: "e", Modified: day}),
-	)
+	s.no(s.ns.PutPart(s.ctx, s.bucket, "up", id,
+		cluster.Part{Number: 1, Size: 1, Content: part, ETag: "e", Modified: day}))
 	late := s.guarded("late")
 	s.no(s.ns.SealBucket(s.ctx, s.bucket, 3, false))
 	s.no(s.ns.SealBucket(s.ctx, s.bucket, 3, false))
 	s.closed("up", id, late)
 	s.collected([]cluster.Link{e.Content, part, late}, late)
+
+	// After UnsealBucket the old upload stays aborted, but new objects and uploads survive.
 	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 3))
 	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 3))
 	_, err = s.ns.GetUpload(s.ctx, s.bucket, "up", id)
@@ -443,6 +454,7 @@ func (s *suite) closed(key string, id cluster.UploadID, guarded cluster.Link) {
 	}
 }
 
+// testSealForce checks that a forced seal turns all versions and uploads of a bucket into garbage.
 func testSealForce(s *suite) {
 	var all []cluster.Link
 	for i := range 40 {
@@ -474,7 +486,7 @@ func testCloseBucket(s *suite) {
 	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 3))
 	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 4))
 	s.collected(nil)
-	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 3)) // the later hold stays
+	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 3)) // the bucket stays closed for epoch 4
 	_, err := s.ns.GetUpload(s.ctx, s.bucket, "up", id)
 	s.want(err, fault.NoBucket)
 	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 4))
@@ -485,25 +497,29 @@ func testCloseBucket(s *suite) {
 
 	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 5))
 	s.no(s.ns.SealBucket(s.ctx, s.bucket, 0, false))
-	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 5)) // a late one
+	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 5)) // a late call must not weaken the seal
 	s.collected([]cluster.Link{parts[0].Content, parts[1].Content})
 	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 5))
 	s.create("a", cluster.Unversioned)
 	s.want(s.ns.HoldBucket(s.ctx, s.bucket, 6), fault.NotEmpty)
 }
 
-// testSealEpochs seals and unseals a bucket in the wrong order, as two gateways may do that know
-// different epochs. A late call must neither close a bucket for ever nor open one that is being
+// testSealEpochs seals and unseals a bucket in the wrong order, as two gateways that know different
+// epochs may do. A late call must neither close a bucket for ever, nor open a bucket that is being
 // deleted.
 func testSealEpochs(s *suite) {
 	isOpen := func(want bool) {
 		s.Helper()
 		_, err := s.ns.List(s.ctx, cluster.ListRequest{Bucket: s.bucket})
-		if got := err == nil; got != want || !got && !errors.Is(err, fault.NoBucket) {
+		asWanted := err == nil
+		if !want {
+			asWanted = errors.Is(err, fault.NoBucket)
+		}
+		if !asWanted {
 			s.Errorf("got %v; want an open bucket: %v", err, want)
 		}
 	}
-	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 3)) // a deletion that stopped before it sealed the bucket here
+	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 3)) // undoes a deletion whose seal has not arrived yet
 	s.want(s.ns.SealBucket(s.ctx, s.bucket, 3, false), fault.Stale)
 	s.want(s.ns.SealBucket(s.ctx, s.bucket, 2, true), fault.Stale)
 	isOpen(true)
@@ -524,6 +540,7 @@ func testSealEpochs(s *suite) {
 	isOpen(true)
 }
 
+// testConditionRace lets many writers create the same key with IfNoneMatch. Exactly one must win.
 func testConditionRace(s *suite) {
 	const n = 16
 	var wg sync.WaitGroup

@@ -29,7 +29,7 @@ func testChanges(s *suite) {
 		return more
 	}
 
-	// 1. Every change with a note is there, and no other one.
+	// 1. The list has every change that was made with a note, and no other change.
 	const key = "dir/\x00k"
 	s.create(key, cluster.Unversioned)
 	made, err := s.ns.CreateEntry(s.ctx, cluster.CreateEntryRequest{
@@ -54,7 +54,7 @@ func testChanges(s *suite) {
 	s.no(s.ns.PutPart(s.ctx, s.bucket, key, upload.ID,
 		cluster.Part{Number: 1, Size: 3, Content: s.guarded(key), ETag: "p", Modified: day}))
 	var completed cluster.Entry
-	for range 2 { // the second time it has been completed
+	for range 2 { // the second call only repeats the first, and adds no change
 		completed, err = s.ns.CompleteUpload(s.ctx, cluster.CompleteUploadRequest{
 			Bucket: s.bucket, Versioning: cluster.VersioningSuspended, Key: key, ID: upload.ID, Modified: day,
 			ETag: "parts-1", Parts: []cluster.CompletePart{{Number: 1, ETag: "p"}}, Notes: notes("complete")})
@@ -63,7 +63,8 @@ func testChanges(s *suite) {
 	all := take(key)
 	var got []cluster.Change
 	for i, c := range all {
-		if c.Time.IsZero() || i > 0 && c.ID.Compare(all[i-1].ID) <= 0 {
+		inOrder := i == 0 || c.ID.Compare(all[i-1].ID) > 0
+		if c.Time.IsZero() || !inOrder {
 			s.Errorf("change %d has id %s and time %s", i, c.ID, c.Time)
 		}
 		c.ID = cluster.VersionID{}
@@ -80,11 +81,12 @@ func testChanges(s *suite) {
 		of(cluster.ChangeRemoved, made, "remove"), of(cluster.ChangeCreated, completed, "complete"),
 	})
 
-	// 2. Nobody else gets them until they are finished. Those with a note stay.
+	// 2. No other reader gets the changes until they are finished. A change that is finished with a
+	//    note stays in the list.
 	if again := take(key); len(again) > 0 {
 		s.Errorf("two readers have taken the same %d changes", len(again))
 	}
-	if s.Advance != nil { // a reader that needs longer keeps the key
+	if s.Advance != nil { // a reader that needs longer can renew its claim on the key
 		for range 3 {
 			s.Advance(cluster.TakenFor * 2 / 3)
 			finish(key)
@@ -105,7 +107,7 @@ func testChanges(s *suite) {
 	}
 	equal(s, len(take(key)), 0)
 
-	// 3. Without a key, each key comes once.
+	// 3. A reader that names no key gets each key once.
 	if s.Advance != nil {
 		want := map[string]bool{}
 		for i := range 5 {
@@ -115,7 +117,7 @@ func testChanges(s *suite) {
 				cluster.CreateEntryRequest{Bucket: s.bucket, Entry: s.entry(name), Notes: notes("swept")})
 			s.no(err)
 		}
-		for range 2 { // a reader that finishes nothing, and one that comes after it
+		for range 2 { // the first reader finishes nothing, so the second gets the same keys
 			s.Advance(cluster.TakenFor)
 			for range want {
 				found := take("")

@@ -21,12 +21,13 @@ func testEmbedded(s *suite) {
 		r := cluster.CreateEntryRequest{Bucket: s.bucket, Versioning: v, Entry: e}
 		got, err := s.ns.CreateEmbedded(s.ctx, r, sent)
 		s.no(err)
-		clear(sent) // the name server must have a copy
+		clear(sent) // the name server must have made its own copy
 		if !got.Content.Embedded() {
 			s.Fatalf("%q has the content %v, which is not embedded", key, got.Content)
 		}
 		return got
 	}
+	// reads checks that ReadEntry returns want and data, and that Lookup returns want.
 	reads := func(want cluster.Entry, data []byte) {
 		s.Helper()
 		r := cluster.LookupRequest{Bucket: s.bucket, Key: want.Key, Version: want.Version}
@@ -41,7 +42,8 @@ func testEmbedded(s *suite) {
 		equal(s, e, want)
 	}
 
-	// 1. Versions keep their own bytes, also when their attributes change or others are removed.
+	// 1. Versions keep their own bytes, even when their attributes change or other versions are
+	//    removed.
 	var all []cluster.Entry
 	data := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, 1+i*cluster.MaxEmbeddedBytes/4) }
 	for i := range 4 {
@@ -59,7 +61,8 @@ func testEmbedded(s *suite) {
 			LookupRequest: cluster.LookupRequest{Bucket: s.bucket, Key: "k", Version: all[i].Version}})
 		s.no(err)
 	}
-	all[2].Latest, all[1].Latest = true, false
+	all[2].Latest = true
+	all[1].Latest = false
 	reads(all[1], data(1))
 	reads(all[2], data(2))
 
@@ -72,7 +75,7 @@ func testEmbedded(s *suite) {
 	reads(small, []byte("again"))
 	s.collected([]cluster.Link{large.Content})
 
-	// 3. Wrong sizes are refused.
+	// 3. The server refuses data that is empty, too large, or of another length than Size.
 	for _, n := range []int{0, 4, 6, cluster.MaxEmbeddedBytes + 1} {
 		e := cluster.Entry{Key: fmt.Sprint(n), Modified: day, Size: int64(n)}
 		if n == 4 || n == 6 {
@@ -91,7 +94,7 @@ func testEmbedded(s *suite) {
 		Modified: day, Size: 5, Encrypted: true}}, make([]byte, 5))
 	s.want(err, fault.Invalid)
 
-	// 5. A deleted bucket takes its embedded objects with it.
+	// 5. The deletion of a bucket removes its embedded objects.
 	s.no(s.ns.SealBucket(s.ctx, s.bucket, 1, true))
 	s.collected(nil)
 	_, _, err = s.ns.ReadEntry(s.ctx, cluster.LookupRequest{Bucket: s.bucket, Key: "other"})

@@ -8,7 +8,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// imported returns an entry that had an id in another store, some seconds after day.
+// imported returns an entry that had the given id in another store. It was written there the given
+// number of seconds after the time day.
 func (s *suite) imported(key, id string, seconds int) cluster.Entry {
 	e := s.entry(key)
 	e.Modified = day.Add(time.Duration(seconds) * time.Second)
@@ -21,8 +22,9 @@ func (s *suite) importEntry(e cluster.Entry) (cluster.Entry, error) {
 		Bucket: s.bucket, Versioning: cluster.VersioningEnabled, Entry: e})
 }
 
-// versions returns the ids that clients see for the versions of a key, from new to old. It checks
-// that each one can be found by its id.
+// versions returns the ids that clients see for the versions of a key, from new to old. "null"
+// stands for the null version, and "here" for any other version that was not imported. It checks
+// that each version can be found by its id.
 func (s *suite) versions(key string) (ids []string) {
 	s.Helper()
 	page, err := s.ns.ListVersions(s.ctx, cluster.ListVersionsRequest{Bucket: s.bucket, Prefix: key})
@@ -57,13 +59,14 @@ func (s *suite) versions(key string) (ids []string) {
 	return ids
 }
 
-// testImported imports versions in any order, and again.
+// testImported imports the versions of a key out of order, and some of them twice.
 func testImported(s *suite) {
-	const ostor = "0000000000000fff0000000000000001" // of another ostor cluster
+	const ostor = "0000000000000fff0000000000000001" // a version id of another ostor cluster
 	marker := cluster.Entry{Key: "k", DeleteMarker: true, Owner: 7, Modified: day,
 		Attrs: []cluster.Attribute{cluster.Imported{ID: "marker", Order: day.Add(3 * time.Second)}.Attribute()}}
 
-	// 1. They have the order of their times. Equal times have the order of arrival.
+	// 1. Imported versions are sorted by their times. Versions with equal times keep the order of
+	//    their arrival.
 	s.create("k", cluster.VersioningEnabled)
 	var links []cluster.Link
 	for _, e := range []cluster.Entry{
@@ -80,7 +83,7 @@ func testImported(s *suite) {
 	order := []string{"here", ostor, "four", "marker", "two", "one-c", "one-b", "one"}
 	equal(s, s.versions("k"), order)
 
-	// 2. The same version again changes nothing, and its guard stays.
+	// 2. A second import of a version changes nothing, and does not end the guard of its content.
 	again := s.imported("k", "one", 9)
 	s.want(get(s.importEntry(again)), fault.Exists)
 	s.want(get(s.importEntry(marker)), fault.Exists)
@@ -90,7 +93,7 @@ func testImported(s *suite) {
 	again.Attrs = nil
 	s.no(get(s.importEntry(again)))
 
-	// 3. A version that is written later is the current one, and its id is above all others.
+	// 3. A version that is written later becomes the current one. Its id is above all imported ids.
 	e := s.create("k", cluster.VersioningEnabled)
 	if e.Version.Generation <= 0xfff {
 		s.Errorf("%s could be the id of an imported version", e.Version)
@@ -120,7 +123,7 @@ func testImported(s *suite) {
 	s.want(get(s.ns.Lookup(s.ctx, at)), fault.NotFound)
 	s.collected([]cluster.Link{links[1], links[6]})
 
-	// 5. Without a version that was written here, the newest imported one is current.
+	// 5. If no version of a key was written here, the newest imported version is the current one.
 	for i, id := range []string{"b", "a", "c"} {
 		made, err := s.importEntry(s.imported("l", id, []int{2, 1, 3}[i]))
 		s.no(err)
@@ -130,6 +133,7 @@ func testImported(s *suite) {
 	}
 	equal(s, s.versions("l"), []string{"c", "b", "a"})
 
+	// 6. These are invalid: a lookup by two ids, the id NoVersion, and a time before 1970.
 	at.Version = e.Version
 	s.want(get(s.ns.Lookup(s.ctx, at)), fault.Invalid)
 	s.want(get(s.importEntry(s.imported("k", cluster.NoVersion.String(), 1))), fault.Invalid)
@@ -137,7 +141,7 @@ func testImported(s *suite) {
 	s.want(get(s.importEntry(old)), fault.Invalid)
 }
 
-// testImportedNull imports null versions. A key has one of them.
+// testImportedNull imports several null versions of a key. The key must never have more than one.
 func testImportedNull(s *suite) {
 	for _, id := range []string{"a", "c"} {
 		s.no(get(s.importEntry(s.imported("k", id, int(id[0]-'a')))))
@@ -149,11 +153,12 @@ func testImportedNull(s *suite) {
 	}
 	equal(s, s.versions("k"), []string{"c", "null", "a"})
 
-	// 1. The same one, and an older one, change nothing. A newer one replaces it.
+	// 1. Importing the same null version or an older one changes nothing. A newer one replaces it.
 	s.want(get(s.importEntry(s.imported("k", "", 1))), fault.Exists)
 	s.want(get(s.importEntry(s.imported("k", "", 0))), fault.Exists)
 	equal(s, s.versions("k"), []string{"c", "null", "a"})
-	other := s.imported("k", "", 1) // was written in the same second, which is all that some stores say
+	// Some stores report only whole seconds, so another version can have the same time.
+	other := s.imported("k", "", 1)
 	other.ETag = "00000000000000000000000000000000"
 	s.no(get(s.importEntry(other)))
 	equal(s, s.versions("k"), []string{"c", "null", "a"})
@@ -166,7 +171,7 @@ func testImportedNull(s *suite) {
 	equal(s, s.versions("k"), []string{"null", "e", "c", "a"})
 	s.collected([]cluster.Link{made.Content, other.Content})
 
-	// 2. One that was written here stays.
+	// 2. An import never replaces a null version that was written here.
 	here := s.create("k", cluster.Unversioned)
 	s.want(get(s.importEntry(s.imported("k", "", 7))), fault.Exists)
 	got, err := s.lookup("k")
@@ -174,7 +179,7 @@ func testImportedNull(s *suite) {
 	equal(s, got.Version, here.Version)
 }
 
-// testImportedUpload imports a multipart object.
+// testImportedUpload imports a multipart object twice. The second import must be refused.
 func testImportedUpload(s *suite) {
 	s.no(get(s.importEntry(s.imported("k", "new", 9))))
 	for try := range 2 {

@@ -24,19 +24,17 @@ func sortedIDs(links ...cluster.Link) (ids []cluster.ObjectID) {
 func testLinks(s *suite) {
 	os1 := cluster.NewServiceID(cluster.TypeObject, 1)
 	var known []cluster.Link
-	old := s.create("k", cluster.VersioningEnabled) // noncurrent
+	old := s.create("k", cluster.VersioningEnabled) // the next write makes this version noncurrent
 	cur := s.create("k", cluster.VersioningEnabled)
-	hidden := s.create("hidden", cluster.VersioningEnabled) // below a delete marker
+	hidden := s.create("hidden", cluster.VersioningEnabled) // the next line adds a delete marker above this version
 	s.delete("hidden", cluster.VersioningEnabled)
 	known = append(known, old.Content, cur.Content, hidden.Content, s.guarded("guarded"))
 	upload := func(key string) (cluster.UploadID, cluster.Link) {
 		id := cluster.NewUploadID()
 		s.no(s.ns.CreateUpload(s.ctx, s.bucket, cluster.Upload{ID: id, Key: key, Initiated: day}))
 		l := s.guarded(key)
-		s.no(
-			s.ns.PutPart(s.ctx, s.bucket, key, id,
-				cluster.Part{Number: 7, Size: 5, Content: l, ETag: "e", Modified: day}),
-		)
+		s.no(s.ns.PutPart(s.ctx, s.bucket, key, id,
+			cluster.Part{Number: 7, Size: 5, Content: l, ETag: "e", Modified: day}))
 		return id, l
 	}
 	_, part := upload("running")
@@ -62,22 +60,16 @@ func testLinks(s *suite) {
 	unknown, err := s.ns.UnknownLinks(s.ctx, os1, append(ask, ask[0]))
 	s.no(err)
 	equal(s, unknown, sortedIDs(strays...))
-	// Now guards for these objects are refused, and guards for others are not.
+
+	// Guards for the unknown objects are refused from now on. Guards for other objects are
+	// accepted.
 	s.want(s.ns.Guard(s.ctx, cluster.Guard{Bucket: s.bucket, Key: "k", Content: strays[0], Timeout: time.Hour}),
 		fault.GuardGone)
-	s.no(
-		s.ns.Guard(
-			s.ctx,
-			cluster.Guard{
-				Bucket:  s.bucket,
-				Key:     "k",
-				Content: cluster.Link{Server: elsewhere.Server, Object: strays[0].Object},
-				Timeout: time.Hour,
-			},
-		),
-	)
+	onOtherServer := cluster.Link{Server: elsewhere.Server, Object: strays[0].Object}
+	s.no(s.ns.Guard(s.ctx, cluster.Guard{Bucket: s.bucket, Key: "k", Content: onOtherServer, Timeout: time.Hour}))
 	s.guarded("another")
-	// After the next call, guards for the objects of the last call are allowed again.
+
+	// The next call of UnknownLinks ends that refusal.
 	unknown, err = s.ns.UnknownLinks(s.ctx, os1, sortedIDs(known...))
 	s.no(err)
 	equal(s, len(unknown), 0)
@@ -85,12 +77,14 @@ func testLinks(s *suite) {
 	unknown, err = s.ns.UnknownLinks(s.ctx, os1, sortedIDs(strays...))
 	s.no(err)
 	equal(s, unknown, sortedIDs(strays[1]))
+
 	// An object with the same id on another server is another object.
 	unknown, err = s.ns.UnknownLinks(s.ctx, elsewhere.Server, sortedIDs(elsewhere))
 	s.no(err)
 	equal(s, unknown, sortedIDs(elsewhere))
 
-	// The list has all objects but the guarded ones, in order, and ends where it should.
+	// ListLinks returns all objects but the guarded ones, in order, and keeps to the requested
+	// range.
 	used := sortedIDs(old.Content, cur.Content, hidden.Content, part, done)
 	list, err := s.ns.ListLinks(s.ctx, os1, cluster.ObjectID{}, used[4])
 	s.no(err)
@@ -108,6 +102,7 @@ func testLinks(s *suite) {
 	equal(s, list.Index, index)
 	equal(s, index != 0, true)
 
+	// FindLinks returns the names of the objects.
 	found, err := s.ns.FindLinks(s.ctx, os1, sortedIDs(old.Content, cur.Content, done, part, strays[1]))
 	s.no(err)
 	slices.SortFunc(found, func(a, b cluster.Referrer) int { return bytes.Compare(a.Object[:], b.Object[:]) })
@@ -145,7 +140,7 @@ func testLinksRace(s *suite) {
 		wg.Go(func() {
 			for range each {
 				l := s.Links.Make(1)
-				links <- l // from now on the other goroutines may ask for it
+				links <- l // from now on UnknownLinks may be called for this object
 				err := s.ns.Guard(s.ctx, cluster.Guard{Bucket: s.bucket, Key: "k", Content: l, Timeout: time.Hour})
 				if err == nil {
 					_, err = s.ns.CreateEntry(

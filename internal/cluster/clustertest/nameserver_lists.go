@@ -46,7 +46,7 @@ func lines(p cluster.ListPage) string {
 	return b.String()
 }
 
-// put creates an empty object, also in the model.
+// put creates an empty object in the name server and in the model.
 func (s *suite) put(model *Names, key string, v cluster.Versioning) {
 	s.Helper()
 	e, err := s.ns.CreateEntry(
@@ -104,7 +104,7 @@ func testList(s *suite) {
 	}
 }
 
-// oddNames holds keys that meet every rule of order and escape.
+// oddNames are keys that exercise every rule of sorting and escaping.
 var oddNames = []string{
 	"\x00",
 	"\x00\x00",
@@ -172,8 +172,8 @@ func testListProperty(s *suite) {
 					}
 					got, err := s.ns.List(s.ctx, r)
 					s.no(err)
-					if g, w := lines(got), lines(model.List(r)); g != w {
-						s.Fatalf("%+v:\ngot  %s\nwant %s", r, g, w)
+					if got, want := lines(got), lines(model.List(r)); got != want {
+						s.Fatalf("%+v:\ngot  %s\nwant %s", r, got, want)
 					}
 					v := cluster.ListVersionsRequest{
 						Bucket:    s.bucket,
@@ -187,8 +187,8 @@ func testListProperty(s *suite) {
 					}
 					got, err = s.ns.ListVersions(s.ctx, v)
 					s.no(err)
-					if g, w := lines(got), lines(model.ListVersions(v)); g != w {
-						s.Fatalf("%+v:\ngot  %s\nwant %s", v, g, w)
+					if got, want := lines(got), lines(model.ListVersions(v)); got != want {
+						s.Fatalf("%+v:\ngot  %s\nwant %s", v, got, want)
 					}
 				}
 			}
@@ -197,10 +197,16 @@ func testListProperty(s *suite) {
 	s.Logf("%d combinations", combinations)
 }
 
+// testListVersions reads a listing of versions in pages of several sizes, and compares it with the
+// model.
 func testListVersions(s *suite) {
 	model := &Names{}
 	for i := range 30 {
-		s.put(model, fmt.Sprintf("k%d", i%4), cluster.Versioning(1+i%5/4))
+		versioning := cluster.VersioningEnabled
+		if i%5 == 4 {
+			versioning = cluster.VersioningSuspended
+		}
+		s.put(model, fmt.Sprintf("k%d", i%4), versioning)
 		s.put(model, fmt.Sprintf("dir/%d", i%4), cluster.VersioningEnabled)
 	}
 	for _, delimiter := range []string{"", "/"} {

@@ -7,6 +7,8 @@ import (
 	"ostor/internal/fault"
 )
 
+// testGuards checks that CreateEntry needs a guard for the same key and content, and that a guard
+// can be used only once.
 func testGuards(s *suite) {
 	e := s.entry("k")
 	unguarded := e
@@ -38,11 +40,14 @@ func testGuards(s *suite) {
 	s.collected([]cluster.Link{e.Content}, e.Content)
 }
 
+// testGuardExpiry checks that the object of an expired guard becomes garbage, and that a second
+// Guard can extend the timeout.
 func testGuardExpiry(s *suite) {
 	if s.Advance == nil {
 		s.Skip("the clock cannot be moved")
 	}
-	short, long := s.entry("short"), s.entry("long")
+	short := s.entry("short")
+	long := s.entry("long")
 	s.no(s.ns.Guard(s.ctx, cluster.Guard{Bucket: s.bucket, Key: "long", Content: long.Content, Timeout: 3 * time.Hour}))
 	s.Advance(2 * time.Hour)
 	s.collected([]cluster.Link{short.Content, long.Content}, long.Content)
@@ -54,6 +59,7 @@ func testGuardExpiry(s *suite) {
 	s.collected([]cluster.Link{long.Content}, long.Content)
 }
 
+// testEntry checks that entries with unusual keys and ETags are returned as they were stored.
 func testEntry(s *suite) {
 	_, err := s.lookup("k")
 	s.want(err, fault.NotFound)
@@ -109,6 +115,7 @@ func testOverwrite(s *suite) {
 	s.collected([]cluster.Link{second.Content})
 }
 
+// testVersions creates versions and delete markers of a key, and then removes them one by one.
 func testVersions(s *suite) {
 	null := s.create("k", cluster.Unversioned)
 	v1 := s.create("k", cluster.VersioningEnabled)
@@ -162,7 +169,7 @@ func testVersions(s *suite) {
 	s.want(err, fault.NotFound)
 	s.collected(all)
 
-	// A delete marker for a key without versions.
+	// Deleting a key without versions still adds a delete marker.
 	d, err = s.ns.DeleteEntry(
 		s.ctx,
 		cluster.DeleteEntryRequest{
@@ -175,6 +182,8 @@ func testVersions(s *suite) {
 	equal(s, d, cluster.Deleted{DeleteMarker: true, Version: d.Version})
 }
 
+// testSuspended checks that, while versioning is suspended, each write or delete replaces the null
+// version and keeps all other versions.
 func testSuspended(s *suite) {
 	null := s.create("k", cluster.Unversioned)
 	v1 := s.create("k", cluster.VersioningEnabled)
@@ -207,6 +216,8 @@ func testSuspended(s *suite) {
 	equal(s, e, v2)
 }
 
+// testConditions tries each condition on a key with an object, on a missing key, and on a key that
+// ends in a delete marker.
 func testConditions(s *suite) {
 	e := s.create("there", cluster.VersioningEnabled)
 	s.create("hidden", cluster.VersioningEnabled)
@@ -216,9 +227,12 @@ func testConditions(s *suite) {
 	same := e.Modified.Truncate(time.Second)
 	later := e.Modified.Add(time.Second)
 	for _, tc := range []struct {
-		name             string
-		c                cluster.Condition
-		there, elsewhere fault.Kind // fault.Other: no error
+		name string
+		c    cluster.Condition
+
+		// The expected errors for the key with an object, and for the two keys without one.
+		// fault.Other stands for no error.
+		there, elsewhere fault.Kind
 	}{
 		{"none", cluster.Condition{}, fault.Other, fault.Other},
 		{"match", cluster.Condition{IfMatch: e.ETag}, fault.Other, fault.NotFound},
@@ -256,16 +270,15 @@ func testConditions(s *suite) {
 				equal(s, after, before)
 				continue
 			}
+
+			// The condition holds. Remove the new version afterwards, so that the next case starts
+			// from the same state.
 			made, err := s.ns.CreateEntry(s.ctx, r)
 			s.no(err)
-			r.Condition = cluster.Condition{}
 			del.LookupRequest.Version = made.Version
-			if tc.c.IfNoneMatch != "*" && tc.c.IfNoneMatch != e.ETag {
-				_, err = s.ns.DeleteEntry(s.ctx, del)
-				s.no(err)
-				continue
+			if tc.c.IfNoneMatch == "*" || tc.c.IfNoneMatch == e.ETag {
+				del.Condition = cluster.Condition{} // the new version would fail this condition
 			}
-			del.Condition = cluster.Condition{}
 			_, err = s.ns.DeleteEntry(s.ctx, del)
 			s.no(err)
 		}

@@ -34,7 +34,7 @@ func testLargeAttributes(s *suite) {
 	s.no(err)
 	equal(s, page.Buckets, []cluster.Bucket{first})
 
-	// An update keeps the value of a reference.
+	// An update that passes a reference back leaves the referenced value unchanged.
 	b, err := s.ns.UpdateBucket(s.ctx, first)
 	s.no(err)
 	reads(&b, rules)

@@ -7,8 +7,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// testFromParts creates objects whose bytes are in parts, without an upload. All or none of their
-// guards end.
+// testFromParts creates objects whose bytes are in parts, without an upload. A request must end the
+// guards of all its parts, or of none.
 func testFromParts(s *suite) {
 	newParts := func() []cluster.Part {
 		return []cluster.Part{
@@ -19,7 +19,7 @@ func testFromParts(s *suite) {
 	}
 	r := cluster.CreateEntryRequest{Bucket: s.bucket, Entry: s.entry("k")}
 	before := r.Entry.Content
-	s.want(get(s.ns.CreateFromParts(s.ctx, r, newParts())), fault.Invalid) // has other content, too
+	s.want(get(s.ns.CreateFromParts(s.ctx, r, newParts())), fault.Invalid) // the entry must not have a Content too
 	s.no(s.ns.DropGuard(s.ctx, []cluster.Link{before}))
 	r.Entry.Content = cluster.Link{}
 	r.Entry.Size = 12
@@ -38,20 +38,21 @@ func testFromParts(s *suite) {
 	got, err := s.ns.Parts(s.ctx, s.bucket, "k", e.Table, 0, 0)
 	s.no(err)
 	want := slices.Clone(parts)
-	want[1].Offset, want[2].Offset = 7, 12
+	want[1].Offset = 7
+	want[2].Offset = 12
 	equal(s, got, want)
 	s.collected([]cluster.Link{parts[0].Content, parts[1].Content}, parts[0].Content, parts[1].Content)
 
 	// 2. A wrong request changes nothing.
 	refused := newParts()
-	refused[1].Content = parts[1].Content // its guard has ended
+	refused[1].Content = parts[1].Content // an object whose guard has ended
 	s.want(get(s.ns.CreateFromParts(s.ctx, r, refused)), fault.GuardGone)
 	refused = newParts()
 	refused[1].Number = 1
 	s.want(get(s.ns.CreateFromParts(s.ctx, r, refused)), fault.PartOrder)
 	refused = newParts()
 	s.want(get(s.ns.CreateFromParts(s.ctx, r, nil)), fault.Invalid)
-	s.want(get(s.ns.CreateFromParts(s.ctx, r, refused[:1])), fault.Invalid) // 7 of 12 bytes
+	s.want(get(s.ns.CreateFromParts(s.ctx, r, refused[:1])), fault.Invalid) // the part has only 7 of the 12 bytes
 	r.Condition = cluster.Condition{IfNoneMatch: "*"}
 	s.want(get(s.ns.CreateFromParts(s.ctx, r, refused)), fault.Precondition)
 	found, err = s.lookup("k")
@@ -67,6 +68,7 @@ func testFromParts(s *suite) {
 		refused[0].Content, refused[1].Content)
 }
 
+// errorOf drops the entry from the results of a call.
 func get(_ cluster.Entry, err error) error { return err }
 
 // testPieces uploads parts whose bytes are in several objects.
@@ -88,9 +90,11 @@ func testPieces(s *suite) {
 		return all
 	}
 
-	// 1. A part is replaced, and a wrong one is refused.
+	// 1. A part with pieces can be replaced, and a wrong part is refused.
 	id, _ := s.upload("k", 0)
-	replaced, one, two := newPart(1, 3), newPart(1, 70), newPart(2, 2)
+	replaced := newPart(1, 3)
+	one := newPart(1, 70)
+	two := newPart(2, 2)
 	for _, p := range []cluster.Part{replaced, one, two} {
 		s.no(s.ns.PutPart(s.ctx, s.bucket, "k", id, p))
 	}
@@ -98,14 +102,14 @@ func testPieces(s *suite) {
 	bad.Size++
 	s.want(s.ns.PutPart(s.ctx, s.bucket, "k", id, bad), fault.Invalid)
 	bad = newPart(3, 2)
-	bad.Pieces[1].Content = two.Pieces[0].Content // its guard has ended
+	bad.Pieces[1].Content = two.Pieces[0].Content // an object whose guard has ended
 	s.want(s.ns.PutPart(s.ctx, s.bucket, "k", id, bad), fault.GuardGone)
 	got, _, err := s.ns.ListParts(s.ctx, s.bucket, "k", id, 0, 0)
 	s.no(err)
 	equal(s, got, []cluster.Part{one, two})
 	s.collected(links(replaced, one, two), links(one, two)...)
 
-	// 2. The object has all pieces. One of them moves to another server.
+	// 2. The completed object has all pieces, and ReplaceLink can replace a single piece.
 	e, err := s.ns.CompleteUpload(s.ctx, s.complete("k", id, []cluster.Part{one, two}))
 	s.no(err)
 	two.Offset = one.Size
@@ -121,7 +125,7 @@ func testPieces(s *suite) {
 	equal(s, got, []cluster.Part{two})
 	s.collected(append(links(one, two), old), links(one, two)...)
 
-	// 3. They are freed with the object, and with an upload that is aborted.
+	// 3. Pieces are freed when their object is replaced, and when their upload is aborted.
 	id, _ = s.upload("k", 0)
 	three := newPart(1, 600)
 	s.no(s.ns.PutPart(s.ctx, s.bucket, "k", id, three))

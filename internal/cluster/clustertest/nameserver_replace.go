@@ -14,9 +14,12 @@ func testReplaceLink(s *suite) {
 		s.Helper()
 		r := cluster.ReplaceLinkRequest{Bucket: s.bucket, Key: key, Version: v, Old: old, New: s.guarded(key)}
 		s.no(s.ns.ReplaceLink(s.ctx, r))
-		s.no(s.ns.ReplaceLink(s.ctx, r)) // its reply was lost
+		s.no(s.ns.ReplaceLink(s.ctx, r)) // a retry, as after a lost reply
 		s.collect()
-		if s.Collect != nil && (s.Links.Has(old) || !s.Links.Has(r.New)) {
+		if s.Collect == nil {
+			return r.New
+		}
+		if s.Links.Has(old) || !s.Links.Has(r.New) {
 			s.Errorf("%s: the old object exists: %t, the new one: %t", key, s.Links.Has(old), s.Links.Has(r.New))
 		}
 		return r.New
@@ -27,32 +30,38 @@ func testReplaceLink(s *suite) {
 		s.no(err)
 		equal(s, got, want)
 	}
-	// 1. Current and noncurrent versions. One is the null version.
+
+	// 1. Replace the links of the current version and of noncurrent ones, including the null
+	//    version.
 	null := s.create("k", cluster.Unversioned)
 	old := s.create("k", cluster.VersioningEnabled)
 	cur := s.create("k", cluster.VersioningEnabled)
-	null.Latest, old.Latest = false, false
+	null.Latest = false
+	old.Latest = false
 	for _, e := range []*cluster.Entry{&cur, &old, &null} {
 		e.Content = replace("k", e.Version, e.Content)
 	}
 	for _, e := range []cluster.Entry{cur, old, null} {
 		check(e)
 	}
-	// The beginning of a long upload decides about its owner, and outlives the first id.
+
+	// The time at which a long upload began decides who owns it. That time is in the id of the
+	// content, and must survive when the content is replaced.
 	long := s.entry("long")
 	begun := long.Content.Object.Made()
 	long.Modified = begun.Add(cluster.LongUpload).UTC()
 	long, err := s.ns.CreateEntry(s.ctx, cluster.CreateEntryRequest{Bucket: s.bucket, Entry: long})
 	s.no(err)
 	for range 2 {
-		time.Sleep(2 * time.Millisecond) // the next id has another time
+		time.Sleep(2 * time.Millisecond) // so that the next id has a later time
 		long.MoveTo(replace("long", long.Version, long.Content))
 		check(long)
 		if shown := listed(long); !shown.Begun().Equal(begun) {
 			s.Errorf("after a move the upload began at %v, want %v", shown.Begun(), begun)
 		}
 	}
-	// 2. A part of a running upload, which is then completed, and the part of the object.
+
+	// 2. Replace the link of a part: while its upload runs, and after the upload is completed.
 	id := cluster.NewUploadID()
 	s.no(s.ns.CreateUpload(s.ctx, s.bucket, cluster.Upload{ID: id, Key: "mp", Initiated: day}))
 	part := cluster.Part{Number: 7, Size: 5, Content: s.guarded("mp"), ETag: "e", Modified: day,
@@ -65,7 +74,8 @@ func testReplaceLink(s *suite) {
 	mp, err := s.ns.CompleteUpload(s.ctx, cluster.CompleteUploadRequest{Bucket: s.bucket, Key: "mp", ID: id,
 		Parts: []cluster.CompletePart{{Number: 7, ETag: "e"}}, Modified: day, ETag: "x-1"})
 	s.no(err)
-	// The collector has not removed the ended upload yet, which has the link, too.
+	// The garbage collector has not removed the records of the ended upload yet, and they have the
+	// same link.
 	r := cluster.ReplaceLinkRequest{Bucket: s.bucket, Key: "mp", Old: part.Content, New: s.guarded("mp")}
 	s.no(s.ns.ReplaceLink(s.ctx, r))
 	part.Content = r.New
@@ -76,7 +86,8 @@ func testReplaceLink(s *suite) {
 	s.no(err)
 	equal(s, parts, []cluster.Part{part})
 
-	// 3. The object is replaced or deleted meanwhile, or the guard is missing.
+	// 3. ReplaceLink fails if the guard is missing, or if the object was replaced or deleted
+	//    meanwhile.
 	r = cluster.ReplaceLinkRequest{
 		Bucket:  s.bucket,
 		Key:     "k",
@@ -98,7 +109,7 @@ func testReplaceLink(s *suite) {
 	s.no(s.ns.DropGuard(s.ctx, []cluster.Link{r.New}))
 	r.New = r.Old
 	s.want(s.ns.ReplaceLink(s.ctx, r), fault.Invalid)
-	r.New = cluster.Link{Object: cluster.NewObjectID()} // embedded
+	r.New = cluster.Link{Object: cluster.NewObjectID()} // a link without a server means an embedded object
 	s.want(s.ns.ReplaceLink(s.ctx, r), fault.Invalid)
 	s.no(s.ns.SealBucket(s.ctx, s.bucket, 1, true))
 	r = cluster.ReplaceLinkRequest{Bucket: s.bucket, Key: "k", Version: cur.Version, Old: cur.Content, New: r.Old}
@@ -113,10 +124,12 @@ func (s *suite) collect() {
 	}
 }
 
-// testRefuseGuards removes an object server: after Unused nothing can refer to it.
+// testRefuseGuards goes through the removal of an object server. Once RefuseGuards has returned
+// Unused, nothing can refer to that server.
 func testRefuseGuards(s *suite) {
 	os1 := cluster.NewServiceID(cluster.TypeObject, 1)
 	os2 := cluster.NewServiceID(cluster.TypeObject, 2)
+	// order calls RefuseGuards, and checks what still uses the server.
 	order := func(server cluster.ServiceID, epoch cluster.Epoch, o cluster.GuardOrder, want cluster.ServerUse) {
 		s.Helper()
 		use, err := s.ns.RefuseGuards(s.ctx, server, epoch, o)
@@ -137,7 +150,8 @@ func testRefuseGuards(s *suite) {
 	e := s.entry("k")
 	order(os1, 7, cluster.GuardsRefused, cluster.UsedByGuards)
 	s.want(guard(1), fault.GuardGone)
-	// A running write may finish, unless its guard is ended.
+
+	// A running write may finish, unless the order is GuardsEnded.
 	cur, err := s.ns.CreateEntry(s.ctx, cluster.CreateEntryRequest{Bucket: s.bucket, Entry: e})
 	s.no(err)
 	order(os1, 7, cluster.GuardsEnded, cluster.UsedByLinks)
@@ -149,10 +163,10 @@ func testRefuseGuards(s *suite) {
 	order(os1, 7, cluster.GuardsEnded, cluster.UsedByLinks)
 	moved := s.Links.Make(2)
 	s.no(s.ns.Guard(s.ctx, cluster.Guard{Bucket: s.bucket, Key: "k", Content: moved, Timeout: time.Hour}))
-	s.Links.Fail(1, true) // else the name server may delete the garbage before the next call
+	s.Links.Fail(1, true) // otherwise the name server may delete the garbage before the next call
 	s.no(s.ns.ReplaceLink(s.ctx, cluster.ReplaceLinkRequest{Bucket: s.bucket, Key: "k", Version: cur.Version,
 		Old: cur.Content, New: moved}))
-	order(os1, 7, cluster.GuardsRefused, cluster.UsedByLinks) // garbage
+	order(os1, 7, cluster.GuardsRefused, cluster.UsedByLinks) // the garbage queue still has the old link
 	s.Links.Fail(1, false)
 	s.collect()
 	order(os1, 7, cluster.GuardsRefused, cluster.Unused)

@@ -5,8 +5,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// testReservedVersions: a version gets its reserved id whenever that keeps the order of the key's
-// versions. Otherwise it gets a new id. It becomes the current version in both cases.
+// testReservedVersions checks that a version gets its reserved id whenever that keeps the order of
+// the key's versions, and a new id otherwise. It becomes the current version in both cases.
 func testReservedVersions(s *suite) {
 	const enabled = cluster.VersioningEnabled
 	reserve := func(key string) cluster.VersionID {

@@ -12,8 +12,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// upload starts an upload with n parts. They have the minimum size, except the last, which has one
-// byte.
+// upload starts an upload with n parts, whose numbers are 1, 3, 5 and so on. They have the minimum
+// size, except the last, which has one byte.
 func (s *suite) upload(key string, n int) (cluster.UploadID, []cluster.Part) {
 	s.Helper()
 	u := cluster.Upload{
@@ -61,6 +61,8 @@ func (s *suite) complete(key string, id cluster.UploadID, parts []cluster.Part) 
 	return r
 }
 
+// testMultipart follows an upload from its parts to the completed object, and checks at each step
+// which objects become garbage.
 func testMultipart(s *suite) {
 	before := s.create("k", cluster.Unversioned)
 	id, parts := s.upload("k", 4)
@@ -92,7 +94,7 @@ func testMultipart(s *suite) {
 	equal(s, more, false)
 	s.collected(links, append([]cluster.Link{links[0]}, links[2:]...)...)
 
-	r := s.complete("k", id, []cluster.Part{parts[0], parts[1], parts[3]}) // without part 5
+	r := s.complete("k", id, []cluster.Part{parts[0], parts[1], parts[3]}) // leaves out the part with the number 5
 	r.Parts[1].Checksum = parts[1].Checksum
 	e, err := s.ns.CompleteUpload(s.ctx, r)
 	s.no(err)
@@ -126,7 +128,8 @@ func testMultipart(s *suite) {
 	s.want(s.ns.AbortUpload(s.ctx, s.bucket, "k", id), fault.NoUpload)
 
 	stored := []cluster.Part{parts[0], parts[1], parts[3]}
-	stored[1].Offset, stored[2].Offset = cluster.MinPartBytes, 2*cluster.MinPartBytes
+	stored[1].Offset = cluster.MinPartBytes
+	stored[2].Offset = 2 * cluster.MinPartBytes
 	for _, tc := range []struct {
 		offset int64
 		limit  int
@@ -145,8 +148,9 @@ func testMultipart(s *suite) {
 	_, err = s.ns.Parts(s.ctx, s.bucket, "k", cluster.NewObjectID(), 0, 0)
 	s.want(err, fault.NotFound)
 
+	// The request cannot be repeated once its object has been replaced.
 	s.create("k", cluster.Unversioned)
-	_, err = s.ns.CompleteUpload(s.ctx, r) // its object is no longer the current version
+	_, err = s.ns.CompleteUpload(s.ctx, r)
 	s.want(err, fault.NoUpload)
 	s.collected(links)
 }
@@ -192,6 +196,8 @@ func testCompleteErrors(s *suite) {
 			s.Errorf("%s: got %v, want %v", name, err, tc.kind)
 		}
 	}
+
+	// The refused requests have left the upload intact.
 	e, err := s.ns.CompleteUpload(s.ctx, s.complete("k", id, parts))
 	s.no(err)
 	s.collected([]cluster.Link{parts[0].Content, parts[1].Content, parts[2].Content, small.Content}, parts[0].Content,
@@ -202,9 +208,12 @@ func testCompleteErrors(s *suite) {
 	if s.Collect != nil {
 		s.want(err, fault.NotFound)
 	}
+
+	// An object can have more than 5 TiB. s3.TestLargestRequests completes an upload of 10,000
+	// parts.
 	huge, _ := s.upload("huge", 0)
 	r := cluster.CompleteUploadRequest{Bucket: s.bucket, Key: "huge", ID: huge, Modified: day}
-	const hugeParts = 1025 // they have more than 5 TiB. s3.TestLargestRequests completes 10,000
+	const hugeParts = 1025
 	for i := range hugeParts {
 		p := cluster.Part{
 			Number:   int32(i + 1),
@@ -222,7 +231,7 @@ func testCompleteErrors(s *suite) {
 }
 
 // testManyParts completes an upload with so many parts that an implementation may store them in
-// several chunks. The last part is empty. Then it reads the parts from every offset.
+// several chunks. The last part is empty. Then the test looks up the parts from many offsets.
 func testManyParts(s *suite) {
 	const n = 1301
 	id, _ := s.upload("k", 0)
@@ -292,15 +301,11 @@ func testUploads(s *suite) {
 				s.no(err)
 				for _, u := range p.Uploads {
 					got = append(got, u.Key)
-					equal(
-						s,
-						u.Template,
-						cluster.Entry{
-							Owner:        4,
-							StorageClass: 1,
-							Checksum:     cluster.Checksum{Algorithm: cluster.ChecksumCRC32, Composite: true},
-						},
-					)
+					equal(s, u.Template, cluster.Entry{
+						Owner:        4,
+						StorageClass: 1,
+						Checksum:     cluster.Checksum{Algorithm: cluster.ChecksumCRC32, Composite: true},
+					})
 				}
 				got = append(got, p.Prefixes...)
 				if !p.More {
@@ -313,9 +318,12 @@ func testUploads(s *suite) {
 			if delimiter != "" {
 				want = "a a a b/ c"
 			}
-			if g := strings.Join(got, " "); g != want && limit < 4 && delimiter == "" ||
-				len(got) != len(strings.Fields(want)) {
-				s.Errorf("limit %d, delimiter %q: got %q, want %q", limit, delimiter, g, want)
+			// got has the common prefixes of a page after its uploads. So with a delimiter, the
+			// order in got depends on the limit.
+			listing := strings.Join(got, " ")
+			wrongOrder := delimiter == "" && limit < 4 && listing != want
+			if wrongOrder || len(got) != len(strings.Fields(want)) {
+				s.Errorf("limit %d, delimiter %q: got %q, want %q", limit, delimiter, listing, want)
 			}
 		}
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 // RunObjectServer tests that an implementation fulfils the contract of [cluster.ObjectServer]. open
-// returns an empty server. Short tests store at most some MiB.
+// returns an empty server. Quick tests store only a few MiB in each object.
 func RunObjectServer(t *testing.T, open func(t *testing.T) cluster.ObjectServer) {
 	tests := []struct {
 		name string
@@ -59,8 +59,9 @@ type objectSuite struct {
 	os cluster.ObjectServer
 }
 
-// Content returns the bytes of object n. They differ between objects and between offsets. The race
-// detector need not watch each byte of a new buffer.
+// Content returns the bytes of object n. They differ between objects and between offsets. The
+// function is hidden from the race detector, which would be slow to watch each byte of the new
+// buffer.
 //
 //go:norace
 func Content(n, size int) []byte {
@@ -96,7 +97,8 @@ func (s *objectSuite) read(id cluster.ObjectID, offset, length int64) ([]byte, e
 
 func (s *objectSuite) wantBytes(id cluster.ObjectID, offset int64, want []byte) {
 	s.Helper()
-	b := bytes.NewBuffer(make([]byte, 0, len(want))) // growing costs more than the read under the race detector
+	// Under the race detector, growing the buffer would cost more than the read.
+	b := bytes.NewBuffer(make([]byte, 0, len(want)))
 	err := s.os.ReadObject(s.Context(), id, offset, int64(len(want)), b)
 	if got := b.Bytes(); err != nil || !bytes.Equal(got, want) {
 		s.Fatalf("read %d bytes at %d: got %d bytes, equal %v, %v", len(want), offset, len(got), bytes.Equal(got, want),
@@ -104,7 +106,8 @@ func (s *objectSuite) wantBytes(id cluster.ObjectID, offset int64, want []byte) 
 	}
 }
 
-// clone makes a clone of a range, whose bytes are want.
+// clone makes a clone of the range of from that begins at offset. want is the content of that
+// range.
 func (s *objectSuite) clone(from cluster.ObjectID, offset int, want []byte) cluster.ObjectID {
 	s.Helper()
 	id := cluster.NewObjectID()
@@ -118,8 +121,8 @@ func (s *objectSuite) clone(from cluster.ObjectID, offset int, want []byte) clus
 	return id
 }
 
-// wantGone checks that an object does not exist and that its id can be used. So a failed
-// CreateObject has left nothing.
+// wantGone checks that an object does not exist: both StatObject and ReadObject must return
+// fault.NotFound.
 func (s *objectSuite) wantGone(id cluster.ObjectID) {
 	s.Helper()
 	if _, err := s.os.StatObject(s.Context(), id); !errors.Is(err, fault.NotFound) {
@@ -229,8 +232,8 @@ func (s *objectSuite) badCreates() {
 		}
 		s.wantGone(id)
 	}
-	if _, err := s.os.CreateObject(s.Context(), cluster.ObjectID{}, 1, bytes.NewReader([]byte{1})); !errors.Is(err,
-		fault.Invalid) {
+	_, err := s.os.CreateObject(s.Context(), cluster.ObjectID{}, 1, bytes.NewReader([]byte{1}))
+	if !errors.Is(err, fault.Invalid) {
 		s.Errorf("zero id: got %v, want invalid", err)
 	}
 }
@@ -243,7 +246,7 @@ func (s *objectSuite) bodyErrors() {
 		tests := []struct {
 			name string
 			body io.Reader
-			want error
+			want error // nil accepts any error
 		}{
 			{"empty", bytes.NewReader(nil), fault.Truncated},
 			{"one short", bytes.NewReader(data[:size-1]), fault.Truncated},
@@ -256,7 +259,8 @@ func (s *objectSuite) bodyErrors() {
 		for _, tc := range tests {
 			id := cluster.NewObjectID()
 			_, err := s.os.CreateObject(s.Context(), id, int64(size), tc.body)
-			if err == nil || tc.want != nil && !errors.Is(err, tc.want) {
+			wrongKind := tc.want != nil && !errors.Is(err, tc.want)
+			if err == nil || wrongKind {
 				s.Errorf("%d bytes, %s: got %v, want %v", size, tc.name, err, tc.want)
 			}
 			s.wantGone(id)
@@ -290,11 +294,8 @@ func (s *objectSuite) exists() {
 		data := Content(size, size)
 		id := s.create(data)
 		for _, again := range []int{50, 100_001} {
-			if _, err := s.os.CreateObject(s.Context(), id, int64(again),
-				bytes.NewReader(Content(9, again))); !errors.Is(
-				err,
-				fault.Exists,
-			) {
+			_, err := s.os.CreateObject(s.Context(), id, int64(again), bytes.NewReader(Content(9, again)))
+			if !errors.Is(err, fault.Exists) {
 				s.Errorf("create again with %d bytes: got %v, want exists", again, err)
 			}
 		}
@@ -306,7 +307,8 @@ func (s *objectSuite) notFound() { s.wantGone(cluster.NewObjectID()) }
 
 func (s *objectSuite) deletes() {
 	for _, size := range []int{100, 300_000} {
-		a, b := s.create(Content(1, size)), s.create(Content(2, size))
+		a := s.create(Content(1, size))
+		b := s.create(Content(2, size))
 		for range 2 { // the call may be repeated
 			if err := s.os.DeleteObjects(s.Context(), []cluster.ObjectID{a, cluster.NewObjectID(), a}); err != nil {
 				s.Fatal(err)
@@ -321,11 +323,12 @@ func (s *objectSuite) deletes() {
 }
 
 func (s *objectSuite) deleteMany() {
-	const n = 700
+	const n, keepEvery = 700, 7
+	content := func(i int) []byte { return Content(i, 1+i*13%6000) }
 	var ids, kept []cluster.ObjectID
 	for i := range n {
-		id := s.create(Content(i, 1+i*13%6000))
-		if i%7 == 0 {
+		id := s.create(content(i))
+		if i%keepEvery == 0 {
 			kept = append(kept, id)
 		} else {
 			ids = append(ids, id)
@@ -338,7 +341,7 @@ func (s *objectSuite) deleteMany() {
 		s.wantGone(id)
 	}
 	for i, id := range kept {
-		s.wantBytes(id, 0, Content(i*7, 1+i*7*13%6000))
+		s.wantBytes(id, 0, content(i*keepEvery))
 	}
 }
 
@@ -361,8 +364,8 @@ func (s *objectSuite) writerErrors() {
 	for _, size := range []int{1000, 3 << 20} {
 		id := s.create(Content(3, size))
 		for _, after := range []int{0, size / 2} {
-			if err := s.os.ReadObject(s.Context(), id, 0, int64(size), &failWriter{after, errGone}); !errors.Is(err,
-				errGone) {
+			err := s.os.ReadObject(s.Context(), id, 0, int64(size), &failWriter{after, errGone})
+			if !errors.Is(err, errGone) {
 				s.Errorf("%d bytes, fails after %d: got %v, want the writer's error", size, after, err)
 			}
 		}
@@ -441,7 +444,7 @@ func (s *objectSuite) sameIDAtOnce() {
 	}
 }
 
-// gateWriter blocks in the first write until the test continues it.
+// gateWriter blocks in its first write until the test closes leave.
 type gateWriter struct {
 	bytes.Buffer
 	entered, leave chan struct{}
@@ -495,6 +498,7 @@ func (s *objectSuite) concurrent() {
 	}
 }
 
+// worker creates objects of random sizes, reads random ranges of them, and deletes some.
 func (s *objectSuite) worker(w, rounds int) error {
 	rng := rand.New(rand.NewPCG(uint64(w), 7))
 	type object struct {
@@ -529,7 +533,8 @@ func (s *objectSuite) worker(w, rounds int) error {
 	return nil
 }
 
-// clones makes clones of ranges, and deletes the original. Other objects could then use its space.
+// clones makes clones of ranges, deletes the original, and writes another object that could reuse
+// the original's space. The clones must keep their bytes.
 func (s *objectSuite) clones() {
 	for n, size := range []int{1, 5000, 70_000, 300_000, 9<<20 + 12345} {
 		data := Content(n, size)
@@ -580,7 +585,8 @@ func (s *objectSuite) clones() {
 func (s *objectSuite) badClones() {
 	for _, size := range []int64{100, 300_000} {
 		data := Content(1, int(size))
-		from, other := s.create(data), s.create(data)
+		from := s.create(data)
+		other := s.create(data)
 		fresh := cluster.NewObjectID()
 		for _, tc := range []struct {
 			id, from       cluster.ObjectID
@@ -650,8 +656,8 @@ func (s *objectSuite) deleteDuringReadOfClone() {
 	}
 }
 
-// cloneDuringDelete clones objects while they are deleted. Each clone is complete, or it does not
-// exist.
+// cloneDuringDelete clones objects while they are being deleted. Each clone must either be
+// complete, or not exist.
 func (s *objectSuite) cloneDuringDelete() {
 	const size = 150_000
 	made := 0

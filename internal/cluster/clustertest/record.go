@@ -12,7 +12,7 @@ import (
 type OneRecord struct {
 	cluster.Topology
 	cluster.NameServer
-	Record cluster.Record // zero = it does not exist
+	Record cluster.Record // the zero value means that the record does not exist
 }
 
 // NameServerOfRecord implements [cluster.Topology].
