@@ -12,8 +12,9 @@ import (
 // Backups has saved copies of objects, from which object servers repair damage. It is safe for
 // concurrent use.
 type Backups interface {
-	// Find returns fault.NotFound if the backups have answered, and lack the object. That can
-	// change too, for example when another repository is mounted.
+	// Find returns the saved copy of an object. It returns fault.NotFound if the backups could be
+	// searched, and lack the object. A later call may still find it, for example when another
+	// repository is mounted.
 	Find(ctx context.Context, s Sought) (SavedObject, error)
 }
 
@@ -21,14 +22,14 @@ type Backups interface {
 type Sought struct {
 	ID ObjectID
 	ObjectInfo
-	NoSum bool // the store has lost the checksum too
+	NoSum bool // the store has lost the object's checksum too, so CRC32C is not known
 	Names []ObjectName
-	// Anywhere says that the search goes on under other names and in older snapshots, which takes
-	// longer.
+	// Anywhere extends the search to other names and to older snapshots, which takes longer.
 	Anywhere bool
 	// Deprecated: Renamed means the same as Anywhere.
 	Renamed bool
-	// Written is when the object server got the bytes. For a clone it is the time of its origin.
+	// Written is when the object server got the bytes. For a clone, it is when the server got the
+	// bytes of the clone's origin.
 	Written time.Time
 	// Since is when the damage was found. No later backup can have read the object.
 	Since time.Time
@@ -39,17 +40,20 @@ type Sought struct {
 type SavedObject interface {
 	// CRC32C returns the checksum of all bytes. A backup of 0.3.0 does not know it.
 	CRC32C() (sum uint32, known bool)
-	// ReadAt fills p, for callers that have a checksum of their own.
+	// ReadAt fills p with the bytes at offset. It is for callers that verify the bytes with a
+	// checksum of their own.
 	ReadAt(ctx context.Context, p []byte, offset int64) error
 }
 
 // VerifiedObject is a SavedObject that verifies its own bytes.
 type VerifiedObject interface {
-	// Load returns 1 to n bytes from an offset on, verified by the checksums that CRC32C joins.
+	// Load returns between 1 and n bytes, beginning at offset. It verifies them with the partial
+	// checksums from which the result of CRC32C is combined.
 	Load(ctx context.Context, offset int64, n int) (verified.Bytes, error)
 }
 
-// VerifiedOf returns a saved object with its checksum. It returns nil if the backup knows none.
+// VerifiedOf returns saved as a VerifiedObject, with its checksum. It returns nil if saved cannot
+// verify its bytes, or if the backup knows no checksum.
 func VerifiedOf(saved SavedObject) (_ VerifiedObject, sum uint32) {
 	sum, known := saved.CRC32C()
 	if v, ok := saved.(VerifiedObject); ok && known {
@@ -58,14 +62,15 @@ func VerifiedOf(saved SavedObject) (_ VerifiedObject, sum uint32) {
 	return nil, 0
 }
 
-// Content says which bytes an object has, in a way that copies and restores keep. The zero value
-// says nothing.
+// Content identifies the bytes of an object. Unlike an ObjectID, it stays the same when the object
+// is copied or restored. The zero value means that the content is not known.
 type Content struct {
-	ETag   string // of the part, or of a version without parts
-	Offset int64  // of a piece in its part
+	ETag   string // the ETag of the part, or of the version if it has no parts
+	Offset int64  // where a piece begins in its part
 }
 
-// Contents yields the objects of a version or an upload that has some parts.
+// Contents yields the link and the Content of each object that belongs to e, or to one of the given
+// parts. e is a version, or stands for an upload.
 func Contents(e *Entry, parts []Part) iter.Seq2[Link, Content] {
 	return func(yield func(Link, Content) bool) {
 		if !e.Content.IsZero() && !yield(e.Content, Content{ETag: e.ETag}) {
@@ -73,7 +78,7 @@ func Contents(e *Entry, parts []Part) iter.Seq2[Link, Content] {
 		}
 		for i := range parts {
 			c := Content{ETag: parts[i].ETag}
-			if c.ETag == "" && e.ETag != "" { // an import may know only the ETag of the whole
+			if c.ETag == "" && e.ETag != "" { // an import may know only the ETag of the whole version
 				c.ETag = fmt.Sprint(e.ETag, "/", parts[i].Number)
 			}
 			for l, size := range parts[i].Objects {
@@ -86,11 +91,12 @@ func Contents(e *Entry, parts []Part) iter.Seq2[Link, Content] {
 	}
 }
 
-// ObjectName is a name of an object, with what tells it from others. What is not known is zero.
+// ObjectName is a name that refers to an object, with the details that distinguish its version from
+// other versions. Fields that are not known are zero.
 type ObjectName struct {
 	LinkHolder
 	BucketName string
-	ETag       string // of the version
+	ETag       string // the ETag of the version
 	Null       bool   // clients know the version as "null"
 	Content    Content
 	Modified   time.Time
@@ -105,7 +111,8 @@ func (n ObjectName) Path() string {
 	return n.BucketName + "/" + n.Key
 }
 
-// String is for people. Clients choose the keys, so it is not safe for a terminal.
+// String returns the name for people to read. Clients choose the keys, so the result must be
+// escaped for a terminal.
 func (n ObjectName) String() string {
 	switch {
 	case n.Version.IsZero() && n.Part > 0:

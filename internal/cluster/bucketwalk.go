@@ -28,8 +28,8 @@ type bucketSource struct {
 // AllBuckets is the limit of a walk that goes to the end.
 const AllBuckets = 1000
 
-// WalkBuckets begins a walk over the buckets of a volume after r.After. About limit of them will be
-// needed.
+// WalkBuckets begins a walk over the buckets of a volume after r.After. limit says about how many
+// buckets the caller will read. It only sets the size of the pages.
 func WalkBuckets(t Topology, r ListBucketsRequest, limit int) (*BucketWalk, error) {
 	servers, err := t.RecordServers()
 	if err != nil {
@@ -41,6 +41,8 @@ func WalkBuckets(t Topology, r ListBucketsRequest, limit int) (*BucketWalk, erro
 // WalkBucketsOf is WalkBuckets for the buckets of some servers.
 func WalkBucketsOf[S BucketLister](servers []S, r ListBucketsRequest, limit int) *BucketWalk {
 	w := &BucketWalk{request: r}
+	// A page has twice the server's even share of limit, so that most walks need one page from each
+	// server.
 	w.request.Limit = min(max(16, 2*limit/max(len(servers), 1)), 1000)
 	for _, s := range servers {
 		w.sources = append(w.sources, bucketSource{server: s, after: r.After, more: true})
@@ -53,7 +55,11 @@ func (w *BucketWalk) All(ctx context.Context) iter.Seq2[*Bucket, error] {
 	return func(yield func(*Bucket, error) bool) {
 		for {
 			b, err := w.Next(ctx)
-			if b == nil && err == nil || !yield(b, err) || err != nil {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			if b == nil || !yield(b, nil) {
 				return
 			}
 		}
@@ -80,7 +86,10 @@ func (w *BucketWalk) Next(ctx context.Context) (*Bucket, error) {
 				s.more = false
 			}
 		}
-		if len(s.page) > 0 && (first == nil || s.page[0].Name < first.page[0].Name) {
+		if len(s.page) == 0 {
+			continue
+		}
+		if first == nil || s.page[0].Name < first.page[0].Name {
 			first = s
 		}
 	}

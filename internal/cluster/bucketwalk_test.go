@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// listedNames is a server with buckets of these sorted names. Without names it fails.
+// listedNames is a BucketLister whose buckets have these sorted names. If it is nil, its calls
+// fail.
 type listedNames []string
 
 var errNoNames = errors.New("the server is away")
@@ -33,7 +34,8 @@ func TestBucketWalk(t *testing.T) {
 	t.Parallel()
 	servers := []listedNames{{}, {}, {}}
 	var names []string
-	for i := range 100 { // several pages of two servers, and none of the third
+	// Two servers get several pages of buckets each, and the third server gets none.
+	for i := range 100 {
 		names = append(names, fmt.Sprintf("b%03d", i))
 		servers[i%3%2] = append(servers[i%3%2], names[i])
 	}

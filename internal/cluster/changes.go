@@ -5,31 +5,32 @@ import (
 	"time"
 )
 
-// A name server can keep a list of the changes of its names, for those who must hear of each of
-// them. A change is in the list exactly when it was made, because both are one atomic step. It
-// stays there until a reader has finished it.
+// A name server can keep a list of the changes of its names, for readers that must not miss any
+// change. The change and its entry in the list are written in one atomic step, so a change is
+// listed exactly if it was made. It stays in the list until a reader has finished it.
 //
-// Only writes with a [Note] are in the list, and changes by lifecycle rules in buckets with
-// AttrNotification or AttrLogging. So other buckets pay nothing.
+// The list has only writes with a [Note], and changes by lifecycle rules in buckets with
+// AttrNotification or AttrLogging. So the list costs other buckets nothing.
 
-// Changes are the calls of those who read the changes of names.
+// Changes are the calls with which readers work through the list of changes.
 type Changes interface {
 	// TakeChanges returns the oldest changes of a key, in their order. Then the key belongs to the
-	// caller until FinishChanges, or for [TakenFor]. Others get no changes of it meanwhile.
+	// caller until FinishChanges, or for [TakenFor]. Other readers get no changes of that key
+	// meanwhile.
 	//
 	// Without a key, it returns the changes of some key that belongs to nobody. It offers each key
-	// once in TakenFor. So after the last one, it returns nothing for a while. Readers look in this
-	// way for what another one has left behind.
+	// only once within TakenFor, so after the last key it returns nothing for a while. In this way
+	// readers find the changes that another reader has left behind.
 	//
 	// The server forgets who has a key when it restarts, or when the key moves to another server.
-	// So for [ReclaimFor] it gives nobody the changes from before, and returns fault.Busy for such
-	// a key. Its reader must call FinishChanges in this time. Otherwise two readers can have the
-	// same changes. A reader must therefore begin with the oldest one, and finish a change only
-	// after it was reported.
+	// So for the time [ReclaimFor] it gives nobody the changes from before that event, and returns
+	// fault.Busy for their keys. The reader that had such a key must call FinishChanges within this
+	// time. Otherwise two readers can have the same changes. A reader must therefore begin with the
+	// oldest change, and finish a change only after it was reported.
 	TakeChanges(ctx context.Context, r TakeChangesRequest) ([]Change, error)
 	// FinishChanges removes changes of a key that were reported, or replaces their notes. It
-	// ignores those that do not exist any more. It reports whether there may be others, because
-	// somebody has asked for the key meanwhile, or because there were too many for one call.
+	// ignores changes that do not exist any more. more says that the key may have further changes:
+	// somebody has asked for the key meanwhile, or there were too many for one call.
 	//
 	// Without changes, it finishes nothing: the key stays with the caller for another [TakenFor].
 	FinishChanges(ctx context.Context, r FinishChangesRequest) (more bool, err error)
@@ -39,7 +40,7 @@ type Changes interface {
 const (
 	TakenFor        = time.Minute
 	ReclaimFor      = 20 * time.Second
-	MaxTakenChanges = 1000 // that TakeChanges returns
+	MaxTakenChanges = 1000 // the most changes that one call of TakeChanges returns
 	MaxNoteBytes    = 4096
 )
 
@@ -52,16 +53,17 @@ const (
 	QueueReplication Queue = 2 // copies in other buckets
 )
 
-// Note in a request asks the name server to keep the change of the name in a queue.
+// Note is a part of a request that changes a name. It asks the name server to keep that change in a
+// queue.
 type Note struct {
 	Queue  Queue
 	Bucket string // name of the bucket
-	Text   []byte // for the reader. Name servers do not look into it
+	Text   []byte // for the reader of the queue; name servers do not interpret it
 }
 
 // Change is a change of a name.
 type Change struct {
-	ID         VersionID // a later change of the same key has a greater one
+	ID         VersionID // a later change of the same key has a greater id
 	Kind       ChangeKind
 	Bucket     BucketID
 	BucketName string
@@ -69,7 +71,8 @@ type Change struct {
 	Time       time.Time // in UTC, with milliseconds; by the clock of the name server
 	Note       []byte    // the text of the Note, or what FinishChanges has put there
 
-	// The version that was added, changed or removed. A removed upload has none.
+	// These fields describe the version that was added, changed or removed. They are zero for a
+	// removed upload.
 	Version      VersionID
 	Null         bool
 	Size         int64
@@ -83,11 +86,11 @@ type ChangeKind uint8
 // The kinds. The numbers are stored and sent: only append new ones.
 const (
 	ChangeCreated ChangeKind = 1 // a new object, or a new version of it
-	ChangeUpdated ChangeKind = 2 // other attributes, such as tags or the ACL
+	ChangeUpdated ChangeKind = 2 // a version got other attributes, such as tags or an ACL
 	ChangeRemoved ChangeKind = 3 // a version or a delete marker was removed for good
 	ChangeHidden  ChangeKind = 4 // a delete marker was added
 
-	// Changes by lifecycle rules. Their notes are empty at first.
+	// Lifecycle rules make the following changes. The notes of these changes are empty at first.
 	ChangeExpired       ChangeKind = 5 // like ChangeRemoved
 	ChangeExpiredHidden ChangeKind = 6 // like ChangeHidden
 	ChangeMoved         ChangeKind = 7 // a version has another storage class
@@ -98,7 +101,7 @@ const (
 type TakeChangesRequest struct {
 	Queue  Queue
 	Bucket BucketID
-	Key    string // "": some key of any bucket
+	Key    string // if empty, the server chooses a key of any bucket
 }
 
 // FinishChangesRequest is the request of FinishChanges.

@@ -13,11 +13,11 @@ const CheckTimeSlice = 40 * time.Millisecond
 
 // Checker is a name server or an object server that can be checked while it runs.
 type Checker interface {
-	// CheckStatus reads no files.
+	// CheckStatus says how large and how busy the server is. It reads no files.
 	CheckStatus(ctx context.Context) (CheckStatus, error)
 	// CheckPart begins or continues the check of one part of the server, on one snapshot. The
-	// server forgets that work when it stops, and after timeslice.Life without a call. It returns
-	// fault.Corrupt for damage that ends the part.
+	// server forgets its progress when it stops, and after timeslice.Life without a call. It
+	// returns fault.Corrupt for damage that makes it impossible to check the rest of the part.
 	CheckPart(ctx context.Context, r CheckPartRequest) (CheckPartReply, error)
 }
 
@@ -50,9 +50,9 @@ type ObjectChecker interface {
 type CheckStatus struct {
 	Time           time.Time
 	Requests       uint64 // grows with the requests of clients
-	Entries        int64  // of all tables, about
-	HeldBytes      int64  // of old pages that snapshots keep from being reused
-	Objects, Trash int64  // of an object server. Objects includes Trash.
+	Entries        int64  // the approximate number of entries in all tables
+	HeldBytes      int64  // the size of the old pages that are retained for snapshots
+	Objects, Trash int64  // only for an object server: all its objects, and those of them in the trash
 }
 
 // CheckedPart is a part of a server that must be checked on one snapshot.
@@ -66,15 +66,15 @@ const (
 
 // CheckPartRequest is the request of CheckPart.
 type CheckPartRequest struct {
-	Check uint64 // random
+	Check uint64 // a random number that identifies the check across its calls
 	Part  CheckedPart
 }
 
 // CheckPartReply is the reply of CheckPart.
 type CheckPartReply struct {
-	Entries  int64 // read since the part began
+	Entries  int64 // how many entries were read since the check of the part began
 	Done     bool
-	Problems []string // when it is done
+	Problems []string // set only if Done is true
 }
 
 // NewCheckPartReply returns a reply. problems is nil until the part is done.
@@ -91,7 +91,7 @@ func NewCheckPartReply(entries int64, problems *[]error) CheckPartReply {
 // CutLinkPage is the reply of CutLinks. It can be empty although more follow.
 type CutLinkPage struct {
 	Links []NamedLink
-	Rows  int64  // that were read for it
+	Rows  int64  // how many rows the server has read for this page
 	Next  []byte // nil at the end
 }
 
@@ -104,20 +104,20 @@ type NamedLink struct {
 
 // BlockCursor is the position of CheckBlocks. The zero value is the beginning.
 type BlockCursor struct {
-	Object ObjectID `json:"object"`          // the last one that was begun
-	Block  int32    `json:"block,omitempty"` // its next block; 0 = it is done
+	Object ObjectID `json:"object"`          // the last object whose check has begun
+	Block  int32    `json:"block,omitempty"` // the next block of Object; 0 if Object is done
 }
 
 // CheckBlocksRequest is the request of CheckBlocks.
 type CheckBlocksRequest struct {
 	From      BlockCursor
-	Payloads  bool // otherwise only the headers are read
+	Payloads  bool // read whole blocks, and not only their headers
 	Skip      Period
 	OrphanAge time.Duration
 }
 
-// Period is the time since a check has begun. The check leaves out the objects of that time, so
-// that it ends however fast clients write.
+// Period is the time from the beginning of a check until now. The check leaves out the objects that
+// were made in this period, so that it ends however fast clients write.
 type Period struct{ From, To time.Time }
 
 // Has reports whether an object was made in the period.
@@ -125,7 +125,7 @@ func (p Period) Has(id ObjectID) bool { return id.Made().After(p.From) && id.Mad
 
 // CheckBlocksReply is the reply of CheckBlocks.
 type CheckBlocksReply struct {
-	Objects []CheckedObject // that were begun, ascending
+	Objects []CheckedObject // the objects whose check this call has begun, in ascending order
 	Damaged []DamagedObject
 	Next    BlockCursor
 	Done    bool
@@ -134,17 +134,17 @@ type CheckBlocksReply struct {
 // CheckedObject is an object that CheckBlocks has found.
 type CheckedObject struct {
 	ID        ObjectID
-	NeedsName bool // it is older than OrphanAge, and not in the trash
+	NeedsName bool // the object is older than OrphanAge, and not in the trash
 }
 
 // DamagedObject is an object with a damaged record or block.
 type DamagedObject struct {
 	Problem string
-	IDs     []ObjectID // of the object and its clones
+	IDs     []ObjectID // the ids of the object and its clones
 }
 
 // ObjectSize is a result of ObjectSizes.
 type ObjectSize struct {
-	Size    int64  // 0 = there is no such object
-	Problem string // why its record cannot be read
+	Size    int64  // 0 if there is no such object
+	Problem string // why the object's record cannot be read
 }

@@ -3,7 +3,8 @@ package cluster
 import "io"
 
 // ClientWriter counts the bytes that were written to a client, and keeps the first error of the
-// client. So after a failure, ReadObject can continue where it stopped, unless the client failed.
+// client. So after a failed ReadObject, the caller can tell whether the client has failed, and
+// otherwise resume at the right offset.
 type ClientWriter struct {
 	W   io.Writer
 	N   int64

@@ -1,6 +1,7 @@
 package cluster
 
-// The beginnings of AttrReplica that name servers read (gateway/FORMAT.md).
+// The value of AttrReplica begins with a format byte and a replication status (gateway/FORMAT.md).
+// Name servers must recognise these three beginnings.
 const (
 	copyPending = "\x01\x01"
 	copyFailed  = "\x01\x03"
@@ -8,10 +9,12 @@ const (
 )
 
 // CopyPending reports whether a version with these attributes has the replication status PENDING.
-// A status of a newer ostor counts as that, so that lifecycle rules keep the version.
+// A status in the format of a newer ostor counts as PENDING too, so that lifecycle rules keep the
+// version.
 func CopyPending(attrs []Attribute) bool {
 	v := GetAttribute(attrs, AttrReplica)
-	return hasCopyStatus(attrs, copyPending) || len(v) > 0 && v[0] > copyPending[0]
+	newerFormat := len(v) > 0 && v[0] > copyPending[0]
+	return newerFormat || hasCopyStatus(attrs, copyPending)
 }
 
 // CopyFailed reports whether a version with these attributes has the replication status FAILED.

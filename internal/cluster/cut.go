@@ -5,27 +5,27 @@ import (
 	"time"
 )
 
-// A cut is the state of all name servers of a volume at one moment. A backup opens it on every
-// server, then pauses every server, and then takes it on every server. So a cut that has a change
-// also has all changes that were acknowledged before that one began.
+// A cut is the state of all name servers of a volume at one moment. A backup opens the cut on every
+// server, then pauses every server, and then takes the cut on every server. So if a cut contains a
+// change, it also contains all changes that were acknowledged before that change began.
 //
-// While a cut is open, no object that it refers to is deleted. It ends when nobody has used it for
-// [CutLife], and when the name server stops.
+// While a cut is open, no object that it refers to is deleted. A cut ends when nobody has used it
+// for [CutLife], and when the name server stops.
 
 // Cutter is a name server that can be a part of a cut.
 type Cutter interface {
-	// Cut makes one step. It returns fault.NotFound when the cut has ended, and fault.Busy when the
-	// pause was over before CutTake.
+	// Cut performs the step r.Step. It returns fault.NotFound when the cut has ended, and
+	// fault.Busy when the pause has expired before CutTake.
 	Cut(ctx context.Context, r CutRequest) (CutReply, error)
 	// ReadCut returns a page of the items of a cut that was taken.
 	ReadCut(ctx context.Context, r ReadCutRequest) (CutPage, error)
 }
 
-// ItemRestorer puts items of a cut back.
+// ItemRestorer is a name server that can put back the items of a cut.
 type ItemRestorer interface {
-	// RestoreItem adds a version with the id that it has, or a waiting change. The contents need
-	// guards. It replaces nothing: it returns fault.Exists when the key has this version, or
-	// when both are null versions.
+	// RestoreItem adds a version under its original id, or a change that waits in a queue. The
+	// objects of a version need guards. RestoreItem replaces nothing: it returns fault.Exists if
+	// the key has this version already, or if the item is a null version and the key has one.
 	RestoreItem(ctx context.Context, item CutItem) error
 }
 
@@ -49,15 +49,17 @@ const (
 	CutRenew CutStep = 4
 	CutClose CutStep = 5
 
-	CutOpenForCheck CutStep = 6 // CutOpen for a cut that no later one continues, so it needs no journal
+	// CutOpenForCheck is like CutOpen, but no later cut will continue this one. So the server needs
+	// no journal for it.
+	CutOpenForCheck CutStep = 6
 )
 
 // CutRequest is the request of Cut.
 type CutRequest struct {
 	ID    CutID
 	Step  CutStep
-	Pause time.Duration // CutPause: for how long at most
-	Since CutPosition   // CutTake: of an earlier cut, or zero
+	Pause time.Duration // only for CutPause: the longest time for which changes must wait
+	Since CutPosition   // only for CutTake: the position of an earlier cut, or zero
 }
 
 // CutPosition is the position of a cut in the journal of one name server.
@@ -68,36 +70,37 @@ type CutPosition struct {
 
 // CutReply is the reply of Cut.
 type CutReply struct {
-	Requests uint64    // about keys, since the server started
-	Taken    *TakenCut // CutTake
+	Requests uint64    // how many requests about keys the server has got since it started
+	Taken    *TakenCut // set only in the reply to CutTake
 }
 
 // TakenCut describes a name server at the moment of a cut.
 type TakenCut struct {
 	Mark      CutPosition // the position of the cut
-	Continues bool        // it knows what has changed after CutRequest.Since
+	Continues bool        // the server knows what has changed after CutRequest.Since
 	Slots     SlotReport
-	// It answered for its own bucket and service records, or for those of its partner.
+	// OwnRecords says that the server answered for its own bucket and service records.
+	// PartnerRecords says the same of its partner's records.
 	OwnRecords, PartnerRecords bool
 }
 
 // ReadCutRequest is the request of ReadCut.
 type ReadCutRequest struct {
 	ID      CutID
-	Changes bool    // only the items that have changed: see TakenCut.Continues
-	Slots   SlotSet // of the wanted keys
-	After   []byte  // key of an item
+	Changes bool    // return only the items that have changed; see TakenCut.Continues
+	Slots   SlotSet // the slots of the wanted keys
+	After   []byte  // the page begins after the item with this key
 }
 
 // CutPage is a page of items, ascending by key. It can be empty although more follow.
 type CutPage struct {
 	Items []CutItem
-	Next  []byte // After of the next request; nil at the end
+	Next  []byte // the value for After in the next request; nil at the end
 }
 
 // CutItem is an encoded nameserver.Item: a bucket, a record, a version, an upload or a change.
 type CutItem struct {
 	Key   []byte
-	Value []byte // nil: it was removed
-	Data  []byte // of an embedded object
+	Value []byte // nil if the item was removed
+	Data  []byte // the bytes of an embedded object
 }

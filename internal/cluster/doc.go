@@ -13,8 +13,8 @@
 // A volume has many name servers and object servers. Each name server is responsible for a part of
 // all names. A [Topology] says for which part, and chooses the object servers for new objects.
 //
-// A gateway calls the contracts and does not know their implementation. It can be the server
-// itself, in the same process, or a connection to a server on another host.
+// A gateway calls the contracts and does not know their implementation. That implementation can be
+// the server itself, in the same process, or a connection to a server on another host.
 //
 // # How an object is written, read and deleted
 //
@@ -45,7 +45,8 @@
 //
 // # In this folder
 //
-// What gateways and servers must understand alike belongs here: lifecycle has the rules of buckets,
-// overflow the settings that do not fit into the record of a bucket, replicaorder the order of
-// replicated versions, and clustertest the suites that every implementation of a contract passes.
+// The subpackages have more of what gateways and servers must understand alike. lifecycle has the
+// lifecycle rules of buckets. overflow stores the settings that do not fit into the record of a
+// bucket. replicaorder decides the order of replicated versions. clustertest has the test suites
+// that every implementation of a contract must pass.
 package cluster

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// DownloadKeeper is a name server that keeps the bytes of running downloads, although their
-// versions are replaced or deleted (docs/design/objects.md).
+// DownloadKeeper is a name server that keeps the bytes of running downloads, even if their versions
+// are replaced or deleted meanwhile (docs/design/objects.md).
 type DownloadKeeper interface {
 	// KeepDownloads replaces the list that a gateway has sent before. The server has the lists only
 	// in memory, so the gateway must repeat its list every few seconds.
@@ -15,8 +15,8 @@ type DownloadKeeper interface {
 
 // DownloadList has the downloads of one gateway from one name server.
 type DownloadList struct {
-	Gateway   uint64        // a random number of the gateway's process
-	Life      time.Duration // how long the list counts if no other follows; at most MaxDownloadLife
+	Gateway   uint64        // a random number that identifies the gateway's process
+	Life      time.Duration // how long the list is valid unless it is replaced; at most MaxDownloadLife
 	Downloads []Download    // at most MaxDownloads
 }
 

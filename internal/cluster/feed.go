@@ -9,12 +9,16 @@ import (
 // the feed is in memory only, and exists only while somebody reads it. So a reader can lose
 // changes, but always gets an error then.
 //
-// The feed leaves out two changes that would mislead a mirror. When an old version expires, the
-// mirror would delete its copy of the current one. And two mirrors in opposite directions would
-// answer each other's repeated delete markers for ever.
+// The feed leaves out two kinds of changes that would mislead a mirror:
+//
+//   - The expiry of an old version, because the mirror would delete its copy of the current
+//     version.
+//   - A repeated delete marker, because two mirrors in opposite directions would answer each
+//     other's delete markers for ever.
 type Feed interface {
-	// FeedEnd returns the position after the last durable change. It starts the feed if there is
-	// none: each change is then either visible to readers of names, or comes after that position.
+	// FeedEnd returns the position after the last durable change, and starts the feed if there is
+	// none. Each change is then either visible to readers of names already, or comes after that
+	// position.
 	FeedEnd(ctx context.Context) (FeedPosition, error)
 	// ReadFeed returns changes in the order of their ids. It returns fault.NotFound when the feed
 	// does not reach back to r.From: the reader was too slow, or the server has restarted.
@@ -26,18 +30,18 @@ type FeedFinder interface {
 	Feeds() (map[ServiceID]Feed, error)
 }
 
-// FeedPosition is a place between two changes.
+// FeedPosition is a position between two changes of a feed.
 type FeedPosition struct {
-	Feed  uint64 // random, and new at each start of the feed
-	Count uint64 // of the changes before it
+	Feed  uint64 // a random number, which is new at each start of the feed
+	Count uint64 // how many changes of the feed precede the position
 }
 
 // ReadFeedRequest is the request of ReadFeed.
 type ReadFeedRequest struct {
 	From    FeedPosition
-	Until   uint64     // the Count of a result of FeedEnd
-	Buckets []BucketID // sorted
-	Prefix  string     // of the keys
+	Until   uint64     // where to stop: the Count of a position that FeedEnd has returned
+	Buckets []BucketID // the buckets whose changes are wanted, sorted
+	Prefix  string     // only keys with this prefix are wanted
 }
 
 // FeedPage is the result of ReadFeed.
@@ -48,16 +52,16 @@ type FeedPage struct {
 
 // FeedChange is a change in a feed.
 type FeedChange struct {
-	ID     VersionID // a later change of the same key has a greater one, also at another server
+	ID     VersionID // a later change of the same key has a greater id, even at another server
 	Kind   FeedKind
 	Bucket BucketID
 	Key    string
 	Time   time.Time
 
-	// The version that was added, changed or removed.
+	// These fields describe the version that was added, changed or removed.
 	Version  VersionID
 	Null     bool
-	Imported string // its id in another store
+	Imported string // the id that an imported version had in the other store
 	Size     int64
 	ETag     string
 }

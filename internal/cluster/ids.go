@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"encoding/hex"
@@ -53,7 +54,7 @@ func (t ServiceType) String() string {
 	return fmt.Sprintf("type-%02x", uint8(t))
 }
 
-// Random ids of 64 bits. Zero means that there is none.
+// These ids are random numbers of 64 bits. Zero stands for no id.
 type (
 	HostID uint64 // identifies a host
 	UserID uint64 // identifies an S3 user
@@ -79,25 +80,26 @@ func ParseID(s string) (uint64, error) {
 func RandomID() uint64 {
 	for {
 		var b [8]byte
-		rand.Read(b[:]) // never fails: crypto/rand, Go 1.24
+		rand.Read(b[:]) // crypto/rand.Read never returns an error
 		if v := binary.LittleEndian.Uint64(b[:]); v != 0 {
 			return v
 		}
 	}
 }
 
-// Generation is the number of a claim: each new owner of a service takes the next one. Zero is
-// none.
+// Generation is the number of a claim: each new owner of a service takes the next number. Zero
+// stands for no generation.
 type Generation uint64
 
 func (g Generation) String() string { return strconv.FormatUint(uint64(g), 10) }
 
-// Epoch is the number of a state of a record. Each change adds one.
+// Epoch is the version number of a record. Each change of the record adds one.
 type Epoch uint64
 
-// ObjectID identifies the bytes of an object or a part. It is never used again. The first 6 bytes
-// are the milliseconds since 1970, so objects that are created together are stored together. The
-// other 10 bytes are random, and a copy that replaces the object keeps them. Zero is none.
+// ObjectID identifies the bytes of an object or a part. An id is never used again. The first 6
+// bytes are the milliseconds since 1970, so objects that are created together are stored together.
+// The other 10 bytes are random. When a copy replaces the object, the copy's id has the same 10
+// bytes. Zero stands for no object.
 type ObjectID [16]byte
 
 // NewObjectID returns a new id.
@@ -151,12 +153,12 @@ func NewUploadIDFor(key string) UploadID {
 	return u
 }
 
-// SeemsOfOtherKey reports whether [NewUploadIDFor] seems to have made u for another key. That
-// works after the upload has ended too. It is only a hint: one in 65,536 random ids, as releases up
-// to 0.4.0 made them, looks like an id with a hash.
+// SeemsOfOtherKey reports whether [NewUploadIDFor] seems to have made u for another key. It needs
+// only the id, so it works after the upload has ended too. The result is only a hint: releases up
+// to 0.4.0 made ids without a hash, and one in 65,536 of those looks as if it had one.
 func (u UploadID) SeemsOfOtherKey(key string) bool {
-	return binary.BigEndian.Uint16(u[12:]) == shortHash(u[:12]) &&
-		binary.BigEndian.Uint16(u[14:]) != shortHash([]byte(key))
+	hasHash := binary.BigEndian.Uint16(u[12:]) == shortHash(u[:12])
+	return hasHash && binary.BigEndian.Uint16(u[14:]) != shortHash([]byte(key))
 }
 
 func shortHash(b []byte) uint16 { return uint16(crc32.ChecksumIEEE(b)) }
@@ -177,7 +179,8 @@ func ParseUploadID(s string) (UploadID, error) {
 }
 
 // VersionID identifies a version of a key. A later version has a greater id. The order does not
-// depend on clocks: it comes from the generation of the name server and a counter. Zero is none.
+// depend on clocks: it comes from the generation of the name server and a counter. Zero stands for
+// no version.
 type VersionID struct {
 	Generation uint64
 	Sequence   uint64
@@ -185,20 +188,18 @@ type VersionID struct {
 
 // Compare returns -1 if v is older than w, 1 if it is newer, and 0 if they are equal.
 func (v VersionID) Compare(w VersionID) int {
-	switch {
-	case v == w:
-		return 0
-	case v.Generation < w.Generation, v.Generation == w.Generation && v.Sequence < w.Sequence:
-		return -1
+	if v.Generation != w.Generation {
+		return cmp.Compare(v.Generation, w.Generation)
 	}
-	return 1
+	return cmp.Compare(v.Sequence, w.Sequence)
 }
 
 // NoVersion is greater than the ids of all versions.
 var NoVersion = VersionID{Generation: 1<<64 - 1, Sequence: 1<<64 - 1}
 
-// MaxVersionGeneration is beyond the generations of name servers. An id above it is from a store
-// that also has 32 hex digits, such as SeaweedFS, and says nothing about the order of versions.
+// MaxVersionGeneration is higher than any generation that a name server reaches. A version id with
+// a higher generation comes from another store whose ids also have 32 hex digits, such as
+// SeaweedFS. Such an id says nothing about the order of versions.
 const MaxVersionGeneration = 1 << 40
 
 // IsZero reports whether v is zero.

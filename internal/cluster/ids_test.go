@@ -2,8 +2,8 @@ package cluster
 
 import "testing"
 
-// TestUploadIDKnowsItsKey: the id of an upload tells other keys from its own. An id without a hash,
-// as releases up to 0.4.0 made them, fits every key.
+// TestUploadIDKnowsItsKey checks that the id of an upload distinguishes its own key from other
+// keys. An id without a hash, as releases up to 0.4.0 made them, must fit every key.
 func TestUploadIDKnowsItsKey(t *testing.T) {
 	t.Parallel()
 	id := NewUploadIDFor("a")

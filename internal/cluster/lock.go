@@ -8,9 +8,9 @@ import (
 	"ostor/internal/fault"
 )
 
-// Object lock. A retention or a legal hold protects a version. The name server checks the
-// attributes AttrRetention and AttrLegalHold in the same atomic step in which it removes or changes
-// a version. Delete markers are never protected.
+// This file implements S3's object lock, in which a retention or a legal hold protects a version.
+// The name server checks the attributes AttrRetention and AttrLegalHold in the same atomic step in
+// which it removes or changes a version. Delete markers are never protected.
 
 // Retention protects a version until a time. In governance mode, callers with a special permission
 // may bypass it. In compliance mode, nobody can.
@@ -19,26 +19,44 @@ type Retention struct {
 	Until      time.Time // in UTC, with milliseconds
 }
 
+// An encoded retention has the format, the mode, and the milliseconds since 1970 as a little-endian
+// int64.
 const (
 	formatLock     = 1
-	retentionBytes = 10 // format, mode (1 governance, 2 compliance), int64 milliseconds since 1970, little endian
+	modeGovernance = 1
+	modeCompliance = 2
+	retentionBytes = 10
 )
 
 // Encode returns the value of AttrRetention.
 func (r Retention) Encode() []byte {
-	b := []byte{formatLock, 1}
+	b := []byte{formatLock, modeGovernance}
 	if r.Compliance {
-		b[1] = 2
+		b[1] = modeCompliance
 	}
 	return binary.LittleEndian.AppendUint64(b, uint64(r.Until.UnixMilli()))
 }
 
 // ParseRetention parses the result of Encode. It returns fault.Corrupt for other bytes.
 func ParseRetention(b []byte) (Retention, error) {
-	if len(b) != retentionBytes || b[0] != formatLock || b[1] != 1 && b[1] != 2 {
+	if len(b) != retentionBytes || b[0] != formatLock {
 		return Retention{}, fault.Undecodable("a retention", b, formatLock)
 	}
-	return Retention{b[1] == 2, time.UnixMilli(int64(binary.LittleEndian.Uint64(b[2:]))).UTC()}, nil
+	mode := b[1]
+	if mode != modeGovernance && mode != modeCompliance {
+		return Retention{}, fault.Undecodable("a retention", b, formatLock)
+	}
+	until := time.UnixMilli(int64(binary.LittleEndian.Uint64(b[2:]))).UTC()
+	return Retention{Compliance: mode == modeCompliance, Until: until}, nil
+}
+
+// protects reports whether the retention is in force now. bypass says that the caller may bypass a
+// governance retention.
+func (r Retention) protects(now time.Time, bypass bool) bool {
+	if !now.Before(r.Until) {
+		return false
+	}
+	return r.Compliance || !bypass
 }
 
 // EncodeLegalHold returns the value of AttrLegalHold: a format byte, then 1 for on or 0 for off.
@@ -67,7 +85,7 @@ func CheckRemoval(attrs []Attribute, now time.Time, bypass bool) error {
 			if err != nil {
 				return err
 			}
-			if now.Before(r.Until) && (r.Compliance || !bypass) {
+			if r.protects(now, bypass) {
 				return r.refusal()
 			}
 		case AttrLegalHold:
@@ -83,9 +101,10 @@ func CheckRemoval(attrs []Attribute, now time.Time, bypass bool) error {
 	return nil
 }
 
-// CheckUpdate returns fault.Denied if the locks in attrs forbid to replace the attributes in set.
-// Besides the rules of CheckRetention, a protected version keeps its encryption, even with bypass:
-// under a key that somebody deletes, it would be as lost as after its removal.
+// CheckUpdate returns fault.Denied if the locks in attrs forbid replacing the attributes in set. It
+// applies the rules of CheckRetention. In addition, the encryption of a protected version cannot be
+// changed, even with bypass. Otherwise somebody could destroy the version by moving it to another
+// encryption key, and deleting that key.
 func CheckUpdate(attrs, set []Attribute, now time.Time, bypass bool) error {
 	if slices.ContainsFunc(set, func(a Attribute) bool { return a.ID == AttrSSE }) {
 		if err := CheckRemoval(attrs, now, false); err != nil {
@@ -99,6 +118,7 @@ func CheckUpdate(attrs, set []Attribute, now time.Time, bypass bool) error {
 // in attrs: if it would end earlier or change its mode. With bypass, a governance retention may be
 // changed in any way. It returns fault.Invalid if a value in set is malformed.
 func CheckRetention(attrs, set []Attribute, now time.Time, bypass bool) error {
+	// Validate the new locks, and find the new retention.
 	var wanted *Attribute
 	for i := range set {
 		var err error
@@ -118,6 +138,8 @@ func CheckRetention(attrs, set []Attribute, now time.Time, bypass bool) error {
 	if wanted == nil {
 		return nil
 	}
+
+	// Compare it with the retention that the version has.
 	for i := range attrs {
 		if attrs[i].ID != AttrRetention {
 			continue
@@ -126,10 +148,11 @@ func CheckRetention(attrs, set []Attribute, now time.Time, bypass bool) error {
 		if err != nil {
 			return err
 		}
-		if !now.Before(old.Until) || !old.Compliance && bypass {
+		if !old.protects(now, bypass) {
 			return nil
 		}
-		next, err := ParseRetention(wanted.Value) // a nil value removes the retention; it is malformed too
+		// A nil value would remove the retention. It fails to parse, and so is refused too.
+		next, err := ParseRetention(wanted.Value)
 		if err != nil || next.Compliance != old.Compliance || next.Until.Before(old.Until) {
 			return old.refusal()
 		}
@@ -146,6 +169,6 @@ func (r Retention) refusal() error {
 	return lockedBy("the version is retained until " + r.Until.Format(time.RFC3339) + " in " + mode + " mode")
 }
 
-// lockedBy returns the refusal by a lock. Gateways up to 0.5.0 show the lock only if its text
-// begins with "the version is".
+// lockedBy returns the error with which an object lock refuses a change. text must begin with "the
+// version is", because gateways up to 0.5.0 recognise a lock by these words.
 func lockedBy(text string) error { return &fault.Error{Kind: fault.Denied, Err: fault.Lock(text)} }

@@ -11,27 +11,29 @@ import (
 // The directory of a key is the key up to and including its last slash. One name server has
 // everything about a directory of a bucket: entries, versions, uploads and parts.
 //
-// Every call about objects carries the BucketID. It returns fault.NoBucket when the bucket is
-// held or sealed.
+// Every call about objects carries the BucketID. Such a call returns fault.NoBucket while the
+// bucket is closed (see HoldBucket) or sealed.
 type NameServer interface {
 	Records
 	Keys
 
-	// HoldBucket ends all reads and writes in a bucket on this server, while the caller finds out
-	// whether the bucket can be deleted. It removes nothing: after UnsealBucket, uploads and
-	// waiting changes are as before. It returns fault.NotEmpty, and changes nothing, when the
+	// HoldBucket closes a bucket on this server: it refuses all reads and writes, while the caller
+	// finds out whether the bucket can be deleted. It removes nothing: after UnsealBucket, uploads
+	// and queued changes are as before. It returns fault.NotEmpty, and changes nothing, when the
 	// bucket has an entry, a version or a delete marker here. A sealed bucket stays sealed.
 	//
 	// epoch comes from the bucket's record, as the caller has read it. HoldBucket returns
 	// fault.Stale when UnsealBucket was called for this epoch or a later one.
 	HoldBucket(ctx context.Context, id BucketID, epoch Epoch) error
 	// SealBucket is HoldBucket for a deletion that is certain: it also aborts the running uploads
-	// and drops the waiting changes. With force it seals a bucket that has entries too, and they
-	// become garbage. A bucket that is held here is sealed whatever the epoch is.
+	// and drops the queued changes. With force it also seals a bucket that has entries, and they
+	// become garbage. A bucket that is already closed on this server is sealed whatever the epoch
+	// is.
 	SealBucket(ctx context.Context, id BucketID, epoch Epoch, force bool) error
-	// UnsealBucket removes a hold or a seal for this epoch or an earlier one, and makes HoldBucket
-	// and SealBucket refuse these epochs from now on. One for a later epoch stays, without an
-	// error. Uploads that a seal has aborted stay aborted.
+	// UnsealBucket reopens a bucket that was closed or sealed for this epoch or an earlier one.
+	// From now on, HoldBucket and SealBucket refuse these epochs. A bucket that was closed or
+	// sealed for a later epoch stays so, without an error. Uploads that a seal has aborted stay
+	// aborted.
 	//
 	// The caller must have read a later epoch in the bucket's record. So a DeleteBucket that relied
 	// on the removed seal fails with fault.Stale.
@@ -51,8 +53,8 @@ type NameServer interface {
 	// upgrade from 0.1.0. [ReadUsage] asks all name servers.
 	Usage(ctx context.Context, r UsageRequest) ([]Usage, error)
 
-	// TakeRates takes from budgets that all gateways share. It is for limits of requests and
-	// bandwidth. The answer has the order of the claims.
+	// TakeRates takes shares from budgets that all gateways have in common. Gateways use it to
+	// limit requests and bandwidth. The grants have the same order as the claims.
 	TakeRates(ctx context.Context, claims []RateClaim) ([]RateGrant, error)
 
 	// UnknownLinks finds orphans. Of the given objects of an object server it returns those that
@@ -65,14 +67,16 @@ type NameServer interface {
 	//
 	// After a restore from a backup, names may be missing. Therefore the result leaves out objects
 	// that are older than the names of this server, and the call returns fault.Precondition until
-	// an administrator has confirmed the names. It returns fault.Stale when another call for the
-	// same object server ran at the same time, and fault.Unavailable while the server builds the
-	// index that this call and the next two need, after an upgrade from 0.1.0.
+	// an administrator has confirmed the names.
+	//
+	// It returns fault.Stale when another call for the same object server ran at the same time.
+	// After an upgrade from 0.1.0, it returns fault.Unavailable while the server builds its link
+	// index, which ListLinks and FindLinks need too.
 	UnknownLinks(ctx context.Context, server ServiceID, ids []ObjectID) ([]ObjectID, error)
 	// ListLinks returns the objects of an object server that this name server refers to and whose
 	// ids are greater than after and at most last. It leaves out running writes. An object that is
-	// not in the result need not be an orphan: only UnknownLinks can say that. Like that, it
-	// returns fault.Precondition until an administrator has confirmed the names.
+	// not in the result need not be an orphan: only UnknownLinks can say that. Like UnknownLinks,
+	// ListLinks returns fault.Precondition until an administrator has confirmed the names.
 	ListLinks(ctx context.Context, server ServiceID, after, last ObjectID) (LinkPage, error)
 	// FindLinks returns the names that refer to the given objects of an object server, in any
 	// order. ids has at most MaxFindLinks elements.
@@ -108,25 +112,26 @@ type Keys interface {
 	// version before it exists. The id is never given out again. The call stores nothing, and an
 	// unused id costs nothing. A name server before 0.6.0 returns fault.NotSupported.
 	//
-	// A request that has the id in its field Reserved gives it to the new version, unless the key
-	// has got a newer version meanwhile. Imports, replicas and null versions never get such an id.
-	// The caller must look at the Version that it gets back.
+	// A request that has the id in its field Reserved gives that id to the new version, unless the
+	// key has got a newer version meanwhile. Imports, replicas and null versions never get a
+	// reserved id. So the caller must check the Version that it gets back.
 	ReserveVersion(ctx context.Context, bucket BucketID, key string) (VersionID, error)
 
 	// CreateEntry makes a new current version of a key. In the same atomic change it ends the guard
 	// of the content, and the content of a replaced version becomes garbage. The server chooses
 	// Version, Null and Latest, and returns them.
 	//
-	// An entry with AttrImported gets the place of its order among the imported versions, which are
-	// older than all others. It can be a delete marker. CreateEntry returns fault.Exists when the
-	// key has a version with this id already. It also does so for a null version unless the key has
-	// none, or only an imported one that is older. The same holds for all calls that create a
-	// version.
+	// Imported versions are older than all others. An entry with AttrImported is sorted among them
+	// by its Imported.Order, and can be a delete marker. CreateEntry returns fault.Exists when the
+	// key has a version with this imported id already. An imported null version gets fault.Exists
+	// too, unless the key has no null version, or only an older imported one. The same holds for
+	// all calls that create a version.
 	//
 	// In a bucket with versioning, a replica with AttrOrder follows the rules of package
-	// replicaorder. If it is older than the current version, it is stored like an imported version.
-	// If it repeats a stored replica, its content becomes garbage, and the call returns the stored
-	// one. It can be a delete marker, which a name server before 0.6.0 refuses with fault.Invalid.
+	// replicaorder. If the replica is older than the current version, it is stored like an imported
+	// version. If it repeats a stored replica, its content becomes garbage, and the call returns
+	// the stored replica. A replica can be a delete marker, but a name server before 0.6.0 refuses
+	// that with fault.Invalid.
 	//
 	// It returns fault.GuardGone when the content has no guard, fault.Precondition when the
 	// condition does not hold, and fault.NotFound when IfMatch is set and there is no current
@@ -134,12 +139,12 @@ type Keys interface {
 	CreateEntry(ctx context.Context, r CreateEntryRequest) (Entry, error)
 	// CreateEmbedded is CreateEntry for a small object whose bytes the name server keeps itself. So
 	// the object needs no guard, no object server and only one sync. r.Entry has no Content, and
-	// data has r.Entry.Size bytes, 1 to MaxEmbeddedBytes. data is not kept.
+	// data has r.Entry.Size bytes, 1 to MaxEmbeddedBytes. The server keeps no reference to data.
 	CreateEmbedded(ctx context.Context, r CreateEntryRequest, data []byte) (Entry, error)
-	// CreateFromParts is CreateEntry for an object whose bytes are in parts, with a guard for each
-	// one that is not empty. r.Entry has no Content. The numbers of the parts must ascend. The
-	// server chooses their offsets, and PartCount and Table of the entry. It returns
-	// fault.NotSupported when they have too many pieces.
+	// CreateFromParts is CreateEntry for an object whose bytes are in parts. Each part that is not
+	// empty needs a guard. r.Entry has no Content. The numbers of the parts must ascend. The server
+	// chooses the offsets of the parts, and PartCount and Table of the entry. It returns
+	// fault.NotSupported when the parts have too many pieces.
 	CreateFromParts(ctx context.Context, r CreateEntryRequest, parts []Part) (Entry, error)
 	// Lookup returns a version of a key, or fault.NotFound. It returns delete markers like other
 	// versions; the caller must look at Entry.DeleteMarker.
@@ -167,8 +172,9 @@ type Keys interface {
 	// fault.NotFound when the key refers to neither of them, because the object was replaced or
 	// deleted, and fault.GuardGone when r.New has no guard.
 	ReplaceLink(ctx context.Context, r ReplaceLinkRequest) error
-	// Parts returns parts of a completed multipart object in order. The first one contains offset.
-	// It returns at most limit parts (0: 1000), and fewer when they have many pieces.
+	// Parts returns parts of a completed multipart object in order, beginning with the part that
+	// contains offset. It returns at most limit parts (1000 if limit is 0), and fewer when they
+	// have many pieces.
 	Parts(ctx context.Context, bucket BucketID, key string, table ObjectID, offset int64, limit int) ([]Part, error)
 
 	// CreateUpload starts a multipart upload.
@@ -181,8 +187,8 @@ type Keys interface {
 	// and fault.GuardGone when the content has no guard. It returns fault.NotSupported when the
 	// parts of the upload would have too many pieces.
 	PutPart(ctx context.Context, bucket BucketID, key string, id UploadID, p Part) error
-	// ListParts returns parts with numbers above after, in ascending order and at most limit (0:
-	// 1000), and whether there are more.
+	// ListParts returns the parts with numbers above after, in ascending order, and whether there
+	// are more. It returns at most limit parts (1000 if limit is 0).
 	ListParts(ctx context.Context, bucket BucketID, key string, id UploadID, after int32, limit int) (
 		parts []Part, more bool, err error)
 	// CompleteUpload makes an object of the given parts, in one atomic change. Other parts of the
@@ -213,7 +219,7 @@ const (
 
 // LinkPage is the result of ListLinks.
 type LinkPage struct {
-	Objects []ObjectID // ascending. If there are MaxListLinks, more may follow.
+	Objects []ObjectID // in ascending order; if there are MaxListLinks of them, more may follow
 	// Index changes when objects may have lost their names, for example because an administrator
 	// has confirmed the names after a restore.
 	Index uint64
@@ -228,7 +234,7 @@ type Referrer struct {
 	Part    int32     // number of the part; 0 if the object is a whole version
 }
 
-// GuardOrder is an order about the guards for an object server.
+// GuardOrder tells a name server whether to accept guards for an object server.
 type GuardOrder uint8
 
 // The orders. They are stored and sent: only append new ones.
@@ -263,7 +269,7 @@ type CreateEntryRequest struct {
 	Entry      Entry
 	Condition  Condition
 	Notes      []Note
-	Reserved   VersionID // from ReserveVersion; zero = none
+	Reserved   VersionID // an id from ReserveVersion, or zero
 }
 
 // LookupRequest selects a version of a key: the null version if Null is set, the current version if
@@ -274,8 +280,8 @@ type LookupRequest struct {
 	Version VersionID
 	Null    bool
 	Bypass  bool // for UpdateEntry and DeleteEntry: the caller may bypass a governance retention
-	// Imported is the id that the version had in another store: see Imported. Then Version is
-	// NoVersion.
+	// Imported selects a version by the id that it had in another store (see the type Imported). If
+	// it is set, Version must be NoVersion.
 	Imported string
 }
 
@@ -290,7 +296,7 @@ type UpdateEntryRequest struct {
 type ReplaceLinkRequest struct {
 	Bucket   BucketID
 	Key      string
-	Version  VersionID // that has the object; zero for a part, as in Referrer
+	Version  VersionID // the version that refers to Old; zero for a part, as in Referrer
 	Old, New Link
 }
 
@@ -299,8 +305,8 @@ type ReplaceLinkRequest struct {
 type DeleteEntryRequest struct {
 	LookupRequest
 	Versioning Versioning
-	Owner      UserID    // of a new delete marker
-	Modified   time.Time // of a new delete marker
+	Owner      UserID    // the owner of the delete marker, if one is added
+	Modified   time.Time // the time of the delete marker, if one is added
 	Condition  Condition
 	Notes      []Note
 }
@@ -309,7 +315,7 @@ type DeleteEntryRequest struct {
 type Deleted struct {
 	Found        bool      // there was something to delete
 	DeleteMarker bool      // a delete marker was added or removed
-	Version      VersionID // that was added or removed; zero if none was
+	Version      VersionID // the version that was added or removed; zero if none was
 	Null         bool      // Version is the null version
 }
 
@@ -321,24 +327,25 @@ type ListRequest struct {
 	// The page has only names and common prefixes greater than After. It leaves out the common
 	// prefix that After belongs to, unless After ends with StillOpen.
 	After string
-	Limit int      // of entries and common prefixes together; 0: 1000
-	Slots *SlotSet // see Share
+	Limit int      // the most entries and common prefixes together; 0 means 1000
+	Slots *SlotSet // the slots that the caller expects on this server; see Share
 }
 
-// ListVersionsRequest is the request of ListVersions. The page begins after VersionMarker of
-// KeyMarker. If VersionMarker is zero, it begins after all versions of KeyMarker.
+// ListVersionsRequest is the request of ListVersions. The page begins after the version
+// VersionMarker of the key KeyMarker. If VersionMarker is zero, it begins after all versions of
+// KeyMarker.
 type ListVersionsRequest struct {
 	Bucket        BucketID
 	Prefix        string
 	Delimiter     string
 	KeyMarker     string
-	VersionMarker VersionID // also for a null version
+	VersionMarker VersionID // a null version is named by its id too
 	Limit         int
-	Slots         *SlotSet // see Share
+	Slots         *SlotSet // the slots that the caller expects on this server; see Share
 }
 
-// StillOpen ends the marker of a page that stopped inside a common prefix before it found an object
-// there. So the next page may still have this common prefix.
+// StillOpen is a suffix for the marker of a listing. It says that the page stopped inside a common
+// prefix before it found an object there. So the next page may still list this common prefix.
 const StillOpen = "\uE000more"
 
 // CommonPrefix returns the common prefix that contains a key: the key up to the first delimiter
@@ -355,8 +362,9 @@ func CommonPrefix(key, prefix, delimiter string) string {
 	return key[:len(prefix)+i+len(delimiter)]
 }
 
-// KeyOf returns the key at which the listing continues after a marker. Only a marker in a common
-// prefix can have StillOpen at its end. Any other marker is a key, which may end like that, too.
+// KeyOf returns the key at which the listing continues after a marker. It removes the suffix
+// StillOpen only from a marker inside a common prefix. Any other marker is a plain key, which may
+// happen to end with the same bytes.
 func (r *ListRequest) KeyOf(marker string) string {
 	if CommonPrefix(marker, r.Prefix, r.Delimiter) == "" {
 		return marker
@@ -369,16 +377,17 @@ func (r *ListRequest) KeyOf(marker string) string {
 // A page of List ends early after many deleted keys. Then it can be empty although More is set, and
 // Next is greater than the last name on the page.
 type ListPage struct {
-	// may lack Headers, UserMeta, Checksum.Value, and Attrs for which IsListed is false
+	// Entries may lack Headers, UserMeta, Checksum.Value, and the Attrs for which IsListed is
+	// false.
 	Entries     []Entry
 	Prefixes    []string
 	More        bool      // another page follows
-	Next        string    // if More: After or KeyMarker of the next request
-	NextVersion VersionID // if More, for ListVersions: VersionMarker of the next request
+	Next        string    // if More is set: the After or KeyMarker of the next request
+	NextVersion VersionID // if More is set by ListVersions: the VersionMarker of the next request
 }
 
-// ListUploadsRequest is the request of ListUploads. The page begins after UploadMarker of
-// KeyMarker. If UploadMarker is zero, it begins after all uploads of KeyMarker.
+// ListUploadsRequest is the request of ListUploads. The page begins after the upload UploadMarker
+// of the key KeyMarker. If UploadMarker is zero, it begins after all uploads of KeyMarker.
 type ListUploadsRequest struct {
 	Bucket       BucketID
 	Prefix       string
@@ -386,12 +395,12 @@ type ListUploadsRequest struct {
 	KeyMarker    string
 	UploadMarker UploadID
 	Limit        int
-	Slots        *SlotSet // see Share
+	Slots        *SlotSet // the slots that the caller expects on this server; see Share
 }
 
 // UploadPage is a page of uploads.
 type UploadPage struct {
-	Uploads    []Upload // Template has only Owner, StorageClass and Checksum
+	Uploads    []Upload // their Template has only Owner, StorageClass and Checksum
 	Prefixes   []string
 	More       bool
 	NextKey    string
@@ -413,9 +422,9 @@ type CompleteUploadRequest struct {
 	ID         UploadID
 	Parts      []CompletePart
 	Modified   time.Time
-	ETag       string   // of the object; the caller computes it from the ETags of the parts
-	Checksum   Checksum // of the object; none if the upload has none
+	ETag       string   // the object's ETag, which the caller computes from the ETags of the parts
+	Checksum   Checksum // the object's checksum; zero if the upload has none
 	Condition  Condition
 	Notes      []Note
-	Reserved   VersionID // from ReserveVersion; zero = none
+	Reserved   VersionID // an id from ReserveVersion, or zero
 }

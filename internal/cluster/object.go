@@ -12,16 +12,16 @@ type Entry struct {
 	Version      VersionID
 	Null         bool      // this is the null version, which was written while versioning was not enabled
 	Latest       bool      // this is the current version of the key; only set in results
-	DeleteMarker bool      // then all fields below Owner are zero, except Attrs
+	DeleteMarker bool      // a delete marker has no values in the fields below Owner, except Attrs
 	Modified     time.Time // in UTC, with milliseconds
 	Owner        UserID
 
 	Size         int64
 	ETag         string // without quotes: the hex MD5 of the bytes, or the MD5 of the parts' MD5s with "-N"
-	Content      Link   // zero if Size is 0 or PartCount is not; for an embedded object see Link.Embedded
+	Content      Link   // zero if the object is empty or has parts; see also Link.Embedded
 	PartCount    int32  // if not 0, the bytes are in parts, which NameServer.Parts returns for Table
 	Table        ObjectID
-	StorageClass uint8 // 0: STANDARD
+	StorageClass uint8 // 0 is STANDARD
 	Encrypted    bool  // the content is stored encrypted, which makes it longer; not set in listings
 
 	Headers  []Header // such as content-type and cache-control; sorted by name
@@ -36,9 +36,10 @@ const MaxListedBytes = 750 << 10
 
 // ListedBytes returns about how much memory the entry takes on a page of a listing.
 func (e *Entry) ListedBytes() int {
-	n := 320 + len(e.Key) + len(e.ETag)
+	const entryOverhead, attributeOverhead = 320, 32
+	n := entryOverhead + len(e.Key) + len(e.ETag)
 	for i := range e.Attrs {
-		n += 32 + len(e.Attrs[i].Value)
+		n += attributeOverhead + len(e.Attrs[i].Value)
 	}
 	return n
 }
@@ -51,11 +52,14 @@ func (e *Entry) StoredSize() int64 {
 	return e.Size
 }
 
-// Begun returns when the upload of a version began. A long one can end under another owner.
+// Begun returns when the upload of a version began. This matters because the bucket may get another
+// owner during a long upload.
 func (e *Entry) Begun() time.Time {
 	if v := GetAttribute(e.Attrs, AttrBegun); len(v) == begunBytes && v[0] == formatBegun {
 		return time.UnixMilli(int64(binary.LittleEndian.Uint64(v[1:])))
 	}
+
+	// The ids of the table of parts and of the content have the time at which they were made.
 	id := e.Table
 	if id.IsZero() && !e.Content.Embedded() {
 		id = e.Content.Object
@@ -68,15 +72,18 @@ func (e *Entry) Begun() time.Time {
 
 const (
 	formatBegun = 1
-	begunBytes  = 1 + 8 // format, milliseconds since 1970
+	begunBytes  = 1 + 8 // AttrBegun has the format and the milliseconds since 1970
 
-	// LongUpload is how long an upload must take to begin under a bucket's former owner, and to end
-	// after the time until which that owner's writes count as those of the next one.
+	// LongUpload is the duration from which the beginning of an upload matters for its owner. After
+	// a bucket has changed its owner, writes of the former owner still count as writes of the new
+	// one for a margin of time. A shorter upload that began under the former owner ends within that
+	// margin.
 	LongUpload = time.Second
 )
 
-// MoveTo gives a version another copy of its bytes. The id of the copy is newer than the upload, so
-// the beginning of a long one is kept in AttrBegun.
+// MoveTo points a version to another copy of its bytes. Begun reads the beginning of the upload
+// from the id of the content, but the id of the copy is newer. So MoveTo saves the beginning of a
+// long upload in AttrBegun.
 func (e *Entry) MoveTo(content Link) {
 	if begun := e.Begun(); e.Modified.Sub(begun) >= LongUpload {
 		e.Attrs = SetAttribute(e.Attrs, AttrBegun,
@@ -116,8 +123,8 @@ const (
 
 // Attribute is a value that the gateway stores with an entry or a bucket, in its own encoding. Name
 // servers understand only AttrTags, AttrRetention, AttrLegalHold, AttrLifecycle, AttrImported,
-// AttrBegun, AttrReplica and the attributes of package replicaorder. Of AttrNotification they only
-// see whether a bucket has one.
+// AttrBegun, AttrReplica and the attributes of package replicaorder. They also check whether a
+// bucket has AttrNotification, but do not read its value.
 type Attribute struct {
 	ID    uint16
 	Value []byte
@@ -131,44 +138,47 @@ const (
 	AttrLegalHold  uint16 = 4 // see EncodeLegalHold
 	AttrPolicy     uint16 = 5
 	AttrCORS       uint16 = 6
-	AttrOwnership  uint16 = 7  // of a bucket: ownership of its objects
-	AttrPublic     uint16 = 8  // of a bucket: public access block
-	AttrLock       uint16 = 9  // of a bucket: object lock configuration
-	AttrPayer      uint16 = 10 // of a bucket: requester-pays setting
-	AttrLimits     uint16 = 11 // of a bucket: its quota and other limits
-	AttrOwners     uint16 = 12 // of a bucket: its former owners
-	AttrLifecycle  uint16 = 13 // of a bucket: see package lifecycle
-	AttrWebsite    uint16 = 14 // of a bucket: its website
-	AttrEncryption uint16 = 15 // of a bucket: how new objects are encrypted
-	AttrSSE        uint16 = 16 // of an entry or upload: how it is encrypted, and its key
-	AttrLogging    uint16 = 17 // of a bucket: where its access logs go
+	AttrOwnership  uint16 = 7  // who owns the objects of a bucket
+	AttrPublic     uint16 = 8  // a bucket's public access block
+	AttrLock       uint16 = 9  // a bucket's object lock configuration
+	AttrPayer      uint16 = 10 // a bucket's requester-pays setting
+	AttrLimits     uint16 = 11 // a bucket's quota and other limits
+	AttrOwners     uint16 = 12 // a bucket's former owners
+	AttrLifecycle  uint16 = 13 // a bucket's lifecycle rules; see package lifecycle
+	AttrWebsite    uint16 = 14 // a bucket's website configuration
+	AttrEncryption uint16 = 15 // how a bucket's new objects are encrypted
+	AttrSSE        uint16 = 16 // how an entry or upload is encrypted, and its key
+	AttrLogging    uint16 = 17 // where a bucket's access logs go
 
-	AttrAccelerate uint16 = 18 // of a bucket: status of transfer acceleration
-	AttrMetrics    uint16 = 19 // of a bucket: configurations of request metrics
-	AttrAnalytics  uint16 = 20 // of a bucket: configurations of storage class analysis
-	AttrTiering    uint16 = 21 // of a bucket: configurations of intelligent tiering
-	AttrABAC       uint16 = 22 // of a bucket: policies can ask about its tags
+	AttrAccelerate uint16 = 18 // a bucket's status of transfer acceleration
+	AttrMetrics    uint16 = 19 // a bucket's configurations of request metrics
+	AttrAnalytics  uint16 = 20 // a bucket's configurations of storage class analysis
+	AttrTiering    uint16 = 21 // a bucket's configurations of intelligent tiering
+	AttrABAC       uint16 = 22 // whether policies can test a bucket's tags
 
-	AttrNotification uint16 = 23 // of a bucket: who hears of which events
-	AttrReplication  uint16 = 24 // of a bucket: where its objects are copied to
-	AttrInventory    uint16 = 25 // of a bucket: configurations of its inventories
-	AttrReplica      uint16 = 26 // of an entry or upload: whether its copies exist, or it is one
-	AttrImported     uint16 = 27 // of an entry or upload: see Imported
-	AttrPrincipals   uint16 = 28 // of a bucket: the members that names in its policy mean
-	AttrBegun        uint16 = 29 // of an entry: see Entry.MoveTo
+	AttrNotification uint16 = 23 // which targets are notified of which events in a bucket
+	AttrReplication  uint16 = 24 // where a bucket's objects are copied to
+	AttrInventory    uint16 = 25 // a bucket's inventory configurations
+	AttrReplica      uint16 = 26 // the replication status of an entry or upload
+	AttrImported     uint16 = 27 // where an entry or upload was imported from; see Imported
+	AttrPrincipals   uint16 = 28 // the IAM users and roles that the names in a bucket's policy stand for
+	AttrBegun        uint16 = 29 // when the upload of an entry began; see Entry.MoveTo
 	AttrAddressees   uint16 = 30 // the grantees of AttrACL that were named by e-mail address
 
-	AttrOrder          uint16 = 31 // of an entry or upload: see replicaorder.Record
-	AttrACLStamp       uint16 = 32 // of an entry, like the next three: see replicaorder.Stamp
-	AttrTagsStamp      uint16 = 33
-	AttrRetentionStamp uint16 = 34
-	AttrLegalHoldStamp uint16 = 35
+	AttrOrder          uint16 = 31 // the replicaorder.Record of an entry or upload
+	AttrACLStamp       uint16 = 32 // the replicaorder.Stamp of an entry's ACL
+	AttrTagsStamp      uint16 = 33 // the replicaorder.Stamp of an entry's tags
+	AttrRetentionStamp uint16 = 34 // the replicaorder.Stamp of an entry's retention
+	AttrLegalHoldStamp uint16 = 35 // the replicaorder.Stamp of an entry's legal hold
 )
 
-// IsListed reports whether listings have an attribute of an entry.
+// IsListed reports whether the entries in a listing include the attribute with this id.
 func IsListed(id uint16) bool {
-	return id == AttrACL || id == AttrRetention || id == AttrLegalHold || id == AttrSSE || id == AttrReplica ||
-		id == AttrImported || id == AttrBegun || id == AttrOrder
+	switch id {
+	case AttrACL, AttrRetention, AttrLegalHold, AttrSSE, AttrReplica, AttrImported, AttrBegun, AttrOrder:
+		return true
+	}
+	return false
 }
 
 // GetAttribute returns the value of an attribute, nil when it is not set.
@@ -181,17 +191,17 @@ func GetAttribute(attrs []Attribute, id uint16) []byte {
 	return nil
 }
 
-// Imported says where an imported version comes from: AttrImported.
+// Imported says where an imported version comes from. It is stored in AttrImported.
 type Imported struct {
-	ID string // that the version had in the other store; "" for the null version
-	// Order is a time that orders the versions of a key. It can be later than Modified, which is
-	// the start of an upload at Amazon S3.
+	ID string // the id that the version had in the other store; "" for the null version
+	// Order is a time that orders the versions of a key. It can be later than Entry.Modified,
+	// because Amazon S3 gives a multipart object the time at which its upload began.
 	Order time.Time
 }
 
 const (
 	formatImported  = 1
-	importedIDBytes = 1 + 8 // before the id: format, order in milliseconds since 1970
+	importedIDBytes = 1 + 8 // the id follows the format and Order, in milliseconds since 1970
 )
 
 // Attribute returns the attribute of an imported version.
@@ -217,8 +227,8 @@ func ImportOf(attrs []Attribute) (i Imported, ok bool) {
 	if len(v) < importedIDBytes || v[0] != formatImported {
 		return i, false
 	}
-	return Imported{ID: string(v[importedIDBytes:]),
-		Order: time.UnixMilli(int64(binary.LittleEndian.Uint64(v[1:]))).UTC()}, true
+	order := time.UnixMilli(int64(binary.LittleEndian.Uint64(v[1:]))).UTC()
+	return Imported{ID: string(v[importedIDBytes:]), Order: order}, true
 }
 
 // SetAttribute returns a copy of attrs with one value set, or removed when it is nil. The result is
@@ -241,7 +251,7 @@ func SetAttribute(attrs []Attribute, id uint16, value []byte) []Attribute {
 // Checksum is an additional checksum of an object or a part.
 type Checksum struct {
 	Algorithm ChecksumAlgorithm
-	Composite bool   // it is the checksum of the checksums of the parts, which S3 shows with "-N"
+	Composite bool   // Value is the checksum of the parts' checksums, which S3 shows with "-N"
 	Value     []byte // CRCs are big endian, as in S3
 }
 
@@ -277,16 +287,19 @@ type Upload struct {
 // Part is a part of a running upload, or of a completed object.
 type Part struct {
 	Number   int32 // 1 to MaxParts
-	Offset   int64 // in the completed object; 0 in a running upload
+	Offset   int64 // where the part begins in the completed object; 0 in a running upload
 	Size     int64
 	Content  Link // zero if Size is 0, or if there are Pieces
 	ETag     string
 	Modified time.Time
 	Checksum Checksum
-	Pieces   []Piece // of a part that was copied from several objects: at least 2, which are not encrypted
+
+	// Pieces is set only for a part that was copied from several objects. Then there are at least 2
+	// pieces, and none is encrypted.
+	Pieces []Piece
 }
 
-// Piece is a range of a part that one object has.
+// Piece is a range of a part whose bytes are in one object.
 type Piece struct {
 	Size    int64
 	Content Link

@@ -44,11 +44,12 @@ type ObjectServer interface {
 	DeleteObjects(ctx context.Context, ids []ObjectID) error
 }
 
-// Remote is an object server in another process. So it can end while its caller goes on.
+// Remote marks an object server that runs in another process. Such a server can stop while its
+// caller keeps running.
 type Remote interface{ IsRemote() }
 
-// BufferedBody is a body for CreateObject that keeps what is read from it. A reader that uses the
-// body's buffer saves it a copy.
+// BufferedBody is a body for CreateObject that keeps a copy of the bytes that are read from it. A
+// reader that reads directly into the body's buffer saves that copying.
 type BufferedBody interface {
 	// AvailableBuffer returns the room for the next bytes, or nil if the reader needs its own. The
 	// reader fills it in order with calls of Read, and may use the bytes until it calls
@@ -56,7 +57,8 @@ type BufferedBody interface {
 	//
 	// If the room lies in a frame, the reader may lend it to a socket (package frames).
 	AvailableBuffer() []byte
-	// Delivered says that the peer of that socket has read all bytes but the last unread ones.
+	// Delivered tells the body that the peer of the socket has read all bytes that were lent,
+	// except for the last unread bytes.
 	Delivered(unread int)
 }
 
@@ -69,17 +71,19 @@ type KeptBody interface {
 // Locator is an object server whose files other processes of its host can read.
 type Locator interface {
 	// Locate returns the record of an object, which says where its bytes are. Package objserver
-	// knows its format. The bytes of the range stay there for some seconds, even if the object is
-	// deleted. Without an error and a record, only ReadObject can read them. It fails like
-	// ReadObject.
+	// knows the record's format. The bytes of the range stay there for some seconds, even if the
+	// object is deleted. If the record is nil without an error, the caller must use ReadObject. The
+	// errors are the same as for ReadObject.
 	Locate(ctx context.Context, id ObjectID, offset, length int64) (record []byte, err error)
 }
 
 // Pinner is a [Locator] for ranges of any length, in objects of any size.
 type Pinner interface {
-	// Pin is like Locate, in another format of package objserver. The PinID is a random number.
+	// Pin is like Locate, but its result has another format of package objserver. The caller
+	// chooses pin at random.
 	Pin(ctx context.Context, pin PinID, id ObjectID, offset, length int64) (location []byte, err error)
-	// RenewPin keeps the bytes some seconds longer. It returns fault.NotFound if it is too late.
+	// RenewPin keeps the pinned bytes for some more seconds. It returns fault.NotFound if the pin
+	// has expired.
 	RenewPin(ctx context.Context, pin PinID) error
 }
 
@@ -88,12 +92,14 @@ type PinID uint64
 
 // BatchReader is an object server in another process that sends many small objects in one reply.
 type BatchReader interface {
-	// ReadObjects fills p with whole objects, up to MaxBatchBytes, and returns their length. It
-	// stops early, without an error, at one that it cannot read, and when the mount is slow.
+	// ReadObjects fills p with whole objects, up to MaxBatchBytes, and returns their total length.
+	// It stops early, without an error, at an object that it cannot read, and when the mount is
+	// slow.
 	ReadObjects(ctx context.Context, objects []SizedObject, p []byte) (int, error)
 }
 
-// ReadObjects reads nothing if the server is no BatchReader.
+// ReadObjects calls the method ReadObjects of s. If s is not a BatchReader, it reads nothing and
+// returns 0.
 func ReadObjects(ctx context.Context, s ObjectServer, objects []SizedObject, p []byte) (int, error) {
 	if b, ok := s.(BatchReader); ok {
 		return b.ReadObjects(ctx, objects, p)
@@ -119,7 +125,7 @@ type Sizer interface {
 // ObjectInfo describes the bytes of an object.
 type ObjectInfo struct {
 	Size   int64
-	CRC32C uint32 // of all bytes in order
+	CRC32C uint32 // the checksum of all bytes of the object
 }
 
 // Link says where the bytes of an object are. The zero Link means that there are none, because the
@@ -132,26 +138,26 @@ type Link struct {
 // IsZero reports whether the link is the zero Link.
 func (l Link) IsZero() bool { return l == Link{} }
 
-// Embedded reports whether the name server keeps the bytes itself, beside the name. Only it
-// understands the link, and [NameServer.ReadEntry] returns the bytes.
+// Embedded reports whether the name server keeps the bytes itself, beside the name. Only that name
+// server understands the link, and [NameServer.ReadEntry] returns the bytes.
 func (l Link) Embedded() bool { return l.Server == 0 && !l.Object.IsZero() }
 
 // Limits of objects.
 const (
-	MaxObjectBytes = MaxParts * MaxPutBytes // of an object that is uploaded in parts: 48.8 TiB
-	MaxPutBytes    = 5 << 30                // of one PUT or one part
-	MaxKeyBytes    = 1024                   // of UTF-8
+	MaxObjectBytes = MaxParts * MaxPutBytes // the largest object that is uploaded in parts: 48.8 TiB
+	MaxPutBytes    = 5 << 30                // the largest body of one PUT or one part
+	MaxKeyBytes    = 1024                   // the longest key, in UTF-8
 	// MaxEmbeddedBytes is the size up to which name servers keep the bytes of an object.
 	// docs/design/storage.md says why it is not more.
 	MaxEmbeddedBytes = 2 << 10
 	MaxParts         = 10000
-	MinPartBytes     = 5 << 20 // of every part except the last
+	MinPartBytes     = 5 << 20 // applies to every part except the last
 )
 
 // Encrypted content is stored in chunks (gateway/sse/FORMAT.md).
 const (
-	EncryptedChunkBytes = 64 << 10 // of a full chunk
-	EncryptionBytes     = 32       // how many of them are not content
+	EncryptedChunkBytes = 64 << 10 // the stored size of a full chunk
+	EncryptionBytes     = 32       // the bytes in each chunk that are not content
 
 	// MaxStoredBytes is the size of an object of MaxPutBytes when it is encrypted.
 	MaxStoredBytes = MaxPutBytes + EncryptionBytes*(MaxPutBytes/(EncryptedChunkBytes-EncryptionBytes)+1)

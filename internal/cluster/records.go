@@ -12,8 +12,8 @@ import (
 // records belong to the service bucket and have names like "/u/..." and "/tmp/...". One name server
 // has all records of a directory, such as "/u/".
 //
-// A bucket is taken with the whole values of its attributes. It is returned with a reference in
-// place of each very large list of rules or configurations: see package overflow.
+// Callers pass a bucket with the whole values of its attributes. The server returns it with a
+// reference in place of each very large list of rules or configurations: see package overflow.
 type Records interface {
 	// CreateBucket adds a bucket. The caller chooses b.ID, b.Created and b.Owner; Epoch is set to
 	// 1. When the name is taken, it returns the existing bucket and fault.Exists.
@@ -41,7 +41,8 @@ type Records interface {
 	// GetRecord returns a record of the service bucket, or fault.NotFound.
 	GetRecord(ctx context.Context, name string) (Record, error)
 	// ListRecords returns the records whose names begin with prefix and are greater than after, in
-	// ascending order and at most limit (0: 1000), and whether there are more.
+	// ascending order, and whether there are more. It returns at most limit records (1000 if limit
+	// is 0).
 	ListRecords(ctx context.Context, prefix, after string, limit int) (records []Record, more bool, err error)
 	// ApplyRecords makes all changes in one atomic change if every expectation is true. Otherwise
 	// it changes nothing and returns fault.Precondition.
@@ -50,10 +51,10 @@ type Records interface {
 
 // ListBucketsRequest is the request of ListBuckets.
 type ListBucketsRequest struct {
-	Owner  UserID // 0: all owners
+	Owner  UserID // 0 means all owners
 	Prefix string
 	After  string
-	Limit  int // 0: 1000
+	Limit  int // 0 means 1000
 }
 
 // BucketPage is a page of buckets.
@@ -90,9 +91,11 @@ type Record struct {
 
 // RecordChange is one change of ApplyRecords.
 type RecordChange struct {
-	Name   string
-	Value  []byte // nil removes the record
-	Expect Epoch  // the current epoch of the record; 0: the record must not exist; AnyEpoch: no expectation
+	Name  string
+	Value []byte // nil removes the record
+	// Expect is the epoch that the record must have. 0 demands that the record does not exist, and
+	// AnyEpoch demands nothing.
+	Expect Epoch
 }
 
 // AnyEpoch is the expectation that is always true.

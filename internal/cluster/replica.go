@@ -16,10 +16,11 @@ type Replicator interface {
 // ReplicaKind is the kind of a ReplicaMessage.
 type ReplicaKind uint8
 
-// The kinds. The numbers are sent to other versions of ostor: only append new ones.
+// The kinds of messages. Each comment says what the sender asks of its partner. The numbers are
+// sent to other versions of ostor: only append new ones.
 const (
 	ReplicaFollow  ReplicaKind = 1  // are you still my backup in Term?
-	ReplicaResume  ReplicaKind = 2  // the same question, from a primary that has just started
+	ReplicaResume  ReplicaKind = 2  // like ReplicaFollow, from a primary that has just started
 	ReplicaChange  ReplicaKind = 3  // make these Entries durable
 	ReplicaCopy    ReplicaKind = 4  // delete your copy, because I begin to send a new one
 	ReplicaCompare ReplicaKind = 5  // do your entries in [From, To) have this Digest?
@@ -35,7 +36,7 @@ type ReplicaMessage struct {
 	Home    ServiceID // the name server to which the records belong
 	Kind    ReplicaKind
 	Term    uint64
-	Copy    uint64 // random number of the copy that is being sent; 0: none is
+	Copy    uint64 // a random number for the copy that is being sent; 0 if none is
 	Seq     uint64 // number of the last change in the term, including this one
 	Nonce   uint64 // random number of this change, to recognise it when it arrives twice
 	From    []byte
@@ -44,7 +45,7 @@ type ReplicaMessage struct {
 	Entries []ReplicaEntry
 }
 
-// ReplicaEntry is a key of the tables of records with its value.
+// ReplicaEntry is a key and its value in the tables that hold the records.
 type ReplicaEntry struct {
 	Key   []byte
 	Value []byte // nil: the key was removed
@@ -52,7 +53,7 @@ type ReplicaEntry struct {
 
 // ReplicaReply is the reply to a ReplicaMessage.
 type ReplicaReply struct {
-	OK   bool // yes, or done
+	OK   bool // the answer to a question is yes, or an order was carried out
 	Role uint8
 	Term uint64
 	Seq  uint64

@@ -5,13 +5,14 @@ import "context"
 // SlotReport says which slots a name server has, or had at the time of a backup, as far as it knows
 // that by itself. For all other slots the slot table of the volume is right.
 type SlotReport struct {
-	Has         SlotSet // it has all their names
-	Unpublished SlotSet // slots of Has that it has taken, and is about to publish
-	Outgoing    SlotSet // slots of Has that it is giving to another name server
-	Lacks       SlotSet // it does not have all their names
-	Rest        SlotSet // slots of Lacks of which it may have some or all names, which it does not use
+	Has         SlotSet // the server has all names of these slots
+	Unpublished SlotSet // the slots of Has that the server has taken, and is about to publish
+	Outgoing    SlotSet // the slots of Has that the server is giving to another name server
+	Lacks       SlotSet // the server does not have all names of these slots
+	Rest        SlotSet // the slots of Lacks of which the server may have names, which it does not use
 	// Restored says that the names come from a backup, and that the name server has not served
-	// since. At its start it takes the slots that the table gives it, and removes all other names.
+	// since. At its next start, it will take the slots that the slot table gives it, and remove all
+	// other names.
 	Restored bool
 }
 

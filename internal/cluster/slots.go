@@ -98,16 +98,16 @@ type SlotMessage struct {
 	From ServiceID // the name server that has the slots
 	Move MoveID
 	Step SlotStep
-	// Seq counts the messages of a move, so that an old one that arrives late has no effect. In
-	// SlotsTake it is 1 when the counters of the slots were sent, and 0 when they were not
-	// complete.
+	// Seq counts the messages of a move, so that an old message that arrives late has no effect. In
+	// SlotsTake it has another meaning: it is 1 if the counters of the slots were sent, and 0 if
+	// they were incomplete.
 	Seq     uint64
-	Slots   SlotSet // SlotsOffer
+	Slots   SlotSet // only for SlotsOffer: the slots that will move
 	Entries []ReplicaEntry
 
-	// SlotsTake
-	Versions uint64 // new versions must have a later generation
-	Since    int64  // objects made before this time may have lost their names; milliseconds since 1970
+	// The remaining fields are only for SlotsTake.
+	Versions uint64 // the ids of the receiver's new versions must have a higher generation than this
+	Since    int64  // objects made before this time may have lost their names; in milliseconds since 1970
 }
 
 // MoveID identifies a move among the moves of one name server. Later moves have greater ids.
@@ -133,7 +133,8 @@ type SlotMover interface {
 	OthersAdded() bool
 }
 
-// MaxLeftovers is the highest number that Leftovers has for entries. Then there may be more.
+// MaxLeftovers is the number at which a name server stops counting for Leftovers. A count of this
+// size means that there may be more.
 const MaxLeftovers = 10_000
 
 // Leftovers is what a name server that is being removed still has.
@@ -148,10 +149,10 @@ type Leftovers struct {
 
 // SlotStatus describes how full a name server is, and its present or last outgoing move.
 type SlotStatus struct {
-	Names  int64 // entries in its tables, about
-	Moving int   // slots that are moving now
+	Names  int64 // the approximate number of entries in the server's tables
+	Moving int   // how many slots are moving now
 	To     ServiceID
-	Sent   int64         // entries
-	Pause  time.Duration // for which nobody answered for the slots of the last move
+	Sent   int64         // how many entries the move has sent
+	Pause  time.Duration // how long no server answered for the slots during the last move
 	Error  string        // why the last attempt failed; the server tries again
 }

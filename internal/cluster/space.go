@@ -5,11 +5,12 @@ import (
 	"time"
 )
 
-// SpaceWait is how long a server waits for a count or a measurement of its space. The work goes on
-// after that, for a later call.
+// SpaceWait is how long a call waits for a server to count or measure its space. After that time
+// the work goes on in the background, and a later call gets its result.
 const SpaceWait = time.Second
 
-// MaxSpaceGarbage bounds the garbage that is looked at for one account of the space.
+// MaxSpaceGarbage limits how many entries and links of the garbage queues are read for one report
+// on the used space.
 const MaxSpaceGarbage = 20_000
 
 // Files says how much space some files take, as du shows it.
@@ -22,13 +23,13 @@ type Files struct {
 
 // NameSpaceRequest is the request of NameSpace.
 type NameSpaceRequest struct {
-	GarbageLimit int  // how many entries and links may be read
+	GarbageLimit int  // how many entries and links of the garbage queue the server may read
 	CommonFiles  bool // also measure the files of the store that belong to no server
 }
 
-// NameSpace is a name server's part in the account of the space.
+// NameSpace is what one name server contributes to the report on the used space.
 type NameSpace struct {
-	Usage       ClassUsage // of all buckets and storage classes
+	Usage       ClassUsage // the sum over all buckets and storage classes
 	Files       Files
 	Garbage     []Link // objects that will be deleted. Some may be gone, or be listed twice
 	MoreGarbage bool
@@ -55,17 +56,18 @@ type AbandonedCounter interface {
 	CountAbandoned(ctx context.Context) (AbandonedUploads, error)
 }
 
-// ObjectSpace is an object server's part in the account of the space, in bytes.
+// ObjectSpace is what one object server contributes to the report on the used space. All sizes are
+// in bytes.
 type ObjectSpace struct {
 	Files       Files
-	Live        int64 // payload in blocks. What clones share counts once
-	Shared      int64 // the sizes of all objects exceed Live by so much
-	Arriving    int64 // written for objects that are not complete yet
+	Live        int64 // the payload in the blocks; bytes that clones share count once
+	Shared      int64 // by how much the sum of the sizes of all objects exceeds Live
+	Arriving    int64 // what has been written for objects that are not complete yet
 	Trash       int64
-	Garbage     int64 // size of the objects in the request
-	MoreGarbage bool  // there was no time to look up all of them
-	Spare       int64 // free blocks that still have space
-	Holes       int64 // free blocks without space, if Files counts them nevertheless
+	Garbage     int64 // the size of the garbage objects that the request has listed
+	MoreGarbage bool  // the server had no time to look up all objects of the request
+	Spare       int64 // free blocks that still take space on the disk
+	Holes       int64 // free blocks that take no space, on a file system where Files includes them anyway
 }
 
 // ObjectSpacer is NameSpacer for an object server.

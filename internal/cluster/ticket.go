@@ -5,22 +5,24 @@ import (
 	"time"
 )
 
-// Ticket names one try of a change, so that its caller can find out later what became of it.
+// Ticket identifies one attempt at a change, so that a caller who got no answer can find out later
+// whether the change was made.
 //
 // Tickets come from books. A book serves one call at a time, and its numbers ascend. So a name
 // server keeps only the receipt of each book's last ticket.
 type Ticket struct {
-	Book   uint64 // random
-	Number uint64 // from 1
+	Book   uint64 // a random number that identifies the book
+	Number uint64 // counts the tickets of the book, from 1
 }
 
-// Receipt says what became of a try.
+// Receipt says what became of the attempt that a Ticket identifies.
 type Receipt struct {
-	// Executed says that the change is durable. Otherwise the try has changed nothing, and never
-	// will.
+	// Executed says that the change is durable. Otherwise the attempt has changed nothing, and
+	// never will.
 	Executed bool
-	// Deleted is the result of DeleteEntry. The other calls that return an entry set Found if it is
-	// the current version, and those that create one also Version and Null.
+	// Deleted is the result of DeleteEntry. Other calls reuse its fields. A call that returns an
+	// entry sets Found if that entry is the current version. A call that creates an entry also sets
+	// Version and Null.
 	Deleted
 	Entry *Entry // the result of UpdateEntry or CompleteUpload, without its key
 }
@@ -34,13 +36,13 @@ type Settler interface {
 	// Settle returns the receipt of a ticket, which must be the last one of its book. It may be
 	// repeated.
 	Settle(ctx context.Context, t Ticket) (Receipt, error)
-	// Lost reports whether the server has lost its service. Then fault.Stale is no answer to a
-	// change, but leaves its outcome open.
+	// Lost reports whether the server has lost the ownership of its service. Then fault.Stale does
+	// not mean that a change was refused: its outcome is unknown.
 	Lost() bool
 }
 
-// RecordSettler is a [Settler] for the changes of [Records]. Both of their name servers have the
-// receipts.
+// RecordSettler is a [Settler] for the changes of [Records]. Both name servers that store a record
+// also store its receipts.
 type RecordSettler interface {
 	SettleRecords(ctx context.Context, t Ticket) (Receipt, error)
 }
@@ -59,7 +61,8 @@ func (c *ticketContext) Value(key any) any {
 	return c.Context.Value(key)
 }
 
-// WithTicket returns the context for one call of a name server in this process.
+// WithTicket returns a context that carries a ticket, for one call of a name server in this
+// process.
 func WithTicket(ctx context.Context, t Ticket) context.Context { return &ticketContext{ctx, t} }
 
 // TicketOf returns the ticket of a call, or nil.

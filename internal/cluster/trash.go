@@ -12,7 +12,8 @@ type OrphanCount struct {
 	Unknown  int64 // objects that no name server refers to
 }
 
-// ErrNotCounted says that the sum of a volume lacks the count of an object server.
+// ErrNotCounted says that the orphans of a volume cannot be summed up, because an object server has
+// not counted its own. The text continues a message that names that server.
 var ErrNotCounted = errors.New("nothing is freed before all object servers of the volume have")
 
 // Add returns the sum of two counts.
@@ -25,9 +26,9 @@ type TrashState uint8
 
 // The states. The numbers are stored and sent: only append new ones.
 const (
-	TrashFound    TrashState = 1 // a search found that no name server refers to it
+	TrashFound    TrashState = 1 // a search found that no name server refers to the object
 	TrashBelieved TrashState = 2 // an administrator declared all orphans to be garbage
-	TrashKept     TrashState = 3 // an administrator restored it: it stays, although it has no name
+	TrashKept     TrashState = 3 // an administrator restored the object, so it stays although it has no name
 )
 
 func (s TrashState) String() string {
@@ -42,21 +43,21 @@ func (s TrashState) String() string {
 type TrashedObject struct {
 	Object ObjectID
 	Size   int64
-	Since  time.Time // zero: it may be deleted now
+	Since  time.Time // when the object entered the trash; zero if it may be deleted now
 	State  TrashState
 }
 
 // Trash is the contract for administrators who look at the orphans of an object server.
 type Trash interface {
-	// ListTrash returns objects with ids greater than after, in ascending order and at most limit
-	// (0: MaxTrashPage).
+	// ListTrash returns objects with ids greater than after, in ascending order. It returns at most
+	// limit objects (MaxTrashPage if limit is 0).
 	ListTrash(ctx context.Context, after ObjectID, limit int) ([]TrashedObject, error)
 	// RestoreTrash takes objects out of the trash, all objects if ids is empty. They stay until
 	// somebody deletes them. It returns the number of objects.
 	RestoreTrash(ctx context.Context, ids []ObjectID) (int64, error)
-	// EmptyTrash lets the next search delete objects without waiting until their time is over. A
-	// running server starts this search immediately. If ids is empty, it means all objects except
-	// restored ones. It returns the number of objects.
+	// EmptyTrash lets the next search for orphans delete objects before their time in the trash is
+	// over. A running server starts this search immediately. Empty ids stand for all objects that
+	// were not restored. It returns the number of objects.
 	EmptyTrash(ctx context.Context, ids []ObjectID) (int64, error)
 }
 

@@ -22,7 +22,7 @@ type ClassUsage struct {
 // TotalBytes returns the bytes of all versions and parts.
 func (u *ClassUsage) TotalBytes() int64 { return u.Bytes + u.OldBytes + u.UploadBytes }
 
-// Add adds what is used elsewhere.
+// Add adds the figures of o to u.
 func (u *ClassUsage) Add(o *ClassUsage) {
 	u.Objects += o.Objects
 	u.Bytes += o.Bytes
@@ -37,8 +37,8 @@ func (u *ClassUsage) Add(o *ClassUsage) {
 type Usage struct {
 	Classes [MaxStorageClass + 1]ClassUsage
 	// Hour is the last whole hour, counted from 1970 UTC. ByteHours is the average number of bytes
-	// in it. PeakBytes is not less than the largest number, and in most cases equal: each name
-	// server knows its own peak, and those are added.
+	// during that hour. PeakBytes is the largest number of bytes during that hour, or in rare cases
+	// more: it is the sum of the peaks of all name servers, which may have been at different times.
 	Hour                 int64
 	ByteHours, PeakBytes int64
 	Closing              Closing // only if the request has EndOf
@@ -46,11 +46,12 @@ type Usage struct {
 
 // Closing says what a bucket had at the end of an hour.
 type Closing struct {
-	Bytes, Objects int64 // as ClassUsage.TotalBytes and ClassUsage.Objects
-	Changed        int64 // it had this since the end of this hour, counted from 1970 UTC
+	Bytes, Objects int64 // counted like ClassUsage.TotalBytes and ClassUsage.Objects
+	Changed        int64 // the figures are valid from the end of this hour on; counted from 1970 UTC
 }
 
-// AtMost estimates the end of an hour from later figures, and the peak of bytes in that hour.
+// AtMost estimates the figures at the end of an hour from the later figures in c. peak is the
+// largest number of bytes during that hour, which the estimate must not exceed.
 func (c Closing) AtMost(peak int64) Closing {
 	if peak == 0 && c.Bytes > 0 {
 		c.Objects = 0
@@ -86,8 +87,9 @@ const MaxUsageBuckets = 1000
 // UsageRequest is the request of NameServer.Usage.
 type UsageRequest struct {
 	Buckets []BucketID
-	Slots   *SlotSet // see Share
-	// Counted asks a server that still counts its names for what it has counted so far.
+	Slots   *SlotSet // the slots that the caller expects on this server; see Share
+	// Counted asks a server that is still counting its names to answer with what it has counted so
+	// far.
 	Counted bool
 	// EndOf asks for Usage.Closing of this hour, counted from 1970 UTC. A server knows the ends of
 	// the last two hours. For earlier hours it answers with what the buckets have now.
@@ -104,8 +106,8 @@ func ReadClosingUsage(ctx context.Context, t Topology, buckets []BucketID, hour 
 	return readUsage(ctx, t, UsageRequest{Buckets: buckets, EndOf: hour})
 }
 
-// ReadLeastUsage is ReadUsage without what is known only to name servers that do not answer, or
-// that still count their names.
+// ReadLeastUsage returns a lower bound of the result of ReadUsage. It leaves out the name servers
+// that do not answer, and the names that a server has not counted yet.
 func ReadLeastUsage(ctx context.Context, t Topology, buckets []BucketID) ([]Usage, error) {
 	return readUsage(ctx, t, UsageRequest{Buckets: buckets, Counted: true})
 }
@@ -130,16 +132,19 @@ func readUsage(ctx context.Context, t Topology, r UsageRequest) ([]Usage, error)
 // leastTimeout is how long ReadLeastUsage waits for each answer.
 const leastTimeout = time.Second
 
-// askUsage asks each name server once for all its buckets.
+// askUsage asks each name server once for all its buckets, and adds up the answers. With least, it
+// skips servers that fail, as ReadLeastUsage says.
 func askUsage(ctx context.Context, t Topology, buckets []BucketID, least bool, endOf int64) ([]Usage, error) {
 	type question struct {
 		UsageRequest
-		at []int // positions in buckets
+		at []int // for each bucket of the request, its index in buckets
 	}
 	type server struct {
 		NameServer
-		divided bool // it has only some slots of the buckets
+		divided bool // the server has only some slots of the buckets
 	}
+
+	// Collect the buckets and slots for each server.
 	ask := map[server]*question{}
 	for i, id := range buckets {
 		shares, err := t.Shares(id)
@@ -163,6 +168,8 @@ func askUsage(ctx context.Context, t Topology, buckets []BucketID, least bool, e
 			}
 		}
 	}
+
+	// Ask all servers at the same time.
 	all := make([]Usage, len(buckets))
 	var mu sync.Mutex
 	var work errgroup.Group
@@ -180,6 +187,7 @@ func askUsage(ctx context.Context, t Topology, buckets []BucketID, least bool, e
 				err = fault.New(fault.Unavailable, "a name server sent the usage of %d buckets, want %d", len(found),
 					len(q.at))
 			}
+			// fault.Elsewhere is never skipped, because the caller retries it with new shares.
 			if err != nil && least && fault.KindOf(err) != fault.Elsewhere {
 				return nil
 			}
@@ -194,12 +202,13 @@ func askUsage(ctx context.Context, t Topology, buckets []BucketID, least bool, e
 	return all, work.Wait()
 }
 
-// ReadUserUsage adds what the buckets of a user use, and counts them.
+// ReadUserUsage returns the sum of what the buckets of a user use, and the number of these buckets.
 func ReadUserUsage(ctx context.Context, t Topology, user UserID) (total Usage, buckets int64, err error) {
 	return readUserUsage(ctx, t, user, false)
 }
 
-// ReadLeastUserUsage is ReadUserUsage in the way of ReadLeastUsage.
+// ReadLeastUserUsage returns a lower bound of the total of ReadUserUsage, as ReadLeastUsage does
+// for ReadUsage.
 func ReadLeastUserUsage(ctx context.Context, t Topology, user UserID) (total Usage, err error) {
 	total, _, err = readUserUsage(ctx, t, user, true)
 	return total, err
@@ -210,7 +219,9 @@ func readUserUsage(ctx context.Context, t Topology, user UserID, least bool) (to
 	if err != nil {
 		return total, 0, err
 	}
-	var ids []BucketID // that were not read yet
+
+	// ids collects buckets until add reads their usage into total.
+	var ids []BucketID
 	add := func() error {
 		used, err := readUsage(ctx, t, UsageRequest{Buckets: ids, Counted: least})
 		for i := range used {
@@ -242,7 +253,8 @@ func readUserUsage(ctx context.Context, t Topology, user UserID, least bool) (to
 			more = page.More && len(page.Buckets) > 0
 		}
 	}
-	return total, buckets, add()
+	err = add() // changes total and buckets
+	return total, buckets, err
 }
 
 func listBuckets(ctx context.Context, ns NameServer, r ListBucketsRequest, least bool) (OwnedPage, error) {

@@ -8,23 +8,26 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Version is what the rules ask about a version of an object.
+// Version has the facts about a version of an object that the rules depend on.
 type Version struct {
 	Key  string
 	Size int64
-	Tags []byte // value of cluster.AttrTags
-	// Since is when the version was created or, if it is noncurrent, when the next one was created.
+	Tags []byte // the value of cluster.AttrTags
+	// Since is when the version was created. For a noncurrent version, it is when the next newer
+	// version was created.
 	Since time.Time
 	Newer int // how many of the other noncurrent versions are newer
 }
 
-// minTransitionBytes is the size of objects that rules without a condition on the size move.
+// minTransitionBytes is the size below which a rule moves no object, unless the rule has a
+// condition on the size.
 const minTransitionBytes = 128 << 10
 
-// maxDays is the longest time that a rule can wait. Larger numbers mean the same.
+// maxDays is the longest time that a rule can wait. A larger number of days counts as maxDays.
 const maxDays = 100_000
 
-// due returns when an action is due: some days after t, at the end of the day.
+// due returns when an action is due: the given number of days after t, rounded up to the end of a
+// day.
 func due(t time.Time, days int, day time.Duration) time.Time {
 	at := t.Add(time.Duration(min(days, maxDays)) * day)
 	if end := at.Truncate(day); !end.Before(at) {
@@ -33,7 +36,8 @@ func due(t time.Time, days int, day time.Duration) time.Time {
 	return at.Truncate(day).Add(day)
 }
 
-// dueBy is due for an action that has days or a date. It returns the zero time if it has neither.
+// dueBy returns when an action is due that has either a number of days after t, or a date. It
+// returns the zero time if it has neither.
 func dueBy(t time.Time, days *int, date *time.Time, day time.Duration) time.Time {
 	switch {
 	case days != nil:
@@ -44,6 +48,7 @@ func dueBy(t time.Time, days *int, date *time.Time, day time.Duration) time.Time
 	return time.Time{}
 }
 
+// reached reports whether the time at has come. The zero time never comes.
 func reached(at, now time.Time) bool { return !at.IsZero() && !now.Before(at) }
 
 func valueOr[T any](p *T, other T) T {
@@ -59,14 +64,20 @@ func (r *Rule) matches(v *Version) bool {
 		return false
 	}
 	f := r.Conditions()
-	if f.Prefix != nil && !strings.HasPrefix(v.Key, *f.Prefix) || f.GreaterThan != nil && v.Size <= *f.GreaterThan ||
-		f.LessThan != nil && v.Size >= *f.LessThan {
+	if f.Prefix != nil && !strings.HasPrefix(v.Key, *f.Prefix) {
+		return false
+	}
+	if f.GreaterThan != nil && v.Size <= *f.GreaterThan {
+		return false
+	}
+	if f.LessThan != nil && v.Size >= *f.LessThan {
 		return false
 	}
 	return !slices.ContainsFunc(f.Tags, func(t Tag) bool { return !cluster.HasTag(v.Tags, t.Key, t.Value) })
 }
 
-// moves reports whether the transitions of a rule that matches a version apply to its size.
+// moves reports whether a version is large enough for the transitions of the rule. A rule with its
+// own condition on the size moves all versions that match it.
 func (r *Rule) moves(v *Version) bool {
 	f := r.Conditions()
 	return v.Size >= minTransitionBytes || f.GreaterThan != nil || f.LessThan != nil
@@ -81,7 +92,10 @@ func (c *Configuration) Expiration(v *Version, day time.Duration) (at time.Time,
 			continue
 		}
 		t := dueBy(v.Since, r.Expiration.Days, r.Expiration.Date, day)
-		if !t.IsZero() && (at.IsZero() || t.Before(at)) {
+		if t.IsZero() {
+			continue
+		}
+		if at.IsZero() || t.Before(at) {
 			at = t
 			rule = r.ID
 		}
@@ -89,13 +103,17 @@ func (c *Configuration) Expiration(v *Version, day time.Duration) (at time.Time,
 	return at, rule
 }
 
-// RemovesMarker reports whether a delete marker that has no other versions behind it is removed.
+// RemovesMarker reports whether a rule removes the delete marker v, which is the only version of
+// its key.
 func (c *Configuration) RemovesMarker(v *Version, now time.Time, day time.Duration) bool {
 	return slices.ContainsFunc(c.Rules, func(r Rule) bool {
 		e := r.Expiration
-		return e != nil &&
-			(valueOr(e.ExpiredMarker, false) || e.Days != nil && reached(due(v.Since, *e.Days, day), now)) &&
-			r.matches(v)
+		if e == nil {
+			return false
+		}
+		oldEnough := e.Days != nil && reached(due(v.Since, *e.Days, day), now)
+		expired := valueOr(e.ExpiredMarker, false) || oldEnough
+		return expired && r.matches(v)
 	})
 }
 
@@ -103,8 +121,10 @@ func (c *Configuration) RemovesMarker(v *Version, now time.Time, day time.Durati
 func (c *Configuration) RemovesNoncurrent(v *Version, now time.Time, day time.Duration) bool {
 	return slices.ContainsFunc(c.Rules, func(r Rule) bool {
 		e := r.NoncurrentExpiration
-		return e != nil && v.Newer >= valueOr(e.Newer, 0) && reached(dueBy(v.Since, e.Days, nil, day), now) &&
-			r.matches(v)
+		if e == nil || v.Newer < valueOr(e.Newer, 0) {
+			return false
+		}
+		return reached(dueBy(v.Since, e.Days, nil, day), now) && r.matches(v)
 	})
 }
 
@@ -131,7 +151,10 @@ func (c *Configuration) Class(v *Version, now time.Time, day time.Duration) (cla
 	for i := range c.Rules {
 		r := &c.Rules[i]
 		for _, t := range r.Transitions {
-			if t.Class > class && reached(dueBy(v.Since, t.Days, t.Date, day), now) && r.moves(v) && r.matches(v) {
+			if t.Class <= class {
+				continue
+			}
+			if reached(dueBy(v.Since, t.Days, t.Date, day), now) && r.moves(v) && r.matches(v) {
 				class = t.Class
 			}
 		}
@@ -144,8 +167,10 @@ func (c *Configuration) NoncurrentClass(v *Version, now time.Time, day time.Dura
 	for i := range c.Rules {
 		r := &c.Rules[i]
 		for _, t := range r.NoncurrentTransitions {
-			if t.Class > class && v.Newer >= valueOr(t.Newer, 0) && reached(dueBy(v.Since, t.Days, nil, day), now) &&
-				r.moves(v) && r.matches(v) {
+			if t.Class <= class || v.Newer < valueOr(t.Newer, 0) {
+				continue
+			}
+			if reached(dueBy(v.Since, t.Days, nil, day), now) && r.moves(v) && r.matches(v) {
 				class = t.Class
 			}
 		}
@@ -167,8 +192,8 @@ func (c *Configuration) MaxNewer() (n int) {
 	return n
 }
 
-// Prefixes returns the prefixes of all keys that enabled rules may apply to, sorted. None of them
-// begins with another one.
+// Prefixes returns the prefixes of all keys that enabled rules may apply to, sorted. No prefix in
+// the result begins with another one.
 func (c *Configuration) Prefixes() []string {
 	var all []string
 	for i := range c.Rules {

@@ -20,9 +20,9 @@ func at(s string) time.Time {
 	return t
 }
 
-// TestExpiration has the example of the S3 User Guide ("Lifecycle rules: based on an object's
-// age"): an object of January 15, 10:30, with a rule of three days, expires on January 19 at
-// midnight.
+// TestExpiration checks when an object expires. The first case is the example of the S3 User Guide
+// ("Lifecycle rules: based on an object's age"): an object of January 15, 10:30, with a rule of
+// three days, expires on January 19 at midnight.
 func TestExpiration(t *testing.T) {
 	t.Parallel()
 	rule := func(id, prefix string, e Expiration) Rule {
@@ -97,11 +97,11 @@ func TestClass(t *testing.T) {
 func TestPrefixes(t *testing.T) {
 	t.Parallel()
 	conf := Configuration{Rules: []Rule{
-		{Status: "Enabled", Prefix: ptr("b")}, {Status: "Enabled", Filter: &Filter{And: &Filter{Prefix: ptr("ab")}}},
-		{
-			Status: "Enabled",
-			Prefix: ptr("a"),
-		}, {Status: "Disabled", Prefix: ptr("")}, {Status: "Enabled", Prefix: ptr("b")},
+		{Status: "Enabled", Prefix: ptr("b")},
+		{Status: "Enabled", Filter: &Filter{And: &Filter{Prefix: ptr("ab")}}},
+		{Status: "Enabled", Prefix: ptr("a")},
+		{Status: "Disabled", Prefix: ptr("")},
+		{Status: "Enabled", Prefix: ptr("b")},
 	}}
 	if got := conf.Prefixes(); !reflect.DeepEqual(got, []string{"a", "b"}) {
 		t.Errorf("got %q", got)

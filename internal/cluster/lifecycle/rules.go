@@ -2,26 +2,26 @@ package lifecycle
 
 import (
 	"encoding/json"
-	"slices"
 	"time"
 
 	"ostor/internal/fault"
 )
 
-// Configuration is the value of cluster.AttrLifecycle, and the document of S3.
+// Configuration is the lifecycle configuration of a bucket. It is stored as JSON in
+// cluster.AttrLifecycle, and S3 clients exchange it as XML.
 type Configuration struct {
 	Rules []Rule `xml:"Rule" json:"rules"`
 	// MinimumSize is the value of x-amz-transition-default-minimum-object-size.
 	MinimumSize string `xml:"-" json:"minimumSize,omitempty"`
 }
 
-// XMLRoot returns the name of the document of S3.
+// XMLRoot returns the name of the root element in S3's XML.
 func (*Configuration) XMLRoot() string { return "LifecycleConfiguration" }
 
 // Rule is one rule. It has a Prefix or a Filter, and at least one action.
 type Rule struct {
 	ID     string  `xml:"ID" json:"id"`
-	Prefix *string `xml:"Prefix" json:"prefix,omitempty"` // the form of S3 before there were filters
+	Prefix *string `xml:"Prefix" json:"prefix,omitempty"` // S3's older alternative to Filter
 	Filter *Filter `xml:"Filter" json:"filter,omitempty"`
 	Status string  `xml:"Status" json:"status"` // Enabled or Disabled
 
@@ -32,8 +32,8 @@ type Rule struct {
 	AbortUploads          *AbortUploads          `xml:"AbortIncompleteMultipartUpload" json:"abort,omitempty"`
 }
 
-// Filter selects objects. All conditions that are set must hold. In the document of S3, a filter
-// has one condition, or And with several.
+// Filter selects objects. All conditions that are set must hold. In S3's XML, a filter has either
+// one condition, or an And with several.
 type Filter struct {
 	Prefix      *string `xml:"Prefix" json:"prefix,omitempty"`
 	Tags        []Tag   `xml:"Tag" json:"tags,omitempty"`
@@ -61,7 +61,10 @@ type Transition struct {
 	Days         *int       `xml:"Days" json:"days,omitempty"`
 	Date         *time.Time `xml:"Date" json:"date,omitempty"`
 	StorageClass string     `xml:"StorageClass" json:"class"`
-	Class        uint8      `xml:"-" json:"number,omitempty"` // of the volume; 0: it does not have this class
+
+	// Class is the volume's number for StorageClass. It is 0 if the volume does not have that
+	// class.
+	Class uint8 `xml:"-" json:"number,omitempty"`
 }
 
 // NoncurrentExpiration deletes noncurrent versions, except the newest ones.
@@ -103,7 +106,7 @@ func Parse(b []byte) (*Configuration, error) {
 	return c, nil
 }
 
-// Conditions returns the conditions of a rule, without And.
+// Conditions returns the conditions of a rule as one flat Filter, whichever form the rule has.
 func (r *Rule) Conditions() *Filter {
 	switch {
 	case r.Filter == nil:
@@ -115,7 +118,7 @@ func (r *Rule) Conditions() *Filter {
 }
 
 // GiveFilters gives each rule a Filter, unless all rules have the older Prefix. S3 refuses a mix of
-// both forms, and a rule with neither.
+// both forms, and it refuses a rule that has neither.
 func GiveFilters(c *Configuration) {
 	GiveFiltersTo(c.Rules, func(r Rule) (prefix, filter bool) { return r.Prefix != nil, r.Filter != nil },
 		func(r Rule) Rule {
@@ -125,13 +128,17 @@ func GiveFilters(c *Configuration) {
 		})
 }
 
-// GiveFiltersTo is GiveFilters for rules of any type. withFilter returns a rule with a new Filter,
-// into which its Prefix has moved.
+// GiveFiltersTo is GiveFilters for rules of any type. has says which of the two forms a rule has.
+// withFilter returns a copy of a rule whose Prefix has moved into a new Filter.
 func GiveFiltersTo[R any](rules []R, has func(R) (prefix, filter bool), withFilter func(R) R) {
-	if !slices.ContainsFunc(rules, func(r R) bool {
-		prefix, filter := has(r)
-		return filter || !prefix
-	}) {
+	onlyPrefixes := true
+	for _, r := range rules {
+		if prefix, filter := has(r); filter || !prefix {
+			onlyPrefixes = false
+			break
+		}
+	}
+	if onlyPrefixes {
 		return
 	}
 	for i, r := range rules {

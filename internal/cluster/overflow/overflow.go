@@ -15,9 +15,11 @@ const (
 	// RecordBytes bounds the record of a bucket as it is stored, and each piece.
 	RecordBytes = 60 << 10
 	// MaxDeferredBytes bounds a deferred value. It is enough for 1,000 rules with the longest ids,
-	// prefixes and tags in ASCII, also if each character must be escaped. It fits into one call.
+	// prefixes and tags in ASCII, even if each character must be escaped. Such a value fits into
+	// one call.
 	MaxDeferredBytes = 12 << 20
-	// MaxShownBytes bounds all other values together, which each request for the bucket needs.
+	// MaxShownBytes bounds the sum of the values that are not deferred, because each request for
+	// the bucket needs them.
 	MaxShownBytes = 1 << 20
 )
 
@@ -25,7 +27,8 @@ const (
 var deferrable = []uint16{cluster.AttrLifecycle, cluster.AttrReplication, cluster.AttrInventory,
 	cluster.AttrMetrics, cluster.AttrAnalytics, cluster.AttrTiering}
 
-// movable are the other attributes that can leave the record. The rest is small enough to stay.
+// movable are the attributes that can be stored in pieces, but are never deferred. The attributes
+// in neither list are small enough to stay in the record.
 var movable = []uint16{cluster.AttrTags, cluster.AttrCORS, cluster.AttrWebsite, cluster.AttrNotification,
 	cluster.AttrPrincipals, cluster.AttrLogging}
 
@@ -37,7 +40,8 @@ func IsDeferred(id uint16, bytes int) bool {
 	return bytes > RecordBytes && slices.Contains(deferrable, id)
 }
 
-// Shown returns the value that a name server returns for an attribute that it was given.
+// Shown returns the value that a name server returns after it has stored the attribute a: a Ref if
+// the value is deferred, and otherwise the value itself.
 func Shown(a cluster.Attribute) []byte {
 	if IsDeferred(a.ID, len(a.Value)) {
 		return RefTo(a.Value).Encode()
@@ -52,8 +56,8 @@ type Ref struct {
 }
 
 const (
-	// formatRef is the version 2 of each attribute that can move. So a release that knows no pieces
-	// reports a value of a newer ostor, and no damage.
+	// formatRef is the first byte of a Ref. It counts as format version 2 of each attribute that
+	// can move. So a release that knows no pieces reports a value of a newer ostor, and not damage.
 	formatRef = 2
 	// RefBytes is the length of an encoded Ref.
 	RefBytes = 1 + 4 + sha256.Size
@@ -68,7 +72,7 @@ func RefIn(a cluster.Attribute) (Ref, bool) {
 	return r, ok && CanMove(a.ID)
 }
 
-// RefOf is RefIn for the attribute of a bucket with an id.
+// RefOf returns the Ref that the attribute id of a bucket has in place of its value, if it has one.
 func RefOf(b *cluster.Bucket, id uint16) (Ref, bool) {
 	return RefIn(cluster.Attribute{ID: id, Value: cluster.GetAttribute(b.Attrs, id)})
 }
@@ -92,16 +96,16 @@ func DecodeRef(b []byte) (Ref, bool) {
 	return Ref{Bytes: int(size), Sum: [sha256.Size]byte(b[5:])}, true
 }
 
-// Directory is what the names of all records with pieces, and of their lists, begin with.
+// Directory is the prefix of the names of all records that hold pieces, or lists of pieces.
 const Directory = "/overflow/"
 
 // Pieces returns the number of pieces of the value.
 func (r Ref) Pieces() int { return (r.Bytes + RecordBytes - 1) / RecordBytes }
 
-// Prefix returns what the names of the value's pieces begin with.
+// Prefix returns the common prefix of the names of the value's pieces.
 func (r Ref) Prefix(bucket string) string { return fmt.Sprintf("%s%s/%x/", Directory, bucket, r.Sum) }
 
-// PieceName returns the name of the record that has a piece. The names ascend with i.
+// PieceName returns the name of the record that holds piece i. The names ascend with i.
 func (r Ref) PieceName(bucket string, i int) string {
 	return fmt.Sprintf("%s%03d", r.Prefix(bucket), i)
 }
@@ -111,8 +115,8 @@ func Piece(value []byte, i int) []byte {
 	return value[i*RecordBytes : min((i+1)*RecordBytes, len(value))]
 }
 
-// Join returns the value. It calls piece with the name of each piece in order, and returns an
-// error of piece as it is. It returns fault.Corrupt if the pieces are not those of the value.
+// Join reassembles the value. It calls piece with the name of each piece in order, and returns an
+// error of that function unchanged. It returns fault.Corrupt if the result does not match the Ref.
 func (r Ref) Join(bucket string, piece func(name string) ([]byte, error)) ([]byte, error) {
 	value := make([]byte, 0, r.Bytes)
 	for i := range r.Pieces() {

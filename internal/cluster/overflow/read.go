@@ -9,7 +9,8 @@ import (
 )
 
 // Read returns the whole value of an attribute, or nil if the bucket has none. If the value was
-// replaced since b was read, it may return the newer one. server has the record of the bucket.
+// replaced since b was read, it may return the newer value. server must be the name server that has
+// the record of the bucket.
 func Read(ctx context.Context, server cluster.Records, b *cluster.Bucket, id uint16) ([]byte, error) {
 	return Follow(ctx, server, b, id, func(a cluster.Attribute) ([]byte, error) {
 		if ref, ok := RefIn(a); ok {
@@ -19,8 +20,8 @@ func Read(ctx context.Context, server cluster.Records, b *cluster.Bucket, id uin
 	})
 }
 
-// Whole returns a copy of b in which some attributes have the values that [Read] returns. Without
-// a Ref among them, it asks no server.
+// Whole returns a copy of b in which the attributes with the given ids have their whole values. It
+// asks a server only for the attributes that have a Ref.
 func Whole(ctx context.Context, t cluster.Topology, b *cluster.Bucket, ids ...uint16) (cluster.Bucket, error) {
 	whole := *b
 	for _, id := range ids {
@@ -46,8 +47,9 @@ const maxFollows = 8
 // errMissing says that a piece does not exist. Usually its value has just been replaced.
 var errMissing = errors.New("a piece is missing")
 
-// Follow returns what use makes of an attribute. If use returns the error with which [Ref.Fetch]
-// misses a piece, Follow reads the bucket again, and calls use with the newer attribute.
+// Follow calls use with the attribute id of a bucket, and returns its result. use may call
+// [Ref.Fetch]. If that finds a piece missing, the value has probably been replaced. Then Follow
+// reads the bucket again, and calls use with the newer attribute.
 func Follow[T any](ctx context.Context, server cluster.Records, b *cluster.Bucket, id uint16,
 	use func(cluster.Attribute) (T, error)) (T, error) {
 	var none T
@@ -70,7 +72,7 @@ func Follow[T any](ctx context.Context, server cluster.Records, b *cluster.Bucke
 	return none, fault.New(fault.Unavailable, "attribute %d of bucket %q changes too often to be read", id, b.Name)
 }
 
-// pagePieces is how many pieces one call returns. They have less than 1 MiB.
+// pagePieces is how many pieces Fetch reads with one call. Together they have less than 1 MiB.
 const pagePieces = 16
 
 // Fetch reads the value from the name server of its bucket. Call it through [Follow].

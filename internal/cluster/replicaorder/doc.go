@@ -1,5 +1,5 @@
-// Package replicaorder has the order in which stores that replicate to each other agree about the
-// versions of a key, and about the changes of one version. Gateways send and receive this order,
+// Package replicaorder defines an order for the versions of a key, and for the changes of one
+// version. Stores that replicate to each other agree on this order. Gateways send and receive it,
 // and name servers apply it in the same atomic step as the write (docs/design/replication.md).
 //
 // # Rules
@@ -16,22 +16,23 @@
 //
 //  3. Among the replicas of one source bucket, a higher version id wins whatever the times are.
 //
-//     Why: rule 2 did not hold for versions that are older than the replication rule, or that a
-//     release before 0.6.0 wrote. A lower id does not always lose, because a source that was
-//     restored from a backup gives out lower ids again.
+//     Why: the source did not apply rule 2 to versions that were written before its replication
+//     rule, or by a release before 0.6.0. A lower id does not always lose, because a source that
+//     was restored from a backup gives out lower ids again.
 //
 //  4. A replica repeats an earlier one only if it has the same writer and the same content.
 //
 //     Why: a client could otherwise claim the identity of a version that has not arrived yet, and
 //     the real version would be dropped.
 //
-//  5. A time that is more than [MaxClockSkew] ahead counts for nothing.
+//  5. A time that is more than [MaxClockSkew] in the future is ignored.
 //
 //     Why: a wrong clock or a forged header must not keep later writes out for years.
 //
 // A [Stamp] does for the tags, locks and ACL of a version what a position does for the version.
 //
-// The package has no state and no goroutines. gateway/FORMAT.md has the bytes of its attributes.
+// The package has no state and no goroutines. gateway/FORMAT.md describes the bytes of its
+// attributes.
 package replicaorder
 
 import "time"
@@ -40,7 +41,8 @@ import "time"
 // signatures.
 const MaxClockSkew = 15 * time.Minute
 
-// IsPlausible reports whether a store with a working clock can have produced a time by now.
+// IsPlausible reports whether t can come from a store with a working clock, because it is at most
+// MaxClockSkew after now.
 func IsPlausible(t, now time.Time) bool { return !t.After(now.Add(MaxClockSkew)) }
 
 // formatOrder is the first byte of all attributes of this package.

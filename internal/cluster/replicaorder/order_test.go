@@ -133,7 +133,8 @@ func TestHeaders(t *testing.T) {
 	}
 }
 
-// FuzzAttributes decodes any bytes as each attribute. What it accepts must survive its encoding.
+// FuzzAttributes decodes arbitrary bytes as each attribute. A value that is accepted must survive
+// being encoded and decoded again.
 func FuzzAttributes(f *testing.F) {
 	f.Add(Record{Position{noon, 9, id(2)}, 7, true, at(1)}.Encode())
 	f.Add(Stamp{noon, 255}.Attribute(cluster.AttrTags).Value)

@@ -12,11 +12,12 @@ import (
 	"ostor/internal/fault"
 )
 
-// Position is the place of a version among the versions of its key in all stores.
+// Position determines the order of a version among the versions of its key in all stores.
 type Position struct {
-	// Time is when the original was written, or just after the Time of the version before it.
+	// Time is when the original was written. If the previous version has a later Time, it is just
+	// after that one instead.
 	Time time.Time
-	// Source is the bucket of the original. A sender before 0.6.0 does not name it.
+	// Source is the bucket of the original. It is zero if the sender is older than 0.6.0.
 	Source cluster.BucketID
 	// Version is the id of the original in its name server, or zero if that is unknown.
 	Version cluster.VersionID
@@ -44,15 +45,17 @@ func PositionOf(bucket cluster.BucketID, e *cluster.Entry) Position {
 // Compare returns 1 if a replica that arrives in a bucket is newer than the current version there,
 // -1 if it is older, and 0 if both have the same position.
 func Compare(bucket cluster.BucketID, replica, current *cluster.Entry) int {
-	p, q := PositionOf(bucket, replica), PositionOf(bucket, current)
-	if shareSource(replica, current, p, q) && p.Version.Compare(q.Version) > 0 { // rule 3
+	p := PositionOf(bucket, replica)
+	q := PositionOf(bucket, current)
+	// Among the replicas of one bucket, a higher version id wins (rule 3 of the package comment).
+	if shareSource(replica, current, p, q) && p.Version.Compare(q.Version) > 0 {
 		return 1
 	}
 	return cmp.Or(p.Time.Compare(q.Time), cmp.Compare(p.Source, q.Source), p.Version.Compare(q.Version))
 }
 
 // shareSource reports whether two versions with the positions p and q are replicas of one bucket.
-// If the id of a bucket is unknown, its name must do.
+// If the id of either source bucket is unknown, it compares the names of the buckets.
 func shareSource(a, b *cluster.Entry, p, q Position) bool {
 	if !cluster.IsReplica(a.Attrs) || !cluster.IsReplica(b.Attrs) {
 		return false
@@ -68,6 +71,8 @@ type original string
 
 // originalOf returns the original that cluster.AttrReplica names, or "".
 func originalOf(replica *cluster.Entry) original {
+	// AttrReplica has a format byte, a status byte, and a JSON object. In a replica, the key "" of
+	// that object names the original.
 	const statusBytes = 2
 	var copies map[string]original
 	if json.Unmarshal(cluster.GetAttribute(replica.Attrs, cluster.AttrReplica)[statusBytes:], &copies) != nil {
@@ -81,7 +86,8 @@ func (o original) bucket() string {
 	return name
 }
 
-// version returns zero for a null version, and for the id of another kind of store.
+// version returns the id of the original. It returns zero for a null version, and for an id of
+// another kind of store.
 func (o original) version() cluster.VersionID {
 	_, id, _ := strings.Cut(string(o), "/")
 	v, err := cluster.ParseVersionID(id)
@@ -91,8 +97,8 @@ func (o original) version() cluster.VersionID {
 	return v
 }
 
-// Guess returns the position of a replica whose sender has given none. written is the time of the
-// original, and of names the original as BUCKET/ID.
+// Guess returns the position of a replica whose sender has given none. The argument written is the
+// time of the original, and the argument of names the original as BUCKET/ID.
 func Guess(written time.Time, of string) Position {
 	return Position{Time: written, Version: original(of).version()}
 }

@@ -8,8 +8,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Record is the value of cluster.AttrOrder. Every replica has one. Any other version has one only
-// if its position has another time than the version itself, and then only that time counts.
+// Record is the value of cluster.AttrOrder. Every replica has a record. Any other version has one
+// only if the time of its position differs from its own time, and then only Time is used.
 type Record struct {
 	Position
 	// Writer is the user or role that has written the replica.
@@ -17,12 +17,13 @@ type Record struct {
 	// RandomETag says that the same content would get another ETag the next time.
 	RandomETag bool
 	// Hidden is set if the replica came too late to become the current version. It is the time of
-	// the version that was current then. Lifecycle rules count from it.
+	// the version that was current then. Lifecycle rules count the replica as noncurrent from this
+	// time on.
 	Hidden time.Time
 }
 
 const (
-	recordBytes    = 2 + 6*8 // the format, the flags, and six numbers
+	recordBytes    = 2 + 6*8 // a stored record has the format, the flags, and six numbers
 	flagRandomETag = 1
 )
 
@@ -58,13 +59,14 @@ func RecordOf(attrs []cluster.Attribute) (r Record, ok bool) {
 }
 
 // IsOrdered reports whether a version is a replica with a record. A gateway before 0.6.0 writes
-// replicas without one, and expects each of them to become the current version.
+// replicas without a record, and expects each of them to become the current version.
 func IsOrdered(e *cluster.Entry) bool {
 	_, recorded := RecordOf(e.Attrs)
 	return recorded && cluster.IsReplica(e.Attrs)
 }
 
-// Repeats reports whether a replica that arrives is a second copy of a stored version (rule 4).
+// Repeats reports whether an arriving replica is a second copy of a stored version. That needs the
+// same writer and the same content (rule 4 of the package comment).
 func Repeats(replica, stored *cluster.Entry) bool {
 	if !bytes.Equal(cluster.GetAttribute(replica.Attrs, cluster.AttrReplica),
 		cluster.GetAttribute(stored.Attrs, cluster.AttrReplica)) {
@@ -75,7 +77,7 @@ func Repeats(replica, stored *cluster.Entry) bool {
 		return false
 	}
 	first, recorded := RecordOf(stored.Attrs)
-	if !recorded { // a release before 0.6.0 has stored it, and has not noted its writer
+	if !recorded { // a release before 0.6.0 has stored the version without its writer
 		return replica.ETag == stored.ETag
 	}
 	second, _ := RecordOf(replica.Attrs)
@@ -85,7 +87,9 @@ func Repeats(replica, stored *cluster.Entry) bool {
 	if first.Source != 0 && second.Source != 0 && first.Source != second.Source {
 		return false
 	}
-	return replica.ETag == stored.ETag || first.RandomETag && second.RandomETag
+	// Random ETags differ even for the same content, so comparing them would prove nothing.
+	bothRandom := first.RandomETag && second.RandomETag
+	return bothRandom || replica.ETag == stored.ETag
 }
 
 func appendTime(b []byte, t time.Time) []byte {

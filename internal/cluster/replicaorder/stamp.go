@@ -13,13 +13,14 @@ import (
 
 // Stamp orders the changes of one attribute of a version, such as its tags, in all stores.
 type Stamp struct {
-	// Time is when a client made the change, or just after the Time of the change before it.
+	// Time is when a client made the change. If the previous change has a later Time, it is just
+	// after that one instead.
 	Time time.Time
 	// Random decides between changes of the same millisecond.
 	Random uint64
 }
 
-// stampIDs has the attributes whose changes are replicated, each with the attribute for its stamp.
+// stampIDs maps each attribute whose changes are replicated to the attribute that holds its stamp.
 var stampIDs = map[uint16]uint16{
 	cluster.AttrACL:       cluster.AttrACLStamp,
 	cluster.AttrTags:      cluster.AttrTagsStamp,
@@ -30,9 +31,9 @@ var stampIDs = map[uint16]uint16{
 // IsStamped reports whether the changes of an attribute have stamps.
 func IsStamped(id uint16) bool { return stampIDs[id] != 0 }
 
-const stampBytes = 1 + 2*8 // the format, and two numbers
+const stampBytes = 1 + 2*8 // a stored stamp has the format, Time and Random
 
-// Attribute returns the stamp as it is stored for the attribute with an id.
+// Attribute returns the attribute that stores s as the stamp of the attribute with the id of.
 func (s Stamp) Attribute(of uint16) cluster.Attribute {
 	b := appendTime(append(make([]byte, 0, stampBytes), formatOrder), s.Time)
 	return cluster.Attribute{ID: stampIDs[of], Value: binary.LittleEndian.AppendUint64(b, s.Random)}
