@@ -1,4 +1,4 @@
-// Package cephlike has a mount that behaves like CephFS after the loss of a host.
+// Package cephlike simulates a mount that behaves like CephFS after the loss of a host.
 package cephlike
 
 import (
@@ -11,9 +11,9 @@ import (
 	"ostor/fsbackend"
 )
 
-// Cluster is a file system whose clients get a hold on each directory that they look into. A change
-// of a directory takes all holds away, also that of the changing client. It waits for those that
-// are lost.
+// Cluster is a file system whose clients get a capability on each directory that they read. A
+// change of a directory revokes all capabilities on it, including that of the changing client. The
+// change waits for each lost client that has one, until that client returns or is evicted.
 type Cluster struct {
 	fs fsbackend.FS
 
@@ -35,8 +35,8 @@ type Mount struct {
 	// The lock of the cluster guards these fields.
 	lost     bool
 	evicted  bool
-	listings map[string][]string // the last one of each directory
-	changing map[string]int      // directories that wait for a lost client; look-ups there wait too
+	listings map[string][]string // the last listing of each directory
+	changing map[string]int      // how many of our changes wait in each directory; our look-ups there wait too
 }
 
 // Mount returns a new client.
@@ -44,11 +44,11 @@ func (c *Cluster) Mount() *Mount {
 	return &Mount{FS: c.fs, cluster: c, listings: map[string][]string{}, changing: map[string]int{}}
 }
 
-// Lose cuts the client off. It keeps its holds, and repeats the listings that it has cached. All
-// its other calls wait.
+// Lose cuts the client off. It keeps its capabilities, and answers List from its cache where it
+// can. All its other calls wait.
 func (m *Mount) Lose() { m.set(true, false) }
 
-// Evict takes the holds of a lost client away. The client does not learn of it.
+// Evict revokes the capabilities of a lost client. The client does not learn of it.
 func (m *Mount) Evict() { m.set(true, true) }
 
 // Return connects the client again.
@@ -86,7 +86,7 @@ func (m *Mount) ConfirmSession(string) error {
 	return nil
 }
 
-// look gets a hold on a directory.
+// acquire gets a capability on a directory.
 func (m *Mount) look(dir string) {
 	c := m.cluster
 	c.mu.Lock()
@@ -97,7 +97,7 @@ func (m *Mount) look(dir string) {
 	}
 }
 
-// change takes a directory from all clients.
+// revoke takes the capabilities on a directory away from all clients, before a change.
 func (m *Mount) change(dir string) {
 	c := m.cluster
 	c.mu.Lock()

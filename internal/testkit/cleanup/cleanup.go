@@ -1,8 +1,8 @@
 // Package cleanup lets the garbage collector free the servers and files of a test that has ended.
 //
-// Package testing refers to the cleanups of a parallel test until all tests have ended. If they
-// refer to servers with files in memory, a test program grows to gigabytes, and spends much of its
-// time on page faults.
+// Package testing keeps the cleanup functions of a parallel test until all tests have ended. If
+// these functions refer to servers with files in memory, a test program grows to gigabytes, and
+// spends much of its time on page faults.
 package cleanup
 
 import "testing"

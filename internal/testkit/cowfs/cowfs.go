@@ -1,8 +1,8 @@
-// Package cowfs counts the space of another FS as a file system does that copies on write. It is
-// the stand-in for btrfs and ZFS in quick tests.
+// Package cowfs wraps an FS, and counts its space as a copy-on-write file system would. It is the
+// stand-in for btrfs and ZFS in quick tests.
 //
-// Each write needs new space, even if it replaces bytes, and pages of zeros need none. One lock
-// guards the accounts. It is not held during calls of the other FS.
+// Each write needs new space, even if it replaces bytes, but pages of zeros need none. One lock
+// guards the counters. It is not held during calls of the wrapped FS.
 package cowfs
 
 import (
@@ -21,8 +21,8 @@ const pageBytes = 4096
 // Options says how the file system behaves.
 type Options struct {
 	// WholeExtents makes one extent of each allocation, and of neighbouring writes before a sync.
-	// Its space is free only when the file uses none of it. Otherwise each page is freed alone, and
-	// Allocate only makes the file longer, as on ZFS.
+	// The space of an extent is freed only when the file uses none of it. Without this option each
+	// page is freed alone, and Allocate only makes the file longer, as on ZFS.
 	WholeExtents bool
 	// Unnamed hides the type of the file system, as FUSE and NFS do.
 	Unnamed bool
@@ -35,16 +35,16 @@ type FS struct {
 
 	mu       sync.Mutex
 	files    map[string]*inode
-	used     int64 // pages
-	capacity int64 // pages
+	used     int64 // in pages
+	capacity int64 // in pages
 }
 
-// inode is the account of a file.
+// inode records which extents a file uses.
 type inode struct {
-	pages  map[int64]*extent // by their index in the file
-	marked bool
-	open   *extent // takes the next write if that begins at the page end; nil = none
-	end    int64
+	pages  map[int64]*extent // the extent of each page, by the page's index in the file
+	marked bool              // Mark has been called
+	open   *extent           // the extent that a write continues if it begins at end; nil if there is none
+	end    int64             // the index of the page after the last write
 }
 
 type extent struct{ size, referenced int64 } // in pages
@@ -61,14 +61,14 @@ func (f *FS) Used() int64 {
 	return f.used * pageBytes
 }
 
-// SetFree changes the capacity so that so many bytes are free.
+// SetFree changes the capacity so that the given number of bytes is free.
 func (f *FS) SetFree(bytes int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.capacity = f.used + bytes/pageBytes
 }
 
-// Space is for [fsbackend.SpaceOf].
+// Space reports the free space to [fsbackend.SpaceOf].
 func (f *FS) Space() (fsbackend.Space, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -76,7 +76,8 @@ func (f *FS) Space() (fsbackend.Space, bool) {
 		CopyOnWrite: !f.opts.Unnamed}, true
 }
 
-// MergeExtents gives a file one extent and takes its mark, as if it had been copied.
+// MergeExtents puts all pages of a file into one extent and clears the file's mark, as if the file
+// had been copied.
 func (f *FS) MergeExtents(name string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -162,6 +163,7 @@ func (f *FS) dropRange(in *inode, first, end int64) {
 	}
 }
 
+// drop takes a page out of a file. The page's extent is freed when no page uses it any more.
 func (f *FS) drop(in *inode, page int64) {
 	e := in.pages[page]
 	if e == nil {
@@ -175,6 +177,8 @@ func (f *FS) drop(in *inode, page int64) {
 	}
 }
 
+// add gives a page of a file space in the extent e. Without WholeExtents the page gets its own
+// extent.
 func (f *FS) add(in *inode, page int64, e *extent) {
 	if !f.opts.WholeExtents {
 		e = &extent{}
@@ -219,6 +223,7 @@ func (f *file) countWrite(p []byte, off int64) error {
 	for page := first; page < end; page++ {
 		fs.drop(in, page)
 		written := p[max(page*pageBytes-off, 0):min((page+1)*pageBytes-off, int64(len(p)))]
+		// A whole page of zeros takes no space.
 		if bytes.Count(written, []byte{0}) < pageBytes {
 			fs.add(in, page, in.open)
 		}
@@ -240,8 +245,11 @@ func (f *file) countAllocation(first, end int64) error {
 	if fs.used+end-first > fs.capacity {
 		return errFull
 	}
+	if !fs.opts.WholeExtents {
+		return nil
+	}
 	e := &extent{}
-	for page := first; page < end && fs.opts.WholeExtents; page++ {
+	for page := first; page < end; page++ {
 		if f.in.pages[page] == nil {
 			fs.add(f.in, page, e)
 		}
@@ -277,7 +285,7 @@ func (f *file) locked(do func()) {
 	do()
 }
 
-// Extents is for [fsbackend.WriteApart].
+// Extents gives [fsbackend.WriteApart] control over the extents of the file.
 func (f *file) Extents() fsbackend.Extents {
 	if !f.fs.opts.WholeExtents || f.fs.opts.Unnamed {
 		return nil

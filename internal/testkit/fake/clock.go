@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Clock is a clock that a test can move. Servers take its method Now, and leases [Clock.Uptime].
+// Clock is a clock that a test can move. Pass its method Now to servers, and [Clock.Uptime] to
+// leases.
 type Clock struct {
 	start   time.Time
 	running bool

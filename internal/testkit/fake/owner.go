@@ -15,7 +15,7 @@ import (
 type Owner struct {
 	Gen     uint64 // the generation
 	Prior   uint64 // the generation whose files this owner may continue; 0 = none, as after a crash
-	OnCheck func() // runs at the start of each Check, to count, wait or lose the lease; may be nil
+	OnCheck func() // if set, runs at the start of each Check, to count, wait or lose the lease
 
 	lost     atomic.Bool
 	released atomic.Bool

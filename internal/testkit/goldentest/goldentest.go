@@ -1,5 +1,6 @@
 // Package goldentest compares stored formats with their golden files, in testdata/golden/v1 of the
-// package that is tested. It never replaces a file: other bytes need a new version, and a new file.
+// package that is tested. It never replaces a file: a change of the bytes needs a new format
+// version, and a new file.
 package goldentest
 
 import (
@@ -60,7 +61,8 @@ func Full[T any]() *T {
 	return v
 }
 
-// fill gives v a value. outer has the types around it: a type that contains itself does so once.
+// fill sets v, and everything in it, to a value that is not zero. outer lists the types that
+// enclose v. It ends the recursion, so that a type that contains itself is nested only once.
 func fill(v reflect.Value, outer []reflect.Type) {
 	if slices.Contains(outer, v.Type()) && v.Kind() != reflect.Struct {
 		return

@@ -1,4 +1,5 @@
-// Package hidingfs plays a mount that does not meet our requirements, because it hides overwrites.
+// Package hidingfs simulates a mount that does not meet our requirements, because it hides
+// overwrites.
 package hidingfs
 
 import (
@@ -9,13 +10,14 @@ import (
 	"ostor/fsbackend"
 )
 
-// Mount hides overwrites for some time, even from reads past the cache. That
-// breaks the promise of ReadUncachedAt. Only files that are opened with OpenRead are affected.
+// Mount returns the old bytes of overwritten files until a given time, even to reads that bypass
+// the cache. That breaks the promise of ReadUncachedAt. Only files that are opened with OpenRead
+// are affected.
 type Mount struct {
 	fsbackend.FS
 	Earlier fsbackend.FS // has the old bytes
-	Prefix  string       // of the base names of the affected files
-	Until   time.Time
+	Prefix  string       // only files whose base name has this prefix are affected
+	Until   time.Time    // from this time on, reads return the new bytes
 }
 
 // OpenRead implements fsbackend.FS.
@@ -42,7 +44,8 @@ func (f hidingFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// readEarlier leaves those bytes of p alone that the file did not have earlier.
+// readEarlier overwrites p with the old bytes of the file. Where the old file had no bytes, p stays
+// unchanged.
 func (f hidingFile) readEarlier(p []byte, off int64) {
 	old, err := f.mount.Earlier.OpenRead(f.Name())
 	if err != nil {

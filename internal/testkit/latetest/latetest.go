@@ -1,9 +1,10 @@
-// Package latetest checks that a service keeps the rule of package fsbackend for failed calls.
+// Package latetest checks that a service survives a file system call that fails, but still takes
+// effect later. Package fsbackend says that any failed call may do so.
 //
 // [Run] lets several processes of a service work, one after the other. One call fails, and the
-// storage performs it later: in the same process, after its end, or in one of its successors. That
-// is repeated for each kind of call on each kind of file. Nothing acknowledged may be lost, and
-// only the process that got the error may fail.
+// storage performs it later: while the same process runs, after its end, or while a successor runs.
+// That is repeated for each kind of call on each kind of file. Nothing acknowledged may be lost,
+// and only the process that got the error may fail.
 package latetest
 
 import (
@@ -20,9 +21,10 @@ import (
 
 // Service is a service with a record of what it has acknowledged.
 type Service interface {
-	// Start starts a process. It inherits the files of the last one if that has stopped cleanly.
+	// Start starts a process. It inherits the files of the previous process if that one has stopped
+	// cleanly.
 	Start(mount fsbackend.FS) error
-	// Work does the round with a number. Rounds should free space and names, and use them again.
+	// Work does one round of work. Rounds should free space and names, and use them again.
 	Work(round int) error
 	// Verify returns an error unless the running process has everything that was acknowledged.
 	Verify() error
@@ -36,11 +38,13 @@ type Options struct {
 	New func(t *testing.T, seed uint64) (Service, fsbackend.FS)
 	// Files has a pattern of faultfs.Rule for each kind of file. "" stands for all names.
 	Files []string
-	// Needed are the kinds of calls that the work must cause, so that none drops out unnoticed.
+	// Needed are the kinds of calls that the work must cause. The test fails if one of them never
+	// occurs, so that it cannot lose coverage unnoticed.
 	Needed faultfs.Op
-	// Calls is how many calls of each kind on each kind of file fail in a long run. 0 = 6.
+	// Calls is how many calls of each kind on each kind of file fail in a long run. The default is
+	// 6.
 	Calls int
-	// Wrap runs one case, for example synctest.Test. May be nil.
+	// Wrap runs one case, for example with synctest.Test. It may be nil.
 	Wrap func(*testing.T, func(*testing.T))
 }
 
@@ -60,12 +64,12 @@ const (
 	roundsPerProcess = 3
 )
 
-// delays are the numbers of steps after which a call lands. A step is a start, a round or a stop.
-// The last delay is beyond the end of the work.
+// delays are the numbers of steps after which a failed call takes effect. A step is a start, a
+// round or a stop. The last delay is beyond the end of the work.
 var delays = []int{0, 1, 2, 3, 5, 8, 100}
 
-// Run runs the cases. A quick run takes one case each for a third of the combinations of a kind of
-// call and a kind of file.
+// Run runs the cases. A quick run samples a third of the combinations of a kind of call and a kind
+// of file, and runs one case for each.
 func Run(t *testing.T, o Options) {
 	if o.Wrap == nil {
 		o.Wrap = func(t *testing.T, run func(*testing.T)) { run(t) }
@@ -83,6 +87,7 @@ func Run(t *testing.T, o Options) {
 		if !try() {
 			continue
 		}
+		// Choose which calls of the class fail, and after which delays they take effect.
 		calls := rng.Perm(c.count)
 		after := delays
 		calls = calls[:min(len(calls), o.Calls)]
@@ -125,8 +130,8 @@ func (o *Options) countCalls(t *testing.T, seed uint64) (found []class) {
 	counts := make([]atomic.Int64, len(all))
 	o.Wrap(t, func(t *testing.T) {
 		s, mount := o.New(t, seed)
-		// Each class has its own layer, because only one rule of a layer affects a call. Flip lets
-		// every change pass as it is.
+		// Count each class in its own layer of faultfs, because only one rule of a layer applies to
+		// a call. The rule does no harm, because Flip damages only reads.
 		for i, c := range all {
 			counting := faultfs.Rule{Ops: c.op, Name: c.files, Flip: 1, Then: func() { counts[i].Add(1) }}
 			mount = faultfs.New(mount, seed, counting)
@@ -159,7 +164,7 @@ type run struct {
 	service Service
 	mount   *faultfs.FS
 	stuck   *faultfs.Stuck
-	delay   int // steps that are left until the call lands
+	delay   int // how many steps are left until the failed call takes effect
 
 	running     bool
 	failedEarly bool // the call had failed before the last process started
@@ -168,7 +173,7 @@ type run struct {
 func (r *run) play() {
 	defer func() {
 		if r.running {
-			_ = r.service.Stop() // the test has failed
+			_ = r.service.Stop() // a process still runs only if the test has failed
 		}
 	}()
 	for round := range rounds {
@@ -190,7 +195,8 @@ func (r *run) play() {
 	r.stop()
 }
 
-// excuse fails the test unless the running process is the one whose call has failed.
+// excuse accepts an error of the process whose call has failed. For any other process, it fails the
+// test.
 func (r *run) excuse(step string, err error) {
 	if r.failedEarly || r.mount.Fired() == 0 {
 		r.t.Fatalf("%s, in a process without a failed call: %v", step, err)
@@ -219,7 +225,8 @@ func (r *run) stop() {
 	}
 }
 
-// landIfDue ends a step.
+// landIfDue counts one step. If the delay is over, it lets the failed call take effect, and
+// verifies the service.
 func (r *run) landIfDue() {
 	if r.stuck.Delayed() == 0 {
 		return
@@ -232,7 +239,8 @@ func (r *run) landIfDue() {
 	r.verify()
 }
 
-// verify asks the next process if the running one has failed. It leaves a process running.
+// verify checks that the service has all that it has acknowledged. If the process with the failed
+// call returns an error, verify restarts the service and checks again. It leaves a process running.
 func (r *run) verify() {
 	for {
 		r.start()

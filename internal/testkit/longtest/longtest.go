@@ -1,9 +1,9 @@
 // Package longtest divides tests into quick and long ones.
 //
-// `make test` and a plain `go test` run the quick tests, and a sample of the cases of others.
-// `make test-long` sets OSTOR_LONG=1 for the rest. OSTOR_CRASH=long, which makes the crash tests
-// try every case, includes that. `make race` sets OSTOR_LONG=1 and -short, which adds only the
-// tests that call [OrRace] to the quick ones.
+// `make test` and a plain `go test` run the quick tests, and a sample of the cases of other tests.
+// `make test-long` sets OSTOR_LONG=1, which runs everything. OSTOR_CRASH=long implies OSTOR_LONG,
+// and also makes the crash tests try every case. `make race` sets OSTOR_LONG=1 and -short, which
+// runs the quick tests and the tests that call [OrRace].
 package longtest
 
 import (
@@ -34,7 +34,7 @@ func Only(t testing.TB, reason string) {
 	skipUnless(t, on(), reason)
 }
 
-// OrRace is Only for a test of concurrent code, which `make race` runs too.
+// OrRace is like Only, but lets `make race` run the test too. It is for tests of concurrent code.
 func OrRace(t testing.TB, reason string) {
 	t.Helper()
 	skipUnless(t, wanted(), reason)

@@ -9,8 +9,8 @@ import (
 )
 
 // Sample returns a function that a test calls before each of its cases, and that reports whether to
-// try the case. A long run tries all. A quick run tries one of each n cases in a row, which the
-// test's seed chooses. The function is not safe for concurrent use.
+// try the case. A long run tries all cases. A quick run tries one out of every n consecutive cases,
+// chosen by the test's seed. The function is not safe for concurrent use.
 func Sample(t testing.TB, n int) (try func() bool) {
 	t.Helper()
 	if On(t) {

@@ -5,12 +5,13 @@ import (
 	"strings"
 )
 
-// The commands that a test runs must not read the developer's settings in ~/.config/ostor. Another
-// XDG_CONFIG_HOME would also hide the settings of the go tool.
-func init() { _ = os.Setenv("_OSTOR_NO_USER_SETTINGS", "1") } // the name is valid
+// The commands that a test runs must not read the developer's settings in ~/.config/ostor. Changing
+// XDG_CONFIG_HOME is no solution, because that would also hide the settings of the go tool.
+func init() { _ = os.Setenv("_OSTOR_NO_USER_SETTINGS", "1") } // Setenv fails only for invalid names
 
-// The variables that choose tests, such as OSTOR_LONG, have the prefix of ostor's settings. The
-// programs that a test starts inherit them, and would warn of them.
+// The variables that choose tests, such as OSTOR_LONG, have the same prefix as ostor's settings.
+// The programs that a test starts inherit them, and would warn of unknown settings. So these
+// programs are told to ignore them.
 func init() {
 	const list = "OSTOR_IGNORE_VARIABLES"
 	var names []string
@@ -20,6 +21,6 @@ func init() {
 		}
 	}
 	if len(names) > 0 {
-		_ = os.Setenv(list, strings.Join(names, ",")) // the name is valid
+		_ = os.Setenv(list, strings.Join(names, ",")) // Setenv fails only for invalid names
 	}
 }

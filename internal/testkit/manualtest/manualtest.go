@@ -16,10 +16,11 @@ import (
 	"testing"
 )
 
-// pages serialises the tests of a process, because a page can have several tables.
+// pages lets only one test of a process work on the manual at a time, because a page can have
+// several tables.
 var pages sync.Mutex
 
-// Table checks or rewrites the table with a name in the Markdown file page. The first row is the
+// Table checks or rewrites the table called name in the Markdown file page. The first row is the
 // header.
 func Table(t testing.TB, page, name string, rows [][]string) {
 	t.Helper()
@@ -29,7 +30,8 @@ func Table(t testing.TB, page, name string, rows [][]string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	begin, end := "<!-- begin "+name+": make docs -->\n", "<!-- end "+name+" -->\n"
+	begin := "<!-- begin " + name + ": make docs -->\n"
+	end := "<!-- end " + name + " -->\n"
 	before, rest, _ := strings.Cut(string(text), begin)
 	have, after, found := strings.Cut(rest, end)
 	if !found {
@@ -62,7 +64,7 @@ func markdown(rows [][]string) string {
 	return b.String()
 }
 
-// onlyIn returns the lines of a that b lacks, each after a sign.
+// onlyIn returns the lines of a that b lacks, each with sign in front of it.
 func onlyIn(a, b, sign string) string {
 	others := slices.Collect(strings.Lines(b))
 	var lines strings.Builder

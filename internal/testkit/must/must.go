@@ -17,7 +17,8 @@ func Succeed(t Test, err error) {
 }
 
 // Get returns v, and panics if err is not nil. It takes the results of a call, as in
-// must.Get(os.ReadFile(name)), where Go allows no further argument for the test.
+// must.Get(os.ReadFile(name)). It cannot fail the test instead, because Go allows no further
+// argument beside such a call.
 func Get[T any](v T, err error) T {
 	Do(err)
 	return v

@@ -21,8 +21,9 @@ const firstRefused = unix.SYS_PIDFD_SEND_SIGNAL
 var alsoRefused = []uint32{unix.SYS_STATX, unix.SYS_RENAMEAT2, unix.SYS_COPY_FILE_RANGE, unix.SYS_MEMBARRIER,
 	unix.SYS_FALLOCATE, unix.SYS_PRCTL, unix.SYS_VMSPLICE}
 
-// Run runs the named tests of this test program again, in processes with the filter: once with
-// ENOSYS as its answer, and once with EPERM. All of them must pass.
+// Run runs the named tests of this test program again, in processes with the seccomp filter. The
+// filter refuses system calls once with ENOSYS, and once with EPERM. All tests must pass both
+// times.
 func Run(t *testing.T, tests ...string) {
 	for _, answer := range []unix.Errno{unix.ENOSYS, unix.EPERM} {
 		t.Run(unix.ErrnoName(answer), func(t *testing.T) {
@@ -40,8 +41,9 @@ func Run(t *testing.T, tests ...string) {
 			go func() {
 				runtime.LockOSThread()
 				done <- runFiltered(cmd, answer)
-				// No other goroutine may get the thread with the filter. It must not end either,
-				// because that would kill the servers that it has started for other tests.
+				// Block for ever. No other goroutine may get the thread with the filter. The thread
+				// must not end either, because that would kill the servers that it has started for
+				// other tests.
 				select {}
 			}()
 			if err := <-done; err != nil {
@@ -68,8 +70,9 @@ func runFiltered(cmd *exec.Cmd, answer unix.Errno) error {
 func filterThread(answer unix.Errno) error {
 	refuse := unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(answer)}
 	program := []unix.SockFilter{
-		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // the number of the call
-		// With another answer than ENOSYS, glibc starts no threads. Releases do not use glibc.
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // load the number of the system call
+		// Always refuse clone3 with ENOSYS, because glibc can start no threads after any other
+		// error. That hides no fault of a release, which does not use glibc.
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_CLONE3, Jf: 1},
 		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(unix.ENOSYS)},
 		{Code: unix.BPF_JMP | unix.BPF_JGE | unix.BPF_K, K: firstRefused, Jf: 1}, refuse,

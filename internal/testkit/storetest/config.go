@@ -12,7 +12,7 @@ import (
 // directories are new, and go away with the test.
 //
 // The store has the smallest log and a small reserve, because each start of a service writes them.
-// It has the longest leases, so that it keeps them on a busy machine.
+// It has the longest leases, so that its services do not lose them on a busy machine.
 func Config(t testing.TB) daemon.Config {
 	t.Helper()
 	return ConfigIn(shortdir.New(t))

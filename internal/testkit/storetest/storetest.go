@@ -19,12 +19,13 @@ import (
 	"ostor/internal/cluster"
 )
 
-// fixture is an ostor directory with one name server and one object server; stopped cleanly once,
-// and then copied while both ran, as a power cut leaves it.
+// fixture is an ostor directory with one name server and one object server. They were stopped
+// cleanly once and started again. The directory was copied while they ran, so it looks as after a
+// power cut.
 var fixture string
 
-// fixtureLocal is the local directory of the host that ran the services: with a copy of it a
-// command sees that they have ended, and waits for nothing.
+// fixtureLocal is the local directory of the host that ran the services. A command that has a copy
+// of it sees that the services have ended, and need not wait for them.
 var fixtureLocal string
 
 // CopyLocal copies the local directory of the host that ran the services to dir.
@@ -37,10 +38,13 @@ func CopyLocal(t *testing.T, dir string) {
 
 // Main builds the store, runs the tests and ends the process. Call it from TestMain.
 func Main(m *testing.M) {
-	passwordcost.ScryptWorkFactor = 4 // each use of a passphrase would take half a second
+	passwordcost.ScryptWorkFactor = 4 // otherwise each use of a passphrase would take half a second
 	code, err := func() (int, error) {
-		// Each start of a service writes and syncs 40 MiB, and these tests start hundreds.
-		if free, _, err := daemon.ReadSpace("/dev/shm"); err == nil && free > 8<<30 && os.Getenv("TMPDIR") == "" {
+		// Use a file system in memory if it has room. Each start of a service writes and syncs 40
+		// MiB, and these tests start hundreds.
+		free, _, err := daemon.ReadSpace("/dev/shm")
+		hasRoom := err == nil && free > 8<<30
+		if hasRoom && os.Getenv("TMPDIR") == "" {
 			if err := os.Setenv("TMPDIR", "/dev/shm"); err != nil {
 				return 1, err
 			}
@@ -71,6 +75,7 @@ const (
 	BigBytes     = 200 << 10
 )
 
+// build starts and fills a store twice, and copies it to fixture during the second run.
 func build(tmp string) error {
 	ctx := context.Background()
 	live := filepath.Join(tmp, "live")
@@ -159,7 +164,7 @@ func fill(ctx context.Context, n, o *daemon.Service, round int) error {
 			return err
 		}
 	}
-	// A clone needs the last two blocks of a deleted object.
+	// Leave a clone that needs the last two blocks of a deleted object.
 	deleted := cluster.NewObjectID()
 	if _, err := o.Bytes.CreateObject(ctx, deleted, BigBytes, bytes.NewReader(make([]byte, BigBytes))); err != nil {
 		return err
@@ -180,7 +185,7 @@ func Copy(t *testing.T) string {
 	return dir
 }
 
-// First returns the first file of a pattern below dir.
+// First returns the first file below dir that matches a pattern.
 func First(t *testing.T, dir, pattern string) string {
 	t.Helper()
 	all, err := filepath.Glob(filepath.Join(dir, pattern))
@@ -190,7 +195,7 @@ func First(t *testing.T, dir, pattern string) string {
 	return all[0]
 }
 
-// Glob returns all files of a pattern.
+// Glob returns all files that match a pattern.
 func Glob(t *testing.T, pattern string) []string {
 	t.Helper()
 	all, err := filepath.Glob(pattern)

@@ -21,7 +21,7 @@ import (
 // Cluster is a volume whose servers run in this process.
 type Cluster struct {
 	FS       fsbackend.FS
-	Volume   discovery.Volume    // as it was at the start; Topology follows its changes
+	Volume   discovery.Volume    // the volume as it was at the start; Topology follows its changes
 	Topology *discovery.Topology // routes calls to the servers, also after they have restarted
 
 	// Names and Objects are in the order of the volume. A server that does not run is nil.
@@ -107,8 +107,9 @@ func (c *Cluster) Restart(t testing.TB) {
 	must.Succeed(t, c.StartAll(t.Context()))
 }
 
-// Recover starts a second cluster on what a crash of c has left, such as a memfs.FS.CrashClone. It
-// has the options of c, and owners of the next generation that inherit no files.
+// Recover starts a second cluster on the files that a crash of c has left, such as a
+// memfs.FS.CrashClone. The new cluster has the options of c. Its owners have the next generation,
+// and inherit no files.
 func (c *Cluster) Recover(t testing.TB, crashed fsbackend.FS) *Cluster {
 	t.Helper()
 	o := c.options
@@ -137,5 +138,5 @@ func (c *Cluster) Check(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Close ends the routing, and abandons the servers that still run.
+// Close closes the topology, and stops the running servers as [Cluster.Abandon] does.
 func (c *Cluster) Close() error { return errors.Join(c.Topology.Close(), c.Abandon()) }

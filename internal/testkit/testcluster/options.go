@@ -15,26 +15,28 @@ import (
 
 // Options describe a cluster. The zero value is one name server and one object server in memory.
 type Options struct {
-	Names, Objects int          // the numbers of servers in a new volume; 0 = 1
-	FS             fsbackend.FS // nil = a new memfs.FS
+	Names, Objects int          // the numbers of servers in a new volume; 0 means 1
+	FS             fsbackend.FS // nil means a new memfs.FS
 	Existing       bool         // FS has the volume already
 
 	// FullSize gives logs, memtables and caches the sizes of the product. Otherwise they are small,
 	// and one change of a name server must fit into 1 MiB.
 	FullSize bool
-	// Standalone name servers do not know each other. Each takes all keys, and no other one has a
-	// copy of its records.
+	// Standalone starts name servers that do not know each other. Each accepts all keys, and no
+	// other server has a copy of its records.
 	Standalone bool
 	// FakeObjects, such as a clustertest.Links, takes the place of all object servers.
 	FakeObjects cluster.ObjectServers
 
-	// Generation is the generation of the first fake owners. 0 = 1
+	// Generation is the generation of the first fake owners. 0 means 1.
 	Generation uint64
-	// Own acquires the lease for a start of a service. nil = a fake.Owner of the next generation.
+	// Own acquires the lease for a start of a service. If it is nil, the service gets a fake.Owner
+	// of the next generation.
 	Own    func(ctx context.Context, id cluster.ServiceID) (Owner, error)
-	Logger *slog.Logger // nil = [Logger]
+	Logger *slog.Logger // nil means the result of [Logger]
 
-	// These functions may change the options of a part before each of its starts.
+	// These functions may change the options of the topology, a name server or an object server
+	// before each of its starts.
 	Routing func(*discovery.Options)
 	Name    func(*nameserver.Options)
 	Object  func(*objserver.Options)
@@ -64,8 +66,8 @@ const (
 	cacheBytes    = 1 << 20
 )
 
-// NameOptions acquires the lease of the stopped name server i, and returns the options for its
-// files. A test needs them for a function such as nameserver.Restore.
+// NameOptions acquires the lease of the stopped name server i, and returns the options to open it
+// with. A test needs them for a function such as nameserver.Restore.
 func (c *Cluster) NameOptions(ctx context.Context, i int) (nameserver.Options, error) {
 	id := c.Volume.Names[i]
 	owner, err := c.own(ctx, id)

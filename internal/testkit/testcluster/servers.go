@@ -30,7 +30,7 @@ func (c *Cluster) StartAll(ctx context.Context) error {
 	return nil
 }
 
-// StartName starts c.Names[i], which must not run.
+// StartName starts c.Names[i], which must not be running.
 func (c *Cluster) StartName(ctx context.Context, i int) error {
 	id := c.Volume.Names[i]
 	o, err := c.NameOptions(ctx, i)
@@ -46,7 +46,7 @@ func (c *Cluster) StartName(ctx context.Context, i int) error {
 	return nil
 }
 
-// StartObject starts c.Objects[i], which must not run.
+// StartObject starts c.Objects[i], which must not be running.
 func (c *Cluster) StartObject(ctx context.Context, i int) error {
 	o, err := c.objectOptions(ctx, i)
 	if err != nil {

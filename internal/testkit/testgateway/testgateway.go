@@ -21,7 +21,8 @@ import (
 type Server struct {
 	*gateway.Gateway
 	URL string // http://127.0.0.1:PORT
-	// Stop waits for the running requests, and stops the gateway. The end of the test calls it too.
+	// Stop waits for the running requests, and stops the gateway. It is also called at the end of
+	// the test.
 	Stop func()
 }
 
@@ -50,8 +51,8 @@ func Serve(t testing.TB, g *gateway.Gateway) *Server {
 	return &Server{Gateway: g, URL: "http://" + l.Addr().String(), Stop: stop}
 }
 
-// New returns a gateway without a network. Unless o has accounts, the gateway gets a cache of
-// accounts of its own, which follows o.Clock.
+// New returns a gateway without a network. If o.Accounts is nil, the gateway gets its own accounts
+// with an empty cache, which uses o.Clock.
 func New(topology cluster.Topology, o gateway.Options) (*gateway.Gateway, error) {
 	o.Topology = topology
 	if o.Logger == nil {
@@ -84,7 +85,8 @@ func CreateUser(t testing.TB, topology cluster.Topology, email string) account.U
 	return user
 }
 
-// CloseReaders ends the delivery of events and replicas by a gateway, and waits for it.
+// CloseReaders stops the readers with which a gateway delivers events and replicas, and waits until
+// they have ended.
 func CloseReaders(g *gateway.Gateway) {
 	for _, r := range g.Changes() {
 		r.Close(context.Background())

@@ -1,8 +1,8 @@
 // Package testseed provides the seeds of random tests.
 //
-// The environment variable SEED sets the seed. `make` derives it from the commit's hash, so that
-// it gives the same result twice for one commit. Without SEED, each run has a new seed. A test that
-// fails prints the command that repeats it.
+// The environment variable SEED sets the seed. `make` derives the seed from the commit's hash, so
+// that two runs on one commit give the same result. Without SEED, each run has a new seed. A test
+// that fails prints the command that repeats it.
 package testseed
 
 import (
