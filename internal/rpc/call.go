@@ -137,7 +137,7 @@ func (c *Client) DownloadPart(ctx context.Context, op uint16, request []byte, w 
 }
 
 func (c *Client) download(ctx context.Context, op uint16, request []byte, w io.Writer, size int64, reply []byte,
-	part bool) (_ []byte, err error) {
+	resumable bool) (_ []byte, err error) {
 	ctx, span := c.startSpan(ctx, op)
 	defer endSpan(span, &err)
 	if size >= 0 && c.shares(max(size, int64(len(request)))) {
@@ -147,7 +147,7 @@ func (c *Client) download(ctx context.Context, op uint16, request []byte, w io.W
 	if err != nil {
 		return reply[:0], err
 	}
-	x.part = part
+	x.resumable = resumable
 	err = x.cc.flush()
 	if err != nil {
 		err = x.broken(err)
@@ -162,17 +162,17 @@ func (c *Client) download(ctx context.Context, op uint16, request []byte, w io.W
 
 // exchange is the state of one call that has a connection for itself.
 type exchange struct {
-	c     *Client
-	cc    *clientConn
-	ctx   context.Context
-	stop  func() bool   // stops watching ctx; nil if ctx cannot end
-	spoil bool          // the connection cannot be used again
-	part  bool          // the call is a DownloadPart, so it may end with ErrSlow
-	slow  bool          // the connection was set aside
-	wait  time.Duration // the timeout for the reply
-	sent  int64         // how many bytes of the body were sent
-	h     header        // the header of the frame that was received last
-	sum   uint32        // the checksum of h, as conn.receive returns it
+	c         *Client
+	cc        *clientConn
+	ctx       context.Context
+	stop      func() bool   // stops watching ctx; nil if ctx cannot end
+	spoiled   bool          // the connection cannot be used again
+	resumable bool          // the call is a DownloadPart, so it may end with ErrSlow
+	slow      bool          // the connection was set aside
+	wait      time.Duration // the timeout for the reply
+	sent      int64         // how many bytes of the body were sent
+	h         header        // the header of the frame that was received last
+	sum       uint32        // the checksum of h, as conn.receive returns it
 
 	// lender is the body of the call, once the body has lent its buffers to the socket.
 	lender bufferedBody
@@ -230,13 +230,13 @@ func (c *Client) begin(ctx context.Context, op uint16, flags uint8, request []by
 
 // broken returns the error of a call after which the connection cannot be used again.
 func (x *exchange) broken(err error) error {
-	x.spoil = true
-	if x.cc.cut.Load() {
+	x.spoiled = true
+	if x.cc.evicted.Load() {
 		return ErrSlow
 	}
 	// A server waits for a slow reader only until its StreamTimeout. So the slowness of a download
 	// is the likely reason why its connection broke.
-	if x.part && x.slow {
+	if x.resumable && x.slow {
 		return ErrSlow
 	}
 	return x.c.broken(err)
@@ -252,7 +252,7 @@ func (x *exchange) end(err error) error {
 	if x.slow {
 		x.c.endSlow(x.cc)
 	} else {
-		reusable := !aborted && !x.spoil
+		reusable := !aborted && !x.spoiled
 		x.c.release(x.cc, reusable)
 	}
 	return err
@@ -286,7 +286,7 @@ func (x *exchange) finish(dst []byte) ([]byte, error) {
 		}
 		// After a refusal or a malformed frame, the server closes the connection.
 		if x.h.flags&flagRefused != 0 || fault.Kind(x.h.code) == fault.Invalid {
-			x.spoil = true
+			x.spoiled = true
 		}
 		return dst, x.c.remoteError(x.h, b)
 	}
@@ -373,7 +373,7 @@ func (x *exchange) sendBody(body io.Reader, size int64) error {
 		n, end, err := fill(body, buf)
 		x.arrived()
 		if err != nil {
-			x.spoil = true
+			x.spoiled = true
 			return x.abort(err)
 		}
 
@@ -405,7 +405,7 @@ func (x *exchange) sendBody(body io.Reader, size int64) error {
 // earlyError returns the error that the server sent before it had all data, or nil when it sent
 // none.
 func (x *exchange) earlyError() error {
-	x.spoil = true
+	x.spoiled = true
 	x.cc.readWithin(x.c.opts.IOTimeout)
 	h, sum, err := x.cc.receive()
 	if err != nil || h.kind != typeError {
@@ -422,7 +422,7 @@ func (x *exchange) earlyError() error {
 func (x *exchange) abort(why error) error {
 	x.cc.sendWithin(x.c.opts.IOTimeout)
 	err := x.cc.send(header{kind: typeAbort, generation: x.c.opts.Generation}, nil,
-		[]byte(cut(why.Error(), maxTextBytes)))
+		[]byte(clip(why.Error(), maxTextBytes)))
 	if err == nil {
 		_ = x.cc.flush() // if it fails, the server sees the end of the connection
 	}
@@ -505,7 +505,7 @@ func (x *exchange) receiveBody(w io.Writer) error {
 			err = io.ErrShortWrite
 		}
 		if err != nil {
-			x.spoil = true
+			x.spoiled = true
 			return fmt.Errorf("rpc: write data: %w", err)
 		}
 		x.cc.readWithin(x.c.opts.StreamTimeout)
@@ -514,7 +514,7 @@ func (x *exchange) receiveBody(w io.Writer) error {
 
 // write writes b to w. If that takes long, it sets the connection aside.
 func (x *exchange) write(w io.Writer, b []byte) (int, error) {
-	if x.part {
+	if x.resumable {
 		x.await(downloads)
 		defer x.arrived()
 	}
@@ -529,18 +529,18 @@ func (x *exchange) await(kind int) {
 	}
 	cc := x.cc
 	cc.kind = kind
-	if cc.late != nil {
-		cc.late.Reset(slowAfter)
+	if cc.slowTimer != nil {
+		cc.slowTimer.Reset(slowAfter)
 		return
 	}
 	c := x.c
-	cc.late = time.AfterFunc(slowAfter, func() { c.setAside(cc) })
+	cc.slowTimer = time.AfterFunc(slowAfter, func() { c.setAside(cc) })
 }
 
 // arrived stops the timer of await. If the timer has fired already, the call counts as slow until
 // its end.
 func (x *exchange) arrived() {
 	if !x.slow {
-		x.slow = !x.cc.late.Stop()
+		x.slow = !x.cc.slowTimer.Stop()
 	}
 }

@@ -75,27 +75,27 @@ func numberOf(op uint16) string { return fmt.Sprintf("call %d", op) }
 
 // Client calls one generation of one service. It is safe for concurrent use.
 type Client struct {
-	opts    ClientOptions
-	slots   *fair.Queue   // has a permit for each call with a connection of its own
-	small   *fair.Queue   // has a permit for each call on the shared connection
-	active  atomic.Int64  // how many permits of slots and small are taken
-	company atomic.Int64  // how many more small calls use the shared connection even if they run alone
-	highest atomic.Uint64 // the highest generation that a server has reported
+	opts            ClientOptions
+	slots           *fair.Queue   // has a permit for each call with a connection of its own
+	small           *fair.Queue   // has a permit for each call on the shared connection
+	active          atomic.Int64  // how many permits of slots and small are taken
+	loneSharedCalls atomic.Int64  // how many more small calls use the shared connection even if they run alone
+	highest         atomic.Uint64 // the highest generation that a server has reported
 
 	shared  atomic.Pointer[sharedConn] // nil while there is no shared connection
 	sharing chan struct{}              // a lock that is held while the shared connection is opened
 	calls   sync.Pool                  // a pool of *sharedCall
 
-	mu     sync.Mutex
-	idle   []*clientConn // the unused connections, the most recently used one last
-	slow   [2]aside      // the connections that were set aside; the index is downloads or uploads
-	most   [2]int        // the limit of each list in slow; it never changes
-	closed bool
+	mu      sync.Mutex
+	idle    []*clientConn // the unused connections, the most recently used one last
+	slow    [2]slowConns  // the connections that were set aside; the index is downloads or uploads
+	maxSlow [2]int        // the limit of each list in slow; it never changes
+	closed  bool
 }
 
 // slowConns lists the connections that were set aside, the oldest first. Their calls wait for a
 // slow writer or body, and do not count towards MaxConns.
-type aside []*clientConn
+type slowConns []*clientConn
 
 // Types of calls that can be slow.
 const (
@@ -114,16 +114,16 @@ const (
 // clientConn is a connection of a client.
 type clientConn struct {
 	*conn
-	permit fair.Permit       // the permit of the running call; setAside gives it back early
-	spans  bool              // the server traces its calls
-	first  [prefixBytes]byte // buffer for the prefix of a call
-	used   time.Time         // when the last call on the connection ended
-	abort  func()            // closes the connection; may run concurrently with a call
-	user   uint64            // the user of the running call; 0 if it is not known
-	kind   int               // the type of the running call: downloads or uploads
-	late   *time.Timer       // calls setAside when the call has waited for slowAfter; nil until first used
-	ended  bool              // the call that was set aside has ended; guarded by Client.mu
-	cut    atomic.Bool       // the connection was closed because too many were set aside
+	permit    fair.Permit       // the permit of the running call; setAside gives it back early
+	spans     bool              // the server traces its calls
+	first     [prefixBytes]byte // buffer for the prefix of a call
+	used      time.Time         // when the last call on the connection ended
+	abort     func()            // closes the connection; may run concurrently with a call
+	user      uint64            // the user of the running call; 0 if it is not known
+	kind      int               // the type of the running call: downloads or uploads
+	slowTimer *time.Timer       // calls setAside when the call has waited for slowAfter; nil until first used
+	ended     bool              // the call that was set aside has ended; guarded by Client.mu
+	evicted   atomic.Bool       // the connection was closed because too many were set aside
 }
 
 // NewClient returns a client. It connects at the first call. See also Dial.
@@ -134,7 +134,7 @@ func NewClient(opts ClientOptions) *Client {
 		slots:   fair.NewFixed(opts.MaxConns),
 		small:   fair.NewFixed(opts.MaxConns),
 		sharing: make(chan struct{}, 1),
-		most:    [2]int{downloads: maxSlowDownloads, uploads: maxSlowUploads},
+		maxSlow: [2]int{downloads: maxSlowDownloads, uploads: maxSlowUploads},
 	}
 	c.highest.Store(opts.Generation)
 	return c
@@ -282,22 +282,22 @@ func (c *Client) setAside(cc *clientConn) {
 	if !cc.ended {
 		slow := &c.slow[cc.kind]
 		*slow = append(*slow, cc)
-		if len(*slow) > c.most[cc.kind] {
-			victim = slow.lastOfMost()
+		if len(*slow) > c.maxSlow[cc.kind] {
+			victim = slow.newestOfTopUser()
 			slow.remove(victim)
 		}
 	}
 	c.mu.Unlock()
 	c.vacate(&cc.permit)
 	if victim != nil {
-		victim.cut.Store(true)
+		victim.evicted.Store(true)
 		victim.abort()
 	}
 }
 
 // newestOfTopUser returns the newest connection of the user who has the most connections in the
 // list.
-func (a aside) lastOfMost() (last *clientConn) {
+func (a slowConns) newestOfTopUser() (last *clientConn) {
 	count := map[uint64]int{}
 	most := 0
 	for _, cc := range a {
@@ -312,7 +312,7 @@ func (a aside) lastOfMost() (last *clientConn) {
 	return last
 }
 
-func (a *aside) remove(cc *clientConn) {
+func (a *slowConns) remove(cc *clientConn) {
 	if i := slices.Index(*a, cc); i >= 0 {
 		*a = slices.Delete(*a, i, i+1)
 	}

@@ -52,7 +52,7 @@ type conn struct {
 
 // pendingReporter is a connection of a simulated network. It has no socket to poll, so it reports
 // itself whether there is something to read.
-type pender interface{ Pending() bool }
+type pendingReporter interface{ Pending() bool }
 
 var writeBuffers = sync.Pool{New: func() any { return new([writeBufferBytes]byte) }}
 
@@ -87,7 +87,7 @@ func (c *conn) pending() bool {
 	if c.br.Buffered() > 0 {
 		return true
 	}
-	if p, ok := c.nc.(pender); ok {
+	if p, ok := c.nc.(pendingReporter); ok {
 		return p.Pending()
 	}
 	if c.raw == nil {

@@ -58,23 +58,23 @@ func (newerError) Unwrap() error   { return fault.ErrNewer }
 func appendError(b []byte, err error) []byte {
 	text := err.Error()
 	if fault.IsNewer(err) {
-		return append(append(b, formNewer), cut(text, maxTextBytes)...)
+		return append(append(b, formNewer), clip(text, maxTextBytes)...)
 	}
 	if lock, ok := errors.AsType[fault.Lock](err); ok {
-		return append(append(b, formLock), cut(string(lock), maxTextBytes)...)
+		return append(append(b, formLock), clip(string(lock), maxTextBytes)...)
 	}
 	c, ok := errors.AsType[*fault.Corruption](err)
 	if !ok {
-		return append(append(b, formText), cut(text, maxTextBytes)...)
+		return append(append(b, formText), clip(text, maxTextBytes)...)
 	}
 	b = append(b, formCorruption)
 	b = binary.LittleEndian.AppendUint64(b, uint64(c.Offset))
 	// The receiver wraps the corruption again, so we send only the text before it.
 	before := strings.TrimSuffix(strings.TrimSuffix(text, c.Error()), ": ")
 	for _, s := range [...]string{c.File, c.What, c.Want, c.Got} {
-		b = appendText(b, cut(s, maxLocationBytes))
+		b = appendText(b, clip(s, maxLocationBytes))
 	}
-	return appendText(b, cut(before, maxTextBytes))
+	return appendText(b, clip(before, maxTextBytes))
 }
 
 // decodeError returns the error that appendError has encoded. It never fails: it puts bytes that it
@@ -86,13 +86,13 @@ func decodeError(kind fault.Kind, b []byte) error {
 	form := b[0]
 	rest := b[1:]
 	if form == formNewer {
-		return &fault.Error{Kind: kind, Err: newerError(cut(string(rest), maxTextBytes))}
+		return &fault.Error{Kind: kind, Err: newerError(clip(string(rest), maxTextBytes))}
 	}
 	if form == formLock {
-		return &fault.Error{Kind: kind, Err: fault.Lock(cut(string(rest), maxTextBytes))}
+		return &fault.Error{Kind: kind, Err: fault.Lock(clip(string(rest), maxTextBytes))}
 	}
 	if form != formCorruption || len(rest) < 8 {
-		return &fault.Error{Kind: kind, Msg: cut(string(rest), maxTextBytes)}
+		return &fault.Error{Kind: kind, Msg: clip(string(rest), maxTextBytes)}
 	}
 	c := &fault.Corruption{Offset: int64(binary.LittleEndian.Uint64(rest))}
 	rest = rest[8:]
@@ -116,7 +116,7 @@ func appendText(b []byte, s string) []byte {
 }
 
 // clip returns at most the first n bytes of s.
-func cut(s string, n int) string {
+func clip(s string, n int) string {
 	if len(s) > n {
 		return s[:n]
 	}

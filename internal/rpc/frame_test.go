@@ -168,7 +168,7 @@ func TestBadFrames(t *testing.T) {
 		t.Fatal(err)
 	}
 	// encoded returns the bytes of a header, after change has modified them.
-	make32 := func(h header, change func(b []byte)) []byte {
+	encoded := func(h header, change func(b []byte)) []byte {
 		var b [headerBytes]byte
 		h.generation = testGeneration
 		h.put(&b)
@@ -185,31 +185,31 @@ func TestBadFrames(t *testing.T) {
 		want  fault.Kind // fault.Other: the server closes the connection without an error frame
 	}{
 		{"HTTP", false, []byte("GET / HTTP/1.1\r\nHost: example.com\r\n\r\n"), false, fault.Invalid},
-		{"request before hello", false, make32(header{kind: typeRequest}, nil), false, fault.Invalid},
-		{"oversize", true, make32(header{kind: typeRequest, length: MaxFrameBytes + 1}, nil), false, fault.Invalid},
-		{"4 GiB", true, make32(header{kind: typeRequest, length: 1<<32 - 1}, nil), false, fault.Invalid},
-		{"unknown type", true, make32(header{kind: lastType + 1}, nil), false, fault.Invalid},
-		{"type 0", true, make32(header{}, nil), false, fault.Invalid},
-		{"unknown flag", true, make32(header{kind: typePing}, func(b []byte) { b[5] = 1 }), false, fault.Invalid},
-		{"unknown version", true, make32(header{kind: typePing}, func(b []byte) { b[2] = 2 }), false, fault.Invalid},
-		{"damaged", true, make32(header{kind: typePing}, func(b []byte) { b[20] ^= 1 }), false, fault.Invalid},
+		{"request before hello", false, encoded(header{kind: typeRequest}, nil), false, fault.Invalid},
+		{"oversize", true, encoded(header{kind: typeRequest, length: MaxFrameBytes + 1}, nil), false, fault.Invalid},
+		{"4 GiB", true, encoded(header{kind: typeRequest, length: 1<<32 - 1}, nil), false, fault.Invalid},
+		{"unknown type", true, encoded(header{kind: lastType + 1}, nil), false, fault.Invalid},
+		{"type 0", true, encoded(header{}, nil), false, fault.Invalid},
+		{"unknown flag", true, encoded(header{kind: typePing}, func(b []byte) { b[5] = 1 }), false, fault.Invalid},
+		{"unknown version", true, encoded(header{kind: typePing}, func(b []byte) { b[2] = 2 }), false, fault.Invalid},
+		{"damaged", true, encoded(header{kind: typePing}, func(b []byte) { b[20] ^= 1 }), false, fault.Invalid},
 		{
 			"damaged payload",
 			true,
-			append(make32(header{kind: typeRequest, flags: flagPayloadCRC, length: 4}, nil), 1, 0, 0, 0),
+			append(encoded(header{kind: typeRequest, flags: flagPayloadCRC, length: 4}, nil), 1, 0, 0, 0),
 			false,
 			fault.Invalid,
 		},
-		{"data without request", true, make32(header{kind: typeData, flags: flagEnd}, nil), false, fault.Invalid},
-		{"request without deadline", true, make32(header{kind: typeRequest}, nil), false, fault.Invalid},
+		{"data without request", true, encoded(header{kind: typeData, flags: flagEnd}, nil), false, fault.Invalid},
+		{"request without deadline", true, encoded(header{kind: typeRequest}, nil), false, fault.Invalid},
 		{
 			"request within body",
 			true,
 			bytes.Join(
 				[][]byte{
-					make32(header{kind: typeRequest, code: opSum, flags: flagBody, length: 4}, nil),
+					encoded(header{kind: typeRequest, code: opSum, flags: flagBody, length: 4}, nil),
 					{0, 0, 0, 0},
-					make32(header{kind: typeRequest}, nil),
+					encoded(header{kind: typeRequest}, nil),
 				},
 				nil,
 			),
@@ -220,20 +220,20 @@ func TestBadFrames(t *testing.T) {
 			"endless message",
 			true,
 			append(
-				make32(header{kind: typeRequest, flags: flagMore, length: 4}, nil),
-				append([]byte{0, 0, 0, 0}, make32(header{kind: typeReply}, nil)...)...),
+				encoded(header{kind: typeRequest, flags: flagMore, length: 4}, nil),
+				append([]byte{0, 0, 0, 0}, encoded(header{kind: typeReply}, nil)...)...),
 			false,
 			fault.Invalid,
 		},
-		{"wrong generation", true, append(make32(header{kind: typeRequest, length: 4}, func(b []byte) {
+		{"wrong generation", true, append(encoded(header{kind: typeRequest, length: 4}, func(b []byte) {
 			h := header{kind: typeRequest, length: 4, generation: testGeneration - 1}
 			h.put((*[headerBytes]byte)(b))
 		}), 0, 0, 0, 0), false, fault.Stale},
-		{"truncated header", true, make32(header{kind: typePing}, nil)[:20], true, fault.Other},
+		{"truncated header", true, encoded(header{kind: typePing}, nil)[:20], true, fault.Other},
 		{
 			"truncated payload",
 			true,
-			append(make32(header{kind: typeRequest, length: 100}, nil), 1, 2, 3),
+			append(encoded(header{kind: typeRequest, length: 100}, nil), 1, 2, 3),
 			true,
 			fault.Other,
 		},

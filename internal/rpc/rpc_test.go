@@ -255,7 +255,7 @@ func TestUploadDownload(t *testing.T) {
 		for _, n := range []int{0, 1, 4096, 16 << 10, dataBytes - 1, dataBytes, dataBytes + 1, 3 << 20} {
 			data := bytes.Repeat([]byte("0123456789abcdef"), n/16+1)[:n]
 			want := fmt.Sprintf("%d %x", n, sha256.Sum256(data))
-			for _, body := range []io.Reader{bytes.NewReader(data), iotestOneByte(bytes.NewReader(data), n)} {
+			for _, body := range []io.Reader{bytes.NewReader(data), inOddPieces(bytes.NewReader(data), n)} {
 				got, err := c.Upload(t.Context(), opSum, nil, body, int64(n), nil)
 				if err != nil || string(got) != want {
 					t.Fatalf("upload of %d: got %q, %v", n, got, err)
@@ -319,7 +319,7 @@ func TestUploadFromBufferOfBody(t *testing.T) {
 
 // inOddPieces returns a reader that delivers the n bytes of r in about seven pieces of an odd size,
 // as a network would.
-func iotestOneByte(r io.Reader, n int) io.Reader { return &oddReader{r: r, max: n/7 + 1} }
+func inOddPieces(r io.Reader, n int) io.Reader { return &oddReader{r: r, max: n/7 + 1} }
 
 type oddReader struct {
 	r   io.Reader

@@ -23,7 +23,7 @@ const (
 	// connection.
 	watchAfter = 100 * time.Millisecond
 	// The connection of a call is not watched if the call's timeout is at most maxUnwatchedTimeout.
-	unwatched = time.Second
+	maxUnwatchedTimeout = time.Second
 
 	// These two limit how much of a body the server discards after the handler has left it unread.
 	maxDrainBytes = 64 << 20
@@ -80,7 +80,7 @@ func (c *Call) Flush() error {
 }
 
 // serverConn is a connection at the server. Only its own goroutine uses it, except for retire,
-// cut and watch.
+// closeNow and watch.
 type serverConn struct {
 	*conn
 	s       *Server
@@ -91,12 +91,12 @@ type serverConn struct {
 	state atomic.Int32 // stateIdle, stateBusy or stateRetired
 	// waitingSince is the time at which the call began to wait for its body, in milliseconds
 	// since 1970. It is 0 while the call does not wait.
-	starved atomic.Int64
-	user    atomic.Uint64 // the user of the last call that has waited for its body
-	upload  atomic.Int64  // the server's number for the running call, if that call has a body; otherwise 0
-	call    Call
-	body    body
-	watch   watch
+	waitingSince atomic.Int64
+	user         atomic.Uint64 // the user of the last call that has waited for its body
+	upload       atomic.Int64  // the server's number for the running call, if that call has a body; otherwise 0
+	call         Call
+	body         body
+	watch        watch
 }
 
 // The states of a connection. retire closes an idle connection immediately, and a busy connection
@@ -124,9 +124,9 @@ func (c *serverConn) retire() {
 	}
 }
 
-// cut closes the connection at once. It bypasses TLS, whose Close would wait until the client has
-// room for the closing alert.
-func (c *serverConn) cut() {
+// closeNow closes the connection at once. It bypasses TLS, whose Close would wait until the client
+// has room for the closing alert.
+func (c *serverConn) closeNow() {
 	nc := c.nc
 	if t, ok := nc.(*tls.Conn); ok {
 		nc = t.NetConn()
@@ -354,7 +354,7 @@ func (c *serverConn) handle(ctx context.Context, h header, p *prefix, request []
 	// Run the handler. A call with a short timeout is not watched, because even a timer that is
 	// stopped wakes up the process once. Those wake-ups would be a large part of the cost of an
 	// idle name server.
-	c.watch.off = p.limit > 0 && p.limit <= unwatched
+	c.watch.off = p.limit > 0 && p.limit <= maxUnwatchedTimeout
 	if !hasBody { // with a body, reading its end arms the watch
 		c.watch.arm()
 	}
@@ -485,9 +485,9 @@ func (b *body) Read(p []byte) (int, error) {
 func (b *body) next() error {
 	b.c.readWithin(b.c.s.opts.StreamTimeout)
 	b.c.user.Store(b.c.call.User)
-	b.c.starved.Store(time.Now().UnixMilli())
+	b.c.waitingSince.Store(time.Now().UnixMilli())
 	h, sum, err := b.c.receive()
-	b.c.starved.Store(0)
+	b.c.waitingSince.Store(0)
 	if err != nil {
 		return fault.Wrap(fault.Truncated, truncated(err), "rpc: the body is incomplete")
 	}
@@ -508,7 +508,7 @@ func (b *body) next() error {
 		if err != nil {
 			return fault.Wrap(fault.Truncated, err, "rpc: the body is incomplete")
 		}
-		return fault.New(fault.Truncated, "rpc: the body failed at the client: %s", cut(string(text), maxTextBytes))
+		return fault.New(fault.Truncated, "rpc: the body failed at the client: %s", clip(string(text), maxTextBytes))
 	}
 	return frameError("type %d within a body", h.kind)
 }

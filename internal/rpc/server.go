@@ -222,7 +222,7 @@ func (s *Server) Serve(l net.Listener) error {
 		}
 		sendbuffer.Bound(nc)
 		if secure {
-			s.greet(nc)
+			s.handshake(nc)
 		} else {
 			s.start(nc)
 		}
@@ -232,7 +232,7 @@ func (s *Server) Serve(l net.Listener) error {
 // handshake runs the TLS handshake of a TCP connection in a goroutine, and then starts to serve the
 // connection. The connection counts towards MaxConns only once the client has shown its
 // certificate.
-func (s *Server) greet(nc net.Conn) {
+func (s *Server) handshake(nc net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -323,7 +323,7 @@ func (s *Server) endSlowUpload(from string) bool {
 	slow := map[uint64][]*serverConn{}
 	var most []*serverConn
 	for c := range s.conns {
-		since := c.starved.Load()
+		since := c.waitingSince.Load()
 		if since == 0 || since > before {
 			continue
 		}
@@ -340,11 +340,11 @@ func (s *Server) endSlowUpload(from string) bool {
 		return false
 	}
 	last := slices.MaxFunc(most, func(a, b *serverConn) int {
-		return cmp.Compare(a.starved.Load(), b.starved.Load())
+		return cmp.Compare(a.waitingSince.Load(), b.waitingSince.Load())
 	})
 	// The upload's own goroutine may clear this time too late. The next new connection would then
 	// choose the same upload again.
-	last.starved.Store(0)
+	last.waitingSince.Store(0)
 	_ = last.nc.Close()
 	return true
 }
@@ -425,7 +425,7 @@ func (s *Server) Close(ctx context.Context) error {
 		err = context.Cause(ctx)
 		s.mu.Lock()
 		for c := range s.conns {
-			c.cut()
+			c.closeNow()
 		}
 		s.mu.Unlock()
 		s.cancel()

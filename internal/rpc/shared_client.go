@@ -26,7 +26,7 @@ const (
 	silentAfter = time.Second
 	// maxLoneSharedCalls is how many calls in a row still use the shared connection although no
 	// other call runs at the same time.
-	expectCompany = 16
+	maxLoneSharedCalls = 16
 )
 
 // sharedConn is a connection on which a client sends many small calls at the same time. One
@@ -39,7 +39,7 @@ type sharedConn struct {
 	mu      sync.Mutex
 	calls   map[uint64]*sharedCall // the calls that wait for an answer, by their numbers
 	last    uint64                 // the number of the newest call
-	heard   uint64                 // how many answers have arrived
+	answers uint64                 // how many answers have arrived
 	retired bool                   // no new calls; the connection is closed after the last answer
 	err     error                  // why the connection has ended
 }
@@ -47,12 +47,12 @@ type sharedConn struct {
 // sharedCall is a call on a shared connection.
 type sharedCall struct {
 	answer
-	done   chan struct{} // gets a value when the answer is here
-	timer  *time.Timer
-	number uint64
-	start  [prefixBytes]byte // buffer for the prefix of the request
-	began  time.Time
-	heard  uint64 // the value of sharedConn.answers when the call began
+	done          chan struct{} // gets a value when the answer is here
+	timer         *time.Timer
+	number        uint64
+	start         [prefixBytes]byte // buffer for the prefix of the request
+	began         time.Time
+	answersBefore uint64 // the value of sharedConn.answers when the call began
 }
 
 // answer consists of data and a reply, or an error.
@@ -91,10 +91,10 @@ func (c *Client) shares(size int64) bool {
 		return false
 	}
 	if c.active.Load() > 0 {
-		c.company.Store(expectCompany)
+		c.loneSharedCalls.Store(maxLoneSharedCalls)
 		return true
 	}
-	return c.company.Add(-1) >= 0
+	return c.loneSharedCalls.Add(-1) >= 0
 }
 
 // callShared does a call on the shared connection. body and w may be nil.
@@ -252,7 +252,7 @@ func (sc *sharedConn) begin(s *sharedCall) bool {
 	}
 	sc.last++
 	s.number = sc.last
-	s.heard = sc.heard
+	s.answersBefore = sc.answers
 	sc.calls[s.number] = s
 	return true
 }
@@ -303,7 +303,7 @@ func (sc *sharedConn) forget(s *sharedCall) bool {
 // the call began, new calls use another connection.
 func (sc *sharedConn) cancel(s *sharedCall) {
 	sc.mu.Lock()
-	silent := sc.heard == s.heard && time.Since(s.began) >= silentAfter
+	silent := sc.answers == s.answersBefore && time.Since(s.began) >= silentAfter
 	sc.mu.Unlock()
 	if silent {
 		sc.retire()
@@ -372,7 +372,7 @@ func (sc *sharedConn) deliver(a *answer) {
 		return
 	}
 	sc.mu.Lock()
-	sc.heard++
+	sc.answers++
 	s := sc.calls[a.h.generation]
 	delete(sc.calls, a.h.generation)
 	if sc.retired && len(sc.calls) == 0 {

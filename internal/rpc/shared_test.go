@@ -41,7 +41,7 @@ func TestSharedCalls(t *testing.T) {
 						t.Errorf("call of %d bytes: got %d bytes, %v", n, len(got), err)
 					}
 					want := fmt.Sprintf("%d %x", n, sha256.Sum256(data))
-					body := iotestOneByte(bytes.NewReader(data), n)
+					body := inOddPieces(bytes.NewReader(data), n)
 					got, err := c.Upload(t.Context(), opSum, nil, body, int64(n), nil)
 					if err != nil || string(got) != want {
 						t.Errorf("upload of %d bytes: got %q, %v", n, got, err)

@@ -41,7 +41,7 @@ func TestSlowUploads(t *testing.T) {
 	const most, few, extra = 64, 3, 10
 	f := newFixture(t, "unix", ServerOptions{})
 	c := f.client(t, func(o *ClientOptions) { o.MaxConns = 16 })
-	c.most[uploads] = most
+	c.maxSlow[uploads] = most
 	release := make(chan struct{})
 	var work sync.WaitGroup
 	var mu sync.Mutex
@@ -107,9 +107,9 @@ func TestFullOfSlowUploads(t *testing.T) {
 	}
 	begin(2, 2, gateways[1])
 	begin(1, most-2, gateways[0])
-	for end := time.Now().Add(time.Minute); f.starved() < most; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(time.Minute); f.stalledUploads() < most; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("%d slow uploads are seen, want %d", f.starved(), most)
+			t.Fatalf("%d slow uploads are seen, want %d", f.stalledUploads(), most)
 		}
 	}
 	for range others {
@@ -131,7 +131,7 @@ func TestSlowUploadEndsOnce(t *testing.T) {
 	near, far := net.Pipe()
 	defer far.Close()
 	c := &serverConn{conn: &conn{nc: near}}
-	c.starved.Store(time.Now().Add(-2 * slowAfter).UnixMilli())
+	c.waitingSince.Store(time.Now().Add(-2 * slowAfter).UnixMilli())
 	s := &Server{conns: map[*serverConn]struct{}{c: {}}}
 	first := s.endSlowUpload("")
 	second := s.endSlowUpload("")
@@ -141,11 +141,11 @@ func TestSlowUploadEndsOnce(t *testing.T) {
 }
 
 // stalledUploads returns how many calls at the server have waited long for their bodies.
-func (f *fixture) starved() (n int) {
+func (f *fixture) stalledUploads() (n int) {
 	f.srv.mu.Lock()
 	defer f.srv.mu.Unlock()
 	for c := range f.srv.conns {
-		if t := c.starved.Load(); t > 0 && time.Since(time.UnixMilli(t)) > 2*slowAfter {
+		if t := c.waitingSince.Load(); t > 0 && time.Since(time.UnixMilli(t)) > 2*slowAfter {
 			n++
 		}
 	}

@@ -85,13 +85,13 @@ func testImported(s *suite) {
 
 	// 2. A second import of a version changes nothing, and does not end the guard of its content.
 	again := s.imported("k", "one", 9)
-	s.want(get(s.importEntry(again)), fault.Exists)
-	s.want(get(s.importEntry(marker)), fault.Exists)
-	s.want(get(s.importEntry(s.imported("k", ostor, 9))), fault.Exists)
+	s.want(errorOf(s.importEntry(again)), fault.Exists)
+	s.want(errorOf(s.importEntry(marker)), fault.Exists)
+	s.want(errorOf(s.importEntry(s.imported("k", ostor, 9))), fault.Exists)
 	equal(s, s.versions("k"), order)
 	again.Key = "k"
 	again.Attrs = nil
-	s.no(get(s.importEntry(again)))
+	s.no(errorOf(s.importEntry(again)))
 
 	// 3. A version that is written later becomes the current one. Its id is above all imported ids.
 	e := s.create("k", cluster.VersioningEnabled)
@@ -120,7 +120,7 @@ func testImported(s *suite) {
 	}
 	equal(s, s.versions("k"), []string{"here", "here", "here", ostor, "four", "one-c", "one-b"})
 	at.Imported = "one"
-	s.want(get(s.ns.Lookup(s.ctx, at)), fault.NotFound)
+	s.want(errorOf(s.ns.Lookup(s.ctx, at)), fault.NotFound)
 	s.collected([]cluster.Link{links[1], links[6]})
 
 	// 5. If no version of a key was written here, the newest imported version is the current one.
@@ -135,16 +135,16 @@ func testImported(s *suite) {
 
 	// 6. These are invalid: a lookup by two ids, the id NoVersion, and a time before 1970.
 	at.Version = e.Version
-	s.want(get(s.ns.Lookup(s.ctx, at)), fault.Invalid)
-	s.want(get(s.importEntry(s.imported("k", cluster.NoVersion.String(), 1))), fault.Invalid)
+	s.want(errorOf(s.ns.Lookup(s.ctx, at)), fault.Invalid)
+	s.want(errorOf(s.importEntry(s.imported("k", cluster.NoVersion.String(), 1))), fault.Invalid)
 	old := s.imported("k", "old", -60*60*24*365*60)
-	s.want(get(s.importEntry(old)), fault.Invalid)
+	s.want(errorOf(s.importEntry(old)), fault.Invalid)
 }
 
 // testImportedNull imports several null versions of a key. The key must never have more than one.
 func testImportedNull(s *suite) {
 	for _, id := range []string{"a", "c"} {
-		s.no(get(s.importEntry(s.imported("k", id, int(id[0]-'a')))))
+		s.no(errorOf(s.importEntry(s.imported("k", id, int(id[0]-'a')))))
 	}
 	made, err := s.importEntry(s.imported("k", "", 1))
 	s.no(err)
@@ -154,26 +154,26 @@ func testImportedNull(s *suite) {
 	equal(s, s.versions("k"), []string{"c", "null", "a"})
 
 	// 1. Importing the same null version or an older one changes nothing. A newer one replaces it.
-	s.want(get(s.importEntry(s.imported("k", "", 1))), fault.Exists)
-	s.want(get(s.importEntry(s.imported("k", "", 0))), fault.Exists)
+	s.want(errorOf(s.importEntry(s.imported("k", "", 1))), fault.Exists)
+	s.want(errorOf(s.importEntry(s.imported("k", "", 0))), fault.Exists)
 	equal(s, s.versions("k"), []string{"c", "null", "a"})
 	// Some stores report only whole seconds, so another version can have the same time.
 	other := s.imported("k", "", 1)
 	other.ETag = "00000000000000000000000000000000"
-	s.no(get(s.importEntry(other)))
+	s.no(errorOf(s.importEntry(other)))
 	equal(s, s.versions("k"), []string{"c", "null", "a"})
-	s.no(get(s.importEntry(s.imported("k", "", 3))))
+	s.no(errorOf(s.importEntry(s.imported("k", "", 3))))
 	equal(s, s.versions("k"), []string{"null", "c", "a"})
-	s.no(get(s.importEntry(s.imported("k", "", 4))))
+	s.no(errorOf(s.importEntry(s.imported("k", "", 4))))
 	equal(s, s.versions("k"), []string{"null", "c", "a"})
-	s.no(get(s.importEntry(s.imported("k", "e", 5))))
-	s.no(get(s.importEntry(s.imported("k", "", 6))))
+	s.no(errorOf(s.importEntry(s.imported("k", "e", 5))))
+	s.no(errorOf(s.importEntry(s.imported("k", "", 6))))
 	equal(s, s.versions("k"), []string{"null", "e", "c", "a"})
 	s.collected([]cluster.Link{made.Content, other.Content})
 
 	// 2. An import never replaces a null version that was written here.
 	here := s.create("k", cluster.Unversioned)
-	s.want(get(s.importEntry(s.imported("k", "", 7))), fault.Exists)
+	s.want(errorOf(s.importEntry(s.imported("k", "", 7))), fault.Exists)
 	got, err := s.lookup("k")
 	s.no(err)
 	equal(s, got.Version, here.Version)
@@ -181,7 +181,7 @@ func testImportedNull(s *suite) {
 
 // testImportedUpload imports a multipart object twice. The second import must be refused.
 func testImportedUpload(s *suite) {
-	s.no(get(s.importEntry(s.imported("k", "new", 9))))
+	s.no(errorOf(s.importEntry(s.imported("k", "new", 9))))
 	for try := range 2 {
 		id := cluster.NewUploadID()
 		s.no(s.ns.CreateUpload(s.ctx, s.bucket, cluster.Upload{ID: id, Key: "k", Initiated: day,

@@ -19,7 +19,7 @@ func testFromParts(s *suite) {
 	}
 	r := cluster.CreateEntryRequest{Bucket: s.bucket, Entry: s.entry("k")}
 	before := r.Entry.Content
-	s.want(get(s.ns.CreateFromParts(s.ctx, r, newParts())), fault.Invalid) // the entry must not have a Content too
+	s.want(errorOf(s.ns.CreateFromParts(s.ctx, r, newParts())), fault.Invalid) // the entry must not have a Content too
 	s.no(s.ns.DropGuard(s.ctx, []cluster.Link{before}))
 	r.Entry.Content = cluster.Link{}
 	r.Entry.Size = 12
@@ -46,15 +46,15 @@ func testFromParts(s *suite) {
 	// 2. A wrong request changes nothing.
 	refused := newParts()
 	refused[1].Content = parts[1].Content // an object whose guard has ended
-	s.want(get(s.ns.CreateFromParts(s.ctx, r, refused)), fault.GuardGone)
+	s.want(errorOf(s.ns.CreateFromParts(s.ctx, r, refused)), fault.GuardGone)
 	refused = newParts()
 	refused[1].Number = 1
-	s.want(get(s.ns.CreateFromParts(s.ctx, r, refused)), fault.PartOrder)
+	s.want(errorOf(s.ns.CreateFromParts(s.ctx, r, refused)), fault.PartOrder)
 	refused = newParts()
-	s.want(get(s.ns.CreateFromParts(s.ctx, r, nil)), fault.Invalid)
-	s.want(get(s.ns.CreateFromParts(s.ctx, r, refused[:1])), fault.Invalid) // the part has only 7 of the 12 bytes
+	s.want(errorOf(s.ns.CreateFromParts(s.ctx, r, nil)), fault.Invalid)
+	s.want(errorOf(s.ns.CreateFromParts(s.ctx, r, refused[:1])), fault.Invalid) // the part has only 7 of the 12 bytes
 	r.Condition = cluster.Condition{IfNoneMatch: "*"}
-	s.want(get(s.ns.CreateFromParts(s.ctx, r, refused)), fault.Precondition)
+	s.want(errorOf(s.ns.CreateFromParts(s.ctx, r, refused)), fault.Precondition)
 	found, err = s.lookup("k")
 	s.no(err)
 	equal(s, found, e)
@@ -69,7 +69,7 @@ func testFromParts(s *suite) {
 }
 
 // errorOf drops the entry from the results of a call.
-func get(_ cluster.Entry, err error) error { return err }
+func errorOf(_ cluster.Entry, err error) error { return err }
 
 // testPieces uploads parts whose bytes are in several objects.
 func testPieces(s *suite) {

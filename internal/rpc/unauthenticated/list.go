@@ -12,22 +12,22 @@ import (
 
 // List has the unauthenticated connections of a server. It is safe for concurrent use.
 type List struct {
-	max  int
-	time time.Duration // how long a connection may stay unauthenticated
+	max   int
+	limit time.Duration // how long a connection may stay unauthenticated
 
 	mu   sync.Mutex
 	list []*entry // the oldest first
 }
 
 type entry struct {
-	conn net.Conn
-	from string      // IP address
-	left *time.Timer // closes conn at the timeout
+	conn    net.Conn
+	from    string      // IP address
+	timeout *time.Timer // closes conn at the timeout
 }
 
 // New returns a list for up to capacity connections. It closes each connection that is still in the
 // list after limit.
-func New(capacity int, limit time.Duration) *List { return &List{max: capacity, time: limit} }
+func New(capacity int, limit time.Duration) *List { return &List{max: capacity, limit: limit} }
 
 // Enter adds a connection to the list. If the list is full, it first makes room as CloseOne does.
 // The caller calls leave when the client has authenticated, or the connection has ended.
@@ -37,7 +37,7 @@ func (g *List) Enter(c net.Conn) (leave func()) {
 	if len(g.list) >= g.max {
 		g.closeOneLocked()
 	}
-	n := &entry{c, Address(c), time.AfterFunc(g.time, func() { _ = c.Close() })}
+	n := &entry{c, Address(c), time.AfterFunc(g.limit, func() { _ = c.Close() })}
 	g.list = append(g.list, n)
 	return func() {
 		g.mu.Lock()
@@ -69,7 +69,7 @@ func (g *List) closeOneLocked() bool {
 }
 
 func (g *List) removeLocked(old *entry) {
-	old.left.Stop()
+	old.timeout.Stop()
 	if at := slices.Index(g.list, old); at >= 0 {
 		g.list = slices.Delete(g.list, at, at+1)
 	}

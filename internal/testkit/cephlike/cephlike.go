@@ -87,7 +87,7 @@ func (m *Mount) ConfirmSession(string) error {
 }
 
 // acquire gets a capability on a directory.
-func (m *Mount) look(dir string) {
+func (m *Mount) acquire(dir string) {
 	c := m.cluster
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -98,7 +98,7 @@ func (m *Mount) look(dir string) {
 }
 
 // revoke takes the capabilities on a directory away from all clients, before a change.
-func (m *Mount) change(dir string) {
+func (m *Mount) revoke(dir string) {
 	c := m.cluster
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -120,7 +120,7 @@ func (m *Mount) List(dir string) ([]string, error) {
 	if lost && isCached {
 		return cached, nil
 	}
-	m.look(dir)
+	m.acquire(dir)
 	names, err := m.FS.List(dir)
 	if err != nil {
 		return nil, err
@@ -133,32 +133,32 @@ func (m *Mount) List(dir string) ([]string, error) {
 
 // Stat implements [fsbackend.FS].
 func (m *Mount) Stat(name string) (fsbackend.Info, error) {
-	m.look(path.Dir(name))
+	m.acquire(path.Dir(name))
 	return m.FS.Stat(name)
 }
 
 // OpenRead implements [fsbackend.FS].
 func (m *Mount) OpenRead(name string) (fsbackend.File, error) {
-	m.look(path.Dir(name))
+	m.acquire(path.Dir(name))
 	return m.FS.OpenRead(name)
 }
 
 // Create implements [fsbackend.FS].
 func (m *Mount) Create(name string) (fsbackend.File, error) {
-	m.change(path.Dir(name))
+	m.revoke(path.Dir(name))
 	return m.FS.Create(name)
 }
 
 // Remove implements [fsbackend.FS].
 func (m *Mount) Remove(name string) error {
-	m.change(path.Dir(name))
+	m.revoke(path.Dir(name))
 	return m.FS.Remove(name)
 }
 
 // MkdirAll implements [fsbackend.FS].
 func (m *Mount) MkdirAll(name string) error {
 	if _, err := m.FS.Stat(name); errors.Is(err, fs.ErrNotExist) {
-		m.change(path.Dir(name))
+		m.revoke(path.Dir(name))
 	}
 	return m.FS.MkdirAll(name)
 }
