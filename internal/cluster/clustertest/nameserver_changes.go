@@ -1,7 +1,6 @@
 package clustertest
 
 import (
-	"cmp"
 	"fmt"
 
 	"ostor/internal/cluster"
@@ -141,8 +140,10 @@ func testChanges(s *suite) {
 		s.Advance(cluster.TakenFor)
 		equal(s, len(take("")), 0)
 	}
+
+	// 5. Incomplete requests are invalid.
 	_, err = s.ns.TakeChanges(s.ctx, cluster.TakeChangesRequest{})
-	_, ferr := s.ns.FinishChanges(s.ctx, cluster.FinishChangesRequest{Queue: queue})
-	s.want(cmp.Or(err, ferr), fault.Invalid)
-	s.want(ferr, fault.Invalid)
+	s.want(err, fault.Invalid)
+	_, err = s.ns.FinishChanges(s.ctx, cluster.FinishChangesRequest{Queue: queue})
+	s.want(err, fault.Invalid)
 }

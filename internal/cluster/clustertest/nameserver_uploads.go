@@ -321,7 +321,7 @@ func testUploads(s *suite) {
 			// got has the common prefixes of a page after its uploads. So with a delimiter, the
 			// order in got depends on the limit.
 			listing := strings.Join(got, " ")
-			wrongOrder := delimiter == "" && limit < 4 && listing != want
+			wrongOrder := delimiter == "" && listing != want
 			if wrongOrder || len(got) != len(strings.Fields(want)) {
 				s.Errorf("limit %d, delimiter %q: got %q, want %q", limit, delimiter, listing, want)
 			}
