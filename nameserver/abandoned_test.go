@@ -13,12 +13,12 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// uploadSite is a name server with a setting for abandoned uploads.
+// uploadSite is a name server that aborts uploads which have been idle for expiry.
 type uploadSite struct {
 	*lifecycleSite
 	t      *testing.T
 	expiry time.Duration
-	ids    map[string]cluster.UploadID
+	ids    map[string]cluster.UploadID // by the key of the upload
 }
 
 func newUploadSite(t *testing.T, expiry time.Duration) *uploadSite {
@@ -28,6 +28,7 @@ func newUploadSite(t *testing.T, expiry time.Duration) *uploadSite {
 	return u
 }
 
+// begin creates a multipart upload for each key.
 func (u *uploadSite) begin(keys ...string) {
 	for _, key := range keys {
 		u.ids[key] = cluster.NewUploadID()
@@ -36,9 +37,11 @@ func (u *uploadSite) begin(keys ...string) {
 	}
 }
 
-// beginPart guards a body whose id has the time of the test's clock.
+// beginPart starts to upload a part: it guards a new object, and returns the object's link.
 func (u *uploadSite) beginPart(key string) cluster.Link {
 	link := cluster.Link{Server: u.links.Make(1).Server, Object: cluster.NewObjectID()}
+	// The first six bytes of an object's id are its creation time in milliseconds. The server takes
+	// that time as the start of the write, so it must come from the test's clock.
 	for i := range 6 {
 		link.Object[i] = byte(u.clock.Now().UnixMilli() >> (8 * (5 - i)))
 	}
@@ -47,14 +50,17 @@ func (u *uploadSite) beginPart(key string) cluster.Link {
 	return link
 }
 
+// endPart adds the object that beginPart has guarded to the upload of key.
 func (u *uploadSite) endPart(key string, number int32, link cluster.Link) {
 	must.Succeed(u.t, u.s.PutPart(u.t.Context(), u.bucket.ID, key, u.ids[key],
 		cluster.Part{Number: number, Size: 100, ETag: "e", Modified: u.clock.Now(), Content: link}))
 }
 
+// part uploads a whole part of 100 bytes.
 func (u *uploadSite) part(key string, number int32) { u.endPart(key, number, u.beginPart(key)) }
 
-// after moves the clock, makes a round, and checks which uploads are left.
+// after advances the clock by d, and runs one round of aborting abandoned uploads. want has the
+// keys of the uploads that must be left.
 func (u *uploadSite) after(d time.Duration, want ...string) {
 	u.t.Helper()
 	u.clock.Advance(d)
@@ -70,8 +76,9 @@ func (u *uploadSite) after(d time.Duration, want ...string) {
 	}
 }
 
-// TestAbandonedCountsFromLastPart looks one millisecond before and after each expiry. A round adds
-// its own duration to the test's clock, so the test runs in a bubble, where work takes no time.
+// TestAbandonedCountsFromLastPart checks, to the millisecond, that an upload expires an hour after
+// its last part. A round adds its own duration to the test's clock, so the test runs in a synctest
+// bubble, where work takes no time.
 func TestAbandonedCountsFromLastPart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -99,6 +106,8 @@ func TestAbandonedStayWithoutSetting(t *testing.T) {
 	u.after(0)
 }
 
+// TestAbandonedWaitsForArrivingPart checks that a running write keeps an upload, but only if the
+// write began before the upload expired.
 func TestAbandonedWaitsForArrivingPart(t *testing.T) {
 	t.Parallel()
 	u := newUploadSite(t, time.Hour)
@@ -106,13 +115,16 @@ func TestAbandonedWaitsForArrivingPart(t *testing.T) {
 	u.clock.Advance(59 * time.Minute)
 	link := u.beginPart("arriving")
 	u.clock.Advance(2 * time.Minute)
-	u.beginPart("retried") // this client has started over
+	// This write begins after the expiry, as when a client has started over.
+	u.beginPart("retried")
 	u.after(5*time.Hour, "arriving")
 	u.endPart("arriving", 1, link)
 	u.after(59*time.Minute, "arriving")
 	u.after(time.Minute)
 }
 
+// TestAbandonedIsLeftToRule checks that the expiry does not abort an upload to which an enabled
+// lifecycle rule for uploads applies. Only the rule aborts it.
 func TestAbandonedIsLeftToRule(t *testing.T) {
 	t.Parallel()
 	u := newUploadSite(t, time.Hour)
@@ -128,7 +140,8 @@ func TestAbandonedIsLeftToRule(t *testing.T) {
 	u.after(0)
 }
 
-// TestAbandonedWithLargeRules has rules that do not fit into the record of their bucket.
+// TestAbandonedWithLargeRules checks that a lifecycle rule also overrides the upload expiry if the
+// rules are too large for the record of their bucket.
 func TestAbandonedWithLargeRules(t *testing.T) {
 	t.Parallel()
 	u := newUploadSite(t, time.Hour)
@@ -151,7 +164,8 @@ func TestAbandonedStaysIfRulesAreUnreadable(t *testing.T) {
 	u.after(day, "key")
 }
 
-// TestAbandonedDecidesAgain continues uploads between the search and the transaction.
+// TestAbandonedDecidesAgain checks that an upload is not aborted if its client continues or
+// completes it after the search has found it idle.
 func TestAbandonedDecidesAgain(t *testing.T) {
 	t.Parallel()
 	u := newUploadSite(t, time.Hour)
@@ -177,8 +191,8 @@ func TestAbandonedDecidesAgain(t *testing.T) {
 	}
 }
 
-// TestAbandonedInMovedSlot closes the slot of an upload after the search has found it. The server
-// that has the slot then may have newer parts.
+// TestAbandonedInMovedSlot checks that a server does not abort an idle upload whose slot was closed
+// for a move after the search. The slot's new server may have received newer parts.
 func TestAbandonedInMovedSlot(t *testing.T) {
 	t.Parallel()
 	u := newUploadSite(t, time.Hour)
@@ -199,8 +213,9 @@ func TestAbandonedInMovedSlot(t *testing.T) {
 	u.after(0)
 }
 
-// TestAbandonedInManySteps also has a second bucket, and wants a line of the access log for each
-// upload of the bucket that has a log.
+// TestAbandonedInManySteps aborts more uploads than one step of the search can find, in two
+// buckets. Only one bucket has an access log, and each of its aborted uploads must queue a change
+// for that log.
 func TestAbandonedInManySteps(t *testing.T) {
 	t.Parallel()
 	u := newUploadSite(t, time.Hour)

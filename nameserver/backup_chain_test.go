@@ -23,10 +23,11 @@ import (
 // backedUp is a backup, and the state that it must restore.
 type backedUp struct {
 	BackupReport
-	chain [][]byte // the backup, behind all that it continues
-	state []byte   // Backup at the same time
+	chain [][]byte // the full backup and the incremental ones, up to and including this one
+	state []byte   // a full backup that was made at the same time
 }
 
+// merged returns the full backup that results from merging the chain.
 func (b *backedUp) merged(t testing.TB) []byte {
 	t.Helper()
 	readers := make([]io.Reader, 0, len(b.chain))
@@ -54,7 +55,8 @@ func entriesOf(t testing.TB, b []byte) string {
 	return text.String()
 }
 
-// continued backs a server up, based on an earlier backup, or on none.
+// continued makes an incremental backup that continues base. The backup is a full one if base is
+// empty, or if the server cannot continue it.
 func continued(t testing.TB, s *Server, base *backedUp) *backedUp {
 	t.Helper()
 	var b bytes.Buffer
@@ -96,8 +98,9 @@ func changeNames(t testing.TB, st *site, s *Server, rng *rand.Rand) {
 	}
 }
 
-// TestBackupChain makes random changes, restarts, crashes, restores, and returns to older copies of
-// the files. Each backup must give back the state of its moment, whatever it continues.
+// TestBackupChain makes backups between random changes, restarts, crashes, restores, and rollbacks
+// to older copies of the files. The chain of each backup must merge into the state that the server
+// had at that moment, whichever earlier backup was its base.
 func TestBackupChain(t *testing.T) {
 	t.Parallel()
 	rng := testseed.Rand(t)
@@ -105,8 +108,8 @@ func TestBackupChain(t *testing.T) {
 	st.opts.GarbageDelay = 1 << 50
 	s := st.mustOpen(t, false)
 	all := []*backedUp{{}}
-	var copied *memfs.FS // files of an earlier time
-	parts := 0
+	var copied *memfs.FS // the files as they were at the last event "copy"
+	incremental := 0
 	events := map[string]int{}
 	for range longtest.Size(t, 15, 50) {
 		changeNames(t, st, s, rng)
@@ -119,12 +122,14 @@ func TestBackupChain(t *testing.T) {
 			t.Fatalf("after %v, a chain of %d backups has another state than the server", events, len(b.chain))
 		}
 		if b.Base != (BackupID{}) {
-			parts++
+			incremental++
 		}
 		all = append(all, b)
 		if rng.IntN(5) == 0 {
 			changeNames(t, st, s, rng)
 		}
+
+		// Between two backups, something may happen to the server or its files.
 		event := [...]string{"", "", "", "stop", "kill", "power cut", "copy", "old copy", "restore"}[rng.IntN(9)]
 		events[event]++
 		switch event {
@@ -158,25 +163,30 @@ func TestBackupChain(t *testing.T) {
 			}
 		}
 	}
-	t.Logf("%d of %d backups continue others; %v", parts, len(all)-1, events)
-	if longtest.On(t) && parts < 10 { // a short run may have few by chance
-		t.Errorf("only %d backups continue others", parts)
+	t.Logf("%d of %d backups continue others; %v", incremental, len(all)-1, events)
+	// In a short run, few backups may be incremental by chance.
+	if longtest.On(t) && incremental < 10 {
+		t.Errorf("only %d backups continue others", incremental)
 	}
 }
 
-// TestBackupCostsWhatChanged compares the sizes of two backups.
+// TestBackupCostsWhatChanged checks that an incremental backup with one new name has at most an
+// eighth of the size of the full backup.
 func TestBackupCostsWhatChanged(t *testing.T) {
 	t.Parallel()
 	st, s := filled(t, memfs.New())
 	first := continued(t, s, &backedUp{})
 	put(t, st, s, 1, "dir3/new", cluster.VersioningEnabled)
 	second := continued(t, s, first)
-	if whole, part := len(first.chain[0]), len(second.chain[len(second.chain)-1]); part*8 > whole {
+	whole := len(first.chain[0])
+	part := len(second.chain[len(second.chain)-1])
+	if part*8 > whole {
 		t.Errorf("after one new name, a backup has %d bytes; the first one has %d", part, whole)
 	}
 }
 
-// TestBackupWhileFull makes a backup while there is no room for a checkpoint.
+// TestBackupWhileFull checks that a server makes a full backup if its disk has no room for the
+// checkpoint that an incremental backup needs.
 func TestBackupWhileFull(t *testing.T) {
 	t.Parallel()
 	fs := memfs.New()
@@ -189,7 +199,8 @@ func TestBackupWhileFull(t *testing.T) {
 	}
 }
 
-// TestBackupChainDamage refuses chains that lack a part, have a damaged one, or mix servers.
+// TestBackupChainDamage checks that a merge refuses a chain of backups that is incomplete, out of
+// order or damaged.
 func TestBackupChainDamage(t *testing.T) {
 	t.Parallel()
 	rng := testseed.Rand(t)
@@ -217,7 +228,7 @@ func TestBackupChainDamage(t *testing.T) {
 		t.Helper()
 		got, err := merge(chain...)
 		if err == nil && bytes.Equal(got, want) {
-			return // nothing needs the damaged part, because later backups have newer entries
+			return // the merge has not needed the damaged bytes, because later backups have newer entries
 		}
 		if !errors.Is(err, fault.Corrupt) && !errors.Is(err, fault.NotSupported) {
 			t.Errorf("%s: %v", what, err)

@@ -27,8 +27,9 @@ import (
 
 const backupID = cluster.ServiceID(0x0800000000000000)
 
-// contents returns all data of a server, except its completeness, which a restore changes, the
-// tables that are made anew, and the replica states.
+// contents returns the keys and values of a server that a backup and a restore must preserve. It
+// leaves out the derived tables, the state of replicas and slots, and the completeness record,
+// which a restore changes.
 func contents(t testing.TB, s *Server) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -58,7 +59,7 @@ func backupOf(t testing.TB, s *Server) []byte {
 	return b.Bytes()
 }
 
-// restore restores a backup. The server is closed.
+// restore replaces the site's data with the backup b. No server of the site may be open.
 func (st *site) restore(b []byte) (BackupReport, error) {
 	st.generation++
 	st.owner = &fake.Owner{Gen: st.generation}
@@ -79,11 +80,11 @@ func filled(t *testing.T, fs *memfs.FS) (*site, *Server) {
 	for i := range 1500 {
 		put(t, st, s, 1, fmt.Sprintf("dir%d/key%d\x00", i%7, i%900), cluster.VersioningEnabled)
 	}
-	_, noted := s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: 1,
+	_, err := s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: 1,
 		Entry: cluster.Entry{Key: "noted", Modified: when}, Notes: testNotes})
 	id := cluster.NewUploadID()
 	part := st.links.Make(1)
-	err := errors.Join(noted, s.CreateUpload(ctxb, 1, cluster.Upload{ID: id, Key: "k", Initiated: when}),
+	err = errors.Join(err, s.CreateUpload(ctxb, 1, cluster.Upload{ID: id, Key: "k", Initiated: when}),
 		s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: "k", Content: part, Timeout: 24 * time.Hour}),
 		s.ApplyRecords(ctxb, []cluster.RecordChange{{Name: "/u/1", Value: bytes.Repeat([]byte{7}, 50_000)}}))
 	if err != nil {
@@ -110,12 +111,15 @@ func TestBackup(t *testing.T) {
 	if !maps.Equal(contents(t, s), want) {
 		t.Error("the restored data differs from the backup")
 	}
-	// Check fails at the end unless this version is newer than the restored ones.
+	// New versions must be ordered after the restored ones. The Check at the end of the test fails
+	// if this version is not.
 	put(t, st, s, 1, "dir0/key7\x00", cluster.VersioningEnabled)
 
 	empty := newSite(memfs.New())
 	empty.opts.GarbageDelay = 1 << 50
-	if _, err := empty.restore(b); !errors.Is(err, fault.Stale) { // both have generation 1
+	// A restore needs a later generation than the backup's. This site's first attempt has
+	// generation 1, like the backup, and its second attempt has generation 2.
+	if _, err := empty.restore(b); !errors.Is(err, fault.Stale) {
 		t.Errorf("restore with the generation of the backup: %v", err)
 	}
 	if _, err := empty.restore(b); err != nil {
@@ -171,7 +175,7 @@ func TestRestoreCrash(t *testing.T) {
 	}
 	before := contents(t, s)
 	st.kill(s)
-	var mu sync.Mutex // the log syncs in its own goroutines
+	var mu sync.Mutex // guards crashes, because the log syncs in its own goroutines
 	var crashes []*memfs.FS
 	seed := rng.Uint64()
 	hook := func(_, _ string) {
@@ -190,34 +194,42 @@ func TestRestoreCrash(t *testing.T) {
 	fs.BeforeSync(nil)
 	mu.Lock()
 	defer mu.Unlock()
+
+	// Start a server on the files that each power cut has left.
 	outcomes := map[string]int{}
 	for i, c := range crashes {
-		if !longtest.On(t) && i%5 > 0 && i < len(crashes)-1 { // these have all kinds of loss, before and after syncs
+		// A quick run tries every fifth power cut, and the last one. That covers each kind of loss,
+		// both before and after a sync.
+		inQuickRun := i%5 == 0 || i == len(crashes)-1
+		if !longtest.On(t) && !inQuickRun {
 			continue
 		}
 		after := newSite(c)
 		after.opts = st.opts
 		after.generation = st.generation
 		s, err := after.open(context.Background(), false)
-		if errors.Is(err, fault.Corrupt) && strings.Contains(err.Error(), "interrupted") {
-			outcomes["refused"]++
+		refused := errors.Is(err, fault.Corrupt) && strings.Contains(err.Error(), "interrupted")
+		if refused {
 			if _, err := after.restore(b); err != nil {
 				t.Fatalf("crash %d: restore again: %v", i, err)
 			}
 			s, err = after.open(context.Background(), false)
-			if err != nil {
-				t.Fatalf("crash %d: %v", i, err)
-			}
-			if !maps.Equal(contents(t, s), want) {
+		}
+		if err != nil {
+			t.Fatalf("crash %d: %v", i, err)
+		}
+		got := contents(t, s)
+		switch {
+		case refused:
+			outcomes["refused"]++
+			if !maps.Equal(got, want) {
 				t.Fatalf("crash %d: the second restore has wrong data", i)
 			}
-		} else if err != nil {
-			t.Fatalf("crash %d: %v", i, err)
-		} else if got := contents(t, s); maps.Equal(got, want) {
+		case maps.Equal(got, want):
 			outcomes["restored"]++
-		} else if maps.Equal(got, before) {
+		case maps.Equal(got, before):
 			outcomes["as before"]++
-		} else {
+		default:
 			t.Fatalf("crash %d: the data is neither the old nor the restored one", i)
 		}
 		_ = s.Close(context.Background())

@@ -13,7 +13,7 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// fill writes many names to the store directly, in large batches. Their objects are empty.
+// fill writes n names of empty objects straight to the store, in large batches.
 func fill(t testing.TB, s *Server, bucket cluster.BucketID, n int, name func(i int) string) {
 	t.Helper()
 	const batch = 10_000
@@ -148,8 +148,9 @@ func BenchmarkEntryCodec(b *testing.B) {
 	})
 }
 
-// BenchmarkBackupSince backs up a million names: all of them, and after 10,000 new ones, which are
-// side by side or scattered. It reports bytes for each name of the server.
+// BenchmarkBackupSince backs up a server with a million names: in full, without any change, and
+// after 10,000 new names that are either adjacent or scattered. It reports the bytes written and
+// read, divided by the million names.
 func BenchmarkBackupSince(b *testing.B) {
 	const names, added = 1_000_000, 10_000
 	name := func(i int) string { return fmt.Sprintf("photos/2026/%04d/image-%08d.jpeg", i/1000, i) }
@@ -164,7 +165,8 @@ func BenchmarkBackupSince(b *testing.B) {
 	var last BackupReport
 	for _, c := range []struct {
 		what string
-		step int // between the places of new names; 0: there are none
+		// step is the number of old names between two new ones. With 0, no names are added.
+		step int
 	}{{"everything", 0}, {"nothing", 0}, {"neighbours", 1}, {"scattered", names / added}} {
 		b.Run(c.what, func(b *testing.B) {
 			if c.step > 0 {

@@ -22,7 +22,8 @@ import (
 	"ostor/nameserver/replica"
 )
 
-// largeValue returns a value whose pieces all differ, also from those of another name.
+// largeValue returns size bytes in which no two overflow pieces are equal. Values with different
+// names share no piece either.
 func largeValue(name string, size int) (value []byte) {
 	for len(value) < size {
 		value = fmt.Appendf(value, "%s %d ", name, len(value))
@@ -35,6 +36,8 @@ func setRules(ctx context.Context, ns cluster.Records, b cluster.Bucket, value [
 	return ns.UpdateBucket(ctx, b)
 }
 
+// overflowRecords counts the service records that hold the large attributes of buckets: the pieces,
+// and the list of values that each such bucket has.
 func overflowRecords(t *testing.T, ns cluster.Records) (n int) {
 	t.Helper()
 	for after, more := "", true; more; {
@@ -49,13 +52,15 @@ func overflowRecords(t *testing.T, ns cluster.Records) (n int) {
 	return n
 }
 
-// TestBucketThatFits checks that a record has no pieces up to the last byte that earlier releases
-// could store, and again once it has shrunk.
+// TestBucketThatFits checks that a bucket needs no overflow pieces as long as it fits into one
+// record, where earlier releases can read it. The pieces also go away when a larger bucket shrinks
+// to that size.
 func TestBucketThatFits(t *testing.T) {
 	t.Parallel()
 	s := newSite(memfs.New()).mustOpen(t, false)
 	b := must.Get(s.CreateBucket(t.Context(), cluster.Bucket{Name: "box", ID: 7, Owner: 5}))
-	const fits = MaxEntryBytes - 64 - 5
+	const recordOverhead, attributeOverhead = 64, 5
+	const fits = MaxEntryBytes - recordOverhead - attributeOverhead
 	for _, step := range []struct{ size, records int }{{fits, 0}, {fits + 1, 2}, {3 * fits, 4}, {fits, 0}} {
 		b = must.Get(setRules(t.Context(), s, b, largeValue("a", step.size)))
 		if got := overflowRecords(t, s); got != step.records {
@@ -71,15 +76,17 @@ func TestBucketThatFits(t *testing.T) {
 	}))
 }
 
-// TestCrashWhileStaging cuts the power at each sync of a change of a large value. The bucket then
-// has the old value or the new one, and its next change removes the pieces of both.
+// TestCrashWhileStaging cuts the power at each sync while a large attribute of a bucket is
+// replaced. The bucket must then have the old value or the new one, and its next change must remove
+// the pieces of both.
 func TestCrashWhileStaging(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	mem := memfs.New()
 	st := newSite(mem)
 	s := st.mustOpen(t, false)
-	old, next := largeValue("old", 100<<10), largeValue("new", 1100<<10)
+	old := largeValue("old", 100<<10)
+	next := largeValue("new", 1100<<10)
 	b := must.Get(s.CreateBucket(ctx, cluster.Bucket{Name: "box", ID: 7, Owner: 5,
 		Attrs: []cluster.Attribute{{ID: cluster.AttrLifecycle, Value: old}}}))
 	var mu sync.Mutex
@@ -105,9 +112,11 @@ func TestCrashWhileStaging(t *testing.T) {
 		b := must.Get(s.GetBucket(ctx, "box"))
 		value := must.Get(overflow.Read(ctx, s, &b, cluster.AttrLifecycle))
 		acknowledged := i == len(all)-1
-		if !bytes.Equal(value, next) && (acknowledged || !bytes.Equal(value, old)) {
+		mayBeOld := !acknowledged && bytes.Equal(value, old)
+		if !bytes.Equal(value, next) && !mayBeOld {
 			t.Fatalf("crash %d of %d has left a value of %d bytes", i, len(all), len(value))
 		}
+		// The value itself needs its pieces and one list. Further records are leftovers.
 		if overflowRecords(t, s) > 1+overflow.RefTo(value).Pieces() {
 			interrupted++
 		}
@@ -150,8 +159,8 @@ func TestLargeValueWithOneDown(t *testing.T) {
 	})
 }
 
-// TestDamagedPiece changes and removes a piece. Readers and the check must report damage, and the
-// owner can still replace the value.
+// TestDamagedPiece first changes and then removes a piece of a large attribute. Readers and Check
+// must report damage, and the bucket's owner must still be able to replace the attribute.
 func TestDamagedPiece(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
@@ -170,7 +179,8 @@ func TestDamagedPiece(t *testing.T) {
 	must.Get(setRules(ctx, s, b, largeValue("c", 100<<10)))
 }
 
-// TestLifecycleWithThousandRules applies rules that are not in the record of their bucket.
+// TestLifecycleWithThousandRules checks that lifecycle rules apply although they are too large for
+// the record of their bucket.
 func TestLifecycleWithThousandRules(t *testing.T) {
 	t.Parallel()
 	l := newLifecycleSite(t, cluster.Unversioned)

@@ -11,17 +11,20 @@ import (
 	"ostor/internal/rpc/wire"
 )
 
-// TestHoldDuringMove moves the slots of a held bucket to a name server that knows nothing of it.
-// The upload must wait for the end of the hold, and then arrive with its counters.
+// TestHoldDuringMove moves the slots of a closed bucket to a name server that does not know the
+// bucket. The bucket's upload must wait until the bucket is open again, and then arrive with its
+// usage counters.
 func TestHoldDuringMove(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
-	a, b := v.servers[0].Load(), v.servers[1].Load()
+	a := v.servers[0].Load()
+	b := v.servers[1].Load()
 	const bucket = 7
 	u := cluster.Upload{ID: cluster.NewUploadID(), Key: "dir/key", Initiated: when}
 	filled := make(chan struct{}, 1)
 	v.lose = func(m cluster.SlotMessage) (request, reply bool) {
-		if m.Step == cluster.SlotsFill && m.Seq > 1 { // the first one has the seals
+		// The first message of a fill has the seals of buckets, and the later ones have names.
+		if m.Step == cluster.SlotsFill && m.Seq > 1 {
 			pause.Wake(filled)
 		}
 		return false, false
@@ -51,7 +54,8 @@ func (s olderServer) Call(ctx context.Context, op uint16, request, reply []byte)
 	return wire.ServeName(ctx, s.to, op, request, reply[:0])
 }
 
-// TestHoldOnOlderServer holds a bucket during a rolling upgrade. It must be closed all the same.
+// TestHoldOnOlderServer checks that HoldBucket also closes a bucket on a server that does not know
+// the call, as during a rolling upgrade.
 func TestHoldOnOlderServer(t *testing.T) {
 	t.Parallel()
 	s := newSlotVolume(t, 64).servers[0].Load()

@@ -36,9 +36,10 @@ func allChanges(t testing.TB, s *Server) (all []cluster.Change) {
 	return all
 }
 
-// checkChanges compares the waiting changes with the versions of a bucket. All writes had notes,
-// and no change was finished. So every version has the change that made it, and the last change of
-// a key is what happened to it last.
+// checkChanges compares the queued changes with the versions of a bucket. It requires that every
+// write had notes, and that no reader has finished a change. Then each version must have exactly
+// one change that created it. And the version in a key's last change must exist, unless that change
+// is a removal.
 func checkChanges(t testing.TB, s *Server, entries []cluster.Entry) {
 	t.Helper()
 	type id struct {
@@ -61,14 +62,15 @@ func checkChanges(t testing.TB, s *Server, entries []cluster.Entry) {
 		}
 	}
 	for key, c := range last {
-		if exists[id{key, c.Version}] == (c.Kind == cluster.ChangeRemoved) {
+		removed := c.Kind == cluster.ChangeRemoved
+		if exists[id{key, c.Version}] == removed {
 			t.Fatalf("the last change of %q is %+v, but the version exists: %t", key, c, exists[id{key, c.Version}])
 		}
 	}
 }
 
-// TestChangesOfLifecycle lets rules delete, hide, move and abort things, in buckets with events,
-// with an access log, and without both.
+// TestChangesOfLifecycle checks that each action of a lifecycle rule queues a change if the bucket
+// has event notifications or an access log. A bucket that has only a policy queues nothing.
 func TestChangesOfLifecycle(t *testing.T) {
 	t.Parallel()
 	for _, attr := range []uint16{cluster.AttrNotification, cluster.AttrLogging, cluster.AttrPolicy} {
@@ -102,7 +104,7 @@ func TestChangesOfLifecycle(t *testing.T) {
 			fmt.Sprintf("class/b %d \"\" 4", cluster.ChangeMoved),
 			fmt.Sprintf("current/a %d \"\" 0", cluster.ChangeExpiredHidden),
 			fmt.Sprintf("current/a %d \"\" 3", cluster.ChangeExpired),
-			fmt.Sprintf("current/a %d \"\" 0", cluster.ChangeExpired), // the last delete marker
+			fmt.Sprintf("current/a %d \"\" 0", cluster.ChangeExpired), // the delete marker, once it is the only version
 			fmt.Sprintf("upload/c %d \"\" 0", cluster.ChangeAborted),
 		}
 		if attr == cluster.AttrPolicy {
@@ -114,8 +116,8 @@ func TestChangesOfLifecycle(t *testing.T) {
 	}
 }
 
-// TestMaxChanges writes more than can wait. The writes succeed, and the dropped changes are
-// counted. When readers have finished some, there is room again.
+// TestMaxChanges makes more changes than the queue can hold. The writes must succeed, and the
+// dropped changes must be counted. Once a reader has finished a change, the queue has room again.
 func TestMaxChanges(t *testing.T) {
 	t.Parallel()
 	st := newSite(memfs.New())
@@ -132,7 +134,9 @@ func TestMaxChanges(t *testing.T) {
 	counts := func(waiting int, dropped uint64) {
 		t.Helper()
 		got := s.Stats()
-		if invariant.Enabled { // the store runs each function twice, and that counts
+		// While invariants are checked, the store runs each transaction twice, so each dropped
+		// change is counted twice.
+		if invariant.Enabled {
 			got.Dropped /= 2
 		}
 		if got.Waiting != waiting || got.Dropped != dropped {
@@ -156,8 +160,9 @@ func TestMaxChanges(t *testing.T) {
 	counts(3, 2)
 }
 
-// TestChangesOfDeletedBucket deletes a bucket. Its changes go when that is final. A bucket that
-// turns out not to be empty elsewhere keeps them.
+// TestChangesOfDeletedBucket checks that the queued changes of a bucket are removed only when its
+// deletion is final. The deletion of bucket 7 is undone, as when another server still has objects
+// of it, so bucket 7 keeps its changes. Bucket 8 loses them.
 func TestChangesOfDeletedBucket(t *testing.T) {
 	t.Parallel()
 	s := newSite(memfs.New()).mustOpen(t, false)
@@ -174,7 +179,8 @@ func TestChangesOfDeletedBucket(t *testing.T) {
 			t.Fatal(err)
 		}
 		collectNow(t, s)
-		// Gateways of 0.2.0 take seals back. That keeps the changes if the collector has not run.
+		// A gateway of 0.2.0 undoes a deletion by removing the seal. The changes survive that only
+		// if the collector has not run meanwhile, so hold the collector's lock.
 		s.gc.pass <- struct{}{}
 		err := s.SealBucket(t.Context(), bucket, 1, false)
 		if err == nil && bucket == 7 {
@@ -194,6 +200,7 @@ func TestChangesOfDeletedBucket(t *testing.T) {
 	}
 }
 
+// finished returns the request that removes changes of one key from the queue of events.
 func finished(changes []cluster.Change) cluster.FinishChangesRequest {
 	r := cluster.FinishChangesRequest{Queue: cluster.QueueEvents, Bucket: changes[0].Bucket, Key: changes[0].Key}
 	for _, c := range changes {
@@ -202,7 +209,8 @@ func finished(changes []cluster.Change) cluster.FinishChangesRequest {
 	return r
 }
 
-// TestManyChangesOfKey has more changes of one key than a reader gets at once.
+// TestManyChangesOfKey checks that a reader gets all changes of a key in several calls, if they do
+// not fit into one reply.
 func TestManyChangesOfKey(t *testing.T) {
 	t.Parallel()
 	s := newSite(memfs.New()).mustOpen(t, false)
@@ -229,8 +237,9 @@ func TestManyChangesOfKey(t *testing.T) {
 	}
 }
 
-// TestTakenChangesMove moves a key whose changes a reader has. The receiver must give that reader
-// time to finish them.
+// TestTakenChangesMove moves a key with queued changes to another name server. A reader may have
+// taken these changes from the old server, so the new server must give them to nobody for
+// cluster.ReclaimFor.
 func TestTakenChangesMove(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
@@ -247,7 +256,8 @@ func TestTakenChangesMove(t *testing.T) {
 		source = 1
 	}
 	slots.Add(v.placement.SlotOf(bucket, key))
-	v.sites[1-source].clock.Advance(cluster.ReclaimFor) // since its start
+	// The receiver also withholds changes after its own start. Let that time pass first.
+	v.sites[1-source].clock.Advance(cluster.ReclaimFor)
 	v.move(t, source, slots)
 	to := v.server(bucket, key)
 	r := cluster.TakeChangesRequest{Queue: cluster.QueueEvents, Bucket: bucket, Key: key}
@@ -263,14 +273,16 @@ func TestTakenChangesMove(t *testing.T) {
 	}
 }
 
-// hearing has what the readers of changes have reported.
+// hearing simulates the gateways that read the queue of events, and records what they report.
 type hearing struct {
 	mu    sync.Mutex
-	heard map[string][]cluster.VersionID // ids of changes by key, in the order in which they came first
-	made  map[string]bool                // versions that were created or removed, by key and kind
-	twice int
+	heard map[string][]cluster.VersionID // ids of each key's changes, in the order of their first reports
+	made  map[string]bool                // the reported changes, by changeName
+	twice int                            // number of repeated reports
 }
 
+// report records that a reader has reported c. The test fails if c is new, and older than a change
+// of its key that was reported before.
 func (h *hearing) report(t *testing.T, c cluster.Change) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -290,8 +302,8 @@ func changeName(key string, kind cluster.ChangeKind, v cluster.VersionID) string
 	return fmt.Sprintf("%q %d %s", key, kind, v)
 }
 
-// read reports changes as a gateway does. From time to time it dies before it has finished them, or
-// keeps one for later.
+// read reports changes, and then finishes them, as a gateway does. At random, it dies before it has
+// finished them, or leaves the last one in the queue for a retry.
 func (h *hearing) read(t *testing.T, v *slotVolume, r *rand.Rand, changes []cluster.Change) {
 	for len(changes) > 0 {
 		n := len(changes)
@@ -301,7 +313,8 @@ func (h *hearing) read(t *testing.T, v *slotVolume, r *rand.Rand, changes []clus
 		for _, c := range changes[:n] {
 			h.report(t, c)
 		}
-		if n < len(changes) || r.IntN(8) == 0 { // dead
+		dies := n < len(changes) || r.IntN(8) == 0
+		if dies {
 			return
 		}
 		f := finished(changes)
@@ -314,14 +327,16 @@ func (h *hearing) read(t *testing.T, v *slotVolume, r *rand.Rand, changes []clus
 			return err
 		})
 		if err != nil || !more {
-			return // after an error, somebody else reports them again
+			return // after an error, a later reader reports the changes again
 		}
 		changes = h.take(v, f.Bucket, f.Key)
 	}
 }
 
+// take takes the queued changes of a key. It returns none after an error, and a later reader gets
+// them.
 func (h *hearing) take(v *slotVolume, bucket cluster.BucketID, key string) (changes []cluster.Change) {
-	_ = v.call(bucket, key, func(s *Server) (err error) { // after an error, somebody else gets them
+	_ = v.call(bucket, key, func(s *Server) (err error) {
 		changes, err = s.TakeChanges(ctxb,
 			cluster.TakeChangesRequest{Queue: cluster.QueueEvents, Bucket: bucket, Key: key})
 		return err
@@ -329,18 +344,20 @@ func (h *hearing) take(v *slotVolume, bucket cluster.BucketID, key string) (chan
 	return changes
 }
 
-// TestEveryChangeIsHeard writes to few keys, while several readers report the changes, slots move
-// to and fro, and name servers are killed. Somebody must hear of each change, and of the changes of
-// a key in their order.
+// TestEveryChangeIsHeard writes to a few keys while several readers report the changes, slots move
+// to and fro, and name servers are killed. Each change must be reported at least once, and the
+// changes of a key must be reported in order.
 func TestEveryChangeIsHeard(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
 	v := newSlotVolume(t, 64)
 	const bucket, keys, writers = 7, 12, 4
 	h := &hearing{heard: map[string][]cluster.VersionID{}, made: map[string]bool{}}
-	wanted := make([][]string, writers)
+	wanted := make([][]string, writers) // the acknowledged changes of each writer, by changeName
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
+
+	// Each writer also reads the changes of the key that it has just written.
 	for i := range writers {
 		r := rand.New(rand.NewPCG(seed, uint64(i)))
 		wg.Go(func() {
@@ -380,6 +397,8 @@ func TestEveryChangeIsHeard(t *testing.T) {
 			}
 		})
 	}
+
+	// Move slots between the two servers, and kill a random server twice during each move.
 	r := rand.New(rand.NewPCG(seed, writers))
 	for round := range 6 {
 		from := round % 2
@@ -408,7 +427,9 @@ func TestEveryChangeIsHeard(t *testing.T) {
 	}
 	close(stop)
 	wg.Wait()
-	for left := 1; left > 0; { // what dead readers have left
+
+	// Report the changes that dead readers have left behind, until the queues are empty.
+	for left := 1; left > 0; {
 		left = 0
 		h.sweep(t, v, r)
 		for i := range v.servers {
@@ -435,7 +456,7 @@ func TestEveryChangeIsHeard(t *testing.T) {
 	t.Logf("%d writes, %d changes were reported twice", writes, h.twice)
 }
 
-// sweep reads the changes that others have left, on both servers.
+// sweep reads the changes that dead readers have left behind, on both servers.
 func (h *hearing) sweep(t *testing.T, v *slotVolume, r *rand.Rand) {
 	for i := range v.servers {
 		v.sites[i].clock.Advance(cluster.TakenFor)

@@ -124,8 +124,8 @@ func TestCheckFindsDamage(t *testing.T) {
 	}
 }
 
-// TestCheckMemory checks names when no sum fits. Each pass may collect only a few links, and all
-// passes together must collect every link once.
+// TestCheckMemory checks that Check needs bounded memory even if it must examine every link. Each
+// pass may collect only a few links, and all passes together must collect every link once.
 func TestCheckMemory(t *testing.T) {
 	t.Parallel()
 	const names, limit = 3000, 200
@@ -146,7 +146,8 @@ func TestCheckMemory(t *testing.T) {
 		}
 		total := 0
 		for {
-			more, err := c.examine(limit) // c.indexed is not set, so it examines all cells
+			// c.indexed is false, so the checker has no sums to compare, and examines all links.
+			more, err := c.examine(limit)
 			if err != nil || !more {
 				if total != names {
 					t.Errorf("%d links were examined, want %d", total, names)
@@ -171,7 +172,7 @@ func TestDescribe(t *testing.T) {
 	link := cluster.Link{Server: 1, Object: cluster.ObjectID{1}}
 	for _, tc := range []struct {
 		key   []byte
-		value string
+		value string // the name of an example in formats()
 		want  string
 	}{
 		{table.StringKey(table.TagBucket, "photos"), "bucket", `bucket "photos"`},
@@ -206,8 +207,8 @@ func TestDescribe(t *testing.T) {
 	}
 }
 
-// TestOwnedBucketsAfterUpgrade lists a bucket whose index entry is from a version that stored
-// nothing in it. The next change of the bucket writes a new entry.
+// TestOwnedBucketsAfterUpgrade lists a bucket whose entry in the index of owners has no details, as
+// an earlier release has written it. The next change of the bucket must write a full entry.
 func TestOwnedBucketsAfterUpgrade(t *testing.T) {
 	t.Parallel()
 	s := newSite(memfs.New()).mustOpen(t, false)

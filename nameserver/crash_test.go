@@ -25,8 +25,8 @@ type crashPoint struct {
 	fs    fsbackend.FS
 	links *clustertest.Links
 	clock time.Time
-	acked int    // number of steps that were acknowledged before
-	next  uint64 // generation of the server
+	acked int    // number of steps that were acknowledged before the power cut
+	next  uint64 // generation of the crashed server
 	when  string // says when the power was cut
 }
 
@@ -84,8 +84,8 @@ func recoverAndCompare(t *testing.T, p crashPoint, d *driver, models []*clustert
 	}
 }
 
-// TestCrashAtEverySync cuts the power before and after every sync of a random run. Of the data that
-// was not synced, it keeps nothing, everything, or a random part.
+// TestCrashAtEverySync cuts the power before and after every sync of a random run, and recovers
+// from each cut. The data that was not synced is lost, kept, or kept in part.
 func TestCrashAtEverySync(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
@@ -107,7 +107,10 @@ func TestCrashAtEverySync(t *testing.T) {
 		mu     sync.Mutex
 		acked  int
 		points []crashPoint
-		states []*memfs.FS // as other hosts saw the mount at each point; the host that recovers has cached one of them
+
+		// states has the mount as other hosts saw it at each sync. The host that recovers has one
+		// of these states in its page cache.
+		states []*memfs.FS
 		seed   = r.Uint64()
 	)
 	hook := func(when string) func(op, name string) {
@@ -117,13 +120,16 @@ func TestCrashAtEverySync(t *testing.T) {
 			keep := [...]memfs.Keep{memfs.Nothing, memfs.Everything, memfs.Some(seed + uint64(len(points)))}
 			states = append(states, mem.CrashClone(memfs.Everything))
 			for i := range keep {
-				cached := states[int((seed>>8+uint64(7*len(points)))%uint64(len(states)))]
+				random := seed>>8 + uint64(7*len(points))
+				cached := states[random%uint64(len(states))]
 				points = append(points, crashPoint{fs: stalefs.Old(mem.CrashClone(keep[i]), cached),
 					links: st.links.Clone(), clock: st.clock.Now(), acked: acked, next: st.generation,
 					when: fmt.Sprintf("%s %s of %s keeping %d", when, op, name, i)})
 			}
 		}
 	}
+
+	// Make the run. models[n] is the state after n steps.
 	s := st.mustOpen(t, false)
 	mem.BeforeSync(hook("before"))
 	mem.OnSync(hook("after"))
@@ -178,7 +184,7 @@ func TestEveryIOError(t *testing.T) {
 				v, err := next.do(s)
 				m := models[acked].Clone()
 				models = append(models, m)
-				if err != nil { // the step may have been done nevertheless
+				if err != nil { // a step that has failed may still have taken effect
 					next.apply(m, newestEver)
 					break
 				}
@@ -234,7 +240,9 @@ func TestFullDisk(t *testing.T) {
 	}
 	check()
 	mem.SetCapacity(0)
-	for i := 0; ; i++ { // the store notices free space after a while
+	// The store notices free space only after a while, and has no event for that. So poll, for
+	// about a minute at most.
+	for i := 0; ; i++ {
 		err := create("room")
 		if err == nil {
 			break
@@ -242,7 +250,7 @@ func TestFullDisk(t *testing.T) {
 		if !errors.Is(err, fault.NoSpace) || i > 6000 {
 			t.Fatalf("with free space again: %v", err)
 		}
-		time.Sleep(10 * time.Millisecond) // there is no event for free space; the loop is bounded above
+		time.Sleep(10 * time.Millisecond)
 	}
 	check()
 	st.kill(s)

@@ -18,7 +18,7 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// journalSite is a name server that is backed up.
+// journalSite is a name server from which the test takes cuts, as a backup does.
 type journalSite struct {
 	*testing.T
 	*site
@@ -33,18 +33,20 @@ func newJournalSite(t *testing.T) *journalSite {
 
 func (j *journalSite) put(key string) { put(j.T, j.site, j.s, 1, key, cluster.Unversioned) }
 
-// restart is a takeover without a checkpoint, unless it is clean.
+// restart replaces the server by its next generation. Unless clean is set, the old server loses its
+// lease first, so that it makes no last checkpoint.
 func (j *journalSite) restart(clean bool) {
 	if !clean {
 		j.owner.Lose()
 	}
-	if j.s.Close(ctxb) != nil && clean {
+	err := j.s.Close(ctxb)
+	if err != nil && clean {
 		j.Fatal("the server does not close")
 	}
 	j.s = j.mustOpen(j.T, clean)
 }
 
-// cut also returns the keys that have changed.
+// cut takes a cut and closes it again. It also returns the keys that have changed after since.
 func (j *journalSite) cut(since cluster.CutPosition) (taken *cluster.TakenCut, keys []string) {
 	taken = newCut(j.T, j.s, 1, since)
 	defer cutSteps(j.T, j.s, cluster.CutRequest{ID: 1}, cluster.CutClose)
@@ -56,11 +58,13 @@ func (j *journalSite) cut(since cluster.CutPosition) (taken *cluster.TakenCut, k
 	return taken, keys
 }
 
+// position takes a cut, and returns its position in the journal.
 func (j *journalSite) position() cluster.CutPosition {
 	taken, _ := j.cut(cluster.CutPosition{})
 	return taken.Mark
 }
 
+// knows reports whether the journal can tell which keys have changed after since.
 func (j *journalSite) knows(since cluster.CutPosition) bool {
 	taken, _ := j.cut(since)
 	return taken.Continues
@@ -71,10 +75,12 @@ func (j *journalSite) files() []string {
 	return names
 }
 
-// TestJournalOutlivesItsServer has a frequent backup and a rare one.
+// TestJournalOutlivesItsServer checks that the journal knows exactly which keys have changed,
+// across checkpoints, restarts and takeovers. Two backups read it: one often, and one rarely.
 func TestJournalOutlivesItsServer(t *testing.T) {
 	j := newJournalSite(t)
 	rnd := testseed.Rand(t)
+	const frequent, rare = 0, 1
 	positions := [2]cluster.CutPosition{j.position(), j.position()}
 	changed := [2]map[string]bool{{}, {}}
 	for range 400 {
@@ -82,13 +88,18 @@ func TestJournalOutlivesItsServer(t *testing.T) {
 		case n < 10:
 			key := fmt.Sprint("key", rnd.IntN(50))
 			j.put(key)
-			changed[0][key], changed[1][key] = true, true
+			changed[frequent][key] = true
+			changed[rare][key] = true
 		case n < 12:
 			must.Succeed(t, j.s.Flush(ctxb))
 		case n < 15:
-			j.restart(n == 12)
+			clean := n == 12
+			j.restart(clean)
 		default:
-			i := n / 19
+			i := frequent
+			if n == 19 {
+				i = rare
+			}
 			taken, keys := j.cut(positions[i])
 			if want := slices.Sorted(maps.Keys(changed[i])); !taken.Continues || !slices.Equal(keys, want) {
 				t.Fatalf("the cut continues: %v, with %q, want %q", taken.Continues, keys, want)
@@ -102,6 +113,8 @@ func TestJournalOutlivesItsServer(t *testing.T) {
 	}
 }
 
+// TestJournalWithAGap checks that the journal does not answer for a cut position if it may have
+// missed a change since then. It must answer again for later cuts.
 func TestJournalWithAGap(t *testing.T) {
 	t.Parallel()
 	for name, harm := range map[string]func(*journalSite, *cluster.CutPosition){
@@ -150,6 +163,8 @@ func TestJournalWithAGap(t *testing.T) {
 	}
 }
 
+// TestJournalForgets checks that a full journal drops its oldest changes. If no cut comes until it
+// is full again, it turns itself off, and the next cut turns it on.
 func TestJournalForgets(t *testing.T) {
 	j := newJournalSite(t)
 	j.s.journal.files.limit = 10_000
@@ -202,7 +217,8 @@ func FuzzJournal(f *testing.F) {
 	})
 }
 
-// TestJournalOfLostStore: a restore refuses a directory in which a survivor has made services/.
+// TestJournalOfLostStore checks that a server whose store is lost does not create its directory
+// again for the journal. A restore would refuse a directory that contains services/.
 func TestJournalOfLostStore(t *testing.T) {
 	t.Parallel()
 	d := journalFiles{fs: memfs.New(), dir: "services/0800000000000000/" + journalDir, limit: 1 << 20}

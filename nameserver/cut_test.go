@@ -14,10 +14,13 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
+// cutSteps sends r once with each of the steps. It returns the cut of the last reply, if that has
+// one.
 func cutSteps(t *testing.T, s *Server, r cluster.CutRequest, steps ...cluster.CutStep) *cluster.TakenCut {
 	t.Helper()
 	var reply cluster.CutReply
-	for _, r.Step = range steps {
+	for _, step := range steps {
+		r.Step = step
 		var err error
 		reply, err = s.Cut(ctxb, r)
 		if err != nil {
@@ -33,6 +36,7 @@ func newCut(t *testing.T, s *Server, id cluster.CutID, since cluster.CutPosition
 		cluster.CutTake)
 }
 
+// cutItems reads all pages of a cut, for all slots.
 func cutItems(t *testing.T, s *Server, r cluster.ReadCutRequest) (items []cluster.CutItem) {
 	t.Helper()
 	r.Slots = allSlotsBut(&cluster.SlotSet{})
@@ -49,6 +53,8 @@ func cutItems(t *testing.T, s *Server, r cluster.ReadCutRequest) (items []cluste
 	}
 }
 
+// TestCutOfADeadBackupEnds checks that a backup which has died blocks neither writes nor garbage
+// collection for long.
 func TestCutOfADeadBackupEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -56,6 +62,8 @@ func TestCutOfADeadBackupEnds(t *testing.T) {
 		before := put(t, st, s, 1, "k", cluster.Unversioned)
 		needed := put(t, st, s, 1, "k", cluster.Unversioned)
 		newCut(t, s, 1, cluster.CutPosition{})
+
+		// Cut 2 pauses writes, and is not taken in time. The pause must end by itself.
 		cutSteps(t, s, cluster.CutRequest{ID: 2, Pause: time.Hour}, cluster.CutOpen, cluster.CutPause)
 		begun := time.Now()
 		put(t, st, s, 1, "k", cluster.Unversioned)
@@ -64,6 +72,8 @@ func TestCutOfADeadBackupEnds(t *testing.T) {
 			fault.KindOf(err) != fault.Busy {
 			t.Errorf("a write has waited for %v, and the late cut gets %v", waited, err)
 		}
+
+		// While cut 1 is renewed, it retains the version that was current when it was taken.
 		st.clock.Advance(time.Hour)
 		for range 4 {
 			time.Sleep(cluster.CutLife / 2)
@@ -81,6 +91,8 @@ func TestCutOfADeadBackupEnds(t *testing.T) {
 	})
 }
 
+// TestCutGoesOnAfterEachItem checks that a read of a cut can continue after any item, with keys
+// whose encodings are easy to confuse.
 func TestCutGoesOnAfterEachItem(t *testing.T) {
 	t.Parallel()
 	st, s := delayed(t)

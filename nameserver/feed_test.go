@@ -21,6 +21,8 @@ func feedEnd(t *testing.T, s *Server) cluster.FeedPosition {
 	return end
 }
 
+// feedSince returns the kinds of the changes in the feed after from, for keys that begin with
+// "in/".
 func (l *lifecycleSite) feedSince(t *testing.T, from cluster.FeedPosition) (kinds []cluster.FeedKind, err error) {
 	t.Helper()
 	page, err := l.s.ReadFeed(t.Context(), cluster.ReadFeedRequest{From: from, Until: feedEnd(t, l.s).Count,
@@ -50,6 +52,8 @@ func TestFeedHasExpirations(t *testing.T) {
 	}
 }
 
+// TestFeedDoesNotMisleadMirrors checks that the feed leaves out the expiry of a noncurrent version,
+// and a delete marker on top of another one. cluster.Feed says why.
 func TestFeedDoesNotMisleadMirrors(t *testing.T) {
 	t.Parallel()
 	l := newLifecycleSite(t, cluster.VersioningEnabled)
@@ -71,6 +75,8 @@ func TestFeedDoesNotMisleadMirrors(t *testing.T) {
 	}
 }
 
+// TestFeedReportsLosses checks that a reader gets an error if the feed may have lost changes since
+// the reader's position.
 func TestFeedReportsLosses(t *testing.T) {
 	t.Parallel()
 	for name, lose := range map[string]func(*lifecycleSite){

@@ -8,7 +8,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestNewerValues gives each kind of value a version of the future, and one that cannot exist.
+// TestNewerValues sets the format version in each kind of value. A future version must be reported
+// as newer, and version 0 as corrupt.
 func TestNewerValues(t *testing.T) {
 	t.Parallel()
 	for name, f := range formats() {

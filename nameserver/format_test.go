@@ -17,7 +17,7 @@ import (
 
 var when = time.Date(2024, 2, 29, 12, 30, 15, 123e6, time.UTC)
 
-// fullEntry returns an entry of one object with all fields.
+// fullEntry returns an entry that has all fields, and whose bytes are in a single object.
 func fullEntry() cluster.Entry {
 	return cluster.Entry{Key: "dir/key", Version: cluster.VersionID{Generation: 3, Sequence: 258}, Null: true,
 		Modified: when, Owner: 0x1122334455667788, Size: 1 << 33, ETag: "5d41402abc4b2a76b9719d911017c592",
@@ -54,17 +54,15 @@ func testParts() []cluster.Part {
 	}
 }
 
-// formats returns an example of each value that is stored, with its decoder.
-func formats() map[string]struct {
+// formatExample is a stored value in its encoded and its decoded form, with its decoder.
+type formatExample struct {
 	encoded []byte
 	decoded any
 	decode  func([]byte) (any, error)
-} {
-	type format = struct {
-		encoded []byte
-		decoded any
-		decode  func([]byte) (any, error)
-	}
+}
+
+// formats returns an example of each kind of stored value, by the name of its golden file.
+func formats() map[string]formatExample {
 	full := fullEntry()
 	parts := partsEntry()
 	marker := markerEntry()
@@ -108,7 +106,7 @@ func formats() map[string]struct {
 	moving.in[1].slots.Add(7)
 	moving.update()
 	notes := []backupNote{{BackupID{1}, BackupID{}, 7}, {BackupID{2}, BackupID{1}, 1 << 40}}
-	return map[string]format{
+	return map[string]formatExample{
 		"backups": {encodeBackupNotes(notes), notes,
 			func(b []byte) (any, error) { return decodeBackupNotes(b) }},
 		"slots":          {moving.encode(), &moving, func(b []byte) (any, error) { return decodeSlotState(b) }},
@@ -129,8 +127,7 @@ func formats() map[string]struct {
 		"upload": {table.EncodeUpload(&upload), upload, func(b []byte) (any, error) {
 			return table.DecodeUpload(b, "dir/key", cluster.UploadID{4}, table.DetailAll)
 		}},
-		"bucket": {table.EncodeBucket(&bucket), bucket, func(b []byte) (any,
-			error) {
+		"bucket": {table.EncodeBucket(&bucket), bucket, func(b []byte) (any, error) {
 			return table.DecodeBucket(b, "photos")
 		}},
 		"guard":   {g.Encode(), g, func(b []byte) (any, error) { return table.DecodeGuard(b) }},
@@ -180,7 +177,9 @@ func TestFormats(t *testing.T) {
 			if err != nil || !reflect.DeepEqual(got, f.decoded) {
 				t.Fatalf("got %+v, %v\nwant %+v", got, err, f.decoded)
 			}
-			for n := range f.encoded { // a short value is refused or means something else, and never panics
+			// A truncated value must be refused or decode to something else. It must not cause a
+			// panic.
+			for n := range f.encoded {
 				if short, err := f.decode(f.encoded[:n]); err == nil && reflect.DeepEqual(short, f.decoded) {
 					t.Errorf("the first %d of %d bytes decode to the same", n, len(f.encoded))
 				}
@@ -214,6 +213,8 @@ func TestGolden(t *testing.T) {
 	}
 }
 
+// TestPiecesHaveThePart checks that a part is corrupt unless the sizes of its pieces add up to its
+// own size.
 func TestPiecesHaveThePart(t *testing.T) {
 	t.Parallel()
 	p := cluster.Part{Number: 1, Size: 100, Pieces: newPieces(3, 100)}
@@ -226,6 +227,7 @@ func TestPiecesHaveThePart(t *testing.T) {
 	}
 }
 
+// TestListingDetail checks which fields of an entry are left out when it is decoded for a listing.
 func TestListingDetail(t *testing.T) {
 	t.Parallel()
 	e := fullEntry()

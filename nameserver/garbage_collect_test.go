@@ -15,8 +15,8 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// delayed opens a server whose garbage waits for an hour. So only the test's clock decides when it
-// is deleted.
+// delayed opens a server with a garbage delay of an hour. So garbage is deleted only after the test
+// has advanced its clock.
 func delayed(t *testing.T) (*site, *Server) {
 	st := newSite(memfs.New())
 	st.opts.GarbageDelay = time.Hour
@@ -53,8 +53,9 @@ func TestGarbageWaits(t *testing.T) {
 	}
 }
 
-// TestToolsLeaveGarbage opens a name server like a command, which does not know the delay that the
-// services have. It must not shorten it: an earlier point in time may need the object.
+// TestToolsLeaveGarbage checks that a name server which a command has opened collects no garbage. A
+// command does not know the garbage delay of the services, and a restore to an earlier point in
+// time may need the objects.
 func TestToolsLeaveGarbage(t *testing.T) {
 	t.Parallel()
 	st := newSite(memfs.New())
@@ -125,8 +126,8 @@ func TestGarbageOfUnavailableServerStays(t *testing.T) {
 	}
 }
 
-// TestCollectorRevalidates queues links that are in use, as a bug would. The collector must keep
-// their objects, for every kind of reference.
+// TestCollectorRevalidates puts links that are in use into the garbage queue, as a bug would. The
+// collector must keep their objects, for every kind of reference.
 func TestCollectorRevalidates(t *testing.T) {
 	t.Parallel()
 	st, s := delayed(t)
@@ -179,7 +180,7 @@ func TestCollectorRevalidates(t *testing.T) {
 }
 
 // TestLateGuardCannotRevive drops a guard and sends it again, as a network that repeats messages
-// may do. The second one must fail.
+// may do. The repeated guard must be refused.
 func TestLateGuardCannotRevive(t *testing.T) {
 	t.Parallel()
 	st, s := delayed(t)
@@ -194,9 +195,9 @@ func TestLateGuardCannotRevive(t *testing.T) {
 }
 
 // TestRepeatedGuardDuringCreate sends a guard again, as a client does after its connection broke.
-// It arrives when the create has committed, but has not removed the entry of the first guard from
-// the index. The new guard must have an entry. Without that it would not expire before the next
-// start.
+// The repeated guard arrives when CreateEntry has committed, but has not yet removed the first
+// guard from the index of deadlines. The repeated guard must stay in that index, or it would not
+// expire before the next start.
 func TestRepeatedGuardDuringCreate(t *testing.T) {
 	t.Parallel()
 	st, s := delayed(t)
@@ -211,7 +212,8 @@ func TestRepeatedGuardDuringCreate(t *testing.T) {
 	var used *guardItem
 	err := s.store.Update(ctxb, func(tx *store.Tx) (err error) {
 		used, err = s.consumeGuard(tx, l, 1, "k")
-		tx.Delete(table.LinkKey(l)) // because the object gets no name here
+		// This transaction creates no name, so the object must not stay in the link index.
+		tx.Delete(table.LinkKey(l))
 		return err
 	})
 	if err != nil {
@@ -243,7 +245,8 @@ func TestGuardsSurviveRestart(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		put(t, st, s, 1, "durable", 0) // makes the guards before it durable too
+		// Guards are not synced. This write makes all earlier ones durable.
+		put(t, st, s, 1, "durable", 0)
 		if clean {
 			if err := s.Close(ctxb); err != nil {
 				t.Fatal(err)
@@ -264,7 +267,11 @@ func TestGuardsSurviveRestart(t *testing.T) {
 		for i, l := range links {
 			_, err := s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: 1,
 				Entry: cluster.Entry{Key: fmt.Sprint(i), Size: 1, Content: l, Modified: when}})
-			if expired := i%10 < 5; expired != errors.Is(err, fault.GuardGone) || !expired && err != nil {
+			expired := i%10 < 5 // the guard's timeout is at most 5 hours
+			if expired && !errors.Is(err, fault.GuardGone) {
+				t.Fatalf("expired guard %d: %v", i, err)
+			}
+			if !expired && err != nil {
 				t.Fatalf("guard %d: %v", i, err)
 			}
 		}
@@ -272,7 +279,7 @@ func TestGuardsSurviveRestart(t *testing.T) {
 }
 
 // TestForcedSealContinuesAfterRestart kills the server while it removes the content of a large
-// bucket.
+// bucket that was deleted by force. The next server must finish that work.
 func TestForcedSealContinuesAfterRestart(t *testing.T) {
 	t.Parallel()
 	st, s := delayed(t)
@@ -369,8 +376,8 @@ func TestConcurrent(t *testing.T) {
 	wg.Wait()
 }
 
-// TestLostOwnerAnswersNothing checks that a process which has lost the ownership returns no data,
-// because that may be old, and deletes nothing.
+// TestLostOwnerAnswersNothing checks that a process which has lost its lease deletes nothing. It
+// must not answer reads either, because its data may be stale.
 func TestLostOwnerAnswersNothing(t *testing.T) {
 	t.Parallel()
 	st := newSite(memfs.New())

@@ -12,17 +12,21 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// madeAt returns an object id with a given time.
+// madeAt returns a new object id that says that its object was created at the given time.
 func madeAt(at time.Time) (id cluster.ObjectID) {
 	id = cluster.NewObjectID()
-	for i, ms := 5, at.UnixMilli(); i >= 0; i, ms = i-1, ms>>8 {
+	// The first six bytes are the time in milliseconds, big-endian.
+	ms := at.UnixMilli()
+	for i := 5; i >= 0; i-- {
 		id[i] = byte(ms)
+		ms >>= 8
 	}
 	return id
 }
 
-// TestObjectsOlderThanNames checks that objects which are older than the names of a server do not
-// count as orphans, also after a restart, until an administrator confirms the names.
+// TestObjectsOlderThanNames checks that an object does not count as an orphan if it may be older
+// than the name server's store, which could then have lost its name. That also holds after a
+// restart, until an administrator confirms the names.
 func TestObjectsOlderThanNames(t *testing.T) {
 	t.Parallel()
 	st := newSite(memfs.New())
@@ -73,7 +77,7 @@ func TestUnconfirmed(t *testing.T) {
 		}
 		st.opts.GarbageDelay = -1
 		st.opts.NamesLost = !restored
-		for range 2 { // also after a restart
+		for range 2 { // the second round checks that the state survives a restart
 			s = st.mustOpen(t, false)
 			st.opts.NamesLost = false
 			st.clock.Advance(time.Hour)
@@ -96,8 +100,8 @@ func TestUnconfirmed(t *testing.T) {
 	}
 }
 
-// TestCompletenessDamaged checks that a server whose completeness cannot be read serves names, and
-// frees nothing.
+// TestCompletenessDamaged damages the record that says whether a server's names are complete. The
+// server must still answer, and count as unconfirmed, so that it frees nothing.
 func TestCompletenessDamaged(t *testing.T) {
 	t.Parallel()
 	st := newSite(memfs.New())

@@ -20,6 +20,7 @@ type downloading struct {
 	s *Server
 }
 
+// listLife is for how long a gateway's list of downloads is valid.
 const listLife = 3 * time.Minute
 
 func withDownloads(t *testing.T, test func(t *testing.T, d *downloading)) {
@@ -32,12 +33,13 @@ func withDownloads(t *testing.T, test func(t *testing.T, d *downloading)) {
 	})
 }
 
+// pass lets time pass, both on the server's wall clock and for its timers.
 func (d *downloading) pass(span time.Duration) {
 	d.clock.Advance(span)
 	time.Sleep(span)
 }
 
-// list sends the list of a gateway, with versions of bucket 1.
+// list reports the given versions of bucket 1 as all running downloads of a gateway.
 func (d *downloading) list(gateway uint64, entries ...cluster.Entry) {
 	d.t.Helper()
 	l := cluster.DownloadList{Gateway: gateway, Life: listLife}
@@ -86,7 +88,7 @@ func TestDownloadsKeepTheirBytes(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		parts      int32
-		withBucket bool // it is deleted too
+		withBucket bool // the bucket is deleted too
 	}{"one object": {}, "parts": {parts: 3}, "parts of a deleted bucket": {parts: 3, withBucket: true}} {
 		t.Run(name, func(t *testing.T) {
 			withDownloads(t, func(t *testing.T, d *downloading) {
@@ -161,7 +163,8 @@ func TestDownloadsOutliveTheirBucket(t *testing.T) {
 	}
 }
 
-// TestDownloadsKeepNothingForEver has the three ends of a download that its gateway does not tell.
+// TestDownloadsKeepNothingForEver checks the three cases in which the bytes of a download are freed
+// although its gateway has not reported its end.
 func TestDownloadsKeepNothingForEver(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*downloading, cluster.Entry){
@@ -191,7 +194,8 @@ func TestDownloadsKeepNothingForEver(t *testing.T) {
 	}
 }
 
-// TestCollectorWaitsForLists makes garbage due at a moment when gateways may not have been heard.
+// TestCollectorWaitsForLists checks that the collector deletes nothing after a restart or a lapse
+// of the lease, until the gateways have had time to list their downloads again.
 func TestCollectorWaitsForLists(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]func(*downloading){
@@ -255,14 +259,16 @@ func TestLimitsOfDownloads(t *testing.T) {
 	}
 }
 
-// TestPartsOfHalfRemovedTable: a reader must not take a later part for the one that it asked for.
+// TestPartsOfHalfRemovedTable reads a part table whose first chunk the collector has removed. A
+// reader that asks for a removed part must get an error, and not a later part.
 func TestPartsOfHalfRemovedTable(t *testing.T) {
 	t.Parallel()
 	st, s := delayed(t)
 	e := putParts(t, st, s, 200)
 	remove(t, s, 1, "k")
 	prefix := table.TablePrefix(1, "k", e.Table)
-	if err := s.store.Update(ctxb, func(tx *store.Tx) error { // the first step of the collector
+	// Remove the first chunk of the part table, as the first step of the collector does.
+	if err := s.store.Update(ctxb, func(tx *store.Tx) error {
 		_, _, err := s.removeRange(tx, table.TagTable, prefix, table.Successor(prefix), 1, nil)
 		return err
 	}); err != nil {

@@ -7,8 +7,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// TestSuspectsExpire checks that a search returns nothing after another one has replaced it, and
-// that suspicions expire.
+// TestSuspectsExpire checks that a search for orphans fails if a later search on the same object
+// server has replaced it. It also checks that an object does not stay a suspected orphan for ever.
 func TestSuspectsExpire(t *testing.T) {
 	t.Parallel()
 	var x suspectedOrphans

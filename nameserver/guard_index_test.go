@@ -7,7 +7,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// TestGuardWakes: a new guard wakes the job only if it expires before the job's next round.
+// TestGuardWakes checks that a new guard wakes the job that ends expired guards only if the guard
+// expires before the job's next round.
 func TestGuardWakes(t *testing.T) {
 	var x guardIndex
 	x.init()

@@ -15,8 +15,9 @@ import (
 	"ostor/internal/testkit/latetest"
 )
 
-// TestFailedCallsLandLate lets each kind of call on each kind of file fail, and happen later. That
-// includes the files of the journal, which must not hide a change from a backup.
+// TestFailedCallsLandLate lets each kind of call on each kind of file return an error, and still
+// take effect later. No acknowledged write may be lost, and the journal must not hide a change from
+// a backup.
 func TestFailedCallsLandLate(t *testing.T) {
 	t.Parallel()
 	latetest.Run(t, latetest.Options{
@@ -33,18 +34,18 @@ func TestFailedCallsLandLate(t *testing.T) {
 	})
 }
 
-// lateServer is a latetest.Service.
+// lateServer is a name server with a model of its keys. It implements latetest.Service.
 type lateServer struct {
 	t       *testing.T
 	st      *site
 	rand    *rand.Rand
-	allowed map[string][]string // the ETags that each key may have; "" = none
+	allowed map[string][]string // the ETags that each key may have; "" says that the key may be missing
 
-	first   cluster.CutPosition // of the first cut
-	changed []string            // keys that were acknowledged after it
+	first   cluster.CutPosition // position of the first cut
+	changed []string            // keys whose writes were acknowledged after the first cut
 
 	s        *Server
-	released bool
+	released bool // the last server was closed without an error
 }
 
 func (l *lateServer) Start(mount fsbackend.FS) (err error) {
@@ -55,6 +56,7 @@ func (l *lateServer) Start(mount fsbackend.FS) (err error) {
 }
 
 func (l *lateServer) Work(int) error {
+	// The first call starts the journal, and notes a position in it, as a cut does.
 	if l.first == (cluster.CutPosition{}) {
 		if err := l.s.journal.start(ctxb, l.s.store); err != nil {
 			return err
@@ -73,6 +75,8 @@ func (l *lateServer) Work(int) error {
 	return l.s.store.Checkpoint(ctxb)
 }
 
+// put writes a key. Until the write is acknowledged, the key may have either its new ETag or an
+// earlier one.
 func (l *lateServer) put(key, etag string) error {
 	if l.allowed[key] == nil {
 		l.allowed[key] = []string{""}
@@ -103,7 +107,8 @@ func (l *lateServer) Verify() error {
 	return l.s.Check(ctxb)
 }
 
-// verifyJournal accepts a journal that does not know the changes, but none that leaves one out.
+// verifyJournal checks that the journal has each key that has changed since the first cut. The
+// journal may instead say that it does not know the changes.
 func (l *lateServer) verifyJournal() error {
 	sn := l.s.store.Snapshot()
 	defer sn.Close()

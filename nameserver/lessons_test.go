@@ -25,7 +25,7 @@ import (
 // TestReadsLeaveGarbageAlone checks that reads change nothing. In other systems reads have changed
 // the set of garbage, and then objects in use were deleted. Here every kind of read must leave all
 // tables as they were, and garbage collection must delete exactly what it would have deleted
-// without them.
+// without the reads.
 func TestReadsLeaveGarbageAlone(t *testing.T) {
 	t.Parallel()
 	st, s := delayed(t)
@@ -33,7 +33,8 @@ func TestReadsLeaveGarbageAlone(t *testing.T) {
 	current := put(t, st, s, 1, "k", cluster.Unversioned)
 	first := put(t, st, s, 1, "versions", cluster.VersioningEnabled)
 	second := put(t, st, s, 1, "versions", cluster.VersioningEnabled)
-	guarded, orphan := st.links.Make(1), st.links.Make(1)
+	guarded := st.links.Make(1)
+	orphan := st.links.Make(1)
 	id := cluster.NewUploadID()
 	part := st.links.Make(1)
 	if err := errors.Join(
@@ -48,7 +49,8 @@ func TestReadsLeaveGarbageAlone(t *testing.T) {
 	server := current.Content.Server
 	all := []cluster.ObjectID{garbage.Content.Object, current.Content.Object, first.Content.Object,
 		second.Content.Object, guarded.Object, orphan.Object, part.Object}
-	for round := range 3 { // first one after the other, then all at the same time
+	// Round 0 runs the reads one after the other. The later rounds run them all at the same time.
+	for round := range 3 {
 		var wg sync.WaitGroup
 		for name, read := range map[string]func() error{
 			"lookup": func() error {
@@ -182,7 +184,7 @@ func TestAbortRacesComplete(t *testing.T) {
 		}
 		abort := func() {
 			<-start
-			for range n % 5 { // vary which one is first
+			for range n % 5 { // vary which of the two calls comes first
 				runtime.Gosched()
 			}
 			abortErr = s.AbortUpload(ctxb, 1, key, id)
@@ -199,8 +201,10 @@ func TestAbortRacesComplete(t *testing.T) {
 		collectNow(t, s)
 		_, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: key})
 		completedNow := completeErr == nil
-		ok := err == nil && abortErr != nil
-		if !completedNow {
+		var ok bool
+		if completedNow {
+			ok = abortErr != nil && err == nil
+		} else {
 			ok = errors.Is(completeErr, fault.NoUpload) && abortErr == nil && errors.Is(err, fault.NotFound)
 		}
 		if !ok {
@@ -290,8 +294,12 @@ func TestNamesSurviveClockJumps(t *testing.T) {
 	newest := map[string]cluster.Entry{}
 	history := map[string][]cluster.VersionID{} // newest first
 	refused := 0
+	// jump moves the clock forward or back by a random time of at most limit.
+	jump := func(limit time.Duration) { st.clock.Advance(time.Duration(rng.Int64N(int64(2*limit))) - limit) }
 	for n := range 600 {
-		st.clock.Advance(time.Duration(rng.Int64N(int64(40*365*24*time.Hour))) - 20*365*24*time.Hour)
+		// The clock jumps by up to 20 years between two writes, and sometimes by up to 2 hours
+		// during a write.
+		jump(20 * 365 * day)
 		key := fmt.Sprintf("k%d", rng.IntN(10))
 		l := st.links.Make(1)
 		if err := s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}); err != nil {
@@ -299,7 +307,7 @@ func TestNamesSurviveClockJumps(t *testing.T) {
 		}
 		jumped := rng.IntN(3) == 0
 		if jumped {
-			st.clock.Advance(time.Duration(rng.Int64N(int64(4*time.Hour))) - 2*time.Hour)
+			jump(2 * time.Hour)
 			collectNow(t, s)
 		}
 		e, err := s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: 1, Versioning: cluster.VersioningEnabled,

@@ -8,11 +8,13 @@ import (
 	"ostor/internal/cluster/lifecycle"
 )
 
+// copyStatus returns the attribute that holds the replication status of a version.
 func copyStatus(status byte) cluster.Attribute {
 	return cluster.Attribute{ID: cluster.AttrReplica, Value: []byte{1, status, '{', '}'}}
 }
 
-// newReplicatedSite has a bucket with replication and a rule.
+// newReplicatedSite returns a name server whose bucket has a replication configuration, and the
+// lifecycle rule r.
 func newReplicatedSite(t *testing.T, r lifecycle.Rule) *lifecycleSite {
 	l := newLifecycleSite(t, cluster.VersioningEnabled)
 	l.bucket.Attrs = cluster.SetAttribute(l.bucket.Attrs, cluster.AttrReplication, []byte{1, '{', '}'})
@@ -20,7 +22,9 @@ func newReplicatedSite(t *testing.T, r lifecycle.Rule) *lifecycleSite {
 	return l
 }
 
-// nights makes some passes, and returns the versions that are left. All rules are due in each pass.
+// nights runs four lifecycle passes, three days apart, so that all rules are due in each pass. It
+// returns the key of each version that is left, with a suffix for delete markers and for versions
+// in another storage class.
 func (l *lifecycleSite) nights(t *testing.T) (left []string) {
 	t.Helper()
 	for range 4 {
@@ -42,7 +46,9 @@ func (l *lifecycleSite) nights(t *testing.T) (left []string) {
 var expireAll = lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: ptr(1)},
 	NoncurrentExpiration: &lifecycle.NoncurrentExpiration{Days: ptr(1)}}
 
-// TestLifecycleWaitsForCopies has a current and a noncurrent version with each replication status.
+// TestLifecycleWaitsForCopies checks that lifecycle rules neither expire nor move a version whose
+// replication is pending or has failed. It has a current and a noncurrent version with each
+// replication status.
 func TestLifecycleWaitsForCopies(t *testing.T) {
 	t.Parallel()
 	const pending, completed, failed, replica = 1, 2, 3, 4
@@ -51,7 +57,7 @@ func TestLifecycleWaitsForCopies(t *testing.T) {
 		NoncurrentTransitions: []lifecycle.NoncurrentTransition{{Days: ptr(1), Class: 1}}}
 	for name, tc := range map[string]struct {
 		rule          lifecycle.Rule
-		before, after []string
+		before, after []string // the versions that are left, before and after replication has completed
 	}{
 		"expiration": {expireAll, []string{"f", "f", "p", "p"}, nil},
 		"transition": {moveAll, []string{"c moved", "c moved", "f", "f", "p", "p", "r moved", "r moved"},
@@ -78,7 +84,8 @@ func TestLifecycleWaitsForCopies(t *testing.T) {
 	}
 }
 
-// TestLifecycleWaitsForChanges has a delete marker and new tags in the queue of replication.
+// TestLifecycleWaitsForChanges checks that lifecycle rules keep a version or a delete marker while
+// a change of it waits in the queue of replication.
 func TestLifecycleWaitsForChanges(t *testing.T) {
 	t.Parallel()
 	l := newReplicatedSite(t, expireAll)
@@ -95,7 +102,8 @@ func TestLifecycleWaitsForChanges(t *testing.T) {
 		Versioning:    cluster.VersioningEnabled, Modified: l.clock.Now(), Notes: notes}); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := l.nights(t), []string{"gone marker", "k marker", "k"}; !slices.Equal(got, want) {
+	want := []string{"gone marker", "k marker", "k"}
+	if got := l.nights(t); !slices.Equal(got, want) {
 		t.Errorf("while the changes wait: got %q, want %q", got, want)
 	}
 	for _, key := range []string{"k", "gone"} {
@@ -114,12 +122,14 @@ func TestLifecycleWaitsForChanges(t *testing.T) {
 	}
 }
 
-// TestLifecycleWithoutReplication removes a FAILED version of which nobody wants a copy.
+// TestLifecycleWithoutReplication checks that a version with the replication status FAILED expires
+// if its bucket has no replication configuration.
 func TestLifecycleWithoutReplication(t *testing.T) {
 	t.Parallel()
 	l := newLifecycleSite(t, cluster.VersioningEnabled)
 	l.setRules(t, rule("", expireAll))
-	l.put(t, "k", "", 1, copyStatus(3))
+	const failed = 3
+	l.put(t, "k", "", 1, copyStatus(failed))
 	if got := l.nights(t); got != nil {
 		t.Errorf("got %q", got)
 	}

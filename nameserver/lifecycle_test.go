@@ -22,7 +22,7 @@ const day = 24 * time.Hour
 
 // oneServer is a volume with one name server.
 type oneServer struct {
-	cluster.Topology // the other methods are not called
+	cluster.Topology // nil, because the tests call none of its other methods
 	ns               *Server
 }
 
@@ -56,7 +56,8 @@ func newLifecycleSite(t *testing.T, versioning cluster.Versioning) *lifecycleSit
 	return l
 }
 
-// reopen starts the next owner of the name server. It makes no passes by itself.
+// reopen starts the next owner of the name server. Its lifecycle job does not run, so only the test
+// starts passes.
 func (l *lifecycleSite) reopen(t *testing.T) {
 	l.s = l.mustOpen(t, false)
 	l.s.opts.Lifecycle = lifecycleFor(l.s, l.clock)
@@ -76,7 +77,8 @@ func (l *lifecycleSite) setRules(t *testing.T, rules ...lifecycle.Rule) {
 	}
 }
 
-// put creates a version with a tag and a size.
+// put creates a version of size bytes. Unless tag is empty, the version has the tag "k" with that
+// value.
 func (l *lifecycleSite) put(t *testing.T, key, tag string, size int, attrs ...cluster.Attribute) cluster.Entry {
 	t.Helper()
 	if tag != "" {
@@ -92,6 +94,7 @@ func (l *lifecycleSite) put(t *testing.T, key, tag string, size int, attrs ...cl
 	return e
 }
 
+// pass applies the lifecycle rules once to all names.
 func (l *lifecycleSite) pass(t *testing.T) {
 	t.Helper()
 	if err := l.s.lifecyclePass(t.Context(), &lifecycleState{next: []byte{table.TagHead}}); err != nil {
@@ -111,6 +114,8 @@ func (l *lifecycleSite) list(t *testing.T) []cluster.Entry {
 
 func ptr[T any](v T) *T { return &v }
 
+// rule returns r as an enabled rule whose id is prefix. Unless r has a filter, it applies to the
+// keys with that prefix.
 func rule(prefix string, r lifecycle.Rule) lifecycle.Rule {
 	r.ID = prefix
 	r.Status = "Enabled"
@@ -131,8 +136,8 @@ type version struct {
 	locked   bool
 }
 
-// TestLifecycleRandom compares passes with a simple model: random rules, and random versions that
-// were made on random days.
+// TestLifecycleRandom applies random lifecycle rules to random versions of random ages. It compares
+// the result of each pass with a simple model.
 func TestLifecycleRandom(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
@@ -167,7 +172,9 @@ func TestLifecycleRandom(t *testing.T) {
 }
 
 func randomRules(r *rand.Rand) (rules []lifecycle.Rule) {
-	keepsNewest := r.IntN(2) == 0 // then current versions do not expire, which would add newer ones meanwhile
+	// Rules that keep the newest noncurrent versions are not mixed with rules that expire current
+	// versions. Such an expiry would add a newer noncurrent version during the pass.
+	keepsNewest := r.IntN(2) == 0
 	for i := range 1 + r.IntN(3) {
 		f := &lifecycle.Filter{Prefix: ptr([]string{"", "a", "a/1", "b"}[r.IntN(4)])}
 		if r.IntN(3) == 0 {
@@ -181,14 +188,15 @@ func randomRules(r *rand.Rand) (rules []lifecycle.Rule) {
 		if r.IntN(5) == 0 {
 			one.Status = "Disabled"
 		}
-		if r.IntN(2) == 0 {
+		switch {
+		case r.IntN(2) == 0:
 			one.NoncurrentExpiration = &lifecycle.NoncurrentExpiration{Days: ptr(1 + r.IntN(4))}
 			if keepsNewest {
 				one.NoncurrentExpiration.Newer = ptr(1 + r.IntN(4))
 			}
-		} else if keepsNewest {
+		case keepsNewest:
 			one.Expiration = &lifecycle.Expiration{ExpiredMarker: ptr(true)}
-		} else {
+		default:
 			one.Expiration = &lifecycle.Expiration{Days: ptr(1 + r.IntN(6))}
 		}
 		rules = append(rules, one)
@@ -196,6 +204,8 @@ func randomRules(r *rand.Rand) (rules []lifecycle.Rule) {
 	return rules
 }
 
+// randomPut advances the clock, and adds a random version or delete marker to the server and the
+// model.
 func (l *lifecycleSite) randomPut(t *testing.T, r *rand.Rand, model map[string][]version) {
 	t.Helper()
 	l.clock.Advance(time.Duration(r.Int64N(int64(4 * time.Hour))))
@@ -222,7 +232,8 @@ func (l *lifecycleSite) randomPut(t *testing.T, r *rand.Rand, model map[string][
 	model[key] = addVersion(model[key], v)
 }
 
-// addVersion puts a version before the others. A null version replaces another one.
+// addVersion returns versions with v as the newest one. If v is a null version, it replaces the
+// earlier null version.
 func addVersion(versions []version, v version) []version {
 	if v.null {
 		versions = slices.DeleteFunc(slices.Clone(versions), func(o version) bool { return o.null })
@@ -230,19 +241,35 @@ func addVersion(versions []version, v version) []version {
 	return slices.Insert(slices.Clone(versions), 0, v)
 }
 
-// survivors returns what a pass leaves of the versions of a key.
+// matchesFilter reports whether a version of key passes a filter that randomRules has made.
+func matchesFilter(f *lifecycle.Filter, key string, v version) bool {
+	if !strings.HasPrefix(key, *f.Prefix) {
+		return false
+	}
+	if f.Tags != nil && v.tag != f.Tags[0].Value {
+		return false
+	}
+	if f.GreaterThan == nil {
+		return true
+	}
+	return int64(v.size) > *f.GreaterThan && int64(v.size) < *f.LessThan
+}
+
+// survivors is the model of a lifecycle pass. It returns the versions that a key has afterwards,
+// newest first.
 func survivors(rules []lifecycle.Rule, key string, versions []version, versioning cluster.Versioning,
 	now time.Time) (left []version) {
-	// applies reports whether a rule with an action matches a version, after some days since a
-	// time.
+	// applies reports whether an enabled rule matches v, and has an action that is due. action says
+	// whether a rule has the action, and after how many days. The days count from since, and are
+	// rounded up to midnight.
 	applies := func(v version, since time.Time, action func(lifecycle.Rule) (days int, ok bool)) bool {
 		return slices.ContainsFunc(rules, func(r lifecycle.Rule) bool {
 			days, ok := action(r)
-			f := r.Filter
+			if !ok || r.Status != "Enabled" {
+				return false
+			}
 			midnight := since.Add(time.Duration(days) * day).Add(day - 1).Truncate(day)
-			return ok && r.Status == "Enabled" && strings.HasPrefix(key, *f.Prefix) &&
-				(f.GreaterThan == nil || int64(v.size) > *f.GreaterThan && int64(v.size) < *f.LessThan) &&
-				(f.Tags == nil || v.tag == f.Tags[0].Value) && !now.Before(midnight)
+			return matchesFilter(r.Filter, key, v) && !now.Before(midnight)
 		})
 	}
 	expires := func(r lifecycle.Rule) (int, bool) {
@@ -251,14 +278,19 @@ func survivors(rules []lifecycle.Rule, key string, versions []version, versionin
 		}
 		return *r.Expiration.Days, true
 	}
+
+	// A noncurrent version ages from the time at which its successor was made.
 	for i, v := range versions {
 		if i == 0 {
 			continue
 		}
 		old := applies(v, versions[i-1].modified, func(r lifecycle.Rule) (int, bool) {
 			e := r.NoncurrentExpiration
-			if e == nil || e.Newer != nil && len(left) < *e.Newer {
+			if e == nil {
 				return 0, false
+			}
+			if e.Newer != nil && len(left) < *e.Newer {
+				return 0, false // v is among the newest versions, which the rule keeps
 			}
 			return *e.Days, true
 		})
@@ -269,13 +301,17 @@ func survivors(rules []lifecycle.Rule, key string, versions []version, versionin
 	if len(versions) == 0 {
 		return nil
 	}
+
+	// A current delete marker is removed only if it is the key's only version. A current object
+	// that expires gets a delete marker, or is removed if the bucket has no versioning.
 	current := versions[0]
 	switch {
 	case current.marker:
 		cleaned := applies(current, now.Add(-day), func(r lifecycle.Rule) (int, bool) {
 			return 0, r.Expiration != nil && r.Expiration.ExpiredMarker != nil
 		})
-		if len(versions) == 1 && (cleaned || applies(current, current.modified, expires)) {
+		due := cleaned || applies(current, current.modified, expires)
+		if len(versions) == 1 && due {
 			return nil
 		}
 	case applies(current, current.modified, expires):
@@ -300,7 +336,8 @@ func (l *lifecycleSite) compare(t *testing.T, model map[string][]version, rules 
 	for key, want := range model {
 		got := found[key]
 		same := slices.EqualFunc(got, want, func(a, b version) bool {
-			return a.marker == b.marker && a.null == b.null && (a.id == b.id || b.id.IsZero())
+			sameID := a.id == b.id || b.id.IsZero() // the model has no id yet for a new delete marker
+			return sameID && a.marker == b.marker && a.null == b.null
 		})
 		if !same {
 			t.Errorf("key %s at %v, rules %+v:\ngot  %+v\nwant %+v", key, l.clock.Now(), rules, got, want)
@@ -316,8 +353,8 @@ func (l *lifecycleSite) compare(t *testing.T, model map[string][]version, rules 
 	}
 }
 
-// TestLifecycleOfLargeKey checks that a pass continues in the middle of a key with many versions,
-// and counts the newest ones once.
+// TestLifecycleOfLargeKey has a key with more versions than one step of a pass reads. The rule
+// keeps the three newest noncurrent versions, and the next step must not keep three more.
 func TestLifecycleOfLargeKey(t *testing.T) {
 	t.Parallel()
 	l := newLifecycleSite(t, cluster.VersioningEnabled)
@@ -368,8 +405,8 @@ func TestLifecycleUploads(t *testing.T) {
 	}
 }
 
-// TestLifecycleDecidesAgain changes names between the step that finds them and the transaction that
-// would remove them.
+// TestLifecycleDecidesAgain checks that a pass spares the versions that a client replaces, retags
+// or locks after the pass has found them due.
 func TestLifecycleDecidesAgain(t *testing.T) {
 	t.Parallel()
 	l := newLifecycleSite(t, cluster.VersioningEnabled)
@@ -420,8 +457,8 @@ func TestLifecycleDecidesAgain(t *testing.T) {
 	}
 }
 
-// TestLifecycleContinues checks that a pass goes on after a crash, and that it does not begin again
-// on the same day.
+// TestLifecycleContinues checks that a pass goes on from its saved position after a crash. At its
+// end it must record that the day is done, so that it does not begin again on the same day.
 func TestLifecycleContinues(t *testing.T) {
 	t.Parallel()
 	l := newLifecycleSite(t, cluster.Unversioned)
@@ -451,8 +488,8 @@ func TestLifecycleContinues(t *testing.T) {
 	}
 }
 
-// TestLifecycleOfManyBuckets checks that a pass that was interrupted between the uploads of a
-// bucket also reads the names of the next one.
+// TestLifecycleOfManyBuckets continues a pass that was interrupted among the uploads of the first
+// bucket. The pass must read the names of the second bucket, but not those of the first one again.
 func TestLifecycleOfManyBuckets(t *testing.T) {
 	t.Parallel()
 	l := newLifecycleSite(t, cluster.Unversioned)

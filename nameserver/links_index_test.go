@@ -20,9 +20,10 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// stepIndex does the next step of building the link index, which reads some rows. If the index is
-// complete, it resets the index first. At the end it compares the index with the names. The
-// server's own goroutine does not notice this, so other requests run between the steps.
+// stepIndex does one step of building the link index, which reads the given number of rows. If the
+// index is complete, it starts a new build first. After the last step, it compares the index with
+// the names. It does not wake the server's own index job, so the test can send requests between the
+// steps.
 func stepIndex(s *Server, rows int) error {
 	s.indexer.pass <- struct{}{}
 	s.indexer.rows = rows
@@ -44,8 +45,9 @@ func stepIndex(s *Server, rows int) error {
 	return err
 }
 
-// TestIndexWhileNamesMove sends random requests between the steps of building the link index. They
-// move references over the place that the builder has reached, in both directions.
+// TestIndexWhileNamesMove sends random requests between the steps of building the link index. The
+// requests move references from the rows that the builder has read to those that it has not, and
+// back. The index must be right at the end.
 func TestIndexWhileNamesMove(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
@@ -92,8 +94,9 @@ func removeIndex(t testing.TB, s *Server) {
 	}
 }
 
-// TestIndexAfterUpgrade opens a store without a link index, and one to which an earlier version has
-// added a name since. Check, at the end of the test, compares the index with the names.
+// TestIndexAfterUpgrade checks that a server builds the link index if the store has none, or if a
+// release without the index has added names meanwhile. Check, at the end of the test, compares the
+// index with the names.
 func TestIndexAfterUpgrade(t *testing.T) {
 	t.Parallel()
 	st := newSite(memfs.New())
@@ -115,7 +118,8 @@ func TestIndexAfterUpgrade(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// Generation 3 is of the earlier version: it removes an entry here instead of not adding it.
+	// Pretend that generation 3 belongs to an earlier release, which has added a name without an
+	// index entry. To do so, remove an entry, and reset the index to generation 2.
 	s = st.mustOpen(t, true)
 	err = s.store.Update(ctxb, func(tx *store.Tx) error {
 		tx.Delete(table.LinkKey(links[1]))
@@ -141,8 +145,8 @@ func TestIndexAfterUpgrade(t *testing.T) {
 	}
 }
 
-// TestIndexDamagedName checks that no object counts as an orphan when the index is built and a
-// value cannot be read. Such a value may refer to any object.
+// TestIndexDamagedName checks that no object counts as an orphan if the build of the link index has
+// met a damaged name. That name may refer to any object.
 func TestIndexDamagedName(t *testing.T) {
 	t.Parallel()
 	st := newSite(memfs.New())
@@ -215,7 +219,8 @@ func TestIndexRemovesEntries(t *testing.T) {
 	want(0)
 }
 
-// TestLinkCosts checks that calls about objects do not read more when there are more names.
+// TestLinkCosts checks that UnknownLinks, ListLinks and FindLinks read no more entries of the store
+// with 3000 names than with 300.
 func TestLinkCosts(t *testing.T) {
 	t.Parallel()
 	st := newSite(memfs.New())
@@ -238,7 +243,7 @@ func TestLinkCosts(t *testing.T) {
 				return err
 			},
 		} {
-			// Work in the background visits entries too, so the cheapest of some calls counts.
+			// Background jobs add to the store's counter too, so take the lowest of five counts.
 			for range 5 {
 				before := s.Stats().Store.Steps
 				if err := call(); err != nil {
@@ -269,14 +274,17 @@ func TestLinkCosts(t *testing.T) {
 	}
 }
 
-// BenchmarkBuildLinks builds the link index of a server whose names are in no relation to the times
-// of their objects. That is the worst case, because then each checkpoint changes most of the index.
+// BenchmarkBuildLinks builds the link index of a server whose object ids are in random order
+// relative to their names. That is the worst case, because each checkpoint then changes most of the
+// index.
 func BenchmarkBuildLinks(b *testing.B) {
 	for _, n := range []int{300_000, 1_000_000, 3_000_000} {
 		b.Run(fmt.Sprintf("names=%d", n), func(b *testing.B) {
 			fs, counters := fsbackend.Count(memfs.New())
 			st := newSite(fs)
-			st.opts.LogBytes, st.opts.SegmentBytes = 0, 0 // the defaults
+			// Use the default sizes of the log.
+			st.opts.LogBytes = 0
+			st.opts.SegmentBytes = 0
 			s, err := st.open(ctxb, false)
 			if err != nil {
 				b.Fatal(err)

@@ -10,7 +10,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestLinksOfDeletedParts deletes the versions of a key one by one, and collects no garbage.
+// TestLinksOfDeletedParts deletes the multipart versions of a key one by one. A cut must not list
+// the links of a deleted version, even if the collector has not removed its part table yet.
 func TestLinksOfDeletedParts(t *testing.T) {
 	t.Parallel()
 	st := newSite(memfs.New())

@@ -22,7 +22,7 @@ type driver struct {
 	st     *site
 	r      *rand.Rand
 	bucket cluster.BucketID
-	count  int
+	count  int // number of requests so far
 }
 
 // request sends the next request to the server, and applies it to the model.
@@ -36,8 +36,8 @@ func (d *driver) request(t *testing.T, s *Server, model *clustertest.Names) {
 	next.apply(model, v)
 }
 
-// step is one request. do sends it to the server. apply changes the model in the same way. v is the
-// version that do has returned, or newestEver if that is unknown.
+// step is one request. do sends it to the server, and apply changes the model in the same way.
+// apply gets the version that do has returned, or newestEver if do has failed.
 type step struct {
 	name  string
 	do    func(s *Server) (v cluster.VersionID, err error)
@@ -45,15 +45,20 @@ type step struct {
 }
 
 var (
-	ctxb       = context.Background()
+	ctxb = context.Background()
+
+	// newestEver stands for the unknown id of a version whose write has failed, but may have
+	// happened. It sorts after all real ids.
 	newestEver = cluster.VersionID{Generation: 1<<64 - 1}
 )
 
+// next chooses a random request. m is the model of the bucket's present state.
 func (d *driver) next(m *clustertest.Names) step {
 	d.count++
 	key := fmt.Sprintf("dir%d/k\x00%d", d.r.IntN(2), d.r.IntN(4))
 	versioning := cluster.Versioning(d.r.IntN(3))
 	etag := fmt.Sprintf("etag-%d", d.count)
+	changesNoName := func(*clustertest.Names, cluster.VersionID) {}
 	switch n := d.r.IntN(28); {
 	case n < 8:
 		return d.put(key, etag, versioning)
@@ -69,38 +74,37 @@ func (d *driver) next(m *clustertest.Names) step {
 		rows := 1 + d.r.IntN(9)
 		return step{"index", func(s *Server) (v cluster.VersionID, err error) {
 			return v, stepIndex(s, rows)
-		}, func(*clustertest.Names, cluster.VersionID) {}}
-	case n >= 25:
-		return step{"move", func(s *Server) (v cluster.VersionID, err error) { return v, d.move(s) },
-			func(*clustertest.Names, cluster.VersionID) {}}
-	case n == 23:
+		}, changesNoName}
+	case n < 24:
 		return step{"drop", func(s *Server) (v cluster.VersionID, err error) {
 			l, err := d.guard(s, key)
 			if err == nil {
 				err = s.DropGuard(ctxb, []cluster.Link{l})
 			}
 			return v, err
-		}, func(*clustertest.Names, cluster.VersionID) {}}
+		}, changesNoName}
+	case n < 25:
+		return step{"collect", func(s *Server) (v cluster.VersionID, err error) {
+			d.st.clock.Advance(time.Second)
+			return v, s.CollectNow(ctxb)
+		}, changesNoName}
 	}
-	return step{"collect", func(s *Server) (v cluster.VersionID, err error) {
-		d.st.clock.Advance(time.Second)
-		return v, s.CollectNow(ctxb)
-	}, func(*clustertest.Names, cluster.VersionID) {}}
+	return step{"move", func(s *Server) (v cluster.VersionID, err error) { return v, d.move(s) }, changesNoName}
 }
 
-// move gives a random object to another object server, as when a server is removed.
+// move replaces the link of a random object by a new one, as the removal of an object server does.
 func (d *driver) move(s *Server) error {
 	from := cluster.NewServiceID(cluster.TypeObject, uint64(1+d.r.IntN(2)))
 	all, err := s.ListLinks(ctxb, from, cluster.ObjectID{}, cluster.ObjectID{0xff})
-	if fault.KindOf(err) == fault.Unavailable || err == nil && len(all.Objects) == 0 { // the index is being built
-		return nil
+	if fault.KindOf(err) == fault.Unavailable {
+		return nil // the link index is being built
 	}
-	if err != nil {
+	if err != nil || len(all.Objects) == 0 {
 		return err
 	}
 	id := all.Objects[d.r.IntN(len(all.Objects))]
 	names, err := s.FindLinks(ctxb, from, []cluster.ObjectID{id})
-	if err != nil || len(names) == 0 { // garbage
+	if err != nil || len(names) == 0 { // an object without a name is garbage, and need not move
 		return err
 	}
 	l, err := d.guard(s, names[0].Key)
@@ -109,7 +113,7 @@ func (d *driver) move(s *Server) error {
 	}
 	err = s.ReplaceLink(ctxb, cluster.ReplaceLinkRequest{Bucket: d.bucket, Key: names[0].Key,
 		Version: names[0].Version, Old: cluster.Link{Server: from, Object: id}, New: l})
-	if fault.KindOf(err) == fault.NotFound { // it was garbage, which the collector has just removed
+	if fault.KindOf(err) == fault.NotFound { // the object was garbage, and the collector has just removed it
 		return nil
 	}
 	return err
@@ -176,24 +180,25 @@ func (d *driver) deleteVersion(m *clustertest.Names) step {
 
 func (d *driver) update(m *clustertest.Names, key string) step {
 	cur, ok := m.Find(key, cluster.VersionID{}, false)
+	exists := ok && !cur.DeleteMarker
 	r := cluster.UpdateEntryRequest{LookupRequest: cluster.LookupRequest{Bucket: d.bucket, Key: key},
 		Set: []cluster.Attribute{{ID: cluster.AttrTags, Value: []byte(fmt.Sprint(d.count))}}, Notes: testNotes}
 	return step{"update", func(s *Server) (v cluster.VersionID, err error) {
 		_, err = s.UpdateEntry(ctxb, r)
-		if (!ok || cur.DeleteMarker) && errors.Is(err, fault.NotFound) {
+		if !exists && errors.Is(err, fault.NotFound) {
 			err = nil
 		}
 		return v, err
 	}, func(m *clustertest.Names, _ cluster.VersionID) {
-		if ok && !cur.DeleteMarker {
+		if exists {
 			cur.Attrs = r.Set
 			m.Replace(cur)
 		}
 	}}
 }
 
-// multipart uploads three parts with 1 to 3 pieces, one of them twice. Then it completes the upload
-// with two of them, or aborts it.
+// multipart returns a step that uploads three parts, and the first of them twice. Each part has 1
+// to 3 pieces. Then the step completes the upload with parts 1 and 3, or aborts it.
 func (d *driver) multipart(key, etag string, versioning cluster.Versioning, abort bool) step {
 	id := cluster.NewUploadID()
 	parts := make([]cluster.Part, 4)
@@ -236,8 +241,9 @@ func (d *driver) multipart(key, etag string, versioning cluster.Versioning, abor
 	}}
 }
 
-// dump formats entries for comparison. It leaves out the ids of versions, because the order shows
-// them, and the links, which linksOf returns.
+// dump formats entries, so that tests can compare them as text. It leaves out the ids of versions,
+// for which the order of the entries stands in. It also leaves out the links, which tests check
+// with linksOf.
 func dump(t testing.TB, entries []cluster.Entry) string {
 	t.Helper()
 	var b strings.Builder
@@ -249,7 +255,7 @@ func dump(t testing.TB, entries []cluster.Entry) string {
 	return b.String()
 }
 
-// read returns all versions in a bucket. It looks up each of them.
+// read returns all versions in a bucket. It looks up each one, because a listing lacks some fields.
 func read(t testing.TB, s *Server, bucket cluster.BucketID) []cluster.Entry {
 	t.Helper()
 	page, err := s.ListVersions(ctxb, cluster.ListVersionsRequest{Bucket: bucket, Limit: 10000})
@@ -323,11 +329,13 @@ func TestModel(t *testing.T) {
 				t.Fatal(err)
 			}
 		case n > 20:
-			continue
+			continue // most steps skip the costly comparison
 		}
 		got := read(t, s, d.bucket)
-		if g, w := dump(t, got), dump(t, modelEntries(model)); g != w {
-			t.Fatalf("after step %d, %s:\ngot\n%swant\n%s", i, next.name, g, w)
+		gotText := dump(t, got)
+		wantText := dump(t, modelEntries(model))
+		if gotText != wantText {
+			t.Fatalf("after step %d, %s:\ngot\n%swant\n%s", i, next.name, gotText, wantText)
 		}
 		checkChanges(t, s, got)
 		for j, e := range modelEntries(model) {
@@ -336,19 +344,19 @@ func TestModel(t *testing.T) {
 			}
 		}
 	}
-	// At the end exactly the objects with a name exist.
+	// After a garbage collection, all objects with a name must exist, and no others.
 	st.clock.Advance(2 * time.Hour)
 	if err := s.CollectNow(ctxb); err != nil {
 		t.Fatal(err)
 	}
-	held := linksOf(t, s, d.bucket, read(t, s, d.bucket))
-	for _, l := range held {
+	named := linksOf(t, s, d.bucket, read(t, s, d.bucket))
+	for _, l := range named {
 		if !st.links.Has(l) {
 			t.Errorf("object %s has a name and was deleted", l.Object)
 		}
 	}
-	if got := st.links.Len(); got != len(held) {
-		t.Errorf("%d objects are left, %d have names", got, len(held))
+	if got := st.links.Len(); got != len(named) {
+		t.Errorf("%d objects are left, %d have names", got, len(named))
 	}
 	if s.Stats().Spared > 0 {
 		t.Errorf("%d queued objects were in use", s.Stats().Spared)

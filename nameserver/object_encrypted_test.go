@@ -11,9 +11,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestEncryptedSizes: the links of encrypted objects and parts have the sizes of what is stored, so
-// that fsck finds no difference. A part keeps its size when it moves to a part table or to another
-// object server.
+// TestEncryptedSizes checks that EachLink reports the stored size of an encrypted object or part,
+// and not the size of its plaintext. Otherwise fsck would find a mismatch. The size must stay the
+// same when the upload is completed, and when the part moves to another object server.
 func TestEncryptedSizes(t *testing.T) {
 	t.Parallel()
 	s := newSite(memfs.New()).mustOpen(t, false)

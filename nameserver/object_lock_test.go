@@ -29,13 +29,16 @@ func TestObjectLock(t *testing.T) {
 	hold := func(on bool) cluster.Attribute {
 		return cluster.Attribute{ID: cluster.AttrLegalHold, Value: cluster.EncodeLegalHold(on)}
 	}
+	const ok = fault.Other // as the wanted kind of error, it says that the call must succeed
 	want := func(what string, err error, kind fault.Kind) {
 		t.Helper()
-		if kind == fault.Other && err != nil || kind != fault.Other && fault.KindOf(err) != kind {
+		if kind == ok && err != nil {
+			t.Errorf("%s: got %v, want no error", what, err)
+		}
+		if kind != ok && fault.KindOf(err) != kind {
 			t.Errorf("%s: got %v, want kind %v", what, err, kind)
 		}
 	}
-	const ok = fault.Other
 	update := func(what string, e cluster.Entry, bypass bool, kind fault.Kind, set ...cluster.Attribute) {
 		t.Helper()
 		version := cluster.LookupRequest{Bucket: 1, Key: "k", Version: e.Version, Bypass: bypass}
@@ -59,7 +62,8 @@ func TestObjectLock(t *testing.T) {
 	remove("compliance", complied, true, fault.Denied)
 	remove("legal hold", held, true, fault.Denied)
 
-	// A deletion without a version adds a delete marker. That is not protected.
+	// Locks do not prevent a deletion without a version id, because that only adds a delete marker.
+	// The marker itself is not locked.
 	d, err := srv.DeleteEntry(ctx, cluster.DeleteEntryRequest{Versioning: cluster.VersioningEnabled, Modified: now,
 		LookupRequest: cluster.LookupRequest{Bucket: 1, Key: "k"}})
 	want("add a delete marker", err, ok)

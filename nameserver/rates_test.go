@@ -15,6 +15,8 @@ func TestRates(t *testing.T) {
 	t.Parallel()
 	st := newSite(memfs.New())
 	s := st.mustOpen(t, false)
+	// take asks for the amount want from the budget named of. The server must grant got, and tell
+	// the caller to wait for wait.
 	take := func(of string, rate, want, got float64, wait time.Duration) {
 		t.Helper()
 		g, err := s.TakeRates(ctxb, []cluster.RateClaim{{Of: of, Rate: rate, Want: want}})
@@ -28,13 +30,14 @@ func TestRates(t *testing.T) {
 	st.clock.Advance(500 * time.Millisecond)
 	take("a", 10, 10, 5, 500*time.Millisecond)
 	st.clock.Advance(time.Hour)
-	take("a", 10, 100, 10, time.Second) // no more than a second's worth
+	take("a", 10, 100, 10, time.Second) // a budget saves up at most one second of its rate
 	take("slow", 0.1, 1, 1, 0)
 	take("slow", 0.1, 1, 0, 10*time.Second)
 	st.clock.Advance(10 * time.Second)
 	take("slow", 0.1, 1, 1, 0)
-	take("a", 2, 5, 2, time.Second) // with another rate
-	// Less than the smallest useful part stays in the budget.
+	take("a", 2, 5, 2, time.Second) // a claim can change the rate of a budget
+
+	// If the budget has less than the claim's Least, it grants nothing, and keeps what it has.
 	least := func(got float64, wait time.Duration) {
 		t.Helper()
 		g, err := s.TakeRates(ctxb, []cluster.RateClaim{{Of: "slow", Rate: 0.1, Want: 2, Least: 1}})

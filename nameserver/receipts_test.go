@@ -31,10 +31,12 @@ import (
 type farVolume struct {
 	*volume
 	gateway *discovery.Topology
-	ctx     context.Context // of a request that is held
-	// accident happens to the next change. send delivers it.
+	ctx     context.Context // of a request that may wait for a minute while its service moves
+
+	// accident is called instead of delivering the next change, whose caller then sees a broken
+	// connection. It may deliver the change by calling send, at once or later.
 	accident func(send func() error)
-	old      bool // the name servers know no tickets
+	old      bool // the name servers are of a release without tickets
 }
 
 // line is a connection to one process of a name server.
@@ -44,6 +46,7 @@ type line struct {
 	owner *fake.Owner
 }
 
+// notExecuted is the error of a call that has certainly not reached its server.
 type notExecuted struct{ error }
 
 func (e notExecuted) Unwrap() error   { return e.error }
@@ -53,7 +56,8 @@ func (l line) Call(ctx context.Context, op uint16, request, reply []byte) ([]byt
 	if l.owner.Lost() {
 		return nil, notExecuted{fault.Unavailable}
 	}
-	if l.v.old && (op > 0x8000 || wire.OpName(op) == "SETTLE") {
+	needsTickets := op > 0x8000 || wire.OpName(op) == "SETTLE" // the highest bit says that a call has a ticket
+	if l.v.old && needsTickets {
 		return nil, fault.NotSupported
 	}
 	if accident := l.v.accident; accident != nil && !wire.Idempotent(op, request) {
@@ -86,6 +90,8 @@ func newFarVolume(t *testing.T, names int) *farVolume {
 	return v
 }
 
+// publish writes the claim and the address of a server's present owner, so that the gateway finds
+// it.
 func (v *farVolume) publish(id cluster.ServiceID) {
 	dir := discovery.ServiceDir(id)
 	g := v.owners[id].Gen
@@ -96,17 +102,20 @@ func (v *farVolume) publish(id cluster.ServiceID) {
 		discovery.Owner{Service: id, Host: 1, Generation: cluster.Generation(g), Addresses: []string{"line"}}))
 }
 
+// replace kills a server, and starts its successor.
 func (v *farVolume) replace(id cluster.ServiceID) {
 	v.kill(id)
 	v.start(id)
 	v.publish(id)
 }
 
-// dumpOf returns the entries of a server that changes of clients make.
+// dumpOf returns the entries of a server that clients can change: buckets, versions, records and
+// uploads, but no receipts.
 func dumpOf(t *testing.T, s *Server) (all []string) {
 	t.Helper()
 	for k, value := range contents(t, s) {
-		if bytes.IndexByte([]byte("boruv"), k[0]) >= 0 && !bytes.HasPrefix([]byte(k), table.ReceiptRecords) {
+		ofClients := bytes.IndexByte([]byte("boruv"), k[0]) >= 0 // the tags of these tables
+		if ofClients && !bytes.HasPrefix([]byte(k), table.ReceiptRecords) {
 			all = append(all, fmt.Sprintf("%q %x", k, value))
 		}
 	}
@@ -114,17 +123,19 @@ func dumpOf(t *testing.T, s *Server) (all []string) {
 	return all
 }
 
-// changeCase is a change that must happen once. undo is what another client does after it, so that
-// the key does not tell whether it has happened.
+// changeCase is a change that must happen exactly once. undo is a later change by another client.
+// After undo, the server's data does not show whether the first change has happened.
 type changeCase struct {
 	do   func(ctx context.Context, ns cluster.NameServer) (any, error)
 	undo func(ns cluster.NameServer) error
 }
 
-// changeCases prepares all changes that can have a ticket.
+// changeCases returns a case for each kind of change that can have a ticket. It creates the names,
+// guards and uploads that these changes need.
 func changeCases(v *farVolume) map[string]changeCase {
 	const bucket, key = 7, "k"
-	s, now := v.servers[v.ids[0]], v.clock.Now()
+	s := v.servers[v.ids[0]]
+	now := v.clock.Now()
 	guarded := func() cluster.Link {
 		l := cluster.Link{Server: v.links.Make(1).Server, Object: cluster.ObjectID{byte(s.guards.len() + 1), 1}}
 		must.Succeed(v.t, s.Guard(ctxb, cluster.Guard{Bucket: bucket, Key: key, Content: l, Timeout: time.Hour}))
@@ -158,24 +169,27 @@ func changeCases(v *farVolume) map[string]changeCase {
 	abort := func(id cluster.UploadID) func(cluster.NameServer) error {
 		return func(ns cluster.NameServer) error { return ns.AbortUpload(ctxb, bucket, key, id) }
 	}
-	named := func(e cluster.Entry, err error) (any, error) {
-		e.Table = (cluster.ObjectID{})
-		if e.Content.Embedded() { // a receipt does not have these
+	// withoutIDs clears the ids of part tables and of embedded bytes, which a receipt does not
+	// have.
+	withoutIDs := func(e cluster.Entry, err error) (any, error) {
+		e.Table = cluster.ObjectID{}
+		if e.Content.Embedded() {
 			e.Content = cluster.Link{}
 		}
 		return e, err
 	}
 	type server = cluster.NameServer
-	late := create // a replica that goes behind the current version, with an id that the server chooses
+	// late creates a replica that is older than the current version. The server chooses its id.
+	late := create
 	late.Entry = replicaAt("late", now.Add(-time.Hour), replicaorder.Position{Time: now.Add(-time.Hour)})
 	return map[string]changeCase{
 		"replica": {func(ctx context.Context, ns server) (any, error) { return ns.CreateEntry(ctx, late) }, overwrite},
 		"create":  {func(ctx context.Context, ns server) (any, error) { return ns.CreateEntry(ctx, whole) }, overwrite},
 		"embed": {func(ctx context.Context, ns server) (any, error) {
-			return named(ns.CreateEmbedded(ctx, create, []byte("x")))
+			return withoutIDs(ns.CreateEmbedded(ctx, create, []byte("x")))
 		}, overwrite},
 		"parts": {func(ctx context.Context, ns server) (any, error) {
-			return named(ns.CreateFromParts(ctx, create, parts))
+			return withoutIDs(ns.CreateFromParts(ctx, create, parts))
 		}, overwrite},
 		"update": {func(ctx context.Context, ns server) (any, error) {
 			return ns.UpdateEntry(ctx, cluster.UpdateEntryRequest{LookupRequest: name,
@@ -216,13 +230,14 @@ func changeCases(v *farVolume) map[string]changeCase {
 	}
 }
 
-// TestChangesHappenOnce loses the reply to each kind of change, or delays the request. Its caller
-// must get the usual result, and the change must not happen again after another client has undone
-// it.
+// TestChangesHappenOnce loses the reply to each kind of change, or delays its request. The caller
+// must get the same result as without the fault. The change must not happen a second time, even
+// after another client has undone it.
 func TestChangesHappenOnce(t *testing.T) {
 	t.Parallel()
 	var names []string
 	usual := map[string]any{}
+	// run calls f with a new volume, and with the case of the given name.
 	run := func(name string, f func(*testing.T, *farVolume, changeCase, cluster.NameServer)) {
 		synctest.Test(t, func(t *testing.T) {
 			v := newFarVolume(t, 1)
@@ -237,13 +252,16 @@ func TestChangesHappenOnce(t *testing.T) {
 			f(t, v, cases[name], ns)
 		})
 	}
+	// This first run only collects the names of the cases.
 	run("", func(*testing.T, *farVolume, changeCase, cluster.NameServer) {})
 	for _, name := range names {
+		// Without a fault, learn the usual result.
 		run(name, func(_ *testing.T, v *farVolume, c changeCase, ns cluster.NameServer) {
 			var err error
 			usual[name], err = c.do(v.ctx, ns)
 			must.Succeed(t, err)
 		})
+		// The server makes the change, and dies before it replies.
 		run(name, func(t *testing.T, v *farVolume, c changeCase, ns cluster.NameServer) {
 			var want []string
 			v.accident = func(send func() error) {
@@ -261,6 +279,7 @@ func TestChangesHappenOnce(t *testing.T) {
 				t.Errorf("%s happened again:\n%q\nwant\n%q", name, got, want)
 			}
 		})
+		// The first try arrives only after the retry has succeeded.
 		run(name, func(t *testing.T, v *farVolume, c changeCase, ns cluster.NameServer) {
 			var late func() error
 			v.accident = func(send func() error) { late = send }
@@ -276,8 +295,9 @@ func TestChangesHappenOnce(t *testing.T) {
 	}
 }
 
-// TestLateTryAfterRefusal delays a conditional write whose repetition is refused. The client was
-// told that it has not happened, so it must not happen when its condition holds later.
+// TestLateTryAfterRefusal delays the first try of a conditional write, and lets the retry fail its
+// condition. The client was told that the write has not happened. So the first try must be refused
+// when it arrives, although the condition holds by then.
 func TestLateTryAfterRefusal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -299,8 +319,9 @@ func TestLateTryAfterRefusal(t *testing.T) {
 	})
 }
 
-// TestSupersededServer sends changes to a name server that learns of its successor only then. Its
-// fault.Stale must not pass for an answer.
+// TestSupersededServer sends changes to a name server that has lost its lease without knowing it.
+// Callers must get fault.Unavailable. They would take fault.Stale for a final answer, such as a
+// wrong epoch.
 func TestSupersededServer(t *testing.T) {
 	t.Parallel()
 	v := newVolume(t, 1)
@@ -321,7 +342,8 @@ func TestSupersededServer(t *testing.T) {
 	v.kill(id)
 }
 
-// TestPartnerSettles kills the primary of some records for good, before or after a change.
+// TestPartnerSettles kills the primary of some records for good, just before or after it makes a
+// change. With the partner's help, the change must happen exactly once.
 func TestPartnerSettles(t *testing.T) {
 	t.Parallel()
 	for _, arrives := range []bool{false, true} {
@@ -366,7 +388,8 @@ func TestOlderServerGetsNoTickets(t *testing.T) {
 	})
 }
 
-// TestReceiptsGoAway checks that receipts are few, stay long enough, and are not backed up.
+// TestReceiptsGoAway checks that receipts do not pile up, that backups leave them out, and that
+// they are removed after cluster.ReceiptsLast, but not earlier.
 func TestReceiptsGoAway(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -414,7 +437,8 @@ func TestReceiptsGoAway(t *testing.T) {
 	})
 }
 
-// TestEarlySweep repeats a sweep early, as the job does when another shelf has failed.
+// TestEarlySweep checks that a sweep which comes early removes no receipt before its time. The job
+// repeats a sweep early if the sweep of another range of receipts has failed.
 func TestEarlySweep(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

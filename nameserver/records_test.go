@@ -35,7 +35,7 @@ type volume struct {
 	servers  map[cluster.ServiceID]*Server
 	owners   map[cluster.ServiceID]*fake.Owner
 
-	garbageDelay time.Duration // of the servers that start from now on
+	garbageDelay time.Duration // applies to the servers that are started after it was set
 }
 
 const testFailoverTimeout = 200 * time.Millisecond
@@ -117,9 +117,10 @@ func (v *volume) settle() {
 	v.t.Fatal("the records are not on two name servers")
 }
 
-// rest is settle for a test in simulated time that goes on to kill a server. A server that has just
-// started believes in its stored role until it has heard from its partner. And in real time a busy
-// machine can end a term between the last look and the kill.
+// rest waits until all records are on two name servers, and all goroutines are idle. Tests call it
+// before they kill a server. settle is not enough for that: a server that has just started reports
+// its stored role until it has heard from its partner. rest needs a synctest bubble, because in
+// real time a busy machine can end a term between the last poll and the kill.
 func (v *volume) rest() {
 	v.t.Helper()
 	time.Sleep(2 * testFailoverTimeout)
@@ -134,13 +135,14 @@ func (v *volume) home(i int) cluster.NameServer {
 	return all[i]
 }
 
-// TestConformanceReplicated runs the contract of a name server when two name servers keep its
-// records, also after the server was down for a while.
+// TestConformanceReplicated runs the conformance tests on a name server whose records are also on
+// its partner. One run first restarts the server after an outage.
 func TestConformanceReplicated(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "runs the contract a second time")
 	for _, restarted := range []bool{false, true} {
-		if !longtest.On(t) && !restarted { // the other one does all of this, and more
+		// A quick run has only the case with the restart, which covers the other case too.
+		if !longtest.On(t) && !restarted {
 			continue
 		}
 		t.Run(fmt.Sprintf("restarted %t", restarted), func(t *testing.T) {
@@ -160,8 +162,8 @@ func TestConformanceReplicated(t *testing.T) {
 }
 
 // TestOneDown checks that records can be read, listed and changed while any one name server is
-// down. None is lost when the directory of that server is lost for good and an old backup is
-// restored.
+// down. No record may be lost even if that server's directory is destroyed, and restored from an
+// old backup.
 func TestOneDown(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, oneDown)
@@ -195,7 +197,7 @@ func oneDown(t *testing.T) {
 				{Name: "/u/all", Value: []byte(name), Expect: cluster.AnyEpoch}}))
 		}
 		v.compare(created)
-		if i == 0 { // lose its directory
+		if i == 0 { // the first server also loses its directory
 			v.destroy(id)
 			v.restore(id, backup.Bytes())
 		}
@@ -206,7 +208,7 @@ func oneDown(t *testing.T) {
 	v.compare(created)
 }
 
-// compare compares all buckets and users with the ones that were created.
+// compare checks that the volume has exactly the buckets in created, and one user for each.
 func (v *volume) compare(created map[string]cluster.BucketID) {
 	v.t.Helper()
 	found := 0
@@ -229,6 +231,7 @@ func (v *volume) compare(created map[string]cluster.BucketID) {
 	}
 }
 
+// destroy removes all files of a name server.
 func (v *volume) destroy(id cluster.ServiceID) {
 	v.t.Helper()
 	list, err := v.fs.List(discovery.ServiceDir(id))
@@ -238,6 +241,7 @@ func (v *volume) destroy(id cluster.ServiceID) {
 	}
 }
 
+// remove removes a file, or a directory with its content.
 func (v *volume) remove(name string) {
 	v.t.Helper()
 	if list, err := v.fs.List(name); err == nil {
@@ -265,7 +269,8 @@ func TestUpgradeWithoutPartners(t *testing.T) {
 func upgradeWithoutPartners(t *testing.T) {
 	ctx := t.Context()
 	v := newVolume(t, 3)
-	for _, id := range v.ids { // create new data without partners
+	// Replace the data of each server by data that was written without a partner.
+	for _, id := range v.ids {
 		v.kill(id)
 		v.destroy(id)
 		o := v.options(id)
@@ -304,8 +309,8 @@ func (v *volume) removeTerms() {
 	}
 }
 
-// TestRestoreBoth restores both name servers that kept some records from backups. Then the records
-// of the home are used.
+// TestRestoreBoth restores both name servers of a pair from backups. The records must then be those
+// in the backup of their home server.
 func TestRestoreBoth(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, restoreBoth)

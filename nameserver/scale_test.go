@@ -20,8 +20,8 @@ import (
 // its allocations. So the results do not depend on the speed of the machine. integration/bench
 // measures times.
 
-// largeServer is a server with many names. All of them are in the tree, and the cache is too small
-// for them.
+// largeServer is a server with many names. All names are in the tree on disk, and the cache is too
+// small to hold them.
 type largeServer struct {
 	*Server
 	t     *testing.T
@@ -41,7 +41,8 @@ func newLargeServer(t *testing.T) *largeServer {
 	o.LogBytes = 64 << 20
 	o.SegmentBytes = 16 << 20
 	o.CacheBytes = 256 << 10
-	o.GarbageDelay = time.Minute // then garbage is looked for every few seconds only
+	// With a delay, the collector polls only every few seconds, and adds little to the counts.
+	o.GarbageDelay = time.Minute
 	c.Server = c.st.mustOpen(t, false)
 	return c
 }
@@ -69,15 +70,16 @@ func (c *largeServer) cost(f func()) (steps, reads uint64) {
 	return c.Stats().Store.Steps - s, uint64(c.reads.Reads.Load() - r)
 }
 
-// limit fails the test when f visits more entries or makes more reads than allowed. It allows some
-// more for the background work of the server, which looks for expired guards and garbage.
+// limit fails the test if f visits more than steps entries, or makes more than reads reads. It
+// allows a margin for the server's background jobs, which search for expired guards and garbage.
 func (c *largeServer) limit(what string, steps, reads uint64, f func()) {
 	c.t.Helper()
 	const background = 50
 	steps += background
 	reads += background
 	gotSteps, gotReads := c.cost(f)
-	if gotSteps > steps || gotReads > reads && !invariant.Enabled {
+	tooManyReads := gotReads > reads && !invariant.Enabled // the checks of invariants read too
+	if gotSteps > steps || tooManyReads {
 		c.t.Errorf("%s visited %d entries and made %d reads, want at most %d and %d",
 			what, gotSteps, gotReads, steps, reads)
 	}
@@ -134,7 +136,7 @@ func TestGuardReadsAhead(t *testing.T) {
 	}
 }
 
-// TestListCost checks that the cost of a page depends on the page, and not on the size of the
+// TestListCost checks that the cost of a page of a listing does not depend on the size of the
 // bucket.
 func TestListCost(t *testing.T) {
 	t.Parallel()
@@ -142,7 +144,8 @@ func TestListCost(t *testing.T) {
 	const n = 60_000
 	c.names(1, n, func(i int) string { return fmt.Sprintf("logs/%07d", i) })
 	c.names(2, n, func(i int) string { return fmt.Sprintf("p%07d/x", i) })
-	put(t, c.st, c.Server, 1, "logs/0030000/late", 0) // in the memtable, so that a listing merges two sources
+	// These keys stay in the memtable, so a listing must merge it with the tree.
+	put(t, c.st, c.Server, 1, "logs/0030000/late", 0)
 	put(t, c.st, c.Server, 1, "z", 0)
 
 	list := func(r cluster.ListRequest, entries, prefixes int) func() {
@@ -185,7 +188,8 @@ func TestListCost(t *testing.T) {
 			t.Fatalf("%d names are listed, want %d", got, n)
 		}
 	})
-	if leaves := uint64(n * 160 / 4096); all > leaves+4*pages && !invariant.Enabled {
+	const nameBytes, leafBytes = 160, 4096
+	if leaves := uint64(n * nameBytes / leafBytes); all > leaves+4*pages && !invariant.Enabled {
 		t.Errorf("the whole bucket took %d reads, want about one for each of %d leaves and %d for the %d pages",
 			all, leaves, 4*pages, pages)
 	}
@@ -230,10 +234,11 @@ func TestVersionCost(t *testing.T) {
 	c := newLargeServer(t)
 	const n = 60_000
 	versions := make([]cluster.VersionID, 0, n)
-	for len(versions) < n { // like CreateEntry, but with many versions in a batch
+	// Add versions as CreateEntry does, but with many in each batch.
+	for len(versions) < n {
 		first := len(versions)
 		err := c.store.Update(ctxb, func(tx *store.Tx) error {
-			versions = versions[:first]
+			versions = versions[:first] // the store may run this function more than once
 			for range 5000 {
 				k, err := c.editKey(tx, 1, "k")
 				if err != nil {
@@ -272,10 +277,11 @@ func TestVersionCost(t *testing.T) {
 	c.limit("a version", 0, 6, func() { look(cluster.LookupRequest{Version: versions[n/3]}) })
 	c.limit("a new version", 0, 8, func() { put(t, c.st, c.Server, 1, "k", cluster.VersioningEnabled) })
 	c.limit("deletion of a version", 0, 6, func() { remove(versions[n/2]) })
-	for _, at := range []int{0, 1, n / 2, n - 1000, n - 1} { // n/2 was removed: a marker may name such a version
+	// Version n/2 was removed above. A listing must accept it as its marker all the same.
+	for _, at := range []int{0, 1, n / 2, n - 1000, n - 1} {
 		want := min(at, 1000)
 		if at > n/2 && at-n/2 <= 1000 {
-			want--
+			want-- // the page would have included the removed version
 		}
 		c.limit(fmt.Sprintf("a page of versions after number %d", at), 1000+20, 80, func() {
 			r := cluster.ListVersionsRequest{Bucket: 1, KeyMarker: "k", VersionMarker: versions[at], Limit: 1000}
@@ -284,8 +290,8 @@ func TestVersionCost(t *testing.T) {
 	}
 	c.limit("the name", 8, 12, func() { c.list(cluster.ListRequest{Bucket: 1}, 1, 0) })
 
-	// Deleting from the newest to the oldest version leaves deleted entries in the memtable. The
-	// next current version comes after all of them.
+	// Deleting versions from the newest to the oldest leaves tombstones in the memtable, in front
+	// of the next current version. A deletion must not step over all of them again.
 	remove(c.currentVersion("k"))
 	const deleted = 2000
 	c.limit("repeated deletion of the current version", 6*deleted, 4*deleted, func() {
@@ -307,9 +313,9 @@ func (c *largeServer) currentVersion(key string) cluster.VersionID {
 	return e.Version
 }
 
-// TestDeletedCost checks that listings visit deleted names only until the next checkpoint. Delete
-// markers are versions, so they stay, but a listing of versions skips them with their common
-// prefix.
+// TestDeletedCost checks that a listing steps over deleted names only until the next checkpoint.
+// Delete markers are versions, so a listing of objects always steps over them. A listing of
+// versions skips all that share a common prefix at once.
 func TestDeletedCost(t *testing.T) {
 	t.Parallel()
 	c := newLargeServer(t)
@@ -332,7 +338,8 @@ func TestDeletedCost(t *testing.T) {
 	list := func(bucket cluster.BucketID, entries int) func() {
 		return func() { c.list(cluster.ListRequest{Bucket: bucket, Delimiter: "/"}, entries, 0) }
 	}
-	c.limit("a delimiter over deleted names", 2*n+20, n/10, list(1, 1)) // each in the memtable and in the tree
+	// Each deleted name is visited twice: in the memtable, and in the tree.
+	c.limit("a delimiter over deleted names", 2*n+20, n/10, list(1, 1))
 	c.flush()
 	c.limit("a delimiter over names deleted before the checkpoint", 12, 12, list(1, 1))
 	c.limit("a delimiter over delete markers", n+20, n/10, list(2, 0))

@@ -31,7 +31,7 @@ type site struct {
 	opts       Options
 }
 
-// newSite creates the directory of the service.
+// newSite returns the environment for a new name server on fs, and creates the service's directory.
 func newSite(fs fsbackend.FS) *site {
 	_ = fs.MkdirAll(testDir) // if this fails, Open fails too
 	_ = fs.SyncDir("")
@@ -40,7 +40,8 @@ func newSite(fs fsbackend.FS) *site {
 		opts: Options{SegmentBytes: 1 << 20, LogBytes: 8 << 20, GarbageDelay: -1}}
 }
 
-// open starts the next generation. clean says that the one before was closed without an error.
+// open starts the server's next generation. clean says that the previous generation was closed
+// without an error.
 func (st *site) open(ctx context.Context, clean bool) (*Server, error) {
 	prior := st.generation
 	st.generation++

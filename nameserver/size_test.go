@@ -10,8 +10,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestSizeWithoutCheckpoint checks that the numbers of names and entries follow each change at
-// once.
+// TestSizeWithoutCheckpoint checks that a server reports the right numbers of names and of store
+// entries right after each change, without waiting for a checkpoint.
 func TestSizeWithoutCheckpoint(t *testing.T) {
 	t.Parallel()
 	st := newSite(memfs.New())
@@ -20,7 +20,7 @@ func TestSizeWithoutCheckpoint(t *testing.T) {
 	s := st.mustOpen(t, false)
 	want := func(when string, names int64) {
 		t.Helper()
-		for range 2 { // the second answer is remembered
+		for range 2 { // the second answer comes from memory
 			if n, err := s.CountNames(ctxb); n != names || err != nil {
 				t.Errorf("%s: %d names, %v, want %d", when, n, err, names)
 			}

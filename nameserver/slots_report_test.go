@@ -12,12 +12,13 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// TestUnpublishedMove ends a move whose receiver cannot write the slot table. The source must keep
-// the names until it can.
+// TestUnpublishedMove moves slots to a receiver that cannot write the new slot table. The source
+// must keep the names until the table is published.
 func TestUnpublishedMove(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
-	a, b := v.servers[0].Load(), v.servers[1].Load()
+	a := v.servers[0].Load()
+	b := v.servers[1].Load()
 	const keys = 20
 	fill(t, a, 7, keys, func(i int) string { return fmt.Sprintf("d%d/k", i) })
 	var room atomic.Bool
@@ -42,8 +43,14 @@ func TestUnpublishedMove(t *testing.T) {
 	if err := a.MoveSlots(ctxb, everySlot, nameB); err != nil {
 		t.Fatal(err)
 	}
-	for st := (cluster.SlotStatus{}); st.Error == "" || a.SlotReport().Lacks.Empty(); time.Sleep(time.Millisecond) {
-		st, _ = b.SlotStatus(ctxb)
+	// Wait until the receiver has failed to publish the table, and the source has given up the
+	// slots.
+	for {
+		st, _ := b.SlotStatus(ctxb)
+		if st.Error != "" && !a.SlotReport().Lacks.Empty() {
+			break
+		}
+		time.Sleep(time.Millisecond)
 	}
 	if err := a.SweepSlots(ctxb); err != nil || left() != keys {
 		t.Errorf("the source has %d of %d names, %v", left(), keys, err)
@@ -52,7 +59,8 @@ func TestUnpublishedMove(t *testing.T) {
 		t.Errorf("the receiver answers for %d slots, %v", slots.Len(), err)
 	}
 	room.Store(true)
-	for left() > 0 { // both go on by themselves
+	// Without further calls, the receiver publishes the table, and the source removes the names.
+	for left() > 0 {
 		time.Sleep(time.Millisecond)
 	}
 }

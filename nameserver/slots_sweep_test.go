@@ -12,8 +12,8 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// TestTwoSweeps removes moved slots with a tool, while the server that the tool has opened does the
-// same. The server must not forget that the slots are away.
+// TestTwoSweeps calls SweepSlots as a tool does, while the server's own job also removes the
+// entries of moved slots. The server must not forget that the slots have moved away.
 func TestTwoSweeps(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "moves and sweeps 20,000 names")
@@ -30,13 +30,15 @@ func TestTwoSweeps(t *testing.T) {
 		t.Fatal(err)
 	}
 	away := s.slots.state.Load().away
-	names("b") // as if it had been killed before the sweep
+
+	// Bring entries of the moved slots back, as if the server had been killed before its sweep.
+	names("b")
 	v.changeState(t, 0, func(_ *store.Tx, st *slotState) {
 		st.entries = st.away
 		st.links = st.away
 	})
 	v.withTool(t, 0, func(s *Server) {
-		for range 2 { // the second one waits for the sweep that the server has begun
+		for range 2 { // the second call waits for the sweep that the server has begun
 			if err := s.SweepSlots(ctxb); err != nil {
 				t.Fatal(err)
 			}
@@ -47,7 +49,8 @@ func TestTwoSweeps(t *testing.T) {
 	})
 }
 
-// changeState changes the slots of a server, and kills it.
+// changeState edits the stored slot state of server i, and kills the server. The next owner reads
+// the new state.
 func (v *slotVolume) changeState(t *testing.T, i int, change func(*store.Tx, *slotState)) {
 	t.Helper()
 	s := v.servers[i].Load()
@@ -70,7 +73,8 @@ func (v *slotVolume) changeState(t *testing.T, i int, change func(*store.Tx, *sl
 	v.sites[i].kill(s)
 }
 
-// withTool opens a server as tools do, and then again as a service.
+// withTool opens server i as a tool does, and calls do. Afterwards it opens the server as a service
+// again.
 func (v *slotVolume) withTool(t *testing.T, i int, do func(s *Server)) {
 	t.Helper()
 	moves := v.sites[i].opts.Moves
@@ -89,8 +93,9 @@ func (v *slotVolume) withTool(t *testing.T, i int, do func(s *Server)) {
 	v.open(t, i, true)
 }
 
-// TestToolBeforeCount opens a name server with a tool after an update, before anybody has counted
-// the names. The tool must not count: it does not know how the volume divides them.
+// TestToolBeforeCount opens a name server with a tool after an upgrade, before it has usage
+// counters. The tool must not build them, because it does not know how the volume divides names
+// into slots.
 func TestToolBeforeCount(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
@@ -115,7 +120,8 @@ func TestToolBeforeCount(t *testing.T) {
 	}
 }
 
-// TestReceiverCountsAgain counts all names again at the receiver while slots move to it.
+// TestReceiverCountsAgain rebuilds the receiver's usage counters during a move, just before it
+// takes the slots. The counters must be right afterwards.
 func TestReceiverCountsAgain(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
@@ -136,8 +142,9 @@ func TestReceiverCountsAgain(t *testing.T) {
 	}
 }
 
-// TestMoveEndsBeforeSweep ends a move when the server is about to remove the link index of an
-// earlier one. The server must not forget that the slots are away.
+// TestMoveEndsBeforeSweep runs the sweep of the link index right after a move has ended, before the
+// entries are swept. That happens if a sweep for an earlier move is under way. The server must not
+// forget that the slots have moved away.
 func TestMoveEndsBeforeSweep(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
@@ -155,8 +162,8 @@ func TestMoveEndsBeforeSweep(t *testing.T) {
 	}
 }
 
-// TestStaleCountersOfMovedSlots leaves the counters of slots behind that have moved away. They must
-// not count when the slots come back.
+// TestStaleCountersOfMovedSlots leaves the usage counters of moved slots behind on their old
+// server. These stale counters must be ignored when the slots come back.
 func TestStaleCountersOfMovedSlots(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
@@ -172,6 +179,8 @@ func TestStaleCountersOfMovedSlots(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// Move half of the slots away, and put their counters back.
 	half := halfOf(everySlot, 1)
 	v.move(t, 0, half)
 	if err := s.SweepSlots(ctxb); err != nil {
@@ -186,6 +195,8 @@ func TestStaleCountersOfMovedSlots(t *testing.T) {
 		tx.Put(table.UsageStateKey, (&usageState{generation: 1, placement: 64, next: countStart}).encode())
 	})
 	v.open(t, 0, false)
+
+	// Delete the moved keys on their new server, and return the empty slots.
 	other := v.servers[1].Load()
 	for i := range 500 {
 		r := cluster.DeleteEntryRequest{Modified: when,

@@ -31,24 +31,29 @@ type slotVolume struct {
 	placement discovery.KeyPlacement
 	sites     [2]*site
 	servers   [2]atomic.Pointer[Server]
-	leaving   [2]atomic.Bool
-	lose      func(cluster.SlotMessage) (request, reply bool) // messages that are lost; nil = none
-	spared    atomic.Bool                                     // from random faults: see troubleFor
+	leaving   [2]atomic.Bool // the server is being removed from the volume
+
+	// lose decides whether a message between the servers, or its reply, is lost. If lose is nil,
+	// nothing is lost.
+	lose func(cluster.SlotMessage) (request, reply bool)
+
+	// spared turns the random faults off: see troubleFor.
+	spared atomic.Bool
 
 	mu   sync.Mutex
-	at   [cluster.Slots]int       // server of each slot
-	sent [2][]cluster.SlotMessage // by receiver
+	at   [cluster.Slots]int       // the slot table: the index of the server that has each slot
+	sent [2][]cluster.SlotMessage // all messages that were sent to each server
 }
 
-// moveTimeout ends the wait for a move that hangs.
+// moveTimeout is how long a test waits for a move before it fails.
 const moveTimeout = 3 * time.Minute
 
-// troubleFor is how long random faults hinder one move. While they go on, no deadline holds for it:
-// each one can cost two pauses of up to lastMoveWait.
+// troubleFor is for how long random faults may hinder one move. Each fault can cost two pauses of
+// up to lastMoveWait, so no timeout would be long enough if the faults never stopped.
 const troubleFor = 10 * time.Second
 
-// loseOneIn loses one of n requests about slots, and one of n replies, unless the volume is spared.
-// mu guards r.
+// loseOneIn makes the volume lose, at random, one in n messages between its servers, and one in n
+// replies. Nothing is lost while v.spared is set. mu guards r.
 func (v *slotVolume) loseOneIn(n int, r *rand.Rand, mu *sync.Mutex) {
 	v.lose = func(cluster.SlotMessage) (request, reply bool) {
 		mu.Lock()
@@ -70,7 +75,8 @@ func newSlotVolume(t *testing.T, placement discovery.KeyPlacement) *slotVolume {
 		v.sites[i].opts.Moves = v.moves(i)
 		v.open(t, i, false)
 	}
-	cleanup.Register(t, func() { // before the servers are checked and closed
+	// This cleanup runs before the servers are checked and closed.
+	cleanup.Register(t, func() {
 		for i := range v.servers {
 			if err := v.servers[i].Load().SweepSlots(ctxb); err != nil {
 				t.Error(err)
@@ -80,6 +86,8 @@ func newSlotVolume(t *testing.T, placement discovery.KeyPlacement) *slotVolume {
 	return v
 }
 
+// open starts the next generation of server i. The first time, it also confirms the server's names,
+// and builds its usage counters.
 func (v *slotVolume) open(t *testing.T, i int, clean bool) {
 	t.Helper()
 	s := v.sites[i].mustOpen(t, clean)
@@ -91,6 +99,7 @@ func (v *slotVolume) open(t *testing.T, i int, clean bool) {
 	v.servers[i].Store(s)
 }
 
+// moves connects server i to the other server, and to the slot table in v.
 func (v *slotVolume) moves(i int) *Moves {
 	return &Moves{
 		Self: nameA + cluster.ServiceID(i), Placement: v.placement,
@@ -105,19 +114,19 @@ func (v *slotVolume) moves(i int) *Moves {
 			return slots
 		},
 		Send: func(ctx context.Context, to cluster.ServiceID, m cluster.SlotMessage) (r cluster.SlotReply, err error) {
-			var request, reply bool
+			var loseRequest, loseReply bool
 			if v.lose != nil {
-				request, reply = v.lose(m)
+				loseRequest, loseReply = v.lose(m)
 			}
 			lost := fault.New(fault.Unavailable, "lost")
-			if request {
+			if loseRequest {
 				return r, lost
 			}
 			if old := v.late(to, m); old != nil { // an old message arrives late
 				_, _ = v.servers[to-nameA].Load().ReceiveSlots(ctx, *old)
 			}
 			r, err = v.servers[to-nameA].Load().ReceiveSlots(ctx, m)
-			if reply {
+			if loseReply {
 				return cluster.SlotReply{}, lost
 			}
 			return r, err
@@ -144,7 +153,9 @@ func (v *slotVolume) moves(i int) *Moves {
 	}
 }
 
-// late keeps a message, and returns an older one to the same server from time to time.
+// late records a message to a server. For every third message, it returns one of the last few that
+// were sent to that server, which the caller delivers a second time. It returns nil unless v.lose
+// is set.
 func (v *slotVolume) late(to cluster.ServiceID, m cluster.SlotMessage) *cluster.SlotMessage {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -156,14 +167,15 @@ func (v *slotVolume) late(to cluster.ServiceID, m cluster.SlotMessage) *cluster.
 	return &sent[max(0, len(sent)-2-len(sent)%5)]
 }
 
-// server returns the name server of a key by the slot table.
+// server returns the name server that has a key, according to the slot table.
 func (v *slotVolume) server(bucket cluster.BucketID, key string) *Server {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.servers[v.at[v.placement.SlotOf(bucket, key)]].Load()
 }
 
-// call calls fn with the server of a key, until that has the key.
+// call calls fn with the server of a key. It retries while the server answers that the key is
+// elsewhere, as during a move.
 func (v *slotVolume) call(bucket cluster.BucketID, key string, fn func(*Server) error) error {
 	for begun := time.Now(); ; time.Sleep(time.Millisecond) {
 		err := fn(v.server(bucket, key))
@@ -173,7 +185,7 @@ func (v *slotVolume) call(bucket cluster.BucketID, key string, fn func(*Server) 
 	}
 }
 
-// move moves slots and waits until the table shows their new place.
+// move moves slots from server from to the other server. It waits until the slot table shows that.
 func (v *slotVolume) move(t *testing.T, from int, slots cluster.SlotSet) {
 	t.Helper()
 	to := 1 - from
@@ -188,7 +200,8 @@ func (v *slotVolume) move(t *testing.T, from int, slots cluster.SlotSet) {
 		if missing.Empty() && err == nil && st.Moving == 0 {
 			return
 		}
-		if !missing.Empty() && st.Moving == 0 { // a server that was killed may have begun a move or not
+		// Start the move, or start it again if a killed server has forgotten it.
+		if !missing.Empty() && st.Moving == 0 {
 			err = s.MoveSlots(ctxb, missing, nameA+cluster.ServiceID(to))
 		}
 		if time.Since(begun) > moveTimeout {
@@ -224,6 +237,7 @@ func (v *slotVolume) list(t *testing.T, bucket cluster.BucketID) (all []string) 
 	return all
 }
 
+// halfOf returns the slots with even numbers if odd is 0, and those with odd numbers if it is 1.
 func halfOf(slots cluster.SlotSet, odd int) (half cluster.SlotSet) {
 	for slot := range slots.All() {
 		if slot%2 == odd {
@@ -235,8 +249,8 @@ func halfOf(slots cluster.SlotSet, odd int) (half cluster.SlotSet) {
 
 var everySlot = discovery.KeyPlacement(0).SlotsOf(1)
 
-// TestMoveSlots moves half of the slots while clients write, and moves them back. Each client knows
-// what must be in its own keys.
+// TestMoveSlots moves slots to the other server and back while clients write. At the end, each
+// client checks that its keys have what it wrote last.
 func TestMoveSlots(t *testing.T) {
 	t.Parallel()
 	for _, placement := range []discovery.KeyPlacement{0, 64} {
@@ -268,8 +282,8 @@ func TestMoveSlots(t *testing.T) {
 			}
 			moved := halfOf(everySlot, 1)
 			v.move(t, 0, moved)
-			// The source removes the first slots while it moves others. That must not remove them
-			// at the receiver.
+			// The source sweeps the entries of the first move while it moves more slots. These
+			// deletions must not reach the receiver as changes of the running move.
 			for range 3 {
 				here := v.sites[0].opts.Moves.Assigned()
 				more := halfOf(here, 0)
@@ -282,12 +296,14 @@ func TestMoveSlots(t *testing.T) {
 				Key: movedKey(placement, bucket, moved)}); !errors.Is(err, fault.Elsewhere) {
 				t.Errorf("the source answers with %v, %v, want fault.Elsewhere", got, err)
 			}
-			for i := range v.servers { // while old entries are left
+			// Check both servers before the source's leftovers are swept.
+			for i := range v.servers {
 				if err := v.servers[i].Load().Check(ctxb); err != nil {
 					t.Errorf("server %d: %v", i, err)
 				}
 			}
-			if err := v.servers[0].Load().SweepSlots(ctxb); err != nil { // no search for orphans runs
+			// SweepSlots is safe here, because no search for orphans is running.
+			if err := v.servers[0].Load().SweepSlots(ctxb); err != nil {
 				t.Fatal(err)
 			}
 			v.move(t, 1, halfOf(moved, 1))
@@ -309,16 +325,18 @@ func movedKey(p discovery.KeyPlacement, bucket cluster.BucketID, slots cluster.S
 	}
 }
 
-// slotClient writes to keys of its own. want has the ETag of each key; "" = deleted.
+// slotClient writes to keys that no other client uses. want has the ETag that each key must have,
+// or "" if the key was deleted.
 type slotClient struct {
 	v      *slotVolume
 	bucket cluster.BucketID
 	id     int
 	r      *rand.Rand
-	n      int
+	n      int // number of steps so far
 	want   map[string]string
 }
 
+// step makes one random change: a deletion, or a write of an embedded or a linked object.
 func (c *slotClient) step(t *testing.T) {
 	c.n++
 	key := fmt.Sprintf("d%d/%d/k%d", c.r.IntN(40), c.id, c.r.IntN(8))
@@ -342,8 +360,8 @@ func (c *slotClient) step(t *testing.T) {
 	var err error
 	if c.r.IntN(2) == 0 {
 		data := bytes.Repeat([]byte{byte(c.n)}, 1+c.r.IntN(50))
-		e.Size, r.Entry = int64(len(data)), e
-		r.Entry.Size = int64(len(data))
+		e.Size = int64(len(data))
+		r.Entry = e
 		err = c.v.call(c.bucket, key, func(s *Server) error {
 			_, err := s.CreateEmbedded(ctxb, r, data)
 			return err
@@ -368,6 +386,7 @@ func (c *slotClient) step(t *testing.T) {
 	c.want[key] = etag
 }
 
+// check verifies that lookups and listings show what the client has written last.
 func (c *slotClient) check(t *testing.T) {
 	t.Helper()
 	for key, etag := range c.want {
@@ -377,7 +396,11 @@ func (c *slotClient) check(t *testing.T) {
 			return err
 		})
 		gone := errors.Is(err, fault.NotFound) || e.DeleteMarker
-		if etag == "" && !gone || etag != "" && (err != nil || e.ETag != etag) {
+		if etag == "" && !gone {
+			t.Errorf("%q has ETag %q, %v, want it deleted", key, e.ETag, err)
+		}
+		has := err == nil && e.ETag == etag
+		if etag != "" && !has {
 			t.Errorf("%q has ETag %q, %v, want %q", key, e.ETag, err, etag)
 		}
 	}
@@ -389,8 +412,8 @@ func (c *slotClient) check(t *testing.T) {
 	}
 }
 
-// TestMoveSlotsLosesMessages loses and repeats messages of moves, kills both name servers, and
-// moves slots to and fro meanwhile.
+// TestMoveSlotsLosesMessages moves slots to and fro while messages are lost or repeated, and both
+// name servers are killed. A client must lose none of its writes.
 func TestMoveSlotsLosesMessages(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
@@ -438,8 +461,8 @@ func TestMoveSlotsLosesMessages(t *testing.T) {
 	c.check(t)
 }
 
-// TestBalance fills one bucket until its name server is large. Then about half of the keys must
-// move to the other one, and the next move must not happen.
+// TestBalance fills one bucket until its name server counts as large. That server must then move
+// about half of the keys to the other server, and the smaller server must move nothing.
 func TestBalance(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
@@ -448,7 +471,7 @@ func TestBalance(t *testing.T) {
 		put(t, v.sites[0], v.servers[0].Load(), bucket, fmt.Sprintf("dir%d/k%d", i%100, i), cluster.Unversioned)
 	}
 	for i, s := range [...]*Server{v.servers[0].Load(), v.servers[1].Load()} {
-		if err := s.Flush(ctxb); err != nil { // entries are counted in the tree
+		if err := s.Flush(ctxb); err != nil {
 			t.Fatal(err)
 		}
 		if possible, err := s.balance(ctxb, 2*keys); err != nil || !possible {
@@ -482,12 +505,15 @@ func TestBalance(t *testing.T) {
 	}
 }
 
-// TestLateMessage repeats an old message of a move after a newer one. It must have no effect.
+// TestLateMessage repeats an old message of a move after a newer one. The receiver must refuse it,
+// and keep the newer names.
 func TestLateMessage(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
-	a, b := v.servers[0].Load(), v.servers[1].Load()
+	a := v.servers[0].Load()
+	b := v.servers[1].Load()
 	const bucket, key = 7, "dir/key"
+	// entry overwrites the key, and returns its new entry in the store.
 	entry := func() (e cluster.ReplicaEntry) {
 		put(t, v.sites[0], a, bucket, key, cluster.Unversioned)
 		e.Key = table.NameKey(table.TagHead, bucket, key, 0)
@@ -502,15 +528,21 @@ func TestLateMessage(t *testing.T) {
 	}
 	m := cluster.SlotMessage{From: nameA, Move: cluster.MoveID{Generation: 1, Number: 1}, Step: cluster.SlotsOffer}
 	m.Slots.Add(v.placement.SlotOf(bucket, key))
-	old, current := entry(), entry()
-	for i, e := range []cluster.ReplicaEntry{{}, old, current, old} {
-		if i > 0 {
-			m.Step = cluster.SlotsFill
-			m.Seq = uint64(1 + (i-1)%2)
-			m.Entries = []cluster.ReplicaEntry{e}
-		}
-		if _, err := b.ReceiveSlots(ctxb, m); (err != nil) != (i == 3) {
-			t.Fatalf("message %d: %v", i, err)
+	old := entry()
+	current := entry()
+	if _, err := b.ReceiveSlots(ctxb, m); err != nil {
+		t.Fatalf("the offer: %v", err)
+	}
+	for i, fill := range []struct {
+		seq     uint64
+		entry   cluster.ReplicaEntry
+		refused bool
+	}{{1, old, false}, {2, current, false}, {1, old, true}} {
+		m.Step = cluster.SlotsFill
+		m.Seq = fill.seq
+		m.Entries = []cluster.ReplicaEntry{fill.entry}
+		if _, err := b.ReceiveSlots(ctxb, m); (err != nil) != fill.refused {
+			t.Fatalf("message %d: %v", i+1, err)
 		}
 	}
 	err := b.view(func(snap *store.Snapshot) error {
@@ -533,7 +565,8 @@ func TestLateMessage(t *testing.T) {
 func TestRefusedTake(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
-	a, b := v.servers[0].Load(), v.servers[1].Load()
+	a := v.servers[0].Load()
+	b := v.servers[1].Load()
 	const bucket, keys = 7, 100
 	for i := range keys {
 		put(t, v.sites[0], a, bucket, fmt.Sprintf("dir%d/k", i), cluster.Unversioned)
@@ -555,7 +588,8 @@ func TestRefusedTake(t *testing.T) {
 	}
 	<-refused
 	r := cluster.LookupRequest{Bucket: bucket, Key: "dir0/k"}
-	err := v.call(bucket, r.Key, func(s *Server) error { // waits until the slots are open again
+	// call retries until the source has opened the slots again.
+	err := v.call(bucket, r.Key, func(s *Server) error {
 		_, err := s.Lookup(ctxb, r)
 		return err
 	})
@@ -572,8 +606,9 @@ func TestRefusedTake(t *testing.T) {
 	}
 }
 
-// TestCollectorLeavesClosedSlots closes all slots while an object server deletes an object. The
-// collector must not change the names then, because the receiver may have got only some of them.
+// TestCollectorLeavesClosedSlots closes all slots for a move while the collector deletes an object.
+// The collector must then change neither its queue nor the link index, because the receiver could
+// get only a part of these changes.
 func TestCollectorLeavesClosedSlots(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
@@ -588,6 +623,9 @@ func TestCollectorLeavesClosedSlots(t *testing.T) {
 			<-closed
 		})
 	})
+
+	// The source has closed the slots when it sends SlotsTake. Lose that message, and SlotsCancel,
+	// so that the slots stay closed until the test sets open.
 	var open atomic.Bool
 	v.lose = func(m cluster.SlotMessage) (request, reply bool) {
 		last := m.Step == cluster.SlotsTake || m.Step == cluster.SlotsCancel
@@ -603,7 +641,7 @@ func TestCollectorLeavesClosedSlots(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-closed
-	collectNow(t, a) // waits for the pass that has deleted the object
+	collectNow(t, a) // waits for the collector's running pass, which has deleted the object
 	err := a.view(func(snap *store.Snapshot) error {
 		_, named, err := snap.Get(table.LinkKey(link))
 		if !named {
@@ -618,13 +656,14 @@ func TestCollectorLeavesClosedSlots(t *testing.T) {
 	v.move(t, 0, everySlot)
 }
 
-// TestSealsMove moves a slot of a deleted bucket to a name server that was added later. A gateway
-// that was frozen must not store anything there. A bucket that is just being deleted keeps its
-// content.
+// TestSealsMove checks that the seals of buckets move with their slots to a name server that was
+// added later. Otherwise a gateway that was frozen could store a key of a deleted bucket there. But
+// a seal must not close a bucket that has objects at the receiver, because that deletion will fail.
 func TestSealsMove(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
-	a, b := v.servers[0].Load(), v.servers[1].Load()
+	a := v.servers[0].Load()
+	b := v.servers[1].Load()
 	const deleted, undone, busy = 7, 8, 9
 	err := errors.Join(a.SealBucket(ctxb, deleted, 5, false), a.SealBucket(ctxb, undone, 5, false),
 		a.UnsealBucket(ctxb, undone, 5))
@@ -651,8 +690,8 @@ func TestSealsMove(t *testing.T) {
 	}
 }
 
-// TestLeftovers removes a name server: it gives its slots away, gets no others, and has nothing in
-// the end.
+// TestLeftovers follows the removal of a name server. The server gives its slots away and accepts
+// no others. In the end it must report that nothing is left on it.
 func TestLeftovers(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
@@ -681,12 +720,13 @@ func TestLeftovers(t *testing.T) {
 	}
 }
 
-// TestReceiverLeaves removes the receiver of a move that has to begin again. The source gives the
-// move up, and the receiver has nothing in the end.
+// TestReceiverLeaves starts to remove the receiver of a move, and loses a message, so that the move
+// has to begin again. The source must give the move up, and nothing may be left on the receiver.
 func TestReceiverLeaves(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
-	a, b := v.servers[0].Load(), v.servers[1].Load()
+	a := v.servers[0].Load()
+	b := v.servers[1].Load()
 	put(t, v.sites[0], a, 7, "k", cluster.Unversioned)
 	v.lose = func(m cluster.SlotMessage) (request, reply bool) {
 		if m.Step == cluster.SlotsFill {
@@ -713,7 +753,8 @@ func TestReceiverLeaves(t *testing.T) {
 	}
 }
 
-// TestLeavingServer asks the volume whether a name server may get slots, also after its removal.
+// TestLeavingServer checks that a name server counts as leaving from the moment at which it is
+// marked for removal, and also after the volume has dropped it.
 func TestLeavingServer(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -749,26 +790,30 @@ func TestLeavingServer(t *testing.T) {
 	expect("removed", true)
 }
 
-// TestAddedServerKnowsNothing opens name servers for the first time. One with slots may have lost
-// names, so it calls no old object an orphan. One that was added later has none to lose.
+// TestAddedServerKnowsNothing checks from when the names of a newly opened server count as
+// complete. A server that starts with slots may have lost an earlier directory, so it must not call
+// old objects orphans. A server that was added without slots has had no names to lose.
 func TestAddedServerKnowsNothing(t *testing.T) {
 	t.Parallel()
 	for i, added := range []bool{false, true} {
 		v := &slotVolume{placement: 64}
 		site := newSite(memfs.New())
 		site.opts.Moves = v.moves(i)
-		if since := site.mustOpen(t, false).completeness.Load().sinceMs; (since == 0) != added {
+		since := site.mustOpen(t, false).completeness.Load().sinceMs
+		alwaysComplete := since == 0
+		if alwaysComplete != added {
 			t.Errorf("added later: %t, names are complete since %d", added, since)
 		}
 	}
 }
 
-// TestTwoSources receives slots from two name servers whose moves have the same id. The entries of
-// the second one must not count as a message that has arrived twice.
+// TestTwoSources receives slots from two name servers whose moves have the same id. The receiver
+// must not take the second server's message for a duplicate.
 func TestTwoSources(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
-	a, b := v.servers[0].Load(), v.servers[1].Load()
+	a := v.servers[0].Load()
+	b := v.servers[1].Load()
 	id := cluster.MoveID{Generation: 1, Number: 1}
 	for i, from := range []cluster.ServiceID{nameA, nameB + 1} {
 		key := fmt.Sprintf("dir%d/k", i)

@@ -14,9 +14,9 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// TestSlowReads checks that 64 clients write at least 90 % as many objects when each read of the
-// mount takes 5 ms as when it takes no time. The clock is simulated, and stands still while the
-// processor works. So only the waits of a PUT count.
+// TestSlowReads checks that slow reads of the mount hardly slow down PUTs. With 5 ms for each read,
+// 64 clients must write at least 90 % as many objects as without a delay. The simulated clock does
+// not advance while the processor works, so only the waits of a PUT count.
 func TestSlowReads(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "writes 100,000 names")
@@ -24,7 +24,7 @@ func TestSlowReads(t *testing.T) {
 		const (
 			names, clients = 60_000, 64
 			syncTime       = 4 * time.Millisecond
-			storeTime      = 14 * time.Millisecond // at most, until the object server has stored the bytes
+			storeTime      = 14 * time.Millisecond // the longest time that an object server takes to store the bytes
 			during         = 3 * time.Second
 		)
 		fs := faultfs.New(memfs.New(), 1)
@@ -44,6 +44,7 @@ func TestSlowReads(t *testing.T) {
 		if err := s.Flush(ctxb); err != nil {
 			t.Fatal(err)
 		}
+		// put simulates a gateway: it sends the guard while the object server stores the bytes.
 		put := func(rng *rand.Rand) {
 			key := name(rng.IntN(names))
 			e := cluster.Entry{Key: key, Size: 4096, Modified: when, Content: st.links.Make(1)}
@@ -60,6 +61,7 @@ func TestSlowReads(t *testing.T) {
 				t.Error(err)
 			}
 		}
+		// puts returns how many PUTs the clients complete if each read takes delay.
 		puts := func(delay time.Duration) (n int) {
 			fs.Clear()
 			fs.Add(faultfs.Rule{Ops: faultfs.OpDatasync, Delay: syncTime})
@@ -90,7 +92,9 @@ func TestSlowReads(t *testing.T) {
 			}
 			return n
 		}
-		if fast, slow := puts(0), puts(5*time.Millisecond); slow < fast*9/10 {
+		fast := puts(0)
+		slow := puts(5 * time.Millisecond)
+		if slow < fast*9/10 {
 			t.Errorf("%d PUTs with slow reads, %d with fast ones", slow, fast)
 		}
 		fs.Clear()

@@ -14,7 +14,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// checkTotal compares the total in memory with the counters. No names may change meanwhile.
+// checkTotal compares the server's total usage, which it keeps in memory, with the sum of its
+// stored counters. No names may change meanwhile.
 func checkTotal(t testing.TB, s *Server) {
 	t.Helper()
 	var want cluster.ClassUsage
@@ -25,13 +26,16 @@ func checkTotal(t testing.TB, s *Server) {
 			return err
 		})
 	}
-	if !errors.Is(err, fault.Busy) && (err != nil || got != want) {
+	if errors.Is(err, fault.Busy) {
+		return // the counters are being rebuilt
+	}
+	if err != nil || got != want {
 		t.Errorf("the total is %+v, %v; the counters have %+v", got, err, want)
 	}
 }
 
-// TestTotalUnderWrites lets the count begin while batches are on their way. Later calls must read
-// no counters.
+// TestTotalUnderWrites asks for the total usage for the first time while writes are in flight. The
+// total must miss none of them, and later calls must not read the counters again.
 func TestTotalUnderWrites(t *testing.T) {
 	t.Parallel()
 	for range 10 {
@@ -57,16 +61,20 @@ func TestTotalUnderWrites(t *testing.T) {
 	}
 }
 
-// TestGarbageList makes each kind of garbage. The list must have what the collector then deletes.
+// TestGarbageList makes each kind of garbage. garbageList must find exactly the objects that the
+// collector then deletes.
 func TestGarbageList(t *testing.T) {
 	t.Parallel()
 	st, s := delayed(t)
-	s.gc.pass <- struct{}{} // a deleted bucket is due at once
+	// Block the collector, which would otherwise start on the deleted bucket too early.
+	s.gc.pass <- struct{}{}
 	var all []cluster.Link
 	for _, bucket := range []cluster.BucketID{1, 1, 2} {
 		all = append(all, put(t, st, s, bucket, "k", cluster.Unversioned).Content)
 	}
-	for i := range byte(4) { // it goes on, is aborted, is completed, is completed and deleted
+	// Upload 0 keeps running, and upload 1 is aborted. Uploads 2 and 3 are completed, and the
+	// object of upload 3 is deleted below.
+	for i := range byte(4) {
 		id := cluster.UploadID{1, i}
 		key := fmt.Sprint("up", i)
 		must.Succeed(t, s.CreateUpload(ctxb, 1, cluster.Upload{ID: id, Key: key, Initiated: when}))

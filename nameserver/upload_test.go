@@ -47,7 +47,7 @@ func TestLargestUpload(t *testing.T) {
 		if err := s.PutPart(ctxb, 1, key, id, p); err != nil {
 			t.Fatal(err)
 		}
-		if i%100 != 7 { // leave some out
+		if i%100 != 7 { // one part in a hundred is left out of the object, and becomes garbage
 			r.Parts = append(r.Parts, cluster.CompletePart{Number: p.Number, ETag: p.ETag, Checksum: p.Checksum})
 		}
 	}
@@ -77,8 +77,8 @@ func TestLargestUpload(t *testing.T) {
 	}
 }
 
-// TestCompleteRefusesPartZero checks that part numbers begin with 1. Part 0 in a part table could
-// not be decoded.
+// TestCompleteRefusesPartZero checks that an upload cannot be completed with the part number 0. A
+// part table with that number could not be decoded.
 func TestCompleteRefusesPartZero(t *testing.T) {
 	t.Parallel()
 	s := newSite(memfs.New()).mustOpen(t, false)
@@ -100,7 +100,9 @@ func TestLargestPieces(t *testing.T) {
 	st := newSite(memfs.New())
 	st.opts.SegmentBytes = 0
 	st.opts.LogBytes = 0
-	s, err := st.open(ctxb, false) // without the checks at the end: the objects have neither guards nor usage
+	// mustOpen would run Check at the end, which would fail: this test writes parts without guards
+	// and usage counters.
+	s, err := st.open(ctxb, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,18 +116,22 @@ func TestLargestPieces(t *testing.T) {
 	p := cluster.Part{Size: cluster.MinPartBytes, ETag: strings.Repeat("e", table.MaxETagBytes), Modified: when,
 		Checksum: cluster.Checksum{Algorithm: cluster.ChecksumSHA256,
 			Value: bytes.Repeat([]byte{1}, table.MaxChecksumBytes)}}
+	// Parts get 64 pieces each until the server refuses that many, and fewPieces from then on.
 	pieces := 64
 	objects := 0
 	for p.Number = 1; p.Number <= cluster.MaxParts; p.Number++ {
+		// Make the first chunk of the part table as large as possible: its parts have fewPieces
+		// each, and its last part has the maximum.
 		n := pieces
 		switch {
-		case p.Number < table.ChunkParts: // the first chunk is the largest one
+		case p.Number < table.ChunkParts:
 			n = fewPieces
 		case p.Number < table.ChunkParts+5:
 			n = cluster.MaxPieces
 		}
 		p.SetObjects(newPieces(n, p.Size))
-		k, v := table.PartKey(1, key, id, p.Number), table.EncodePart(&p)
+		k := table.PartKey(1, key, id, p.Number)
+		v := table.EncodePart(&p)
 		err := s.store.Update(ctxb, func(tx *store.Tx) error {
 			tx.Put(k, v)
 			return checkPieces(tx, &p, k, v)
@@ -147,7 +153,9 @@ func TestLargestPieces(t *testing.T) {
 	if _, err := s.CompleteUpload(ctxb, r); err != nil {
 		t.Fatalf("complete an upload with %d objects: %v", objects, err)
 	}
-	s.indexer.active.Store(true) // then the collector also adds entries to the link index
+	// While the link index is being built, the collector adds entries to it, so its batches are
+	// larger.
+	s.indexer.active.Store(true)
 	remove(t, s, 1, key)
 	collectNow(t, s)
 	if n := s.counters.collected.Load(); n != uint64(objects) || queueLength(t, s) != 0 {
@@ -155,7 +163,7 @@ func TestLargestPieces(t *testing.T) {
 	}
 }
 
-// newPieces returns n pieces with size bytes together.
+// newPieces returns n pieces whose sizes add up to size.
 func newPieces(n int, size int64) []cluster.Piece {
 	ps := make([]cluster.Piece, n)
 	for i := range ps {
@@ -166,7 +174,7 @@ func newPieces(n int, size int64) []cluster.Piece {
 }
 
 // TestCreateFromTooManyPieces checks that the name server refuses an object with so many pieces
-// that one batch cannot end their guards. Then the gateway copies the bytes.
+// that one batch cannot remove all their guards. A gateway then copies the bytes instead.
 func TestCreateFromTooManyPieces(t *testing.T) {
 	t.Parallel()
 	st := newSite(memfs.New())

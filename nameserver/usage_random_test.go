@@ -12,9 +12,10 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// TestRandomCounts moves slots to and fro while clients write. Meanwhile messages get lost, servers
-// are killed and count again, tools open them, and 0.1.0 seems to have served. In the end the
-// counters must equal a new count, and no name may be lost.
+// TestRandomCounts checks the usage counters while slots move to and fro and a client writes.
+// Meanwhile messages are lost, counters are rebuilt, servers are killed, and tools open them.
+// Sometimes a server finds that release 0.1.0, which keeps no counters, has served before it. In
+// the end the counters must equal a new count, and no name may be lost.
 func TestRandomCounts(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
@@ -34,31 +35,7 @@ func TestRandomCounts(t *testing.T) {
 	}
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
-	wg.Go(func() {
-		for {
-			select {
-			case <-stop:
-				return
-			case <-time.After(time.Duration(intn(40)) * time.Millisecond):
-			}
-			s := v.servers[intn(2)].Load()
-			action := intn(4)
-			if action < 2 && v.spared.Load() { // a server that counts again refuses moves
-				continue
-			}
-			switch action {
-			case 0:
-				_ = s.RecountUsage(ctxb)
-			case 1:
-				_ = s.countAgain(ctxb)
-			case 2:
-				_ = s.SweepSlots(ctxb)
-			case 3:
-				_, _ = s.Usage(ctxb, cluster.UsageRequest{Buckets: []cluster.BucketID{bucket}, Counted: true})
-				_, _ = s.CountNames(ctxb)
-			}
-		}
-	})
+	wg.Go(func() { disturbCounts(v, bucket, intn, stop) })
 	for round := range 6 {
 		from := round % 2
 		here := v.sites[from].opts.Moves.Assigned()
@@ -77,8 +54,9 @@ func TestRandomCounts(t *testing.T) {
 			}
 			i := intn(2)
 			old := v.servers[i].Load()
-			served := intn(3) == 0
-			if served { // as if an earlier version had served
+			oldReleaseServed := intn(3) == 0
+			if oldReleaseServed {
+				// Date the counters back, as if a release without counters had served since.
 				_ = old.store.Update(ctxb, func(tx *store.Tx) error {
 					u, err := getUsageState(tx)
 					u.generation = 1
@@ -88,30 +66,11 @@ func TestRandomCounts(t *testing.T) {
 			}
 			v.sites[i].kill(old)
 			v.sites[i].opts.Served = 0
-			if served {
+			if oldReleaseServed {
 				v.sites[i].opts.Served = v.sites[i].generation
 			}
 			if intn(3) == 0 {
-				tool := *v.sites[i]
-				tool.opts.Moves = nil
-				tool.opts.Tool = true
-				s, err := tool.open(ctxb, false)
-				if err != nil {
-					t.Fatal(err)
-				}
-				if intn(2) == 0 {
-					if err := s.SweepSlots(ctxb); err != nil {
-						t.Error(err)
-					}
-				}
-				if err := s.CountUsage(ctxb); err != nil {
-					t.Error(err)
-				}
-				if err := s.Check(ctxb); err != nil {
-					t.Errorf("a tool: %v", err)
-				}
-				tool.kill(s)
-				v.sites[i].generation = tool.generation
+				checkAsTool(t, v.sites[i], intn(2) == 0)
 			}
 			v.open(t, i, false)
 		}
@@ -133,28 +92,86 @@ func TestRandomCounts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var sum [2]cluster.ClassUsage
+
+	var counted, recounted cluster.ClassUsage
 	for i := range v.servers {
 		s := v.servers[i].Load()
-		if err := s.CountUsage(ctxb); err != nil {
-			t.Error(err)
-		}
 		here := v.sites[i].opts.Moves.Assigned()
-		for k := range 2 {
-			if k == 1 {
-				if err := s.RecountUsage(ctxb); err != nil {
-					t.Error(err)
-				}
-			}
+		addUsage := func(sum *cluster.ClassUsage) {
 			u, err := s.Usage(ctxb, cluster.UsageRequest{Buckets: []cluster.BucketID{bucket}, Slots: &here})
 			if err != nil {
 				t.Error(err)
-				continue
+				return
 			}
-			sum[k].Add(new(u[0].Total()))
+			sum.Add(new(u[0].Total()))
+		}
+		if err := s.CountUsage(ctxb); err != nil {
+			t.Error(err)
+		}
+		addUsage(&counted)
+		if err := s.RecountUsage(ctxb); err != nil {
+			t.Error(err)
+		}
+		addUsage(&recounted)
+	}
+	if counted != recounted {
+		t.Errorf("the counters say %+v, and a new count %+v", counted, recounted)
+	}
+}
+
+// disturbCounts makes random servers rebuild their counters, sweep moved slots, and report their
+// usage, until stop is closed. It ignores errors, because the servers are killed meanwhile.
+func disturbCounts(v *slotVolume, bucket cluster.BucketID, intn func(int) int, stop <-chan struct{}) {
+	for {
+		select {
+		case <-stop:
+			return
+		case <-time.After(time.Duration(intn(40)) * time.Millisecond):
+		}
+		s := v.servers[intn(2)].Load()
+		action := intn(4)
+		// A server refuses moves while it rebuilds its counters. So stop that once a move has taken
+		// long.
+		rebuilds := action < 2
+		if rebuilds && v.spared.Load() {
+			continue
+		}
+		switch action {
+		case 0:
+			_ = s.RecountUsage(ctxb)
+		case 1:
+			_ = s.countAgain(ctxb)
+		case 2:
+			_ = s.SweepSlots(ctxb)
+		case 3:
+			_, _ = s.Usage(ctxb, cluster.UsageRequest{Buckets: []cluster.BucketID{bucket}, Counted: true})
+			_, _ = s.CountNames(ctxb)
 		}
 	}
-	if sum[0] != sum[1] {
-		t.Errorf("the counters say %+v, and a new count %+v", sum[0], sum[1])
+}
+
+// checkAsTool opens a stopped server as a tool does, checks it, and kills it. If sweep is set, it
+// first removes what is left of moved slots.
+func checkAsTool(t *testing.T, st *site, sweep bool) {
+	t.Helper()
+	tool := *st
+	tool.opts.Moves = nil
+	tool.opts.Tool = true
+	s, err := tool.open(ctxb, false)
+	if err != nil {
+		t.Fatal(err)
 	}
+	if sweep {
+		if err := s.SweepSlots(ctxb); err != nil {
+			t.Error(err)
+		}
+	}
+	if err := s.CountUsage(ctxb); err != nil {
+		t.Error(err)
+	}
+	if err := s.Check(ctxb); err != nil {
+		t.Errorf("a tool: %v", err)
+	}
+	tool.kill(s)
+	st.generation = tool.generation
 }

@@ -25,7 +25,7 @@ func usageOf(t testing.TB, s *Server, id cluster.BucketID) cluster.ClassUsage {
 	return all[0].Classes[0]
 }
 
-// TestUsage makes one change after the other, and looks at the counters.
+// TestUsage checks the usage counters of a bucket after each kind of change.
 func TestUsage(t *testing.T) {
 	t.Parallel()
 	st := newSite(memfs.New())
@@ -95,7 +95,7 @@ func TestUsage(t *testing.T) {
 	}
 }
 
-// TestHours checks peak and average of the last hour.
+// TestHours checks the byte hours and the peak size that a bucket reports for the last full hour.
 func TestHours(t *testing.T) {
 	t.Parallel()
 	st := newSite(memfs.New())
@@ -132,7 +132,8 @@ func TestHours(t *testing.T) {
 	hour("nothing", 0, 0)
 }
 
-// TestLargeRows checks the hours of 10 TB and 10 PB, and of a clock that was a year ahead.
+// TestLargeRows checks that the byte hours of a bucket do not overflow with 10 TB or 10 PB. It also
+// checks that they recover after the clock was a year ahead.
 func TestLargeRows(t *testing.T) {
 	t.Parallel()
 	const begin = 500_000 * hourMs
@@ -153,14 +154,14 @@ func TestLargeRows(t *testing.T) {
 	}
 }
 
-// resetUsage makes the server count its names from the beginning. Its own goroutine does not notice
-// that.
+// resetUsage discards the server's usage counters, so that they must be rebuilt. It does not wake
+// the server's own job, so the test can do that step by step.
 func resetUsage(s *Server) error {
 	return s.store.Update(ctxb, func(tx *store.Tx) error { return s.resetUsage(tx) })
 }
 
-// TestCountWhileNamesChange sends random requests between the steps of counting. Check compares the
-// counters with the names at the end.
+// TestCountWhileNamesChange sends random requests between the steps of rebuilding the usage
+// counters. At the end, Check compares the counters with the names.
 func TestCountWhileNamesChange(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
@@ -193,8 +194,8 @@ func TestCountWhileNamesChange(t *testing.T) {
 	}
 }
 
-// TestUsageAfterUpgrade opens a store without counters, and one in which an earlier version has
-// changed names since.
+// TestUsageAfterUpgrade checks that a server rebuilds its usage counters if the store has none, or
+// if a release without counters has served meanwhile.
 func TestUsageAfterUpgrade(t *testing.T) {
 	t.Parallel()
 	st := newSite(memfs.New())
@@ -219,7 +220,9 @@ func TestUsageAfterUpgrade(t *testing.T) {
 	if got := usageOf(t, s, 1); got.Objects != 1 {
 		t.Errorf("after the upgrade: %+v", got)
 	}
-	// Generation 3 is of the earlier version. It changes the counters here instead of leaving them.
+
+	// Pretend that generation 3 belongs to an earlier release, which has changed names but not
+	// their counters. To do so, falsify a counter, and date the counters back to generation 2.
 	if err := s.Close(ctxb); err != nil {
 		t.Fatal(err)
 	}
@@ -246,7 +249,8 @@ func TestUsageAfterUpgrade(t *testing.T) {
 	}
 }
 
-// TestClosing asks what a bucket had at the end of an hour, before and after a restart.
+// TestClosing checks the size and the number of objects that a bucket reports for the end of an
+// hour, before and after a restart.
 func TestClosing(t *testing.T) {
 	t.Parallel()
 	st := newSite(memfs.New())
@@ -274,5 +278,7 @@ func TestClosing(t *testing.T) {
 		t.Fatal(err)
 	}
 	s = st.mustOpen(t, false)
-	want(first+5, cluster.Closing{Bytes: 2, Objects: 3, Changed: first + 5}) // no peak of objects is stored
+	// After a restart, these values are estimates. The stored peak of the hour limits the bytes,
+	// but no such peak is stored for the number of objects.
+	want(first+5, cluster.Closing{Bytes: 2, Objects: 3, Changed: first + 5})
 }

@@ -16,8 +16,8 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// replicaSite is a name server with one key, which gets replicas. A version has its name as ETag,
-// and a delete marker has none.
+// replicaSite is a name server whose key "k" receives replicas from other buckets. Tests give each
+// version a name, which is stored as its ETag. The empty name stands for a delete marker.
 type replicaSite struct {
 	*lifecycleSite
 	t *testing.T
@@ -27,7 +27,8 @@ func newReplicaSite(t *testing.T) replicaSite {
 	return replicaSite{newLifecycleSite(t, cluster.VersioningEnabled), t}
 }
 
-// replicaAt returns the replica of a version with a position.
+// replicaAt returns the entry that a gateway creates for a replica. p is the position of the
+// original in the order of all versions.
 func replicaAt(name string, written time.Time, p replicaorder.Position) cluster.Entry {
 	of := "\x01\x04" + `{"":"far/` + p.Version.String() + `"}`
 	return cluster.Entry{Key: "k", ETag: name, DeleteMarker: name == "", Modified: written, Attrs: []cluster.Attribute{
@@ -35,7 +36,8 @@ func replicaAt(name string, written time.Time, p replicaorder.Position) cluster.
 		{ID: cluster.AttrOrder, Value: replicaorder.Record{Position: p}.Encode()}}}
 }
 
-// replica returns the replica of version n of another bucket, which was written after a delay.
+// replica returns a replica of version n of another bucket. The original was written at the present
+// time plus delay, which may be negative.
 func (r replicaSite) replica(name string, n uint64, delay time.Duration) cluster.Entry {
 	written := r.clock.Now().Add(delay)
 	return replicaAt(name, written,
@@ -53,10 +55,12 @@ func (r replicaSite) create(e cluster.Entry) cluster.Entry {
 	return e
 }
 
-// write is the write of a client whose gateway has a clock that is ahead by skew.
+// write adds a version or a delete marker as a local client does, and returns it. The clock of the
+// client's gateway is ahead by skew.
 func (r replicaSite) write(name string, skew time.Duration, notes ...cluster.Note) cluster.Entry {
 	r.t.Helper()
-	at, written := cluster.LookupRequest{Bucket: r.bucket.ID, Key: "k"}, r.clock.Now().Add(skew)
+	at := cluster.LookupRequest{Bucket: r.bucket.ID, Key: "k"}
+	written := r.clock.Now().Add(skew)
 	var err error
 	if name == "" {
 		_, err = r.s.DeleteEntry(r.t.Context(), cluster.DeleteEntryRequest{LookupRequest: at,
@@ -79,6 +83,7 @@ func (r replicaSite) names() (names []string) {
 	return names
 }
 
+// has fails the test unless the key has exactly the versions with these names, newest first.
 func (r replicaSite) has(want ...string) {
 	r.t.Helper()
 	if got := r.names(); !slices.Equal(got, want) {
@@ -86,7 +91,7 @@ func (r replicaSite) has(want ...string) {
 	}
 }
 
-// byClientID returns the request that a gateway makes of the id which clients know.
+// byClientID returns a lookup of e by the version id that S3 clients see.
 func (r replicaSite) byClientID(e cluster.Entry) cluster.LookupRequest {
 	v, err := cluster.ParseVersionID(e.ClientID())
 	must.Succeed(r.t, err)
@@ -102,8 +107,8 @@ func (r replicaSite) removeVersion(e cluster.Entry) {
 	}
 }
 
-// TestRepeatedReplicas repeats a replica with each kind of content. The name server must answer
-// with the first copy, and free the bytes of the second one.
+// TestRepeatedReplicas sends the same replica three times, with each kind of content. The name
+// server must answer with the first copy, and free the bytes of the later ones.
 func TestRepeatedReplicas(t *testing.T) {
 	t.Parallel()
 	type send func(r replicaSite, e cluster.Entry, content func() cluster.Link) (cluster.Entry, error)
@@ -161,8 +166,9 @@ func TestRepeatedReplicas(t *testing.T) {
 	}
 }
 
-// TestLateReplicaInALargeTree stores a late replica while pages of the tree are not in memory. The
-// store then runs the change several times, and each run must begin with the entry of the request.
+// TestLateReplicaInALargeTree stores a replica that is older than the current version, while pages
+// of the tree are not cached. The store then runs the transaction several times, and no run may see
+// what an earlier one has changed in the request's entry.
 func TestLateReplicaInALargeTree(t *testing.T) {
 	t.Parallel()
 	r := newReplicaSite(t)
@@ -171,13 +177,15 @@ func TestLateReplicaInALargeTree(t *testing.T) {
 	r.reopen(t)
 	r.write("new", 0)
 	var others []string
-	for i := range 2000 { // In the tree, these keys stand between the bucket's usage and the replica.
+	// In the tree, these keys separate the bucket's usage counters from the replica's key.
+	for i := range 2000 {
 		key := fmt.Sprintf("a%01000d", i)
 		r.create(cluster.Entry{Key: key, ETag: "other", Modified: r.clock.Now()})
 		others = append(others, key)
 	}
 	must.Succeed(t, r.s.store.Checkpoint(ctxb))
-	for _, key := range slices.Repeat(others[500:1500], 3) { // This fills the cache with other pages.
+	// Fill the cache with pages that the replica does not need.
+	for _, key := range slices.Repeat(others[500:1500], 3) {
 		_, err := r.s.Lookup(ctxb, cluster.LookupRequest{Bucket: r.bucket.ID, Key: key})
 		must.Succeed(t, err)
 	}
@@ -193,12 +201,17 @@ func TestLateReplicaInALargeTree(t *testing.T) {
 	}
 }
 
+// TestRepeatsThatRace sends three replicas eight times each, all at once. Each must be stored once,
+// and the newest must be current.
 func TestRepeatsThatRace(t *testing.T) {
 	t.Parallel()
 	r := newReplicaSite(t)
 	var all sync.WaitGroup
 	for range 8 {
-		for _, e := range []cluster.Entry{r.replica("a", 1, 0), r.replica("", 2, 1e9), r.replica("c", 3, 2e9)} {
+		replicas := []cluster.Entry{
+			r.replica("a", 1, 0), r.replica("", 2, time.Second), r.replica("c", 3, 2*time.Second),
+		}
+		for _, e := range replicas {
 			all.Go(func() {
 				if _, err := r.s.CreateEntry(ctxb, r.request(e)); err != nil {
 					t.Error(err)
@@ -212,7 +225,8 @@ func TestRepeatsThatRace(t *testing.T) {
 	}
 }
 
-// TestLateReplicas stores replicas that are older than the current version.
+// TestLateReplicas checks that a replica which is older than the current version is stored as a
+// noncurrent version.
 func TestLateReplicas(t *testing.T) {
 	t.Parallel()
 	r := newReplicaSite(t)
@@ -227,19 +241,21 @@ func TestLateReplicas(t *testing.T) {
 		}
 	}
 
-	// A late replica can become the current version, and others of its millisecond stay behind it.
+	// A late replica becomes current when the newer version is deleted. An earlier replica from the
+	// same millisecond must then not displace it.
 	r.removeVersion(newest)
 	r.create(r.replica("a", 1, -time.Minute))
 	r.has("b", "a", "")
 
-	// A repeat brings a deleted copy back, but not in front of a newer version.
+	// If a deleted replica is sent again, it comes back, but not in front of a newer version.
 	r.write("newer", 0)
 	r.removeVersion(b)
 	r.create(r.replica("b", 2, -time.Minute))
 	r.has("newer", "b", "a", "")
 }
 
-// TestReplicasWithSuspendedVersioning repeats a replica that a client has overwritten for good.
+// TestReplicasWithSuspendedVersioning sends a replica again after a client's write has replaced it
+// as the null version. The replica must not replace that newer write.
 func TestReplicasWithSuspendedVersioning(t *testing.T) {
 	t.Parallel()
 	r := newReplicaSite(t)
@@ -251,7 +267,9 @@ func TestReplicasWithSuspendedVersioning(t *testing.T) {
 	r.has("new", "old")
 }
 
-// TestReplicasAndWrongClocks has a source whose clock is ahead, and one whose clock is far off.
+// TestReplicasAndWrongClocks checks the order of versions when clocks are wrong. Local writes stay
+// in front of an earlier replica whose clock was ten minutes ahead. A version that is dated years
+// ahead does not keep later replicas behind it.
 func TestReplicasAndWrongClocks(t *testing.T) {
 	t.Parallel()
 	r := newReplicaSite(t)
@@ -267,8 +285,9 @@ func TestReplicasAndWrongClocks(t *testing.T) {
 	r.has("next", "future", "mine", "", "ahead")
 }
 
-// TestReplicasOfOldGateways has an old version that a gateway before 0.6.0 has put in front. Its
-// sender then repeats the newest version, which must become current again.
+// TestReplicasOfOldGateways lets a gateway before 0.6.0 store an old replica without its position,
+// which makes it the current version. The sender then repeats the newest version, and that must
+// become current again.
 func TestReplicasOfOldGateways(t *testing.T) {
 	t.Parallel()
 	r := newReplicaSite(t)
@@ -281,7 +300,9 @@ func TestReplicasOfOldGateways(t *testing.T) {
 	r.has("new", "old", "new")
 }
 
-// TestReplicaBehindExpiry sends a replica that was written before a rule expired its predecessor.
+// TestReplicaBehindExpiry sends a replica whose original was written just before a lifecycle rule
+// expired the previous version here. The replica must become current, in front of the rule's delete
+// marker.
 func TestReplicaBehindExpiry(t *testing.T) {
 	t.Parallel()
 	r := newReplicaSite(t)
@@ -296,7 +317,8 @@ func TestReplicaBehindExpiry(t *testing.T) {
 	r.has("new", "", "old")
 }
 
-// TestLateReplicaDoesNotExpireEarly stores a replica behind a version that is much older.
+// TestLateReplicaDoesNotExpireEarly stores a late replica behind a version that is 100 days old.
+// The replica must not count as noncurrent since that version's time, or it would expire at once.
 func TestLateReplicaDoesNotExpireEarly(t *testing.T) {
 	t.Parallel()
 	r := newReplicaSite(t)
@@ -312,7 +334,8 @@ func TestLateReplicaDoesNotExpireEarly(t *testing.T) {
 	r.has("new")
 }
 
-// TestOutdatedUpdates sends changes from another store that are older than the one made here.
+// TestOutdatedUpdates checks that a replicated change of an attribute is ignored if the attribute
+// was changed here at a later time. A longer compliance retention applies in any case.
 func TestOutdatedUpdates(t *testing.T) {
 	t.Parallel()
 	r := newReplicaSite(t)
@@ -327,7 +350,7 @@ func TestOutdatedUpdates(t *testing.T) {
 	for i, step := range []struct {
 		id      uint16
 		value   string
-		delay   time.Duration // of the stamp
+		delay   time.Duration // time of the change at the other store, relative to now; or local
 		applies bool
 	}{
 		{cluster.AttrTags, "mine", local, true},
@@ -361,8 +384,9 @@ func TestOutdatedUpdates(t *testing.T) {
 	}
 }
 
-// TestReplicasConverge lets three buckets with different clocks write one key, and delivers their
-// versions to the others in any order, and often more than once.
+// TestReplicasConverge lets three buckets with different clocks write one key. It delivers their
+// versions to each other in any order, and often more than once. In the end each bucket must have
+// every version once, and all must agree on the current one.
 func TestReplicasConverge(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(testseed.New(t), 0))
@@ -396,7 +420,8 @@ func replicateAtRandom(t *testing.T, rng *rand.Rand) {
 		if rng.IntN(4) == 0 {
 			name = ""
 		}
-		skew := time.Duration(rng.IntN(8)) * time.Millisecond // so that many times are equal
+		// The skews are small, so that many versions have equal times.
+		skew := time.Duration(rng.IntN(8)) * time.Millisecond
 		e := from.write(name, skew, cluster.Note{Queue: cluster.QueueReplication, Bucket: "box"})
 		replica := replicaAt(name, e.Modified, replicaorder.PositionOf(from.bucket.ID, &e))
 		for _, to := range sites {
