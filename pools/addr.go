@@ -58,10 +58,16 @@ func (f FileID) Name(dir string) string {
 // not the name of a pool file.
 func parseFileName(generation uint64, name string) (id FileID, ok bool) {
 	rest, hasPrefix := strings.CutPrefix(name, "pool-")
-	kk, n, dot := strings.Cut(rest, ".")
-	pool, err1 := strconv.ParseUint(kk, 10, 8)
-	number, err2 := strconv.ParseUint(n, 10, 32)
-	if !hasPrefix || !dot || err1 != nil || err2 != nil || pool >= PoolCount || number == 0 {
+	poolText, numberText, hasDot := strings.Cut(rest, ".")
+	if !hasPrefix || !hasDot {
+		return FileID{}, false
+	}
+	pool, err := strconv.ParseUint(poolText, 10, 8)
+	if err != nil || pool >= PoolCount {
+		return FileID{}, false
+	}
+	number, err := strconv.ParseUint(numberText, 10, 32)
+	if err != nil || number == 0 {
 		return FileID{}, false
 	}
 	id = FileID{generation, Pool(pool), uint32(number)}

@@ -6,22 +6,24 @@ import (
 	"ostor/internal/base/checksum"
 )
 
-// chunkShift computes the CRC of two joined byte strings from their CRCs, for a second string of
-// ChunkBytes. The CRC of the first string must be moved past the second, as if the second were
-// zeros. CRCs are linear over GF(2), so for a fixed length that is one table look-up per byte of
-// the CRC.
+// chunkShift is the table with which AppendChunkCRC computes the CRC of two joined byte strings
+// from their own CRCs, if the second string has ChunkBytes. For that, the first CRC must be
+// advanced over ChunkBytes zeros. CRCs are linear over GF(2), so this takes one table look-up for
+// each byte of the CRC.
 //
-// This saves a second and third pass over the bytes of large objects, for the checksums of the
-// block and of the whole object.
+// With the table, the checksums of a block and of a whole object need no further pass over the
+// bytes.
 var chunkShift = makeChunkShift()
 
 func makeChunkShift() (t [4][256]uint32) {
 	zeros := make([]byte, ChunkBytes)
 	base := checksum.CRC32C(zeros)
+	// bit[i] is the change in the result if bit i of the first CRC flips.
 	var bit [32]uint32
 	for i := range bit {
 		bit[i] = checksum.Update(1<<i, zeros) ^ base
 	}
+	// t[i][v] combines these changes for the bits of v, as byte i of the first CRC.
 	for i := range t {
 		for v := range t[i] {
 			for j := range 8 {
@@ -34,8 +36,8 @@ func makeChunkShift() (t [4][256]uint32) {
 	return t
 }
 
-// AppendChunkCRC returns the CRC32C of some bytes followed by a chunk. crc is the CRC32C of the
-// bytes before, chunk the CRC32C of b. b is only read if it is shorter than ChunkBytes.
+// AppendChunkCRC returns the CRC32C of some bytes followed by the chunk b. crc is the CRC32C of the
+// earlier bytes, and chunk is the CRC32C of b. b is only read if it is shorter than ChunkBytes.
 func AppendChunkCRC(crc, chunk uint32, b []byte) uint32 {
 	if len(b) != ChunkBytes {
 		return checksum.Update(crc, b)
@@ -44,13 +46,14 @@ func AppendChunkCRC(crc, chunk uint32, b []byte) uint32 {
 	return t[0][byte(crc)] ^ t[1][byte(crc>>8)] ^ t[2][byte(crc>>16)] ^ t[3][crc>>24] ^ chunk
 }
 
-// JoinCRC returns the CRC32C of some bytes followed by n others, at most ChunkBytes. crc covers the
-// bytes before, and next covers the others.
+// JoinCRC returns the CRC32C of two joined byte strings. crc is the CRC32C of the first string, and
+// next that of the second, which has n bytes. n is at most ChunkBytes.
 func JoinCRC(crc, next uint32, n int64) uint32 {
 	if n == ChunkBytes {
 		return AppendChunkCRC(crc, next, zeroChunk[:])
 	}
-	// As in chunkShift: a change of the first CRC changes the result by its shifted value.
+	// CRCs are linear, as chunkShift explains. So advance the first CRC over n zeros, and then
+	// replace the share of these zeros by that of the second string.
 	return checksum.Update(crc, zeroChunk[:n]) ^ checksum.CRC32C(zeroChunk[:n]) ^ next
 }
 

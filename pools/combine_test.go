@@ -19,7 +19,8 @@ func TestBlockCRC(t *testing.T) {
 		for chunk := range slices.Chunk(b, ChunkBytes) {
 			crcs = binary.LittleEndian.AppendUint32(crcs, checksum.CRC32C(chunk))
 		}
-		if got, want := BlockCRC(crcs, int64(n)), checksum.CRC32C(b); got != want {
+		got := BlockCRC(crcs, int64(n))
+		if want := checksum.CRC32C(b); got != want {
 			t.Errorf("%d bytes: %08x, want %08x", n, got, want)
 		}
 	}

@@ -16,15 +16,15 @@
 //  1. Reserve marks a free block as busy, in memory only. After a crash the block is free again.
 //  2. A Writer writes the payload and the header of the block, and syncs the file. Sweep does the
 //     same for many small payloads together, and WriteTogether for concurrent callers. The headers
-//     of a striped object are written beside step 3.
+//     of a striped object (see [SplitStriped]) are written at the same time as step 3.
 //  3. The object server sets the block's bit in the region record. Now it belongs to the object.
-//  4. A later batch clears the bit. The object server calls Free when that batch is durable, when
-//     its lease was checked after that, and when no reader can know the address of the block. Then
-//     the block can be reserved again.
-//  5. Unless it is reserved soon, its space goes back to the file system: by a hole (punch.go),
-//     with the end of its file (truncate.go), or with its whole file (empty.go). Where none of
-//     these works, the object server first moves other blocks away (drain.go, old.go,
-//     extents.go).
+//  4. A later batch clears the bit. The object server calls Free once that batch is durable, the
+//     server has checked its lease afterwards, and no reader can know the address of the block.
+//     Then the block can be reserved again.
+//  5. Unless the block is reserved soon, its space goes back to the file system: by a hole
+//     (punch.go), with the end of its file (truncate.go), or with its whole file (empty.go). Where
+//     none of these works, the object server first moves other blocks away (drain.go, old.go,
+//     extents.go). A free block that still has its space is called spare.
 //
 // DeferFrees postpones step 4. A sweep uses it because it writes to blocks that it looked up
 // earlier, and a check uses it to compare the blocks with the records.
@@ -32,15 +32,16 @@
 // # Invariants
 //
 //  1. Only files of the home generation are written. Blocks of other generations are read and
-//     freed, but never reserved. The space of free ones goes back to the file system (old.go).
+//     freed, but never reserved. Once they are free, their space goes back to the file system
+//     (old.go).
 //  2. A block that is in use according to the tree is busy from Open to Close.
 //  3. A file is unlinked only when none of its blocks is busy. Before that it was retired, so that
 //     no block can become busy, and the lease was checked.
 //  4. No block is reserved in a file that is known to be missing or damaged (lost.go).
 //  5. After a failed write or sync nothing is written any more, unless the error was a lack of
 //     space.
-//  6. No block is reserved while its space is being given back, or after a hole for it has failed
-//     and may still happen.
+//  6. No block is reserved while its space is being given back. Nor is it reserved after a call to
+//     punch a hole there has failed, if that call may still take effect.
 //
 // # Goroutines and locks
 //

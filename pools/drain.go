@@ -1,14 +1,16 @@
 package pools
 
-// BeginDrain chooses blocks of a pool that the caller should move, because no hole can free the
-// space around them. It returns their region, and the blocks in order. Until EndDrain no block from
-// the first of them to the end of the region is reserved. ok is false when there are none.
+// BeginDrain chooses blocks of pool k that the caller should move, because no hole can free the
+// space around them. It returns their region, and the blocks in order. ok is false if no blocks
+// need to move. Until EndDrain, no block from the first returned one to the end of the region is
+// reserved.
 //
-// The blocks are in a file of the home generation, and fit into free blocks before them. They are
-// the end of a file that is too long, or a region with much padding or many headers. The region was
-// not used lately (see Age), and skip returns false for it.
+// The chosen blocks are in a file of the home generation, and fit into free blocks at lower
+// addresses. They are either the end of a file that is too long, or a region whose space is largely
+// padding or headers. BeginDrain passes over regions that were used lately (see Age), and regions
+// for which skip returns true.
 //
-// Blocks are only moved forward, to lower addresses. So draining comes to an end.
+// Blocks only move to lower addresses, so draining comes to an end.
 func (p *Pools) BeginDrain(k Pool, skip func(RegionID) bool) (region RegionID, busy []Addr, ok bool) {
 	pl := &p.pools[k]
 	pl.mu <- struct{}{}
@@ -30,29 +32,44 @@ func (p *Pools) BeginDrain(k Pool, skip func(RegionID) bool) (region RegionID, b
 	return region, f.busyAddrs(first), true
 }
 
-// lastToDrain returns the file and the first block that BeginDrain chooses. The file is nil when
-// there is none. The caller holds pl.mu.
+// lastToDrain returns the file and the first block that BeginDrain chooses: of all candidates, the
+// one with the highest address. The file is nil if there is none. The caller holds pl.mu.
 func (p *Pools) lastToDrain(pl *pool, skip func(RegionID) bool) (in *file, first uint32) {
-	var freeBefore, roomBefore uint64 // blocks in gaps, and all free blocks of earlier files
+	var gapsBefore uint64 // free blocks that earlier regions have below the end of their file
+	var roomBefore uint64 // all free blocks of earlier files, including those beyond their ends
 	for _, f := range pl.files {
 		f.mu.Lock()
-		per, busy := f.geo.BlocksPerRegion, f.geo.Blocks()-f.free
-		may := func(region uint32) bool { return f.isQuiet(region) && !skip(RegionID{f.id, region}) }
-		for r := uint32(0); r*per < f.reached && busy < f.reached && !f.retired; r++ {
+		per := f.geo.BlocksPerRegion
+		busy := f.geo.Blocks() - f.free
+		mayMove := func(region uint32) bool { return f.isQuiet(region) && !skip(RegionID{f.id, region}) }
+
+		// A sparse region is a candidate if its headers waste much space.
+		hasGaps := busy < f.reached && !f.retired
+		for r := uint32(0); hasGaps && r*per < f.reached; r++ {
 			n := f.busyIn(r)
 			written := min(per, f.reached-r*per)
-			if n > 0 && 2*n < written && f.mostlyHeaders(n) && uint64(n) <= freeBefore && may(r) {
+			sparse := n > 0 && 2*n < written && f.mostlyHeaders(n)
+			fits := uint64(n) <= gapsBefore
+			if sparse && fits && mayMove(r) {
 				in = f
 				first = r * per
 			}
-			freeBefore += uint64(written - min(n, written))
+			gapsBefore += uint64(written - min(n, written))
 		}
-		switch end := f.busyEnd(); {
-		case p.holes.tooLong(f) && end > busy && may((end-1)/per):
-			in, first = f, max(busy, (end-1)/per*per) // the blocks from busy on fit exactly into the gaps
-		case p.holes.mostlyPadding(f) && uint64(busy) <= roomBefore && may((end-1)/per):
-			in = f
-			first = (end - 1) / per * per
+
+		// The last busy region is a candidate if the file should become shorter, or go away.
+		if end := f.busyEnd(); end > 0 {
+			last := (end - 1) / per
+			switch {
+			case p.holes.tooLong(f) && end > busy && mayMove(last):
+				// Without gaps, the file would have the blocks 0 to busy-1. So the busy blocks from
+				// number busy on fit exactly into its gaps.
+				in = f
+				first = max(busy, last*per)
+			case p.holes.mostlyPadding(f) && uint64(busy) <= roomBefore && mayMove(last):
+				in = f
+				first = last * per
+			}
 		}
 		roomBefore += uint64(f.free)
 		f.mu.Unlock()
@@ -73,8 +90,9 @@ func (p *Pools) EndDrain(id RegionID) {
 	p.pools[id.Pool].rewind()
 }
 
-// ReserveBefore reserves a block that lies before a region, or before the part of it that is being
-// drained. It makes a file longer only if there is no gap. ok is false without a free block.
+// ReserveBefore reserves a block to which a drained block of region id can move. The block lies
+// before the region, or before the part of it that is being drained. ReserveBefore makes a file
+// longer only if there is no gap. ok is false if there is no such free block.
 func (p *Pools) ReserveBefore(id RegionID) (a Addr, ok bool) {
 	if p.Err() != nil {
 		return a, false
@@ -82,6 +100,8 @@ func (p *Pools) ReserveBefore(id RegionID) (a Addr, ok bool) {
 	pl := &p.pools[id.Pool]
 	pl.mu <- struct{}{}
 	defer func() { <-pl.mu }()
+
+	// Fill a gap, if there is one.
 	for _, f := range pl.files {
 		c := f.id.Compare(id.FileID)
 		if c > 0 {
@@ -95,6 +115,8 @@ func (p *Pools) ReserveBefore(id RegionID) (a Addr, ok bool) {
 			return Addr{f.id, b}, true
 		}
 	}
+
+	// Otherwise append to an earlier file.
 	for _, f := range pl.files {
 		if f.id.Compare(id.FileID) >= 0 {
 			break
@@ -106,7 +128,8 @@ func (p *Pools) ReserveBefore(id RegionID) (a Addr, ok bool) {
 	return a, false
 }
 
-// drainBegin returns the first block of a region that is being drained, or else its first block.
+// drainBegin returns the block at which the drained part of a region begins. If the region is not
+// being drained, it returns the region's first block.
 func (f *file) drainBegin(region uint32) uint32 {
 	f.mu.Lock()
 	defer f.mu.Unlock()

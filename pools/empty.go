@@ -8,11 +8,11 @@ import (
 	"ostor/fsbackend"
 )
 
-// RetireEmpty returns files without busy blocks, and prevents that blocks in them become busy. The
-// caller must pass each file to Unlink or to Unretire afterwards.
+// RetireEmpty retires the files that have no busy blocks, and returns them. No block is reserved in
+// a retired file. The caller must pass each file to Unlink or to Unretire afterwards.
 //
-// A file of the home generation is only returned when it was found empty by the given number of
-// calls in a row, at least 1. So a pool that is used now and then keeps its file.
+// A file of the home generation is only retired when the given number of calls in a row, at least
+// 1, have found it empty. So a pool that is used now and then keeps its file.
 func (p *Pools) RetireEmpty(calls int) (ids []FileID) {
 	for id, f := range *p.files.Load() {
 		if p.opts.KeepOld && id.Generation != p.opts.Home {
@@ -33,7 +33,9 @@ func (f *file) retireIfEmpty(calls int) bool {
 		f.emptyPasses = 0
 		return false
 	}
-	if f.retired || f.writable && f.id.Pool == StripePool && f.reached == 0 { // see Spread
+	// Spread creates files for stripes before they are needed. Keep them until they have been used.
+	awaitsStripes := f.writable && f.id.Pool == StripePool && f.reached == 0
+	if f.retired || awaitsStripes {
 		return false
 	}
 	f.emptyPasses++
@@ -53,8 +55,8 @@ func (p *Pools) Unretire(ids []FileID) {
 	}
 }
 
-// Unlink removes a retired file. Before that, the caller must make durable that its number is not
-// used again, and must then check that it still owns the service.
+// Unlink removes a retired file. Before that, the caller must durably record that the file's number
+// is used up (see Options.LastUnlinked), and must then check that it still owns the service.
 //
 // The removal may be lost in a crash. The next Open finds the file again, and it is still empty.
 func (p *Pools) Unlink(id FileID) error {
@@ -71,15 +73,18 @@ func (p *Pools) Unlink(id FileID) error {
 	}
 	<-pl.mu
 	if f.damage() == nil {
-		// A removed file keeps its space while a gateway has it open, and in the trash of MooseFS.
+		// Truncate the file first. A removed file keeps its space while a gateway has it open, and
+		// while it is in the trash of MooseFS.
 		h := resizer{fs: p.opts.FS, f: f}
 		_ = h.do(func(h fsbackend.File) error { return h.Truncate(SystemBytes) })
 		h.close()
 	}
 	_ = f.close()
-	if err := p.opts.FS.Remove(f.name); errors.Is(err, fs.ErrNotExist) {
+	err := p.opts.FS.Remove(f.name)
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil // the file was lost before
-	} else if err != nil {
+	}
+	if err != nil {
 		return p.writeFailed(err, "unlink "+f.name)
 	}
 	p.n.filesUnlinked.Add(1)

@@ -2,20 +2,21 @@ package pools
 
 import "ostor/fsbackend"
 
-// On btrfs a hole frees a block only if the block has its own extents. So blocks are written apart
-// (fsbackend.WriteApart). In a file that was not written so, the small blocks of one sweep share an
-// extent, which stays until all of them are free. Such a file gets no new objects, its sparse
-// regions are emptied like those of earlier generations, and until then its holes count as space
-// in use.
+// On btrfs, a hole frees a block only if the block has its own extents. So each block is written
+// with fsbackend.WriteApart. In a file that was not written that way, the small blocks of one sweep
+// share an extent, which keeps its space until all of them are free. Such a file gets no new
+// objects, and its sparse regions are emptied like those of earlier generations. Until then, its
+// holes count as space in use.
 
-// sharesExtents reports whether holes in a pool file may free nothing. Larger blocks were always
-// written one at a time.
+// sharesExtents reports whether blocks of a pool file may share extents, so that holes free
+// nothing. Blocks larger than directBytes never do, because every release has written them one at a
+// time.
 func sharesExtents(h fsbackend.File, k Pool) bool {
 	return k.BlockBytes() <= directBytes && fsbackend.SharesExtents(h)
 }
 
-// pinnedBlocks returns the number of holes that may still have their space, because other blocks
-// of their region have some. The caller holds mu.
+// pinnedBlocks returns the number of punched blocks that may still take space, because they may
+// share an extent with a busy or spare block of their region. The caller holds mu.
 func (f *file) pinnedBlocks() (n uint32) {
 	if !f.sharesExtents {
 		return 0
@@ -29,8 +30,9 @@ func (f *file) pinnedBlocks() (n uint32) {
 	return n
 }
 
-// pinsMuch reports whether the busy blocks of a region may keep so many free ones from going back
-// to the file system that it is worth moving them. The caller holds mu.
+// pinsMuch reports whether it is worth moving the busy blocks of a region to free the extents that
+// they share with free blocks. That is so if at least a quarter of the region's written blocks is
+// free. The caller holds mu.
 func (f *file) pinsMuch(region uint32) bool {
 	return f.sharesExtents && 4*f.busyIn(region) <= 3*f.reachedIn(region)
 }

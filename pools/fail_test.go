@@ -50,6 +50,8 @@ func (f *failFile) WriteAt(b []byte, off int64) (int, error) {
 	return f.File.WriteAt(b, off)
 }
 
+// TestFailedWriteAndSync checks that one I/O error stops all further writes, and is reported to
+// Options.Fail once. Reads must still work.
 func TestFailedWriteAndSync(t *testing.T) {
 	for _, sync := range []bool{false, true} {
 		fs := &failFS{FS: newFS(t, 3)}
@@ -121,8 +123,9 @@ func TestRefusedSync(t *testing.T) {
 	wantRead(t, p, lost)
 }
 
-// refuseFS refuses the first write after late is set, and drops the bytes that others wrote to the
-// file. The refused write only returns when *late is closed.
+// refuseFS fails the first write after late is set, as if the quota were full. It also drops the
+// unsynced bytes that others have written to the file. The failed write does not return until *late
+// is closed.
 type refuseFS struct {
 	*memfs.FS
 	late atomic.Pointer[chan struct{}]
@@ -150,15 +153,16 @@ func (f *refuseFile) WriteAt(b []byte, off int64) (int, error) {
 	return 0, err
 }
 
-// TestRefusedWriteNotCountedYet checks that a sync waits for the writes of others. On NFS, a write
-// may receive the error for bytes that another writer wrote, whose sync then succeeds. That sync
-// must not return before the write has counted the error.
+// TestRefusedWriteNotCountedYet checks that a sync waits for the writes of others that are in
+// flight. On NFS, such a write may receive the error for the syncing writer's bytes, and the
+// Datasync then succeeds. Sync must not return before the write has counted that error.
 func TestRefusedWriteNotCountedYet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := &refuseFS{FS: newFS(t, 3)}
 		p := open(t, fsys, 3)
 		it := payload(reserve(t, p, 0), 100, 1)
-		lost, refused := p.NewWriter(), p.NewWriter()
+		lost := p.NewWriter()
+		refused := p.NewWriter()
 		if err := lost.WriteBlock(it.Addr, 0, it.Data); err != nil {
 			t.Fatal(err)
 		}
@@ -213,14 +217,15 @@ func TestGroupSync(t *testing.T) {
 	asked.Wait()
 	close(leave)
 	wg.Wait()
-	if syncs < 2 || syncs > n { // goroutines that start late may need another sync
+	// Two syncs are the ideal, but goroutines that start late may need further ones.
+	if syncs < 2 || syncs > n {
 		t.Errorf("%d syncs for %d callers", syncs, n+1)
 	}
 	t.Logf("%d syncs for %d callers", syncs, n+1)
 }
 
 // TestConcurrent writes, sweeps and frees blocks while empty files are unlinked. It is meant for
-// -race.
+// the race detector.
 func TestConcurrent(t *testing.T) {
 	fs := newFS(t, 3)
 	p := open(t, fs, 3)

@@ -22,34 +22,34 @@ type file struct {
 	unreadable error // not nil if no block can be read: the file is missing or belongs to another service
 	systemErr  error // not nil if the system block is damaged. Then the file is never written.
 
-	sharesExtents bool // its holes may free nothing: see extents.go
+	sharesExtents bool // holes in this file may free nothing: see extents.go
 
 	mu          sync.Mutex
 	h           fsbackend.File // nil until first used
 	busy        bitset         // blocks that are in use or reserved
 	free        uint32         // number of blocks that are not busy
-	searchFrom  int            // no word of busy before this one has a free block
+	searchFrom  int            // index in busy at which the search for a free block begins
 	retired     bool           // no block can be reserved any more, because the file will be unlinked
 	missing     error          // not nil if the file has disappeared since Open: see lost.go
 	spoiled     error          // not nil if its system block was damaged since Open
 	emptyPasses int            // calls of RetireEmpty in a row that found the file empty
-	draining    bitset         // blocks that are being emptied: not to be reserved. nil if none.
-	inDoubt     bitset         // free blocks whose hole may still be punched: never reserved. nil if none.
+	draining    bitset         // blocks that BeginDrain keeps from being reserved; nil if none
+	inDoubt     bitset         // free blocks that a failed call may still punch, never reserved; nil if none
 
-	// The space of free blocks: see spare.go.
-	found        fsbackend.Info // at Open
-	reached      uint32         // no block from this one on is busy or has space
+	// These fields track the space of free blocks: see spare.go.
+	found        fsbackend.Info // length and allocated space of the file at Open
+	reached      uint32         // the end of the file, in blocks: no later block is busy or has space
 	spare        bitset         // free blocks that have space in the file system
 	spareCount   uint32
-	thinned      bool     // it has had a spare block
+	thinned      bool     // the file has had a spare block at some time
 	spareSince   []uint32 // value of clock when each region got its first spare block
-	refusedUntil uint32   // value of clock until which no space is given back
+	refusedUntil uint32   // after a failed hole or truncation: the value of clock at which to try again
 	demand       demand
 
-	clock     *atomic.Uint32 // Pools.clock
+	clock     *atomic.Uint32 // points to Pools.clock
 	changedAt []uint32       // value of clock when a block of each region was last reserved or freed
 
-	load     atomic.Int32 // writes and syncs that run or will come: see ReserveApart
+	load     atomic.Int32 // number of running and announced writes and syncs: see ReserveApart
 	sync     groupSync
 	groups   groups
 	inFlight inFlightWrites
@@ -84,7 +84,7 @@ func (f *file) reserveBelow(limit uint32) (block uint32, ok bool) {
 	for ; f.searchFrom < len(f.busy); f.searchFrom++ {
 		unavailable := f.busy[f.searchFrom]
 		if f.draining != nil {
-			unavailable |= f.draining[f.searchFrom] // EndDrain resets searchFrom
+			unavailable |= f.draining[f.searchFrom] // EndDrain resets searchFrom, so these blocks are found again
 		}
 		if f.inDoubt != nil {
 			unavailable |= f.inDoubt[f.searchFrom]
@@ -140,8 +140,8 @@ func (f *file) unmark(block uint32) bool {
 	return true
 }
 
-// isQuiet reports whether no block of a region was reserved or freed since the call before the last
-// one of Pools.Age. The caller holds mu.
+// isQuiet reports whether no block of a region was reserved or freed lately, that is, since the
+// second to last call of Pools.Age. The caller holds mu.
 func (f *file) isQuiet(region uint32) bool { return f.changedAt[region]+1 < f.clock.Load() }
 
 func (f *file) isBusy(block uint32) bool {
@@ -156,7 +156,7 @@ func (f *file) freeBlocks() uint32 {
 	return f.free
 }
 
-// hasRoom reports whether a block is neither busy nor in doubt.
+// hasRoom reports whether the file has a free block that is not in doubt.
 func (f *file) hasRoom() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -180,13 +180,13 @@ func (f *file) busyEnd() uint32 {
 	for end > 0 && !f.busy.has(end-1) {
 		end--
 		if f.busy[end/64] == 0 {
-			end -= end % 64
+			end -= end % 64 // skip the rest of a word without busy blocks
 		}
 	}
 	return end
 }
 
-// endOffset returns the offset behind block end-1.
+// endOffset returns the length that the file needs for its first end blocks. end is at least 1.
 func (f *file) endOffset(end uint32) int64 {
 	return f.geo.BlockOffset(f.id.Pool, end-1) + f.id.Pool.BlockBytes()
 }
@@ -209,7 +209,8 @@ func (f *file) handle(fs fsbackend.FS) (fsbackend.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.h, f.missing = h, nil // it is back, if it was missing
+	f.h = h
+	f.missing = nil // if the file was missing, it has come back
 	return h, nil
 }
 
@@ -258,7 +259,8 @@ func (s bitset) has(i uint32) bool { return s[i/64]>>(i%64)&1 != 0 }
 func (s bitset) set(i uint32)      { s[i/64] |= 1 << (i % 64) }
 func (s bitset) clear(i uint32)    { s[i/64] &^= 1 << (i % 64) }
 
-// next returns the first bit from i on whose value is set, or end if there is none before end.
+// next returns the index of the first bit from i on that is 1 if set is true, or 0 if set is false.
+// It returns end if there is no such bit before end.
 func (s bitset) next(i, end uint32, set bool) uint32 {
 	for i < end {
 		w := s[i/64]

@@ -24,7 +24,8 @@ const (
 	// counted from the start of a block. The last chunk of a payload may be shorter.
 	ChunkBytes = 64 << 10
 
-	_ = uint(ChunkBytes-checksum.ChunkBytes) + uint(checksum.ChunkBytes-ChunkBytes) // they are equal
+	// This does not compile unless both packages have the same size of a chunk.
+	_ = uint(ChunkBytes-checksum.ChunkBytes) + uint(checksum.ChunkBytes-ChunkBytes)
 
 	// SystemBytes is the size of the system block at the start of a file.
 	SystemBytes = 4096
@@ -34,13 +35,13 @@ const (
 
 	headerBytes   = 64
 	formatVersion = 1
-	hollowVersion = 2 // of the header of a hollow block
+	hollowVersion = 2 // format version in the header of a hollow block
 
 	maxAlignBytes       = 1 << 20
 	maxBlocksPerRegion  = 512
 	maxRegionBytes      = 64 << 20
-	maxRegionsPerFile   = 128     // of new files
-	maxRegions          = 1 << 16 // of files that can be read
+	maxRegionsPerFile   = 128     // limit for new files
+	maxRegions          = 1 << 16 // limit for existing files, which may have another geometry
 	maxFilePayloadBytes = 1 << 30
 )
 
@@ -66,8 +67,7 @@ func (p Pool) BlockBytes() int64 { return MinBlockBytes << p }
 
 func (p Pool) String() string { return fmt.Sprintf("pool-%02d", uint8(p)) }
 
-// Chunks returns the number of chunks, and so of checksums, of a payload of length bytes in one
-// block.
+// Chunks returns how many chunks, and so how many checksums, a block's payload of length bytes has.
 func Chunks(length int64) int { return int((length + ChunkBytes - 1) / ChunkBytes) }
 
 // Geometry is the layout of a pool file. The system block of the file records it.
@@ -95,8 +95,11 @@ func (g Geometry) Validate() error {
 // Blocks returns the number of blocks in a file.
 func (g Geometry) Blocks() uint32 { return g.BlocksPerRegion * g.Regions }
 
+// alignBytes returns the alignment of the pool's regions and blocks in their files.
 func (p Pool) alignBytes() int64 { return min(p.BlockBytes(), maxAlignBytes) }
 
+// tableBytes returns the size of the table of headers with which each region begins, including its
+// padding.
 func (g Geometry) tableBytes(p Pool) int64 {
 	a := p.alignBytes()
 	return (int64(g.BlocksPerRegion)*headerBytes + a - 1) / a * a
@@ -194,8 +197,8 @@ func DecodeSystem(b []byte) (System, error) {
 	}
 	s.Geometry = Geometry{le.Uint32(b[systemOffPerRegion:]), le.Uint32(b[systemOffRegions:])}
 	s.CreatedMs = int64(le.Uint64(b[systemOffCreated:]))
-	if s.File.Pool >= PoolCount || b[systemOffShift] != byte(12+s.File.Pool) ||
-		int64(le.Uint32(b[systemOffAlign:])) != s.File.Pool.alignBytes() {
+	poolOK := s.File.Pool < PoolCount && b[systemOffShift] == byte(12+s.File.Pool)
+	if !poolOK || int64(le.Uint32(b[systemOffAlign:])) != s.File.Pool.alignBytes() {
 		return s, fault.New(fault.Corrupt, "system block says that pool %d has blocks of 1<<%d bytes",
 			s.File.Pool, b[systemOffShift])
 	}
@@ -214,14 +217,14 @@ func DecodeSystem(b []byte) (System, error) {
 // tree.
 type Header struct {
 	Object    cluster.ObjectID
-	SizeBytes int64  // of the whole object
-	Offset    int64  // of this payload in the object
+	SizeBytes int64  // size of the whole object
+	Offset    int64  // where this payload begins in the object
 	Part      uint32 // index among the blocks of the object
 	Length    uint32 // bytes of payload, 1 to the block size
 	CRC       uint32 // CRC32C of the payload
 
-	// Hollow says that the payload has zeros in the place of some bytes of the object. It can serve
-	// only those who know a checksum of the range that they need.
+	// Hollow says that a repair has written zeros in place of some bytes of the object. The payload
+	// can only serve readers that have their own checksum of the range that they need.
 	Hollow bool
 }
 
@@ -299,7 +302,8 @@ func decodeHeader(b []byte, service cluster.ServiceID, a Addr) (h Header, ok boo
 	h.CRC = le.Uint32(b[headerOffPayloadCRC:])
 	h.Hollow = b[headerOffVersion] == hollowVersion
 	lengthOK := 1 <= h.Length && int64(h.Length) <= min(a.Pool.BlockBytes(), h.SizeBytes)
-	if h.Object.IsZero() || !lengthOK || h.Offset < 0 || h.Offset > h.SizeBytes-int64(h.Length) {
+	offsetOK := 0 <= h.Offset && h.Offset <= h.SizeBytes-int64(h.Length)
+	if h.Object.IsZero() || !lengthOK || !offsetOK {
 		return h, false, fault.New(fault.Corrupt, "header says %d bytes at %d of object %v with %d bytes",
 			h.Length, h.Offset, h.Object, h.SizeBytes)
 	}
@@ -309,11 +313,13 @@ func decodeHeader(b []byte, service cluster.ServiceID, a Addr) (h Header, ok boo
 // RegionRecord says which blocks of a region are in use. It is a value in the object server's tree.
 // A region without a record has no block in use.
 type RegionRecord struct {
-	Objects   uint32 // objects whose first block is in the region
-	LiveBytes uint64 // payload in the region
+	Objects   uint32 // number of objects whose first block is in the region
+	LiveBytes uint64 // total length of the payloads in the region's used blocks
 	Mask      []byte // bit i%8 of byte i/8 is set if block i is in use
 }
 
+// regionRecordFixed is the size of an encoded record without its mask: the version, Objects and
+// LiveBytes.
 const regionRecordFixed = 1 + 4 + 8
 
 // MaxRegionRecordBytes is the largest size of an encoded region record.
@@ -338,7 +344,8 @@ func DecodeRegionRecord(b []byte) (r RegionRecord, err error) {
 	}
 	r = RegionRecord{binary.LittleEndian.Uint32(b[1:]), binary.LittleEndian.Uint64(b[5:]), b[regionRecordFixed:]}
 	used := uint64(r.Used())
-	if used == 0 || uint64(r.Objects) > used || r.LiveBytes < used || r.LiveBytes > used*MaxBlockBytes {
+	bytesOK := used <= r.LiveBytes && r.LiveBytes <= used*MaxBlockBytes
+	if used == 0 || uint64(r.Objects) > used || !bytesOK {
 		return r, fault.New(fault.Corrupt, "region record says %d blocks, %d objects and %d bytes",
 			used, r.Objects, r.LiveBytes)
 	}

@@ -70,14 +70,14 @@ func TestGolden(t *testing.T) {
 		t.Errorf("header of a hollow block: got %+v, %v, %v", got, ok, err)
 	}
 	r, err := DecodeRegionRecord(golden(t, "region", goldenRecord().Append(nil)))
-	if err != nil || r.Objects != 2 || r.LiveBytes != 300_000 || r.Used() != 4 ||
-		!r.Has(0) || r.Has(1) || !r.Has(24) || r.Has(9999) {
+	maskOK := r.Used() == 4 && r.Has(0) && !r.Has(1) && r.Has(24) && !r.Has(9999)
+	if err != nil || r.Objects != 2 || r.LiveBytes != 300_000 || !maskOK {
 		t.Errorf("region: got %+v, %v", r, err)
 	}
 }
 
-// TestDamage checks that the decoders refuse a header or system block with any one bit flipped, and
-// headers that belong to another place.
+// TestDamage checks that the decoders refuse a header or system block with any one bit flipped.
+// They must also refuse a header that belongs to another block, file or service.
 func TestDamage(t *testing.T) {
 	h, a := goldenHeader()
 	hb := make([]byte, headerBytes)
@@ -116,6 +116,8 @@ func TestDamage(t *testing.T) {
 	}
 }
 
+// TestGeometry checks the default layout of each pool: blocks are aligned, nothing overlaps, and
+// headers and padding add at most 3 % to a file.
 func TestGeometry(t *testing.T) {
 	for k := range Pool(PoolCount) {
 		g := DefaultGeometry(k)

@@ -6,14 +6,14 @@ import (
 )
 
 // FindGaps returns the indexes of the blocks whose payload reaches beyond the end of its file, or
-// into a hole. A file that was cut short has such blocks, although their headers may be intact. It
-// has holes in their place once later blocks were written.
+// into a hole. A file that was cut short has such blocks, although their headers may be intact. If
+// later blocks were written after the cut, the lost payloads are holes.
 //
 // The blocks are sorted by address, and need no CRCs. FindGaps reads no payload, so only a read can
 // confirm the damage. It leaves out files that cannot be opened.
 func (p *Pools) FindGaps(blocks []Stored) (gaps []int, err error) {
 	var current FileID
-	var dataEnd int64 // The current file has no hole from the last block up to here.
+	var dataEnd int64 // offset of the next hole in the current file, after the last block that was examined
 	for i, b := range blocks {
 		f, h, err := p.openForRead(b.Addr.FileID)
 		if err != nil {

@@ -7,8 +7,8 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 )
 
-// TestUnlinkBesideCleanup lets the store remove the directory of an old generation at the moment
-// when its last pool file is gone.
+// TestUnlinkBesideCleanup removes the directory of an old generation, as the store's cleanup does,
+// right after Unlink has removed its last pool file. Unlink must succeed all the same.
 func TestUnlinkBesideCleanup(t *testing.T) {
 	t.Parallel()
 	mount := newFS(t, 3, 4)
@@ -29,7 +29,8 @@ func TestUnlinkBesideCleanup(t *testing.T) {
 	}
 }
 
-// TestOpenBesideUnlink lets a former owner unlink a file that Open has just listed.
+// TestOpenBesideUnlink lets a former owner unlink a file that Open has just listed. Open must
+// succeed without the file.
 func TestOpenBesideUnlink(t *testing.T) {
 	t.Parallel()
 	mount := newFS(t, 3, 4)

@@ -19,7 +19,10 @@ type Inspected struct {
 	Block  uint32
 	Header Header // zero if the header is damaged
 	Err    error  // a *fault.Corruption if the header or the payload is damaged, fault.ErrNewer, or nil
-	Blank  bool   // Err is for a payload of which no byte is left, as in a free block whose space was given back
+
+	// Blank says that the damaged payload has only zeros, like a free block whose space was given
+	// back.
+	Blank bool
 }
 
 // Inspect reads one pool file, without any other file, and calls fn for every block that was ever
@@ -59,8 +62,8 @@ func (p *Pools) Headers(ctx context.Context, id FileID, fn func(Inspected) error
 	return inspect(ctx, h, System{Service: p.opts.Service, File: id, Geometry: f.geo}, false, fn)
 }
 
-// inspect examines one region on each processor at the same time, and calls fn in the order of the
-// blocks.
+// inspect calls fn for every block of a file that was ever written, in order. It examines several
+// regions in parallel, one for each processor.
 func inspect(ctx context.Context, h fsbackend.File, sys System, payloads bool, fn func(Inspected) error) error {
 	size, err := h.Size()
 	if err != nil {
@@ -101,9 +104,8 @@ func inspect(ctx context.Context, h fsbackend.File, sys System, payloads bool, f
 	return nil
 }
 
-// inspectRegion appends the state of each block of a region that was ever written. It verifies
-// payloads if it gets a buffer, which has room for a block. It reads neighbouring payloads
-// together.
+// inspectRegion appends to found the state of each block of a region that was ever written. Unless
+// buf is nil, it also verifies the payloads. buf has room for at least one block.
 func inspectRegion(ctx context.Context, h fsbackend.File, sys System, region uint32, found []Inspected,
 	buf []byte) ([]Inspected, error) {
 	table := make([]byte, sys.Geometry.BlocksPerRegion*headerBytes)
@@ -121,6 +123,8 @@ func inspectRegion(ctx context.Context, h fsbackend.File, sys System, region uin
 	if buf == nil {
 		return found, ctx.Err()
 	}
+
+	// Read as many neighbouring payloads together as fit into buf.
 	blockBytes := sys.File.Pool.BlockBytes()
 	for from := 0; from < len(found); {
 		if err := ctx.Err(); err != nil {
@@ -138,18 +142,22 @@ func inspectRegion(ctx context.Context, h fsbackend.File, sys System, region uin
 		for i := range found[from:to] {
 			in := &found[from+i]
 			at := int64(in.Block-found[from].Block) * blockBytes
-			if in.Err != nil || whole && checksum.CRC32C(data[at:][:in.Header.Length]) == in.Header.CRC {
+			if in.Err != nil {
+				continue // without a valid header, the payload cannot be verified
+			}
+			if whole && checksum.CRC32C(data[at:][:in.Header.Length]) == in.Header.CRC {
 				continue
 			}
-			*in, _ = inspectBlock(h, sys, Addr{sys.File, in.Block}, header(in.Block), true) // read it by itself
+			// Read the block again by itself, to find out exactly what is wrong.
+			*in, _ = inspectBlock(h, sys, Addr{sys.File, in.Block}, header(in.Block), true)
 		}
 		from = to
 	}
 	return found, nil
 }
 
-// inspectBlock examines a block whose encoded header is b. written is false when it was never
-// written.
+// inspectBlock examines a block whose encoded header is b. If payload is set, it also reads and
+// verifies the payload. written is false if the block was never written.
 func inspectBlock(h fsbackend.File, sys System, a Addr, b []byte, payload bool) (in Inspected, written bool) {
 	in.Block = a.Block
 	corrupt := func(off int64, what, want, got string) {
@@ -170,6 +178,8 @@ func inspectBlock(h fsbackend.File, sys System, a Addr, b []byte, payload bool) 
 	if !written || !payload {
 		return in, written
 	}
+
+	// The payload counts as intact if it is right either in the storage or in the page cache.
 	off := sys.Geometry.BlockOffset(a.Pool, a.Block)
 	data := make([]byte, in.Header.Length)
 	for _, readAt := range [...]fsbackend.ReadFunc{fsbackend.File.ReadUncachedAt, fsbackend.File.ReadAt} {

@@ -13,11 +13,13 @@ import (
 	"ostor/internal/testkit/latetest"
 )
 
-// TestFailedHoleLandsLate checks that the blocks of a hole that may still happen are not used
-// again, not even after a second hole has succeeded. Those of a refused hole are.
+// TestFailedHoleLandsLate fails a call that punches a hole. If the call may still take effect, its
+// blocks must not be used again, even after a retry has succeeded. After ENOSPC the call has
+// certainly failed, and the blocks are used again.
 func TestFailedHoleLandsLate(t *testing.T) {
 	for _, failure := range []syscall.Errno{syscall.EIO, syscall.ETIMEDOUT, syscall.ENOSPC} {
-		for _, freed := range [][]int{{1}, {0, 1, 2, 3}} { // a block, and a region with its headers
+		// Free either one block, or a whole region, whose hole includes the headers.
+		for _, freed := range [][]int{{1}, {0, 1, 2, 3}} {
 			stuck := new(faultfs.Stuck)
 			p := open(t, faultfs.New(newFS(t, 3), 1,
 				faultfs.Rule{Ops: faultfs.OpPunch, Count: 1, Err: failure, Stuck: stuck}), 3)
@@ -25,6 +27,7 @@ func TestFailedHoleLandsLate(t *testing.T) {
 			for _, i := range freed {
 				p.Free(old[i].Addr)
 			}
+			// The first try fails, and the second one punches the hole.
 			for try := range 2 {
 				if n, err := p.PunchFree(t.Context(), 9, stillOwned); n != try || err != nil {
 					t.Fatalf("%v: %d holes in try %d, %v", failure, n, try+1, err)
@@ -45,7 +48,8 @@ func TestFailedHoleLandsLate(t *testing.T) {
 	}
 }
 
-// TestFailedCallsLandLate lets each kind of call fail, and happen later.
+// TestFailedCallsLandLate lets each kind of call return an error, and still take effect later. No
+// block in use may be damaged.
 func TestFailedCallsLandLate(t *testing.T) {
 	latetest.Run(t, latetest.Options{
 		New: func(t *testing.T, seed uint64) (latetest.Service, fsbackend.FS) {
@@ -58,17 +62,17 @@ func TestFailedCallsLandLate(t *testing.T) {
 	})
 }
 
-// latePools is a latetest.Service. It forgets the numbers of unlinked files when it stops, so their
-// names are used again.
+// latePools writes and frees blocks for latetest.Run, and implements latetest.Service. It forgets
+// the numbers of unlinked files when it stops, so their names are used again.
 type latePools struct {
 	t    *testing.T
 	rng  *rand.Rand
-	kept []Payload
+	kept []Payload // the blocks that are in use, and must stay readable
 
 	p          *Pools
 	quarantine *fsbackend.Quarantine
 	home       uint64
-	released   bool
+	released   bool // the last Stop was clean, so the next Start keeps the home generation
 }
 
 func (l *latePools) Start(mount fsbackend.FS) (err error) {
@@ -85,12 +89,15 @@ func (l *latePools) Start(mount fsbackend.FS) (err error) {
 	if err != nil {
 		return err
 	}
+	// With both flags set, files get holes and are also truncated, and observe changes neither
+	// flag.
 	l.p.holes.seen.Store(true)
-	l.p.holes.unseen.Store(true) // so files get holes, and are truncated too
+	l.p.holes.unseen.Store(true)
 	return nil
 }
 
-// Work writes more than a file. It frees some blocks among the first ones, and all the last ones.
+// Work writes more blocks than one file holds, keeps three of the first five, and frees the others.
+// Then it gives their space back by unlinking, punching and truncating.
 func (l *latePools) Work(int) error {
 	var items []Payload
 	for range 14 {

@@ -1,6 +1,7 @@
 package pools
 
-// Layout knows the regions of the files that existed at one moment, also after they are unlinked.
+// Layout maps blocks to their regions, for the files that existed at one moment. It keeps working
+// after these files are unlinked.
 type Layout interface {
 	Region(a Addr) (RegionID, uint32, error)
 	NewRecord(id RegionID) (RegionRecord, error)

@@ -12,10 +12,11 @@ import (
 )
 
 // A file can disappear, or lose its system block, while it is in use. From then on none of its
-// blocks is reserved, so that its objects can be moved out of it. A file that was open is still
-// read and written: it only has no name.
+// blocks is reserved, so that its objects can be moved out of it. If the file was open when it
+// disappeared, it can still be read and written through that descriptor.
 
-// handle returns the open file, or fault.Corrupt if it has disappeared. The next call tries again.
+// handle returns the open file, or fault.Corrupt if the file has disappeared. The next call tries
+// to open it again.
 func (p *Pools) handle(f *file) (fsbackend.File, error) {
 	h, err := f.handle(p.opts.FS)
 	if errors.Is(err, fs.ErrNotExist) && p.noteMissing(f) {
@@ -24,20 +25,25 @@ func (p *Pools) handle(f *file) (fsbackend.File, error) {
 	return h, err
 }
 
-// noteMissing reports whether a file has disappeared. That is not so if the directories are gone
-// too, as with a mount that is away, or if Unlink has removed it.
+// noteMissing checks whether a file has disappeared, and if so, records that and returns true. A
+// file does not count as missing if Unlink has removed it. Nor does it if the directory of the
+// generations is gone too, as when the file system is not mounted.
 func (p *Pools) noteMissing(f *file) bool {
 	if _, err := p.opts.FS.Stat(f.name); !errors.Is(err, fs.ErrNotExist) {
 		return false
 	}
-	if _, err := p.opts.FS.Stat(p.opts.Dir + "/" + fsbackend.GenDir); err != nil || (*p.files.Load())[f.id] != f {
+	if _, err := p.opts.FS.Stat(p.opts.Dir + "/" + fsbackend.GenDir); err != nil {
+		return false
+	}
+	if unlinked := (*p.files.Load())[f.id] != f; unlinked {
 		return false
 	}
 	p.noteDamage(f, &f.missing, p.missingFile(f.id))
 	return true
 }
 
-// noteDamage sets a field of f.
+// noteDamage stores damage in field, which is f.missing or f.spoiled. It logs the damage unless the
+// field was set already.
 func (p *Pools) noteDamage(f *file, field *error, damage error) {
 	f.mu.Lock()
 	known := *field != nil
@@ -48,23 +54,28 @@ func (p *Pools) noteDamage(f *file, field *error, damage error) {
 	}
 }
 
-// reserveIn is file.reserveBelow, and opens the file. So no write finds that its file is missing.
+// reserveIn reserves a block of f below limit, like file.reserveBelow. It also opens the file, and
+// reserves nothing if that shows the file to be missing. So the later write cannot fail for that
+// reason.
 func (p *Pools) reserveIn(f *file, limit uint32) (block uint32, ok bool) {
 	block, ok = f.reserveBelow(limit)
 	if !ok {
 		return 0, false
 	}
-	if _, err := p.handle(f); errors.Is(err, fault.Corrupt) { // the write reports any other error
+	if _, err := p.handle(f); errors.Is(err, fault.Corrupt) { // other errors are left to the write
 		f.unmark(block)
 		return 0, false
 	}
 	return block, true
 }
 
-// FindMissing lists the directories, and notes the files that have disappeared. Without it, nobody
-// would notice that of an open file until it is closed, and its objects are lost.
+// FindMissing lists the directories, and records which pool files have disappeared. An open file
+// stays readable after it was removed. So without this check nobody would notice until the file is
+// closed, and by then its objects would be lost.
 func (p *Pools) FindMissing() error {
-	files := *p.files.Load() // before the listing, which lacks newer files
+	// Take the files before the listing. A file that is created later would not be listed, and
+	// would look missing.
+	files := *p.files.Load()
 	found, err := p.list()
 	if err != nil {
 		return err
@@ -84,7 +95,9 @@ func (p *Pools) FindMissing() error {
 // CheckSystemBlocks reads the system blocks again, and notes those that are damaged.
 func (p *Pools) CheckSystemBlocks(ctx context.Context) error {
 	for _, f := range *p.files.Load() {
-		if err := timeslice.Wait(ctx, 16); err != nil { // a read counts for as much as a small page
+		// For the time slice, reading one system block counts as much as a small page of 16
+		// entries.
+		if err := timeslice.Wait(ctx, 16); err != nil {
 			return err
 		}
 		if f.damage() != nil || f.busyBlocks() == 0 {

@@ -7,11 +7,12 @@ import (
 
 // Free blocks of earlier generations are never reserved, even if their owner is proven to have
 // ended: the storage may still perform a write that this owner has issued (rule 5 of package
-// lease). So their space goes back to the file system. A late write can only fill a hole again.
-// That wastes the space of one block, and damages nothing.
+// lease). Instead, their space goes back to the file system. At worst, a late write then fills a
+// hole again. That wastes the space of one block, and damages nothing.
 
 // OldRegions returns the regions of earlier generations that the caller should empty. Call
-// PunchSpare first. No block of them was freed lately (see Age). They are of four kinds:
+// PunchSpare first. Regions in which a block was freed lately are left out (see Age). The regions
+// are of four kinds:
 //
 //   - the regions of small files, so that restarts do not add up to many files;
 //   - the regions of files that are too long for their objects, on a mount where holes do not help;
@@ -41,9 +42,9 @@ func (p *Pools) OldRegions() (ids []RegionID) {
 	return ids
 }
 
-// sortByGain puts the files last that are best emptied first: the emptiest ones of the pool with
-// the most surplus files. In a fixed order, owners that end early would copy the same objects again
-// and again, and never reach the other pools.
+// sortByGain sorts files so that the ones that should be emptied first come last. These are the
+// emptiest files of the pool that has the most surplus files. With a fixed order, owners that live
+// only briefly would copy the same objects again and again, and would never reach the other pools.
 func sortByGain(files []*file, surplus map[*file]bool) {
 	var crowd [PoolCount]int
 	for f := range surplus {
@@ -55,8 +56,9 @@ func sortByGain(files []*file, surplus map[*file]bool) {
 	})
 }
 
-// surplusFiles returns the files that are nearly empty, and those that their owner has filled to at
-// most a quarter. Each pool keeps the fullest of the second kind, so one takeover copies little.
+// surplusFiles returns the old files that are too small to be worth keeping. These are the files
+// that are nearly empty, and the ones that their owner has filled to at most a quarter. Each pool
+// keeps its fullest file of the second kind, so that a single takeover copies little.
 func surplusFiles(old []*file) map[*file]bool {
 	surplus := map[*file]bool{}
 	var fullest [PoolCount]*file

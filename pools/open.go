@@ -24,7 +24,8 @@ import (
 //
 // Damaged files do not make Open fail. Reads of objects in a missing file, or in a file of another
 // service, return fault.Corrupt. A file whose system block is damaged can be read, but not written.
-// A file of a newer ostor makes Open fail, because it would be removed when it looks unused.
+// A file of a newer ostor does make Open fail. Otherwise this release could take it for unused, and
+// remove it.
 func Open(ctx context.Context, opts Options, records iter.Seq2[RegionID, RegionRecord]) (*Pools, error) {
 	p := &Pools{opts: opts, log: cmp.Or(opts.Logger, slog.Default()).With("component", "pools")}
 	p.staging.New = func() any {
@@ -54,7 +55,8 @@ func Open(ctx context.Context, opts Options, records iter.Seq2[RegionID, RegionR
 		}
 		f.markRegion(id.Region, r)
 	}
-	p.clock.Store(2) // all regions are quiet
+	// All regions were last changed at time 0. Starting at 2 makes them count as quiet.
+	p.clock.Store(2)
 	for _, f := range files {
 		f.clock = &p.clock
 		f.findSpare()
@@ -126,10 +128,14 @@ func (p *Pools) openAll(ctx context.Context, found []FileID) (map[FileID]*file, 
 	)
 	for range min(openAtOnce, len(found)) {
 		wg.Go(func() {
-			for i := next.Add(1) - 1; i < int64(len(found)) && failed.Load() == nil; i = next.Add(1) - 1 {
+			for {
+				i := next.Add(1) - 1
+				if i >= int64(len(found)) || failed.Load() != nil {
+					return
+				}
 				f, err := p.openFile(ctx, found[i])
 				if errors.Is(err, fs.ErrNotExist) {
-					continue // a late Unlink of a former owner
+					continue // a former owner has unlinked the file after it was listed
 				}
 				if err != nil {
 					failed.Store(&err)
@@ -172,7 +178,8 @@ func (p *Pools) openFile(ctx context.Context, id FileID) (*file, error) {
 		sys, err = readSystemOf(h, fsbackend.File.ReadUncachedAt, name)
 		return err
 	}, func() error {
-		info, _ = p.opts.FS.Stat(name) // only for findSpare
+		// Only findSpare uses info, for a guess, so an error does not matter.
+		info, _ = p.opts.FS.Stat(name)
 		return nil
 	})
 	switch {
@@ -187,8 +194,8 @@ func (p *Pools) openFile(ctx context.Context, id FileID) (*file, error) {
 			File: name, What: "system block", Want: id.String(), Got: sys.File.String() + " of " + sys.Service.String(),
 		}), nil
 	case errors.Is(err, fault.Corrupt) && sys.File == FileID{}:
-		// The system block does not tell the geometry. Headers and payloads have checksums of their
-		// own, so it is safe to look for them where they are in a new file.
+		// The system block is too damaged to give the geometry. Assume the geometry of a new file.
+		// That is safe, because headers and payloads have checksums of their own.
 		f := newFile(id, name, p.opts.Geometry(id.Pool))
 		f.systemErr = err
 		return f, nil
@@ -209,9 +216,11 @@ func readSystem(fs fsbackend.FS, name string) (System, error) {
 
 func readSystemOf(h fsbackend.File, readAt fsbackend.ReadFunc, name string) (System, error) {
 	b := make([]byte, SystemBytes)
-	if short, err := readFull(h, readAt, b, 0); err != nil {
+	short, err := readFull(h, readAt, b, 0)
+	if err != nil {
 		return System{}, err
-	} else if short {
+	}
+	if short {
 		return System{}, &fault.Corruption{File: name, What: "system block", Want: "4096 bytes", Got: "a shorter file"}
 	}
 	sys, err := DecodeSystem(b)
@@ -236,6 +245,7 @@ func (p *Pools) logDamage() {
 	for _, f := range *p.files.Load() {
 		switch {
 		case f.busyBlocks() == 0:
+			// No object is affected.
 		case f.unreadable != nil:
 			p.log.Error("pool file cannot be read", logkey.File, f.name, logkey.Error, f.unreadable.Error())
 		case f.systemErr != nil:

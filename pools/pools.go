@@ -17,8 +17,8 @@ import (
 
 // Options says where the pool files are and how new ones are created.
 type Options struct {
-	// FS should be the fsbackend.Quarantine of the owner. Then no later process continues to write
-	// files in which a hole or a removal is in doubt.
+	// FS should be the owner's fsbackend.Quarantine. If punching a hole or removing a file fails,
+	// and may still take effect, the quarantine keeps later processes from inheriting the files.
 	FS      fsbackend.FS
 	Dir     string // directory of the service
 	Service cluster.ServiceID
@@ -44,7 +44,7 @@ type Pools struct {
 	log     *slog.Logger
 	files   atomic.Pointer[map[FileID]*file] // never changed, but replaced under filesMu
 	pools   [PoolCount]pool
-	staging sync.Pool // *[]byte of stagingBytes, for sweeps
+	staging sync.Pool // buffers for sweeps, each a *[]byte of stagingBytes
 
 	filesMu sync.Mutex
 
@@ -56,7 +56,7 @@ type Pools struct {
 
 	failed atomic.Pointer[error]
 	holes  holeSupport
-	clock  atomic.Uint32 // calls of Age, and 2
+	clock  atomic.Uint32 // number of calls of Age, plus 2
 	n      counters
 }
 
@@ -90,8 +90,8 @@ func (p *Pools) Reserve(k Pool) (Addr, error) {
 	}
 }
 
-// create adds up to n files to a pool, all at the same time. Files and names are durable when it
-// returns. After an error it adds none. The caller holds pl.mu.
+// create adds up to n new files to a pool, and creates them in parallel. The files and their names
+// are durable when it returns. After an error it adds no file. The caller holds pl.mu.
 func (p *Pools) create(k Pool, pl *pool, n int) ([]*file, error) {
 	files := make([]*file, n)
 	for i := range files {
@@ -128,7 +128,8 @@ func (p *Pools) create(k Pool, pl *pool, n int) ([]*file, error) {
 	return files, nil
 }
 
-// createFile creates f with a durable system block. It sets f.h if it has made the name.
+// createFile creates f with a durable system block. It sets f.h as soon as it has created the file,
+// even if a later step fails. If the file exists already, f.h stays nil.
 func (p *Pools) createFile(f *file) error {
 	h, err := p.opts.FS.Create(f.name)
 	if errors.Is(err, fs.ErrExist) {
@@ -158,11 +159,11 @@ func (p *Pools) replaceFiles(change func(map[FileID]*file)) {
 	p.files.Store(&m)
 }
 
-// Free marks busy blocks as free, so that they can be reserved again. While a call of DeferFrees is
-// not released, that is postponed.
+// Free marks busy blocks as free, so that they can be reserved again. Between DeferFrees and its
+// release, that is postponed.
 //
-// The caller guarantees the conditions in step 4 of "Life of a block", or that the blocks were
-// reserved and never became part of a batch.
+// The caller guarantees the conditions in step 4 of "Life of a block" in the package's
+// documentation, or that the blocks were reserved and never became part of a batch.
 func (p *Pools) Free(addrs ...Addr) {
 	if len(addrs) == 0 {
 		return
@@ -200,9 +201,9 @@ func (p *Pools) free(addrs []Addr) {
 // and no region becomes empty or sparse.
 func (p *Pools) Freed() int64 { return p.n.freed.Load() }
 
-// Age tells the pools that some time has passed. "Lately" means since the call before the last one.
-// The objects of a region are not moved if a block in it was reserved or freed lately. New objects
-// may need the space then, or the objects may soon be deleted anyway.
+// Age advances the pools' clock by one tick. In this package, "lately" means since the second to
+// last call of Age. The objects of a region are not moved if a block in it was reserved or freed
+// lately: new objects may soon fill the region, or its objects may soon be deleted anyway.
 func (p *Pools) Age() { p.clock.Add(1) }
 
 // DeferFrees postpones all calls of Free until release is called. So blocks that are busy now stay
@@ -252,8 +253,8 @@ func (p *Pools) NewRecord(id RegionID) (RegionRecord, error) {
 	return RegionRecord{Mask: make([]byte, (f.geo.BlocksPerRegion+7)/8)}, nil
 }
 
-// file returns a file that a record refers to. So it returns fault.Corrupt if there is no such
-// file.
+// file returns the pool file with the given id. The id comes from a record, so it is fault.Corrupt
+// if there is no such file.
 func (p *Pools) file(id FileID) (*file, error) {
 	if f := (*p.files.Load())[id]; f != nil {
 		return f, nil

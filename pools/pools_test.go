@@ -23,6 +23,7 @@ const testDir = "services/1000000000000007"
 // small is a geometry of 2 regions with 4 blocks each, so that tests fill several files.
 func small(Pool) Geometry { return Geometry{BlocksPerRegion: 4, Regions: 2} }
 
+// newFS returns a file system with the directories of the given generations.
 func newFS(t testing.TB, generations ...uint64) *memfs.FS {
 	t.Helper()
 	fs := memfs.New()
@@ -107,7 +108,7 @@ func wantRead(t *testing.T, p *Pools, it Payload) {
 func TestReserveFree(t *testing.T) {
 	p := open(t, newFS(t, 3), 3)
 	var addrs []Addr
-	for range 17 { // two files of 8 and one block of a third
+	for range 17 { // fills two files of 8 blocks, and begins a third
 		addrs = append(addrs, reserve(t, p, 2))
 	}
 	if s := p.Stats(); s.Pools[2].Files != 3 || s.Pools[2].BusyBlocks != 17 {
@@ -117,7 +118,9 @@ func TestReserveFree(t *testing.T) {
 		t.Fatalf("a block was reserved twice: %v", addrs)
 	}
 	p.Free(addrs[9], addrs[3])
-	if a, b := reserve(t, p, 2), reserve(t, p, 2); a != addrs[3] || b != addrs[9] {
+	a := reserve(t, p, 2)
+	b := reserve(t, p, 2)
+	if a != addrs[3] || b != addrs[9] {
 		t.Errorf("got %v and %v, want the lowest free blocks %v and %v", a, b, addrs[3], addrs[9])
 	}
 	release := p.DeferFrees()
@@ -174,9 +177,12 @@ func TestSweepAndRead(t *testing.T) {
 	}
 }
 
+// TestLargeBlock writes a block of 1 MiB in several calls. A read of one chunk must then read only
+// that chunk.
 func TestLargeBlock(t *testing.T) {
 	p := open(t, newFS(t, 3), 3)
-	a, w := reserve(t, p, 8), p.NewWriter() // 1 MiB
+	a := reserve(t, p, 8) // a block of 1 MiB
+	w := p.NewWriter()
 	data := make([]byte, 1<<20-100)
 	for i := range data {
 		data[i] = byte(i * 7 >> 3)
@@ -204,7 +210,8 @@ func TestLargeBlock(t *testing.T) {
 	}
 }
 
-// TestCorruptBlock flips one bit at a time. The read must fail and name the place.
+// TestCorruptBlock flips one bit of a payload at a time. Each read must fail, and its error must
+// name the file and the offset.
 func TestCorruptBlock(t *testing.T) {
 	fs := newFS(t, 3)
 	p := open(t, fs, 3)
@@ -234,7 +241,7 @@ func TestCorruptBlock(t *testing.T) {
 	}
 	wantRead(t, p, it)
 
-	// The expected object is not where its record says.
+	// A read must also fail if an object's record points to the wrong block.
 	other := payload(it.Addr, 777, 10)
 	for what, a := range map[string]Addr{
 		"block with another object":           it.Addr,
@@ -256,7 +263,8 @@ func TestDamagedAndMissingFiles(t *testing.T) {
 	if err := p.Sweep(t.Context(), []Payload{it}); err != nil {
 		t.Fatal(err)
 	}
-	// This file was created by a process that died before it wrote the system block.
+	// Create an empty pool file, as a process does that dies before it has written the system
+	// block.
 	torn, err := fs.Create(FileID{3, 1, 1}.Name(testDir))
 	if err != nil {
 		t.Fatal(err)
@@ -268,7 +276,8 @@ func TestDamagedAndMissingFiles(t *testing.T) {
 	if err := q.Read(lost, it.Header.Object, 0, make([]byte, 1), crcsOf([]byte{1})); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("missing file: %v", err)
 	}
-	if got, want := q.RetireEmpty(5), []FileID{{3, 1, 1}}; !slices.Equal(got, want) {
+	want := []FileID{{3, 1, 1}}
+	if got := q.RetireEmpty(5); !slices.Equal(got, want) {
 		t.Errorf("empty files of old generations: %v, want %v", got, want)
 	}
 	if _, ok, err := q.Header(it.Addr, nil); !ok || err != nil {
@@ -300,11 +309,11 @@ func TestRetireAndUnlink(t *testing.T) {
 	}
 	p.Unretire([]FileID{first})
 	p.pools[0].rewind()
-	if a := reserve(t, p, 0); a.FileID != first {
+	a := reserve(t, p, 0)
+	if a.FileID != first {
 		t.Fatalf("reserved %v, want a block of the kept file", a)
-	} else {
-		p.Free(a)
 	}
+	p.Free(a)
 	if got := p.RetireEmpty(1); !slices.Equal(got, []FileID{first}) {
 		t.Fatalf("retired %v", got)
 	}
@@ -315,6 +324,8 @@ func TestRetireAndUnlink(t *testing.T) {
 		t.Error("the file is still there")
 	}
 	reserve(t, p, 0)
+
+	// After a restart, new files must not get the numbers of unlinked ones.
 	opts := testOptions(fs, 3)
 	opts.LastUnlinked = func(Pool) uint32 { return 70 }
 	q, err := Open(t.Context(), opts, records())
@@ -353,7 +364,7 @@ func TestQuietRegions(t *testing.T) {
 	}
 }
 
-// punchEmpty calls PunchEmpty when some time has passed.
+// punchEmpty ages the pools until all regions are quiet, and calls PunchEmpty.
 func punchEmpty(t *testing.T, p *Pools, checkOwner func() error) (int, error) {
 	t.Helper()
 	p.Age()
@@ -372,7 +383,7 @@ func TestPunchEmpty(t *testing.T) {
 		t.Fatal(err)
 	}
 	used := fs.Used()
-	for _, it := range items[2:12] { // with all blocks of regions 1 and 2
+	for _, it := range items[2:12] { // these blocks include two whole regions
 		p.Free(it.Addr)
 	}
 	checked := 0
@@ -474,8 +485,8 @@ func TestInspect(t *testing.T) {
 		}
 		return nil
 	})
-	if err != nil || sys.File != items[0].Addr.FileID ||
-		!slices.Equal(bad, []uint32{1, 4}) || !slices.Equal(good, []uint32{0, 2, 3, 5}) {
+	foundBoth := slices.Equal(bad, []uint32{1, 4}) && slices.Equal(good, []uint32{0, 2, 3, 5})
+	if err != nil || sys.File != items[0].Addr.FileID || !foundBoth {
 		t.Errorf("got %+v, good %v, bad %v, %v", sys, good, bad, err)
 	}
 	flip(100)
@@ -600,8 +611,8 @@ func TestDamagedBesideUnlink(t *testing.T) {
 	}
 }
 
-// TestReserveApart keeps uploads in one file while they follow each other, and spreads uploads that
-// begin together over a bounded number of files.
+// TestReserveApart checks that uploads which follow each other stay in one file. Uploads that begin
+// together must be spread over spreadFiles files, and no more.
 func TestReserveApart(t *testing.T) {
 	t.Parallel()
 	p := open(t, newFS(t, 1), 1)

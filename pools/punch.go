@@ -14,12 +14,15 @@ import (
 // back without copying anything.
 
 const (
-	// Small blocks wait until their region is quiet, so that neighbours that are freed one after
-	// the other share a hole. In a region that stays in use they wait for mergeAges calls of Age.
+	// Blocks of up to smallBlockBytes are punched only when their region is quiet, so that
+	// neighbours that are freed one after the other share a hole. In a region that stays in use,
+	// they are punched after mergeAges calls of Age.
 	smallBlockBytes = 128 << 10
 	mergeAges       = 4
 
-	refusedAges = 30 // for which a file is left alone after the file system has refused a hole
+	// refusedAges is for how many calls of Age a file is left alone after a hole or a truncation
+	// has failed.
+	refusedAges = 30
 )
 
 // PunchSpare gives the space of free blocks back to the file system, the largest blocks first. In
@@ -27,19 +30,25 @@ const (
 // new objects will soon fill them.
 //
 // It returns the number of holes, at most limit. Before each hole it calls checkOwner, which
-// returns an error when the service is no longer owned. If a hole fails, that is only logged, and
-// its blocks stay unused if it may still happen. On a mount without holes it does nothing.
+// returns an error when the service is no longer owned. A failure to punch a hole is only logged.
+// If the failed call may still take effect, its blocks are not used again. On a mount without
+// holes, PunchSpare does nothing.
 func (p *Pools) PunchSpare(ctx context.Context, limit int, checkOwner func() error) (n int, err error) {
 	return p.punch(ctx, limit, checkOwner, punchRule{keepsWanted: true, due: func(f *file, region uint32) bool {
 		now := f.clock.Load()
-		waited := f.isQuiet(region) || f.spareSince[region]+mergeAges <= now
-		return now >= f.refusedUntil && (waited || f.id.Pool.BlockBytes() > smallBlockBytes)
+		if now < f.refusedUntil {
+			return false
+		}
+		if f.id.Pool.BlockBytes() > smallBlockBytes {
+			return true
+		}
+		return f.isQuiet(region) || f.spareSince[region]+mergeAges <= now
 	}})
 }
 
-// PunchFree is PunchSpare for all free blocks, however lately they were used. It is for a full file
-// system: a free block only serves objects of its own size, while its space serves all sizes and
-// the other services.
+// PunchFree is like PunchSpare, but punches all free blocks, even if they were used lately. It is
+// for a full file system. A free block can only take an object of its own size, while returned
+// space serves all sizes, and the other services too.
 func (p *Pools) PunchFree(ctx context.Context, limit int, checkOwner func() error) (n int, err error) {
 	return p.punch(ctx, limit, checkOwner, punchRule{due: func(*file, uint32) bool { return true }})
 }
@@ -60,10 +69,12 @@ func (p *Pools) PunchOld(ctx context.Context, limit int, checkOwner func() error
 
 // punchRule says which spare blocks get holes.
 type punchRule struct {
-	keepsWanted bool                              // leave out the blocks below file.wantedEnd
-	due         func(f *file, region uint32) bool // called with f.mu held
+	keepsWanted bool                              // leave the blocks that new objects are about to take
+	due         func(f *file, region uint32) bool // reports whether to punch a region; called with f.mu held
 }
 
+// punch punches up to limit holes for the spare blocks that rule chooses, in the pools with the
+// largest blocks first. It returns an error only if ctx ends or checkOwner fails.
 func (p *Pools) punch(ctx context.Context, limit int, checkOwner func() error, rule punchRule) (n int, err error) {
 	var lost error
 	owned := func() error {
@@ -91,11 +102,12 @@ func (p *Pools) punch(ctx context.Context, limit int, checkOwner func() error, r
 	return n, nil
 }
 
-// shrinkableFiles returns the files whose free blocks may lose their space, in order. The geometry
-// of a damaged file is a guess, so it is not among them.
+// shrinkableFiles returns the files whose free blocks may lose their space, in order. It leaves out
+// damaged files: their geometry may be a guess, so a hole could hit a block in use.
 func (p *Pools) shrinkableFiles() (files []*file) {
 	for _, f := range *p.files.Load() {
-		if f.freeBlocks() > 0 && f.damage() == nil && (f.writable || !p.opts.KeepOld) {
+		mustStay := p.opts.KeepOld && !f.writable
+		if !mustStay && f.freeBlocks() > 0 && f.damage() == nil {
 			files = append(files, f)
 		}
 	}
@@ -103,6 +115,7 @@ func (p *Pools) shrinkableFiles() (files []*file) {
 	return files
 }
 
+// refused logs that a hole or a truncation has failed, and leaves the file alone for refusedAges.
 func (p *Pools) refused(f *file, err error) {
 	p.log.Warn("could not free the space of free blocks", logkey.File, f.name, logkey.Error, err.Error())
 	f.mu.Lock()
@@ -110,6 +123,8 @@ func (p *Pools) refused(f *file, err error) {
 	f.refusedUntil = p.clock.Load() + refusedAges
 }
 
+// punchFile punches up to limit holes in one file. It calls owned before each hole, and stops at
+// the first error.
 func (p *Pools) punchFile(f *file, limit int, rule punchRule, owned func() error) (n int, err error) {
 	h := resizer{fs: p.opts.FS, f: f}
 	defer h.close()
@@ -120,7 +135,8 @@ func (p *Pools) punchFile(f *file, limit int, rule punchRule, owned func() error
 		}
 		off := f.geo.BlockOffset(f.id.Pool, first)
 		to := f.endOffset(end)
-		if end-first == f.geo.BlocksPerRegion { // nobody needs its headers either
+		// If the whole region is free, the hole includes its table of headers.
+		if end-first == f.geo.BlocksPerRegion {
 			off = f.geo.regionOffset(f.id.Pool, first/f.geo.BlocksPerRegion)
 		}
 		err = owned()
@@ -146,9 +162,10 @@ func (p *Pools) punchFile(f *file, limit int, rule punchRule, owned func() error
 	return n, nil
 }
 
-// reserveRun marks the next spare block that is due as busy, so that nobody writes to it while it
-// is punched. It does the same with the free blocks beside it in its region, because a file system
-// may only free large aligned pieces. first equals end when there is no such block.
+// reserveRun finds the next run of blocks to punch, from block from on. It marks them as busy, so
+// that nobody writes to them meanwhile. The run has a spare block that is due, and all free blocks
+// beside it in its region, because some file systems only free large aligned ranges. first equals
+// end if no spare block is due.
 func (f *file) reserveRun(from uint32, rule punchRule) (first, end uint32) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -158,6 +175,8 @@ func (f *file) reserveRun(from uint32, rule punchRule) (first, end uint32) {
 	if rule.keepsWanted {
 		from = max(from, f.wantedEnd())
 	}
+
+	// Find the first spare block in a region that is due.
 	per := f.geo.BlocksPerRegion
 	first = f.spare.next(from, f.reached, true)
 	for first < f.reached && !rule.due(f, first/per) {
@@ -166,6 +185,9 @@ func (f *file) reserveRun(from uint32, rule punchRule) (first, end uint32) {
 	if first == f.reached {
 		return 0, 0
 	}
+
+	// Extend the run over the free blocks on both sides. Unless it is a whole region, it stops at
+	// the end of the file.
 	end = f.busy.next(first, (first/per+1)*per, true)
 	for first > from && first%per > 0 && !f.busy.has(first-1) {
 		first--
@@ -180,8 +202,9 @@ func (f *file) reserveRun(from uint32, rule punchRule) (first, end uint32) {
 	return first, end
 }
 
-// markInDoubt keeps the blocks of a run from ever being reserved, because their hole has failed and
-// may still be punched. Further holes do no harm there, so their space can go back later.
+// markInDoubt keeps the blocks of a run from ever being reserved. The call that punches them has
+// failed, but may still take effect, and would then destroy a new object. Further holes do no harm
+// there, so their space can still go back later.
 func (f *file) markInDoubt(first, end uint32) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -207,14 +230,16 @@ func (f *file) releaseRun(first, end uint32, punched bool) {
 	f.searchFrom = min(f.searchFrom, int(first/64))
 }
 
-// resizer opens a file for holes and truncation when that is first needed. The usual descriptor of
-// a file of an earlier generation can only read.
+// resizer provides a descriptor with which holes can be punched in a file, and the file can be
+// truncated. For a file that is not writable, the usual descriptor can only read, so resizer opens
+// a second one when it is first needed.
 type resizer struct {
 	fs fsbackend.FS
 	f  *file
 	h  fsbackend.File
 }
 
+// do calls change with a descriptor that can write.
 func (r *resizer) do(change func(fsbackend.File) error) (err error) {
 	switch {
 	case r.f.writable:
@@ -225,7 +250,9 @@ func (r *resizer) do(change func(fsbackend.File) error) (err error) {
 	if err != nil {
 		return err
 	}
-	defer r.f.inFlight.begin().Done() // it may get the refusal of somebody's write: see Writer.Sync
+	// The call counts as a write in flight. On NFS, it may receive the error of a full disk for
+	// somebody else's write: see inFlightWrites.
+	defer r.f.inFlight.begin().Done()
 	return r.f.countRefusal(change(r.h))
 }
 

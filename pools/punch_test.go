@@ -27,6 +27,7 @@ func fill(t *testing.T, p *Pools, k Pool, n int) (items []Payload) {
 	return items
 }
 
+// wantSpare calls PunchSpare, and checks how many bytes of free blocks still take space afterwards.
 func wantSpare(t *testing.T, p *Pools, bytes int64) {
 	t.Helper()
 	if _, err := p.PunchSpare(t.Context(), 100, stillOwned); err != nil {
@@ -37,7 +38,8 @@ func wantSpare(t *testing.T, p *Pools, bytes int64) {
 	}
 }
 
-// TestPunchSpareLeavesRoom checks that only the blocks that new objects will take keep their space.
+// TestPunchSpareLeavesRoom checks that PunchSpare leaves as many free blocks alone as were reserved
+// lately, and punches them once no more are being reserved.
 func TestPunchSpareLeavesRoom(t *testing.T) {
 	const k, block = 6, 256 << 10
 	fs := newFS(t, 3)
@@ -52,7 +54,8 @@ func TestPunchSpareLeavesRoom(t *testing.T) {
 	p.Age()
 	p.Age()
 	wantSpare(t, p, 0)
-	if got, holes := used-fs.Used(), p.Stats().HoleBytes; got != 3*block || holes != got {
+	got := used - fs.Used()
+	if holes := p.Stats().HoleBytes; got != 3*block || holes != got {
 		t.Errorf("%d bytes came back, and %d count as holes, want 3 blocks", got, holes)
 	}
 	for _, i := range []int{2, 4, 5, 7} {
@@ -60,7 +63,8 @@ func TestPunchSpareLeavesRoom(t *testing.T) {
 	}
 }
 
-// TestPunchSpareInBusyRegion checks that a small block does not wait for ever for a quiet region.
+// TestPunchSpareInBusyRegion checks that a small free block is punched after mergeAges calls of
+// Age, even if its region never becomes quiet.
 func TestPunchSpareInBusyRegion(t *testing.T) {
 	p := open(t, newFS(t, 3), 3)
 	items := fill(t, p, 0, 4)
@@ -73,7 +77,8 @@ func TestPunchSpareInBusyRegion(t *testing.T) {
 	wantSpare(t, p, MinBlockBytes)
 }
 
-// TestTruncateFails checks that nothing is written after a truncation that may still take effect.
+// TestTruncateFails checks that nothing is written after a truncation has failed, because it may
+// still take effect.
 func TestTruncateFails(t *testing.T) {
 	fs := faultfs.New(newFS(t, 3), 1, faultfs.Rule{Ops: faultfs.OpTruncate, Err: syscall.EIO})
 	p, err := Open(t.Context(), testOptions(fs, 3), records())
@@ -97,7 +102,8 @@ func TestTruncateFails(t *testing.T) {
 	}
 }
 
-// TestShrinkBesideWrites punches and truncates without a pause while blocks are written and freed.
+// TestShrinkBesideWrites punches and truncates files in a tight loop, while other goroutines write,
+// read and free blocks. No block in use may lose its bytes.
 func TestShrinkBesideWrites(t *testing.T) {
 	seed := testseed.New(t)
 	p := open(t, newFS(t, 3), 3)
@@ -135,7 +141,8 @@ func TestShrinkBesideWrites(t *testing.T) {
 	}
 }
 
-// TestDrainPadding checks that thin files side by side are joined, but only after a deletion.
+// TestDrainPadding checks that nearly empty files which consist largely of padding are merged, but
+// only after a block in them was freed.
 func TestDrainPadding(t *testing.T) {
 	opts := testOptions(newFS(t, 3), 3)
 	opts.Geometry = nil
@@ -146,6 +153,8 @@ func TestDrainPadding(t *testing.T) {
 	defer p.Close()
 	p.holes.missing.Store(true)
 	p.Spread(StripePool)
+
+	// Put two blocks into each file.
 	var last Addr
 	for range 2 * spreadFiles {
 		f, _ := p.pools[StripePool].leastLoaded(spreadFiles)

@@ -20,8 +20,9 @@ type Cache bool
 // The ways to read.
 const (
 	Cached Cache = true
-	// Direct is past the page cache: see fsbackend.ReadDirectAt. It may change the bytes behind the
-	// buffer, up to the next multiple of fsbackend.DirectAlign within its capacity.
+	// Direct bypasses the page cache: see fsbackend.ReadDirectAt. Such a read may overwrite the
+	// bytes after the end of the buffer, up to the next multiple of fsbackend.DirectAlign within
+	// the buffer's capacity.
 	Direct Cache = false
 )
 
@@ -45,7 +46,8 @@ func (p *Pools) Load(c Cache, a Addr, o cluster.ObjectID, off int64, b, crcs []b
 	return p.LoadBy(c.ReadFunc(), a, o, off, b, crcs)
 }
 
-// LoadBy is Load with a given function for the first attempt.
+// LoadBy is like Load, but makes its first attempt with the function first. If that gives the wrong
+// bytes, it reads them again from the storage.
 func (p *Pools) LoadBy(first fsbackend.ReadFunc, a Addr, o cluster.ObjectID, off int64, b, crcs []byte) (
 	verified.Bytes, error) {
 	f, h, err := p.openForRead(a.FileID)
@@ -55,25 +57,30 @@ func (p *Pools) LoadBy(first fsbackend.ReadFunc, a Addr, o cluster.ObjectID, off
 	return p.read(f, h, first, a, o, off, b, crcs)
 }
 
-// Read is a Cached Load for callers that only check a block.
+// Read is like Load through the page cache, but returns only the error. It is for callers that
+// check a block.
 func (p *Pools) Read(a Addr, o cluster.ObjectID, off int64, b, crcs []byte) error {
 	_, err := p.Load(Cached, a, o, off, b, crcs)
 	return err
 }
 
-// ReadDirect is Read past the page cache.
+// ReadDirect is like Read, but bypasses the page cache.
 func (p *Pools) ReadDirect(a Addr, o cluster.ObjectID, off int64, b, crcs []byte) error {
 	_, err := p.Load(Direct, a, o, off, b, crcs)
 	return err
 }
 
+// readWholePages reads b with direct I/O. As far as the capacity of b allows, it rounds the length
+// up to the alignment that direct I/O needs.
 func readWholePages(f fsbackend.File, b []byte, off int64) (int, error) {
-	pages := b[:min(cap(b), len(b)+-len(b)&(fsbackend.DirectAlign-1))]
+	padding := -len(b) & (fsbackend.DirectAlign - 1)
+	pages := b[:min(cap(b), len(b)+padding)]
 	n, err := fsbackend.ReadDirectAt(f, pages, off)
 	return min(n, len(b)), err
 }
 
-// read reads again from the storage itself if it gets the wrong bytes at first.
+// read fills b from a block, and verifies it. If the function first gives the wrong bytes, which
+// may come from a stale cache, it reads them again from the storage itself.
 func (p *Pools) read(f *file, h fsbackend.File, first fsbackend.ReadFunc, a Addr, o cluster.ObjectID, off int64,
 	b, crcs []byte) (verified.Bytes, error) {
 	at := f.geo.BlockOffset(a.Pool, a.Block) + off
@@ -172,8 +179,10 @@ func (p *Pools) Header(a Addr, expected func(Header) bool) (hd Header, ok bool, 
 	}
 	if expected != nil || f.writable {
 		hd, ok, err = p.readHeader(f, h, fsbackend.File.ReadAt, a)
-		if err == nil && ok && (expected == nil || expected(hd)) {
-			return hd, ok, nil
+		if err == nil && ok {
+			if expected == nil || expected(hd) {
+				return hd, ok, nil
+			}
 		}
 	}
 	return p.readHeader(f, h, fsbackend.File.ReadUncachedAt, a)

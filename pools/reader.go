@@ -10,18 +10,18 @@ import (
 	"ostor/internal/fault"
 )
 
-// keepOpen is how long a Reader uses an open file. It closes the file as long after that, when the
-// reads have ended. Until then, the space of an unlinked file is not free.
+// keepOpen is how long a Reader starts new reads on an open file. It closes the file after a second
+// such period, in which the running reads can end. An unlinked file keeps its space until then.
 const keepOpen = time.Minute
 
 // Reader reads blocks of an object server that runs in another process. It writes nothing, and does
 // not know which blocks are in use. It is safe for concurrent use.
 type Reader struct {
-	pools Pools // has no files of its own
+	pools Pools // only its options and its method read are used
 
-	mu     sync.Mutex // not held during I/O, because the mount may hang
-	files  map[FileID]*file
-	unused map[FileID]*file // to be closed
+	mu     sync.Mutex       // not held during I/O, because the mount may hang
+	files  map[FileID]*file // the open files that new reads use
+	unused map[FileID]*file // the open files that the next call of replace closes
 	timer  *time.Timer      // calls replace; nil while no file is open
 	closed bool
 }
@@ -43,7 +43,8 @@ func (r *Reader) ReadDirect(a Addr, o cluster.ObjectID, off int64, b, crcs []byt
 	return err
 }
 
-// Load is Pools.Load. A block that another object has got meanwhile has the wrong checksum.
+// Load is like Pools.Load. If the block has been reused for another object meanwhile, Load reports
+// a wrong checksum.
 func (r *Reader) Load(c Cache, a Addr, o cluster.ObjectID, off int64, b, crcs []byte) (verified.Bytes, error) {
 	return r.LoadBy(c.ReadFunc(), a, o, off, b, crcs)
 }
@@ -64,6 +65,7 @@ func (r *Reader) LoadBy(first fsbackend.ReadFunc, a Addr, o cluster.ObjectID, of
 	return r.pools.read(f, f.h, first, a, o, off, b, crcs)
 }
 
+// open opens a pool file, verifies its system block, and adds it to r.files.
 func (r *Reader) open(id FileID) (*file, error) {
 	f := &file{id: id, name: id.Name(r.pools.opts.Dir)}
 	var err error
@@ -72,7 +74,8 @@ func (r *Reader) open(id FileID) (*file, error) {
 		return nil, err
 	}
 	sys, err := readSystemOf(f.h, fsbackend.File.ReadAt, f.name)
-	if err == nil && (sys.File != id || sys.Service != r.pools.opts.Service) {
+	isExpected := sys.File == id && sys.Service == r.pools.opts.Service
+	if err == nil && !isExpected {
 		err = fault.New(fault.Corrupt, "it is %s of %s", sys.File, sys.Service)
 	}
 	f.geo = sys.Geometry
@@ -81,12 +84,13 @@ func (r *Reader) open(id FileID) (*file, error) {
 		kept, err = r.keep(f)
 	}
 	if kept != f || err != nil {
-		_ = f.h.Close() // it was only read
+		_ = f.h.Close() // nothing was written, so an error does not matter
 	}
 	return kept, err
 }
 
-// keep returns the file for all reads: f, or one that another call has opened meanwhile.
+// keep adds f to the open files, and returns it. If another call has opened the same file
+// meanwhile, keep returns that one instead.
 func (r *Reader) keep(f *file) (*file, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -103,8 +107,8 @@ func (r *Reader) keep(f *file) (*file, error) {
 	return f, nil
 }
 
-// replace lets the next reads open their files again. It closes the files for which it did so the
-// last time.
+// replace takes all open files out of use, so that the next reads open them again. It closes the
+// files that its previous call has taken out of use.
 func (r *Reader) replace() {
 	r.mu.Lock()
 	unused := r.unused
@@ -129,6 +133,7 @@ func (r *Reader) Close() {
 	}
 	r.mu.Unlock()
 	go func() {
+		// The first call takes the files out of use, and the second one closes them.
 		r.replace()
 		r.replace()
 	}()

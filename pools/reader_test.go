@@ -10,8 +10,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestReader reads a block from outside of its Pools, and then one that other bytes have replaced.
-// The space of an unlinked file must come back.
+// TestReader reads a block with a Reader, and checks that the read fails once the block has other
+// bytes. The Reader must close the file in time, so that an unlinked file gives its space back.
 func TestReader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

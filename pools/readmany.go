@@ -6,8 +6,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// maxGapBytes is the largest gap between two blocks that are read together. On a cluster mount a
-// read takes longer than the transfer of so many bytes.
+// maxGapBytes is the largest gap between two blocks that are read together. On a cluster mount, a
+// second read would take longer than the transfer of such a gap.
 const maxGapBytes = 64 << 10
 
 // Stored is the payload of one block, as the record of its object describes it.
@@ -15,34 +15,39 @@ type Stored struct {
 	Addr   Addr
 	Object cluster.ObjectID
 	Length int64  // at most the length of the buffer that it is read into
-	CRCs   []byte // of the chunks, as for Read
+	CRCs   []byte // checksums of the chunks, in the form that Load takes
 }
 
 // Loaded is the result of reading one block.
 type Loaded struct {
-	Index int    // in the slice of blocks
+	Index int    // index of the block in the argument of ReadBlocks
 	Data  []byte // the payload, valid until the callback returns
-	Err   error  // as of Read. Then Data is undefined.
+	Err   error  // what Read would return for the block; after an error, Data is undefined
 
-	Verified verified.Bytes // Data, or nothing after an error
+	Verified verified.Bytes // the same bytes as Data; empty after an error
 }
 
 // ReadBlocks reads and verifies the payloads of blocks, which are sorted by address and which the
 // caller keeps busy. It reads neighbouring blocks together, with one read into buf.
 //
-// It calls before with the length of each read, and then each with the blocks that were read. It
-// stops at the first error of these functions, and returns it.
+// Ahead of each read, it calls the function before with the read's length. Afterwards it calls the
+// function each with the blocks that were read. It stops at the first error of these functions, and
+// returns it.
 func (p *Pools) ReadBlocks(blocks []Stored, buf []byte, before func(bytes int) error, each func([]Loaded) error) error {
 	var run []Loaded
 	for from := 0; from < len(blocks); from += len(run) {
+		// Collect the run of blocks that one read can get.
 		run = run[:0]
 		start := p.payloadOffset(blocks[from].Addr)
 		end := start
 		for i, b := range blocks[from:] {
 			off := p.payloadOffset(b.Addr)
 			next := off + b.Length
-			near := b.Addr.FileID == blocks[from].Addr.FileID && off-end <= maxGapBytes && next-start <= int64(len(buf))
-			if i > 0 && !near {
+			sameFile := b.Addr.FileID == blocks[from].Addr.FileID
+			near := off-end <= maxGapBytes
+			fits := next-start <= int64(len(buf))
+			joins := sameFile && near && fits
+			if i > 0 && !joins {
 				break
 			}
 			end = max(end, next)
@@ -59,8 +64,9 @@ func (p *Pools) ReadBlocks(blocks []Stored, buf []byte, before func(bytes int) e
 	return nil
 }
 
-// readRun fills b, which the payloads in run are parts of, with one read from offset off of their
-// file. It reads blocks that do not match their checksums again, one by one.
+// readRun reads and verifies a run of blocks, with one read into b from offset off of their file.
+// The Data of each block in run is a part of b. A block that does not match its checksums is read
+// again by itself.
 func (p *Pools) readRun(blocks []Stored, run []Loaded, b []byte, off int64) {
 	whole := false
 	if _, h, err := p.openForRead(blocks[run[0].Index].Addr.FileID); err == nil {
@@ -92,13 +98,13 @@ func (p *Pools) payloadOffset(a Addr) int64 {
 }
 
 // ReadHeaders reads the headers of blocks, which are sorted by address, with one read for each
-// region. It calls before with the length of each read, and stops at the first error of before. The
-// result is the zero Header for a block that was never written, or whose header cannot be read. Use
-// Header to find out why.
+// region. Ahead of each read, it calls the function before with the read's length, and stops if
+// that fails. The result is the zero Header for a block that was never written, or whose header
+// cannot be read. Use Header to find out why.
 func (p *Pools) ReadHeaders(blocks []Addr, before func(bytes int) error) ([]Header, error) {
 	headers := make([]Header, len(blocks))
 	var table []byte
-	var n int // blocks in the same region
+	var n int // number of blocks, from index from on, that are in the same region
 	for from := 0; from < len(blocks); from += n {
 		first := blocks[from]
 		region, _, err := p.Region(first)
@@ -120,7 +126,8 @@ func (p *Pools) ReadHeaders(blocks []Addr, before func(bytes int) error) ([]Head
 			continue
 		}
 		readAt := fsbackend.File.ReadAt
-		if !f.writable { // see Header
+		// The page cache may be stale for a file that an owner on another host has written.
+		if !f.writable {
 			readAt = fsbackend.File.ReadUncachedAt
 		}
 		p.n.preads.Add(1)

@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// BenchmarkFindSpace measures how long an object server with 100 million objects of up to 4 KiB
-// looks for space that it can give back, and finds none, after 4096 blocks were freed. Half of the
-// files are of an earlier generation. This happens at most every two seconds.
+// BenchmarkFindSpace measures one search of the janitor for space to give back, on an object server
+// with 100 million objects of up to 4 KiB. The search finds nothing. Half of the files are of an
+// earlier generation. A server makes such a search at most every two seconds.
 func BenchmarkFindSpace(b *testing.B) {
 	const blocks = 100 << 20
 	geo := DefaultGeometry(0)
@@ -33,7 +33,9 @@ func BenchmarkFindSpace(b *testing.B) {
 			for r := range geo.Regions {
 				mask := make([]byte, geo.BlocksPerRegion/8)
 				for i := range mask {
-					mask[i] = 0xff &^ (1 << rng.IntN(16)) // 1 of 16 blocks is free
+					// For half of the bytes, the shift is too large to clear a bit. So 1 of 16
+					// blocks is free.
+					mask[i] = 0xff &^ (1 << rng.IntN(16))
 				}
 				if !yield(RegionID{f, r}, RegionRecord{Mask: mask}) {
 					return

@@ -6,14 +6,17 @@ import (
 	"ostor/fsbackend"
 )
 
-// holeSupport is what holes have turned out to be worth on this mount.
+// holeSupport records what the pools have found out about holes on this mount.
 type holeSupport struct {
-	missing atomic.Bool // the mount has no holes, as MooseFS and NFS 3
-	seen    atomic.Bool // a file with a hole was smaller than its length
-	unseen  atomic.Bool // a file with a hole was not. CephFS frees the space, but du and quotas count lengths.
+	missing atomic.Bool // the mount cannot punch holes, like MooseFS and NFS 3
+	seen    atomic.Bool // holes are visible: a punched file took less space than its length
+
+	// unseen says that holes are invisible: a punched file was still reported with its full length
+	// as its space. CephFS does free the space, but du and quotas count lengths.
+	unseen atomic.Bool
 }
 
-// observe looks at a file that has just got a hole.
+// observe finds out whether holes are visible, from a file in which one was just punched.
 func (h *holeSupport) observe(fs fsbackend.FS, name string) {
 	if h.seen.Load() {
 		return
@@ -24,7 +27,8 @@ func (h *holeSupport) observe(fs fsbackend.FS, name string) {
 	}
 }
 
-// lengthsCount reports whether holes are not enough, so that files must become shorter.
+// lengthsCount reports whether files must become shorter to give space back, because the mount has
+// no holes or does not show them.
 func (h *holeSupport) lengthsCount() bool { return h.missing.Load() || h.unseen.Load() }
 
 // tooLong reports whether a file has so many free blocks before its end that it is worth copying
@@ -32,18 +36,26 @@ func (h *holeSupport) lengthsCount() bool { return h.missing.Load() || h.unseen.
 func (h *holeSupport) tooLong(f *file) bool {
 	busy := f.geo.Blocks() - f.free
 	if h.missing.Load() {
-		return f.reached > busy+busy/7 // with rounding and headers, a store stays below 1.25
+		// More than an eighth of the file is free. With this limit, a store takes less than 1.25
+		// times the size of its objects, including rounding and headers.
+		return f.reached > busy+busy/7
 	}
 	return h.unseen.Load() && f.reached > 2*busy
 }
 
-// mostlyPadding reports whether deletions have left so little in a file that its padding matters.
-// A slow mount has dozens of such files side by side. The caller holds f.mu.
+// mostlyPadding reports whether deletions have left so few blocks in a file that its padding wastes
+// much space. Padding takes space only on a mount without holes. It adds up on a slow mount, where
+// ReserveApart spreads blocks over dozens of files. The caller holds f.mu.
 func (h *holeSupport) mostlyPadding(f *file) bool {
+	if !h.missing.Load() || !f.thinned {
+		return false
+	}
 	busy := f.geo.Blocks() - f.free
+	if busy == 0 || 2*busy >= f.geo.BlocksPerRegion {
+		return false
+	}
 	bytes := int64(busy) * f.id.Pool.BlockBytes()
-	return h.missing.Load() && f.thinned && busy > 0 && 2*busy < f.geo.BlocksPerRegion &&
-		f.endOffset(f.reached) > bytes+bytes/6
+	return f.endOffset(f.reached) > bytes+bytes/6
 }
 
 // mostlyHeaders reports whether a region has so few busy blocks that its table of headers adds more
@@ -57,9 +69,9 @@ func (f *file) headersBytes() int64 {
 	return (int64(f.geo.BlocksPerRegion)*headerBytes + MinBlockBytes - 1) / MinBlockBytes * MinBlockBytes
 }
 
-// findSpare guesses the spare blocks of a file that an earlier process has written. If the file has
-// no more space than its busy blocks need, there are none. Otherwise any free block may be one. A
-// wrong guess only wastes space or calls.
+// findSpare sets f.reached, and guesses the spare blocks of a file that an earlier process has
+// written. If the file takes no more space than its busy blocks need, there are none. Otherwise
+// every free block counts as spare. A wrong guess only wastes space, or calls that punch holes.
 func (f *file) findSpare() {
 	per := f.geo.BlocksPerRegion
 	need := int64(SystemBytes)
@@ -72,7 +84,8 @@ func (f *file) findSpare() {
 		}
 	}
 	f.reached = max(f.reached, f.busyEnd())
-	if f.found.Alloc <= need+need/128 { // the file system also counts its own index of the file
+	// The margin is for the file system's own index of the file, which counts as allocated space.
+	if f.found.Alloc <= need+need/128 {
 		return
 	}
 	for b := f.busy.next(0, f.reached, false); b < f.reached; b = f.busy.next(b+1, f.reached, false) {
@@ -99,8 +112,8 @@ func (f *file) clearSpare(block uint32) {
 	}
 }
 
-// wantedEnd returns the end of the free blocks that new objects are about to take, if they keep
-// coming as they did. The caller holds mu.
+// wantedEnd returns the block number below which new objects are about to take all free blocks. It
+// assumes that they need as many blocks as were reserved lately. The caller holds mu.
 func (f *file) wantedEnd() (end uint32) {
 	f.demand.advance(f.clock.Load())
 	for n := max(f.demand.now, f.demand.before); n > 0 && end < f.reached; {
@@ -111,12 +124,14 @@ func (f *file) wantedEnd() (end uint32) {
 	return end
 }
 
-// demand counts the blocks that were reserved in a file.
+// demand counts the blocks that were reserved in a file lately.
 type demand struct {
-	clock       uint32
-	now, before uint32 // since the last call of Age, and between the last two calls
+	clock  uint32 // value of Pools.clock to which the counts refer
+	now    uint32 // blocks since the last call of Age
+	before uint32 // blocks between the last two calls of Age
 }
 
+// advance moves the counts on to the present value of Pools.clock.
 func (d *demand) advance(clock uint32) {
 	switch clock - d.clock {
 	case 0:

@@ -23,18 +23,20 @@ func Split(dst []Pool, size int64) []Pool {
 	return dst
 }
 
-// StripePool is the pool of stripes, blocks of 1 MiB. FUSE writes at most so much at a time.
+// StripePool is the pool of stripes, which are blocks of 1 MiB. That is the size of the largest
+// write on FUSE.
 const StripePool Pool = 8
 
-// maxStripedBytes is how much of an object is in stripes at most. The writes of the large blocks
-// before them end while these bytes arrive.
+// maxStripedBytes is how many bytes at the end of an object are stored in stripes, at most. While
+// these bytes arrive, the writes of the preceding large blocks have time to finish.
 const maxStripedBytes = 24 << 20
 
 // MaxStripes is the largest number of stripes of an object.
 const MaxStripes = maxStripedBytes >> 20
 
-// SplitStriped is Split for an object that ends in stripes. It begins with as few blocks of 8 MiB
-// as leave at most 24 MiB. Then come as many stripes as fit, and at most three blocks as in Split.
+// SplitStriped is like Split, but the object ends in stripes, which can be written to different
+// files in parallel. It begins with blocks of 8 MiB, until at most 24 MiB are left. Then come as
+// many stripes as fit, and at most three blocks as in Split.
 func SplitStriped(dst []Pool, size int64) []Pool {
 	for ; size > maxStripedBytes; size -= MaxBlockBytes {
 		dst = append(dst, PoolCount-1)
@@ -52,6 +54,9 @@ func tailUnits(size int64) uint64 {
 	if bits.OnesCount64(units) <= maxTailBlocks {
 		return units
 	}
+
+	// The highest bits stand for all blocks but the last one. Round the remaining units up to a
+	// power of two, so that one more block can hold them.
 	rest := units
 	for range maxTailBlocks - 1 {
 		rest &^= 1 << (bits.Len64(rest) - 1)

@@ -13,7 +13,7 @@ func TestSplit(t *testing.T) {
 	tests := []struct {
 		name string
 		size int64
-		want []int64 // KiB
+		want []int64 // sizes of the blocks, in KiB
 	}{
 		{"one byte", 1, []int64{4}},
 		{"a block", 4 * k, []int64{4}},
@@ -75,7 +75,8 @@ func TestSplitProperties(t *testing.T) {
 	}
 }
 
-// TestSplitWaste measures how much space is wasted for log-normal sizes, and the blocks per object.
+// TestSplitWaste checks the wasted space and the number of blocks per object, for objects with
+// log-normal sizes.
 func TestSplitWaste(t *testing.T) {
 	tests := []struct {
 		median    float64

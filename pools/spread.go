@@ -5,16 +5,22 @@ package pools
 // files.
 
 const (
-	spreadFiles = 16 // of a pool take new blocks side by side, and so many are created at a time
-	stripeFiles = 64 // the same for StripePool, of which each upload needs several
-	queueLoad   = 2  // from this load on, the writes of a file wait for each other
+	// spreadFiles is how many files of a pool take new blocks side by side. Up to that many are
+	// created at a time.
+	spreadFiles = 16
+	// stripeFiles replaces spreadFiles as the limit for StripePool, because each upload needs
+	// several of its files.
+	stripeFiles = 64
+	// queueLoad is the load at which the writes of a file begin to wait for each other.
+	queueLoad = 2
 )
 
 // ReserveApart is Reserve for a mount whose writes are slow. It chooses the file with the fewest
 // writes under way, and creates more files when writes queue up at all of them.
 //
-// Uploads that begin together have no writes under way yet. So the block itself counts as a queue,
-// until the caller has started all its writes and calls started.
+// Uploads that begin together have no writes under way yet, and would all choose the same file. So
+// the reserved block itself makes its file count as having a queue, until the caller has started
+// all its writes and calls started.
 func (p *Pools) ReserveApart(k Pool) (a Addr, started func(), err error) {
 	if f, block := p.reserveApart(k); f != nil {
 		return Addr{f.id, block}, func() { f.load.Add(-queueLoad) }, nil
@@ -31,9 +37,12 @@ func (p *Pools) reserveApart(k Pool) (*file, uint32) {
 	if f == nil || p.Err() != nil {
 		return nil, 0
 	}
-	// The stripes of one upload must not even wait for each other once.
 	load := f.load.Load()
-	if load >= queueLoad && open < mostOpen(k) || k == StripePool && load > 0 && open < spreadFiles {
+	allQueue := load >= queueLoad && open < mostOpen(k)
+	// The stripes of one upload should not wait for each other at all, so any load is too much for
+	// them.
+	stripeWaits := k == StripePool && load > 0 && open < spreadFiles
+	if allQueue || stripeWaits {
 		if added := p.addApart(k, pl, spreadFiles-open%spreadFiles); len(added) > 0 {
 			f = added[0]
 		}
@@ -46,8 +55,8 @@ func (p *Pools) reserveApart(k Pool) (*file, uint32) {
 	return f, block
 }
 
-// Spread creates the files for ReserveApart before they are needed. Until then they have no blocks,
-// and RetireEmpty leaves them.
+// Spread creates the files for ReserveApart before they are needed. RetireEmpty leaves such files
+// of StripePool alone until they have been used.
 func (p *Pools) Spread(k Pool) {
 	pl := &p.pools[k]
 	pl.mu <- struct{}{}
@@ -57,13 +66,15 @@ func (p *Pools) Spread(k Pool) {
 	}
 }
 
-// addApart creates n files, or none. Without space for more files, the others will do. Any other
-// error fails the next write as well. The caller holds pl.mu.
+// addApart adds n files to a pool, or none if that fails. It ignores the error. After a lack of
+// space, the existing files will do. Any other error also fails the next write, which reports it.
+// The caller holds pl.mu.
 func (p *Pools) addApart(k Pool, pl *pool, n int) []*file {
 	added, _ := p.create(k, pl, n)
 	return added
 }
 
+// mostOpen returns how many files of pool k may take new blocks side by side.
 func mostOpen(k Pool) int {
 	if k == StripePool {
 		return stripeFiles
@@ -71,8 +82,8 @@ func mostOpen(k Pool) int {
 	return spreadFiles
 }
 
-// leastLoaded looks at the first files with free blocks, at most limit, and returns their number
-// too. The caller holds pl.mu.
+// leastLoaded returns the file with the lowest load among the first limit files that have free
+// blocks. open is the number of files that it has compared. The caller holds pl.mu.
 func (pl *pool) leastLoaded(limit int) (least *file, open int) {
 	for _, f := range pl.files[min(pl.searchFrom, len(pl.files)):] {
 		if !f.hasRoom() || f.damage() != nil {

@@ -2,12 +2,12 @@ package pools
 
 import "sync/atomic"
 
-// counters counts since Open. Stats has the same names.
+// counters has the counts of events since Open. Stats reports them.
 type counters struct {
 	preads, pwrites, datasyncs, sweeps atomic.Int64
 	readBytes, writtenBytes            atomic.Int64
 	filesMade, filesUnlinked, punched  atomic.Int64
-	freed                              atomic.Int64 // blocks: see Freed
+	freed                              atomic.Int64 // number of freed blocks: see Pools.Freed
 }
 
 // Stats has counters since Open, and the present number of files and blocks.
@@ -20,19 +20,19 @@ type Stats struct {
 	PunchedRegions                     int64 // regions and smaller pieces whose space was given back
 	DeferredBlocks                     int64 // blocks that Free was called for, but that DeferFrees keeps busy
 
-	// Free blocks before the ends of their files. On CephFS holes cannot be seen, so after Open
-	// they count as spare until they are punched again.
-	SpareBytes  int64 // they have space in the file system
-	HoleBytes   int64 // they have none
-	PinnedBytes int64 // they are holes for du, but may have space all the same (extents.go)
+	// These three fields divide up the free blocks before the ends of their files. On CephFS holes
+	// cannot be seen, so after Open all these blocks count as spare until they are punched again.
+	SpareBytes  int64 // free blocks that take space in the file system
+	HoleBytes   int64 // free blocks that take no space
+	PinnedBytes int64 // free blocks that du counts as holes, but that may still take space (extents.go)
 }
 
 // PoolStats describes one pool.
 type PoolStats struct {
-	Files      int   // of all generations
-	OldFiles   int   // of generations other than the home generation. They are not written.
-	BusyBlocks int64 // in use or reserved, in all files
-	FreeBlocks int64 // in writable files
+	Files      int   // files of all generations
+	OldFiles   int   // files of generations other than the home generation, which are not written
+	BusyBlocks int64 // blocks that are in use or reserved, in all files
+	FreeBlocks int64 // free blocks in writable files
 }
 
 // BusyBytes returns the size of all busy blocks.
@@ -49,7 +49,9 @@ func (p *Pools) Stats() (s Stats) {
 	for _, f := range *p.files.Load() {
 		ps := &s.Pools[f.id.Pool]
 		f.mu.Lock()
-		free, spare, unreached := int64(f.free), int64(f.spareCount), int64(f.geo.Blocks()-f.reached)
+		free := int64(f.free)
+		spare := int64(f.spareCount)
+		unreached := int64(f.geo.Blocks() - f.reached)
 		pinned := int64(f.pinnedBlocks())
 		f.mu.Unlock()
 		s.PinnedBytes += pinned * f.id.Pool.BlockBytes()

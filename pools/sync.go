@@ -9,15 +9,18 @@ type groupSync struct {
 	started uint64 // number of the last Datasync that began
 	ended   uint64 // number of the last Datasync that ended
 	running bool
-	err     error // of the first Datasync that failed, except for lack of space. It never changes.
+
+	// err is the error of the first Datasync that failed for another reason than a lack of space.
+	// Once it is set, it never changes.
+	err error
 }
 
-// do returns when a Datasync has ended that began after the call of do. After an error it never
-// calls datasync again, and always returns that error.
+// do returns once a call of datasync that began after the call of do has ended. After an error it
+// never calls datasync again, and always returns that error.
 //
-// A lack of space is different, because it passes. do does not return it, since only some of the
-// waiting callers would see it: datasync counts it (file.countRefusal), and syncFile looks at the
-// count.
+// A lack of space is the exception, because it is temporary. do does not return that error, since
+// only some of the affected callers would see it. Instead, datasync counts it (file.countRefusal),
+// and syncFile checks the count.
 func (g *groupSync) do(datasync func() error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -50,8 +53,8 @@ func (g *groupSync) do(datasync func() error) error {
 // have counted it yet.
 type inFlightWrites struct {
 	mu sync.Mutex
-	// writes counts the writes that began since the last wait. It also counts that wait, until the
-	// writes before it have ended.
+	// writes counts the writes that began since the last call of wait. That call also holds one
+	// count until the earlier writes have ended, so the next call waits for them too.
 	writes *sync.WaitGroup
 }
 

@@ -8,9 +8,10 @@ import (
 	"ostor/internal/base/pause"
 )
 
-// WriteTogether is Sweep for the blocks of one object, on a mount whose files take one write or
-// sync at a time. Callers that each wrote their own blocks would queue up behind each other's
-// syncs. Instead they form a group, whose first member writes and syncs for all.
+// WriteTogether writes the payloads of one object, and makes them durable, like Sweep. It is for a
+// mount whose files take one write or sync at a time. There, callers that each wrote their own
+// blocks would queue up behind each other's syncs. Instead, they form a group, whose first member
+// writes and syncs for all.
 func (p *Pools) WriteTogether(items []Payload) error {
 	return doAll(items, func(item Payload) error {
 		f, err := p.writableFile(item.Addr.FileID)
@@ -27,35 +28,37 @@ func (p *Pools) WriteTogether(items []Payload) error {
 	})
 }
 
-// A group waits for as many members as the file has just had writers, because a cluster file system
-// spends more on each write than on its bytes. It waits at most twice as long as the last sync
-// took. Now and then a group waits for more members, which joins groups that have taken turns.
+// A group waits until it has as many members as the file has recently had concurrent writers. That
+// pays, because a cluster file system spends more on each write than on its bytes. The group waits
+// at most twice as long as the last sync took. Now and then a group waits for twice as many
+// members. That merges two sets of writers that have been alternating, each in its own group.
 const (
-	minGathered = 4 // fewer writers never wait
-	gatherBytes = 8 << 20
-	maxGather   = 30 * time.Millisecond
-	probeEvery  = 8
+	minGathered = 4                     // with fewer writers than this, a group does not wait
+	gatherBytes = 8 << 20               // a group does not wait for more blocks than add up to this size
+	maxGather   = 30 * time.Millisecond // the longest wait of a group
+	probeEvery  = 8                     // one in so many groups waits for twice as many members
 )
 
-// groups are the callers of WriteTogether at one file.
+// groups gathers the callers of WriteTogether that write to one file. One group writes at a time.
 type groups struct {
 	mu   sync.Mutex
-	open *group        // takes new members; nil = the next caller begins a group
-	last chan struct{} // done of the newest group
+	open *group        // the group that takes new members; if nil, the next caller begins a group
+	last chan struct{} // the channel done of the newest group
 
-	// The leaders take turns at these.
-	expect   int // writers
-	rounds   int
-	syncTime time.Duration
+	// Only the leader of the group that is writing uses these fields, so they need no lock.
+	expect   int           // estimated number of concurrent writers
+	rounds   int           // number of groups that have waited for members
+	syncTime time.Duration // duration of the last sync
 }
 
 type group struct {
 	members   int       // guarded by groups.mu
 	unwritten []Payload // guarded by groups.mu
 
-	after, done chan struct{} // closed when the group before it has ended, and this one
-	grown       chan struct{} // capacity 1
-	err         error
+	after chan struct{} // closed when the previous group has ended; nil for the first group
+	done  chan struct{} // closed when this group has ended
+	grown chan struct{} // wakes the leader when a member has joined; capacity 1
+	err   error
 }
 
 // join adds a payload to the open group. The first caller of a group must lead it.
@@ -98,6 +101,8 @@ func (gs *groups) lead(g *group, w *Writer, k Pool) (err error) {
 	}
 	begun := time.Now()
 	err = w.Sync()
+	// The writers are this group's members and those who already wait in the next group. If they
+	// become fewer, the estimate falls by at most a quarter for each group.
 	gs.expect = max(g.members+gs.waiting(), gs.expect*3/4)
 	gs.syncTime = time.Since(begun)
 	return err
@@ -129,6 +134,7 @@ func (gs *groups) take(g *group, want int) (items []Payload, closed bool) {
 	return items, closed
 }
 
+// waiting returns the number of members in the open group.
 func (gs *groups) waiting() int {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 )
 
 // Truncate cuts the free blocks off the ends of files, if the mount has no holes or does not show
-// them. It returns the number of these files, at most limit. It leaves out the same blocks as
-// PunchSpare, and uses checkOwner in the same way.
+// them. It returns the number of files that it has shortened, at most limit. Like PunchSpare, it
+// leaves the blocks that new objects are about to take, and calls checkOwner before each change.
 func (p *Pools) Truncate(ctx context.Context, limit int, checkOwner func() error) (n int, err error) {
 	if !p.holes.lengthsCount() {
 		return 0, nil
@@ -21,9 +21,11 @@ func (p *Pools) Truncate(ctx context.Context, limit int, checkOwner func() error
 		if err := errors.Join(ctx.Err(), checkOwner()); err != nil {
 			return n, err
 		}
-		if err := p.truncate(f); p.Err() != nil {
+		err := p.truncate(f)
+		if p.Err() != nil {
 			return n, p.Err()
-		} else if err != nil {
+		}
+		if err != nil {
 			p.refused(f, err)
 			continue
 		}
@@ -32,8 +34,9 @@ func (p *Pools) Truncate(ctx context.Context, limit int, checkOwner func() error
 	return n, nil
 }
 
-// truncate shortens a file. Nobody reserves a block of it meanwhile. If the call fails, it could
-// still take effect after a later write. So it counts as a failed write.
+// truncate shortens a file, and keeps others from reserving its blocks meanwhile. If the truncation
+// of a writable file fails, it could still take effect after a later write, and destroy that. So it
+// counts as a failed write, after which nothing more is written.
 func (p *Pools) truncate(f *file) error {
 	if pl := &p.pools[f.id.Pool]; f.writable {
 		pl.mu <- struct{}{}
@@ -67,10 +70,12 @@ func (p *Pools) truncate(f *file) error {
 }
 
 // neededEnd returns the number of blocks to which the file can be cut. ok is false if that gains
-// nothing, or if the file is empty, and will be unlinked.
+// nothing, if the file is empty and will be unlinked, or if an attempt to shrink it has failed
+// recently.
 func (f *file) neededEnd() (end uint32, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	end = max(f.busyEnd(), f.wantedEnd())
-	return end, end > 0 && end < f.reached && f.clock.Load() >= f.refusedUntil
+	gains := 0 < end && end < f.reached
+	return end, gains && f.clock.Load() >= f.refusedUntil
 }

@@ -24,7 +24,7 @@ type BlockHeader struct {
 // Payload is the content of one reserved block: a small object, or a piece of one.
 type Payload struct {
 	BlockHeader
-	Data []byte // Header.Length bytes. Sweep does not keep them.
+	Data []byte // has Header.Length bytes; Sweep keeps no reference to it
 }
 
 // Writer writes blocks, for example the blocks of one object, and makes them durable together. It
@@ -105,8 +105,9 @@ func (w *Writer) writeHeaders(f *file, hs []BlockHeader) error {
 // give up. After any other error nothing is written any more.
 func (w *Writer) Sync() error { return doAll(w.files, w.p.syncFile) }
 
-// doAll calls do for all items at the same time, and waits for the calls. It returns one error,
-// because joined errors have no kind, and prefers a lasting one to a lack of space.
+// doAll calls do for all items in parallel, and waits for the calls. It returns only one of their
+// errors, because joined errors have no fault.Kind. A permanent error takes precedence over a lack
+// of space.
 func doAll[T any](items []T, do func(T) error) error {
 	if len(items) == 1 {
 		return do(items[0])
@@ -123,14 +124,15 @@ func doAll[T any](items []T, do func(T) error) error {
 	return cmp.Or(errs...)
 }
 
-// Flush starts to sync the files that were written since the last Flush in the background, so that
-// Sync has less to do. It closes done when that has ended. Errors are ignored, because Sync returns
-// them.
+// Flush starts a background sync of the files that were written since the last Flush, so that Sync
+// has less to do. It closes done when the background sync has ended. Errors are ignored, because
+// Sync returns them.
 func (w *Writer) Flush() (done <-chan struct{}) {
 	last := &Writer{p: w.p}
 	for i, f := range w.files {
 		if !f.flushed {
-			last.files, w.files[i].flushed = append(last.files, f), true
+			last.files = append(last.files, f)
+			w.files[i].flushed = true
 		}
 	}
 	ended := make(chan struct{})
@@ -202,8 +204,8 @@ func (w *Writer) WritePayloads(ctx context.Context, items []Payload) error {
 	return w.WriteHeaders(headers)
 }
 
-// contiguous returns how many of the first n addresses lie next to each other in one region. at
-// returns the i-th address. The addresses are sorted.
+// contiguous returns how many of n sorted addresses, from the first one on, are adjacent blocks of
+// one region. at returns the i-th address.
 func (f *file) contiguous(n int, at func(i int) Addr) int {
 	first := at(0)
 	left := int(f.geo.BlocksPerRegion - first.Block%f.geo.BlocksPerRegion)
@@ -246,6 +248,7 @@ func (p *Pools) writableFile(id FileID) (*file, error) {
 	return f, err
 }
 
+// writeAt writes either headers or payloads to a file.
 func (p *Pools) writeAt(f *file, b []byte, off int64) error {
 	h, err := f.handle(p.opts.FS)
 	if err != nil {
@@ -258,8 +261,9 @@ func (p *Pools) writeAt(f *file, b []byte, off int64) error {
 	if len(b) >= directBytes {
 		write = fsbackend.WriteDirectAt
 	}
-	if off < f.geo.firstBlockOffset(f.id.Pool, off) {
-		_, err = write(h, b, off) // headers, which many writers share
+	if isHeaders := off < f.geo.firstBlockOffset(f.id.Pool, off); isHeaders {
+		// Many blocks share a table of headers, so it needs no extents of its own.
+		_, err = write(h, b, off)
 	} else {
 		err = fsbackend.WriteApart(h, write, b, off, f.id.Pool.alignBytes())
 	}
@@ -269,6 +273,7 @@ func (p *Pools) writeAt(f *file, b []byte, off int64) error {
 	return nil
 }
 
+// syncFile makes a Writer's bytes in one file durable: see Writer.Sync.
 func (p *Pools) syncFile(w writtenFile) error {
 	f := w.f
 	if err := p.Err(); err != nil {
@@ -287,6 +292,10 @@ func (p *Pools) syncFile(w writtenFile) error {
 	if err != nil {
 		return p.writeFailed(err, "sync "+f.name)
 	}
+
+	// If the file system has refused any write or sync of this file since the Writer's first write,
+	// it may have dropped the Writer's bytes. A write in flight may be about to count such a
+	// refusal.
 	f.inFlight.wait()
 	if f.refusals.Load() != w.refusal {
 		return fault.New(fault.NoSpace, "pools: sync %s: the file system was full after the first write", f.name)
@@ -294,8 +303,8 @@ func (p *Pools) syncFile(w writtenFile) error {
 	return nil
 }
 
-// writeFailed wraps the error of a write. A lack of space passes, so it becomes fault.NoSpace.
-// After any other error nothing is written any more.
+// writeFailed wraps the error of a write. A lack of space is temporary, and becomes fault.NoSpace.
+// Any other error is permanent: the pools write nothing more.
 func (p *Pools) writeFailed(err error, what string) error {
 	if noSpace(err) {
 		return fault.Wrap(fault.NoSpace, err, "pools: %s", what)
