@@ -18,7 +18,7 @@ import (
 	"ostor/pools"
 )
 
-// spot is a damaged byte of a file.
+// spot is a byte of a file that a test damages.
 type spot struct {
 	service cluster.ServiceID
 	file    string
@@ -27,29 +27,33 @@ type spot struct {
 	what    string
 }
 
+// isNamedIn reports whether a report of fsck names the spot's file and offset. For a manifest, the
+// file is enough.
 func (x spot) isNamedIn(report string) bool {
-	return strings.Contains(report, fmt.Sprintf("%s+%d", x.file, x.at)) ||
-		x.what == "manifest" && strings.Contains(report, x.file)
+	if x.what == "manifest" {
+		return strings.Contains(report, x.file)
+	}
+	return strings.Contains(report, fmt.Sprintf("%s+%d", x.file, x.at))
 }
 
-// TestDamageAnywhere damages one byte in each kind of file: each page of the trees, a payload, a
-// header and the system block of a pool file, a record of a log that is needed, a manifest, and a
-// root. Each time fsck must name file and offset, and no read may return wrong bytes. Other objects
-// must stay readable, or the service must refuse to start and name the place.
+// TestDamageAnywhere damages one byte in each kind of structure: each kind of page of the trees, a
+// payload, a header and the system block of a pool file, a log record that recovery needs, a
+// manifest, and a root. Each time fsck must name the file and the offset, and no read may return
+// wrong bytes. Other objects must stay readable, or the service must refuse to start and name the
+// damaged file.
 func TestDamageAnywhere(t *testing.T) {
 	t.Parallel()
 	const names = 480
-	stopped, killed := newSiteOf(t, names, false), newSiteOf(t, names, true)
+	stopped := newSiteOf(t, names, false)
+	killed := newSiteOf(t, names, true)
 	try := longtest.Sample(t, 5)
 	for _, tc := range []struct {
 		what    string
 		of      *site
-		refused int // services that may refuse to start: 0 or 1
-		lost    int // names at most that are not served
-		atLeast int // places that cost a name
+		refused int // how many services may refuse to start: 0 or 1
+		lost    int // how many names may become unreadable
+		atLeast int // how many of the damaged spots must make a name unreadable
 	}{
-		// partly counts pages that the service can do without. It cannot do without the lists of
-		// free blocks and of buckets that are being deleted.
 		{"leaf", stopped, 1, names, 4},
 		{"branch", stopped, 1, names, 1},
 		{"map", stopped, 1, names, 0},
@@ -70,9 +74,13 @@ func TestDamageAnywhere(t *testing.T) {
 			if len(spots) == 0 {
 				t.Fatalf("there is no %s to damage", tc.what)
 			}
+			// hit counts the spots whose damage makes a name unreadable. partly counts those with
+			// which all services start, and serve most names. A service cannot start without its
+			// lists of free blocks and of buckets that are being deleted.
 			hit := 0
 			partly := 0
 			for i, x := range spots {
+				// Of many spots, try only about five.
 				if len(spots) > 10 && i%(len(spots)/5) != 0 {
 					continue
 				}
@@ -91,10 +99,10 @@ func TestDamageAnywhere(t *testing.T) {
 					partly++
 				}
 				if tc.what == "root" {
-					continue // the other copy counts, and fsck has written newer ones
+					continue // the second copy of the root is used, and opening the service writes newer ones
 				}
 				if lost == 0 && refused == 0 && tc.atLeast > 0 {
-					continue // a page that nothing reaches
+					continue // the damaged page is not in use
 				}
 				st.fs = tc.of.fs.CrashClone(memfs.Everything)
 				st.owners = maps.Clone(tc.of.owners)
@@ -122,7 +130,7 @@ func (st *site) damage(name string, off int64) {
 	must.Succeed(st.T, st.fs.Flip(name, off, 0x10))
 }
 
-// spots finds the places of one kind.
+// spots returns the spots of the kind what, in the files of all services.
 func (st *site) spots(t *testing.T, what string) (list []spot) {
 	t.Helper()
 	for _, id := range append(st.volume.Objects(), st.volume.Names...) {
@@ -146,6 +154,7 @@ func (st *site) spots(t *testing.T, what string) (list []spot) {
 	return list
 }
 
+// spotsOf returns the spots of the kind what in the file x.file, whose base name is base.
 func (st *site) spotsOf(t *testing.T, what string, x spot, base string, generation uint64) (list []spot) {
 	t.Helper()
 	add := func(off, at int64) {
@@ -164,15 +173,18 @@ func (st *site) spotsOf(t *testing.T, what string, x spot, base string, generati
 				return err
 			}))
 	case strings.HasPrefix(base, "pool-"):
+		// Use the first block of the file that belongs to an object with a name.
 		first := true
 		sys, err := pools.Inspect(t.Context(), st.fs, x.file, false, func(in pools.Inspected) error { return in.Err })
 		must.Succeed(t, err)
-		must.Succeed(t, ignore(pools.Inspect(t.Context(), st.fs, x.file, false, func(in pools.Inspected) error {
+		_, err = pools.Inspect(t.Context(), st.fs, x.file, false, func(in pools.Inspected) error {
 			if !first || in.Header.Object == st.orphan.Object {
 				return nil
 			}
 			first = false
-			switch p, geo := sys.File.Pool, sys.Geometry; what {
+			p := sys.File.Pool
+			geo := sys.Geometry
+			switch what {
 			case "payload":
 				add(geo.BlockOffset(p, in.Block)+int64(in.Header.Length)/2, geo.BlockOffset(p, in.Block))
 			case "header":
@@ -181,10 +193,12 @@ func (st *site) spotsOf(t *testing.T, what string, x spot, base string, generati
 				add(50, 0)
 			}
 			return nil
-		})))
+		})
+		must.Succeed(t, err)
 	case base == "manifest" && what == "manifest":
 		add(60, 0)
 	case base == "roots" && what == "root":
+		// Use each page of the file to which a root was written.
 		for off := int64(0); off < 64<<10; off += 4096 {
 			if h, err := st.fs.OpenRead(x.file); err == nil {
 				var b [8]byte
@@ -202,6 +216,7 @@ func (st *site) spotsOf(t *testing.T, what string, x spot, base string, generati
 		must.Succeed(t, err)
 		b := make([]byte, size)
 		_, _ = h.ReadAt(b, 0)
+		// Find the records by their magic number, and use the one in the middle.
 		var at []int64
 		for off := 4096; off+40 < len(b); off += 8 {
 			if string(b[off:off+4]) == "oRL1" {
@@ -215,22 +230,24 @@ func (st *site) spotsOf(t *testing.T, what string, x spot, base string, generati
 	return list
 }
 
-func ignore(_ pools.System, err error) error { return err }
-
 // readAll starts the servers and reads every name. It returns the number of names that could not be
-// read, each because of damage, and the number of servers that refused to start.
+// read because of the damage x, and the number of servers that refused to start. Any other error
+// fails the test.
 func (st *site) readAll(x spot) (lost, refused int) {
 	st.Helper()
 	ctx := st.Context()
 	refuse := func(err error) {
-		c, ok := errors.AsType[*fault.Corruption](err)
-		if !errors.Is(err, fault.Corrupt) || ok && c.File != x.file || !ok && !strings.Contains(err.Error(), x.file) {
+		namesFile := strings.Contains(err.Error(), x.file)
+		if c, ok := errors.AsType[*fault.Corruption](err); ok {
+			namesFile = c.File == x.file
+		}
+		if !errors.Is(err, fault.Corrupt) || !namesFile {
 			st.Errorf("%s+%d: a service does not start: %v", x.file, x.off, err)
 		}
 		refused++
 	}
 	objects := st.cluster(nil)
-	defer func() { _ = objects.Abandon() }() // the damage may make it fail
+	defer func() { _ = objects.Abandon() }() // the damage may make Abandon fail
 	if err := objects.StartObject(ctx, 0); err != nil {
 		refuse(err)
 	}

@@ -9,10 +9,10 @@
 //   - no object that is older than a guard is without a name.
 //
 // Opening a service recovers it, as a start does, and gives it a new generation. Without
-// [Options.Repair] and [Options.Rebuild] nothing else is written, except the records of lost
-// objects for the status of the volume. With either option, names from a backup get the objects
-// that have moved since (moved.go). Repair also fetches damaged and lost objects from backups
-// (repair.go).
+// [Options.Repair] and [Options.Rebuild] nothing else is written, except the loss records that
+// ostor status shows. With either option, names that were restored from a backup are linked to
+// their objects again, if these have moved since the backup (moved.go). Repair also fetches damaged
+// and lost objects from backups (repair.go).
 package fsck
 
 import (
@@ -35,10 +35,10 @@ import (
 	"ostor/objserver"
 )
 
-// Owner owns a service. A lease.Lease is one.
+// Owner holds the ownership of a service. A lease.Lease is an Owner.
 type Owner interface {
 	store.Owner
-	Release(ctx context.Context) error // marks a clean end
+	Release(ctx context.Context) error // records that the owner has stopped cleanly
 	Close() error
 }
 
@@ -46,15 +46,18 @@ type Owner interface {
 type Options struct {
 	FS     fsbackend.FS
 	Volume discovery.Volume
-	Own    func(ctx context.Context, id cluster.ServiceID) (Owner, error) // the error names the service
+
+	// Own takes the ownership of a service. Its error must name the service.
+	Own func(ctx context.Context, id cluster.ServiceID) (Owner, error)
 
 	// Payloads also reads every byte of every object.
 	Payloads bool
-	// Repair writes wrong region records again, from the object tree. It moves objects without a
-	// name to the trash, unless there are too many in the volume (package objserver).
+	// Repair corrects wrong region records from the object tree. It also moves objects without a
+	// name to the trash, unless the volume has implausibly many of them (see package objserver).
 	Repair bool
-	// RepairLog returns the log for the repairs of an object server's objects. With it, Repair also
-	// repairs damaged and lost objects, from Backups if that is not nil (repair.go).
+	// RepairLog returns the log that records the repairs of an object server's objects. If it is
+	// set, Repair also repairs damaged and lost objects. Their bytes come from Backups, unless that
+	// is nil (repair.go).
 	RepairLog func(cluster.ServiceID) objserver.RepairLog
 	Backups   cluster.Backups
 	// BelieveOrphans moves objects without a name to the trash even if there are many.
@@ -62,12 +65,12 @@ type Options struct {
 	OrphanAge      time.Duration // objects younger than this may be without a name; 0 = 48 h
 
 	// Rebuild makes new object trees for object servers that cannot be opened, or that lack the
-	// bytes of a name (rebuild.go). All name servers must be complete.
+	// bytes of a name (rebuild.go). It needs all name servers, and none of them may be damaged.
 	Rebuild bool
 	// Only limits Rebuild to these object servers, and rebuilds them even if they can be opened.
 	Only []cluster.ServiceID
-	// SkipUnreadable leaves out objects with a block that the file system cannot read. Without it
-	// such a block ends the rebuild.
+	// SkipUnreadable makes a rebuild leave out objects with a block that the file system cannot
+	// read. Without this option, such a block makes the rebuild fail.
 	SkipUnreadable bool
 	// Rebuilt is called after each rebuild, before its lost objects are reported as problems. May
 	// be nil.
@@ -79,17 +82,18 @@ type Options struct {
 
 	// Progress is called with each step of the check. May be nil.
 	Progress func(step string)
-	// Reading is called before the contents of objects are read, with how many bytes they have, and
-	// with 0 afterwards. May be nil.
+	// Reading is called before the contents of objects are read, with their total size. It is
+	// called with 0 afterwards. May be nil.
 	Reading func(bytes int64)
 
-	Objects func() objserver.Options // base of the options of object servers, for tests; nil = defaults
-	Logger  *slog.Logger             // nil = none
+	Objects func() objserver.Options // lets tests preset the options of object servers; nil for the defaults
+	Logger  *slog.Logger             // nil discards the log
 
-	nameSegmentBytes int64 // of the logs of name servers, for tests; 0 = their default
+	nameSegmentBytes int64 // lets tests set the size of the name servers' log segments; 0 for the default
 }
 
-// Problem is damage or a contradiction. Repaired says that it is gone.
+// Problem is damage or a contradiction that the check has found. Repaired says that the check has
+// also removed it.
 type Problem struct {
 	Service  cluster.ServiceID
 	Err      error
@@ -98,15 +102,16 @@ type Problem struct {
 
 // Summary has the totals of Run.
 type Summary struct {
-	Services, Objects, Links int64 // Objects without those in the trash
+	Services, Objects, Links int64 // Objects does not count the objects in the trash
 	Trash                    int64 // objects in the trash
-	Problems, Repaired       int64 // Repaired of Problems
+	Problems, Repaired       int64 // Problems includes those that were repaired
 	Orphans                  objserver.OrphanReport
 }
 
 // Run checks a volume and calls report for each problem. It returns an error only if the check
-// itself fails. That includes data of a newer ostor, which is no problem: the check ends there,
-// because it would take the objects of unreadable names for orphans, and the reverse for losses.
+// itself fails. Data of a newer ostor is such a failure, and not a problem. If the check went on,
+// objects whose names it cannot read would look like orphans, and names whose objects it cannot
+// read would look lost.
 func Run(ctx context.Context, o Options, report func(Problem)) (s Summary, err error) {
 	r, err := newRun(o, report)
 	if err != nil {
@@ -131,22 +136,25 @@ func newRun(o Options, report func(Problem)) (*run, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	// After an unfinished restore, the name servers are at different points in time. The difference
+	// would look like lost objects and orphans.
 	if err := discovery.CheckRestored(o.FS, o.Volume.ID); err != nil {
-		return nil, err // names of two times would look like lost and orphaned objects
+		return nil, err
 	}
 	return &run{o: o, report: report, objects: map[cluster.ServiceID]*object{}, names: map[cluster.ServiceID]*name{},
 		damaged: map[cluster.ServiceID]bool{}}, nil
 }
 
-// Memory of all services together. Each gets its share, but at least one MiB of cache and four of
-// memtable. So the memory of a check hardly depends on the size of the volume.
+// These budgets of memory are for all services together. Each service gets an equal share, but at
+// least 1 MiB of cache and 4 MiB of memtable. So the memory of a check hardly depends on the size
+// of the volume.
 const (
 	cacheBytes    = 96 << 20
 	memtableBytes = 64 << 20
 	bufferBytes   = 16 << 20
 )
 
-// share returns the part of a budget that each service gets, but at least least.
+// share returns each service's part of a budget of memory. The result is never less than least.
 func (r *run) share(budget, least int64) int64 {
 	return max(least, budget/int64(len(r.o.Volume.Names)+len(r.o.Volume.Objects())))
 }
@@ -165,40 +173,52 @@ func (r *run) reading(bytes int64) {
 	}
 }
 
+// run is the state of one check of a stopped volume.
 type run struct {
 	o       Options
-	mu      sync.Mutex // held by problem, which several goroutines call
+	mu      sync.Mutex // serializes calls of problem, which come from several goroutines
 	report  func(Problem)
 	newer   error // the first error about data of a newer ostor
 	sum     Summary
-	objects map[cluster.ServiceID]*object
-	names   map[cluster.ServiceID]*name
-	missing bool                                             // a service could not be opened
-	damaged map[cluster.ServiceID]bool                       // object servers on which a check found something wrong
-	wanted  map[cluster.ServiceID]map[cluster.ObjectID]int64 // for rebuilds: the objects of all names, with their sizes
-	lost    map[cluster.Link]error                           // objects that a rebuild found incomplete, and why
-	// a name server may lack names (nameserver.Server.Unconfirmed), or links to moved objects
+	objects map[cluster.ServiceID]*object // the object servers that are open
+	names   map[cluster.ServiceID]*name   // the name servers that are open
+	missing bool                          // a service could not be opened
+	damaged map[cluster.ServiceID]bool    // object servers on which a check found something wrong
+
+	// wanted has the objects that a rebuild must recover, with their sizes, by object server. It is
+	// nil until collectNames has succeeded. The size 0 says that it is no loss if the object is
+	// incomplete.
+	wanted map[cluster.ServiceID]map[cluster.ObjectID]int64
+	// lost has the objects that a rebuild has found incomplete, each with the reason.
+	lost map[cluster.Link]error
+	// unsure says that wanted may be incomplete, so that a rebuild must keep the old files. A name
+	// server may lack names (nameserver.Server.Unconfirmed), or its links may lead to objects that
+	// have moved.
 	unsure bool
 
-	moved      int64         // names that have got the objects to which their bytes had moved
-	searched   bool          // for such objects, on all services
-	unreadable []loss.Record // of names whose objects are damaged
+	moved      int64         // number of names that were linked to their moved objects
+	searched   bool          // the search for moved objects has covered all services
+	unreadable []loss.Record // loss records for the names whose objects are damaged
 
-	counting bool                // objects without a name are only counted
-	unnamed  cluster.OrphanCount // of all object servers
+	counting bool                // the running search for orphans only counts them: see allNames
+	unnamed  cluster.OrphanCount // the orphans of all object servers together
 }
 
+// object is an open object server.
 type object struct {
 	*objserver.Server
 	owner Owner
 }
 
+// name is an open name server.
 type name struct {
 	*nameserver.Server
 	owner Owner
 	slotShare
 }
 
+// problem counts and reports a problem of a service. Once the check has met data of a newer ostor,
+// it reports nothing more, because its findings may be wrong.
 func (r *run) problem(id cluster.ServiceID, repaired bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -231,8 +251,8 @@ func (r *run) own(ctx context.Context, id cluster.ServiceID) (discovery.Past, Ow
 	return past, owner, err
 }
 
-// openNames opens every name server. If one cannot be opened, it reports a problem. If another
-// process owns one, the check ends.
+// openNames opens every name server, and reports a problem for each one that cannot be opened. It
+// returns an error if another process owns one of them.
 func (r *run) openNames(ctx context.Context) error {
 	for _, id := range r.o.Volume.Names {
 		r.begin("open name server %s", id)
@@ -280,6 +300,7 @@ func (r *run) openObjects(ctx context.Context) error {
 	return nil
 }
 
+// objectOptions returns the options for an object server that runs no background jobs.
 func (r *run) objectOptions(id cluster.ServiceID, past discovery.Past, owner Owner) objserver.Options {
 	var opts objserver.Options
 	if r.o.Objects != nil {
@@ -311,17 +332,19 @@ func (r *run) openObject(ctx context.Context, id cluster.ServiceID) error {
 	if err != nil {
 		return err
 	}
-	if srv == nil { // tryObject has reported it
+	if srv == nil { // tryObject has reported the problem
 		return nil
 	}
 	r.objects[id] = &object{srv, owner}
 	return nil
 }
 
-// tryObject opens an object server. If that fails, it rebuilds the server and tries again. If that
-// fails too, it reports a problem and returns nil.
+// tryObject opens an object server. If the server's tree is lost and the options allow it,
+// tryObject rebuilds the server and tries once more. If the server cannot be opened, it reports a
+// problem and returns nil.
 func (r *run) tryObject(ctx context.Context, id cluster.ServiceID) (*objserver.Server, Owner, error) {
-	for again := r.o.Rebuild && len(r.o.Only) == 0; ; again = false {
+	mayRebuild := r.o.Rebuild && len(r.o.Only) == 0
+	for {
 		past, owner, err := r.own(ctx, id)
 		if err != nil || owner == nil {
 			return nil, nil, err
@@ -333,7 +356,7 @@ func (r *run) tryObject(ctx context.Context, id cluster.ServiceID) (*objserver.S
 		if cerr := abandon(ctx, owner, err); cerr != nil {
 			return nil, nil, cerr
 		}
-		if !again || !objserver.NoTree(err) {
+		if !mayRebuild || !objserver.NoTree(err) {
 			r.missing = true
 			r.problem(id, false, fmt.Errorf("cannot be opened: %w", err))
 			return nil, nil, ctx.Err()
@@ -341,6 +364,7 @@ func (r *run) tryObject(ctx context.Context, id cluster.ServiceID) (*objserver.S
 		if err := r.rebuild(ctx, id); err != nil {
 			return nil, nil, err
 		}
+		mayRebuild = false
 	}
 }
 
@@ -351,7 +375,8 @@ func (noObjects) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer, error
 	return nil, fault.New(fault.Unavailable, "object server %s is being checked", id)
 }
 
-// allUnnamed is a name server that also reports objects whose names it may have lost.
+// allUnnamed wraps a name server for counting orphans. It reports every object without a name, even
+// if the server may have lost that name. So its answers must not be used to delete anything.
 type allUnnamed struct{ *nameserver.Server }
 
 func (c allUnnamed) UnknownLinks(ctx context.Context, server cluster.ServiceID,
@@ -364,10 +389,13 @@ func (c allUnnamed) ListLinks(ctx context.Context, server cluster.ServiceID, aft
 	return c.ListNamed(ctx, server, after, last)
 }
 
+// allNames returns the name servers for an object server's search for orphans. It fails unless all
+// of them are open.
 func (r *run) allNames() (all []cluster.NameServer, err error) {
 	for _, id := range r.o.Volume.Names {
 		switch n := r.names[id]; {
 		case n == nil:
+			// It could not be opened.
 		case r.counting:
 			all = append(all, allUnnamed{n.Server})
 		default:
@@ -400,45 +428,15 @@ func (r *run) checkServers(ctx context.Context) error {
 		r.reading(all)
 	}
 	for id, s := range r.openedObjects {
-		r.begin("check object server %s", id)
-		err := r.repairObjects(ctx, id, s)
-		if err := ctx.Err(); err != nil {
+		if err := r.checkObjectServer(ctx, id, s); err != nil {
 			return err
 		}
-		if err == nil {
-			continue
-		}
-		if fault.IsNewer(err) {
-			return fmt.Errorf("service %s: %w", id, err)
-		}
-		r.damaged[id] = true
-		fixed := 0
-		if r.o.Repair {
-			var rerr error
-			fixed, rerr = s.RepairRegions(ctx)
-			if rerr != nil {
-				r.problem(id, false, rerr)
-			}
-		}
-		if fixed == 0 {
-			r.problems(id, false, err)
-			continue
-		}
-		if err := r.closeObject(ctx, id); err != nil { // its memory has the old records
-			return err
-		}
-		if err := r.openObject(ctx, id); err != nil {
-			return err
-		}
-		again := fault.New(fault.Unavailable, "cannot be opened after the repair")
-		s = r.objects[id]
-		if s != nil {
-			again = r.repairObjects(ctx, id, s)
-		}
-		r.problems(id, again == nil, err)
+	}
+	if r.wanted != nil {
+		return nil // collectNames has checked the name servers
 	}
 	for _, id := range r.o.Volume.Names {
-		if n := r.names[id]; n != nil && r.wanted == nil { // otherwise collectNames has checked it
+		if n := r.names[id]; n != nil {
 			r.begin("check name server %s", id)
 			if err := r.checkName(ctx, id, n); err != nil {
 				return err
@@ -448,8 +446,52 @@ func (r *run) checkServers(ctx context.Context) error {
 	return nil
 }
 
-// checkName verifies a name server. With Options.Repair it makes a wrong link index anew. Searches
-// for orphans need the index, so it also completes one that is still being built.
+// checkObjectServer verifies an object server, and reports its problems. With Options.Repair it
+// repairs damaged objects and wrong region records.
+func (r *run) checkObjectServer(ctx context.Context, id cluster.ServiceID, s *object) error {
+	r.begin("check object server %s", id)
+	found := r.repairObjects(ctx, id, s)
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if found == nil {
+		return nil
+	}
+	if fault.IsNewer(found) {
+		return fmt.Errorf("service %s: %w", id, found)
+	}
+	r.damaged[id] = true
+
+	fixed := 0
+	if r.o.Repair {
+		var err error
+		fixed, err = s.RepairRegions(ctx)
+		if err != nil {
+			r.problem(id, false, err)
+		}
+	}
+	if fixed == 0 {
+		r.problems(id, false, found)
+		return nil
+	}
+
+	// The server still has the old region records in memory, so open it again. The problems count
+	// as repaired if a second check finds nothing.
+	if err := r.closeObject(ctx, id); err != nil {
+		return err
+	}
+	if err := r.openObject(ctx, id); err != nil {
+		return err
+	}
+	s = r.objects[id]
+	repaired := s != nil && r.repairObjects(ctx, id, s) == nil
+	r.problems(id, repaired, found)
+	return nil
+}
+
+// checkName verifies a name server. First it finishes the server's interrupted work: a move of
+// slots, and the building of its usage counters and link index, which searches for orphans need.
+// With Options.Repair it rebuilds a wrong index and wrong counters.
 func (r *run) checkName(ctx context.Context, id cluster.ServiceID, n *name) error {
 	err := n.ResolveMove(ctx, id, func(to cluster.ServiceID) cluster.SlotReceiver {
 		if other := r.names[to]; other != nil {
@@ -467,7 +509,8 @@ func (r *run) checkName(ctx context.Context, id cluster.ServiceID, n *name) erro
 		err = n.Check(ctx)
 	}
 	repaired := false
-	if wrong := errors.Is(err, nameserver.ErrLinkIndex) || errors.Is(err, nameserver.ErrUsage); wrong && r.o.Repair {
+	canRebuild := errors.Is(err, nameserver.ErrLinkIndex) || errors.Is(err, nameserver.ErrUsage)
+	if canRebuild && r.o.Repair {
 		repaired = n.RebuildLinks(ctx) == nil && n.RecountUsage(ctx) == nil && n.Check(ctx) == nil
 	}
 	if ctx.Err() != nil {
@@ -486,7 +529,8 @@ func (r *run) checkObject(ctx context.Context, s *object) error {
 	return s.Check(ctx)
 }
 
-// problems reports each of the joined errors.
+// problems reports err as a problem. If err was made by errors.Join, it reports each of its errors
+// separately.
 func (r *run) problems(id cluster.ServiceID, repaired bool, err error) {
 	if j, ok := err.(interface{ Unwrap() []error }); ok { //nolint:errorlint // only a join itself
 		for _, e := range j.Unwrap() {
@@ -500,7 +544,7 @@ func (r *run) problems(id cluster.ServiceID, repaired bool, err error) {
 // checkOrphans finds objects without a name. It counts them on all object servers before it moves
 // any to the trash.
 func (r *run) checkOrphans(ctx context.Context) error {
-	fresh := map[cluster.ServiceID]int64{} // not in the trash yet
+	fresh := map[cluster.ServiceID]int64{} // each server's number of orphans that are not in the trash yet
 	r.counting = true
 	for id, s := range r.openedObjects {
 		st := s.Stats()
@@ -531,8 +575,8 @@ func (r *run) checkOrphans(ctx context.Context) error {
 	return nil
 }
 
-// orphansOf reports the n objects of a server without a name. With Options.Repair it moves them to
-// the trash.
+// orphansOf reports that an object server has n objects without a name. With Options.Repair it
+// moves them to the trash.
 func (r *run) orphansOf(ctx context.Context, id cluster.ServiceID, n int64) error {
 	if !r.o.Repair {
 		r.sum.Orphans.Kept += n
@@ -583,6 +627,8 @@ func (r *run) close(ctx context.Context) (err error) {
 	return err
 }
 
+// end closes the server s, and gives up its ownership. It records a clean stop only if the server
+// has closed without an error.
 func end(ctx context.Context, id cluster.ServiceID, s interface{ Close(context.Context) error }, owner Owner) error {
 	err := s.Close(ctx)
 	if err != nil {
@@ -597,7 +643,8 @@ func end(ctx context.Context, id cluster.ServiceID, s interface{ Close(context.C
 	return nil
 }
 
-// abandon ends an owner whose service is not open because of an error: see lease.Lease.Abandon.
+// abandon gives up the ownership of a service that could not be opened or rebuilt because of cause:
+// see lease.Lease.Abandon.
 func abandon(ctx context.Context, owner Owner, cause error) error {
 	if l, ok := owner.(interface {
 		Abandon(context.Context, error) error

@@ -28,13 +28,16 @@ import (
 // site is a volume of two name servers and one object server, all stopped.
 type site struct {
 	*testing.T
-	fs      *memfs.FS
-	volume  discovery.Volume
-	owners  map[cluster.ServiceID]*fake.Owner // the latest of each service
-	locked  cluster.ServiceID                 // by somebody else
-	links   []cluster.Link                    // of the objects, by key k0, k1, ...
-	orphan  cluster.Link
-	running *run // the servers, on running.o.FS. Those of a killed site go on there.
+	fs     *memfs.FS
+	volume discovery.Volume
+	owners map[cluster.ServiceID]*fake.Owner // the latest owner of each service
+	locked cluster.ServiceID                 // a service that another process owns
+	links  []cluster.Link                    // the objects of the keys k0, k1, and so on
+	orphan cluster.Link                      // an object without a name
+
+	// running has the servers while they are open. In a killed site they keep running on
+	// running.o.FS, and fs is a copy of that file system.
+	running *run
 }
 
 // own returns the owner of the next generation of a service.
@@ -50,8 +53,8 @@ func (st *site) ownInCluster(ctx context.Context, id cluster.ServiceID) (testclu
 	return st.own(ctx, id)
 }
 
-// cluster returns the site as a cluster in which no server runs yet. Nothing runs in the background
-// of its object server. name changes the options of name servers, and may be nil.
+// cluster returns the site as a cluster in which no server runs yet. Its object server has no
+// background jobs. name changes the options of name servers, and may be nil.
 func (st *site) cluster(name func(*nameserver.Options)) *testcluster.Cluster {
 	st.Helper()
 	return testcluster.New(st.T, testcluster.Options{FS: st.fs, Existing: true, Standalone: true,
@@ -90,7 +93,9 @@ func objectOptions() objserver.Options {
 
 func newSite(t *testing.T) *site { return newSiteOf(t, 20, false) }
 
-// newSiteOf makes a site with n names, and stops or kills it.
+// newSiteOf makes a site with n names and one orphan. The keys with even numbers are on the first
+// name server, and the others on the second. The services are then stopped cleanly, or killed if
+// killed is set.
 func newSiteOf(t *testing.T, n int, killed bool) *site {
 	st := &site{T: t, fs: memfs.New(), owners: map[cluster.ServiceID]*fake.Owner{}}
 	for _, d := range []string{"control", "volumes", "services"} {
@@ -106,7 +111,8 @@ func newSiteOf(t *testing.T, n int, killed bool) *site {
 	must.Succeed(t, r.openNames(ctx))
 	must.Succeed(t, r.openObjects(ctx))
 	for _, ns := range r.names {
-		must.Succeed(t, ns.ConfirmNames(ctx)) // else they know of no orphan on their first day
+		// Without this, a new name server calls no object an orphan during its first day.
+		must.Succeed(t, ns.ConfirmNames(ctx))
 	}
 	os := r.objects[st.volume.Objects()[0]]
 	put := func(key string, ns *nameserver.Server) cluster.Link {
@@ -137,7 +143,8 @@ func newSiteOf(t *testing.T, n int, killed bool) *site {
 	return st
 }
 
-// check runs fsck and returns one line for each problem.
+// check runs fsck and returns one line for each problem: whether it was repaired, its service, and
+// its text.
 func (st *site) check(o Options) (Summary, []string) {
 	st.Helper()
 	var got []string
@@ -164,7 +171,8 @@ func (st *site) change(id cluster.ServiceID, fn func(tx *store.Tx) error) {
 	must.Succeed(st.T, o.Release(context.Background()))
 }
 
-const old = -time.Minute // every object is old enough for an orphan
+// old is an OrphanAge with which every object is old enough to be an orphan.
+const old = -time.Minute
 
 func TestClean(t *testing.T) {
 	t.Parallel()
@@ -175,6 +183,8 @@ func TestClean(t *testing.T) {
 	}
 }
 
+// TestOrphan checks that an orphan is reported, that a repair moves it to the trash, and that a
+// rebuild keeps it there.
 func TestOrphan(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
@@ -195,8 +205,8 @@ func TestOrphan(t *testing.T) {
 	}
 }
 
-// TestBitmaps damages region records: it removes one, as if its blocks were free, and adds a block
-// to another one.
+// TestBitmaps damages two region records: it removes one, as if its blocks were free, and flips a
+// bit in the mask of another. The check must find both, and a repair must correct them.
 func TestBitmaps(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
@@ -233,7 +243,8 @@ func TestBitmaps(t *testing.T) {
 	}
 }
 
-// TestLostBytes deletes an object that has a name, and shortens another one.
+// TestLostBytes removes the record of an object that has a name. The check must report the lost
+// bytes by their key.
 func TestLostBytes(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
@@ -241,7 +252,8 @@ func TestLostBytes(t *testing.T) {
 		tx.Delete(append([]byte{'O'}, st.links[4].Object[:]...))
 		return nil
 	})
-	for _, repair := range []bool{false, true} { // no repair brings bytes back, but the masks are repaired
+	// A repair cannot bring the bytes back, but it frees their blocks in the region records.
+	for _, repair := range []bool{false, true} {
 		s, got := st.check(Options{Repair: repair})
 		all := strings.Join(got, "\n")
 		if !strings.Contains(all, `key "k4"`) || !strings.Contains(all, "its bytes are lost") ||
@@ -293,7 +305,8 @@ func TestRebuild(t *testing.T) {
 	st := newSite(t)
 	os := st.volume.Objects()[0]
 	gone := st.links[6]
-	must.Succeed(t, st.with(st.volume.Names[0], func(ns *nameserver.Server) error { // k6: of the even ones
+	// Delete k6, which is on the first name server.
+	must.Succeed(t, st.with(st.volume.Names[0], func(ns *nameserver.Server) error {
 		_, err := ns.DeleteEntry(t.Context(), cluster.DeleteEntryRequest{LookupRequest: cluster.LookupRequest{Bucket: 1,
 			Key: "k6"}})
 		return err
@@ -338,8 +351,9 @@ func TestRebuild(t *testing.T) {
 	}
 }
 
-// TestRebuildFreed restores the names of deleted objects, as an old backup does. A rebuild must
-// find their bytes in the free blocks, and keep the objects without a name.
+// TestRebuildFreed deletes the objects of two names, as if an old backup had brought back the names
+// of deleted objects. A rebuild must find their bytes in the free blocks, and keep the objects
+// without a name.
 func TestRebuildFreed(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
@@ -380,7 +394,7 @@ func TestRebuildNeedsNames(t *testing.T) {
 	}
 }
 
-// with opens a name server for fn.
+// with starts a name server, calls fn with it, and stops it again.
 func (st *site) with(id cluster.ServiceID, fn func(*nameserver.Server) error) error {
 	c := st.cluster(nil)
 	must.Succeed(st.T, c.StartName(st.Context(), slices.Index(st.volume.Names, id)))
@@ -389,7 +403,7 @@ func (st *site) with(id cluster.ServiceID, fn func(*nameserver.Server) error) er
 	return err
 }
 
-// spoil removes files of a service.
+// spoil removes the files of a service for whose base names which returns true.
 func (st *site) spoil(id cluster.ServiceID, which func(name string) bool) {
 	st.Helper()
 	for dir, f := range st.files(id) {
@@ -410,7 +424,7 @@ func (st *site) files(id cluster.ServiceID) iter.Seq2[string, string] {
 			dir := discovery.ServiceDir(id) + "/gen/" + g
 			files, err := st.fs.List(dir)
 			if err != nil {
-				continue // a claim is a file
+				continue // this entry is a claim, and not a directory
 			}
 			for _, f := range files {
 				if !yield(dir+"/", f) {
@@ -428,18 +442,20 @@ func (st *site) header(id cluster.ServiceID, object cluster.ObjectID) {
 		if !strings.HasPrefix(f, "pool-") {
 			continue
 		}
-		at := int64(0)
+		found := false
+		var block uint32
 		sys, err := pools.Inspect(st.Context(), st.fs, dir+f, false, func(in pools.Inspected) error {
 			if in.Header.Object == object && in.Header.Part == 0 {
-				at = int64(in.Block) + 1
+				found = true
+				block = in.Block
 			}
 			return nil
 		})
 		must.Succeed(st.T, err)
-		if at == 0 {
+		if !found {
 			continue
 		}
-		st.damage(dir+f, sys.Geometry.HeaderOffset(sys.File.Pool, uint32(at-1))+20)
+		st.damage(dir+f, sys.Geometry.HeaderOffset(sys.File.Pool, block)+20)
 		return
 	}
 	st.Fatal("the object has no header")

@@ -15,8 +15,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestLinkIndex removes an object from the link index of its name server. A repair makes the index
-// anew before it looks for orphans, so the object stays.
+// TestLinkIndex removes an object from the link index of its name server. A repair must rebuild the
+// index before it searches for orphans, so that the object is not taken for one.
 func TestLinkIndex(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
@@ -40,7 +40,8 @@ func TestLinkIndex(t *testing.T) {
 }
 
 // TestLinkIndexThatCannotBeBuilt fills the disk of a name server whose link index is incomplete.
-// Wrong counters are no reason to refuse a rebuild, and must not hide that error either.
+// checkLinks must return that error. It ignores wrong usage counters, which must not make it ignore
+// the full disk too.
 func TestLinkIndexThatCannotBeBuilt(t *testing.T) {
 	t.Parallel()
 	for _, wrongCounters := range []bool{false, true} {
@@ -48,12 +49,14 @@ func TestLinkIndexThatCannotBeBuilt(t *testing.T) {
 		id := st.volume.Names[0]
 		st.change(id, func(tx *store.Tx) error {
 			tx.Delete([]byte{'L'})
-			if wrongCounters { // they claim to be complete, and there are none
+			// Store a state that calls the usage counters complete, although there are none.
+			if wrongCounters {
 				tx.Put([]byte{'A'}, append(binary.LittleEndian.AppendUint64([]byte{1}, 1), 0, 0))
 			}
 			return nil
 		})
-		// Without a release, the next owner needs a new reserve, and takes no writes without it.
+		// Forget the clean stop. The next owner must then allocate a new reserve of space, and
+		// accepts no writes until that succeeds.
 		st.owners[id] = &fake.Owner{Gen: st.owners[id].Gen}
 		disk := faultfs.New(st.fs, 1, faultfs.Rule{Ops: faultfs.OpAllocate, Name: "reserve", Err: syscall.ENOSPC})
 		r := &run{o: Options{FS: disk, Volume: st.volume, Own: st.own}, report: func(p Problem) { t.Error(p.Err) },

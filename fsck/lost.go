@@ -15,9 +15,9 @@ import (
 	"ostor/internal/ops/loss"
 )
 
-// eachLost calls fn with the names whose objects are missing, about namesAtOnce at a time, the
-// oldest objects first. It leaves out objects of servers that cannot be opened or read. Like
-// checkNames, it looks only at names whose sums differ.
+// eachLost calls fn with the names whose objects are missing, in batches of about namesAtOnce. Each
+// batch begins with the oldest objects. Objects on servers that cannot be opened or read do not
+// count as missing. Like checkNames, eachLost examines only the names whose sums differ (names.go).
 func (r *run) eachLost(ctx context.Context, fn func([]nameOf) error) error {
 	n := r.newNames()
 	err := n.each(ctx, func(name nameOf) error {
@@ -51,7 +51,7 @@ func (r *run) eachLost(ctx context.Context, fn func([]nameOf) error) error {
 	}
 }
 
-// lostInCells returns the names in n.cells whose objects are missing.
+// lostInCells returns the names whose objects are missing, among those that hash to n.cells.
 func (n *names) lostInCells(ctx context.Context) (lost []nameOf, err error) {
 	var mu sync.Mutex
 	servers := n.o.Volume.Objects()
@@ -60,13 +60,15 @@ func (n *names) lostInCells(ctx context.Context) (lost []nameOf, err error) {
 		if !n.cells[n.sums.Cell(linkKey(l))] {
 			return nil
 		}
-		if s := n.objects[l.Server]; s != nil {
+		switch s := n.objects[l.Server]; {
+		case s != nil:
 			if _, err := s.StatObject(ctx, l.Object); !errors.Is(err, fault.NotFound) {
 				return ctx.Err()
 			}
-		} else if slices.Contains(servers, l.Server) {
-			return nil
+		case slices.Contains(servers, l.Server):
+			return nil // the server could not be opened, and may still have the object
 		}
+		// The object is missing from its server, or that server has left the volume.
 		mu.Lock()
 		defer mu.Unlock()
 		lost = append(lost, name)
@@ -76,8 +78,8 @@ func (n *names) lostInCells(ctx context.Context) (lost []nameOf, err error) {
 	return lost, err
 }
 
-// recordLosses lets the status of the volume show what the check has found. A check does not fail
-// for that: it must work on a full disk.
+// recordLosses writes the loss records with which ostor status shows what the check has found. If
+// that fails, the error is only logged, because the check must work on a full disk.
 func (r *run) recordLosses(ctx context.Context) error {
 	var lost int64
 	var err error
@@ -96,7 +98,9 @@ func (r *run) recordLosses(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// updateLosses replaces the records of the volume, and returns how many names have no object.
+// updateLosses replaces the loss records of the volume, and returns how many names have no object.
+// The first loss.MaxObjects of these names get a record each. For the others, it only records which
+// object servers are incomplete.
 func (r *run) updateLosses(ctx context.Context) (count int64, err error) {
 	var losses []loss.Record
 	unlisted := map[cluster.ServiceID]bool{}
@@ -118,7 +122,8 @@ func (r *run) updateLosses(ctx context.Context) (count int64, err error) {
 	return count, r.replaceLosses(losses)
 }
 
-// awaitsSearch reports whether names may still lack objects that have moved.
+// awaitsSearch reports whether a name server was restored, and nobody has searched for its moved
+// objects yet. It is also true if the loss records cannot be read.
 func (r *run) awaitsSearch() bool {
 	losses, err := r.lossDir().List()
 	return err != nil || slices.ContainsFunc(losses, func(r loss.Record) bool { return r.Kind == loss.Restored })
@@ -135,13 +140,15 @@ func (r *run) noteDamaged(l cluster.Link) {
 	}
 }
 
-// replaceLosses replaces the records about which the check knows everything. missing are the new
-// records of missing objects.
+// replaceLosses replaces the kinds of loss records that this check has fully examined, and keeps
+// the others. missing has the new records of missing objects.
 func (r *run) replaceLosses(missing []loss.Record) error {
 	checked := func(m loss.Record) bool {
 		switch {
-		case r.missing, m.Kind == loss.Copied: // that mark ends together with the notes of the services
-			return false
+		case r.missing:
+			return false // a service could not be opened, so any old record may still be true
+		case m.Kind == loss.Copied:
+			return false // this record is removed together with the services' own notes about the copy
 		case m.Kind == loss.Restored:
 			return r.searched || len(missing) == 0
 		case m.Kind == loss.Damaged:

@@ -17,8 +17,8 @@ import (
 	"ostor/objserver"
 )
 
-// empty removes all files of a service except some, as a missing mount or an incomplete restore
-// does.
+// empty removes all files of a service except those in keep, as a missing mount or an incomplete
+// restore does.
 func (st *site) empty(id cluster.ServiceID, keep ...string) {
 	st.Helper()
 	dir := discovery.ServiceDir(id)
@@ -35,7 +35,8 @@ func (st *site) empty(id cluster.ServiceID, keep ...string) {
 	}
 }
 
-// served lists the services in the volume and gives them claims, as a start does.
+// served gives each service a claim, and records in the volume that the service has served, as a
+// start does.
 func (st *site) served() {
 	st.Helper()
 	for _, id := range append(st.volume.Objects(), st.volume.Names...) {
@@ -46,14 +47,14 @@ func (st *site) served() {
 	}
 }
 
-// TestEmptyNameServer removes the directory of a name server, or most of it. No option may let a
-// repair touch an object then.
+// TestEmptyNameServer removes the directory of a name server, or most of it. Then half of the
+// objects look like orphans, but no option may let a repair trash or free them.
 func TestEmptyNameServer(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "checks many stores")
 	for _, tc := range []struct {
 		name   string
-		served bool // by a version that lets the volume remember it
+		served bool // the volume has recorded that the service has served
 		keep   []string
 		want   string
 	}{
@@ -78,9 +79,10 @@ func TestEmptyNameServer(t *testing.T) {
 	}
 }
 
-// TestAcceptedLoss accepts the loss of the names of a name server. Nothing may be freed before the
-// remaining names are confirmed, and a rebuild must keep all old files. After that the objects
-// without a name are garbage, but there are so many that BelieveOrphans is needed.
+// TestAcceptedLoss starts a name server that has lost its names, as an administrator does who
+// accepts the loss. Nothing may be freed before the remaining names are confirmed, and a rebuild
+// must keep all old files. After the confirmation the objects without a name are orphans, but there
+// are so many that only BelieveOrphans moves them to the trash.
 func TestAcceptedLoss(t *testing.T) {
 	t.Parallel()
 	st := newSiteOf(t, 100, false)

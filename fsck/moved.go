@@ -18,31 +18,33 @@ import (
 )
 
 // ostor moves objects by itself: for lifecycle rules, to balance object servers, and to remove one.
-// The names in a backup lead to the places of that time. This file gives such names the objects
+// A moved object is a copy with a new id. So a name that was restored from a backup may refer to an
+// object that is gone, although its bytes still exist. This file links such names to the objects
 // that have their bytes today. Invariants:
 //
-//  1. Only a name whose object is known to be missing gets another one.
+//  1. A name gets another object only if its own object is known to be missing.
 //  2. The other object has the same size and the same lineage (package relocate), and no object of
 //     that lineage has another checksum. Or its bytes match the name (moved_content.go).
-//  3. An object belongs to one name. If anything refers to it, even the garbage queue, the name
-//     gets a clone. So all name servers must be open and sound.
+//  3. An object belongs to one name. If anything refers to the object already, even the garbage
+//     queue, the name gets a clone of it. So all name servers must be open and undamaged.
 //  4. Nothing is deleted, and each name changes in one batch. The search can be interrupted and
 //     repeated, also after the restore of another backup.
 
-// keysAtOnce is how many keys get their objects at the same time. They share syncs.
+// keysAtOnce is how many keys are linked to their moved objects in parallel, so that they share
+// syncs.
 const keysAtOnce = 16
 
 // Found is the result of [FindMoved]. A part counts as a name.
 type Found struct {
-	Moved int64 // names that have got the object to which their bytes had moved
+	Moved int64 // names that were linked to their moved objects
 	Lost  int64 // names whose bytes are still missing
 	// Complete says that all services could be searched.
 	Complete bool
 }
 
-// FindMoved is the part of [Run] that follows the restore of a name server. It gives names the
-// objects that have moved since the backup, and records which names have no bytes. It does not
-// check object servers, and rebuilds none.
+// FindMoved runs only the part of [Run] that is needed after the restore of a name server. It links
+// names to their objects if these have moved since the backup, and records which names have no
+// bytes. It does not check object servers, and rebuilds none.
 func FindMoved(ctx context.Context, o Options) (f Found, err error) {
 	o.Repair = false
 	o.Rebuild = false
@@ -64,7 +66,7 @@ func FindMoved(ctx context.Context, o Options) (f Found, err error) {
 	return f, err
 }
 
-// repairMoved is findMoved for a check that may repair.
+// repairMoved calls findMoved if the options allow the check to change names.
 func (r *run) repairMoved(ctx context.Context) error {
 	if !r.o.Repair && !r.o.Rebuild {
 		return nil
@@ -72,12 +74,13 @@ func (r *run) repairMoved(ctx context.Context) error {
 	return r.findMoved(ctx)
 }
 
-// findMoved gives names whose objects are missing the objects that have their bytes.
+// findMoved searches for the bytes of each name whose object is missing, and links the name to the
+// object that has them.
 func (r *run) findMoved(ctx context.Context) error {
 	sound := sync.OnceValue(func() bool { return r.namesAreSound(ctx) })
 	r.searched = !r.missing
 	return r.eachLost(ctx, func(lost []nameOf) error {
-		if !sound() { // checkServers says why
+		if !sound() { // checkServers reports what is wrong with the name server
 			r.searched = false
 			return ctx.Err()
 		}
@@ -90,7 +93,7 @@ func (r *run) findMoved(ctx context.Context) error {
 
 // namesAreSound reports whether all name servers can say what they refer to.
 func (r *run) namesAreSound(ctx context.Context) bool {
-	if r.wanted != nil { // collectNames has checked them
+	if r.wanted != nil { // collectNames has checked the name servers
 		return true
 	}
 	for _, id := range r.o.Volume.Names {
@@ -101,8 +104,9 @@ func (r *run) namesAreSound(ctx context.Context) bool {
 	return true
 }
 
-// rebuildMoved recovers objects that have moved and are in no object tree: they were deleted after
-// the move, or the tree was lost together with the names. Their blocks have their lineage.
+// rebuildMoved recovers moved objects that are in no object tree, because they were deleted after
+// the move, or because the tree was lost together with the names. It finds them by the headers of
+// their blocks, which have the object's id, and so its lineage.
 func (r *run) rebuildMoved(ctx context.Context) error {
 	if !r.o.Rebuild || r.wanted == nil {
 		return nil
@@ -120,7 +124,8 @@ func (r *run) rebuildMoved(ctx context.Context) error {
 	rebuilt := false
 	for _, id := range r.o.Volume.Objects() {
 		s := r.objects[id]
-		if s == nil || len(r.o.Only) > 0 && !slices.Contains(r.o.Only, id) {
+		excluded := len(r.o.Only) > 0 && !slices.Contains(r.o.Only, id)
+		if s == nil || excluded {
 			continue
 		}
 		r.begin("search the free blocks of object server %s for objects that have moved", id)
@@ -130,7 +135,8 @@ func (r *run) rebuildMoved(ctx context.Context) error {
 				r.want(cluster.Link{Server: id, Object: o}, 0)
 			}
 		})
-		if err != nil && (!r.o.SkipUnreadable || ctx.Err() != nil) {
+		maySkip := r.o.SkipUnreadable && ctx.Err() == nil
+		if err != nil && !maySkip {
 			return fmt.Errorf("service %s: %w", id, err)
 		}
 		if len(r.wanted[id]) == before {
@@ -150,13 +156,13 @@ func (r *run) rebuildMoved(ctx context.Context) error {
 	return r.findMoved(ctx)
 }
 
-// search finds the objects for some names.
+// search finds the moved objects for one batch of names whose objects are lost.
 type search struct {
 	*run
-	lost     map[cluster.Link]bool
-	sizes    map[int64]bool                   // of the lost objects
+	lost     map[cluster.Link]bool            // the lost objects
+	sizes    map[int64]bool                   // the sizes of the lost objects
 	lineages map[relocate.Lineage][]candidate // objects with the lineage of a lost one, the newest first
-	unnamed  []candidate                      // objects of these sizes without a name
+	unnamed  []candidate                      // objects that have the size of a lost one, and no name
 	contents contentSearch
 
 	freeMu sync.Mutex
@@ -176,6 +182,8 @@ type keyOf struct {
 	key    string
 }
 
+// find links the names in lost to their moved objects, and reports how many it has linked on each
+// name server.
 func (s *search) find(ctx context.Context, lost []nameOf) error {
 	var keys []keyOf
 	seen := map[keyOf]bool{}
@@ -198,8 +206,12 @@ func (s *search) find(ctx context.Context, lost []nameOf) error {
 	for _, k := range keys {
 		all.Go(func() error {
 			n, err := s.repairKey(ctx, k)
-			if kind := fault.KindOf(err); kind == fault.Elsewhere || kind == fault.NoBucket || ctx.Err() != nil {
-				err = nil // the name does not count
+			// A key that has moved to another name server, or whose bucket is being deleted, needs
+			// no bytes.
+			kind := fault.KindOf(err)
+			obsolete := kind == fault.Elsewhere || kind == fault.NoBucket
+			if obsolete || ctx.Err() != nil {
+				err = nil
 			}
 			if err != nil {
 				s.problem(k.server, false, fmt.Errorf("key %q cannot get the bytes that have moved: %w", k.key, err))
@@ -221,8 +233,8 @@ func (s *search) find(ctx context.Context, lost []nameOf) error {
 	return err
 }
 
-// listCandidates finds the objects with the lineage of a lost one, and objects of the same size
-// that have no name.
+// listCandidates fills s.lineages, s.unnamed and s.free with the objects that have the size of a
+// lost object.
 func (s *search) listCandidates(ctx context.Context) error {
 	for id, server := range s.openedObjects {
 		var batch []candidate
@@ -237,7 +249,7 @@ func (s *search) listCandidates(ctx context.Context) error {
 			}
 			return batchErr == nil
 		})
-		if fault.KindOf(err) == fault.Corrupt { // checkServers reports it
+		if fault.KindOf(err) == fault.Corrupt { // checkServers reports the damaged tree
 			s.searched = false
 			err = nil
 		}
@@ -255,7 +267,8 @@ func (s *search) listCandidates(ctx context.Context) error {
 	return nil
 }
 
-// addCandidates asks all name servers about some objects of one server.
+// addCandidates asks all name servers what refers to a batch of objects of one object server. It
+// adds the objects to s.free, s.lineages and s.unnamed, as far as they belong there.
 func (s *search) addCandidates(ctx context.Context, server cluster.ServiceID, batch []candidate) error {
 	ids := make([]cluster.ObjectID, len(batch))
 	for i, c := range batch {
@@ -290,7 +303,8 @@ func (s *search) addCandidates(ctx context.Context, server cluster.ServiceID, ba
 	return nil
 }
 
-// repairKey gives the versions and parts of a key their objects, and returns how many it has found.
+// repairKey links the lost versions and parts of a key to their moved objects. It searches by
+// lineage first, and then by content. It returns how many objects it has found.
 func (s *search) repairKey(ctx context.Context, k keyOf) (found int64, err error) {
 	contents, err := s.names[k.server].ContentsOf(k.bucket, k.key)
 	if err != nil {
@@ -324,7 +338,8 @@ func (s *search) repairKey(ctx context.Context, k keyOf) (found int64, err error
 	return found, s.correctClasses(ctx, k, contents, changed)
 }
 
-// byLineage returns the newest object with the lineage of a lost one.
+// byLineage returns the newest object that has the lineage and the size of o. ok is false if o is
+// not lost, if there is no such object, or if several differ in their checksums.
 func (s *search) byLineage(ctx context.Context, o cluster.Piece) (from cluster.Link, ok bool) {
 	if !s.lost[o.Content] {
 		return from, false
@@ -334,18 +349,20 @@ func (s *search) byLineage(ctx context.Context, o cluster.Piece) (from cluster.L
 		info, err := s.objects[c.link.Server].StatObject(ctx, c.link.Object)
 		switch {
 		case err != nil || info.Size != o.Size:
+			// This object is no candidate.
 		case !ok:
 			from = c.link
 			first = info
 			ok = true
-		case info != first: // one of them is a copy that failed
+		case info != first: // one of the two is a failed copy, and it is not known which
 			return cluster.Link{}, false
 		}
 	}
 	return from, ok
 }
 
-// attach replaces object i of a content by the object from, or by a clone of it.
+// attach makes the name refer to the object from instead of c.Objects[i]. If something else refers
+// to from already, the name gets a clone of it.
 func (s *search) attach(ctx context.Context, k keyOf, c *relocate.Content, i int, from cluster.Link) error {
 	o := &c.Objects[i]
 	r := cluster.ReplaceLinkRequest{Bucket: k.bucket, Key: k.key, Old: o.Content, New: from}
@@ -371,7 +388,8 @@ func (s *search) attach(ctx context.Context, k keyOf, c *relocate.Content, i int
 	return nil
 }
 
-// take reports whether nothing refers to an object, and lets the caller be the first.
+// take claims an object for the caller. It returns false if something refers to the object, or if
+// it was claimed before.
 func (s *search) take(l cluster.Link) bool {
 	s.freeMu.Lock()
 	defer s.freeMu.Unlock()
@@ -380,8 +398,9 @@ func (s *search) take(l cluster.Link) bool {
 	return free
 }
 
-// correctClasses gives a changed version the storage class of its bytes, if they all have the same.
-// So a version does not promise the copies of a class that it has left.
+// correctClasses updates the storage class of each changed version whose objects are all in one
+// other class. Otherwise the version would promise the redundancy of a class that its bytes have
+// left.
 func (s *search) correctClasses(ctx context.Context, k keyOf, contents []relocate.Content,
 	changed map[cluster.VersionID]bool) error {
 	type classes struct{ named, stored uint8 }
@@ -390,7 +409,9 @@ func (s *search) correctClasses(ctx context.Context, k keyOf, contents []relocat
 		c := &contents[i]
 		for _, o := range c.Objects {
 			class, _, found := s.o.Volume.ClassOf(o.Content.Server)
-			if first, seen := versions[c.Version]; !found || seen && first.stored != class {
+			earlier, seen := versions[c.Version]
+			mixed := seen && earlier.stored != class
+			if !found || mixed {
 				changed[c.Version] = false
 			}
 			versions[c.Version] = classes{c.Class, class}

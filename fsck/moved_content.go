@@ -16,19 +16,25 @@ import (
 	"ostor/internal/ops/relocate"
 )
 
-// A copy that was made by 0.2.0 has a random id, which means that it has no lineage. Only its bytes
-// say which name it belongs to. They are accepted if they have the name's size, its MD5, and its
-// additional checksum if it has one. An object that is encrypted with the cluster key must also
-// open with the name's own key. Other names have nothing to compare with: their ETags are random.
+// When 0.2.0 moved an object, it gave the copy a random id, so the copy has no lineage. Only its
+// bytes show which name it belongs to. They are accepted if they match the name's size and MD5, and
+// its additional checksum if it has one. An object that is encrypted with the cluster key must also
+// decrypt with the name's own key. An unencrypted name whose ETag is no MD5 has nothing to compare
+// with, and is not searched for.
 
 // Limits of the search by content, which must try objects one by one.
 const (
-	maxCombinations = 256     // of candidates, for one part with several pieces
-	maxDecryptions  = 1 << 21 // of a first chunk with a key, for all names together: some minutes
+	// maxCombinations is how many combinations of candidates are tried for a part with several
+	// pieces.
+	maxCombinations = 256
+	// maxDecryptions is how often a search tries to decrypt the first chunk of a candidate, for all
+	// names together. That takes some minutes.
+	maxDecryptions = 1 << 21
 )
 
-// contentSearch has the objects without a name that have the size of a lost one. Each is read at
-// most once for its MD5, and only if a name of its size has found no object by its lineage.
+// contentSearch has the candidates for the search by content: the objects that have no name, and
+// the size of a lost object. A candidate is read for its MD5 at most once, and only if the search
+// by lineage has failed for a name of its size.
 type contentSearch struct {
 	mu          sync.Mutex // held while a name is searched
 	bySize      map[int64][]cluster.Link
@@ -36,7 +42,8 @@ type contentSearch struct {
 	decryptions int
 }
 
-// fill adds the objects without a name, except those whose lineage says whose they are.
+// fill adds the objects in unnamed as candidates. It leaves out an object that is the only one with
+// the lineage of a lost object, because the search by lineage gives it to that name.
 func (x *contentSearch) fill(unnamed []candidate, lineages map[relocate.Lineage][]candidate) {
 	x.bySize = map[int64][]cluster.Link{}
 	x.byMD5 = map[int64]map[string][]cluster.Link{}
@@ -47,8 +54,8 @@ func (x *contentSearch) fill(unnamed []candidate, lineages map[relocate.Lineage]
 	}
 }
 
-// byContent returns objects that have the bytes of a content, one for each of c.Objects. It returns
-// nil if none of these is lost, or if it finds none.
+// byContent returns objects that have the bytes of a version or part, one for each of c.Objects. It
+// returns nil if none of c.Objects is lost, or if it finds no match.
 func (s *search) byContent(ctx context.Context, k keyOf, c *relocate.Content) []cluster.Link {
 	if !slices.ContainsFunc(c.Objects, func(o cluster.Piece) bool { return s.lost[o.Content] }) {
 		return nil
@@ -71,7 +78,7 @@ func hasMD5(c *relocate.Content) bool {
 	return s3.IsMD5(c.ETag)
 }
 
-// plain finds the object of a content that is one object and not encrypted.
+// plain finds the moved object of an unencrypted version or part that consists of one object.
 func (s *search) plain(ctx context.Context, c *relocate.Content) []cluster.Link {
 	x := &s.contents
 	if len(x.bySize[c.Size]) == 0 {
@@ -89,7 +96,9 @@ func (s *search) plain(ctx context.Context, c *relocate.Content) []cluster.Link 
 	same := x.byMD5[c.Size][c.ETag]
 	for i, l := range same {
 		if c.Checksum.Algorithm == cluster.ChecksumNone || s.matches(ctx, c, []cluster.Link{l}, nil) {
-			if len(same) > 1 { // the last one stays, so that more names can get clones
+			// Prefer another object for the next name with these bytes. But keep the last one, so
+			// that further names can get clones of it.
+			if len(same) > 1 {
 				x.byMD5[c.Size][c.ETag] = without(same, i)
 			}
 			return []cluster.Link{l}
@@ -98,19 +107,22 @@ func (s *search) plain(ctx context.Context, c *relocate.Content) []cluster.Link 
 	return nil
 }
 
-// without removes element i, and keeps the order. It is cheap near the beginning.
+// without removes element i from list in place, and keeps the order of the others. It copies only
+// the elements before i.
 func without(list []cluster.Link, i int) []cluster.Link {
 	copy(list[1:], list[:i])
 	return list[1:]
 }
 
-// encrypted finds the object of a content that is encrypted with the cluster key.
+// encrypted finds the moved object of a version or part that is encrypted with the cluster key.
 func (s *search) encrypted(ctx context.Context, k keyOf, c *relocate.Content) []cluster.Link {
 	envelope, err := sse.DecodeEnvelope(c.Envelope)
 	if err != nil || envelope.Method != sse.Managed || s.o.ObjectKey == nil {
 		return nil
 	}
-	if c.Part > 0 && !hasMD5(c) { // a part that was uploaded again has the same key
+	// If a client has uploaded a part twice, both objects decrypt with the same key. Only an MD5
+	// can tell them apart.
+	if c.Part > 0 && !hasMD5(c) {
 		return nil
 	}
 	outer, err := s.o.ObjectKey(ctx, envelope.Outer)
@@ -139,8 +151,9 @@ func (s *search) encrypted(ctx context.Context, k keyOf, c *relocate.Content) []
 	return nil
 }
 
-// pieces finds the objects of a part with several pieces. Only the whole part has an MD5, so it
-// tries the combinations that begin with chosen, at most *left of them.
+// pieces finds the objects of a part that has several pieces. Only the whole part has an MD5, so
+// pieces tries combinations of candidates recursively. chosen has the candidates for the first
+// pieces. *left is the number of combinations that may still be tried.
 func (s *search) pieces(ctx context.Context, c *relocate.Content, chosen []cluster.Link, left *int) []cluster.Link {
 	if len(chosen) == len(c.Objects) {
 		*left--
@@ -155,7 +168,7 @@ func (s *search) pieces(ctx context.Context, c *relocate.Content, chosen []clust
 		candidates = s.contents.bySize[next.Size]
 	}
 	if len(candidates) == 0 {
-		*left = 0
+		*left = 0 // without a candidate for this piece, no combination can match
 	}
 	for _, l := range candidates {
 		if *left <= 0 {
@@ -168,8 +181,8 @@ func (s *search) pieces(ctx context.Context, c *relocate.Content, chosen []clust
 	return nil
 }
 
-// matches reads objects in the place of c.Objects, and compares their bytes with all that the name
-// knows about them. sealed is nil unless they are encrypted.
+// matches reads links instead of c.Objects, and reports whether their bytes have the MD5 and the
+// checksum of c, as far as c has these. sealed is nil unless the objects are encrypted.
 func (s *search) matches(ctx context.Context, c *relocate.Content, links []cluster.Link, sealed *sse.Content) bool {
 	var sum hash.Hash
 	etag := md5.New()
@@ -194,7 +207,7 @@ func (s *search) matches(ctx context.Context, c *relocate.Content, links []clust
 	return !hasMD5(c) || hex.EncodeToString(etag.Sum(nil)) == c.ETag
 }
 
-// read writes the first bytes of an object to w, and reports whether that has worked.
+// read writes the first length bytes of an object to w, and reports whether that has succeeded.
 func (s *search) read(ctx context.Context, l cluster.Link, length int64, w io.Writer) bool {
 	server := s.objects[l.Server]
 	return server != nil && server.ReadObject(ctx, l.Object, 0, length, w) == nil

@@ -18,8 +18,8 @@ import (
 	"ostor/objserver"
 )
 
-// openSite is a site whose services are open. The object lost of its key "k"
-// is missing.
+// openSite is a site whose services are open. bytes is its object server, and lost is the missing
+// object that the key "k" refers to.
 type openSite struct {
 	*site
 	r     *run
@@ -29,8 +29,7 @@ type openSite struct {
 
 func (st *site) open() *openSite {
 	st.Helper()
-	r, err := newRun(st.options(Options{}),
-		func(p Problem) { st.Error(p.Err) })
+	r, err := newRun(st.options(Options{}), func(p Problem) { st.Error(p.Err) })
 	must.Succeed(st.T, err)
 	must.Succeed(st.T, r.openNames(st.Context()))
 	must.Succeed(st.T, r.openObjects(st.Context()))
@@ -61,6 +60,7 @@ func (o *openSite) guard(key string, l cluster.Link) {
 	must.Succeed(o.T, err)
 }
 
+// name stores e in bucket 1. Its object need not exist.
 func (o *openSite) name(e cluster.Entry) {
 	o.Helper()
 	o.guard(e.Key, e.Content)
@@ -69,8 +69,8 @@ func (o *openSite) name(e cluster.Entry) {
 	must.Succeed(o.T, err)
 }
 
-// TestFindMoved gives a name without its object some candidates. It must get the right bytes or
-// none, and must not take an object from anybody else.
+// TestFindMoved searches for the missing object of a name, among different candidates. The name
+// must get the right bytes or none, and must not take an object that something else refers to.
 func TestFindMoved(t *testing.T) {
 	t.Parallel()
 	right := bytes.Repeat([]byte("right"), 2000)
@@ -136,7 +136,9 @@ func TestFindMoved(t *testing.T) {
 			s, said := st.check(Options{Rebuild: true})
 			losses, err := loss.In(st.fs, discovery.VolumeDir(st.volume.ID)).List()
 			must.Succeed(t, err)
-			if s.Problems != 1 || (s.Repaired == 1) != c.found || (len(losses) == 0) != c.found {
+			repaired := s.Repaired == 1
+			stillLost := len(losses) > 0
+			if s.Problems != 1 || repaired != c.found || stillLost == c.found {
 				t.Fatalf("%+v, marks %v\n%s", s, losses, strings.Join(said, "\n"))
 			}
 			if !c.found {
@@ -155,8 +157,9 @@ func TestFindMoved(t *testing.T) {
 	}
 }
 
-// TestMovedWithoutTree loses the tree of an object server that has the copies of two names. The
-// small one is only in its log. A rebuild makes only objects with names, but must not drop these.
+// TestMovedWithoutTree loses the tree of an object server that has the moved objects of two names.
+// The small object is only in the server's log. A rebuild recovers only objects that names refer
+// to. No name refers to these two yet, but they must be recovered all the same.
 func TestMovedWithoutTree(t *testing.T) {
 	t.Parallel()
 	st := newSiteOf(t, 0, false)

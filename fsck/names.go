@@ -17,18 +17,18 @@ import (
 )
 
 // This file compares the names with the objects. Names come in the order of their keys, and objects
-// in the order of their ids. So it compares sums of hashes of their links and sizes (package
-// setsum). Only the names whose sums differ are examined one by one. A sum also differs when there
-// is an object without a name, such as queued garbage. So a few names are examined although they
-// are fine.
+// in the order of their ids, so the two lists cannot be merged. Instead, each link hashes to a
+// cell, and each cell sums up the hashes of its links and sizes (package setsum). Only the names in
+// cells whose sums differ are examined one by one. A sum also differs if the cell has an object
+// without a name, such as queued garbage. So a few names are examined although they are fine.
 
 const (
 	minNameCells = 1 << 10
-	maxNameCells = 1 << 22 // 32 MiB
-	namesAtOnce  = 1 << 20 // names that one pass examines, at most: 50 MiB
+	maxNameCells = 1 << 22 // so many cells take 32 MiB
+	namesAtOnce  = 1 << 20 // the most names that one pass examines, which take 50 MiB
 )
 
-// newNames sizes the sums for the objects of all servers.
+// newNames returns an empty comparison, with about one cell for every eight objects of the volume.
 func (r *run) newNames() *names {
 	objects := 0
 	for _, s := range r.objects {
@@ -50,6 +50,8 @@ func (r *run) checkNames(ctx context.Context) error {
 			return err
 		}
 	}
+
+	// If an object server has damage, report the names that it affects.
 	if len(r.damaged) == 0 {
 		return nil
 	}
@@ -92,7 +94,7 @@ func (r *run) suspects(ctx context.Context) (func(cluster.Link) bool, error) {
 type names struct {
 	*run
 	sums  *setsum.Sums
-	cells map[int]bool // whose names are examined now
+	cells map[int]bool // the cells whose names the running pass examines
 	next  int          // first cell that was not examined yet
 
 	mu         sync.Mutex
@@ -101,7 +103,8 @@ type names struct {
 	buckets bucketCache
 }
 
-// nameOf is a name of an object: its name server, and where the bytes are.
+// nameOf is a version or part that refers to an object. server is its name server. link and size
+// describe the object.
 type nameOf struct {
 	server cluster.ServiceID
 	cluster.Referrer
@@ -113,7 +116,7 @@ func linkKey(l cluster.Link) []byte {
 	return append(binary.BigEndian.AppendUint64(make([]byte, 0, 24), uint64(l.Server)), l.Object[:]...)
 }
 
-// each calls fn for each name that has bytes, on all processors.
+// each calls fn for each name that refers to an object. The calls run in parallel.
 func (n *names) each(ctx context.Context, fn func(nameOf) error) error {
 	for _, id := range n.o.Volume.Names {
 		ns := n.names[id]
@@ -124,7 +127,7 @@ func (n *names) each(ctx context.Context, fn func(nameOf) error) error {
 			return fn(nameOf{id, h, cluster.Link{Server: server, Object: h.Object}, size})
 		})
 		if errors.Is(err, fault.Corrupt) {
-			continue // compare has reported it
+			continue // compare reports the damaged name server
 		}
 		if err != nil {
 			return fmt.Errorf("service %s: %w", id, err)
@@ -133,7 +136,8 @@ func (n *names) each(ctx context.Context, fn func(nameOf) error) error {
 	return nil
 }
 
-// compare fills the sums.
+// compare adds all names to the sums, and subtracts all objects. So the cells in which they match
+// end up as zero.
 func (n *names) compare(ctx context.Context) error {
 	for _, id := range n.o.Volume.Names {
 		ns := n.names[id]
@@ -154,7 +158,7 @@ func (n *names) compare(ctx context.Context) error {
 			return nil
 		})
 		n.sum.Links += links.Load()
-		if errors.Is(err, fault.Corrupt) { // the other ranges of names have been checked
+		if errors.Is(err, fault.Corrupt) { // EachLink has still listed the names outside of the damaged range
 			n.problem(id, false, fmt.Errorf("some names cannot be listed: %w", err))
 			continue
 		}
@@ -171,7 +175,7 @@ func (n *names) compare(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if err != nil && fault.KindOf(err) != fault.Corrupt { // checkServers has reported damage
+		if err != nil && fault.KindOf(err) != fault.Corrupt { // checkServers has reported a damaged tree
 			return fmt.Errorf("service %s: %w", id, err)
 		}
 	}
@@ -191,8 +195,8 @@ func (r *run) bucketListers(yield func(cluster.BucketLister) bool) {
 	}
 }
 
-// examineSome examines the names of the next cells that differ: about limit names at most. It
-// returns false when no cells are left.
+// examineSome examines the names in the next cells whose sums differ, about limit names at most. It
+// returns false when no such cells are left.
 func (n *names) examineSome(ctx context.Context, limit int) (more bool, err error) {
 	n.referenced = map[cluster.Link]struct{}{}
 	n.cells, n.next = n.sums.Suspects(n.next, limit, false)
@@ -203,7 +207,7 @@ func (n *names) examineSome(ctx context.Context, limit int) (more bool, err erro
 	return true, n.each(ctx, func(name nameOf) error { return n.examine(ctx, name) })
 }
 
-// examine reports what is wrong with a name, if its sum differs.
+// examine reports what is wrong with a name, if the name is in one of n.cells.
 func (n *names) examine(ctx context.Context, name nameOf) error {
 	l := name.link
 	s := n.objects[l.Server]
@@ -247,14 +251,16 @@ func (n *names) read(ctx context.Context, name nameOf) error {
 	}
 	err := s.ReadObject(ctx, name.link.Object, 0, name.size, io.Discard)
 	kind := fault.KindOf(err)
-	if err != nil && ctx.Err() == nil && kind != fault.NotFound && kind != fault.Invalid { // examine reports these
+	examineReportsIt := kind == fault.NotFound || kind == fault.Invalid // the object is missing or too short
+	if err != nil && ctx.Err() == nil && !examineReportsIt {
 		n.problem(name.server, false, fmt.Errorf("%s: its bytes are damaged: %w", n.where(ctx, name), err))
 		n.noteDamaged(name.link)
 	}
 	return ctx.Err()
 }
 
-// maxBucketNames is the number of buckets whose names reports know. The others have only their ids.
+// maxBucketNames limits how many names of buckets the check keeps in memory for its reports.
+// Further buckets are reported by their ids.
 const maxBucketNames = 1 << 18
 
 // bucketCache describes names in reports. It lists the buckets when the first report needs them.

@@ -50,11 +50,13 @@ func TestNamesMemory(t *testing.T) {
 	}
 }
 
-// TestSharedObject gives the object of a name to another name server, too.
+// TestSharedObject lets a key on another name server refer to an object that has a name already.
+// The check must report that.
 func TestSharedObject(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
-	must.Succeed(t, st.with(st.volume.Names[0], func(ns *nameserver.Server) error { // k3: of the odd ones
+	// k3 is on the second name server, so add the other name on the first.
+	must.Succeed(t, st.with(st.volume.Names[0], func(ns *nameserver.Server) error {
 		l := st.links[3]
 		guard := cluster.Guard{Bucket: 1, Key: "thief", Content: l, Timeout: time.Hour}
 		if err := ns.Guard(t.Context(), guard); err != nil {

@@ -17,15 +17,16 @@ import (
 	"ostor/internal/fault"
 )
 
-// The check of a running volume has four steps. Each step has a task for each server, and goes in
+// The check of a running volume has four steps. Each step has a task for each server, and runs in
 // rounds: every task gets a short time slice, and then the check rests if clients are busy.
 //
-//  1. Only a slice that has succeeded changes the State. So a slice can be repeated after a restart
-//     of its server, and a saved State neither skips nor repeats a finding.
+//  1. Only a time slice that has succeeded changes the State. So a slice can be repeated after a
+//     restart of its server, and a saved State neither skips nor repeats a finding.
 //  2. A server compares its tables on one snapshot. Names are compared with objects on a cut
 //     (online_names.go), and objects with names by the rules of the search for orphans
 //     (online_objects.go). So the work of clients never looks like damage.
-//  3. Whatever a server holds for the check ends by itself when the slices stop.
+//  3. Whatever a server retains for the check, such as a snapshot or a cut, expires by itself when
+//     no more time slices come.
 
 // OnlineOptions are the options of [RunOnline]. FS, Volume and Servers are required.
 type OnlineOptions struct {
@@ -33,9 +34,12 @@ type OnlineOptions struct {
 	Volume  cluster.ServiceID
 	Servers Servers
 
-	Payloads  bool          // as in Options
-	OrphanAge time.Duration // as in Options
-	Share     int           // percent of the time that it works while clients are busy; 0 = DefaultShare
+	Payloads  bool          // see Options.Payloads
+	OrphanAge time.Duration // see Options.OrphanAge
+
+	// Share is the percentage of the time for which the check works while clients are busy. 0 means
+	// DefaultShare.
+	Share int
 
 	// Progress is called after each round, when the State may be saved. May be nil.
 	Progress func(Progress)
@@ -45,32 +49,42 @@ type OnlineOptions struct {
 type Servers interface {
 	Name(id cluster.ServiceID) cluster.NameChecker
 	Object(id cluster.ServiceID) cluster.ObjectChecker
-	// Disconnect lets the next calls look for the present owners. No call may be running.
+	// Disconnect closes all connections, so that the next calls find the present owners of the
+	// services. No call may be running.
 	Disconnect()
 }
 
 // Progress says how far RunOnline is.
 type Progress struct {
 	Step, Steps int    // Step counts from 1
-	What        string // the step checks
-	Done, Total int64  // of this step; Total is an estimate
-	Waiting     error  // why the last round has failed; nil = it has not
+	What        string // what the step checks, such as "tables"
+	Done, Total int64  // the work of this step; Total is an estimate
+	Waiting     error  // why the last round has failed; nil if it has succeeded
 }
 
 // DefaultShare is the default of OnlineOptions.Share.
 const DefaultShare = 10
 
 const (
-	tasksAtOnce   = 16
-	lookEvery     = 200 * time.Millisecond // at the volume, and at the load of its servers
-	busyFor       = 2 * time.Second        // after the last requests of clients
-	maxRest       = cluster.CutLife / 3
-	roundLimit    = 30 * time.Second // then a host is taken for dead
-	serverTimeout = 2 * time.Minute  // with a server that restarts or moves
-	firstWait     = 15 * time.Second // the same at the beginning, when it may be stopped on purpose
-	clockSkew     = 5 * time.Second  // by which gateways may be ahead of the servers
+	tasksAtOnce = 16
+	// lookEvery is how often the check polls the volume's descriptor and the load of its servers.
+	lookEvery = 200 * time.Millisecond
+	// busyFor is for how long clients count as busy after their last requests.
+	busyFor = 2 * time.Second
+	// maxRest is the longest rest between two rounds. The cut must not expire meanwhile.
+	maxRest = cluster.CutLife / 3
+	// roundLimit is the timeout of one round. A host that has not answered by then may be dead.
+	roundLimit = 30 * time.Second
+	// serverTimeout is for how long a round is retried while a server restarts or moves.
+	serverTimeout = 2 * time.Minute
+	// firstWait replaces serverTimeout at the start of the check. It is shorter, because a server
+	// may have been stopped on purpose.
+	firstWait = 15 * time.Second
+	// clockSkew is how far the clock of a gateway may be ahead of the servers' clocks.
+	clockSkew = 5 * time.Second
 
-	// While a snapshot holds more old pages than hurryBytes, the check takes at least hurryShare.
+	// While a server's snapshot retains more than hurryBytes of old pages, the check works for at
+	// least hurryShare percent of the time, so that the pages are freed sooner.
 	hurryBytes = 1 << 30
 	hurryShare = 50
 )
@@ -95,8 +109,8 @@ type online struct {
 
 	volume    discovery.Volume
 	status    map[cluster.ServiceID]cluster.CheckStatus
-	now       time.Time // of the server whose clock is ahead
-	looked    time.Time
+	now       time.Time // the latest time that any server has reported
+	looked    time.Time // when status was read
 	busyUntil time.Time
 	cut       *cut // nil outside of stepNames
 	buckets   bucketCache
@@ -110,21 +124,24 @@ type taskSlice struct {
 	links, orphans int64
 }
 
+// found adds a finding about service id.
 func (t *taskSlice) found(id cluster.ServiceID, format string, args ...any) {
 	t.findings = append(t.findings, finding{id, fmt.Sprintf(format, args...)})
 }
 
-// RunOnline checks a running volume, and calls report for each problem. It changes nothing but st,
-// which is a zero State, or that of a call with the same options that has failed. In that case it
-// first reports the problems that st has kept.
+// RunOnline checks a running volume, and calls report for each problem. It changes nothing but st.
+// Pass a zero State to begin a check. To continue after a failure, pass the State of the failed
+// call, and the same options. RunOnline then first reports the problems that the State has kept.
 func RunOnline(ctx context.Context, o OnlineOptions, st *State, report func(Problem)) (Summary, error) {
 	r := &online{OnlineOptions: o, state: st, report: report}
 	defer o.Servers.Disconnect()
 	defer r.closeCut(ctx)
-	if _, err := r.withRetries(ctx, firstWait, r.look); fault.KindOf(err) == fault.Unavailable {
+	_, err := r.withRetries(ctx, firstWait, r.look)
+	if fault.KindOf(err) == fault.Unavailable {
 		return Summary{}, fmt.Errorf("only a part of the volume answers. Start or stop all its services, or check one "+
 			"of them with --service: %w", err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return Summary{}, err
 	}
 	if st.Step == 0 {
@@ -152,7 +169,8 @@ func RunOnline(ctx context.Context, o OnlineOptions, st *State, report func(Prob
 	return s, nil
 }
 
-// withRetries repeats a round while servers are down. It returns how long the last attempt took.
+// withRetries calls round, and retries it after temporary errors, such as a server that is down,
+// for up to wait. It returns how long the last attempt took.
 func (r *online) withRetries(ctx context.Context, wait time.Duration,
 	round func(context.Context) error) (time.Duration, error) {
 	retry := worker.Backoff{First: 20 * time.Millisecond, Max: time.Second}
@@ -181,11 +199,14 @@ func (r *online) withRetries(ctx context.Context, wait time.Duration,
 	}
 }
 
-// passes reports whether an error may end by itself. fault.NotFound is a cut that has ended.
+// passes reports whether an error is temporary. That includes fault.NotFound, which here means that
+// a cut has expired.
 func passes(err error) bool {
 	return slices.Contains([]fault.Kind{fault.Unavailable, fault.Busy, fault.Stale, fault.NotFound}, fault.KindOf(err))
 }
 
+// restAfter returns how long to rest after a round that took work, so that the check keeps to its
+// share of the time. It is 0 unless clients are busy.
 func (r *online) restAfter(work time.Duration) time.Duration {
 	if time.Now().After(r.busyUntil) {
 		return 0
@@ -207,7 +228,8 @@ func (r *online) progress(waiting error) {
 	}
 }
 
-// round gives a time slice to the first tasks.
+// round gives a time slice to each of the first tasksAtOnce tasks, and adds their results to the
+// State. A task whose slice has failed stays as it was.
 func (r *online) round(ctx context.Context) error {
 	if err := r.prepare(ctx); err != nil {
 		return err
@@ -225,7 +247,7 @@ func (r *online) round(ctx context.Context) error {
 			continue
 		}
 		t := results[i]
-		st.Done = st.Done + t.Read - old.Read
+		st.Done += t.Read - old.Read
 		st.Links += t.links
 		st.Orphans += t.orphans
 		st.add(t.findings, r.report)
@@ -237,7 +259,8 @@ func (r *online) round(ctx context.Context) error {
 	return err
 }
 
-// prepare brings the tasks up to date.
+// prepare gets ready for a round. It polls the servers if that is due, begins the next step if the
+// present one has no tasks left, and keeps the cut fresh.
 func (r *online) prepare(ctx context.Context) error {
 	if time.Since(r.looked) >= lookEvery {
 		if err := r.look(ctx); err != nil {
@@ -256,7 +279,8 @@ func (r *online) prepare(ctx context.Context) error {
 	return nil
 }
 
-// look reads the descriptor of the volume, and the status of all its servers.
+// look reads the descriptor of the volume, and the status of all its servers. It also notes whether
+// clients are busy.
 func (r *online) look(ctx context.Context) (err error) {
 	r.volume, err = discovery.LoadVolume(r.FS, r.Volume)
 	if err != nil {
@@ -279,7 +303,8 @@ func (r *online) look(ctx context.Context) (err error) {
 	r.status = map[cluster.ServiceID]cluster.CheckStatus{}
 	r.looked = time.Now()
 	for i, id := range ids {
-		if old, ok := before[id]; ok && all[i].Requests > old.Requests+1 { // a single request is no load
+		// A single request since the last poll does not count as load.
+		if old, ok := before[id]; ok && all[i].Requests > old.Requests+1 {
 			r.busyUntil = time.Now().Add(busyFor)
 		}
 		r.status[id] = all[i]
@@ -290,7 +315,7 @@ func (r *online) look(ctx context.Context) (err error) {
 	return nil
 }
 
-// begin makes the tasks of a step.
+// begin starts the step next: it replaces the tasks in the State, and estimates their work.
 func (r *online) begin(ctx context.Context, next step) error {
 	var tasks []task
 	var total int64
@@ -305,7 +330,7 @@ func (r *online) begin(ctx context.Context, next step) error {
 			return err
 		}
 		for _, id := range r.volume.Names {
-			names, _ := r.Servers.Name(id).CountNames(ctx) // only an estimate
+			names, _ := r.Servers.Name(id).CountNames(ctx) // only an estimate, so an error does not matter
 			tasks = append(tasks, task{Service: id, Slots: r.volume.KeySlotsOf(id)})
 			total += names
 		}
@@ -322,10 +347,12 @@ func (r *online) begin(ctx context.Context, next step) error {
 	return nil
 }
 
+// runSlice gives one time slice to a task. Damage that stops the server's check becomes a finding,
+// and ends the task.
 func (r *online) runSlice(ctx context.Context, of task) (t *taskSlice, err error) {
 	t = &taskSlice{task: of}
 	switch _, present := r.status[t.Service]; {
-	case !present: // it was removed from the volume
+	case !present: // the server was removed from the volume
 		t.done = true
 	case r.state.Step == stepFiles:
 		err = r.checkFiles(ctx, t)
@@ -345,6 +372,8 @@ func (r *online) runSlice(ctx context.Context, of task) (t *taskSlice, err error
 	return t, nil
 }
 
+// checkFiles lets a server go on checking its files. At the end, it also checks that the service's
+// directory has all that the next start needs.
 func (r *online) checkFiles(ctx context.Context, t *taskSlice) error {
 	if err := r.checkPart(ctx, t, cluster.CheckFiles); err != nil || !t.done {
 		return err
@@ -354,9 +383,11 @@ func (r *online) checkFiles(ctx context.Context, t *taskSlice) error {
 		return err
 	}
 	t.found(t.Service, "it would not start again: %v", err)
-	return r.checkUnchanged() // it may just have been removed
+	// The finding does not count if the service has just been removed from the volume.
+	return r.checkUnchanged()
 }
 
+// checkPart lets a server go on with its own check of its files or tables for one time slice.
 func (r *online) checkPart(ctx context.Context, t *taskSlice, part cluster.CheckedPart) error {
 	reply, err := r.checker(t.Service).CheckPart(ctx, cluster.CheckPartRequest{Check: r.state.ID, Part: part})
 	if err != nil {
@@ -379,7 +410,8 @@ func (r *online) checkUnchanged() error {
 	return err
 }
 
-// skipped returns the period whose objects are too new for the check.
+// skipped returns the period since the check began. Objects that were created in it are left out,
+// so that the check ends however fast clients write.
 func (r *online) skipped() cluster.Period {
 	return cluster.Period{From: r.state.Begun.Add(clockSkew), To: r.now.Add(clockSkew)}
 }
@@ -395,7 +427,7 @@ func (r *online) checker(id cluster.ServiceID) cluster.Checker {
 	return r.Servers.Object(id)
 }
 
-// askEach calls all these servers at the same time.
+// askEach calls ask for all the servers in parallel. Its error names the server.
 func askEach(ids []cluster.ServiceID, ask func(i int, id cluster.ServiceID) error) error {
 	return together.Each(len(ids), len(ids), func(i int) error {
 		if err := ask(i, ids[i]); err != nil {

@@ -12,12 +12,15 @@ import (
 	"ostor/internal/fault"
 )
 
-// The names of a running volume are read from a cut (cluster.Cutter). It holds back garbage, so an
-// object that a name of the cut lacks is really lost. A new cut replaces it after cutFor, and when
-// a server or the volume has changed. The tasks go on there from their last keys.
+// The names of a running volume are read from a cut (cluster.Cutter). While the cut is open, no
+// object that it refers to is deleted. So if a name in the cut has no object, that object is really
+// lost. A new cut replaces the old one after cutFor, and when a server or the volume has changed.
+// The tasks then continue from their last keys.
 const (
-	cutFor     = 30 * time.Second
-	firstPause = 100 * time.Millisecond // clients wait so long only if a server or the check fails just then
+	cutFor = 30 * time.Second
+	// firstPause is for how long the first attempt at a cut may pause writes. Clients wait that
+	// long only if a server or the check fails at just that moment.
+	firstPause = 100 * time.Millisecond
 )
 
 // cut is the state of all name servers at one moment.
@@ -42,7 +45,7 @@ func (r *online) refreshCut(ctx context.Context) error {
 	var tasks []task
 	for _, id := range r.volume.Names {
 		owned := owners.SlotsOf(id)
-		owned.RemoveAll(&owners.Incomplete) // checkSlotTable reports them
+		owned.RemoveAll(&owners.Incomplete) // checkSlotTable reports the slots with incomplete names
 		for _, t := range r.state.Tasks {
 			t.Slots.KeepAll(&owned)
 			if !t.Slots.Empty() {
@@ -55,7 +58,9 @@ func (r *online) refreshCut(ctx context.Context) error {
 	return nil
 }
 
-// takeCut replaces the cut. Unlike a backup, it accepts name servers that contradict each other.
+// takeCut replaces the cut. If the pause of writes was too short for that, it tries again with a
+// longer one. Unlike a backup, it accepts name servers that contradict each other about their
+// slots.
 func (r *online) takeCut(ctx context.Context) error {
 	for limit := firstPause; ; limit *= 2 {
 		r.closeCut(ctx)
@@ -65,6 +70,7 @@ func (r *online) takeCut(ctx context.Context) error {
 	}
 }
 
+// tryCut takes a cut on all name servers, which pause their writes for at most limit.
 func (r *online) tryCut(ctx context.Context, limit time.Duration) error {
 	c := &cut{id: cluster.CutID(cluster.RandomID()), taken: time.Now(), epoch: r.volume.Epoch, names: r.volume.Names,
 		reports: map[cluster.ServiceID]*cluster.SlotReport{}}
@@ -101,23 +107,28 @@ func (r *online) closeCut(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
-	_ = r.sendCut(ctx, cluster.CutClose) // otherwise it ends by itself
+	_ = r.sendCut(ctx, cluster.CutClose) // after an error, the cut expires by itself
 	r.cut = nil
 }
 
 // checkSlotTable compares the slot table with the name servers, as for a stopped volume.
 func (r *online) checkSlotTable(ctx context.Context) error {
-	const mountLag = 3 * time.Second // after which this host's mount shows a new descriptor
+	const mountLag = 3 * time.Second // how long this host's mount may take to show a new descriptor
 	defer r.closeCut(ctx)
 	if err := r.takeCut(ctx); err != nil {
 		return err
 	}
+
+	// Use the comparison for stopped volumes. Without options for repairs, it only reports.
 	var t taskSlice
 	reader := &run{o: Options{Volume: r.volume}, report: func(p Problem) { t.found(p.Service, "%v", p.Err) }}
 	err := reader.compareSlots(ctx, r.volume.Owners(r.cut.reports), r.cut.reports)
 	if err != nil || len(t.findings) == 0 {
 		return err
 	}
+
+	// The slot table may just have changed, and this host may still see the old one. The findings
+	// count only if the table stays the same.
 	if err := pause.For(ctx, mountLag); err != nil {
 		return err
 	}
@@ -155,14 +166,16 @@ func (r *online) checkLinks(ctx context.Context, t *taskSlice) error {
 	if err != nil || len(t.findings) == 0 {
 		return err
 	}
-	// The findings count only if every name server has held back its garbage until now.
+	// The findings count only if the volume is unchanged, and if the cut is still open on every
+	// name server. Otherwise the objects may have been deleted as garbage.
 	if err := r.checkUnchanged(); err != nil {
 		return err
 	}
 	return r.sendCut(ctx, cluster.CutRenew)
 }
 
-// compareSizes looks up links of one name server on one object server.
+// compareSizes returns a finding for each link whose object is missing from the object server, or
+// has another size. from is the name server that has the links.
 func (r *online) compareSizes(ctx context.Context, from, server cluster.ServiceID, links []cluster.NamedLink) (
 	[]finding, error) {
 	var t taskSlice

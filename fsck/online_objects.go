@@ -36,14 +36,14 @@ func (r *online) checkBlocks(ctx context.Context, t *taskSlice) error {
 	return nil
 }
 
-// nameDamaged reports damaged objects, and the names that they have.
+// nameDamaged adds a finding for each damaged object, and one for each name that refers to it.
 func (r *online) nameDamaged(ctx context.Context, t *taskSlice, damaged []cluster.DamagedObject) error {
 	var ids []cluster.ObjectID
 	for _, d := range damaged {
 		ids = append(ids, d.IDs...)
 	}
 	names, err := r.namesOf(ctx, t.Service, ids)
-	if err != nil && fault.KindOf(err) != fault.Corrupt { // an earlier step has reported that
+	if err != nil && fault.KindOf(err) != fault.Corrupt { // an earlier step has reported a damaged name server
 		return err
 	}
 	for _, d := range damaged {
@@ -57,8 +57,9 @@ func (r *online) nameDamaged(ctx context.Context, t *taskSlice, damaged []cluste
 	return nil
 }
 
-// checkNamed compares objects with the link indexes of all name servers. Only an object that none
-// or several of them list needs a closer look.
+// checkNamed verifies that each object has exactly one name. It compares the objects with the link
+// indexes of all name servers. An object needs a closer examination only if no index lists it, or
+// if several do.
 func (r *online) checkNamed(ctx context.Context, t *taskSlice, objects []cluster.CheckedObject) error {
 	if len(objects) == 0 {
 		return nil
@@ -81,7 +82,9 @@ func (r *online) checkNamed(ctx context.Context, t *taskSlice, objects []cluster
 	}
 	for _, id := range shared {
 		for _, n := range names[id] {
-			if first := names[id][0]; n.Bucket != first.Bucket || n.Key != first.Key { // else its slot is moving
+			// Two name servers may both have the same key while its slot is moving. That is no
+			// problem.
+			if first := names[id][0]; n.Bucket != first.Bucket || n.Key != first.Key {
 				t.found(n.server, "%s: object %s of %s also belongs to another name: %s", r.where(ctx, n.Referrer),
 					id, t.Service, r.where(ctx, first.Referrer))
 			}
@@ -105,10 +108,11 @@ func (r *online) countListed(ctx context.Context, t *taskSlice, objects []cluste
 				return err
 			}
 			mu.Lock()
-			for _, after = range page.Objects {
-				if n, wanted := listed[after]; wanted {
-					listed[after] = n + 1
+			for _, o := range page.Objects {
+				if n, wanted := listed[o]; wanted {
+					listed[o] = n + 1
 				}
+				after = o
 			}
 			mu.Unlock()
 			if len(page.Objects) < cluster.MaxListLinks {
@@ -118,9 +122,10 @@ func (r *online) countListed(ctx context.Context, t *taskSlice, objects []cluste
 	})
 }
 
-// countOrphans counts the objects that no name server knows, and that still exist afterwards. A
-// name server knows an object from its guard until it is deleted, and keeps the names of a slot
-// until the slot table has changed.
+// countOrphans counts the objects that no name server knows, and that still exist after all name
+// servers were asked. The work of clients cannot make an object look like that. A name server knows
+// an object from the creation of its guard until the object is deleted. And it keeps the names of a
+// moved slot until the slot table has changed, which checkUnchanged would notice.
 func (r *online) countOrphans(ctx context.Context, t *taskSlice, ids []cluster.ObjectID) (err error) {
 	for _, id := range r.volume.Names {
 		if len(ids) == 0 {
@@ -146,7 +151,8 @@ func (r *online) countOrphans(ctx context.Context, t *taskSlice, ids []cluster.O
 	return r.checkUnchanged()
 }
 
-// namesOf returns the present names of objects. After an error it returns those that it has found.
+// namesOf returns the present names of objects. After an error it returns the names that it has
+// found so far.
 func (r *online) namesOf(ctx context.Context, server cluster.ServiceID, ids []cluster.ObjectID) (
 	map[cluster.ObjectID][]nameOf, error) {
 	names := map[cluster.ObjectID][]nameOf{}

@@ -16,7 +16,7 @@ import (
 type State struct {
 	ID    uint64    `json:"id,string"`
 	Begun time.Time `json:"begun"`
-	Step  step      `json:"step"` // 0 = it has not begun
+	Step  step      `json:"step"` // 0 until the check has begun
 	Tasks []task    `json:"tasks"`
 	Done  int64     `json:"done"`
 	Total int64     `json:"total"`
@@ -32,13 +32,16 @@ type task struct {
 	Service cluster.ServiceID `json:"service"`
 	Read    int64             `json:"read"`
 
-	Slots cluster.SlotSet `json:"slots,omitzero"` // stepNames
+	// Slots and Key are the position in stepNames: the slots to check, and the next store key.
+	Slots cluster.SlotSet `json:"slots,omitzero"`
 	Key   []byte          `json:"key,omitempty"`
 
-	Blocks  cluster.BlockCursor `json:"blocks,omitzero"` // stepObjects
+	// Blocks is the position in stepObjects, and Orphans the number of orphans found so far.
+	Blocks  cluster.BlockCursor `json:"blocks,omitzero"`
 	Orphans int64               `json:"orphans,omitempty"`
 }
 
+// finding is a problem in the form in which the State stores it.
 type finding struct {
 	Service cluster.ServiceID `json:"service"`
 	Text    string            `json:"text"`
@@ -53,7 +56,7 @@ const (
 	maxFindings  = 1000
 )
 
-// add reports the findings that are new.
+// add counts, stores and reports findings, except those that the State has already.
 func (st *State) add(findings []finding, report func(Problem)) {
 	for _, f := range findings {
 		if slices.Contains(st.Findings, f) {
@@ -67,7 +70,7 @@ func (st *State) add(findings []finding, report func(Problem)) {
 	}
 }
 
-// Encode returns the contents of a file.
+// Encode returns the State as the content of a file: see FORMAT.md.
 func (st *State) Encode() ([]byte, error) {
 	body, err := json.Marshal(st)
 	return append([]byte(stateHeader(body)+"\n"), body...), err
@@ -77,11 +80,12 @@ func stateHeader(body []byte) string {
 	return fmt.Sprintf("ostor fsck %d %08x", stateVersion, checksum.CRC32C(body))
 }
 
-// DecodeState returns fault.Corrupt for anything but the result of Encode.
+// DecodeState decodes the result of Encode. It returns fault.Corrupt for anything else.
 func DecodeState(b []byte) (*State, error) {
 	header, body, _ := bytes.Cut(b, []byte("\n"))
 	var st State
-	if string(header) != stateHeader(body) || json.Unmarshal(body, &st) != nil || st.Step < 0 || st.Step > stepObjects {
+	intact := string(header) == stateHeader(body) && json.Unmarshal(body, &st) == nil
+	if !intact || st.Step < 0 || st.Step > stepObjects {
 		return nil, fault.New(fault.Corrupt, "it is damaged, or another release of ostor wrote it")
 	}
 	return &st, nil

@@ -36,20 +36,22 @@ func (st *site) start() (stop func()) {
 	must.Succeed(st.T, r.openObjects(st.Context()))
 	st.running = r
 	stop = func() {
-		_ = r.close(context.Background())
+		_ = r.close(context.Background()) // damage may make this fail
 		r.names = nil
-	} // damage may make it fail
+	}
 	st.Cleanup(stop)
 	return stop
 }
 
-// newEvenSite returns a stopped site whose slot table leads to the names with even numbers.
+// newEvenSite returns a stopped site whose slot table gives all slots to the first name server. So
+// an online check sees only the keys with even numbers.
 func newEvenSite(t *testing.T) *site {
 	st := newSite(t)
 	(&movedSite{site: st}).setTable(0)
 	return st
 }
 
+// tryOnline runs RunOnline on the site. all has a line for each problem.
 func (st *site) tryOnline(ctx context.Context, o OnlineOptions, state *State) (s Summary, all string, err error) {
 	o.FS = st.fs
 	o.Volume = st.volume.ID
@@ -71,8 +73,9 @@ func (st *site) checkOnline(o OnlineOptions) string {
 	return all
 }
 
-// TestOnlineDamageAnywhere damages the places of TestDamageAnywhere under running servers, whose
-// caches hide that. The check must name each place that the check of a stopped copy names.
+// TestOnlineDamageAnywhere damages the spots of TestDamageAnywhere while the servers run, and their
+// caches hide the damage. The online check must name each spot that the check of a stopped copy
+// names.
 func TestOnlineDamageAnywhere(t *testing.T) {
 	t.Parallel()
 	try := longtest.Sample(t, 9)
@@ -110,7 +113,7 @@ func TestOnlineDamageAnywhere(t *testing.T) {
 				if what == "payload" && !strings.Contains(got, `key "k`) {
 					t.Errorf("the key is not named:\n%s", got)
 				}
-				st.damage(x.file, x.off) // back
+				st.damage(x.file, x.off) // flipping the bit again undoes the damage
 			}
 			if named == 0 {
 				t.Errorf("none of %d places is named", len(spots))
@@ -119,7 +122,8 @@ func TestOnlineDamageAnywhere(t *testing.T) {
 	}
 }
 
-// movingNames is a site whose name servers have left the addresses that are known at first.
+// movingNames is a site whose name servers have just moved. They do not answer until Disconnect has
+// dropped their old addresses.
 type movingNames struct {
 	*site
 	found bool
@@ -154,7 +158,7 @@ func TestOnlineFindsUnlinkedFiles(t *testing.T) {
 	for _, prefix := range []string{"pool-", "tree-", "log-", "manifest"} {
 		st := newSite(t)
 		st.start()
-		st.checkOnline(OnlineOptions{Payloads: true}) // opens them
+		st.checkOnline(OnlineOptions{Payloads: true}) // makes the server open all its files
 		err := st.running.objects[st.orphan.Server].DeleteObjects(t.Context(), []cluster.ObjectID{st.orphan.Object})
 		must.Succeed(t, err)
 		st.spoil(st.volume.Objects()[0], func(name string) bool { return strings.HasPrefix(name, prefix) })
@@ -164,6 +168,7 @@ func TestOnlineFindsUnlinkedFiles(t *testing.T) {
 	}
 }
 
+// addName stores a key that refers to l on the first name server, which is stopped.
 func (st *site) addName(key string, l cluster.Link, size int64) {
 	must.Succeed(st.T, st.with(st.volume.Names[0], func(ns *nameserver.Server) error {
 		must.Succeed(st.T, ns.Guard(st.Context(), cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}))
@@ -186,11 +191,13 @@ func (st *site) deleteFirst(id cluster.ServiceID, prefix ...byte) {
 	})
 }
 
+// loseObject removes the record of the object of key number n from the stopped object server.
 func (st *site) loseObject(n int) {
 	st.deleteFirst(st.links[n].Server, append([]byte{'O'}, st.links[n].Object[:]...)...)
 }
 
-// TestOnlineContradictions expects the same finding from both checks.
+// TestOnlineContradictions creates contradictions between names, objects and tables. The checks of
+// the running and of the stopped volume must both report each one.
 func TestOnlineContradictions(t *testing.T) {
 	t.Parallel()
 	for want, accident := range map[string]func(*site){
@@ -261,15 +268,16 @@ func TestOnlineLeavesOutTheTrash(t *testing.T) {
 	}
 }
 
-// TestOnlineContinues interrupts the check after each round. From the names on, it also restarts
-// the servers each time.
+// TestOnlineContinues interrupts the check after each round, and continues it from its saved State.
+// From the step for names on, it also restarts the servers each time. The result must equal that of
+// an uninterrupted check.
 func TestOnlineContinues(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "needs more than a page of names")
 	st := newEvenSite(t)
 	st.loseObject(4)
 	stop := st.start()
-	for i := range 5000 { // more than a page
+	for i := range 5000 { // more names than one round checks
 		l := cluster.Link{Server: st.orphan.Server, Object: cluster.NewObjectID()}
 		key := fmt.Sprint("more/", i)
 		_, err := st.running.objects[l.Server].CreateObject(t.Context(), l.Object, 1, strings.NewReader("x"))
@@ -284,13 +292,17 @@ func TestOnlineContinues(t *testing.T) {
 	o := OnlineOptions{Payloads: true, OrphanAge: old}
 	want, wantLines, err := st.tryOnline(t.Context(), o, &State{})
 	must.Succeed(t, err)
-	for state, restarts := (&State{}), 0; ; {
+	state := &State{}
+	restarts := 0
+	for {
 		ctx, cancel := context.WithCancel(t.Context())
 		o.Progress = func(Progress) { cancel() }
 		got, lines, err := st.tryOnline(ctx, o, state)
 		cancel()
 		if err == nil {
-			if got != want || lines != wantLines || got.Links != 5010 || got.Problems < 4 || restarts < 3 {
+			sameResult := got == want && lines == wantLines
+			testedEnough := got.Links == 5010 && got.Problems >= 4 && restarts >= 3
+			if !sameResult || !testedEnough {
 				t.Errorf("after %d restarts: %+v\n%s\nwant %+v\n%s", restarts, got, lines, want, wantLines)
 			}
 			return
@@ -324,8 +336,9 @@ func (h hookedSite) ObjectSizes(ctx context.Context, ids []cluster.ObjectID) ([]
 	return h.ObjectChecker.ObjectSizes(ctx, ids)
 }
 
-// TestOnlineDistrustsAnEndedCut restarts a name server after the check has read its names. Then a
-// client deletes one, and nothing holds its object back.
+// TestOnlineDistrustsAnEndedCut restarts the name servers after the check has read their names,
+// which ends the cut. Then a client deletes a key, and its object is freed. The check must not
+// report that object as lost.
 func TestOnlineDistrustsAnEndedCut(t *testing.T) {
 	t.Parallel()
 	st := newEvenSite(t)
@@ -368,10 +381,11 @@ func TestOnlineFollowsSlots(t *testing.T) {
 	}
 }
 
+// TestOnlineRests checks how long the check rests after a round of one second.
 func TestOnlineRests(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		busy     time.Duration
+		busy     time.Duration // for how much longer clients count as busy
 		share    int
 		retained int64
 		want     time.Duration

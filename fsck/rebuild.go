@@ -25,9 +25,9 @@ func (r *run) checkOnly() error {
 	return nil
 }
 
-// rebuild makes a new object tree for an object server. It contains the objects of all names, and
-// the objects that the server has now. All name servers must be complete, because the rebuild drops
-// objects whose names cannot be read.
+// rebuild makes a new object tree for an object server. The tree contains the objects of all names,
+// and the objects that the server has now. All name servers must be open and undamaged, because the
+// rebuild would drop objects whose names cannot be read.
 func (r *run) rebuild(ctx context.Context, id cluster.ServiceID) error {
 	r.begin("rebuild object server %s", id)
 	if err := r.collectNames(ctx); err != nil {
@@ -75,17 +75,20 @@ func (r *run) rebuild(ctx context.Context, id cluster.ServiceID) error {
 // oldTree is what a rebuild takes over from the tree that it replaces.
 type oldTree struct {
 	trash []cluster.TrashedObject
-	sums  map[cluster.ObjectID]uint32
+	sums  map[cluster.ObjectID]uint32 // checksums of deleted objects that still have clones
 }
 
-// keepObjects adds the present objects of a server to the wanted ones, so that the rebuild does not
-// drop objects without a name, and closes the server.
+// keepObjects adds the present objects of a server to r.wanted, so that the rebuild does not drop
+// objects without a name. It returns what else the rebuild takes over from the old tree, and closes
+// the server.
 func (r *run) keepObjects(ctx context.Context, id cluster.ServiceID, past discovery.Past) (old oldTree, err error) {
 	s := r.objects[id]
 	if s == nil && !slices.Contains(r.o.Only, id) {
-		return old, nil // it could not be opened
+		return old, nil // the server could not be opened, so its objects are unknown
 	}
 	if s == nil {
+		// The servers in Options.Only are rebuilt before the check opens them, so open this one
+		// here.
 		owner, err := r.o.Own(ctx, id)
 		if err != nil {
 			return old, err
@@ -93,7 +96,8 @@ func (r *run) keepObjects(ctx context.Context, id cluster.ServiceID, past discov
 		srv, err := objserver.Open(ctx, r.objectOptions(id, past, owner))
 		if err != nil {
 			ending := abandon(ctx, owner, err)
-			if objserver.NoTree(err) || r.o.SkipUnreadable { // it has no objects to keep
+			// If the old tree cannot be read, the rebuild goes on without its objects.
+			if objserver.NoTree(err) || r.o.SkipUnreadable {
 				err = ctx.Err()
 			}
 			return old, errors.Join(err, ending)
@@ -107,16 +111,19 @@ func (r *run) keepObjects(ctx context.Context, id cluster.ServiceID, past discov
 		r.wanted[id] = wanted
 	}
 	err = s.Objects(ctx, cluster.ObjectID{}, func(o cluster.ObjectID, _, _ int64) bool {
-		wanted[o] = max(wanted[o], 0) // 0: no loss if it is incomplete
+		// Add the object with the size 0, unless a name has given it a size. With 0, it is no loss
+		// if the object is incomplete.
+		wanted[o] = max(wanted[o], 0)
 		return true
 	})
-	for last := (cluster.ObjectID{}); err == nil; last = old.trash[len(old.trash)-1].Object {
+	for last := (cluster.ObjectID{}); err == nil; {
 		var page []cluster.TrashedObject
 		page, err = s.ListTrash(ctx, last, 0)
 		if len(page) == 0 {
 			break
 		}
 		old.trash = append(old.trash, page...)
+		last = page[len(page)-1].Object
 	}
 	if err == nil || fault.KindOf(err) == fault.Corrupt {
 		old.sums, err = s.DeletedSums(ctx)
@@ -130,8 +137,11 @@ func (r *run) keepObjects(ctx context.Context, id cluster.ServiceID, past discov
 // rebuildMissing rebuilds the object servers that lack the bytes of a name. After the restore of a
 // name server, such bytes can still be in free blocks.
 func (r *run) rebuildMissing(ctx context.Context) error {
-	if !r.o.Rebuild || len(r.o.Only) > 0 || r.collectNames(ctx) != nil { // checkServers reports damaged name servers
+	if !r.o.Rebuild || len(r.o.Only) > 0 {
 		return ctx.Err()
+	}
+	if r.collectNames(ctx) != nil {
+		return ctx.Err() // checkServers reports the damaged name server
 	}
 	for id, s := range r.openedObjects {
 		missing, err := r.lacksObjects(ctx, id, s)
@@ -172,7 +182,9 @@ func (r *run) lacksObjects(ctx context.Context, id cluster.ServiceID, s *object)
 	if err == nil || ctx.Err() != nil {
 		return left > 0, ctx.Err()
 	}
-	for o, size := range r.wanted[id] { // a part of the tree cannot be read
+
+	// A part of the tree cannot be listed. So look up each wanted object by itself.
+	for o, size := range r.wanted[id] {
 		if !wanted(o, size) {
 			continue
 		}
@@ -187,12 +199,13 @@ func (r *run) lacksObjects(ctx context.Context, id cluster.ServiceID, s *object)
 	return false, nil
 }
 
-// ended is a server that has been closed.
+// ended stands in for the server in a call of end, when only the ownership is left to give up.
 type ended struct{}
 
 func (ended) Close(context.Context) error { return nil }
 
-// collectNames fills r.wanted with the objects of all names.
+// collectNames fills r.wanted with the objects that names and guards refer to, unless that was done
+// before. It fails unless all name servers are open and undamaged.
 func (r *run) collectNames(ctx context.Context) error {
 	if r.wanted != nil {
 		return nil
@@ -256,9 +269,11 @@ func (r *run) want(l cluster.Link, size int64) {
 // checkLinks returns nil if the name server can list all objects that it refers to.
 func (n *name) checkLinks(ctx context.Context) error {
 	building := n.BuildLinks(ctx)
-	checking := n.Check(ctx) // also after an error, which it may explain
+	// Run the check even if BuildLinks has failed, because it may show the cause.
+	checking := n.Check(ctx)
 	if errors.Is(checking, nameserver.ErrUsage) {
-		return building // wrong counters hide no names: Check compares them at the end
+		// Wrong usage counters hide no names. Check compares them last, so all else has passed.
+		return building
 	}
 	return errors.Join(building, checking)
 }

@@ -13,14 +13,15 @@ import (
 	"ostor/objserver"
 )
 
-// refillMissing gives names their objects back, if the object server has lost them as a whole.
+// refillMissing fetches from the backups the objects that a name refers to, and that their object
+// server does not have at all.
 func (r *run) refillMissing(ctx context.Context) error {
 	if !r.o.Repair || r.o.Backups == nil || r.o.RepairLog == nil || r.missing {
 		return nil
 	}
 	r.begin("fetch lost objects from the backups")
 	since := time.Now()
-	buckets := map[cluster.BucketID]string(nil)
+	var buckets map[cluster.BucketID]string
 	return r.eachLost(ctx, func(lost []nameOf) error {
 		if buckets == nil {
 			buckets = bucketNames(ctx, r.bucketListers)
@@ -38,8 +39,9 @@ func (r *run) refillMissing(ctx context.Context) error {
 	})
 }
 
-// refill makes one object anew. The store has no checksum of it any more. But the backup has
-// compared it with that, and has kept the sums.
+// refill creates one lost object again from a backup, and records the outcome in the repair log.
+// The store has lost the object's checksum too. But the backup has verified the bytes against that
+// checksum when it saved them, and has kept checksums with which they are verified now.
 func (r *run) refill(ctx context.Context, n nameOf, sought cluster.Sought) {
 	l := n.link
 	dir := discovery.ServiceDir(l.Server)
@@ -63,8 +65,9 @@ func (r *run) refill(ctx context.Context, n nameOf, sought cluster.Sought) {
 	repair.Failure = r.recreate(ctx, n, source)
 }
 
-// recreate keeps the id of the object, so that no name changes. But the id is taken if the object
-// was deleted before its name was restored, and clones still have some of its blocks.
+// recreate stores the saved bytes under the object's old id, so that no name has to change. That id
+// may still be taken: the object was deleted before its name was restored, and clones keep some of
+// its blocks. Then recreate stores the bytes under a new id, and links the name to that.
 func (r *run) recreate(ctx context.Context, n nameOf, saved cluster.VerifiedObject) error {
 	create := func(id cluster.ObjectID) error {
 		body := &savedReader{ctx: ctx, saved: saved, size: n.size}
@@ -85,7 +88,7 @@ func (r *run) recreate(ctx context.Context, n nameOf, saved cluster.VerifiedObje
 	return relocate.Attach(ctx, r.names[n.server], q)
 }
 
-// savedReader is an io.Reader.
+// savedReader reads an object from a backup, from its beginning. It implements io.Reader.
 type savedReader struct {
 	ctx      context.Context
 	saved    cluster.VerifiedObject

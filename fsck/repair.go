@@ -15,12 +15,14 @@ import (
 
 // repairLog is the objserver.RepairLog of one server during a check.
 type repairLog struct {
-	objserver.RepairLog // of Options.RepairLog
+	objserver.RepairLog // the result of Options.RepairLog
 	run                 *run
 	server              cluster.ServiceID
 }
 
-// End reports each repair as a problem that is gone. The check that follows reports the others.
+// End passes the repairs on to the log, and reports each successful one as a repaired problem. It
+// reports a failed repair only if there are backups and the object has a name. The damage that is
+// left is reported with the server's other problems.
 func (l *repairLog) End(ctx context.Context, repairs []*objserver.Repair) {
 	l.RepairLog.End(ctx, repairs)
 	for _, r := range repairs {
@@ -30,6 +32,7 @@ func (l *repairLog) End(ctx context.Context, repairs []*objserver.Repair) {
 		}
 		switch {
 		case r.Err == nil:
+			// The object was intact.
 		case r.Failure == nil:
 			l.run.problem(l.server, true, fmt.Errorf("%s: %w", name, r.Err))
 		case l.run.o.Backups != nil && len(r.Names) > 0:
@@ -58,7 +61,9 @@ func (r *run) repairObjects(ctx context.Context, id cluster.ServiceID, s *object
 	if len(damaged) == 0 || fault.IsNewer(problems) {
 		return problems
 	}
-	if s.CheckRegions(ctx) != nil { // a block in use could be taken for a free one
+	// Repair nothing while region records are wrong. A repair could overwrite a block that is in
+	// use, but looks free.
+	if s.CheckRegions(ctx) != nil {
 		return problems
 	}
 	r.begin("repair the objects of object server %s", id)
@@ -77,9 +82,10 @@ func (r *run) repairObjects(ctx context.Context, id cluster.ServiceID, s *object
 	return r.checkObject(ctx, s)
 }
 
-// deleteUnwanted deletes the objects that are still damaged, and that nobody will miss: garbage,
-// and the bytes of uploads that were interrupted. It leaves older objects without a name to the
-// trash, and does nothing while names may be missing.
+// deleteUnwanted deletes the damaged objects that could not be repaired, and that nobody will miss:
+// garbage, and the bytes of interrupted uploads. Each element of unnamed has an object and its
+// clones. Older objects without a name are left to the search for orphans, which moves them to the
+// trash. Nothing is deleted while names may be missing.
 func (r *run) deleteUnwanted(ctx context.Context, id cluster.ServiceID, unnamed [][]cluster.ObjectID) error {
 	if len(unnamed) == 0 || !r.namesAreSure(ctx) {
 		return nil
@@ -101,6 +107,9 @@ func (r *run) deleteUnwanted(ctx context.Context, id cluster.ServiceID, unnamed 
 	return nil
 }
 
+// namesAreSure reports whether an object without a name can be trusted to have none. All services
+// must be open, all name servers confirmed and undamaged, and no restored name may still wait for
+// its moved object.
 func (r *run) namesAreSure(ctx context.Context) bool {
 	if r.missing || r.awaitsSearch() {
 		return false
@@ -113,7 +122,8 @@ func (r *run) namesAreSure(ctx context.Context) bool {
 	return true
 }
 
-// areUnwanted reports whether objects without a name are all garbage, or young.
+// areUnwanted reports whether each of these objects without a name is garbage, is younger than
+// Options.OrphanAge, or is deleted already.
 func (r *run) areUnwanted(ctx context.Context, server cluster.ServiceID, ids []cluster.ObjectID) (bool, error) {
 	age := cmp.Or(r.o.OrphanAge, 48*time.Hour)
 	ids = slices.DeleteFunc(slices.Clone(ids), func(id cluster.ObjectID) bool {
@@ -125,8 +135,9 @@ func (r *run) areUnwanted(ctx context.Context, server cluster.ServiceID, ids []c
 			break
 		}
 		var err error
+		// Unnamed leaves out the objects that a guard or the garbage queue refers to.
 		ids, err = n.Unnamed(ctx, server, ids)
-		if err != nil { // it leaves out the garbage
+		if err != nil {
 			return false, err
 		}
 	}

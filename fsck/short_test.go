@@ -50,8 +50,9 @@ func (st *site) wantNamed(report string) {
 	}
 }
 
-// TestShortPoolFile checks without payloads. The headers of a region come before its blocks, so
-// most cuts leave them intact.
+// TestShortPoolFile truncates a pool file, and checks that fsck names the affected keys even
+// without Options.Payloads. The headers of a region come before its blocks, so most truncations
+// leave the headers intact.
 func TestShortPoolFile(t *testing.T) {
 	t.Parallel()
 	for name, newSize := range map[string]func(int64) int64{
@@ -76,6 +77,8 @@ func TestShortPoolFile(t *testing.T) {
 	}
 }
 
+// TestShortPoolFileNamesClones truncates the files of an object that only a clone refers to. The
+// check must name the clone's key.
 func TestShortPoolFileNamesClones(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)

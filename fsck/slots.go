@@ -12,14 +12,14 @@ import (
 // slotShare is the part of the names for which a name server answers.
 type slotShare struct {
 	placement discovery.KeyPlacement
-	// stale has the slots for which another name server answers, and of which this one may have an
-	// old copy: after a move, or from a backup.
+	// stale has the slots that another name server serves, but whose names this server may still
+	// have: as leftovers of a move, or from a backup.
 	stale cluster.SlotSet
 	// needed has the slots whose names must stay here, even if the name server has given them away.
 	needed cluster.SlotSet
 }
 
-// EachLink leaves out old copies of names.
+// EachLink is like nameserver.Server.EachLink, but leaves out the names in stale slots.
 func (n *name) EachLink(ctx context.Context, fn func(cluster.ServiceID, cluster.Referrer, int64) error) error {
 	return n.Server.EachLink(ctx, func(server cluster.ServiceID, h cluster.Referrer, size int64) error {
 		if n.stale.Has(n.placement.SlotOf(h.Bucket, h.Key)) {
@@ -29,7 +29,8 @@ func (n *name) EachLink(ctx context.Context, fn func(cluster.ServiceID, cluster.
 	})
 }
 
-// SweepSlots removes old copies of names, unless some of them may be needed.
+// SweepSlots removes the leftovers of moved slots. It does nothing if some of these names may still
+// be needed, or if the server was restored and has not served since.
 func (n *name) SweepSlots(ctx context.Context) error {
 	if r := n.SlotReport(); r.Restored || r.Rest.Overlaps(&n.needed) {
 		return nil
@@ -37,7 +38,8 @@ func (n *name) SweepSlots(ctx context.Context) error {
 	return n.Server.SweepSlots(ctx)
 }
 
-// slotOwners returns which of the open name servers has which slots, and what each says itself.
+// slotOwners works out which of the open name servers has which slots. It also returns the servers'
+// own reports, on which that rests.
 func (r *run) slotOwners() (*discovery.SlotOwners, map[cluster.ServiceID]*cluster.SlotReport) {
 	reports := map[cluster.ServiceID]*cluster.SlotReport{}
 	for id, n := range r.names {
@@ -46,17 +48,18 @@ func (r *run) slotOwners() (*discovery.SlotOwners, map[cluster.ServiceID]*cluste
 	return r.o.Volume.Owners(reports), reports
 }
 
-// refreshSlots takes the newest slot table. Slots can have moved since the caller read the
-// descriptor, until the name servers were stopped.
+// refreshSlots loads the newest slot table into r.o.Volume. Slots may have moved after the caller
+// read the volume's descriptor, and before the name servers stopped.
 func (r *run) refreshSlots() {
 	v := &r.o.Volume
-	now, err := discovery.LoadVolume(r.o.FS, v.ID) // without a descriptor, the caller's volume counts
+	// If the descriptor cannot be read, keep the volume that the caller has given.
+	now, err := discovery.LoadVolume(r.o.FS, v.ID)
 	if err == nil && now.Epoch > v.Epoch && slices.Equal(now.Names, v.Names) {
 		*v = now
 	}
 }
 
-// shareSlots sets the share of each open name server.
+// shareSlots sets the slotShare of each open name server.
 func (r *run) shareSlots() {
 	v := &r.o.Volume
 	owners, reports := r.slotOwners()
@@ -76,6 +79,8 @@ func (r *run) checkSlots(ctx context.Context) error {
 	return r.compareSlots(ctx, owners, reports)
 }
 
+// compareSlots reports where the slot table and the name servers' reports disagree. With
+// Options.Repair or Options.Rebuild it writes a corrected table.
 func (r *run) compareSlots(ctx context.Context, owners *discovery.SlotOwners,
 	reports map[cluster.ServiceID]*cluster.SlotReport) error {
 	v := &r.o.Volume
@@ -83,7 +88,7 @@ func (r *run) compareSlots(ctx context.Context, owners *discovery.SlotOwners,
 	for _, id := range v.Names {
 		own := reports[id]
 		owned := owners.SlotsOf(id)
-		if own == nil { // it cannot be opened
+		if own == nil { // the name server could not be opened
 			continue
 		}
 		wrong = append(wrong, misplaced(v, id, &owned, reports)...)
@@ -92,7 +97,8 @@ func (r *run) compareSlots(ctx context.Context, owners *discovery.SlotOwners,
 			return err
 		}
 	}
-	repair := len(wrong) > 0 && (r.o.Repair || r.o.Rebuild)
+	mayRepair := r.o.Repair || r.o.Rebuild
+	repair := mayRepair && len(wrong) > 0
 	if repair {
 		changed, err := discovery.ChangeVolume(r.o.FS, v.ID, func(v *discovery.Volume) error {
 			return v.SetOwners(owners)
@@ -108,19 +114,23 @@ func (r *run) compareSlots(ctx context.Context, owners *discovery.SlotOwners,
 	return nil
 }
 
-// staleSlots returns the slots of others of which a name server may have an old copy.
+// staleSlots returns the slots that a name server does not own, but whose names it may still have.
+// A backup may have names of any slot.
 func staleSlots(own *cluster.SlotReport, owned *cluster.SlotSet) cluster.SlotSet {
 	stale := own.Lacks
 	stale.AddAll(&own.Outgoing)
-	for slot := 0; own.Restored && slot < cluster.Slots; slot++ {
-		stale.Add(slot)
+	if own.Restored {
+		for slot := range cluster.Slots {
+			stale.Add(slot)
+		}
 	}
 	stale.RemoveAll(owned)
 	return stale
 }
 
-// misplaced returns a problem for each name server to which the table gives slots that id owns. A
-// move that only waits to be published is none.
+// misplaced returns a problem for each other name server to which the slot table gives slots that
+// server id owns. A move that only waits to be published is no problem, unless its source was
+// restored: that server would take the slots back at its next start.
 func misplaced(v *discovery.Volume, id cluster.ServiceID, owned *cluster.SlotSet,
 	reports map[cluster.ServiceID]*cluster.SlotReport) (all []Problem) {
 	for _, other := range v.Names {
@@ -150,8 +160,8 @@ func (r *run) checkUnreached(id cluster.ServiceID, own *cluster.SlotReport, owne
 	}
 }
 
-// checkLacking reports slots that a name server owns, but refuses or has only a part of. A repair
-// opens them again.
+// checkLacking reports the slots that a name server owns, but refuses to serve or has only in part.
+// With Options.Repair it makes the server serve them again, unless its names come from a backup.
 func (r *run) checkLacking(ctx context.Context, id cluster.ServiceID, own *cluster.SlotReport,
 	slots cluster.SlotSet) error {
 	slots.KeepAll(&own.Lacks)

@@ -19,10 +19,11 @@ import (
 // movedSite is a site with one name, which has moved from the first name server to the second.
 type movedSite struct {
 	*site
-	backups [2]bytes.Buffer // from before the move
+	backups [2]bytes.Buffer // a backup of each name server from before the move
 }
 
-// newMovedSite moves all slots. Unless published is set, the slot table does not show that.
+// newMovedSite moves all slots to the second name server. Unless published is set, the slot table
+// still gives them to the first.
 func newMovedSite(t *testing.T, published bool) *movedSite {
 	st := &movedSite{site: newSiteOf(t, 1, false)}
 	ctx := t.Context()
@@ -44,7 +45,14 @@ func newMovedSite(t *testing.T, published bool) *movedSite {
 	for ; ; time.Sleep(time.Millisecond) {
 		source := c.Names[0].SlotReport()
 		receiver := c.Names[1].SlotReport()
-		if !source.Lacks.Empty() && (!published || source.Rest.Empty() && receiver.Unpublished.Empty()) {
+		givenAway := !source.Lacks.Empty()
+		finished := source.Rest.Empty() && receiver.Unpublished.Empty()
+		// Without a new slot table, the move never gets further than that the source gives the
+		// slots away.
+		if givenAway && !published {
+			break
+		}
+		if givenAway && finished {
 			break
 		}
 	}
@@ -63,6 +71,7 @@ func (st *movedSite) setTable(server uint16) {
 	must.Succeed(st.T, err)
 }
 
+// restore returns name server i to its backup from before the move.
 func (st *movedSite) restore(i int) {
 	id := st.volume.Names[i]
 	o, err := st.cluster(nil).NameOptions(st.Context(), i)
@@ -73,7 +82,8 @@ func (st *movedSite) restore(i int) {
 	must.Succeed(st.T, errors.Join(err, o.Owner.(Owner).Release(st.Context())))
 }
 
-// TestSlots lets the slot table and the name servers disagree.
+// TestSlots makes the slot table and the name servers disagree in several ways. The check must
+// report the right problem, and a repair must make the name reachable if any server still has it.
 func TestSlots(t *testing.T) {
 	t.Parallel()
 	const misplaced = "that the slot table gives to"
@@ -81,7 +91,7 @@ func TestSlots(t *testing.T) {
 		name      string
 		published bool
 		accident  func(*movedSite)
-		problem   string // empty: none
+		problem   string // a part of the one problem that is expected; empty if there is none
 		lost      bool   // no repair finds the name
 	}{
 		{"an unpublished move", false, func(*movedSite) {}, "", false},
@@ -101,16 +111,23 @@ func TestSlots(t *testing.T) {
 			st := newMovedSite(t, tc.published)
 			tc.accident(st)
 			_, got := st.check(Options{})
-			if len(got) != min(1, len(tc.problem)) || !strings.Contains(strings.Join(got, ""), tc.problem) {
+			wantProblems := 1
+			if tc.problem == "" {
+				wantProblems = 0
+			}
+			if len(got) != wantProblems || !strings.Contains(strings.Join(got, ""), tc.problem) {
 				t.Fatalf("got %q, want %q", got, tc.problem)
 			}
-			if s, got := st.check(Options{Repair: true, Rebuild: true}); (s.Repaired < s.Problems) != tc.lost {
+			s, got := st.check(Options{Repair: true, Rebuild: true})
+			if problemsLeft := s.Repaired < s.Problems; problemsLeft != tc.lost {
 				t.Errorf("the repair: %q", got)
 			}
 			var err error
 			st.volume, err = discovery.LoadVolume(st.fs, st.volume.ID)
 			must.Succeed(t, err)
-			if s, got := st.check(Options{}); !tc.lost && (len(got) > 0 || s.Links != 1) {
+			s, got = st.check(Options{})
+			healthy := len(got) == 0 && s.Links == 1
+			if !tc.lost && !healthy {
 				t.Errorf("after the repair: %d names, %q", s.Links, got)
 			}
 		})
