@@ -59,9 +59,9 @@ func (u *uploadSite) endPart(key string, number int32, link cluster.Link) {
 // part uploads a whole part of 100 bytes.
 func (u *uploadSite) part(key string, number int32) { u.endPart(key, number, u.beginPart(key)) }
 
-// after advances the clock by d, and runs one round of aborting abandoned uploads. want has the
+// wantAfter advances the clock by d, and runs one round of aborting abandoned uploads. want has the
 // keys of the uploads that must be left.
-func (u *uploadSite) after(d time.Duration, want ...string) {
+func (u *uploadSite) wantAfter(d time.Duration, want ...string) {
 	u.t.Helper()
 	u.clock.Advance(d)
 	must.Succeed(u.t, u.s.abortAbandoned(u.t.Context(), new(atomic.Int64)))
@@ -86,11 +86,11 @@ func TestAbandonedCountsFromLastPart(t *testing.T) {
 		u.begin("empty", "idle", "slow")
 		u.part("idle", 1)
 		u.part("slow", 2)
-		u.after(time.Hour-time.Millisecond, "empty", "idle", "slow")
+		u.wantAfter(time.Hour-time.Millisecond, "empty", "idle", "slow")
 		u.part("slow", 1) // the newest part need not have the highest number
-		u.after(time.Millisecond, "slow")
-		u.after(time.Hour-2*time.Millisecond, "slow")
-		u.after(time.Millisecond)
+		u.wantAfter(time.Millisecond, "slow")
+		u.wantAfter(time.Hour-2*time.Millisecond, "slow")
+		u.wantAfter(time.Millisecond)
 		if usage := must.Get(u.s.totalUsage(t.Context())); usage != (cluster.ClassUsage{}) {
 			t.Errorf("the quota still counts %+v", usage)
 		}
@@ -101,9 +101,9 @@ func TestAbandonedStayWithoutSetting(t *testing.T) {
 	t.Parallel()
 	u := newUploadSite(t, 0)
 	u.begin("key")
-	u.after(1000*day, "key")
+	u.wantAfter(1000*day, "key")
 	u.expiry = day
-	u.after(0)
+	u.wantAfter(0)
 }
 
 // TestAbandonedWaitsForArrivingPart checks that a running write keeps an upload, but only if the
@@ -117,10 +117,10 @@ func TestAbandonedWaitsForArrivingPart(t *testing.T) {
 	u.clock.Advance(2 * time.Minute)
 	// This write begins after the expiry, as when a client has started over.
 	u.beginPart("retried")
-	u.after(5*time.Hour, "arriving")
+	u.wantAfter(5*time.Hour, "arriving")
 	u.endPart("arriving", 1, link)
-	u.after(59*time.Minute, "arriving")
-	u.after(time.Minute)
+	u.wantAfter(59*time.Minute, "arriving")
+	u.wantAfter(time.Minute)
 }
 
 // TestAbandonedIsLeftToRule checks that the expiry does not abort an upload to which an enabled
@@ -134,10 +134,10 @@ func TestAbandonedIsLeftToRule(t *testing.T) {
 	u.setRules(t, rule("week/", abort), disabled,
 		rule("expires/", lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: ptr(9)}}))
 	u.begin("disabled/a", "expires/a", "other", "week/a")
-	u.after(6*day, "week/a")
+	u.wantAfter(6*day, "week/a")
 	u.clock.Advance(2 * day)
 	u.pass(t)
-	u.after(0)
+	u.wantAfter(0)
 }
 
 // TestAbandonedWithLargeRules checks that a lifecycle rule also overrides the upload expiry if the
@@ -152,7 +152,7 @@ func TestAbandonedWithLargeRules(t *testing.T) {
 	}
 	u.setRules(t, rules...)
 	u.begin("other", "week/a")
-	u.after(day, "week/a")
+	u.wantAfter(day, "week/a")
 }
 
 func TestAbandonedStaysIfRulesAreUnreadable(t *testing.T) {
@@ -161,7 +161,7 @@ func TestAbandonedStaysIfRulesAreUnreadable(t *testing.T) {
 	u.bucket.Attrs = cluster.SetAttribute(u.bucket.Attrs, cluster.AttrLifecycle, []byte{255})
 	u.bucket = must.Get(u.s.UpdateBucket(t.Context(), u.bucket))
 	u.begin("key")
-	u.after(day, "key")
+	u.wantAfter(day, "key")
 }
 
 // TestAbandonedDecidesAgain checks that an upload is not aborted if its client continues or
@@ -185,7 +185,7 @@ func TestAbandonedDecidesAgain(t *testing.T) {
 			t.Errorf("%s: aborted: %t, %v", idle.key, ended, err)
 		}
 	}
-	u.after(0, "continued")
+	u.wantAfter(0, "continued")
 	if objects := u.list(t); len(objects) != 1 || objects[0].Size != 100 {
 		t.Errorf("the objects are %+v", objects)
 	}
@@ -210,7 +210,7 @@ func TestAbandonedInMovedSlot(t *testing.T) {
 	}
 	u.s.slots.state.Store(before)
 	must.Get(u.s.GetUpload(t.Context(), u.bucket.ID, "key", u.ids["key"]))
-	u.after(0)
+	u.wantAfter(0)
 }
 
 // TestAbandonedInManySteps aborts more uploads than one step of the search can find, in two
@@ -226,7 +226,7 @@ func TestAbandonedInManySteps(t *testing.T) {
 	for i := range uploads {
 		u.begin(fmt.Sprint(i))
 	}
-	u.after(day)
+	u.wantAfter(day)
 	changes := allChanges(t, u.s)
 	if len(changes) != uploads || changes[0].Kind != cluster.ChangeAborted || changes[0].BucketName != "logged" {
 		t.Errorf("%d changes, want %d aborted uploads", len(changes), uploads)

@@ -55,9 +55,9 @@ func entriesOf(t testing.TB, b []byte) string {
 	return text.String()
 }
 
-// continued makes an incremental backup that continues base. The backup is a full one if base is
+// backupAfter makes an incremental backup that continues base. The backup is a full one if base is
 // empty, or if the server cannot continue it.
-func continued(t testing.TB, s *Server, base *backedUp) *backedUp {
+func backupAfter(t testing.TB, s *Server, base *backedUp) *backedUp {
 	t.Helper()
 	var b bytes.Buffer
 	r, err := s.BackupSince(ctxb, backupID, base.ID, &b)
@@ -117,7 +117,7 @@ func TestBackupChain(t *testing.T) {
 		if rng.IntN(4) == 0 {
 			base = all[rng.IntN(len(all))]
 		}
-		b := continued(t, s, base)
+		b := backupAfter(t, s, base)
 		if entriesOf(t, b.merged(t)) != entriesOf(t, b.state) {
 			t.Fatalf("after %v, a chain of %d backups has another state than the server", events, len(b.chain))
 		}
@@ -158,7 +158,7 @@ func TestBackupChain(t *testing.T) {
 		}
 		s = st.mustOpen(t, event == "stop")
 		if event == "restore" {
-			if b := continued(t, s, b); b.Base != (BackupID{}) {
+			if b := backupAfter(t, s, b); b.Base != (BackupID{}) {
 				t.Fatal("a restored server continues the backups from before")
 			}
 		}
@@ -174,10 +174,10 @@ func TestBackupChain(t *testing.T) {
 // eighth of the size of the full backup.
 func TestBackupCostsWhatChanged(t *testing.T) {
 	t.Parallel()
-	st, s := filled(t, memfs.New())
-	first := continued(t, s, &backedUp{})
+	st, s := openFilled(t, memfs.New())
+	first := backupAfter(t, s, &backedUp{})
 	put(t, st, s, 1, "dir3/new", cluster.VersioningEnabled)
-	second := continued(t, s, first)
+	second := backupAfter(t, s, first)
 	whole := len(first.chain[0])
 	part := len(second.chain[len(second.chain)-1])
 	if part*8 > whole {
@@ -190,9 +190,9 @@ func TestBackupCostsWhatChanged(t *testing.T) {
 func TestBackupWhileFull(t *testing.T) {
 	t.Parallel()
 	fs := memfs.New()
-	_, s := filled(t, fs)
+	_, s := openFilled(t, fs)
 	fs.SetRefusing(true)
-	b := continued(t, s, &backedUp{})
+	b := backupAfter(t, s, &backedUp{})
 	fs.SetRefusing(false)
 	if b.ID != (BackupID{}) || entriesOf(t, b.chain[0]) != entriesOf(t, b.state) {
 		t.Errorf("got %+v", b.BackupReport)
@@ -204,10 +204,10 @@ func TestBackupWhileFull(t *testing.T) {
 func TestBackupChainDamage(t *testing.T) {
 	t.Parallel()
 	rng := testseed.Rand(t)
-	st, s := filled(t, memfs.New())
+	st, s := openFilled(t, memfs.New())
 	b := &backedUp{}
 	for range 4 {
-		b = continued(t, s, b)
+		b = backupAfter(t, s, b)
 		changeNames(t, st, s, rng)
 	}
 	merge := func(chain ...[]byte) ([]byte, error) {

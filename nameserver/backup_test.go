@@ -72,8 +72,8 @@ func (st *site) restore(b []byte) (BackupReport, error) {
 	return Restore(ctxb, o, backupID, open)
 }
 
-// filled opens a server with data in many tables.
-func filled(t *testing.T, fs *memfs.FS) (*site, *Server) {
+// openFilled opens a server with data in many tables.
+func openFilled(t *testing.T, fs *memfs.FS) (*site, *Server) {
 	st := newSite(fs)
 	st.opts.GarbageDelay = 1 << 50 // keep all garbage
 	s := st.mustOpen(t, false)
@@ -96,7 +96,7 @@ func filled(t *testing.T, fs *memfs.FS) (*site, *Server) {
 // TestBackup restores a backup over later changes, and to an empty service.
 func TestBackup(t *testing.T) {
 	t.Parallel()
-	st, s := filled(t, memfs.New())
+	st, s := openFilled(t, memfs.New())
 	want := contents(t, s)
 	b := backupOf(t, s)
 	for i := range 50 {
@@ -134,7 +134,7 @@ func TestBackup(t *testing.T) {
 // must change nothing.
 func TestBackupDamage(t *testing.T) {
 	t.Parallel()
-	st, s := filled(t, memfs.New())
+	st, s := openFilled(t, memfs.New())
 	want := contents(t, s)
 	b := backupOf(t, s)
 	st.kill(s)
@@ -167,7 +167,7 @@ func TestRestoreCrash(t *testing.T) {
 	t.Parallel()
 	rng := testseed.Rand(t)
 	fs := memfs.New()
-	st, s := filled(t, fs)
+	st, s := openFilled(t, fs)
 	want := contents(t, s)
 	b := backupOf(t, s)
 	for i := range 300 {

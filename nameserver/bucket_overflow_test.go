@@ -142,7 +142,7 @@ func TestLargeValueWithOneDown(t *testing.T) {
 		value := largeValue("first", 2<<20)
 		b = must.Get(setRules(ctx, ns, b, value))
 		for _, id := range slices.Concat(v.ids, v.ids) {
-			v.rest()
+			v.awaitIdle()
 			v.kill(id)
 			ns = must.Get(v.topology.NameServerOfBucket("box"))
 			if !bytes.Equal(must.Get(overflow.Read(ctx, ns, &b, cluster.AttrLifecycle)), value) {

@@ -152,7 +152,7 @@ func TestMaxChanges(t *testing.T) {
 	if err != nil || len(all) != 1 {
 		t.Fatal(all, err)
 	}
-	if _, err := s.FinishChanges(t.Context(), finished(all)); err != nil {
+	if _, err := s.FinishChanges(t.Context(), finishRequest(all)); err != nil {
 		t.Fatal(err)
 	}
 	counts(2, 2)
@@ -200,8 +200,8 @@ func TestChangesOfDeletedBucket(t *testing.T) {
 	}
 }
 
-// finished returns the request that removes changes of one key from the queue of events.
-func finished(changes []cluster.Change) cluster.FinishChangesRequest {
+// finishRequest returns the request that removes changes of one key from the queue of events.
+func finishRequest(changes []cluster.Change) cluster.FinishChangesRequest {
 	r := cluster.FinishChangesRequest{Queue: cluster.QueueEvents, Bucket: changes[0].Bucket, Key: changes[0].Key}
 	for _, c := range changes {
 		r.Changes = append(r.Changes, cluster.FinishedChange{ID: c.ID})
@@ -231,7 +231,7 @@ func TestManyChangesOfKey(t *testing.T) {
 		if want == 0 {
 			break
 		}
-		if more, err := s.FinishChanges(t.Context(), finished(all)); err != nil || more != (i == 0) {
+		if more, err := s.FinishChanges(t.Context(), finishRequest(all)); err != nil || more != (i == 0) {
 			t.Errorf("call %d: more: %t, %v", i, more, err)
 		}
 	}
@@ -273,8 +273,8 @@ func TestTakenChangesMove(t *testing.T) {
 	}
 }
 
-// hearing simulates the gateways that read the queue of events, and records what they report.
-type hearing struct {
+// eventReaders simulates the gateways that read the queue of events, and records what they report.
+type eventReaders struct {
 	mu    sync.Mutex
 	heard map[string][]cluster.VersionID // ids of each key's changes, in the order of their first reports
 	made  map[string]bool                // the reported changes, by changeName
@@ -283,7 +283,7 @@ type hearing struct {
 
 // report records that a reader has reported c. The test fails if c is new, and older than a change
 // of its key that was reported before.
-func (h *hearing) report(t *testing.T, c cluster.Change) {
+func (h *eventReaders) report(t *testing.T, c cluster.Change) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	ids := h.heard[c.Key]
@@ -304,7 +304,7 @@ func changeName(key string, kind cluster.ChangeKind, v cluster.VersionID) string
 
 // read reports changes, and then finishes them, as a gateway does. At random, it dies before it has
 // finished them, or leaves the last one in the queue for a retry.
-func (h *hearing) read(t *testing.T, v *slotVolume, r *rand.Rand, changes []cluster.Change) {
+func (h *eventReaders) read(t *testing.T, v *slotVolume, r *rand.Rand, changes []cluster.Change) {
 	for len(changes) > 0 {
 		n := len(changes)
 		if r.IntN(4) == 0 {
@@ -317,7 +317,7 @@ func (h *hearing) read(t *testing.T, v *slotVolume, r *rand.Rand, changes []clus
 		if dies {
 			return
 		}
-		f := finished(changes)
+		f := finishRequest(changes)
 		if r.IntN(8) == 0 {
 			f.Changes[len(f.Changes)-1].Note = []byte("again")
 		}
@@ -335,7 +335,7 @@ func (h *hearing) read(t *testing.T, v *slotVolume, r *rand.Rand, changes []clus
 
 // take takes the queued changes of a key. It returns none after an error, and a later reader gets
 // them.
-func (h *hearing) take(v *slotVolume, bucket cluster.BucketID, key string) (changes []cluster.Change) {
+func (h *eventReaders) take(v *slotVolume, bucket cluster.BucketID, key string) (changes []cluster.Change) {
 	_ = v.call(bucket, key, func(s *Server) (err error) {
 		changes, err = s.TakeChanges(ctxb,
 			cluster.TakeChangesRequest{Queue: cluster.QueueEvents, Bucket: bucket, Key: key})
@@ -352,7 +352,7 @@ func TestEveryChangeIsHeard(t *testing.T) {
 	seed := testseed.New(t)
 	v := newSlotVolume(t, 64)
 	const bucket, keys, writers = 7, 12, 4
-	h := &hearing{heard: map[string][]cluster.VersionID{}, made: map[string]bool{}}
+	h := &eventReaders{heard: map[string][]cluster.VersionID{}, made: map[string]bool{}}
 	wanted := make([][]string, writers) // the acknowledged changes of each writer, by changeName
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
@@ -457,7 +457,7 @@ func TestEveryChangeIsHeard(t *testing.T) {
 }
 
 // sweep reads the changes that dead readers have left behind, on both servers.
-func (h *hearing) sweep(t *testing.T, v *slotVolume, r *rand.Rand) {
+func (h *eventReaders) sweep(t *testing.T, v *slotVolume, r *rand.Rand) {
 	for i := range v.servers {
 		v.sites[i].clock.Advance(cluster.TakenFor)
 		for {

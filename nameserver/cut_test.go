@@ -58,7 +58,7 @@ func cutItems(t *testing.T, s *Server, r cluster.ReadCutRequest) (items []cluste
 func TestCutOfADeadBackupEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		st, s := delayed(t)
+		st, s := openDelayed(t)
 		before := put(t, st, s, 1, "k", cluster.Unversioned)
 		needed := put(t, st, s, 1, "k", cluster.Unversioned)
 		newCut(t, s, 1, cluster.CutPosition{})
@@ -95,7 +95,7 @@ func TestCutOfADeadBackupEnds(t *testing.T) {
 // whose encodings are easy to confuse.
 func TestCutGoesOnAfterEachItem(t *testing.T) {
 	t.Parallel()
-	st, s := delayed(t)
+	st, s := openDelayed(t)
 	first := newCut(t, s, 1, cluster.CutPosition{})
 	for _, key := range []string{"a", "a\x00", "a\x00\x01o", "a/", "ao", "b"} {
 		for range 3 {

@@ -15,9 +15,9 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// delayed opens a server with a garbage delay of an hour. So garbage is deleted only after the test
-// has advanced its clock.
-func delayed(t *testing.T) (*site, *Server) {
+// openDelayed opens a server with a garbage delay of an hour. So garbage is deleted only after the
+// test has advanced its clock.
+func openDelayed(t *testing.T) (*site, *Server) {
 	st := newSite(memfs.New())
 	st.opts.GarbageDelay = time.Hour
 	return st, st.mustOpen(t, false)
@@ -32,7 +32,7 @@ func collectNow(t *testing.T, s *Server) {
 
 func TestGarbageWaits(t *testing.T) {
 	t.Parallel()
-	st, s := delayed(t)
+	st, s := openDelayed(t)
 	old := put(t, st, s, 1, "k", cluster.Unversioned)
 	put(t, st, s, 1, "k", cluster.Unversioned)
 	st.clock.Advance(time.Hour - time.Millisecond)
@@ -89,7 +89,7 @@ func queueLength(t *testing.T, s *Server) (n int) {
 
 func TestGarbageOfUnavailableServerStays(t *testing.T) {
 	t.Parallel()
-	st, s := delayed(t)
+	st, s := openDelayed(t)
 	var gone []cluster.Link
 	for i := range 4 {
 		l := st.links.Make(uint64(1 + i%2))
@@ -130,7 +130,7 @@ func TestGarbageOfUnavailableServerStays(t *testing.T) {
 // collector must keep their objects, for every kind of reference.
 func TestCollectorRevalidates(t *testing.T) {
 	t.Parallel()
-	st, s := delayed(t)
+	st, s := openDelayed(t)
 	old := put(t, st, s, 1, "k", cluster.VersioningEnabled)
 	cur := put(t, st, s, 1, "k", cluster.VersioningEnabled)
 	id := cluster.NewUploadID()
@@ -183,7 +183,7 @@ func TestCollectorRevalidates(t *testing.T) {
 // may do. The repeated guard must be refused.
 func TestLateGuardCannotRevive(t *testing.T) {
 	t.Parallel()
-	st, s := delayed(t)
+	st, s := openDelayed(t)
 	l := st.links.Make(1)
 	g := cluster.Guard{Bucket: 1, Key: "k", Content: l, Timeout: time.Minute}
 	if err := errors.Join(s.Guard(ctxb, g), s.DropGuard(ctxb, []cluster.Link{l})); err != nil {
@@ -200,7 +200,7 @@ func TestLateGuardCannotRevive(t *testing.T) {
 // expire before the next start.
 func TestRepeatedGuardDuringCreate(t *testing.T) {
 	t.Parallel()
-	st, s := delayed(t)
+	st, s := openDelayed(t)
 	l := st.links.Make(1)
 	guard := func() {
 		t.Helper()
@@ -235,7 +235,7 @@ func TestRepeatedGuardDuringCreate(t *testing.T) {
 func TestGuardsSurviveRestart(t *testing.T) {
 	t.Parallel()
 	for _, clean := range []bool{true, false} {
-		st, s := delayed(t)
+		st, s := openDelayed(t)
 		var links []cluster.Link
 		for i := range 100 {
 			links = append(links, st.links.Make(1))
@@ -282,7 +282,7 @@ func TestGuardsSurviveRestart(t *testing.T) {
 // bucket that was deleted by force. The next server must finish that work.
 func TestForcedSealContinuesAfterRestart(t *testing.T) {
 	t.Parallel()
-	st, s := delayed(t)
+	st, s := openDelayed(t)
 	for i := range 2 * expandBatch {
 		put(t, st, s, 1, fmt.Sprintf("k%d", i%(expandBatch+100)), cluster.VersioningEnabled)
 	}

@@ -33,8 +33,8 @@ func withDownloads(t *testing.T, test func(t *testing.T, d *downloading)) {
 	})
 }
 
-// pass lets time pass, both on the server's wall clock and for its timers.
-func (d *downloading) pass(span time.Duration) {
+// wait lets time pass, both on the server's wall clock and for its timers.
+func (d *downloading) wait(span time.Duration) {
 	d.clock.Advance(span)
 	time.Sleep(span)
 }
@@ -109,13 +109,13 @@ func TestDownloadsKeepTheirBytes(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				d.pass(2 * time.Minute)
+				d.wait(2 * time.Minute)
 				d.wantObjects("with two downloads", objects)
 				d.list(1)
-				d.pass(30 * time.Second)
+				d.wait(30 * time.Second)
 				d.wantObjects("with one download", objects)
 				d.list(2)
-				d.pass(2 * idlePoll)
+				d.wait(2 * idlePoll)
 				d.wantObjects("after the downloads", 0)
 			})
 		})
@@ -139,21 +139,21 @@ func TestDownloadsOutliveTheirBucket(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withDownloads(t, func(t *testing.T, d *downloading) {
-				d.pass(2 * maxListWait)
+				d.wait(2 * maxListWait)
 				e := putParts(t, d.site, d.s, 3)
 				if err := deleteBucket(d); err != nil {
 					t.Fatal(err)
 				}
-				d.pass(2 * idlePoll)
+				d.wait(2 * idlePoll)
 				d.list(1, e)
-				d.pass(2 * time.Minute)
+				d.wait(2 * time.Minute)
 				d.wantObjects("during the download", 3)
 				parts, err := d.s.Parts(ctxb, 1, "k", e.Table, cluster.MinPartBytes, 0)
 				if err != nil || len(parts) != 2 || parts[0].Number != 2 {
 					t.Fatalf("the later parts are %+v, %v", parts, err)
 				}
 				d.list(1)
-				d.pass(2 * idlePoll)
+				d.wait(2 * idlePoll)
 				d.wantObjects("after the download", 0)
 				if _, err := d.s.Parts(ctxb, 1, "k", e.Table, 0, 0); !errors.Is(err, fault.NoBucket) {
 					t.Errorf("the parts after the download: %v", err)
@@ -168,7 +168,7 @@ func TestDownloadsOutliveTheirBucket(t *testing.T) {
 func TestDownloadsKeepNothingForEver(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*downloading, cluster.Entry){
-		"the gateway is gone": func(d *downloading, _ cluster.Entry) { d.pass(listLife) },
+		"the gateway is gone": func(d *downloading, _ cluster.Entry) { d.wait(listLife) },
 		"a day has passed":    func(d *downloading, _ cluster.Entry) { d.clock.Advance(maxKeep) },
 		"the server is removed": func(d *downloading, e cluster.Entry) {
 			if _, err := d.s.RefuseGuards(ctxb, e.Content.Server, 1, cluster.GuardsRefused); err != nil {
@@ -184,10 +184,10 @@ func TestDownloadsKeepNothingForEver(t *testing.T) {
 				e := put(t, d.site, d.s, 1, "k", cluster.Unversioned)
 				remove(t, d.s, 1, "k")
 				d.list(1, e)
-				d.pass(2 * time.Minute)
+				d.wait(2 * time.Minute)
 				d.wantObjects("before", 1)
 				end(d, e)
-				d.pass(2 * idlePoll)
+				d.wait(2 * idlePoll)
 				d.wantObjects("afterwards", 0)
 			})
 		})
@@ -207,17 +207,17 @@ func TestCollectorWaitsForLists(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withDownloads(t, func(t *testing.T, d *downloading) {
-				d.pass(time.Minute)
+				d.wait(time.Minute)
 				e := put(t, d.site, d.s, 1, "k", cluster.Unversioned)
 				put(t, d.site, d.s, 1, "other", cluster.Unversioned)
 				remove(t, d.s, 1, "k")
 				remove(t, d.s, 1, "other")
 				fault(d)
 				d.clock.Advance(time.Hour)
-				d.pass(maxListWait - time.Second)
+				d.wait(maxListWait - time.Second)
 				d.wantObjects("during the wait", 2)
 				d.list(1, e)
-				d.pass(2 * idlePoll)
+				d.wait(2 * idlePoll)
 				d.wantObjects("after the wait", 1)
 				if !d.links.Has(e.Content) {
 					t.Error("the download has lost its bytes")
@@ -242,7 +242,7 @@ func TestReceiverOfSlotsWaitsForLists(t *testing.T) {
 
 func TestLimitsOfDownloads(t *testing.T) {
 	t.Parallel()
-	_, s := delayed(t)
+	_, s := openDelayed(t)
 	full := make([]cluster.Download, cluster.MaxDownloads)
 	for _, l := range []cluster.DownloadList{{}, {Life: cluster.MaxDownloadLife + 1},
 		{Life: time.Minute, Downloads: append(full, cluster.Download{})}} {
@@ -263,7 +263,7 @@ func TestLimitsOfDownloads(t *testing.T) {
 // reader that asks for a removed part must get an error, and not a later part.
 func TestPartsOfHalfRemovedTable(t *testing.T) {
 	t.Parallel()
-	st, s := delayed(t)
+	st, s := openDelayed(t)
 	e := putParts(t, st, s, 200)
 	remove(t, s, 1, "k")
 	prefix := table.TablePrefix(1, "k", e.Table)

@@ -28,7 +28,7 @@ import (
 // without the reads.
 func TestReadsLeaveGarbageAlone(t *testing.T) {
 	t.Parallel()
-	st, s := delayed(t)
+	st, s := openDelayed(t)
 	garbage := put(t, st, s, 1, "k", cluster.Unversioned)
 	current := put(t, st, s, 1, "k", cluster.Unversioned)
 	first := put(t, st, s, 1, "versions", cluster.VersioningEnabled)
@@ -290,7 +290,7 @@ func TestListingMatchesLookups(t *testing.T) {
 func TestNamesSurviveClockJumps(t *testing.T) {
 	t.Parallel()
 	rng := testseed.Rand(t)
-	st, s := delayed(t)
+	st, s := openDelayed(t)
 	newest := map[string]cluster.Entry{}
 	history := map[string][]cluster.VersionID{} // newest first
 	refused := 0

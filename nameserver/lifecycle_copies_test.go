@@ -22,10 +22,10 @@ func newReplicatedSite(t *testing.T, r lifecycle.Rule) *lifecycleSite {
 	return l
 }
 
-// nights runs four lifecycle passes, three days apart, so that all rules are due in each pass. It
-// returns the key of each version that is left, with a suffix for delete markers and for versions
-// in another storage class.
-func (l *lifecycleSite) nights(t *testing.T) (left []string) {
+// runPasses runs four lifecycle passes, three days apart, so that all rules are due in each pass.
+// It returns the key of each version that is left, with a suffix for delete markers and for
+// versions in another storage class.
+func (l *lifecycleSite) runPasses(t *testing.T) (left []string) {
 	t.Helper()
 	for range 4 {
 		l.clock.Advance(3 * day)
@@ -68,7 +68,7 @@ func TestLifecycleWaitsForCopies(t *testing.T) {
 			l.put(t, key, "", 1, copyStatus(status))
 			l.put(t, key, "", 1, copyStatus(status))
 		}
-		if got := l.nights(t); !slices.Equal(got, tc.before) {
+		if got := l.runPasses(t); !slices.Equal(got, tc.before) {
 			t.Errorf("%s before the copies: got %q, want %q", name, got, tc.before)
 		}
 		for _, e := range l.list(t) {
@@ -78,7 +78,7 @@ func TestLifecycleWaitsForCopies(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := l.nights(t); !slices.Equal(got, tc.after) {
+		if got := l.runPasses(t); !slices.Equal(got, tc.after) {
 			t.Errorf("%s after the copies: got %q, want %q", name, got, tc.after)
 		}
 	}
@@ -103,7 +103,7 @@ func TestLifecycleWaitsForChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []string{"gone marker", "k marker", "k"}
-	if got := l.nights(t); !slices.Equal(got, want) {
+	if got := l.runPasses(t); !slices.Equal(got, want) {
 		t.Errorf("while the changes wait: got %q, want %q", got, want)
 	}
 	for _, key := range []string{"k", "gone"} {
@@ -117,7 +117,7 @@ func TestLifecycleWaitsForChanges(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := l.nights(t); got != nil {
+	if got := l.runPasses(t); got != nil {
 		t.Errorf("after the changes: got %q", got)
 	}
 }
@@ -130,7 +130,7 @@ func TestLifecycleWithoutReplication(t *testing.T) {
 	l.setRules(t, rule("", expireAll))
 	const failed = 3
 	l.put(t, "k", "", 1, copyStatus(failed))
-	if got := l.nights(t); got != nil {
+	if got := l.runPasses(t); got != nil {
 		t.Errorf("got %q", got)
 	}
 }

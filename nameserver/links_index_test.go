@@ -195,7 +195,7 @@ func TestIndexDamagedName(t *testing.T) {
 // and not before.
 func TestIndexRemovesEntries(t *testing.T) {
 	t.Parallel()
-	st, s := delayed(t)
+	st, s := openDelayed(t)
 	dropped := st.links.Make(1)
 	e := put(t, st, s, 1, "k", cluster.Unversioned)
 	if err := errors.Join(

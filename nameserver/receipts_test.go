@@ -39,8 +39,8 @@ type farVolume struct {
 	old      bool // the name servers are of a release without tickets
 }
 
-// line is a connection to one process of a name server.
-type line struct {
+// serverConn is a connection to one process of a name server.
+type serverConn struct {
 	v     *farVolume
 	to    *Server
 	owner *fake.Owner
@@ -52,7 +52,7 @@ type notExecuted struct{ error }
 func (e notExecuted) Unwrap() error   { return e.error }
 func (notExecuted) NotExecuted() bool { return true }
 
-func (l line) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
+func (l serverConn) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
 	if l.owner.Lost() {
 		return nil, notExecuted{fault.Unavailable}
 	}
@@ -83,7 +83,7 @@ func newFarVolume(t *testing.T, names int) *farVolume {
 			if v.servers[id] == nil {
 				return nil, fault.Unavailable
 			}
-			return line{v, v.servers[id], v.owners[id]}, nil
+			return serverConn{v, v.servers[id], v.owners[id]}, nil
 		}})
 	must.Succeed(t, err)
 	cleanup.Register(t, func() { _ = v.gateway.Close() })
@@ -349,7 +349,7 @@ func TestPartnerSettles(t *testing.T) {
 	for _, arrives := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			v := newFarVolume(t, 2)
-			v.rest()
+			v.awaitIdle()
 			all, err := v.gateway.RecordServers()
 			must.Succeed(t, err)
 			v.accident = func(send func() error) {
@@ -443,7 +443,7 @@ func TestEarlySweep(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		removed := false
-		shelf := receiptRange{
+		receipts := receiptRange{
 			each: func(_ context.Context, fn func(k, v []byte) error) error { return fn([]byte("k"), []byte("v")) },
 			update: func(context.Context, func(replica.Editor) error) error {
 				removed = true
@@ -452,14 +452,14 @@ func TestEarlySweep(t *testing.T) {
 		begun := time.Now()
 		for _, age := range []time.Duration{0, time.Second, cluster.ReceiptsLast - 1, cluster.ReceiptsLast} {
 			time.Sleep(age - time.Since(begun))
-			if err := shelf.sweep(t.Context()); err != nil || removed != (age == cluster.ReceiptsLast) {
+			if err := receipts.sweep(t.Context()); err != nil || removed != (age == cluster.ReceiptsLast) {
 				t.Errorf("after %v: removed = %v, %v", age, removed, err)
 			}
 		}
 		time.Sleep(cluster.ReceiptsLast)
 		for i, want := range []error{fault.Unavailable, fault.Unavailable, nil} {
-			shelf.update = func(context.Context, func(replica.Editor) error) error { return want }
-			if err := shelf.sweep(t.Context()); !errors.Is(err, want) {
+			receipts.update = func(context.Context, func(replica.Editor) error) error { return want }
+			if err := receipts.sweep(t.Context()); !errors.Is(err, want) {
 				t.Errorf("attempt %d of a removal: got %v, want %v", i+1, err, want)
 			}
 		}

@@ -117,11 +117,11 @@ func (v *volume) settle() {
 	v.t.Fatal("the records are not on two name servers")
 }
 
-// rest waits until all records are on two name servers, and all goroutines are idle. Tests call it
-// before they kill a server. settle is not enough for that: a server that has just started reports
-// its stored role until it has heard from its partner. rest needs a synctest bubble, because in
-// real time a busy machine can end a term between the last poll and the kill.
-func (v *volume) rest() {
+// awaitIdle waits until all records are on two name servers, and all goroutines are idle. Tests
+// call it before they kill a server. settle is not enough for that: a server that has just started
+// reports its stored role until it has heard from its partner. awaitIdle needs a synctest bubble,
+// because in real time a busy machine can end a term between the last poll and the kill.
+func (v *volume) awaitIdle() {
 	v.t.Helper()
 	time.Sleep(2 * testFailoverTimeout)
 	v.settle()
@@ -178,7 +178,7 @@ func oneDown(t *testing.T) {
 	must.Succeed(t, err)
 	created := map[string]cluster.BucketID{}
 	for i, id := range v.ids {
-		v.rest()
+		v.awaitIdle()
 		v.kill(id)
 		for n := range 12 {
 			name := fmt.Sprintf("bucket-%d-%d", i, n)
@@ -287,7 +287,7 @@ func upgradeWithoutPartners(t *testing.T) {
 		v.start(id)
 	}
 	for i, id := range v.ids {
-		v.rest()
+		v.awaitIdle()
 		v.kill(id)
 		b, err := v.home(i).GetBucket(ctx, id.String())
 		if err != nil || b.Owner != 7 {

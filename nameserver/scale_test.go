@@ -257,7 +257,7 @@ func TestVersionCost(t *testing.T) {
 		}
 	}
 	c.flush()
-	look := func(r cluster.LookupRequest) {
+	lookup := func(r cluster.LookupRequest) {
 		t.Helper()
 		r.Bucket = 1
 		r.Key = "k"
@@ -273,8 +273,8 @@ func TestVersionCost(t *testing.T) {
 			t.Fatalf("delete version %s: %+v, %v", v, d, err)
 		}
 	}
-	c.limit("the current version", 0, 4, func() { look(cluster.LookupRequest{}) })
-	c.limit("a version", 0, 6, func() { look(cluster.LookupRequest{Version: versions[n/3]}) })
+	c.limit("the current version", 0, 4, func() { lookup(cluster.LookupRequest{}) })
+	c.limit("a version", 0, 6, func() { lookup(cluster.LookupRequest{Version: versions[n/3]}) })
 	c.limit("a new version", 0, 8, func() { put(t, c.st, c.Server, 1, "k", cluster.VersioningEnabled) })
 	c.limit("deletion of a version", 0, 6, func() { remove(versions[n/2]) })
 	// Version n/2 was removed above. A listing must accept it as its marker all the same.

@@ -37,8 +37,8 @@ type slotVolume struct {
 	// nothing is lost.
 	lose func(cluster.SlotMessage) (request, reply bool)
 
-	// spared turns the random faults off: see troubleFor.
-	spared atomic.Bool
+	// faultsOff turns the random faults off: see troubleFor.
+	faultsOff atomic.Bool
 
 	mu   sync.Mutex
 	at   [cluster.Slots]int       // the slot table: the index of the server that has each slot
@@ -53,12 +53,12 @@ const moveTimeout = 3 * time.Minute
 const troubleFor = 10 * time.Second
 
 // loseOneIn makes the volume lose, at random, one in n messages between its servers, and one in n
-// replies. Nothing is lost while v.spared is set. mu guards r.
+// replies. Nothing is lost while v.faultsOff is set. mu guards r.
 func (v *slotVolume) loseOneIn(n int, r *rand.Rand, mu *sync.Mutex) {
 	v.lose = func(cluster.SlotMessage) (request, reply bool) {
 		mu.Lock()
 		defer mu.Unlock()
-		if v.spared.Load() {
+		if v.faultsOff.Load() {
 			return false, false
 		}
 		return r.IntN(n) == 0, r.IntN(n) == 0
@@ -189,9 +189,9 @@ func (v *slotVolume) call(bucket cluster.BucketID, key string, fn func(*Server) 
 func (v *slotVolume) move(t *testing.T, from int, slots cluster.SlotSet) {
 	t.Helper()
 	to := 1 - from
-	defer v.spared.Store(false)
+	defer v.faultsOff.Store(false)
 	for begun := time.Now(); ; time.Sleep(time.Millisecond) {
-		v.spared.Store(time.Since(begun) > troubleFor)
+		v.faultsOff.Store(time.Since(begun) > troubleFor)
 		here := v.sites[to].opts.Moves.Assigned()
 		missing := slots
 		missing.RemoveAll(&here)
@@ -457,7 +457,7 @@ func TestMoveSlotsLosesMessages(t *testing.T) {
 			}
 		}
 	}
-	v.spared.Store(true)
+	v.faultsOff.Store(true)
 	c.check(t)
 }
 

@@ -39,7 +39,7 @@ func checkTotal(t testing.TB, s *Server) {
 func TestTotalUnderWrites(t *testing.T) {
 	t.Parallel()
 	for range 10 {
-		st, s := delayed(t)
+		st, s := openDelayed(t)
 		var writers sync.WaitGroup
 		for w := range 8 {
 			writers.Go(func() {
@@ -65,7 +65,7 @@ func TestTotalUnderWrites(t *testing.T) {
 // collector then deletes.
 func TestGarbageList(t *testing.T) {
 	t.Parallel()
-	st, s := delayed(t)
+	st, s := openDelayed(t)
 	// Block the collector, which would otherwise start on the deleted bucket too early.
 	s.gc.pass <- struct{}{}
 	var all []cluster.Link

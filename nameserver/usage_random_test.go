@@ -83,7 +83,7 @@ func TestRandomCounts(t *testing.T) {
 			checkTotal(t, s)
 		}
 	}
-	v.spared.Store(true)
+	v.faultsOff.Store(true)
 	close(stop)
 	wg.Wait()
 	c.check(t)
@@ -133,7 +133,7 @@ func disturbCounts(v *slotVolume, bucket cluster.BucketID, intn func(int) int, s
 		// A server refuses moves while it rebuilds its counters. So stop that once a move has taken
 		// long.
 		rebuilds := action < 2
-		if rebuilds && v.spared.Load() {
+		if rebuilds && v.faultsOff.Load() {
 			continue
 		}
 		switch action {

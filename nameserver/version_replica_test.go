@@ -83,8 +83,9 @@ func (r replicaSite) names() (names []string) {
 	return names
 }
 
-// has fails the test unless the key has exactly the versions with these names, newest first.
-func (r replicaSite) has(want ...string) {
+// wantVersions fails the test unless the key has exactly the versions with these names, newest
+// first.
+func (r replicaSite) wantVersions(want ...string) {
 	r.t.Helper()
 	if got := r.names(); !slices.Equal(got, want) {
 		r.t.Errorf("the key has the versions %q, want %q", got, want)
@@ -154,7 +155,7 @@ func TestRepeatedReplicas(t *testing.T) {
 				}
 				r.write("new", 0)
 			}
-			r.has("new", "new", "old")
+			r.wantVersions("new", "new", "old")
 			must.Succeed(t, r.s.Check(ctxb))
 			must.Succeed(t, r.s.CollectNow(ctxb))
 			for i, l := range links {
@@ -233,7 +234,7 @@ func TestLateReplicas(t *testing.T) {
 	newest := r.write("new", 0)
 	b := r.create(r.replica("b", 2, -time.Minute))
 	marker := r.create(r.replica("", 1, -time.Hour))
-	r.has("new", "b", "")
+	r.wantVersions("new", "b", "")
 	for _, e := range []cluster.Entry{b, marker} {
 		got, err := r.s.Lookup(ctxb, r.byClientID(e))
 		if err != nil || got.Version != e.Version || e.Latest || r.byClientID(e).Version.Generation == 0 {
@@ -245,13 +246,13 @@ func TestLateReplicas(t *testing.T) {
 	// same millisecond must then not displace it.
 	r.removeVersion(newest)
 	r.create(r.replica("a", 1, -time.Minute))
-	r.has("b", "a", "")
+	r.wantVersions("b", "a", "")
 
 	// If a deleted replica is sent again, it comes back, but not in front of a newer version.
 	r.write("newer", 0)
 	r.removeVersion(b)
 	r.create(r.replica("b", 2, -time.Minute))
-	r.has("newer", "b", "a", "")
+	r.wantVersions("newer", "b", "a", "")
 }
 
 // TestReplicasWithSuspendedVersioning sends a replica again after a client's write has replaced it
@@ -262,9 +263,9 @@ func TestReplicasWithSuspendedVersioning(t *testing.T) {
 	r.bucket.Versioning = cluster.VersioningSuspended
 	r.create(r.replica("old", 1, 0))
 	r.write("new", 0)
-	r.has("new")
+	r.wantVersions("new")
 	r.create(r.replica("old", 1, 0))
-	r.has("new", "old")
+	r.wantVersions("new", "old")
 }
 
 // TestReplicasAndWrongClocks checks the order of versions when clocks are wrong. Local writes stay
@@ -278,11 +279,11 @@ func TestReplicasAndWrongClocks(t *testing.T) {
 	r.write("mine", 0)
 	r.removeVersion(first)
 	r.create(r.replica("ahead", 1, 10*time.Minute))
-	r.has("mine", "", "ahead")
+	r.wantVersions("mine", "", "ahead")
 
 	r.write("future", 1000*day)
 	r.create(r.replica("next", 2, 0))
-	r.has("next", "future", "mine", "", "ahead")
+	r.wantVersions("next", "future", "mine", "", "ahead")
 }
 
 // TestReplicasOfOldGateways lets a gateway before 0.6.0 store an old replica without its position,
@@ -297,7 +298,7 @@ func TestReplicasOfOldGateways(t *testing.T) {
 	r.create(old)
 	r.create(r.replica("new", 2, 0))
 	r.create(r.replica("old", 1, -time.Second))
-	r.has("new", "old", "new")
+	r.wantVersions("new", "old", "new")
 }
 
 // TestReplicaBehindExpiry sends a replica whose original was written just before a lifecycle rule
@@ -312,9 +313,9 @@ func TestReplicaBehindExpiry(t *testing.T) {
 	r.clock.Advance(3 * day)
 	r.pass(t)
 	r.create(old)
-	r.has("", "old")
+	r.wantVersions("", "old")
 	r.create(r.replica("new", 2, -time.Minute))
-	r.has("new", "", "old")
+	r.wantVersions("new", "", "old")
 }
 
 // TestLateReplicaDoesNotExpireEarly stores a late replica behind a version that is 100 days old.
@@ -328,10 +329,10 @@ func TestLateReplicaDoesNotExpireEarly(t *testing.T) {
 	r.create(r.replica("late", 1, -50*day))
 	r.clock.Advance(9 * day)
 	r.pass(t)
-	r.has("new", "first", "late")
+	r.wantVersions("new", "first", "late")
 	r.clock.Advance(3 * day)
 	r.pass(t)
-	r.has("new")
+	r.wantVersions("new")
 }
 
 // TestOutdatedUpdates checks that a replicated change of an attribute is ignored if the attribute
