@@ -24,20 +24,20 @@ type file struct {
 
 	sharesExtents bool // holes in this file may free nothing: see extents.go
 
-	mu          sync.Mutex
-	h           fsbackend.File // nil until first used
-	busy        bitset         // blocks that are in use or reserved
-	free        uint32         // number of blocks that are not busy
-	searchFrom  int            // index in busy at which the search for a free block begins
-	retired     bool           // no block can be reserved any more, because the file will be unlinked
-	missing     error          // not nil if the file has disappeared since Open: see lost.go
-	spoiled     error          // not nil if its system block was damaged since Open
-	emptyPasses int            // calls of RetireEmpty in a row that found the file empty
-	draining    bitset         // blocks that BeginDrain keeps from being reserved; nil if none
-	inDoubt     bitset         // free blocks that a failed call may still punch, never reserved; nil if none
+	mu             sync.Mutex
+	h              fsbackend.File // nil until first used
+	busy           bitset         // blocks that are in use or reserved
+	free           uint32         // number of blocks that are not busy
+	searchFrom     int            // index in busy at which the search for a free block begins
+	retired        bool           // no block can be reserved any more, because the file will be unlinked
+	missing        error          // not nil if the file has disappeared since Open: see lost.go
+	laterSystemErr error          // not nil if its system block was damaged since Open
+	emptyPasses    int            // calls of RetireEmpty in a row that found the file empty
+	draining       bitset         // blocks that BeginDrain keeps from being reserved; nil if none
+	inDoubt        bitset         // free blocks that a failed call may still punch, never reserved; nil if none
 
 	// These fields track the space of free blocks: see spare.go.
-	found        fsbackend.Info // length and allocated space of the file at Open
+	infoAtOpen   fsbackend.Info // length and allocated space of the file at Open
 	reached      uint32         // the end of the file, in blocks: no later block is busy or has space
 	spare        bitset         // free blocks that have space in the file system
 	spareCount   uint32
@@ -71,14 +71,14 @@ func newFile(id FileID, name string, geo Geometry) *file {
 func (f *file) damage() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return cmp.Or(f.unreadable, f.systemErr, f.missing, f.spoiled)
+	return cmp.Or(f.unreadable, f.systemErr, f.missing, f.laterSystemErr)
 }
 
 // reserveBelow marks the lowest free block as busy. ok is false when there is none below limit.
 func (f *file) reserveBelow(limit uint32) (block uint32, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.free == 0 || f.retired || f.missing != nil || f.spoiled != nil {
+	if f.free == 0 || f.retired || f.missing != nil || f.laterSystemErr != nil {
 		return 0, false
 	}
 	for ; f.searchFrom < len(f.busy); f.searchFrom++ {

@@ -42,8 +42,8 @@ func (p *Pools) noteMissing(f *file) bool {
 	return true
 }
 
-// noteDamage stores damage in field, which is f.missing or f.spoiled. It logs the damage unless the
-// field was set already.
+// noteDamage stores damage in field, which is f.missing or f.laterSystemErr. It logs the damage
+// unless the field was set already.
 func (p *Pools) noteDamage(f *file, field *error, damage error) {
 	f.mu.Lock()
 	known := *field != nil
@@ -104,7 +104,7 @@ func (p *Pools) CheckSystemBlocks(ctx context.Context) error {
 			continue
 		}
 		if _, err := readSystem(p.opts.FS, f.name); errors.Is(err, fault.Corrupt) {
-			p.noteDamage(f, &f.spoiled, err)
+			p.noteDamage(f, &f.laterSystemErr, err)
 		}
 	}
 	return nil

@@ -46,12 +46,12 @@ func (p *Pools) OldRegions() (ids []RegionID) {
 // emptiest files of the pool that has the most surplus files. With a fixed order, owners that live
 // only briefly would copy the same objects again and again, and would never reach the other pools.
 func sortByGain(files []*file, surplus map[*file]bool) {
-	var crowd [PoolCount]int
+	var surplusIn [PoolCount]int
 	for f := range surplus {
-		crowd[f.id.Pool]++
+		surplusIn[f.id.Pool]++
 	}
 	slices.SortStableFunc(files, func(f, g *file) int {
-		return cmp.Or(cmp.Compare(crowd[f.id.Pool], crowd[g.id.Pool]), cmp.Compare(f.id.Pool, g.id.Pool),
+		return cmp.Or(cmp.Compare(surplusIn[f.id.Pool], surplusIn[g.id.Pool]), cmp.Compare(f.id.Pool, g.id.Pool),
 			cmp.Compare(g.busyBlocks(), f.busyBlocks()))
 	})
 }

@@ -186,7 +186,7 @@ func (p *Pools) openFile(ctx context.Context, id FileID) (*file, error) {
 	case err == nil && sys.File == id && sys.Service == p.opts.Service:
 		f := newFile(id, name, sys.Geometry)
 		f.writable = id.Generation == p.opts.Home
-		f.found = info
+		f.infoAtOpen = info
 		f.sharesExtents = shares
 		return f, nil
 	case err == nil:

@@ -76,10 +76,10 @@ type punchRule struct {
 // punch punches up to limit holes for the spare blocks that rule chooses, in the pools with the
 // largest blocks first. It returns an error only if ctx ends or checkOwner fails.
 func (p *Pools) punch(ctx context.Context, limit int, checkOwner func() error, rule punchRule) (n int, err error) {
-	var lost error
+	var ownerErr error
 	owned := func() error {
-		lost = errors.Join(ctx.Err(), checkOwner())
-		return lost
+		ownerErr = errors.Join(ctx.Err(), checkOwner())
+		return ownerErr
 	}
 	for _, f := range slices.Backward(p.shrinkableFiles()) {
 		if n >= limit || p.holes.missing.Load() {
@@ -91,12 +91,12 @@ func (p *Pools) punch(ctx context.Context, limit int, checkOwner func() error, r
 			p.holes.observe(p.opts.FS, f.name)
 		}
 		switch {
-		case lost != nil:
-			return n, lost
+		case ownerErr != nil:
+			return n, ownerErr
 		case errors.Is(err, fault.NotSupported):
 			p.holes.missing.Store(true)
 		case err != nil:
-			p.refused(f, err)
+			p.backOff(f, err)
 		}
 	}
 	return n, nil
@@ -115,8 +115,8 @@ func (p *Pools) shrinkableFiles() (files []*file) {
 	return files
 }
 
-// refused logs that a hole or a truncation has failed, and leaves the file alone for refusedAges.
-func (p *Pools) refused(f *file, err error) {
+// backOff logs that a hole or a truncation has failed, and leaves the file alone for refusedAges.
+func (p *Pools) backOff(f *file, err error) {
 	p.log.Warn("could not free the space of free blocks", logkey.File, f.name, logkey.Error, err.Error())
 	f.mu.Lock()
 	defer f.mu.Unlock()

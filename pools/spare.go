@@ -76,7 +76,7 @@ func (f *file) findSpare() {
 	per := f.geo.BlocksPerRegion
 	need := int64(SystemBytes)
 	for r := range f.geo.Regions {
-		if bytes := f.found.Size - f.geo.BlockOffset(f.id.Pool, r*per); bytes > 0 {
+		if bytes := f.infoAtOpen.Size - f.geo.BlockOffset(f.id.Pool, r*per); bytes > 0 {
 			f.reached = r*per + uint32(min((bytes-1)/f.id.Pool.BlockBytes()+1, int64(per)))
 		}
 		if busy := f.busyIn(r); busy > 0 {
@@ -85,7 +85,7 @@ func (f *file) findSpare() {
 	}
 	f.reached = max(f.reached, f.busyEnd())
 	// The margin is for the file system's own index of the file, which counts as allocated space.
-	if f.found.Alloc <= need+need/128 {
+	if f.infoAtOpen.Alloc <= need+need/128 {
 		return
 	}
 	for b := f.busy.next(0, f.reached, false); b < f.reached; b = f.busy.next(b+1, f.reached, false) {

@@ -26,7 +26,7 @@ func (p *Pools) Truncate(ctx context.Context, limit int, checkOwner func() error
 			return n, p.Err()
 		}
 		if err != nil {
-			p.refused(f, err)
+			p.backOff(f, err)
 			continue
 		}
 		n++
