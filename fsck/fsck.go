@@ -141,8 +141,8 @@ func newRun(o Options, report func(Problem)) (*run, error) {
 	if err := discovery.CheckRestored(o.FS, o.Volume.ID); err != nil {
 		return nil, err
 	}
-	return &run{o: o, report: report, objects: map[cluster.ServiceID]*object{}, names: map[cluster.ServiceID]*name{},
-		damaged: map[cluster.ServiceID]bool{}}, nil
+	return &run{o: o, report: report, objects: map[cluster.ServiceID]*objectServer{},
+		names: map[cluster.ServiceID]*nameServer{}, damaged: map[cluster.ServiceID]bool{}}, nil
 }
 
 // These budgets of memory are for all services together. Each service gets an equal share, but at
@@ -175,15 +175,15 @@ func (r *run) reading(bytes int64) {
 
 // run is the state of one check of a stopped volume.
 type run struct {
-	o       Options
-	mu      sync.Mutex // serializes calls of problem, which come from several goroutines
-	report  func(Problem)
-	newer   error // the first error about data of a newer ostor
-	sum     Summary
-	objects map[cluster.ServiceID]*object // the object servers that are open
-	names   map[cluster.ServiceID]*name   // the name servers that are open
-	missing bool                          // a service could not be opened
-	damaged map[cluster.ServiceID]bool    // object servers on which a check found something wrong
+	o        Options
+	mu       sync.Mutex // serializes calls of problem, which come from several goroutines
+	report   func(Problem)
+	newer    error // the first error about data of a newer ostor
+	sum      Summary
+	objects  map[cluster.ServiceID]*objectServer // the object servers that are open
+	names    map[cluster.ServiceID]*nameServer   // the name servers that are open
+	unopened bool                                // a service could not be opened
+	damaged  map[cluster.ServiceID]bool          // object servers on which a check found something wrong
 
 	// wanted has the objects that a rebuild must recover, with their sizes, by object server. It is
 	// nil until collectNames has succeeded. The size 0 says that it is no loss if the object is
@@ -204,14 +204,14 @@ type run struct {
 	unnamed  cluster.OrphanCount // the orphans of all object servers together
 }
 
-// object is an open object server.
-type object struct {
+// objectServer is an open object server.
+type objectServer struct {
 	*objserver.Server
 	owner Owner
 }
 
-// name is an open name server.
-type name struct {
+// nameServer is an open name server.
+type nameServer struct {
 	*nameserver.Server
 	owner Owner
 	slotShare
@@ -240,7 +240,7 @@ func (r *run) problem(id cluster.ServiceID, repaired bool, err error) {
 func (r *run) own(ctx context.Context, id cluster.ServiceID) (discovery.Past, Owner, error) {
 	past, err := discovery.CheckService(r.o.FS, id)
 	if errors.Is(err, fault.Precondition) {
-		r.missing = true
+		r.unopened = true
 		r.problem(id, false, fmt.Errorf("cannot be opened: %w", err))
 		return past, nil, nil
 	}
@@ -271,11 +271,11 @@ func (r *run) openNames(ctx context.Context) error {
 			if err := abandon(ctx, owner, err); err != nil || ctx.Err() != nil {
 				return errors.Join(ctx.Err(), err)
 			}
-			r.missing = true
+			r.unopened = true
 			r.problem(id, false, fmt.Errorf("cannot be opened: %w", err))
 			continue
 		}
-		r.names[id] = &name{Server: srv, owner: owner}
+		r.names[id] = &nameServer{Server: srv, owner: owner}
 	}
 	r.refreshSlots()
 	r.shareSlots()
@@ -335,7 +335,7 @@ func (r *run) openObject(ctx context.Context, id cluster.ServiceID) error {
 	if srv == nil { // tryObject has reported the problem
 		return nil
 	}
-	r.objects[id] = &object{srv, owner}
+	r.objects[id] = &objectServer{srv, owner}
 	return nil
 }
 
@@ -357,7 +357,7 @@ func (r *run) tryObject(ctx context.Context, id cluster.ServiceID) (*objserver.S
 			return nil, nil, cerr
 		}
 		if !mayRebuild || !objserver.NoTree(err) {
-			r.missing = true
+			r.unopened = true
 			r.problem(id, false, fmt.Errorf("cannot be opened: %w", err))
 			return nil, nil, ctx.Err()
 		}
@@ -409,7 +409,7 @@ func (r *run) allNames() (all []cluster.NameServer, err error) {
 }
 
 // openedObjects yields the object servers that are open, in the order of the volume.
-func (r *run) openedObjects(yield func(cluster.ServiceID, *object) bool) {
+func (r *run) openedObjects(yield func(cluster.ServiceID, *objectServer) bool) {
 	for _, id := range r.o.Volume.Objects() {
 		if s := r.objects[id]; s != nil && !yield(id, s) {
 			return
@@ -438,7 +438,7 @@ func (r *run) checkServers(ctx context.Context) error {
 	for _, id := range r.o.Volume.Names {
 		if n := r.names[id]; n != nil {
 			r.begin("check name server %s", id)
-			if err := r.checkName(ctx, id, n); err != nil {
+			if err := r.checkNameServer(ctx, id, n); err != nil {
 				return err
 			}
 		}
@@ -448,7 +448,7 @@ func (r *run) checkServers(ctx context.Context) error {
 
 // checkObjectServer verifies an object server, and reports its problems. With Options.Repair it
 // repairs damaged objects and wrong region records.
-func (r *run) checkObjectServer(ctx context.Context, id cluster.ServiceID, s *object) error {
+func (r *run) checkObjectServer(ctx context.Context, id cluster.ServiceID, s *objectServer) error {
 	r.begin("check object server %s", id)
 	found := r.repairObjects(ctx, id, s)
 	if err := ctx.Err(); err != nil {
@@ -489,10 +489,10 @@ func (r *run) checkObjectServer(ctx context.Context, id cluster.ServiceID, s *ob
 	return nil
 }
 
-// checkName verifies a name server. First it finishes the server's interrupted work: a move of
-// slots, and the building of its usage counters and link index, which searches for orphans need.
+// checkNameServer verifies a name server. First it finishes the server's interrupted work: a move
+// of slots, and the building of its usage counters and link index, which searches for orphans need.
 // With Options.Repair it rebuilds a wrong index and wrong counters.
-func (r *run) checkName(ctx context.Context, id cluster.ServiceID, n *name) error {
+func (r *run) checkNameServer(ctx context.Context, id cluster.ServiceID, n *nameServer) error {
 	err := n.ResolveMove(ctx, id, func(to cluster.ServiceID) cluster.SlotReceiver {
 		if other := r.names[to]; other != nil {
 			return other
@@ -522,7 +522,7 @@ func (r *run) checkName(ctx context.Context, id cluster.ServiceID, n *name) erro
 	return nil
 }
 
-func (r *run) checkObject(ctx context.Context, s *object) error {
+func (r *run) checkObject(ctx context.Context, s *objectServer) error {
 	if r.o.Payloads {
 		return s.Scrub(ctx)
 	}
@@ -612,14 +612,14 @@ func (r *run) orphansOf(ctx context.Context, id cluster.ServiceID, n int64) erro
 func (r *run) closeObject(ctx context.Context, id cluster.ServiceID) error {
 	s := r.objects[id]
 	delete(r.objects, id)
-	return end(ctx, id, s.Server, s.owner)
+	return stopService(ctx, id, s.Server, s.owner)
 }
 
 // close stops every service cleanly.
 func (r *run) close(ctx context.Context) (err error) {
 	ctx = context.WithoutCancel(ctx)
 	for id, n := range r.names {
-		err = errors.Join(err, end(ctx, id, n.Server, n.owner))
+		err = errors.Join(err, stopService(ctx, id, n.Server, n.owner))
 	}
 	for id := range r.objects {
 		err = errors.Join(err, r.closeObject(ctx, id))
@@ -627,9 +627,10 @@ func (r *run) close(ctx context.Context) (err error) {
 	return err
 }
 
-// end closes the server s, and gives up its ownership. It records a clean stop only if the server
-// has closed without an error.
-func end(ctx context.Context, id cluster.ServiceID, s interface{ Close(context.Context) error }, owner Owner) error {
+// stopService closes the server s, and gives up its ownership. It records a clean stop only if the
+// server has closed without an error.
+func stopService(ctx context.Context, id cluster.ServiceID, s interface{ Close(context.Context) error },
+	owner Owner) error {
 	err := s.Close(ctx)
 	if err != nil {
 		owner.Fail(err)

@@ -106,7 +106,7 @@ func newSiteOf(t *testing.T, n int, killed bool) *site {
 	must.Succeed(t, err)
 	r := &run{o: st.options(Options{}),
 		report:  func(p Problem) { t.Error(p.Err) },
-		objects: map[cluster.ServiceID]*object{}, names: map[cluster.ServiceID]*name{}}
+		objects: map[cluster.ServiceID]*objectServer{}, names: map[cluster.ServiceID]*nameServer{}}
 	ctx := context.Background()
 	must.Succeed(t, r.openNames(ctx))
 	must.Succeed(t, r.openObjects(ctx))
@@ -171,8 +171,8 @@ func (st *site) change(id cluster.ServiceID, fn func(tx *store.Tx) error) {
 	must.Succeed(st.T, o.Release(context.Background()))
 }
 
-// old is an OrphanAge with which every object is old enough to be an orphan.
-const old = -time.Minute
+// anyAge is an OrphanAge with which every object is old enough to be an orphan.
+const anyAge = -time.Minute
 
 func TestClean(t *testing.T) {
 	t.Parallel()
@@ -188,18 +188,18 @@ func TestClean(t *testing.T) {
 func TestOrphan(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
-	if s, got := st.check(Options{OrphanAge: old}); len(got) != 1 || s.Repaired != 0 || s.Orphans.Kept != 1 {
+	if s, got := st.check(Options{OrphanAge: anyAge}); len(got) != 1 || s.Repaired != 0 || s.Orphans.Kept != 1 {
 		t.Errorf("%+v, %q", s, got)
 	}
-	if s, got := st.check(Options{OrphanAge: old, Repair: true}); len(got) != 1 || s.Repaired != 1 ||
+	if s, got := st.check(Options{OrphanAge: anyAge, Repair: true}); len(got) != 1 || s.Repaired != 1 ||
 		s.Orphans.Trashed != 1 || s.Orphans.Freed != 0 {
 		t.Errorf("%+v, %q", s, got)
 	}
-	if s, got := st.check(Options{OrphanAge: old, Payloads: true}); len(got) != 0 || s.Objects != 20 || s.Trash != 1 ||
-		s.Links != 20 {
+	if s, got := st.check(Options{OrphanAge: anyAge, Payloads: true}); len(got) != 0 || s.Objects != 20 ||
+		s.Trash != 1 || s.Links != 20 {
 		t.Errorf("after the repair: %+v, %q", s, got)
 	}
-	if s, got := st.check(Options{OrphanAge: old, Rebuild: true, Only: st.volume.Objects()}); len(got) != 0 ||
+	if s, got := st.check(Options{OrphanAge: anyAge, Rebuild: true, Only: st.volume.Objects()}); len(got) != 0 ||
 		s.Objects != 20 || s.Trash != 1 {
 		t.Errorf("after a rebuild: %+v, %q", s, got)
 	}
@@ -273,7 +273,7 @@ func TestNameServerLost(t *testing.T) {
 	st := newSite(t)
 	st.locked = st.volume.Names[1]
 	_, err := Run(t.Context(), Options{FS: st.fs, Volume: st.volume, Own: st.own, Objects: objectOptions, Repair: true,
-		OrphanAge: old, BelieveOrphans: true}, func(Problem) {})
+		OrphanAge: anyAge, BelieveOrphans: true}, func(Problem) {})
 	if !errors.Is(err, fault.Exists) {
 		t.Fatalf("got %v", err)
 	}
@@ -286,7 +286,7 @@ func TestNameServerLost(t *testing.T) {
 			must.Succeed(t, errors.Join(err, h.Close()))
 		}
 	}
-	s, got := st.check(Options{Repair: true, OrphanAge: old, BelieveOrphans: true})
+	s, got := st.check(Options{Repair: true, OrphanAge: anyAge, BelieveOrphans: true})
 	all := strings.Join(got, "\n")
 	if s.Orphans.Freed != 0 || !strings.Contains(all, "cannot be opened") {
 		t.Errorf("%+v\n%s", s, all)
@@ -306,7 +306,7 @@ func TestRebuild(t *testing.T) {
 	os := st.volume.Objects()[0]
 	gone := st.links[6]
 	// Delete k6, which is on the first name server.
-	must.Succeed(t, st.with(st.volume.Names[0], func(ns *nameserver.Server) error {
+	must.Succeed(t, st.withNameServer(st.volume.Names[0], func(ns *nameserver.Server) error {
 		_, err := ns.DeleteEntry(t.Context(), cluster.DeleteEntryRequest{LookupRequest: cluster.LookupRequest{Bucket: 1,
 			Key: "k6"}})
 		return err
@@ -314,7 +314,7 @@ func TestRebuild(t *testing.T) {
 	if s, got := st.check(Options{}); s.Links != 19 {
 		t.Fatalf("%+v, %q", s, got)
 	}
-	st.spoil(os, func(name string) bool {
+	st.removeFiles(os, func(name string) bool {
 		return strings.HasPrefix(name, "tree-") || strings.HasPrefix(name, "log-") || name == "roots"
 	})
 	if _, got := st.check(Options{Repair: true}); len(got) != 1 || !strings.Contains(got[0], "cannot be opened") {
@@ -330,7 +330,7 @@ func TestRebuild(t *testing.T) {
 		t.Fatalf("after the rebuild: %+v, %q", s, got)
 	}
 	// Rebuild it again, although it can be opened, and with a damaged header.
-	st.header(os, st.links[4].Object)
+	st.damageHeader(os, st.links[4].Object)
 	o.Only = []cluster.ServiceID{os}
 	s, got := st.check(o)
 	if len(got) != 1 || !strings.Contains(got[0], `key "k4"`) || !strings.Contains(got[0], "no header describes it") ||
@@ -385,8 +385,8 @@ func TestRebuildNeedsNames(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
 	os := st.volume.Objects()[0]
-	st.spoil(os, func(name string) bool { return name == "manifest" })
-	st.spoil(st.volume.Names[1], func(name string) bool { return name == "manifest" })
+	st.removeFiles(os, func(name string) bool { return name == "manifest" })
+	st.removeFiles(st.volume.Names[1], func(name string) bool { return name == "manifest" })
 	o := Options{Rebuild: true, FS: st.fs, Volume: st.volume, Own: st.own, Objects: objectOptions}
 	if _, err := Run(t.Context(), o, func(Problem) {}); !errors.Is(err, fault.Unavailable) ||
 		!strings.Contains(err.Error(), st.volume.Names[1].String()) {
@@ -394,8 +394,8 @@ func TestRebuildNeedsNames(t *testing.T) {
 	}
 }
 
-// with starts a name server, calls fn with it, and stops it again.
-func (st *site) with(id cluster.ServiceID, fn func(*nameserver.Server) error) error {
+// withNameServer starts a name server, calls fn with it, and stops it again.
+func (st *site) withNameServer(id cluster.ServiceID, fn func(*nameserver.Server) error) error {
 	c := st.cluster(nil)
 	must.Succeed(st.T, c.StartName(st.Context(), slices.Index(st.volume.Names, id)))
 	err := fn(c.Name(id))
@@ -403,8 +403,8 @@ func (st *site) with(id cluster.ServiceID, fn func(*nameserver.Server) error) er
 	return err
 }
 
-// spoil removes the files of a service for whose base names which returns true.
-func (st *site) spoil(id cluster.ServiceID, which func(name string) bool) {
+// removeFiles removes the files of a service for whose base names which returns true.
+func (st *site) removeFiles(id cluster.ServiceID, which func(name string) bool) {
 	st.Helper()
 	for dir, f := range st.files(id) {
 		if which(f) {
@@ -435,8 +435,8 @@ func (st *site) files(id cluster.ServiceID) iter.Seq2[string, string] {
 	}
 }
 
-// header damages the header of the first block of an object.
-func (st *site) header(id cluster.ServiceID, object cluster.ObjectID) {
+// damageHeader damages the header of the first block of an object.
+func (st *site) damageHeader(id cluster.ServiceID, object cluster.ObjectID) {
 	st.Helper()
 	for dir, f := range st.files(id) {
 		if !strings.HasPrefix(f, "pool-") {

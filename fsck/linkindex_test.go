@@ -29,7 +29,7 @@ func TestLinkIndex(t *testing.T) {
 	if s, got := st.check(Options{}); len(got) == 0 || !strings.Contains(got[0], want) || s.Repaired != 0 {
 		t.Errorf("%+v, %q", s, got)
 	}
-	s, got := st.check(Options{Repair: true, OrphanAge: old})
+	s, got := st.check(Options{Repair: true, OrphanAge: anyAge})
 	if len(got) != 2 || !strings.HasPrefix(got[0], "true") || !strings.Contains(got[0], want) ||
 		s.Orphans.Trashed != 1 {
 		t.Errorf("%+v, %q", s, got)
@@ -60,7 +60,7 @@ func TestLinkIndexThatCannotBeBuilt(t *testing.T) {
 		st.owners[id] = &fake.Owner{Gen: st.owners[id].Gen}
 		disk := faultfs.New(st.fs, 1, faultfs.Rule{Ops: faultfs.OpAllocate, Name: "reserve", Err: syscall.ENOSPC})
 		r := &run{o: Options{FS: disk, Volume: st.volume, Own: st.own}, report: func(p Problem) { t.Error(p.Err) },
-			names: map[cluster.ServiceID]*name{}}
+			names: map[cluster.ServiceID]*nameServer{}}
 		must.Succeed(t, r.openNames(t.Context()))
 		if err := r.names[id].checkLinks(t.Context()); !errors.Is(err, fault.NoSpace) {
 			t.Errorf("wrong counters: %t: %v, want a full disk", wrongCounters, err)

@@ -19,7 +19,7 @@ import (
 // batch begins with the oldest objects. Objects on servers that cannot be opened or read do not
 // count as missing. Like checkNames, eachLost examines only the names whose sums differ (names.go).
 func (r *run) eachLost(ctx context.Context, fn func([]nameOf) error) error {
-	n := r.newNames()
+	n := r.newNameCheck()
 	err := n.each(ctx, func(name nameOf) error {
 		n.sums.Add(linkKey(name.link), 0)
 		return nil
@@ -52,7 +52,7 @@ func (r *run) eachLost(ctx context.Context, fn func([]nameOf) error) error {
 }
 
 // lostInCells returns the names whose objects are missing, among those that hash to n.cells.
-func (n *names) lostInCells(ctx context.Context) (lost []nameOf, err error) {
+func (n *nameCheck) lostInCells(ctx context.Context) (lost []nameOf, err error) {
 	var mu sync.Mutex
 	servers := n.o.Volume.Objects()
 	err = n.each(ctx, func(name nameOf) error {
@@ -145,7 +145,7 @@ func (r *run) noteDamaged(l cluster.Link) {
 func (r *run) replaceLosses(missing []loss.Record) error {
 	checked := func(m loss.Record) bool {
 		switch {
-		case r.missing:
+		case r.unopened:
 			return false // a service could not be opened, so any old record may still be true
 		case m.Kind == loss.Copied:
 			return false // this record is removed together with the services' own notes about the copy

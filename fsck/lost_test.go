@@ -17,13 +17,13 @@ import (
 	"ostor/objserver"
 )
 
-// empty removes all files of a service except those in keep, as a missing mount or an incomplete
+// emptyDir removes all files of a service except those in keep, as a missing mount or an incomplete
 // restore does.
-func (st *site) empty(id cluster.ServiceID, keep ...string) {
+func (st *site) emptyDir(id cluster.ServiceID, keep ...string) {
 	st.Helper()
 	dir := discovery.ServiceDir(id)
 	gen := dir + "/" + fsbackend.GenDir
-	st.spoil(id, func(string) bool { return true })
+	st.removeFiles(id, func(string) bool { return true })
 	for _, d := range []string{gen, dir} {
 		names, err := st.fs.List(d)
 		must.Succeed(st.T, err)
@@ -35,9 +35,9 @@ func (st *site) empty(id cluster.ServiceID, keep ...string) {
 	}
 }
 
-// served gives each service a claim, and records in the volume that the service has served, as a
-// start does.
-func (st *site) served() {
+// markServed gives each service a claim, and records in the volume that the service has served, as
+// a start does.
+func (st *site) markServed() {
 	st.Helper()
 	for _, id := range append(st.volume.Objects(), st.volume.Names...) {
 		gen := discovery.ServiceDir(id) + "/" + fsbackend.GenDir
@@ -65,12 +65,12 @@ func TestEmptyNameServer(t *testing.T) {
 	} {
 		st := newSiteOf(t, 506, false)
 		if tc.served {
-			st.served()
+			st.markServed()
 		}
 		id := st.volume.Names[0]
-		st.empty(id, tc.keep...)
+		st.emptyDir(id, tc.keep...)
 		for _, believe := range []bool{false, true} {
-			s, got := st.check(Options{Repair: true, BelieveOrphans: believe, OrphanAge: old})
+			s, got := st.check(Options{Repair: true, BelieveOrphans: believe, OrphanAge: anyAge})
 			if all := strings.Join(got, "\n"); s.Orphans.Freed+s.Orphans.Trashed != 0 || s.Problems == s.Repaired ||
 				!strings.Contains(all, tc.want) {
 				t.Errorf("%s, believed %v: %+v\n%.3000s", tc.name, believe, s, all)
@@ -87,11 +87,11 @@ func TestAcceptedLoss(t *testing.T) {
 	t.Parallel()
 	st := newSiteOf(t, 100, false)
 	id := st.volume.Names[0]
-	st.empty(id, "volume")
+	st.emptyDir(id, "volume")
 	c := st.cluster(func(o *nameserver.Options) { o.NamesLost = true })
 	must.Succeed(t, c.StartName(t.Context(), 0))
 	must.Succeed(t, c.Stop())
-	if s, got := st.check(Options{Repair: true, BelieveOrphans: true, OrphanAge: old}); s.Orphans.Trashed != 0 ||
+	if s, got := st.check(Options{Repair: true, BelieveOrphans: true, OrphanAge: anyAge}); s.Orphans.Trashed != 0 ||
 		s.Orphans.Kept != 51 || !strings.Contains(strings.Join(got, "\n"), "until an administrator confirms") {
 		t.Errorf("not confirmed: %+v, %q", s, got)
 	}
@@ -107,12 +107,12 @@ func TestAcceptedLoss(t *testing.T) {
 	if _, err := Run(t.Context(), rebuild, func(Problem) {}); err != nil || rebuilt != len(st.volume.Objects()) {
 		t.Errorf("rebuild before the names are confirmed: %d, %v", rebuilt, err)
 	}
-	must.Succeed(t, st.with(id, func(ns *nameserver.Server) error { return ns.ConfirmNames(t.Context()) }))
-	if s, got := st.check(Options{Repair: true, OrphanAge: old}); s.Orphans.Trashed != 0 || s.Orphans.Kept != 51 ||
+	must.Succeed(t, st.withNameServer(id, func(ns *nameserver.Server) error { return ns.ConfirmNames(t.Context()) }))
+	if s, got := st.check(Options{Repair: true, OrphanAge: anyAge}); s.Orphans.Trashed != 0 || s.Orphans.Kept != 51 ||
 		!strings.Contains(strings.Join(got, "\n"), "too many to be believed") {
 		t.Errorf("confirmed: %+v, %q", s, got)
 	}
-	if s, got := st.check(Options{Repair: true, OrphanAge: old, BelieveOrphans: true}); s.Orphans.Trashed != 51 ||
+	if s, got := st.check(Options{Repair: true, OrphanAge: anyAge, BelieveOrphans: true}); s.Orphans.Trashed != 51 ||
 		s.Orphans.Freed != 0 || s.Trash != 51 || s.Objects != 50 {
 		t.Errorf("believed: %+v, %q", s, got)
 	}
@@ -123,9 +123,9 @@ func TestAcceptedLoss(t *testing.T) {
 func TestEmptyObjectServer(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
-	st.served()
+	st.markServed()
 	id := st.volume.Objects()[0]
-	st.empty(id, "volume")
+	st.emptyDir(id, "volume")
 	if s, got := st.check(Options{Repair: true, Rebuild: true}); s.Objects != 0 || len(got) != 1 ||
 		!strings.Contains(got[0], "not the directory that service "+id.String()+" served from") {
 		t.Errorf("%+v, %q", s, got)

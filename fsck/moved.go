@@ -78,7 +78,7 @@ func (r *run) repairMoved(ctx context.Context) error {
 // object that has them.
 func (r *run) findMoved(ctx context.Context) error {
 	sound := sync.OnceValue(func() bool { return r.namesAreSound(ctx) })
-	r.searched = !r.missing
+	r.searched = !r.unopened
 	return r.eachLost(ctx, func(lost []nameOf) error {
 		if !sound() { // checkServers reports what is wrong with the name server
 			r.searched = false

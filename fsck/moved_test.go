@@ -23,7 +23,7 @@ import (
 type openSite struct {
 	*site
 	r     *run
-	bytes *object
+	bytes *objectServer
 	lost  cluster.Link
 }
 
@@ -37,7 +37,7 @@ func (st *site) open() *openSite {
 }
 
 // nameOfKey returns the name server that has a key of bucket 1.
-func (o *openSite) nameOfKey(key string) *name {
+func (o *openSite) nameOfKey(key string) *nameServer {
 	slot := o.volume.BucketSlots.SlotOf(1, key)
 	for _, id := range o.volume.Names {
 		if slots := o.volume.KeySlotsOf(id); slots.Has(slot) {

@@ -28,18 +28,19 @@ const (
 	namesAtOnce  = 1 << 20 // the most names that one pass examines, which take 50 MiB
 )
 
-// newNames returns an empty comparison, with about one cell for every eight objects of the volume.
-func (r *run) newNames() *names {
+// newNameCheck returns an empty comparison, with about one cell for every eight objects of the
+// volume.
+func (r *run) newNameCheck() *nameCheck {
 	objects := 0
 	for _, s := range r.objects {
 		objects += int(s.Stats().Objects)
 	}
-	return &names{run: r, sums: setsum.New(min(max(objects/8, minNameCells), maxNameCells))}
+	return &nameCheck{run: r, sums: setsum.New(min(max(objects/8, minNameCells), maxNameCells))}
 }
 
 // checkNames verifies that each name has its own bytes, of the right size.
 func (r *run) checkNames(ctx context.Context) error {
-	n := r.newNames()
+	n := r.newNameCheck()
 	if err := n.compare(ctx); err != nil {
 		return err
 	}
@@ -90,8 +91,8 @@ func (r *run) suspects(ctx context.Context) (func(cluster.Link) bool, error) {
 	return func(l cluster.Link) bool { return found[l.Server][l.Object] }, ctx.Err()
 }
 
-// names compares the names of all name servers with the objects of all object servers.
-type names struct {
+// nameCheck compares the names of all name servers with the objects of all object servers.
+type nameCheck struct {
 	*run
 	sums  *setsum.Sums
 	cells map[int]bool // the cells whose names the running pass examines
@@ -117,7 +118,7 @@ func linkKey(l cluster.Link) []byte {
 }
 
 // each calls fn for each name that refers to an object. The calls run in parallel.
-func (n *names) each(ctx context.Context, fn func(nameOf) error) error {
+func (n *nameCheck) each(ctx context.Context, fn func(nameOf) error) error {
 	for _, id := range n.o.Volume.Names {
 		ns := n.names[id]
 		if ns == nil {
@@ -138,7 +139,7 @@ func (n *names) each(ctx context.Context, fn func(nameOf) error) error {
 
 // compare adds all names to the sums, and subtracts all objects. So the cells in which they match
 // end up as zero.
-func (n *names) compare(ctx context.Context) error {
+func (n *nameCheck) compare(ctx context.Context) error {
 	for _, id := range n.o.Volume.Names {
 		ns := n.names[id]
 		if ns == nil {
@@ -151,7 +152,7 @@ func (n *names) compare(ctx context.Context) error {
 			name := nameOf{id, h, cluster.Link{Server: server, Object: h.Object}, size}
 			if n.objects[server] != nil {
 				n.sums.Add(linkKey(name.link), uint64(size))
-			} else if !n.missing {
+			} else if !n.unopened {
 				n.problem(id, false, fault.New(fault.Corrupt, "%s: its bytes are on %s, which is not in the volume",
 					n.where(ctx, name), server))
 			}
@@ -183,7 +184,7 @@ func (n *names) compare(ctx context.Context) error {
 }
 
 // where describes a name in reports.
-func (n *names) where(ctx context.Context, name nameOf) string {
+func (n *nameCheck) where(ctx context.Context, name nameOf) string {
 	return n.buckets.describe(ctx, name.Referrer, n.bucketListers)
 }
 
@@ -197,7 +198,7 @@ func (r *run) bucketListers(yield func(cluster.BucketLister) bool) {
 
 // examineSome examines the names in the next cells whose sums differ, about limit names at most. It
 // returns false when no such cells are left.
-func (n *names) examineSome(ctx context.Context, limit int) (more bool, err error) {
+func (n *nameCheck) examineSome(ctx context.Context, limit int) (more bool, err error) {
 	n.referenced = map[cluster.Link]struct{}{}
 	n.cells, n.next = n.sums.Suspects(n.next, limit, false)
 	if len(n.cells) == 0 {
@@ -208,7 +209,7 @@ func (n *names) examineSome(ctx context.Context, limit int) (more bool, err erro
 }
 
 // examine reports what is wrong with a name, if the name is in one of n.cells.
-func (n *names) examine(ctx context.Context, name nameOf) error {
+func (n *nameCheck) examine(ctx context.Context, name nameOf) error {
 	l := name.link
 	s := n.objects[l.Server]
 	if s == nil || !n.cells[n.sums.Cell(linkKey(l))] {
@@ -244,7 +245,7 @@ func (n *names) examine(ctx context.Context, name nameOf) error {
 }
 
 // read reads the bytes of a name, and reports the name if they are damaged.
-func (n *names) read(ctx context.Context, name nameOf) error {
+func (n *nameCheck) read(ctx context.Context, name nameOf) error {
 	s := n.objects[name.link.Server]
 	if s == nil {
 		return nil

@@ -28,12 +28,12 @@ func TestNamesMemory(t *testing.T) {
 	reported := map[string]bool{}
 	r := &run{o: st.options(Options{}),
 		report:  func(p Problem) { reported[p.Err.Error()] = true },
-		objects: map[cluster.ServiceID]*object{}, names: map[cluster.ServiceID]*name{}}
+		objects: map[cluster.ServiceID]*objectServer{}, names: map[cluster.ServiceID]*nameServer{}}
 	ctx := context.Background()
 	must.Succeed(t, r.openNames(ctx))
 	must.Succeed(t, r.openObjects(ctx))
 	defer func() { must.Succeed(t, r.close(ctx)) }()
-	n := &names{run: r, sums: setsum.New(count)}
+	n := &nameCheck{run: r, sums: setsum.New(count)}
 	must.Succeed(t, n.compare(ctx))
 	passes := 0
 	for more := true; more; passes++ {
@@ -56,7 +56,7 @@ func TestSharedObject(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
 	// k3 is on the second name server, so add the other name on the first.
-	must.Succeed(t, st.with(st.volume.Names[0], func(ns *nameserver.Server) error {
+	must.Succeed(t, st.withNameServer(st.volume.Names[0], func(ns *nameserver.Server) error {
 		l := st.links[3]
 		guard := cluster.Guard{Bucket: 1, Key: "thief", Content: l, Timeout: time.Hour}
 		if err := ns.Guard(t.Context(), guard); err != nil {
@@ -70,7 +70,7 @@ func TestSharedObject(t *testing.T) {
 	if len(got) != 1 || !strings.Contains(got[0], "also belongs to another name") || s.Links != 21 {
 		t.Errorf("%+v, %q", s, got)
 	}
-	if s, got := st.check(Options{OrphanAge: old, Repair: true}); s.Problems != 2 || s.Orphans.Trashed != 1 {
+	if s, got := st.check(Options{OrphanAge: anyAge, Repair: true}); s.Problems != 2 || s.Orphans.Trashed != 1 {
 		t.Errorf("repair: %+v, %q", s, got)
 	}
 }

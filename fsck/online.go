@@ -67,19 +67,19 @@ const DefaultShare = 10
 
 const (
 	tasksAtOnce = 16
-	// lookEvery is how often the check polls the volume's descriptor and the load of its servers.
-	lookEvery = 200 * time.Millisecond
+	// pollEvery is how often the check polls the volume's descriptor and the load of its servers.
+	pollEvery = 200 * time.Millisecond
 	// busyFor is for how long clients count as busy after their last requests.
 	busyFor = 2 * time.Second
 	// maxRest is the longest rest between two rounds. The cut must not expire meanwhile.
 	maxRest = cluster.CutLife / 3
-	// roundLimit is the timeout of one round. A host that has not answered by then may be dead.
-	roundLimit = 30 * time.Second
+	// roundTimeout is the timeout of one round. A host that has not answered by then may be dead.
+	roundTimeout = 30 * time.Second
 	// serverTimeout is for how long a round is retried while a server restarts or moves.
 	serverTimeout = 2 * time.Minute
-	// firstWait replaces serverTimeout at the start of the check. It is shorter, because a server
-	// may have been stopped on purpose.
-	firstWait = 15 * time.Second
+	// startTimeout replaces serverTimeout at the start of the check. It is shorter, because a
+	// server may have been stopped on purpose.
+	startTimeout = 15 * time.Second
 	// clockSkew is how far the clock of a gateway may be ahead of the servers' clocks.
 	clockSkew = 5 * time.Second
 
@@ -110,7 +110,7 @@ type online struct {
 	volume    discovery.Volume
 	status    map[cluster.ServiceID]cluster.CheckStatus
 	now       time.Time // the latest time that any server has reported
-	looked    time.Time // when status was read
+	polledAt  time.Time // when status was read
 	busyUntil time.Time
 	cut       *cut // nil outside of stepNames
 	buckets   bucketCache
@@ -136,7 +136,7 @@ func RunOnline(ctx context.Context, o OnlineOptions, st *State, report func(Prob
 	r := &online{OnlineOptions: o, state: st, report: report}
 	defer o.Servers.Disconnect()
 	defer r.closeCut(ctx)
-	_, err := r.withRetries(ctx, firstWait, r.look)
+	_, err := r.withRetries(ctx, startTimeout, r.poll)
 	if fault.KindOf(err) == fault.Unavailable {
 		return Summary{}, fmt.Errorf("only a part of the volume answers. Start or stop all its services, or check one "+
 			"of them with --service: %w", err)
@@ -176,7 +176,7 @@ func (r *online) withRetries(ctx context.Context, wait time.Duration,
 	retry := worker.Backoff{First: 20 * time.Millisecond, Max: time.Second}
 	for first := time.Now(); ; {
 		begun := time.Now()
-		limited, cancel := context.WithTimeout(ctx, roundLimit)
+		limited, cancel := context.WithTimeout(ctx, roundTimeout)
 		err := round(limited)
 		cancel()
 		took := time.Since(begun)
@@ -187,21 +187,21 @@ func (r *online) withRetries(ctx context.Context, wait time.Duration,
 			return took, nil
 		}
 		r.progress(err)
-		if !passes(err) || time.Since(first) > wait {
+		if !isTemporary(err) || time.Since(first) > wait {
 			return took, err
 		}
 		r.closeCut(ctx)
 		r.Servers.Disconnect()
-		r.looked = time.Time{}
+		r.polledAt = time.Time{}
 		if err := pause.For(ctx, retry.Next()); err != nil {
 			return 0, err
 		}
 	}
 }
 
-// passes reports whether an error is temporary. That includes fault.NotFound, which here means that
-// a cut has expired.
-func passes(err error) bool {
+// isTemporary reports whether an error is temporary. That includes fault.NotFound, which here means
+// that a cut has expired.
+func isTemporary(err error) bool {
 	return slices.Contains([]fault.Kind{fault.Unavailable, fault.Busy, fault.Stale, fault.NotFound}, fault.KindOf(err))
 }
 
@@ -262,8 +262,8 @@ func (r *online) round(ctx context.Context) error {
 // prepare gets ready for a round. It polls the servers if that is due, begins the next step if the
 // present one has no tasks left, and keeps the cut fresh.
 func (r *online) prepare(ctx context.Context) error {
-	if time.Since(r.looked) >= lookEvery {
-		if err := r.look(ctx); err != nil {
+	if time.Since(r.polledAt) >= pollEvery {
+		if err := r.poll(ctx); err != nil {
 			return err
 		}
 	}
@@ -279,9 +279,9 @@ func (r *online) prepare(ctx context.Context) error {
 	return nil
 }
 
-// look reads the descriptor of the volume, and the status of all its servers. It also notes whether
+// poll reads the descriptor of the volume, and the status of all its servers. It also notes whether
 // clients are busy.
-func (r *online) look(ctx context.Context) (err error) {
+func (r *online) poll(ctx context.Context) (err error) {
 	r.volume, err = discovery.LoadVolume(r.FS, r.Volume)
 	if err != nil {
 		return err
@@ -301,7 +301,7 @@ func (r *online) look(ctx context.Context) (err error) {
 	}
 	before := r.status
 	r.status = map[cluster.ServiceID]cluster.CheckStatus{}
-	r.looked = time.Now()
+	r.polledAt = time.Now()
 	for i, id := range ids {
 		// A single request since the last poll does not count as load.
 		if old, ok := before[id]; ok && all[i].Requests > old.Requests+1 {

@@ -31,7 +31,7 @@ func (st *site) Disconnect()                                       {}
 func (st *site) start() (stop func()) {
 	r := &run{o: st.options(Options{}),
 		report:  func(p Problem) { st.Fatal(p.Err) },
-		objects: map[cluster.ServiceID]*object{}, names: map[cluster.ServiceID]*name{}}
+		objects: map[cluster.ServiceID]*objectServer{}, names: map[cluster.ServiceID]*nameServer{}}
 	must.Succeed(st.T, r.openNames(st.Context()))
 	must.Succeed(st.T, r.openObjects(st.Context()))
 	st.running = r
@@ -161,7 +161,7 @@ func TestOnlineFindsUnlinkedFiles(t *testing.T) {
 		st.checkOnline(OnlineOptions{Payloads: true}) // makes the server open all its files
 		err := st.running.objects[st.orphan.Server].DeleteObjects(t.Context(), []cluster.ObjectID{st.orphan.Object})
 		must.Succeed(t, err)
-		st.spoil(st.volume.Objects()[0], func(name string) bool { return strings.HasPrefix(name, prefix) })
+		st.removeFiles(st.volume.Objects()[0], func(name string) bool { return strings.HasPrefix(name, prefix) })
 		if got := st.checkOnline(OnlineOptions{}); !strings.Contains(got, strings.TrimSuffix(prefix, "-")) {
 			t.Errorf("without %s:\n%s", prefix, got)
 		}
@@ -170,7 +170,7 @@ func TestOnlineFindsUnlinkedFiles(t *testing.T) {
 
 // addName stores a key that refers to l on the first name server, which is stopped.
 func (st *site) addName(key string, l cluster.Link, size int64) {
-	must.Succeed(st.T, st.with(st.volume.Names[0], func(ns *nameserver.Server) error {
+	must.Succeed(st.T, st.withNameServer(st.volume.Names[0], func(ns *nameserver.Server) error {
 		must.Succeed(st.T, ns.Guard(st.Context(), cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}))
 		_, err := ns.CreateEntry(st.Context(), cluster.CreateEntryRequest{Bucket: 1,
 			Entry: cluster.Entry{Key: key, Size: size, ETag: "x", Content: l}})
@@ -228,11 +228,11 @@ func TestOnlineContradictions(t *testing.T) {
 			st := newEvenSite(t)
 			accident(st)
 			stop := st.start()
-			if got := st.checkOnline(OnlineOptions{OrphanAge: old}); !strings.Contains(got, want) {
+			if got := st.checkOnline(OnlineOptions{OrphanAge: anyAge}); !strings.Contains(got, want) {
 				t.Errorf("running:\n%s", got)
 			}
 			stop()
-			if _, got := st.check(Options{OrphanAge: old}); !strings.Contains(strings.Join(got, "\n"), want) {
+			if _, got := st.check(Options{OrphanAge: anyAge}); !strings.Contains(strings.Join(got, "\n"), want) {
 				t.Errorf("stopped: %q", got)
 			}
 		})
@@ -251,7 +251,7 @@ func TestOnlineChangesNothing(t *testing.T) {
 		return all
 	}
 	before := facts()
-	st.checkOnline(OnlineOptions{Payloads: true, OrphanAge: old})
+	st.checkOnline(OnlineOptions{Payloads: true, OrphanAge: anyAge})
 	if after := facts(); !slices.Equal(before, after) {
 		t.Errorf("log records: %v before, %v after", before, after)
 	}
@@ -260,9 +260,9 @@ func TestOnlineChangesNothing(t *testing.T) {
 func TestOnlineLeavesOutTheTrash(t *testing.T) {
 	t.Parallel()
 	st := newEvenSite(t)
-	st.check(Options{OrphanAge: old, Repair: true})
+	st.check(Options{OrphanAge: anyAge, Repair: true})
 	st.start()
-	s, got, err := st.tryOnline(t.Context(), OnlineOptions{OrphanAge: old}, &State{})
+	s, got, err := st.tryOnline(t.Context(), OnlineOptions{OrphanAge: anyAge}, &State{})
 	if want := (Summary{Services: 3, Objects: 20, Links: 10, Trash: 1}); err != nil || s != want {
 		t.Errorf("%+v, %v\n%s", s, err, got)
 	}
@@ -288,8 +288,8 @@ func TestOnlineContinues(t *testing.T) {
 			Entry: cluster.Entry{Key: key, Size: 1, ETag: "x", Content: l}})
 		must.Succeed(t, err)
 	}
-	st.header(st.orphan.Server, st.links[6].Object)
-	o := OnlineOptions{Payloads: true, OrphanAge: old}
+	st.damageHeader(st.orphan.Server, st.links[6].Object)
+	o := OnlineOptions{Payloads: true, OrphanAge: anyAge}
 	want, wantLines, err := st.tryOnline(t.Context(), o, &State{})
 	must.Succeed(t, err)
 	state := &State{}
@@ -351,7 +351,7 @@ func TestOnlineDistrustsAnEndedCut(t *testing.T) {
 			return
 		}
 		for id, n := range st.running.names {
-			must.Succeed(t, end(t.Context(), id, n.Server, n.owner))
+			must.Succeed(t, stopService(t.Context(), id, n.Server, n.owner))
 		}
 		must.Succeed(t, st.running.openNames(t.Context()))
 		_, err := st.running.names[st.volume.Names[0]].DeleteEntry(t.Context(),

@@ -55,12 +55,12 @@ func (r *run) rebuild(ctx context.Context, id cluster.ServiceID) error {
 		KeepOld: r.unsure})
 	r.reading(0)
 	if fault.IsNewer(err) { // nothing was written, so the owner ends cleanly
-		return errors.Join(fmt.Errorf("rebuild of %s: %w", id, err), end(ctx, id, ended{}, owner))
+		return errors.Join(fmt.Errorf("rebuild of %s: %w", id, err), stopService(ctx, id, closedServer{}, owner))
 	}
 	if err != nil {
 		return errors.Join(fmt.Errorf("rebuild of %s: %w", id, err), abandon(ctx, owner, err))
 	}
-	if err := end(ctx, id, ended{}, owner); err != nil {
+	if err := stopService(ctx, id, closedServer{}, owner); err != nil {
 		return fmt.Errorf("rebuild of %s: %w", id, err)
 	}
 	for _, l := range report.Lost {
@@ -102,7 +102,7 @@ func (r *run) keepObjects(ctx context.Context, id cluster.ServiceID, past discov
 			}
 			return old, errors.Join(err, ending)
 		}
-		s = &object{srv, owner}
+		s = &objectServer{srv, owner}
 		r.objects[id] = s
 	}
 	wanted := r.wanted[id]
@@ -163,7 +163,7 @@ func (r *run) rebuildMissing(ctx context.Context) error {
 
 // lacksObjects reports whether a server lacks the object of a name. It ignores objects that a
 // rebuild has already failed to find.
-func (r *run) lacksObjects(ctx context.Context, id cluster.ServiceID, s *object) (bool, error) {
+func (r *run) lacksObjects(ctx context.Context, id cluster.ServiceID, s *objectServer) (bool, error) {
 	wanted := func(o cluster.ObjectID, size int64) bool {
 		return size > 0 && r.lost[cluster.Link{Server: id, Object: o}] == nil
 	}
@@ -199,10 +199,11 @@ func (r *run) lacksObjects(ctx context.Context, id cluster.ServiceID, s *object)
 	return false, nil
 }
 
-// ended stands in for the server in a call of end, when only the ownership is left to give up.
-type ended struct{}
+// closedServer stands in for the server in a call of stopService, when only the ownership is left
+// to give up.
+type closedServer struct{}
 
-func (ended) Close(context.Context) error { return nil }
+func (closedServer) Close(context.Context) error { return nil }
 
 // collectNames fills r.wanted with the objects that names and guards refer to, unless that was done
 // before. It fails unless all name servers are open and undamaged.
@@ -267,7 +268,7 @@ func (r *run) want(l cluster.Link, size int64) {
 }
 
 // checkLinks returns nil if the name server can list all objects that it refers to.
-func (n *name) checkLinks(ctx context.Context) error {
+func (n *nameServer) checkLinks(ctx context.Context) error {
 	building := n.BuildLinks(ctx)
 	// Run the check even if BuildLinks has failed, because it may show the cause.
 	checking := n.Check(ctx)

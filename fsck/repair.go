@@ -52,7 +52,7 @@ func (r *run) repairOptions(id cluster.ServiceID) *objserver.RepairOptions {
 
 // repairObjects checks a server, and repairs its damaged objects. It returns the problems that are
 // left.
-func (r *run) repairObjects(ctx context.Context, id cluster.ServiceID, s *object) error {
+func (r *run) repairObjects(ctx context.Context, id cluster.ServiceID, s *objectServer) error {
 	if r.repairOptions(id) == nil {
 		return r.checkObject(ctx, s)
 	}
@@ -111,7 +111,7 @@ func (r *run) deleteUnwanted(ctx context.Context, id cluster.ServiceID, unnamed 
 // must be open, all name servers confirmed and undamaged, and no restored name may still wait for
 // its moved object.
 func (r *run) namesAreSure(ctx context.Context) bool {
-	if r.missing || r.awaitsSearch() {
+	if r.unopened || r.awaitsSearch() {
 		return false
 	}
 	for _, n := range r.names {

@@ -20,7 +20,7 @@ type slotShare struct {
 }
 
 // EachLink is like nameserver.Server.EachLink, but leaves out the names in stale slots.
-func (n *name) EachLink(ctx context.Context, fn func(cluster.ServiceID, cluster.Referrer, int64) error) error {
+func (n *nameServer) EachLink(ctx context.Context, fn func(cluster.ServiceID, cluster.Referrer, int64) error) error {
 	return n.Server.EachLink(ctx, func(server cluster.ServiceID, h cluster.Referrer, size int64) error {
 		if n.stale.Has(n.placement.SlotOf(h.Bucket, h.Key)) {
 			return nil
@@ -31,7 +31,7 @@ func (n *name) EachLink(ctx context.Context, fn func(cluster.ServiceID, cluster.
 
 // SweepSlots removes the leftovers of moved slots. It does nothing if some of these names may still
 // be needed, or if the server was restored and has not served since.
-func (n *name) SweepSlots(ctx context.Context) error {
+func (n *nameServer) SweepSlots(ctx context.Context) error {
 	if r := n.SlotReport(); r.Restored || r.Rest.Overlaps(&n.needed) {
 		return nil
 	}
