@@ -284,11 +284,10 @@ func TestMoveSlots(t *testing.T) {
 			v.move(t, 0, moved)
 			// The source sweeps the entries of the first move while it moves more slots. These
 			// deletions must not reach the receiver as changes of the running move.
-			for range 3 {
-				here := v.sites[0].opts.Moves.Assigned()
-				more := halfOf(here, 0)
-				for i := range more {
-					more[i] &= 0x1111111111111111
+			for round := range 3 {
+				var more cluster.SlotSet // every eighth slot, of those that have not moved
+				for slot := 2 * round; slot < cluster.Slots; slot += 8 {
+					more.Add(slot)
 				}
 				v.move(t, 0, more)
 			}
