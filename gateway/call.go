@@ -30,27 +30,27 @@ type call struct {
 	// limits, the handler and the logs read both.
 	bucketState
 
-	// Authorisation decides about the request. If the object or the upload has the last word, the
-	// handler lets authorisation finish the decision. The limits and the logs read the decision.
+	// Authorisation decides whether the request is allowed. If that depends on the object or the
+	// upload, the handler finishes the decision. The limits and the logs read the decision.
 	rights rightsState
 
-	// The CORS step decides whether pages of other origins may read the reply. Only that step reads
-	// its result, when the reply asks it for headers.
+	// The CORS step decides whether web pages of other origins may read the reply. Only that step
+	// reads this result, when the headers of the reply are set.
 	cors corsResult
 
 	// The limits count the request against rates and quotas. The metrics and the log ask whether a
 	// limit has refused it.
 	limits limitState
 
-	// The body step verifies the body, and keeps what is needed twice. Policies and the handler
-	// read through it, and the logs read how much has arrived.
+	// The body step verifies the body, and keeps the parts that are read more than once. Policies
+	// and the handler read the body through this field, and the logs read how much has arrived.
 	body bodyState
 
 	// Authorisation and the parser of ACLs describe what a request writes. The handlers that store
 	// versions and ACLs read it.
 	write writeState
 
-	// Any step may add headers for the reply. The reply sets them, also after a failed attempt.
+	// Any step may add headers for the reply here. They are set again after a failed attempt.
 	headers headerState
 
 	// The step that sends an error notes how the request has ended. Admission, the quotas and the

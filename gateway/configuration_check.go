@@ -9,9 +9,9 @@ import (
 	"ostor/internal/cluster/lifecycle"
 )
 
-// CheckConfiguration returns why no store would take a document as the policy, lifecycle,
-// notification or object-lock of a bucket. It accepts other configurations, and asks nothing that
-// depends on the store, such as its users and targets.
+// CheckConfiguration returns an error if every store would refuse doc as the configuration of a
+// bucket. name is "policy", "lifecycle", "notification" or "object-lock". For any other name it
+// returns nil. It checks nothing that depends on the store, such as its users and event targets.
 func CheckConfiguration(bucket, name string, doc []byte) error {
 	switch r := bytes.NewReader(doc); name {
 	case "policy":
@@ -22,13 +22,15 @@ func CheckConfiguration(bucket, name string, doc []byte) error {
 		if err := s3.DecodeXML(r, maxRulesXML, &conf); err != nil {
 			return err
 		}
-		return bucketconf.CheckLifecycle(&conf, noClasses{}, true)
+		const anyClass = true
+		return bucketconf.CheckLifecycle(&conf, noClasses{}, anyClass)
 	case "notification":
 		var conf bucketconf.Notification
 		if err := s3.DecodeXML(r, maxNotificationXML, &conf); err != nil {
 			return err
 		}
-		_, err := conf.Parse(func(string) bool { return true })
+		anyRegion := func(string) bool { return true }
+		_, err := conf.Parse(anyRegion)
 		return err
 	case "object-lock":
 		var conf s3.LockConfiguration
@@ -40,6 +42,7 @@ func CheckConfiguration(bucket, name string, doc []byte) error {
 	return nil
 }
 
+// noClasses stands for a volume that has no storage classes.
 type noClasses struct{}
 
 func (noClasses) HasClass(uint8) bool { return false }

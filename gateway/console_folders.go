@@ -14,16 +14,16 @@ import (
 	"ostor/internal/fault"
 )
 
-// maxSearchedBuckets bounds the buckets of an account whose policies FoldersOf reads.
+// maxSearchedBuckets bounds how many buckets of an account FoldersOf searches.
 const maxSearchedBuckets = 1000
 
 // FoldersOf returns the folders at and below a prefix in which a user of the console may list or
-// upload, sorted by name. Without a bucket, it looks in the buckets that the user's own policies
-// name, and in the buckets of their account whose policy names them.
+// upload, sorted by name. If bucket is "", it searches the buckets that the user's own policies
+// name, and the buckets of the user's account whose bucket policy names the user.
 //
-// It reads no names of objects. Each result is spelled out by a statement about the user, and is
-// decided as a request would be. So a wildcard reveals no name, and neither does a statement about
-// somebody else. If the policies take too long, the rest is left out.
+// It reads no names of objects. Each folder is written out in a policy statement about the user,
+// and is then authorised like a real request. So a wildcard reveals no name, and neither does a
+// statement about somebody else. If the policies take too long, the remaining buckets are left out.
 func (g *Gateway) FoldersOf(incoming *http.Request, who s3.Credential, bucket, prefix string) (
 	all []access.Folder, err error) {
 	err = g.asConsoleUser(incoming, who, func(_ *Gateway, c *call) error {
@@ -49,16 +49,18 @@ func (g *Gateway) FoldersOf(incoming *http.Request, who s3.Credential, bucket, p
 	return all, err
 }
 
-// bucketsToSearch returns buckets, and for each whether the caller's own policies name it.
+// bucketsToSearch returns the names of the buckets that FoldersOf searches. The value is true for a
+// bucket that the caller's own policies name.
 func (c *call) bucketsToSearch() (map[string]bool, error) {
 	named := map[string]bool{}
-	// Not every policy that leaves out ListBuckets hides the buckets, but one that denies it does.
+	// Search the account's buckets unless a statement explicitly denies ListBuckets. A policy that
+	// only fails to allow that action does not hide them here.
 	list := only(policy.ListBuckets)
 	d, why, err := c.ownBucket("", list).askAccount(list)
 	if err != nil {
 		return nil, err
 	}
-	if d != policy.Deny || why.Policy == nil {
+	if !byStatement(d, why) {
 		c.query = query{{"max-buckets", strconv.Itoa(maxSearchedBuckets)}}
 		own, _, err := c.ownBuckets(allBuckets)
 		c.query = nil
@@ -77,13 +79,14 @@ func (c *call) bucketsToSearch() (map[string]bool, error) {
 	return named, nil
 }
 
+// pathRequest returns the request with which policy.Policy.Paths finds the caller's folders.
 func (c *call) pathRequest(in *conditions) policy.Request {
 	user, owner := c.who.caller().PolicyIDs()
 	return policy.Request{User: user, Owner: owner, Resource: in.bucket.Name, Condition: in.values}
 }
 
-// foldersIn is FoldersOf for one bucket. Unless the caller knows its name, the bucket's policy must
-// be about the caller, and not only about their account.
+// foldersIn is FoldersOf for one bucket. known says that the caller knows the bucket's name
+// already. If they do not, the bucket's policy must name the caller, and not only their account.
 func (c *call) foldersIn(bucket, prefix string, known bool) (found []access.Folder, err error) {
 	if s3.CheckExistingBucketName(bucket) != nil {
 		return nil, nil //nolint:nilerr // a policy may have any text as a name
@@ -92,9 +95,12 @@ func (c *call) foldersIn(bucket, prefix string, known bool) (found []access.Fold
 	t.bucket, err = c.g.bucket(c.r.Context(), bucket)
 	if errors.Is(err, fault.NoBucket) {
 		return nil, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
+
+	// Collect the candidates: the paths that the bucket's policy and the caller's policies name.
 	t.settings, err = c.g.settingsOf(t.bucket)
 	if err != nil {
 		return nil, err
@@ -111,6 +117,8 @@ func (c *call) foldersIn(bucket, prefix string, known bool) (found []access.Fold
 	}
 	paths = slices.Concat(paths, c.who.identity.Paths(&own), []string{bucket + "/" + prefix})
 	slices.Sort(paths) // a folder comes before its subfolders
+
+	// Keep the candidates in which the caller may work, unless a parent folder covers them.
 	for _, path := range slices.Compact(paths) {
 		rest, below := strings.CutPrefix(path, bucket+"/"+prefix)
 		if !below || len(prefix+rest) >= s3.MaxKeyBytes {
@@ -120,14 +128,18 @@ func (c *call) foldersIn(bucket, prefix string, known bool) (found []access.Fold
 		if err != nil {
 			return nil, err
 		}
-		if (f.Lists || f.Uploads) && !slices.ContainsFunc(found, func(o access.Folder) bool { return o.Covers(f) }) {
+		if !f.Lists && !f.Uploads {
+			continue
+		}
+		if !slices.ContainsFunc(found, func(parent access.Folder) bool { return parent.Covers(f) }) {
 			found = append(found, f)
 		}
 	}
 	return found, nil
 }
 
-// rightsIn decides about the requests that the console would send in a folder.
+// rightsIn returns whether the caller may list and upload in a folder. It authorises the requests
+// that the console would send there.
 func (c *call) rightsIn(t target, prefix string) (access.Folder, error) {
 	const anyName = "0"
 	var failed error

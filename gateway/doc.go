@@ -7,14 +7,14 @@
 // the state of one request. It has one field for each step, whose type stands in the step's file.
 //
 //  1. request_route.go finds the service, the bucket, the key and the operation.
-//  2. request_admit.go lets the request wait in the fair queue for its address.
+//  2. request_admit.go lets the request wait in the fair queue, under its client's address.
 //  3. request_authenticate.go verifies the signature. Then request_route_host.go refuses a request
 //     that has its bucket in an unknown host name.
 //  4. request_bucket.go finds the bucket record, usually in its cache.
 //  5. request_authorize.go collects the facts from which package access decides. Then op_cors.go
 //     decides whether pages of other origins may read the reply.
-//  6. request_admit.go lets the request wait for its user. request_limits.go applies rate limits,
-//     and later the quotas.
+//  6. request_admit.go lets the request wait again, under its user. request_limits.go applies rate
+//     limits, and later the quotas.
 //  7. request_check.go refuses headers and parameters that the operation would ignore.
 //  8. The handler in op_*.go carries out the operation. It reads the body with request_body.go and
 //     answers with request_reply.go. An error of any step becomes an error document. The reply to
@@ -22,15 +22,15 @@
 //     request_refusal*.go keep why a request was refused, for the client and for ostor trace.
 //  9. request_record*.go count, log and trace the request.
 //
-// A step sets no flag for another step. What depends only on the operation is in its row, and what
-// the request itself says is read where it is needed. Everything else is a parameter, a return
-// value, or a result that one step owns and offers through a method.
+// A step sets no flag for another step. What depends only on the operation is in its row of the
+// table in operations.go, and what the request itself says is read where it is needed. Everything
+// else is a parameter, a return value, or a result that one step owns and offers through a method.
 //
 // Requests of IAM, STS, MinIO's admin API and the management API pass the same steps. Then
 // op_controlplane.go hands them to package controlplane. console_folders.go tells the console where
 // its user may work.
 //
-// In every step, a call may wait for a service that moves or pauses: request_hold.go.
+// In every step, a request may wait for a service that moves or pauses: see request_hold.go.
 //
 // The files object_*.go have what several operations on objects share: metadata, conditions,
 // encryption, and the creation of a version, which may be a replica or an import. createObject in
@@ -57,13 +57,13 @@
 //
 //   - controlplane answers the requests about accounts and the cluster.
 //   - content stores and reads bytes, md5lanes hashes them, and objectkey has their keys.
-//   - listing merges the pages of name servers, and watch their latest changes.
+//   - listing merges the pages of name servers, and watch follows their latest changes.
 //   - throttle counts for quotas and rate limits.
 //   - bucketconf checks and encodes the settings of buckets.
 //   - conn has the connections and their deadlines, and slowreader drops clients that do not read.
 //   - bulky lets each tenant send one very large document at a time.
 //   - held keeps the requests that wait for a service.
-//   - keepalive sends signs of life during a long request.
+//   - keepalive sends white space to the client during a long request.
 //   - readiness is the health check.
 //   - pages has the HTML for browsers.
 //   - claim is the record with which a gateway claims a job, for leader and intent.
@@ -104,8 +104,8 @@
 // Mutexes guard the bucket cache, the counters by bucket and by user, and the allowances for
 // changes of policies. No other lock is taken and no server is called while one of them is held.
 //
-// Three things are held while a request calls servers. It takes them in this order: its permit of
-// the fair queue, the semaphore for audited changes of buckets (policyLog), and the lock of a
-// bucket record (bucketLocks). The wait for each is bounded. A request that waits for a service
-// gives all three back. The packages below describe their own locks.
+// A request may have three things locked while it calls servers. It takes them in this order: its
+// permit of the fair queue, the semaphore for audited changes of buckets (policyLog), and the lock
+// of a bucket record (bucketLocks). The wait for each is bounded. A request that waits for a
+// service gives all three back. The packages below describe their own locks.
 package gateway

@@ -9,11 +9,12 @@ import (
 	"ostor/internal/fault"
 )
 
-// Front is what clients have in front of a gateway: host names and proxies. A value never changes
-// once a gateway has it.
+// Front describes how clients reach a gateway: under which host names, and through which proxies.
+// It must not be modified once a gateway uses it.
 type Front struct {
 	domains []domain // longest first
-	// customers says that other host names belong to websites (docs/reference/websites.md).
+	// customers says that a host name below none of the domains is a customer's own domain for a
+	// website (docs/reference/websites.md).
 	customers bool
 	proxies   proxies.Trusted
 	URL       string // where clients reach S3 through the proxy; "" = not known
@@ -22,11 +23,11 @@ type Front struct {
 // domain is a host name. Buckets are virtual hosts below it.
 type domain struct {
 	name    string // lower case
-	website bool   // for browsers; the others are for the S3 API
+	website bool   // the domain serves websites, and not the S3 API
 }
 
 // NewFront returns a Front. Buckets are virtual hosts below the domains, and websites below the
-// website domains. It returns fault.Invalid when one is not a host name, or is given for both.
+// website domains. It returns fault.Invalid when a domain is not a host name, or is in both lists.
 func NewFront(domains, websites []string, trusted proxies.Trusted) (*Front, error) {
 	f := &Front{customers: len(domains) > 0 && len(websites) > 0, proxies: trusted}
 	for i, d := range slices.Concat(domains, websites) {
@@ -50,7 +51,7 @@ func (f *Front) TakesPathStyle(host string) bool {
 	return bucket == "" && !website
 }
 
-// hostName returns the name in a Host header. Names have no case, and may end with a dot or a port.
+// hostName returns the name in a Host header in lower case, without a final dot or a port.
 func hostName(host string) string {
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		host = h
@@ -61,7 +62,7 @@ func hostName(host string) string {
 func isAddress(host string) bool { return net.ParseIP(strings.Trim(host, "[]")) != nil }
 
 // isOwn reports whether a Host header names this endpoint: a domain, an address or localhost.
-// Without domains, every name is right.
+// If the gateway has no domain for the S3 API, every name counts as its own.
 func (f *Front) isOwn(host string) bool {
 	if !slices.ContainsFunc(f.domains, func(d domain) bool { return !d.website }) {
 		return true

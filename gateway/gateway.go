@@ -43,29 +43,29 @@ import (
 // It extends the deadlines of its connections while data moves. The server must set them again for
 // the next request, as [Serve] does.
 type Gateway struct {
-	// What it is given.
+	// These fields come from the Options.
 	topology cluster.Topology
 	accounts Accounts
 	settings settings
 	clock    func() time.Time
 	log      *slog.Logger
-	conns    conn.Options // for Serve
+	conns    conn.Options // how Serve treats connections
 
 	minioNames bool // Options.MinIONames
 
-	// The steps of a request, in their order.
+	// These fields belong to the steps of a request, in the order of the steps.
 	router    *mux.Router
 	ids       requestIDs
 	admission admission
 	regions
-	lookup   s3.Lookup // of permanent keys
+	lookup   s3.Lookup // finds the credential of a permanent access key
 	buckets  bucketCache
 	deferred *deferred.Cache
 	throttle *throttle.Throttle
 	metrics  *metrics
 	recorder recorder
 
-	// What the operations work with.
+	// The handlers of the operations work with these fields.
 	content     *content.Store
 	downloads   *downloads.Table
 	keys        *objectkey.Keyring
@@ -169,13 +169,13 @@ func New(o Options) (*Gateway, error) {
 // for the mount.
 func (g *Gateway) Held() map[cluster.ServiceID]int { return g.admission.held.Waiting() }
 
-// serveS3 answers one S3 request. hosted is the bucket in its Host header, "" in path style.
+// serveS3 answers one S3 request. hosted is the bucket in its Host header, or "" in path style.
 func (g *Gateway) serveS3(w http.ResponseWriter, r *http.Request, hosted string) {
 	g.answer(w, r, hosted, (*Gateway).serve)
 }
 
-// answer lets serve answer a request. It always gives the request an id, counts it and logs it. It
-// cuts the connection when the reply cannot be completed.
+// answer sets up the call for a request, and runs serve with it. It always gives the request an id,
+// counts it and logs it. It cuts the connection when the reply cannot be completed.
 func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, serve handler) {
 	start := time.Now()
 	number, id := g.ids.next()
@@ -188,21 +188,23 @@ func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, 
 	c.req.Body = &c.body.Body
 	c.hosted = hosted
 	if r.ContentLength == 0 && r.Header.Get("Expect") == "100-continue" {
-		// net/http sends 100 Continue when the body is read, but here is no body to read. Without
-		// it aws-cli (botocore) takes the final status for the 100 Continue of its next request on
-		// the connection, and then waits for that reply until the connection closes. A sync with an
-		// empty file hung for a minute.
+		// net/http sends 100 Continue when the body is read, but there is no body to read. Without
+		// that line, aws-cli (botocore) takes the final status for the 100 Continue of its next
+		// request on the connection, and then waits for that reply until the connection closes.
+		// This makes the sync of an empty file hang for a minute.
 		w.WriteHeader(http.StatusContinue)
 	}
 	if len(r.TransferEncoding) > 0 || g.draining.Load() {
-		// A chunked request may have had a Content-Length too, which net/http removes. A proxy in
-		// front that used it would see another end of this body than we do. RFC 9112, 6.1: "the
-		// server MUST close the connection".
+		// Close the connection while the server drains, and after a chunked request. A chunked
+		// request may also have had a Content-Length, which net/http removes. A proxy in front that
+		// went by that header would see the body end elsewhere. RFC 9112, 6.1: "the server MUST
+		// close the connection".
 		c.headers.always = append(c.headers.always, replyHeader{"Connection", "close"})
 	}
 	c.standardHeaders()
 	if r.ContentLength != 0 {
-		// Also when no handler reads the body: net/http drains the rest before the next request.
+		// Set a deadline even if no handler reads the body, because net/http drains the rest before
+		// the next request.
 		c.body.Progress.Begin(w)
 	}
 
@@ -212,7 +214,7 @@ func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, 
 		c.endTransfers()
 		c.body.freeBuffer()
 		g.finish(c, start)
-		c.leave() // the last step, because Shutdown waits for it
+		c.leave() // this comes last, because Shutdown waits until every request has left
 		if end == replyBroken {
 			panic(http.ErrAbortHandler) // net/http closes the connection and logs nothing
 		}
@@ -224,15 +226,17 @@ func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, 
 	}()
 	err := serve(g, c)
 	if c.admission.held.KeptWaiting() {
-		c.body.Excuse() // net/http reads the rest of a small body before it replies
+		// The gateway has kept the client waiting, so give the client its time anew. net/http still
+		// reads the rest of a small body before it replies.
+		c.body.Excuse()
 	}
 	if err != nil {
 		end = c.fail(err)
 	}
 }
 
-// serve has the steps of a request in their order: find the operation, wait for a turn, find out
-// who sent it, find the bucket and authorise, wait for the turn of this user, and handle it.
+// serve runs the steps of an S3 request. It finds the operation, reads the form if the request is
+// one, and leaves all further steps to serveSigned.
 func (g *Gateway) serve(c *call) error {
 	if err := c.findOperation(); err != nil {
 		return err
@@ -250,7 +254,8 @@ func (g *Gateway) serve(c *call) error {
 	return g.serveSigned(c)
 }
 
-// serveSigned has the steps after the operation is known.
+// serveSigned runs the steps of a request whose operation is known: wait in the fair queue,
+// authenticate, find the bucket and authorise, wait in the queue as the user, and call the handler.
 func (g *Gateway) serveSigned(c *call) error {
 	if err := c.enter(); err != nil {
 		return err
@@ -270,8 +275,9 @@ func (g *Gateway) serveSigned(c *call) error {
 	c.dropEmptyACL()
 	ctx := c.r.Context()
 	err := c.enterBucket(ctx)
-	if cors := c.crossOrigin(); err == nil { // the page of a browser may read refusals too
-		err = cors
+	corsErr := c.crossOrigin() // runs after a refusal too, so that a web page can read the refusal
+	if err == nil {
+		err = corsErr
 	}
 	if err != nil {
 		return err
@@ -279,7 +285,7 @@ func (g *Gateway) serveSigned(c *call) error {
 	if err := c.enterAsUser(); err != nil {
 		return err
 	}
-	if !c.op.manages() { // operators must be able to change the limits
+	if !c.op.manages() { // the management API has no rate limit, so that operators can change limits
 		if err := c.limitRates(); err != nil {
 			return err
 		}
@@ -291,7 +297,8 @@ func (g *Gateway) serveSigned(c *call) error {
 		return err
 	}
 	err = c.op.handle(g, c)
-	if err == nil || c.w.begun() || c.bkt == nil || !errors.Is(err, fault.NoBucket) {
+	bucketGone := errors.Is(err, fault.NoBucket) && c.bkt != nil
+	if !bucketGone || c.w.begun() {
 		return err
 	}
 	// The cached record may belong to a deleted bucket. Try again with the current one.
@@ -342,7 +349,7 @@ func newSettings(o *Options) (settings, error) {
 	}, err
 }
 
-// orAlways returns current, or in place of nil a function that returns v.
+// orAlways returns current. If current is nil, it returns a function that always returns v.
 func orAlways[T any](current func() T, v T) func() T {
 	if current != nil {
 		return current

@@ -14,8 +14,8 @@ import (
 // The files job_*.go connect the background jobs with the gateway. A new job gets such a file, and
 // a line in each function below. Package worker runs it.
 
-// jobs are the background jobs to which requests hand work. They accept it from New on, and [Serve]
-// starts them.
+// jobs are the background jobs to which requests hand work. They accept work as soon as New has
+// returned, but run only after [Serve] has started them.
 type jobs struct {
 	logs        logJob
 	events      eventJob
@@ -28,7 +28,8 @@ func (j *jobs) init(g *Gateway, o *Options) error {
 	return j.events.init(g, o)
 }
 
-// Changes returns the readers of changes. [Serve] starts and closes them.
+// Changes returns the readers of the change queues for events and replication. [Serve] starts and
+// closes them.
 func (g *Gateway) Changes() []*changes.Reader { return g.jobs.readers() }
 
 func (j *jobs) readers() []*changes.Reader {
@@ -58,11 +59,11 @@ func (j startedJobs) status() []worker.Status {
 		j.finisher.Jobs())
 }
 
-// reportTimeout is how long stop still reports the changes of each queue. Other gateways report the
-// rest.
+// reportTimeout is how long a gateway that stops still delivers the waiting changes of each queue.
+// Other gateways deliver the rest.
 const reportTimeout = time.Second
 
-// stop ends the jobs. Until ctx ends, it reports waiting changes and delivers the access logs.
+// stop ends the jobs. Until ctx ends, it delivers the waiting changes and the access logs.
 func (j startedJobs) stop(ctx context.Context) {
 	for _, r := range j.readers() {
 		reporting, cancel := context.WithTimeout(ctx, reportTimeout)

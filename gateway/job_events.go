@@ -12,7 +12,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// eventJob sends event notifications. It reads the changes that name servers keep for them.
+// eventJob sends event notifications. It reads the changes that name servers queue for this
+// purpose.
 type eventJob struct {
 	sender  *notify.Sender
 	handler changes.Handler // eventTargets, unless Options.Events replaces it
@@ -35,7 +36,8 @@ func (j *eventJob) init(g *Gateway, o *Options) (err error) {
 	return nil
 }
 
-// deletionEvent returns the event that a deletion will probably cause. The name server decides.
+// deletionEvent returns the event that a deletion will probably cause. The name server has the
+// final say.
 func deletionEvent(r *cluster.DeleteEntryRequest) string {
 	if r.Versioning == cluster.Unversioned || !r.Version.IsZero() || r.Null {
 		return changes.ObjectDeleted
@@ -43,8 +45,8 @@ func deletionEvent(r *cluster.DeleteEntryRequest) string {
 	return changes.ObjectHidden
 }
 
-// eventTargets sends events of changes to the targets of their buckets. It implements
-// changes.Handler.
+// eventTargets turns changes of objects into events, and sends them to the event targets of their
+// bucket. It implements changes.Handler.
 type eventTargets struct {
 	*notify.Sender
 	g *Gateway
@@ -57,17 +59,17 @@ func (t eventTargets) Active() bool { return t.g.jobs.logs.expiry.Load() || t.Se
 func (t eventTargets) Wants(b *cluster.Bucket, event, key string) bool {
 	conf, err := decodeOnce(t.g, b, func(e *cachedBucket) *atomic.Pointer[notify.Configuration] { return &e.events },
 		notify.Of)
-	return err != nil || conf.Wants(event, key) // Deliver reports the error
+	return err != nil || conf.Wants(event, key) // if the configuration is damaged, Deliver reports the error
 }
 
 // Deliver implements [changes.Handler].
 func (t eventTargets) Deliver(ctx context.Context, b *cluster.Bucket, list []cluster.Change) (
 	notes [][]byte, err error) {
-	of := make([]changes.Note, len(list))
+	decoded := make([]changes.Note, len(list))
 	events := make([]notify.Change, len(list))
 	for i := range list {
 		c := &list[i]
-		n := &of[i]
+		n := &decoded[i]
 		*n, err = changes.NoteOf(c)
 		if err != nil {
 			return nil, err
@@ -87,16 +89,20 @@ func (t eventTargets) Deliver(ctx context.Context, b *cluster.Bucket, list []clu
 			e.Class = storageClass(c.StorageClass)
 		}
 	}
-	left, err := t.Sender.Deliver(ctx, b, events)
+	unfinished, err := t.Sender.Deliver(ctx, b, events)
 	if err != nil {
 		return nil, err
 	}
+
+	// Return a new note for each change that some target has not got yet.
 	notes = make([][]byte, len(list))
 	for i := range list {
-		of[i].Done = events[i].Done
-		t.g.logExpiry(b, &list[i], &of[i]) // after the last error, which would forget that it was logged
-		if left[i] {
-			notes[i] = of[i].Encode()
+		decoded[i].Done = events[i].Done
+		// Log only here, where no error can follow. An error would discard the note that says that
+		// the change was logged.
+		t.g.logExpiry(b, &list[i], &decoded[i])
+		if unfinished[i] {
+			notes[i] = decoded[i].Encode()
 		}
 	}
 	return notes, nil

@@ -31,15 +31,16 @@ func (g *Gateway) newInventories() *inventory.Runner {
 	})
 }
 
-// checkInventory refuses an inventory that this cluster can never write. Its bucket, the policy of
-// that bucket and its key may come later, as at Amazon.
+// checkInventory refuses an inventory that this cluster can never write. As at Amazon, the
+// destination bucket, its policy and the KMS key need not exist yet.
 func (g *Gateway) checkInventory(c *inventory.Configuration) error {
 	if !*c.Enabled {
 		return nil
 	}
 	to := &c.Destination
 	id, err := cluster.ParseID(to.Account)
-	if to.Account != "" && (err != nil || cluster.UserID(id).String() != to.Account) {
+	isAccountID := err == nil && cluster.UserID(id).String() == to.Account
+	if to.Account != "" && !isAccountID {
 		return badArgument("AccountId", to.Account, "An account has an id of 16 hex digits. Give the id of the "+
 			"owner of the destination bucket, or leave out AccountId.")
 	}
@@ -75,13 +76,14 @@ func (s inventorySource) Expires(ctx context.Context, b *cluster.Bucket, e *clus
 	if conf == nil || err != nil {
 		return time.Time{}, err
 	}
-	if slices.ContainsFunc(conf.Rules, func(r lifecycle.Rule) bool { return len(r.Conditions().Tags) > 0 }) {
+	filtersByTags := func(r lifecycle.Rule) bool { return len(r.Conditions().Tags) > 0 }
+	if slices.ContainsFunc(conf.Rules, filtersByTags) { // listed entries have no tags, so look them up
 		ns, err := s.g.topology.KeysFor(b.ID, e.Key)
 		if err != nil {
 			return time.Time{}, err
 		}
 		found, err := ns.Lookup(ctx, cluster.LookupRequest{Bucket: b.ID, Key: e.Key, Version: e.Version})
-		if fault.KindOf(err) == fault.NotFound { // it was deleted meanwhile
+		if fault.KindOf(err) == fault.NotFound { // the version was deleted since it was listed
 			return time.Time{}, nil
 		}
 		if err != nil {
@@ -101,10 +103,12 @@ func (s inventorySource) Put(
 	to := &c.Destination
 	b, err := s.g.freshBucket(ctx, c.Target())
 	switch {
-	case fault.KindOf(err) == fault.NoBucket || err == nil && to.Account != "" && to.Account != b.Owner.String():
+	case fault.KindOf(err) == fault.NoBucket:
 		return s3.ErrNoSuchBucket
 	case err != nil:
 		return err
+	case to.Account != "" && to.Account != b.Owner.String():
+		return s3.ErrNoSuchBucket
 	}
 	if e := to.Encryption; e != nil && e.KMS != nil {
 		h["X-Amz-Server-Side-Encryption"] = []string{"aws:kms"}

@@ -18,7 +18,7 @@ import (
 )
 
 // This file makes the lines of the access logs of buckets, and stores them as objects. Package
-// bucketlog has them in between.
+// bucketlog buffers the lines until they are stored.
 
 // logJob delivers the access logs of buckets.
 type logJob struct {
@@ -50,8 +50,8 @@ func (g *Gateway) logCopySource(c *call, src *copySource, start time.Time, statu
 	g.jobs.logs.Add(src.target.bucket, start, r.Append(nil))
 }
 
-// logRequest adds a finished request to the access log of its bucket b. DeleteObjects has a line
-// for each key.
+// logRequest adds a finished request to the access log of its bucket b. A DeleteObjects also gets a
+// line for each key.
 func (g *Gateway) logRequest(c *call, b *cluster.Bucket, start time.Time, status int, turnAround time.Duration) {
 	if attr(b.Attrs, cluster.AttrLifecycle) != nil && !g.jobs.logs.expiry.Load() {
 		g.jobs.logs.expiry.Store(true)
@@ -70,9 +70,12 @@ func (g *Gateway) logRequest(c *call, b *cluster.Bucket, start time.Time, status
 		}
 		g.jobs.logs.Add(b, start, one.Append(nil))
 	}
-	r.Operation, r.Key, r.Version, r.Size = c.logOperation(), c.key, c.query.get("versionId"), c.record.size
-	r.ByACL = status < http.StatusBadRequest && c.who.user != b.Owner &&
-		(c.rights.decision.Rule == access.BucketACL || c.rights.decision.Effect == access.AskObject)
+	r.Operation = c.logOperation()
+	r.Key = c.key
+	r.Version = c.query.get("versionId")
+	r.Size = c.record.size
+	askedACL := c.rights.decision.Rule == access.BucketACL || c.rights.decision.Effect == access.AskObject
+	r.ByACL = askedACL && status < http.StatusBadRequest && c.who.user != b.Owner
 	r.Exchange = &bucketlog.Exchange{
 		RequestURI: c.r.Method + " " + c.r.RequestURI + " " + c.r.Proto, Sent: c.w.bytes, Total: time.Since(start),
 		TurnAround: turnAround, Referer: c.header("Referer"), UserAgent: c.header("User-Agent"),
@@ -80,7 +83,7 @@ func (g *Gateway) logRequest(c *call, b *cluster.Bucket, start time.Time, status
 	g.jobs.logs.Add(b, start, r.Append(nil))
 }
 
-// logRecord returns the fields that all lines of a request share.
+// logRecord returns the fields that all lines of one request in a bucket's access log share.
 func (c *call) logRecord(b *cluster.Bucket, start time.Time, status int) bucketlog.Record {
 	r := bucketlog.Record{
 		Owner: b.Owner.String(), Bucket: b.Name, Time: start, RequestID: c.id, HostID: c.g.ids.host, Host: c.r.Host,
@@ -121,10 +124,11 @@ func (c *call) logRecord(b *cluster.Bucket, start time.Time, status int) bucketl
 	return r
 }
 
-// cipherName returns the name that OpenSSL and Amazon use, such as ECDHE-RSA-AES128-GCM-SHA256.
+// cipherName returns the name of a TLS cipher suite as OpenSSL and Amazon write it, such as
+// ECDHE-RSA-AES128-GCM-SHA256.
 func cipherName(id uint16) string {
 	name := tls.CipherSuiteName(id)
-	if !strings.Contains(name, "_WITH_") { // of TLS 1.3, where Go uses the same names
+	if !strings.Contains(name, "_WITH_") { // the suites of TLS 1.3 have the same names in Go and OpenSSL
 		return name
 	}
 	return openSSLNames.Replace(name)
@@ -133,7 +137,8 @@ func cipherName(id uint16) string {
 var openSSLNames = strings.NewReplacer("TLS_RSA_WITH_", "", "TLS_", "", "_WITH_", "-", "AES_", "AES", "_CBC_", "-",
 	"POLY1305_SHA256", "POLY1305", "_", "-")
 
-// logResources are the resources whose name in a log is not the name of the sub-resource.
+// logResources has the names of resources in Amazon's access logs, by the form of the URL. Any
+// other resource has the name of its query parameter.
 var logResources = map[string]string{
 	"/bucket":                   "BUCKET",
 	"/bucket?delete":            "MULTI_OBJECT_DELETE",
@@ -189,8 +194,8 @@ func (o *operation) logName() string {
 	return "REST." + method + "." + strings.ToUpper(strings.ReplaceAll(resource, "-", "_"))
 }
 
-// expiryOperations are the names of changes that lifecycle rules make (S3 User Guide, "Lifecycle
-// and logging").
+// expiryOperations has the names that access logs use for the changes by lifecycle rules (S3 User
+// Guide, "Lifecycle and logging").
 var expiryOperations = map[cluster.ChangeKind]string{
 	cluster.ChangeExpired:       "S3.EXPIRE.OBJECT",
 	cluster.ChangeExpiredHidden: "S3.CREATE.DELETEMARKER",
@@ -198,12 +203,14 @@ var expiryOperations = map[cluster.ChangeKind]string{
 	cluster.ChangeAborted:       "S3.DELETE.UPLOAD",
 }
 
-// transitions are the names of ChangeMoved by the new storage class.
+// transitions has the names that access logs use for a move to another storage class, by the new
+// class.
 var transitions = map[string]string{
 	"STANDARD_IA": "S3.TRANSITION_SIA.OBJECT", "ONEZONE_IA": "S3.TRANSITION_ZIA.OBJECT",
 }
 
-// loggedExpiry is in Note.Done when the access log has the change. No target has this name.
+// loggedExpiry is added to Note.Done once a change is in the access log. The other entries there
+// are event targets, none of which can have this name.
 const loggedExpiry = "/log"
 
 // logExpiry adds a change by a lifecycle rule to the access log of its bucket, once.
@@ -224,10 +231,11 @@ func (g *Gateway) logExpiry(b *cluster.Bucket, c *cluster.Change, n *changes.Not
 	n.Done = append(n.Done, loggedExpiry)
 }
 
-// As at Amazon, log objects belong to a special user. The id has the first digits of Amazon's.
+// logDeliveryUser is the special user who owns log objects, as at Amazon. The id has the first
+// digits of Amazon's id for that user.
 const logDeliveryUser cluster.UserID = 0x3272ee65a908a767
 
-// deliverLog stores lines as an object in the target bucket.
+// deliverLog stores a batch of access log lines as an object in the target bucket.
 func (g *Gateway) deliverLog(ctx context.Context, b bucketlog.Batch) error {
 	t, err := bucketconf.DecodeLogTarget(attr(b.Source.Attrs, cluster.AttrLogging))
 	if err != nil {

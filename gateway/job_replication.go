@@ -37,14 +37,15 @@ type replicationJob struct {
 	reader *changes.Reader
 	inUse  atomic.Bool // this gateway has seen a bucket with replication
 	clock  func() time.Time
-	begun  time.Time
+	begun  time.Time // when the job was set up
 }
 
 func (j *replicationJob) init(g *Gateway, localTargets func() bool) {
 	if localTargets == nil {
 		localTargets = func() bool { return false }
 	}
-	j.clock, j.begun = g.clock, g.clock()
+	j.clock = g.clock
+	j.begun = g.clock()
 	j.Replicator = replication.New(replication.Options{
 		Local: g.inProcess, Secret: g.openTargetSecret, Entry: g.changedEntry,
 		Versions:   g.eachVersion,
@@ -59,21 +60,22 @@ func (j *replicationJob) init(g *Gateway, localTargets func() bool) {
 	})
 	j.reader = changes.New(changes.Options{Topology: g.topology, Queue: cluster.QueueReplication,
 		Handler: j, Slow: true, Trouble: j.Trouble, Logger: g.log,
-		Bucket: g.freshBucket}) // an old record may lack the rule for a new object
+		Bucket: g.freshBucket}) // a cached record may lack the rule that selects a new object
 }
 
-// searchTime is how long a gateway searches for changes that others have left behind, although it
-// knows of no replication: after its start, and every hour.
+// searchTime is how long a gateway that has seen no bucket with replication searches for changes
+// that other gateways have left behind. It does so after its start, and then every hour.
 const searchTime = 10 * time.Minute
 
-// Active implements [changes.Deliverer]. Without replication it is mostly false, so that clusters
-// stay idle.
+// Active implements [changes.Deliverer]. Until the gateway has seen a bucket with replication, it
+// is true only for searchTime in each hour, so that an idle cluster stays idle.
 func (j *replicationJob) Active() bool {
 	return j.inUse.Load() || j.clock().Sub(j.begun)%time.Hour < searchTime
 }
 
-// replicationOf returns the configuration of a bucket, nil if it has none or a damaged one. It
-// returns an error if a configuration that is not in the record cannot be read.
+// replicationOf returns the replication configuration of a bucket, or nil if the bucket has none or
+// a damaged one. It returns an error only for a large configuration that is stored outside of the
+// bucket record and cannot be read.
 func (g *Gateway) replicationOf(ctx context.Context, b *cluster.Bucket) (*replication.Configuration, error) {
 	conf, err := g.readReplication(ctx, b)
 	if err != nil && !isDeferred(b, cluster.AttrReplication) {
@@ -93,25 +95,30 @@ func (g *Gateway) readReplication(ctx context.Context, b *cluster.Bucket) (*repl
 		func(e *cachedBucket) *atomic.Pointer[replication.Configuration] { return &e.replication }, replication.Decode)
 }
 
-// replicationRules returns the configuration for a write, nil if there is none. unknown says that
-// it cannot be read at the moment. Then the write must get a note: the replicator applies the rules
-// again, and drops a change that no rule selects.
+// replicationRules returns the replication configuration of the request's bucket, or nil if there
+// is none. unknown says that it cannot be read at the moment. Then the caller must queue the write
+// for replication anyway: the replicator applies the rules again, and drops a change that no rule
+// selects.
 func (c *call) replicationRules() (conf *replication.Configuration, unknown bool) {
 	conf, err := c.g.replicationOf(c.r.Context(), c.bkt)
 	return conf, err != nil
 }
 
-// replicate gives a new version its replication status. If the version has destinations, it returns
-// the note for the name server.
+// replicate sets the replication status of a new version to PENDING if a rule selects it. It then
+// returns the note with which the name server queues the version. Otherwise it returns nil.
 func (c *call) replicate(e *cluster.Entry) []cluster.Note {
 	conf, unknown := c.replicationRules()
-	// An upload can have begun before the configuration was removed.
+	// A multipart upload is PENDING already if a rule selected it when it began. It needs its note
+	// even if the configuration has been removed since.
 	pending := unknown || replication.StatusOf(attr(e.Attrs, cluster.AttrReplica)) == replication.Pending
 	if conf == nil && !pending {
 		return nil
 	}
 	n, ok := noteOf(e)
-	if !ok || !pending && !conf.Matches(&replication.Object{Key: e.Key, Tags: n.Tags, KMS: n.KMS}) {
+	if !ok {
+		return nil
+	}
+	if !pending && !conf.Matches(&replication.Object{Key: e.Key, Tags: n.Tags, KMS: n.KMS}) {
 		return nil
 	}
 	if !unknown {
@@ -121,7 +128,9 @@ func (c *call) replicate(e *cluster.Entry) []cluster.Note {
 	return []cluster.Note{{Queue: cluster.QueueReplication, Bucket: c.bkt.Name, Text: n.Encode()}}
 }
 
-// noteOf returns what rules ask about a version. It returns false if only a customer can read it.
+// noteOf returns the facts by which replication rules select a version: its tags, and whether it
+// has SSE-KMS. ok is false if the version cannot be replicated, because it has SSE-C or damaged
+// attributes.
 func noteOf(e *cluster.Entry) (n replication.Note, ok bool) {
 	var err error
 	if v := attr(e.Attrs, cluster.AttrTags); v != nil {
@@ -140,7 +149,8 @@ func noteOf(e *cluster.Entry) (n replication.Note, ok bool) {
 	return n, true
 }
 
-// replicateMarker returns the note for a new delete marker, nil if it has no destination.
+// replicateMarker returns the note that queues a new delete marker for replication, or nil if no
+// rule selects the marker.
 func (c *call) replicateMarker(key string) []cluster.Note {
 	if c.isReplica() {
 		return nil
@@ -153,7 +163,8 @@ func (c *call) replicateMarker(key string) []cluster.Note {
 	return []cluster.Note{{Queue: cluster.QueueReplication, Bucket: c.bkt.Name}}
 }
 
-// replicateUpdate returns the note for a changed attribute of a version, nil if it has no copies.
+// replicateUpdate returns the note that queues a changed attribute of a version for replication, or
+// nil if no rule covers the key.
 func (c *call) replicateUpdate(id uint16) []cluster.Note {
 	if c.isReplica() {
 		return nil
@@ -167,6 +178,7 @@ func (c *call) replicateUpdate(id uint16) []cluster.Note {
 	return []cluster.Note{{Queue: cluster.QueueReplication, Bucket: c.bkt.Name, Text: n.Encode()}}
 }
 
+// changedEntry returns the version that a queued change is about.
 func (g *Gateway) changedEntry(ctx context.Context, change *cluster.Change) (cluster.Entry, error) {
 	g.jobs.replication.inUse.Store(true)
 	ns, err := g.topology.KeysFor(change.Bucket, change.Key)
@@ -176,6 +188,7 @@ func (g *Gateway) changedEntry(ctx context.Context, change *cluster.Change) (clu
 	return ns.Lookup(ctx, versionOf(change))
 }
 
+// setReplica stores the replication status of the version that a queued change is about.
 func (g *Gateway) setReplica(ctx context.Context, change *cluster.Change, value []byte) error {
 	ns, err := g.topology.KeysFor(change.Bucket, change.Key)
 	if err != nil {
@@ -188,7 +201,7 @@ func (g *Gateway) setReplica(ctx context.Context, change *cluster.Change, value 
 	return err
 }
 
-// tellOfReplica makes events of a version that is being replicated.
+// tellOfReplica queues event notifications about the replication of a version.
 func (g *Gateway) tellOfReplica(ctx context.Context, change *cluster.Change, events []changes.Note) error {
 	ns, err := g.topology.KeysFor(change.Bucket, change.Key)
 	if err != nil {
@@ -208,8 +221,8 @@ func (g *Gateway) tellOfReplica(ctx context.Context, change *cluster.Change, eve
 	return err
 }
 
-// recording returns the context for a call that records a copy. It waits for a name server that
-// moves, because the destination has the copy already.
+// recording returns the context for a call that records the result of a replication. Such a call
+// waits for a name server that moves, because the destination has the copy already.
 func recording(ctx context.Context) (context.Context, context.CancelFunc) {
 	return content.Committing(hold.With(ctx, hold.LongWait(ctx)))
 }
@@ -220,14 +233,18 @@ func versionOf(c *cluster.Change) cluster.LookupRequest {
 
 const targetSecretUse = "ostor replication "
 
-// boundTarget returns what the secret of a target is valid for. So nobody can send it elsewhere.
+// boundTarget returns the data to which the encrypted secret of a target is bound. The secret
+// cannot be decrypted for another endpoint or access key, so nobody can have it sent elsewhere.
 func boundTarget(t *replication.Target) []byte { return []byte(t.Endpoint + " " + t.AccessKey) }
 
+// sealTargetSecret encrypts the secret key of a replication target, and stores it in t.
 func (g *Gateway) sealTargetSecret(t *replication.Target, secret string) {
 	id, outer := g.accounts.ObjectKey()
-	t.KeyID, t.Secret = id, sse.SealText(outer, targetSecretUse, secret, boundTarget(t))
+	t.KeyID = id
+	t.Secret = sse.SealText(outer, targetSecretUse, secret, boundTarget(t))
 }
 
+// openTargetSecret decrypts the secret key of a replication target.
 func (g *Gateway) openTargetSecret(ctx context.Context, t *replication.Target) (string, error) {
 	outer, err := g.accounts.ObjectKeyOf(ctx, account.ObjectKeyID(t.KeyID))
 	if err != nil {
@@ -253,20 +270,23 @@ type inProcess struct {
 }
 
 // RoundTrip implements [http.RoundTripper]. The request ends when the body of the reply is closed.
-// If it fails, the body ends with the cause in place of io.EOF.
+// If the request fails, reading that body ends with the cause in place of io.EOF.
 func (t *inProcess) RoundTrip(r *http.Request) (*http.Response, error) {
-	r.RequestURI, r.TLS = r.URL.RequestURI(), &tls.ConnectionState{}              // it is as safe as with TLS
-	r.Header["Content-Length"] = []string{strconv.FormatInt(r.ContentLength, 10)} // as net/http does
+	r.RequestURI = r.URL.RequestURI()
+	// The request never leaves the process, so it counts as one over TLS.
+	r.TLS = &tls.ConnectionState{}
+	// A request from the network would have this header.
+	r.Header["Content-Length"] = []string{strconv.FormatInt(r.ContentLength, 10)}
 	read, write := io.Pipe()
 	w := &pipedReply{header: http.Header{}, body: write, status: make(chan int, 1)}
 	go func() {
 		var failed error
 		defer func() {
-			if p := recover(); p != nil { // http.ErrAbortHandler: the reply is not complete
+			if p := recover(); p != nil { // answer panics with http.ErrAbortHandler if the reply is incomplete
 				failed = cmp.Or(failed, io.ErrUnexpectedEOF)
 			}
-			w.WriteHeader(http.StatusInternalServerError) // unless there was another status
-			_ = write.CloseWithError(failed)              // always nil
+			w.WriteHeader(http.StatusInternalServerError) // has no effect if a status was sent
+			_ = write.CloseWithError(failed)              // it never fails
 		}()
 		t.g.answer(w, r, "", func(g *Gateway, c *call) error {
 			c.sig = &s3.Signature{Version: 4, Credential: t.user, Time: g.clock()}
@@ -277,12 +297,12 @@ func (t *inProcess) RoundTrip(r *http.Request) (*http.Response, error) {
 	}()
 	reply := &http.Response{StatusCode: <-w.status, Header: w.sent, Body: read, ContentLength: -1, Request: r}
 	if v := w.sent["Content-Length"]; v != nil {
-		reply.ContentLength, _ = strconv.ParseInt(v[0], 10, 64) // the gateway has written it
+		reply.ContentLength, _ = strconv.ParseInt(v[0], 10, 64) // the gateway has written a valid number
 	}
 	return reply, nil
 }
 
-// pipedReply is the writer of a reply that somebody reads in this process.
+// pipedReply is an http.ResponseWriter whose reply is read in this process, through a pipe.
 type pipedReply struct {
 	header, sent http.Header
 	body         *io.PipeWriter
@@ -299,16 +319,16 @@ func (w *pipedReply) WriteHeader(status int) {
 	}
 }
 
-// withTarget returns the new value of cluster.AttrReplication for a bucket with a destination on
-// another server.
+// withTarget checks a destination on another server, and adds it to the replication configuration
+// of a bucket. It returns the new value of cluster.AttrReplication, and stores nothing.
 func (g *Gateway) withTarget(ctx context.Context, b *cluster.Bucket, n *admin.ReplicationTarget) ([]byte, error) {
 	var conf replication.Configuration
-	now, err := g.replicationOf(ctx, b)
+	current, err := g.replicationOf(ctx, b)
 	if err != nil {
 		return nil, err
 	}
-	if now != nil {
-		conf = *now
+	if current != nil {
+		conf = *current
 	}
 	t, err := newTarget(n.Endpoint, n.AccessKey, n.SecretKey)
 	if err == nil {
@@ -318,16 +338,16 @@ func (g *Gateway) withTarget(ctx context.Context, b *cluster.Bucket, n *admin.Re
 		return nil, fault.New(fault.Invalid, "%s", errorFor(err).Message)
 	}
 	g.sealTargetSecret(t, n.SecretKey)
-	conf.Targets = maps.Clone(conf.Targets)
-	if conf.Targets == nil { // others use the present ones
+	conf.Targets = maps.Clone(conf.Targets) // other requests read the cached map
+	if conf.Targets == nil {
 		conf.Targets = map[string]replication.Target{}
 	}
 	conf.Targets[n.Bucket] = *t
 	return conf.Encode()
 }
 
-// replicateOld lets the versions of a page of keys be copied that have no copies yet. The keys come
-// after a given one. Gateways copy them within a minute.
+// replicateOld queues existing versions that have no replicas yet. It handles one page of keys,
+// which begins after the key after. Gateways copy the queued versions within a minute.
 func (g *Gateway) replicateOld(ctx context.Context, b *cluster.Bucket, after string) (
 	p admin.ReplicationPage, err error) {
 	conf, err := g.replicationOf(ctx, b)
@@ -342,22 +362,22 @@ func (g *Gateway) replicateOld(ctx context.Context, b *cluster.Bucket, after str
 	if err != nil {
 		return p, err
 	}
-	for all := page.Entries; len(all) > 0; {
-		key := all[0].Key
-		n := slices.IndexFunc(all, func(e *cluster.Entry) bool { return e.Key != key })
+	for rest := page.Entries; len(rest) > 0; {
+		key := rest[0].Key
+		n := slices.IndexFunc(rest, func(e *cluster.Entry) bool { return e.Key != key })
 		if n < 0 {
-			n = len(all)
+			n = len(rest)
 		}
-		versions := all[:n]
-		all = all[n:]
-		if len(all) == 0 && page.More {
+		versions := rest[:n]
+		rest = rest[n:]
+		if len(rest) == 0 && page.More { // the last key of the page may have more versions
 			versions, err = g.versionsOf(ctx, b.ID, key)
 			if err != nil {
 				return p, err
 			}
 			p.Next = key
 		}
-		if len(versions) == 0 { // they were deleted meanwhile
+		if len(versions) == 0 { // all versions of the key were deleted since it was listed
 			continue
 		}
 		p.Objects += len(versions)
@@ -370,7 +390,8 @@ func (g *Gateway) replicateOld(ctx context.Context, b *cluster.Bucket, after str
 	return p, nil
 }
 
-// maxHistory is how many versions of a key are copied later. Older ones are left out.
+// maxHistory bounds the versions that versionsOf returns, and so how many existing versions of one
+// key replicateOld queues. Older versions are left out.
 const maxHistory = 10_000
 
 // versionsOf returns the versions of a key, the newest first.
@@ -414,24 +435,31 @@ func (g *Gateway) eachVersion(
 	}
 }
 
-// replicateKey makes a change for each version of a key, the oldest first. When one of them may
-// have a copy already, it leaves out older ones that have not failed: their copies would hide it.
+// replicateKey queues the versions of one key for replication, the oldest first. versions has the
+// newest first. If a version may have a replica already, the older ones are left out unless their
+// replication has failed, because their replicas would hide the newer one.
 func (g *Gateway) replicateKey(
 	ctx context.Context, b *cluster.Bucket, conf *replication.Configuration, versions []*cluster.Entry,
 ) (copied int, err error) {
 	if !conf.Covers(versions[0].Key) {
 		return 0, nil
 	}
-	untouched := len(versions)
-	touched := func(e *cluster.Entry) bool { return attr(e.Attrs, cluster.AttrReplica) != nil }
-	if newest := slices.IndexFunc(versions, touched); newest >= 0 {
-		untouched = max(newest, 1) // the change of the current one may have been dropped
+	// versions[:candidates] are the versions that are newer than any with a replication status.
+	candidates := len(versions)
+	hasStatus := func(e *cluster.Entry) bool { return attr(e.Attrs, cluster.AttrReplica) != nil }
+	if newest := slices.IndexFunc(versions, hasStatus); newest >= 0 {
+		// The current version is always a candidate, because its queued change may have been
+		// dropped.
+		candidates = max(newest, 1)
 	}
-	for untouched > 0 && versions[untouched-1].DeleteMarker { // it would hide nothing, or was sent already
-		untouched--
+	// Leave out delete markers at the old end. They would hide nothing, or were sent already.
+	for candidates > 0 && versions[candidates-1].DeleteMarker {
+		candidates--
 	}
+
 	for i, e := range slices.Backward(versions) {
-		if isReplicated(e) || i >= untouched && !cluster.CopyFailed(e.Attrs) {
+		wanted := i < candidates || cluster.CopyFailed(e.Attrs)
+		if !wanted || isReplicated(e) {
 			continue
 		}
 		result, err := g.replicateEntry(ctx, b, conf, e.Key, e.Version)
@@ -449,12 +477,12 @@ func (g *Gateway) replicateKey(
 type copyResult uint8
 
 const (
-	copyNeedless copyResult = iota // it has its copies, is one, or was deleted
-	copyUnwanted                   // no rule copies it
-	copyQueued
+	copyNeedless copyResult = iota // the version has all its replicas, is a replica, or was deleted
+	copyUnwanted                   // no replication rule selects the version
+	copyQueued                     // the version is queued for replication
 )
 
-// replicateEntry makes a change that copies an existing version.
+// replicateEntry queues an existing version for replication, if it needs that.
 func (g *Gateway) replicateEntry(
 	ctx context.Context, b *cluster.Bucket, conf *replication.Configuration, key string, version cluster.VersionID,
 ) (copyResult, error) {
@@ -463,20 +491,27 @@ func (g *Gateway) replicateEntry(
 		return copyNeedless, err
 	}
 	r := cluster.UpdateEntryRequest{Bucket: b.ID, Key: key, Version: version}
-	e, err := ns.Lookup(ctx, r.LookupRequest) // listings have no tags
+	e, err := ns.Lookup(ctx, r.LookupRequest) // the rules may ask for tags, which listings lack
 	if err != nil || isReplicated(&e) {
 		return copyNeedless, unlessDeleted(err)
 	}
 	n, ok := noteOf(&e)
-	pending := cluster.CopyPending(e.Attrs) // without a rule, its change ends this status
+	if !ok {
+		return copyUnwanted, nil
+	}
+	// A PENDING version is queued even if no rule selects it, because only the replicator ends that
+	// status.
+	pending := cluster.CopyPending(e.Attrs)
 	o := replication.Object{Key: e.Key, Tags: n.Tags, KMS: n.KMS, DeleteMarker: e.DeleteMarker}
-	if !ok || !pending && !conf.Matches(&o) {
+	if !pending && !conf.Matches(&o) {
 		return copyUnwanted, nil
 	}
 	n.Shorten(conf)
 	n.Old = true
 	n.Retry = pending || cluster.CopyFailed(e.Attrs)
-	if !pending && !e.DeleteMarker { // an earlier change may complete it at any time
+	// Do not write the status of a version that is PENDING already. A change that was queued
+	// earlier may set it to COMPLETED at any time.
+	if !pending && !e.DeleteMarker {
 		r.Set = []cluster.Attribute{
 			{ID: cluster.AttrReplica, Value: replication.Again(attr(e.Attrs, cluster.AttrReplica))}}
 	}
@@ -488,7 +523,7 @@ func (g *Gateway) replicateEntry(
 	return copyQueued, nil
 }
 
-// unlessDeleted returns nil for the error about a version that was deleted since it was listed.
+// unlessDeleted returns err, or nil if err says that the version was deleted since it was listed.
 func unlessDeleted(err error) error {
 	if fault.KindOf(err) == fault.NotFound {
 		return nil
@@ -496,7 +531,7 @@ func unlessDeleted(err error) error {
 	return err
 }
 
-// isReplicated reports whether a version has all of its copies, or is one.
+// isReplicated reports whether a version has all of its replicas, or is a replica itself.
 func isReplicated(e *cluster.Entry) bool {
 	status := replication.StatusOf(attr(e.Attrs, cluster.AttrReplica))
 	return status == replication.Completed || status == replication.Replica

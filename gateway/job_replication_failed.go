@@ -32,7 +32,8 @@ func (g *Gateway) failedCopies(ctx context.Context, b *cluster.Bucket, q *admin.
 	}
 	entries := page.Entries
 	if page.More && len(entries) > 0 {
-		// A retry copies the versions of a page in their order, so a key is not split if it fits.
+		// A retry keeps the order of versions only within one page. So leave the last key to the
+		// next page, unless it fills this whole page.
 		lastKey := entries[len(entries)-1].Key
 		if n := slices.IndexFunc(entries, func(e *cluster.Entry) bool { return e.Key == lastKey }); n > 0 {
 			entries = entries[:n]
@@ -43,7 +44,8 @@ func (g *Gateway) failedCopies(ctx context.Context, b *cluster.Bucket, q *admin.
 	p.Searched = len(entries)
 	p.Copies = []admin.FailedCopy{}
 	for _, e := range entries {
-		if cluster.CopyFailed(e.Attrs) || q.Pending && cluster.CopyPending(e.Attrs) {
+		listsPending := q.Pending && cluster.CopyPending(e.Attrs)
+		if cluster.CopyFailed(e.Attrs) || listsPending {
 			value := attr(e.Attrs, cluster.AttrReplica)
 			p.Copies = append(p.Copies, admin.FailedCopy{Key: e.Key, VersionID: versionID(e), Version: e.Version,
 				Status: replication.StatusOf(value).String(), Size: e.Size, Modified: e.Modified, Current: e.Latest,
@@ -53,7 +55,8 @@ func (g *Gateway) failedCopies(ctx context.Context, b *cluster.Bucket, q *admin.
 	return p, nil
 }
 
-// retryWorkers is how many keys are queued at the same time. They share the syncs of name servers.
+// retryWorkers is how many keys retryCopies queues in parallel. Parallel changes share the disk
+// syncs of the name servers.
 const retryWorkers = 16
 
 // retryCopies implements [admin.Options.RetryCopies].
@@ -89,7 +92,8 @@ func (g *Gateway) retryCopies(ctx context.Context, b *cluster.Bucket, found []ad
 	return p, err
 }
 
-// retryKey makes a change for versions of one key, the oldest first.
+// retryKey queues versions of one key for replication again, the oldest first. It returns how many
+// it has queued, and how many no rule selects.
 func (g *Gateway) retryKey(
 	ctx context.Context, b *cluster.Bucket, conf *replication.Configuration, versions []admin.FailedCopy,
 ) (retried, noRule int, err error) {
@@ -103,7 +107,9 @@ func (g *Gateway) retryKey(
 			noRule++
 		}
 	}
-	if retried > 0 && g.jobs.replication.reader.Started() { // a command would end in the middle of the copy
+	// Only a server starts the copies at once. The process of a command would exit in the middle of
+	// them.
+	if retried > 0 && g.jobs.replication.reader.Started() {
 		g.jobs.replication.reader.Add(b.ID, versions[0].Key)
 	}
 	return retried, noRule, nil

@@ -32,20 +32,21 @@ type metrics struct {
 	shed       prometheus.Counter
 	logDropped prometheus.Counter
 	unspooled  prometheus.Counter
-	replicated prometheus.Counter // versions
-	copied     prometheus.Counter // bytes of these
-	refused    prometheus.Counter // versions
+	replicated prometheus.Counter // changes of objects that were replicated
+	copied     prometheus.Counter // bytes that were replicated
+	refused    prometheus.Counter // changes of objects whose replication has failed
 	delay      prometheus.Histogram
 	usage      usage
 	buckets    cacheCounts
 }
 
-// operationMetrics are looked up once, because prometheus needs longer for With than for counting.
+// operationMetrics are the metrics of one operation. They are looked up once, because finding a
+// metric by its labels takes longer than counting.
 type operationMetrics struct {
-	requests [6]prometheus.Counter // by class of the status, from 2
+	requests [6]prometheus.Counter // indexed by the first digit of the status, 2 to 5
 	errors   prometheus.Counter
 	latency  prometheus.Observer
-	get      prometheus.Observer // only of GetObject
+	get      prometheus.Observer // the latency of GetObject alone; nil for other operations
 }
 
 var statusClasses = [6]string{2: "2xx", 3: "3xx", 4: "4xx", 5: "5xx"}
@@ -55,6 +56,8 @@ var latencyBuckets = []float64{
 	0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000, 60000,
 }
 
+// newMetrics creates the metrics of a gateway. Unless reg is nil, it registers them and the
+// collectors in more.
 func newMetrics(reg prometheus.Registerer, queue *fair.Queue, more ...prometheus.Collector) (*metrics, error) {
 	requests := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "ostor_s3gw_req_total",
 		Help: "S3 requests answered, by operation and class of status."}, []string{"operation", "class"})
@@ -175,7 +178,8 @@ func (u *usage) Collect(ch chan<- prometheus.Metric) {
 }
 
 func (t *usageTable[K]) collect(ch chan<- prometheus.Metric, requests, bytes *prometheus.Desc, label func(K) string) {
-	var out []prometheus.Metric // sent without the lock, because the reader may be slow
+	// Gather the metrics first and send them without the lock, because the receiver may be slow.
+	var out []prometheus.Metric
 	t.mu.RLock()
 	for k, c := range t.m {
 		out = c.metrics(out, requests, bytes, label(k))
@@ -187,7 +191,7 @@ func (t *usageTable[K]) collect(ch chan<- prometheus.Metric, requests, bytes *pr
 	}
 }
 
-// metrics appends the counters that are not zero.
+// metrics appends a metric to out for each counter that is not zero.
 func (c *counters) metrics(
 	out []prometheus.Metric, requests, bytes *prometheus.Desc, label string,
 ) []prometheus.Metric {

@@ -5,7 +5,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Both packages use the same numbers for the algorithms. This does not compile when they differ.
+// The packages s3 and cluster use the same numbers for checksum algorithms. These constants do not
+// compile if the numbers differ.
 const (
 	_ = uint(s3.ChecksumXXHASH128 - s3.ChecksumAlgorithm(cluster.ChecksumXXHASH128))
 	_ = uint(s3.ChecksumAlgorithm(cluster.ChecksumXXHASH128) - s3.ChecksumXXHASH128)
@@ -24,7 +25,7 @@ func checksumType(c cluster.Checksum) string {
 }
 
 // namedChecksum returns a checksum as XML replies show it. parts is the number of parts of a
-// composite one.
+// composite checksum.
 func namedChecksum(c cluster.Checksum, parts int) s3.NamedChecksum {
 	if c.Algorithm == cluster.ChecksumNone || len(c.Value) == 0 {
 		return s3.NamedChecksum{}

@@ -11,10 +11,12 @@ import (
 // Name servers check one ETag when they write. The gateway checks the other conditions of HTTP
 // against the current object, and makes the write depend on the state that it has seen.
 
-// parseWriteCondition is writeCondition for a request with such headers.
+// parseWriteCondition turns the conditional headers of a write into a condition that a name server
+// can check. writeCondition calls it for requests that have such a header.
 func (c *call) parseWriteCondition() (cluster.Condition, error) {
 	var cond cluster.Condition
-	match, none := c.r.Header["If-Match"], c.r.Header["If-None-Match"]
+	match := c.r.Header["If-Match"]
+	none := c.r.Header["If-None-Match"]
 	if len(match) > 1 || len(none) > 1 {
 		return cond, invalidRequest("A condition is given more than once.")
 	}
@@ -33,9 +35,16 @@ func (c *call) parseWriteCondition() (cluster.Condition, error) {
 	if cond.IfMatch != "" && cond.IfNoneMatch != "" {
 		return cond, notImplemented("If-Match together with If-None-Match in a write")
 	}
-	if cond.IfMatch != "" || !c.hasDateCondition() && !strings.ContainsAny(cond.IfNoneMatch, `",`) {
+	if cond.IfMatch != "" { // it takes precedence over If-Unmodified-Since
 		return cond, nil
 	}
+	listsETags := strings.ContainsAny(cond.IfNoneMatch, `",`)
+	if !listsETags && !c.hasDateCondition() {
+		return cond, nil
+	}
+
+	// A name server cannot check a date or a list of ETags. Check them here, and let the write
+	// succeed only if the object is still the same.
 	switch etag, err := c.checkedETag(cluster.LookupRequest{Bucket: c.bkt.ID, Key: c.key}); {
 	case err != nil:
 		return cond, err
@@ -46,13 +55,14 @@ func (c *call) parseWriteCondition() (cluster.Condition, error) {
 	}
 }
 
-// conditionsOfWrite returns the conditions of a request that changes something. If-Modified-Since
-// is none (RFC 9110, 13.1.3): web applications send it with every request to get around caches.
+// conditionsOfWrite returns the conditions of a request that changes something. It ignores
+// If-Modified-Since (RFC 9110, 13.1.3), which web applications send with every request to get
+// around caches.
 func (c *call) conditionsOfWrite() s3.Conditions {
 	all := s3.ParseConditions(c.r.Header)
 	cond := s3.Conditions{IfMatch: all.IfMatch, IfNoneMatch: all.IfNoneMatch}
 	if date := c.header("If-Unmodified-Since"); date != "" {
-		cond.IfUnmodifiedSince, _ = s3.ParseConditionTime(date) // checkHeader has refused other text
+		cond.IfUnmodifiedSince, _ = s3.ParseConditionTime(date) // checkHeader has refused an invalid date
 	}
 	return cond
 }
@@ -69,8 +79,8 @@ func (c *call) checkConditionsOfWrite(e *cluster.Entry) error {
 	return nil
 }
 
-// checkedETag returns the ETag of an object for which the conditions hold, and "" if there is no
-// object. The request must have no If-Match.
+// checkedETag looks up an object, checks the conditions of the write against it, and returns its
+// ETag. It returns "" if there is no object. The request must have no If-Match.
 func (c *call) checkedETag(r cluster.LookupRequest) (string, error) {
 	ns, err := c.names()
 	if err != nil {

@@ -26,12 +26,15 @@ func (c *call) asksForSSE() bool {
 	return false
 }
 
+// keyRequest describes the request for package objectkey.
 func (c *call) keyRequest() *objectkey.Request {
+	signedV4 := c.sig != nil && c.sig.Version != 2
 	return &objectkey.Request{ID: c.id, Header: c.r.Header, TLS: c.r.TLS != nil, KMSTime: &c.record.kmsTime,
-		NoContent: c.r.Method == http.MethodHead, SigV4: c.who.service != nil || c.sig != nil && c.sig.Version != 2}
+		NoContent: c.r.Method == http.MethodHead, SigV4: signedV4 || c.who.service != nil}
 }
 
-// newEncryption returns the key for the new object of the request, nil when it is not encrypted.
+// newEncryption returns the encryption key for the object that the request creates, or nil if the
+// object is not to be encrypted.
 func (c *call) newEncryption() (*objectkey.Key, error) {
 	b, unreadable := c.bucketEncryption()
 	key, err := c.g.keys.New(c.r.Context(), c.keyRequest(), sse.ObjectRef{Bucket: c.bkt.ID, Key: c.key},
@@ -47,8 +50,8 @@ func (c *call) newEncryption() (*objectkey.Key, error) {
 	return key, err
 }
 
-// encryptionOf returns the key of an existing object, nil when it is not encrypted. names are the
-// headers with the key of the customer.
+// encryptionOf returns the encryption key of an existing object, or nil if it is not encrypted.
+// names says which headers of the request have the customer's key for SSE-C.
 func (c *call) encryptionOf(bucket cluster.BucketID, e *cluster.Entry, names *objectkey.CustomerHeaders) (
 	*objectkey.Key, error) {
 	if !e.Encrypted && !c.asksForSSE() {
@@ -65,7 +68,8 @@ func (c *call) encryptionOf(bucket cluster.BucketID, e *cluster.Entry, names *ob
 	return key, err
 }
 
-// encryptionOfUpload returns the key for the parts of an upload, nil when it is not encrypted.
+// encryptionOfUpload returns the encryption key for the parts of an upload, or nil if the upload is
+// not encrypted.
 func (c *call) encryptionOfUpload(u *cluster.Upload) (*objectkey.Key, error) {
 	if !u.Template.Encrypted && !c.asksForSSE() {
 		return nil, nil
@@ -92,8 +96,8 @@ func (c *call) seesPartChecksums(u *cluster.Upload) (bool, error) {
 	return err == nil, err
 }
 
-// completedHeaders is encryptionHeaders for a completed upload. It shows nothing about SSE-C, as in
-// S3.
+// completedHeaders says in the reply to CompleteMultipartUpload how the object is encrypted. As in
+// S3, it shows nothing about SSE-C.
 func (c *call) completedHeaders(e *cluster.Entry) {
 	if !e.Encrypted {
 		return

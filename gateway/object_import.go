@@ -19,14 +19,14 @@ import (
 
 // A migration copies versions from another store with the id, time and ETag that they have there
 // (s3.ImportHeader, docs/design/replication.md). The other store has accepted their tags and
-// headers, so only the size of an entry limits these. Policies, quotas and object lock hold. Nobody
-// hears of these versions, because they are not new.
+// headers, so only the maximum size of an entry limits them here. Policies, quotas and object lock
+// apply. An import causes no events and no replication, because the versions are not new.
 
 // fromImport is the [versionSource] of an import: what its headers say about the version.
 type fromImport struct {
 	time      time.Time
 	from      cluster.Imported
-	givenETag string // "" = as usual
+	givenETag string // "" = the gateway computes the ETag
 }
 
 // authorizeImport reads the headers of an import. It returns AccessDenied unless the caller is an
@@ -39,7 +39,7 @@ func (c *call) authorizeImport() error {
 	if err := c.planeRequest().Require(adminpolicy.ImportObjects, target); err != nil {
 		return err
 	}
-	if c.sig.Version == 2 { // which does not sign the headers
+	if c.sig.Version == 2 { // signature version 2 does not cover the headers of an import
 		return denied("An import needs signature version 4.")
 	}
 	switch c.op.name {
@@ -76,7 +76,8 @@ func (c *call) authorizeImport() error {
 	return nil
 }
 
-// timeOfOriginal returns the time in a header about a version in another place.
+// timeOfOriginal parses a header that has a time of the original of a replica or an import. It
+// refuses a time before 1970 or after latest.
 func (c *call) timeOfOriginal(name string, latest time.Time) (time.Time, error) {
 	v := c.header(name)
 	t, err := time.Parse(time.RFC3339Nano, v)
@@ -98,7 +99,8 @@ func importedTags(v string) (tags []s3.Tag, err error) {
 	return tags, nil
 }
 
-// importedHeaders returns the metadata of an import that only MinIO keeps, sorted by name.
+// importedHeaders returns the x-minio-meta-* headers of an import, sorted by name. They have
+// metadata that only MinIO keeps.
 func (c *call) importedHeaders() (all []cluster.Header) {
 	for _, name := range slices.Sorted(maps.Keys(c.r.Header)) {
 		if strings.HasPrefix(name, "X-Minio-Meta-") {
@@ -109,26 +111,36 @@ func (c *call) importedHeaders() (all []cluster.Header) {
 }
 
 // isForeignVersion reports whether v can be the version id of another store. MinIO has UUIDs,
-// Amazon S3 has 32 characters, and others have times, Base64 or up to 100 characters. One of ostor
-// in upper case is no id, so that each version has one name in policies.
+// Amazon S3 has 32 characters, and others have timestamps, Base64 or up to 100 characters. An id of
+// ostor that is written in upper case does not count, so that each version has only one name in
+// policies.
 func isForeignVersion(v string) bool {
 	if lower := strings.ToLower(v); lower != v {
 		if _, err := cluster.ParseVersionID(lower); err == nil {
 			return false
 		}
 	}
-	isTime := len(v) >= 10 && strings.Trim(v, "0123456789") == ""
-	return (len(v) >= 16 || isTime) && len(v) <= 128 && !strings.ContainsFunc(v, func(r rune) bool {
-		return (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') &&
-			!strings.ContainsRune(versionPunctuation, r)
-	})
+	isTimestamp := len(v) >= 10 && strings.Trim(v, "0123456789") == ""
+	longEnough := len(v) >= 16 || isTimestamp
+	return longEnough && len(v) <= 128 && !strings.ContainsFunc(v, isForbiddenInVersion)
 }
 
-// versionPunctuation needs no escapes in XML, JSON and headers.
+// isForbiddenInVersion reports whether r is a character that no version id may have.
+func isForbiddenInVersion(r rune) bool {
+	switch {
+	case '0' <= r && r <= '9', 'a' <= r && r <= 'z', 'A' <= r && r <= 'Z':
+		return false
+	}
+	return !strings.ContainsRune(versionPunctuation, r)
+}
+
+// versionPunctuation has the characters besides letters and digits that an imported version id may
+// have. They need no escapes in XML, JSON and headers.
 const versionPunctuation = "._-+/=:"
 
-// generationOf returns the generation of a version id that looks like an id of ostor, otherwise 1.
-// Imported versions have ids of generation 0 in the name server, which clients never see.
+// generationOf returns the generation of a version id that has the format of ostor's ids, and 1 for
+// any other id. Generation 0 is reserved: name servers use it for the internal ids of imported
+// versions, which clients never see.
 func generationOf(v string) uint64 {
 	id, err := cluster.ParseVersionID(v)
 	if err != nil {
@@ -137,7 +149,8 @@ func generationOf(v string) uint64 {
 	return id.Generation
 }
 
-// isGivenETag reports whether the request imports content with its ETag, which saves the MD5.
+// isGivenETag reports whether the request is an import that brings its ETag. Then the gateway need
+// not compute the MD5 of the content.
 func (c *call) isGivenETag() bool {
 	i, ok := c.write.source.(*fromImport)
 	return ok && i.givenETag != ""
@@ -152,24 +165,29 @@ func (i *fromImport) annotate(_ *call, e cluster.Entry) ([]cluster.Attribute, []
 	return cluster.SetAttribute(e.Attrs, a.ID, a.Value), nil
 }
 
-// repeated returns the version that an earlier request has imported, when err says that there is
-// one.
+// repeated makes an import idempotent. If err says that the version exists or that its upload is
+// gone, repeated returns the version that an earlier request has imported. It returns
+// ErrVersionExists if that version has another ETag, size or time.
 func (i *fromImport) repeated(ctx context.Context, c *call, ns cluster.Keys, size int64, etag string, err error) (
 	cluster.Entry, error) {
 	if fault.KindOf(err) != fault.Exists && fault.KindOf(err) != fault.NoUpload {
 		return cluster.Entry{}, err
 	}
-	e, lerr := ns.Lookup(ctx, i.version(c))
-	if fault.KindOf(lerr) == fault.NotFound {
+	e, lookupErr := ns.Lookup(ctx, i.version(c))
+	if fault.KindOf(lookupErr) == fault.NotFound {
 		return e, err
 	}
-	if lerr == nil && (e.ETag != etag || size >= 0 && e.Size != size || !e.Modified.Equal(i.time)) {
-		lerr = s3.ErrVersionExists
+	if lookupErr != nil {
+		return e, lookupErr
 	}
-	return e, lerr
+	sameSize := size < 0 || e.Size == size
+	if !sameSize || e.ETag != etag || !e.Modified.Equal(i.time) {
+		return e, s3.ErrVersionExists
+	}
+	return e, nil
 }
 
-// version returns the request for the version that the import is about.
+// version returns the request with which a name server looks up the imported version.
 func (i *fromImport) version(c *call) cluster.LookupRequest {
 	r := cluster.LookupRequest{Bucket: c.bkt.ID, Key: c.key}
 	r.Null = i.from.ID == ""
@@ -189,7 +207,8 @@ func (i *fromImport) delete(c *call) error {
 	}
 	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
-	c.set(s3.ImportHeader, "yes") // other servers ignore the header of the request
+	// Confirm the import. A server without imports would ignore the header of the request.
+	c.set(s3.ImportHeader, "yes")
 	if !c.query.has("versionId") {
 		e := cluster.Entry{Key: c.key, DeleteMarker: true, Modified: c.modified(), Owner: c.bkt.Owner,
 			Attrs: []cluster.Attribute{i.from.Attribute()}}
@@ -207,11 +226,14 @@ func (i *fromImport) delete(c *call) error {
 		return badArgument("versionId", v, "It must be the version in "+strings.ToLower(s3.ImportVersionHeader)+".")
 	}
 	e, err := ns.Lookup(ctx, i.version(c))
-	if _, imported := cluster.ImportOf(e.Attrs); fault.KindOf(err) == fault.NotFound || err == nil && !imported {
+	if fault.KindOf(err) == fault.NotFound {
 		return c.replyEmpty(http.StatusNoContent)
 	}
 	if err != nil {
 		return err
+	}
+	if _, imported := cluster.ImportOf(e.Attrs); !imported {
+		return c.replyEmpty(http.StatusNoContent)
 	}
 	r := c.g.deleteRequest(c, c.key)
 	r.Version = e.Version
@@ -226,7 +248,9 @@ func (i *fromImport) delete(c *call) error {
 	return c.replyEmpty(http.StatusNoContent)
 }
 
-// repeatedMarker is repeated for a delete marker.
+// repeatedMarker makes the import of a delete marker idempotent. e and err are the results of
+// creating the marker. After an error, it returns the marker that an earlier request has imported,
+// if there is one.
 func (i *fromImport) repeatedMarker(ctx context.Context, c *call, ns cluster.Keys, e cluster.Entry, err error) (
 	cluster.Entry, error) {
 	if err == nil {

@@ -36,6 +36,7 @@ const (
 	maxSystemHeader    = 2 << 10 // bytes of one value
 )
 
+// set returns a set of names.
 func set(names ...string) map[string]bool {
 	m := make(map[string]bool, len(names))
 	for _, n := range names {
@@ -61,8 +62,9 @@ func (m *metadata) entry(key string) cluster.Entry {
 		StorageClass: m.class, Encrypted: m.encryption != nil}
 }
 
-// writeMetadata reads the metadata of a PutObject, copy or multipart upload. A feature is only
-// asked when the request or the bucket mentions it.
+// writeMetadata reads the metadata for a new object from the headers of a PutObject, a copy or a
+// multipart upload. The code of a feature, such as locks or encryption, runs only if the request or
+// the bucket uses that feature.
 func (c *call) writeMetadata() (metadata, error) {
 	h := c.r.Header
 	var m metadata
@@ -118,6 +120,8 @@ func (c *call) writeMetadata() (metadata, error) {
 		m.attrs = cluster.SetAttribute(m.attrs, cluster.AttrACL, grants)
 		m.attrs = cluster.SetAttribute(m.attrs, cluster.AttrAddressees, bucketconf.EncodeAddressees(c.write.addressed))
 	}
+
+	// Collect the headers that are stored with the object. The redirect must be the last one.
 	for i := range systemHeaders {
 		v := c.header(systemHeaders[i].canonical)
 		if systemHeaders[i].stored == "content-encoding" {
@@ -182,13 +186,14 @@ func storageClass(class uint8) string {
 	if int(class) < len(storageClasses) {
 		return storageClasses[class]
 	}
-	return storageClasses[cluster.StandardClass] // of a newer version of ostor
+	return storageClasses[cluster.StandardClass] // a newer version of ostor has stored this class
 }
 
 // newClass returns the storage class that the request wants for a new object.
 func (c *call) newClass() (uint8, error) { return c.g.classNamed(c.header("X-Amz-Storage-Class")) }
 
-// classNamed returns the storage class of a new object that asks for a name, which may be empty.
+// classNamed returns the storage class for a new object that asks for the class with this name. An
+// empty name means STANDARD.
 func (g *Gateway) classNamed(name string) (uint8, error) {
 	if name == "" {
 		return cluster.StandardClass, nil
@@ -197,15 +202,16 @@ func (g *Gateway) classNamed(name string) (uint8, error) {
 	if class >= 0 && g.topology.HasClass(uint8(class)) {
 		return uint8(class), nil
 	}
-	if g.settings.anyClass() && (class >= 0 || slices.Contains(otherClasses, name)) {
+	isOfAmazon := class >= 0 || slices.Contains(otherClasses, name)
+	if isOfAmazon && g.settings.anyClass() {
 		return cluster.StandardClass, nil
 	}
 	return 0, s3.ErrInvalidStorageClass
 }
 
-// newObject returns the owner of an object that the request creates, and its ACL as an attribute
-// value, nil for the private ACL. An object of an anonymous caller belongs to the bucket's owner.
-// Otherwise nobody could change it.
+// newObject returns the owner and the encoded ACL of the object that the request creates. The
+// private ACL is nil. The object of an anonymous caller belongs to the bucket's owner, because
+// otherwise nobody could change it.
 func (c *call) newObject() (owner cluster.UserID, value []byte, err error) {
 	if c.who.service != nil {
 		return c.who.service.newObject(c)
@@ -231,9 +237,11 @@ func (c *call) newObject() (owner cluster.UserID, value []byte, err error) {
 	forBucketOwner := canned == "bucket-owner-full-control"
 	switch {
 	case ownership == access.BucketOwnerEnforced:
-		// An upload may say that the bucket's owner gets full control, because they always do.
-		// The owner's own "private" says the same. A replica or an import loses its ACL.
-		onlyOwner := grants.IsPrivate(uint64(owner)) && (canned == "" || c.who.user == owner)
+		// ACLs are disabled. An upload may still give full control to the bucket's owner, who
+		// always has it. The canned ACL "private" means the same if that owner sends it. A replica
+		// or an import loses its ACL.
+		othersCanned := canned != "" && c.who.user != owner
+		onlyOwner := grants.IsPrivate(uint64(owner)) && !othersCanned
 		if forBucketOwner || onlyOwner || c.hasOriginal() {
 			return owner, nil, nil
 		}
@@ -287,7 +295,7 @@ func (c *call) objectHeaders(e *cluster.Entry) {
 	for i := range e.UserMeta {
 		c.set("x-amz-meta-"+e.UserMeta[i].Name, encodedword.Encode(e.UserMeta[i].Value))
 	}
-	if e.StorageClass != cluster.StandardClass { // as Amazon S3 does
+	if e.StorageClass != cluster.StandardClass { // Amazon S3 sends no header for STANDARD either
 		c.set("x-amz-storage-class", storageClass(e.StorageClass))
 	}
 	if s := replication.StatusOf(attr(e.Attrs, cluster.AttrReplica)); s != 0 {
@@ -296,7 +304,7 @@ func (c *call) objectHeaders(e *cluster.Entry) {
 	c.versionHeader(e)
 }
 
-// Values that many replies share. They are not modified.
+// Many replies share these header values, so they must not be modified.
 var (
 	acceptRanges = []string{"bytes"}
 	octetStream  = []string{defaultContentType}
@@ -328,7 +336,8 @@ func (c *call) checksumHeaders(sum cluster.Checksum, parts int) {
 	c.set("x-amz-checksum-type", s.Type())
 }
 
-// shownChecksum is the inverse of content.ChecksumOf.
+// shownChecksum converts a stored checksum to the type of package s3. It is the inverse of
+// content.ChecksumOf.
 func shownChecksum(c cluster.Checksum) s3.Checksum {
 	return s3.Checksum{Algorithm: s3.ChecksumAlgorithm(c.Algorithm), Composite: c.Composite, Value: c.Value}
 }
@@ -355,7 +364,8 @@ func (c *call) writtenVersion(e *cluster.Entry) {
 // versionID returns the id of a version as clients see it.
 func versionID(e *cluster.Entry) string { return cmp.Or(e.ClientID(), s3.NullVersion) }
 
-// readVersion is parseVersion for a version in the bucket of the request.
+// readVersion parses a versionId parameter into r, and refuses an id that the bucket of the request
+// cannot have.
 func (c *call) readVersion(v string, r *cluster.LookupRequest) error {
 	if err := parseVersion(v, r); err != nil || canHaveVersion(c.bkt, r) {
 		return err
@@ -368,8 +378,9 @@ func (c *call) readVersion(v string, r *cluster.LookupRequest) error {
 	return c.refuseVersion(&t, c.rights.decision)
 }
 
-// refuseVersion returns the error for a version that its bucket cannot have. Callers about whom
-// only the object could decide learn nothing about the bucket.
+// refuseVersion returns the error for a version id in a bucket that never had versioning. If only
+// the ACL of an object could allow the request, the caller may get AccessDenied instead, so that
+// they learn nothing about the bucket.
 func (c *call) refuseVersion(t *target, d decision) error {
 	if d.Effect == access.AskObject {
 		if err := c.hideMissing(t, s3.ErrNoSuchVersion); !errors.Is(err, s3.ErrNoSuchVersion) {
@@ -402,7 +413,9 @@ func parseVersion(v string, r *cluster.LookupRequest) error {
 	switch {
 	case err == nil && id.Generation != 0:
 		r.Version = id
-	case err == nil && !id.IsZero(): // clients know imported versions by other ids: nameserver/version_import.go
+	case err == nil && !id.IsZero():
+		// This is the internal id of an imported version. Clients must use the id from the other
+		// store, so look for a version that does not exist. See nameserver/version_import.go.
 		r.Version = cluster.NoVersion
 	case err != nil && isForeignVersion(v):
 		r.Version = cluster.NoVersion

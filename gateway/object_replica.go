@@ -22,13 +22,17 @@ type fromReplica struct {
 	fromClient
 	time     time.Time // when the original was written
 	position replicaorder.Position
-	stamp    replicaorder.Stamp // of new tags, locks or grants; zero if the sender has given none
+
+	// stamp says when the tags, the lock or the ACL in the request were set. It is zero if the
+	// sender has given none.
+	stamp replicaorder.Stamp
 }
 
 func (r fromReplica) written() time.Time { return r.time }
 
-// annotate notes that the version is a replica. Replicas are not replicated again. The name server
-// finds the place of the replica by these attributes, and recognises a repeat by them.
+// annotate adds the attributes that mark a version as a replica. By them the name server orders the
+// replica among the other versions, and recognises a repeated request. It returns no notes, because
+// replicas are not replicated again.
 func (r fromReplica) annotate(c *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note) {
 	record := replicaorder.Record{Position: r.position, Writer: c.who.self(), RandomETag: c.getsRandomETag(&e)}
 	attrs := cluster.SetAttribute(e.Attrs, cluster.AttrReplica, replication.ReplicaOf(c.header(s3.ReplicaOfHeader)))
@@ -55,8 +59,8 @@ func (c *call) replicaHeader(e *cluster.Entry) {
 	}
 }
 
-// withStamp returns the attributes that a request sets. A change from another store also gets the
-// stamp of the first attribute.
+// withStamp returns the attributes that a request sets. If the request replicates a change, it
+// appends the stamp that says when the first attribute was set at the source.
 func (c *call) withStamp(set ...cluster.Attribute) []cluster.Attribute {
 	r, ok := c.write.source.(fromReplica)
 	if !ok || r.stamp.Time.IsZero() {
@@ -65,8 +69,8 @@ func (c *call) withStamp(set ...cluster.Attribute) []cluster.Attribute {
 	return append(set, r.stamp.Attribute(set[0].ID))
 }
 
-// deleteOrReplicate is deleteEntry for the request of DeleteObject. If that request is the replica
-// of a delete marker, the marker is ordered like any other replica.
+// deleteOrReplicate carries out the deletion of a DeleteObject. If the request is the replica of a
+// delete marker, it creates the marker in the order of its original, like any other replica.
 func (c *call) deleteOrReplicate(ctx context.Context, r cluster.DeleteEntryRequest) (cluster.Deleted, error) {
 	from, ok := c.write.source.(fromReplica)
 	if !ok || !addsPlainMarker(&r) {
@@ -89,7 +93,9 @@ func (c *call) deleteOrReplicate(ctx context.Context, r cluster.DeleteEntryReque
 	c.g.report(r.Notes, r.Bucket, r.Key)
 	c.replicaHeader(&e)
 	d := cluster.Deleted{DeleteMarker: true, Null: e.Null, Version: e.Version}
-	if alias, err := cluster.ParseVersionID(e.ClientID()); err == nil { // a late marker has an internal id too
+	// A marker that has arrived late is a noncurrent version with an internal id. Return the id by
+	// which clients know it.
+	if alias, err := cluster.ParseVersionID(e.ClientID()); err == nil {
 		d.Version = alias
 	}
 	return d, nil
@@ -112,7 +118,7 @@ var (
 // authorizeReplica reads s3.ReplicaHeader. It returns AccessDenied unless the caller may write
 // replicas.
 func (c *call) authorizeReplica(t *target) error {
-	if c.sig == nil || c.sig.Version == 2 { // which does not sign the header
+	if c.sig == nil || c.sig.Version == 2 { // signature version 2 does not cover the header
 		return denied("A replica needs signature version 4.")
 	}
 	a := replicateObject
@@ -135,8 +141,8 @@ func (c *call) authorizeReplica(t *target) error {
 	return nil
 }
 
-// readReplica reads the times in the headers of a replica. None of them can lie further in the
-// future than the clock of a sender can.
+// readReplica reads the times in the headers of a replica. No time in the result lies more than
+// replicaorder.MaxClockSkew in the future.
 func (c *call) readReplica() (r fromReplica, err error) {
 	latest := c.g.clock().Add(replicaorder.MaxClockSkew)
 	r.time, err = c.timeOfOriginal(s3.ReplicaHeader, latest)
@@ -158,7 +164,8 @@ func (c *call) readReplica() (r fromReplica, err error) {
 				"The header must have the stamp of the change.")
 		}
 	}
-	// The sender may have taken these times over from a third store. A refusal would lose the copy.
+	// Clamp a position or a stamp from the future, and do not refuse it. The sender may have taken
+	// it over from a third store, and a refusal would lose the copy.
 	if r.position.Time.After(latest) {
 		r.position.Time = latest
 	}
@@ -168,10 +175,14 @@ func (c *call) readReplica() (r fromReplica, err error) {
 	return r, nil
 }
 
-// replicationFor returns the action that stands for a in the request of a replica. The policy of a
-// destination at Amazon allows only this one. It counts only where no write destroys a version,
-// and not for the tags of an original, because tags can open a version or let it expire. MinIO
-// asks for both actions.
+// replicationFor returns the action that may allow a replica's request in place of a, such as
+// s3:ReplicateObject for s3:PutObject. The usual policy of a destination at Amazon allows only
+// these actions of replication.
+//
+// There is no such action unless versioning is enabled, because a write could then destroy a
+// version. There is none for changing the tags of an original, because tags can make a version
+// readable or let it expire. And there is none for callers with policies from MinIO, which demands
+// both actions.
 func (f *conditions) replicationFor(a access.Action) (access.Action, bool) {
 	c := f.c
 	if c.r.Header[s3.ReplicaHeader] == nil || c.op == nil || c.op.keysInBody ||
@@ -184,7 +195,7 @@ func (f *conditions) replicationFor(a access.Action) (access.Action, bool) {
 			return replicateObject, true
 		}
 		e := f.lookup()
-		gone := f.versioned && e.Key == "" // the sender must learn that
+		gone := f.versioned && e.Key == "" // allowed, so that the sender learns that the version is gone
 		return replicateObject, gone || replication.StatusOf(attr(e.Attrs, cluster.AttrReplica)) == replication.Replica
 	case deleteKey.Name:
 		return replicateDelete, !f.versioned

@@ -11,18 +11,19 @@ import (
 	"ostor/internal/cluster"
 )
 
-// This file has the last step of PutObject, PostObject and CopyObject, which makes stored bytes a
-// version of a key, and what it shares with other changes of objects.
+// This file has the last step of PutObject, PostObject and CopyObject, which turns stored bytes
+// into a version of a key. It also has the code that this step shares with other changes of
+// objects.
 
-// createVersion names stored bytes as the version e. This is the point of no return. The name
-// server records the notes for events and replication in the same step.
+// createVersion creates the version e, whose bytes are stored already. This is the point of no
+// return. The name server records the notes for events and replication in the same step.
 func (c *call) createVersion(
 	to content.Target, kept content.Stored, e cluster.Entry, cond cluster.Condition, event string,
 ) (cluster.Entry, error) {
 	return c.createPlanned(plannedVersion{}, to, kept, e, cond, event)
 }
 
-// createPlanned is createVersion for a version whose id may be reserved.
+// createPlanned is createVersion for a version whose id planVersion may have reserved.
 func (c *call) createPlanned(
 	plan plannedVersion, to content.Target, kept content.Stored, e cluster.Entry, cond cluster.Condition, event string,
 ) (cluster.Entry, error) {
@@ -46,8 +47,9 @@ func (c *call) createPlanned(
 	return created, nil
 }
 
-// followOwner gives a version to the new owner of a bucket that was given away during the upload.
-// Otherwise only the time in the id of its content would show that, which a move by 0.3.0 changes.
+// followOwner gives the version e to the new owner of its bucket, if the bucket has changed its
+// owner during the upload. Otherwise only the time in the id of the content would show that the
+// upload began under the former owner, and release 0.3.0 changes that id when it moves the content.
 func (c *call) followOwner(e *cluster.Entry) error {
 	b, err := c.g.bucket(c.r.Context(), c.bucket)
 	if err != nil || b.ID != c.bkt.ID || b.Owner == c.bkt.Owner {
@@ -79,23 +81,24 @@ type writeState struct {
 	addressed []bucketconf.Addressee // the grantees that the request names by e-mail address
 }
 
-// versionSource is where the versions that a request writes come from: from its client, from
-// another bucket (object_replica.go) or from another store (object_import.go). authorize chooses
-// it.
+// versionSource says where the versions that a request writes come from: from its client, from
+// another bucket (object_replica.go) or from another store (object_import.go). The method authorize
+// chooses the source.
 type versionSource interface {
 	// written returns when the original was written, or the zero time if there is no original.
 	written() time.Time
-	// etag returns the ETag of a version. computed is the ETag of its content.
+	// etag returns the ETag to store for a version. computed is the ETag of its content.
 	etag(computed string) string
-	// annotate returns the attributes of a new version with the attributes that its source adds,
-	// and the notes that cause its replication.
+	// annotate returns the attributes of the new version e, including those that the source adds,
+	// and the notes that queue the version for replication.
 	annotate(c *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note)
-	// repeated is called when a version with this size (negative = any) and ETag could not be
-	// created. It returns err, or the version if an earlier request has created it.
+	// repeated is called when the creation of a version has failed with err. If an earlier request
+	// has created the same version, with this size (negative = any) and ETag, it returns that
+	// version. Otherwise it returns an error.
 	repeated(ctx context.Context, c *call, ns cluster.Keys, size int64, etag string, err error) (cluster.Entry, error)
 }
 
-// fromClient is the source of new data.
+// fromClient is the [versionSource] of an ordinary write, which is neither a replica nor an import.
 type fromClient struct{}
 
 func (fromClient) written() time.Time          { return time.Time{} }
@@ -119,7 +122,8 @@ func (c *call) isImport() bool {
 	return ok
 }
 
-// isReplica reports whether the caller was allowed to write a replica. It may be an import too.
+// isReplica reports whether the request is authorised as the write of a replica. Such a request may
+// be an import too.
 func (c *call) isReplica() bool {
 	return c.hasOriginal() && c.r.Header[s3.ReplicaHeader] != nil
 }
@@ -138,20 +142,20 @@ func (c *call) modified() time.Time {
 // modified returns the time of a new version. Versions are ordered by their ids, not by this time.
 func (g *Gateway) modified() time.Time { return g.clock().UTC().Truncate(time.Millisecond) }
 
-// note returns the notes for a request that changes a key: nil unless somebody may want to hear of
-// the event. The name server keeps them together with the change. After the change was made, the
-// caller calls report.
+// note returns the notes that queue a change of a key for event notifications, and a new delete
+// marker for replication. It returns nil if no rule wants the change. The name server stores the
+// notes together with the change. After the change, the caller must call report.
 //
-// Several goroutines of a DeleteObjects call it at the same time, so it only reads c.
+// Several goroutines of a DeleteObjects call it at the same time, so it must not modify c.
 func (c *call) note(event, key string) []cluster.Note {
 	return c.noteVersion(event, &cluster.LookupRequest{Key: key})
 }
 
-// noteVersion is note for a change of the version that a request names.
+// noteVersion is like note, for a change of the version that r names.
 func (c *call) noteVersion(event string, r *cluster.LookupRequest) (notes []cluster.Note) {
 	key := r.Key
 	g := c.g
-	if c.isImport() { // the version is not new
+	if c.isImport() { // an imported version is not new, so it causes no events
 		return nil
 	}
 	if event == changes.ObjectHidden {
@@ -175,7 +179,7 @@ func (j *eventJob) wants(b *cluster.Bucket, event, key string) bool {
 	return attr(b.Attrs, cluster.AttrNotification) != nil && j.handler.Wants(b, event, key)
 }
 
-// report hands a change to the jobs for which it has notes.
+// report tells the background jobs that a change with these notes waits in their queues.
 func (g *Gateway) report(notes []cluster.Note, bucket cluster.BucketID, key string) {
 	for i := range notes {
 		if notes[i].Queue == cluster.QueueReplication {

@@ -76,8 +76,8 @@ func (g *Gateway) getObjectACL(c *call) error {
 	return c.replyACL(owner, c.settings.ObjectGrants(grants, e.Begun()), &e)
 }
 
-// putObjectACL answers PutObjectAcl. It changes the version that was found and checked, also when
-// another version is current by then.
+// putObjectACL answers PutObjectAcl. It changes the version that it has looked up and authorised,
+// even if another version has become the current one meanwhile.
 func (g *Gateway) putObjectACL(c *call) error {
 	e, err := c.lookupVersion()
 	if err != nil {

@@ -14,13 +14,16 @@ import (
 // name, and writes the rest back by id. So an ACL remembers which account has named a grantee by
 // address, and shows the address to that account only.
 
-// maxAddressees lets two accounts name every grantee.
+// maxAddressees bounds the addressees of one ACL. It is enough for two accounts that each name
+// every grantee by e-mail address.
 const maxAddressees = 2 * acl.MaxGrants
 
-// addressees returns the value of cluster.AttrAddressees for grants that replace an ACL. It has the
-// grantees that the request names by address, and the former addressees that keep a grant.
+// addressees returns the value of cluster.AttrAddressees for a new ACL. It has the grantees that
+// the request names by e-mail address, and the addressees in the former attributes that still have
+// a grant.
 func (c *call) addressees(grants acl.ACL, former []cluster.Attribute) []byte {
-	old, _ := bucketconf.DecodeAddressees(attr(former, cluster.AttrAddressees)) // a new ACL replaces damage
+	// Ignore a damaged value, so that a new ACL can replace it.
+	old, _ := bucketconf.DecodeAddressees(attr(former, cluster.AttrAddressees))
 	var kept []bucketconf.Addressee
 	for _, a := range slices.Concat(c.write.addressed, old) {
 		grantee := acl.Grantee{Kind: acl.User, User: uint64(a.Grantee)}
@@ -32,10 +35,12 @@ func (c *call) addressees(grants acl.ACL, former []cluster.Attribute) []byte {
 	return bucketconf.EncodeAddressees(kept)
 }
 
-// withAddresseesOf gives a copy the addressees that the caller's account has named for its source.
-// s3cmd copies the ACL afterwards, by id.
+// withAddresseesOf adds to the attributes of a copy the addressees that the caller's account has
+// named in the ACL of the source. s3cmd copies the ACL afterwards by ids, which would lose the
+// e-mail addresses.
 func (c *call) withAddresseesOf(source *cluster.Entry, attrs []cluster.Attribute) []cluster.Attribute {
-	all, _ := bucketconf.DecodeAddressees(attr(source.Attrs, cluster.AttrAddressees)) // damage is not copied
+	// Ignore a damaged value, and copy no addressees then.
+	all, _ := bucketconf.DecodeAddressees(attr(source.Attrs, cluster.AttrAddressees))
 	all = slices.DeleteFunc(all, func(a bucketconf.Addressee) bool { return a.NamedBy != c.who.user })
 	if len(all) == 0 || attr(attrs, cluster.AttrAddressees) != nil {
 		return attrs
@@ -43,8 +48,8 @@ func (c *call) withAddresseesOf(source *cluster.Entry, attrs []cluster.Attribute
 	return cluster.SetAttribute(attrs, cluster.AttrAddressees, bucketconf.EncodeAddressees(all))
 }
 
-// showAddresses gives the grantees that the caller's account has named by address that display
-// name. e is the object with the ACL, nil for the bucket.
+// showAddresses sets the display name of a grantee to their e-mail address, if the caller's account
+// has named them by that address. e is the object with the ACL, or nil for the bucket.
 func (c *call) showAddresses(shown []s3.Grant, e *cluster.Entry) error {
 	attrs := c.bkt.Attrs
 	if e != nil {
@@ -78,8 +83,9 @@ func (c *call) showAddresses(shown []s3.Grant, e *cluster.Entry) error {
 	return nil
 }
 
-// seesAddresses reports whether the caller sees the addresses that their account has named. Keys
-// that are made for other people see them only if they may revoke the grants.
+// seesAddresses reports whether the caller may see the e-mail addresses that their account has
+// named in an ACL. With a key that is made for other people (see hasOwnKey), they need the right to
+// change the ACL.
 func (c *call) seesAddresses(e *cluster.Entry) (bool, error) {
 	switch {
 	case c.sig == nil || c.sig.Presigned:

@@ -16,7 +16,8 @@ import (
 // sharesBucket reports whether the headers of a CreateBucket ask for another ACL than private. Only
 // then does Amazon ask for s3:PutBucketAcl.
 func (c *call) sharesBucket() bool {
-	return c.hasACLHeader() && c.header("X-Amz-Acl") != "private" // headerACL refuses grants besides it
+	// Grant headers together with "private" need no check here, because headerACL refuses them.
+	return c.hasACLHeader() && c.header("X-Amz-Acl") != "private"
 }
 
 // givenACL returns the ACL in the headers or the body of a PutBucketAcl or PutObjectAcl. owner is
@@ -54,7 +55,8 @@ func (c *call) givenACL(owner cluster.UserID, canned func(name string) (acl.ACL,
 // accountID matches the ids of accounts, here and at Amazon.
 var accountID = regexp.MustCompile(`^([[:xdigit:]]{16}|[[:xdigit:]]{64})$`)
 
-// checkACLOwner checks the Owner in the document of an ACL, which cannot change the owner.
+// checkACLOwner checks that the Owner in the document of an ACL is the present owner. An ACL cannot
+// change the owner.
 func (c *call) checkACLOwner(given string, owner cluster.UserID) error {
 	switch {
 	case given == owner.String(), given == "" && c.isOfMinIO(): // MinIO's owners have no ids
@@ -67,7 +69,8 @@ func (c *call) checkACLOwner(given string, owner cluster.UserID) error {
 	return denied("The ACL names another owner than " + owner.String() + ".")
 }
 
-// grantsOf returns the grants in a document. It returns malformed when a permission is unknown.
+// grantsOf converts the grants of a document. If a permission is unknown, it returns the error
+// malformed.
 func (c *call) grantsOf(given []s3.GivenGrant, malformed error) (acl.ACL, error) {
 	grants := make(acl.ACL, 0, len(given))
 	for i := range given {
@@ -131,7 +134,8 @@ func (c *call) headerACL(canned func(name string) (acl.ACL, error)) (acl.ACL, er
 
 // grantee finds the user or group that a request names by id, e-mail address or URI.
 func (c *call) grantee(n acl.Named) (acl.Grantee, error) {
-	g, ctx := c.g, c.r.Context()
+	g := c.g
+	ctx := c.r.Context()
 	var (
 		id  cluster.UserID
 		err error
@@ -156,7 +160,7 @@ func (c *call) grantee(n acl.Named) (acl.Grantee, error) {
 	switch {
 	case err != nil:
 		return acl.Grantee{}, err
-	case u.Owner == 0:
+	case u.Owner == 0: // the grantee is an account, and not an IAM user
 		a := bucketconf.Addressee{Grantee: id, NamedBy: c.who.user}
 		if n.ID == "" && !c.who.anonymous && !slices.Contains(c.write.addressed, a) {
 			c.write.addressed = append(c.write.addressed, a)
@@ -165,7 +169,7 @@ func (c *call) grantee(n acl.Named) (acl.Grantee, error) {
 	case n.ID == "": // strangers must not learn that an IAM user has this address
 		return acl.Grantee{}, s3.ErrUnresolvableGrantByEmailAddress
 	}
-	return acl.Grantee{}, invalidArgument("ACLs cannot name a member. Use a bucket policy.") // as at Amazon
+	return acl.Grantee{}, invalidArgument("ACLs cannot name a member. Use a bucket policy.") // Amazon refuses it too
 }
 
 // aclError returns the S3 error for an error of package acl.
@@ -203,9 +207,9 @@ func encodeACL(grants acl.ACL, owner cluster.UserID) []byte {
 	return grants.Encode()
 }
 
-// replyACL sends an ACL, of which nil is the private one. Groups come first, then users, each in
-// the order in which they were given. S3 promises no order, but tools that compare ACLs expect this
-// one. e is the object with the ACL, nil for the bucket.
+// replyACL sends an ACL. If grants is nil, it sends the private ACL. Groups come first, then users,
+// each in the order in which they were given. S3 promises no order, but tools that compare ACLs
+// expect this one. e is the object with the ACL, or nil for the bucket.
 func (c *call) replyACL(owner cluster.UserID, grants acl.ACL, e *cluster.Entry) error {
 	if grants == nil {
 		grants = acl.Private(uint64(owner))

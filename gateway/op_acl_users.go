@@ -12,14 +12,14 @@ import (
 	"ostor/internal/fault"
 )
 
-// shownUser returns a user as the reply shows them. The display name is the e-mail address for the
-// user themselves, and the id for everybody else. So it needs no lookup, and deleted users have
-// one. ACLs show more: showAddresses.
+// shownUser returns a user as the reply shows them. The display name is the e-mail address if the
+// user is the caller, and otherwise the id. So it needs no lookup, and works for deleted users too.
+// ACLs may show more addresses: see showAddresses.
 func (c *call) shownUser(id cluster.UserID) s3.Owner {
 	text := id.String()
 	switch {
 	case id == logDeliveryUser:
-		return s3.Owner{ID: text, DisplayName: "s3-log-service"} // as at Amazon
+		return s3.Owner{ID: text, DisplayName: "s3-log-service"} // Amazon shows the same name
 	case id == c.who.user && c.who.name != "" && c.hasOwnKey():
 		return s3.Owner{ID: text, DisplayName: c.who.name}
 	}
@@ -27,7 +27,7 @@ func (c *call) shownUser(id cluster.UserID) s3.Owner {
 }
 
 // ownerOf returns the owner of an object or upload as replies show it. With BucketOwnerEnforced,
-// the bucket's owner also has what others wrote earlier.
+// the bucket's owner also owns what others have written earlier.
 func (c *call) ownerOf(writer cluster.UserID, written time.Time) cluster.UserID {
 	if c.settings.Ownership == access.BucketOwnerEnforced {
 		return c.bkt.Owner
@@ -35,8 +35,9 @@ func (c *call) ownerOf(writer cluster.UserID, written time.Time) cluster.UserID 
 	return c.settings.ObjectOwner(writer, written)
 }
 
-// hasOwnKey reports whether the sender holds a full key of the user. Presigned URLs, temporary
-// keys, keys with a policy and keys of IAM users are made to be given to other people.
+// hasOwnKey reports whether the request is signed with a permanent, unrestricted key of the
+// account's root user. Presigned URLs, temporary keys, keys with a policy and keys of IAM users do
+// not count, because they are made to be given to other people.
 func (c *call) hasOwnKey() bool {
 	if c.sig == nil || c.sig.Presigned {
 		return false
@@ -45,7 +46,7 @@ func (c *call) hasOwnKey() bool {
 	return key.Member == 0 && !key.Temporary && !key.Restricted
 }
 
-// emailFinder is what [Accounts] also need for grants to e-mail addresses.
+// emailFinder is an optional interface of [Accounts]. Grants to e-mail addresses need it.
 type emailFinder interface {
 	FindEmailID(ctx context.Context, email string) (cluster.UserID, error)
 }

@@ -21,7 +21,7 @@ func (g *Gateway) listObjectAnnotations(c *call) error {
 	if err != nil {
 		return err
 	}
-	if token := c.query.get("continuation-token"); token != "" { // no reply has one
+	if token := c.query.get("continuation-token"); token != "" { // no reply gives out a token, so any is wrong
 		return badArgument("continuation-token", token, "The continuation token provided is incorrect")
 	}
 	e, err := c.lookupVersion()

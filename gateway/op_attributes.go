@@ -39,13 +39,14 @@ func (g *Gateway) getObjectAttributes(c *call) error {
 		return invalidArgument(
 			"The x-amz-object-attributes header specifying the attributes to be retrieved is either missing or empty.")
 	}
-	parts := s3.AttributeParts{MaxParts: 1000}
+	const maxParts = 1000
+	parts := s3.AttributeParts{MaxParts: maxParts}
 	if v := c.header("X-Amz-Max-Parts"); v != "" {
 		n, err := strconv.ParseUint(v, 10, 31)
 		if err != nil {
 			return badArgument("x-amz-max-parts", v, "x-amz-max-parts must be an integer between 0 and 2147483647")
 		}
-		parts.MaxParts = min(int(n), 1000)
+		parts.MaxParts = min(int(n), maxParts)
 	}
 	if v := c.header("X-Amz-Part-Number-Marker"); v != "" {
 		n, err := strconv.ParseUint(v, 10, 31)
@@ -55,6 +56,8 @@ func (g *Gateway) getObjectAttributes(c *call) error {
 		}
 		parts.Marker = int32(n)
 	}
+
+	// Look up the object, and check all that depends on it.
 	e, err := c.lookupVersion()
 	if err != nil {
 		return err
@@ -68,6 +71,8 @@ func (g *Gateway) getObjectAttributes(c *call) error {
 	if err := c.readConditions(&e); err != nil {
 		return err
 	}
+
+	// Reply with the attributes that were asked for.
 	var result s3.ObjectAttributes
 	if asked["ETag"] {
 		result.ETag = e.ETag
@@ -101,7 +106,8 @@ func (g *Gateway) attributeParts(ctx context.Context, c *call, e *cluster.Entry,
 	if err != nil {
 		return err
 	}
-	for offset, seen := int64(0), int32(0); seen < e.PartCount; {
+	var offset int64
+	for seen := int32(0); seen < e.PartCount; {
 		page, err := ns.Parts(ctx, c.bkt.ID, e.Key, e.Table, offset, 0)
 		if err != nil || len(page) == 0 {
 			return err

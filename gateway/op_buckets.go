@@ -30,7 +30,7 @@ func (g *Gateway) createBucket(c *call) error {
 	if err := c.authorizeNewBucket(tags != nil); err != nil {
 		return err
 	}
-	if c.r.Header[s3.ImportHeader] != nil { // it has the time at which the bucket was created
+	if c.r.Header[s3.ImportHeader] != nil { // an import brings the creation time of the bucket
 		if err := c.authorizeImport(); err != nil {
 			return err
 		}
@@ -50,8 +50,8 @@ func (g *Gateway) createBucket(c *call) error {
 	if tags != nil {
 		b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrTags, tags)
 	}
-	// Programs make buckets by the thousand, so the audit log has only those that outlast a revoked
-	// key: others can use them, or their objects cannot be deleted.
+	// Programs create buckets by the thousand, so the audit log records only the buckets whose
+	// effects outlast a revoked key: others can use the bucket, or its objects cannot be deleted.
 	if c.sharesBucket() || c.asksLockedBucket() {
 		err = g.auditedChange(c, func() ([]footprint.Effect, error) {
 			return footprint.Effects(nil, footprint.OfBucket(&b)), g.storeNewBucket(c, b)
@@ -68,6 +68,7 @@ func (g *Gateway) createBucket(c *call) error {
 	return c.replyEmpty(http.StatusOK)
 }
 
+// storeNewBucket creates the record of a new bucket on its name server.
 func (g *Gateway) storeNewBucket(c *call, b cluster.Bucket) error {
 	ns, err := g.topology.NameServerOfBucket(c.bucket)
 	if err != nil {
@@ -85,8 +86,8 @@ func (g *Gateway) storeNewBucket(c *call, b cluster.Bucket) error {
 	return err
 }
 
-// checkNewBucketName lets an import keep each name that MinIO has. authorizeImport checks who may
-// import.
+// checkNewBucketName checks the name in a CreateBucket. An import may use every name that a bucket
+// can have at MinIO. authorizeImport checks later whether the caller may import.
 func (c *call) checkNewBucketName() error {
 	switch {
 	case c.r.Header[s3.ImportHeader] != nil:
@@ -97,14 +98,16 @@ func (c *call) checkNewBucketName() error {
 	return s3.CheckBucketName(c.bucket)
 }
 
-// checkOwner takes a new bucket back if its account was disabled while the request was held. The
-// deletion of an account waits only seconds for running requests, and must leave no bucket.
+// checkOwner deletes a new bucket again if its account was disabled or deleted while the request
+// was held. The deletion of an account waits only seconds for running requests, and must leave no
+// bucket behind.
 func (g *Gateway) checkOwner(ctx context.Context, b cluster.Bucket) error {
 	owner, err := g.accounts.Describe(ctx, b.Owner)
 	if fault.KindOf(err) != fault.NotFound && !owner.Disabled {
 		return err
 	}
-	if err := g.intents.DeleteBucket(ctx, b, false); err != nil {
+	const force = false
+	if err := g.intents.DeleteBucket(ctx, b, force); err != nil {
 		return err
 	}
 	return s3.ErrInvalidAccessKeyID
@@ -115,9 +118,10 @@ func (c *call) asksLockedBucket() bool {
 	return strings.EqualFold(c.header("X-Amz-Bucket-Object-Lock-Enabled"), "true")
 }
 
-// authorizeNewBucket authorizes what a CreateBucket does besides making the bucket.
-func (c *call) authorizeNewBucket(tags bool) error {
-	if tags {
+// authorizeNewBucket authorizes what a CreateBucket does besides making the bucket: setting tags,
+// an ACL, ownership controls or object lock.
+func (c *call) authorizeNewBucket(hasTags bool) error {
+	if hasTags {
 		if err := c.authorizeFirstTags(); err != nil {
 			return err
 		}
@@ -145,8 +149,9 @@ func (c *call) authorizeNewBucket(tags bool) error {
 	return nil
 }
 
-// createAgain decides about a CreateBucket when the bucket exists already. It changes nothing. As
-// in S3, the owner may create the same bucket again in us-east-1, but not in other regions.
+// createAgain returns the result of a CreateBucket for a bucket that exists already. It changes
+// nothing. As in S3, the owner may create the same bucket again in us-east-1, but not in other
+// regions.
 func (g *Gateway) createAgain(b, existing *cluster.Bucket) error {
 	sameACL := bytes.Equal(attr(b.Attrs, cluster.AttrACL), attr(existing.Attrs, cluster.AttrACL))
 	if existing.Owner != b.Owner || !sameACL {
@@ -161,11 +166,12 @@ func (g *Gateway) createAgain(b, existing *cluster.Bucket) error {
 // asksMore reports whether b has ownership controls, tags or an object lock that existing does not
 // have.
 func asksMore(b, existing *cluster.Bucket) bool {
-	ownership := attr(b.Attrs, cluster.AttrOwnership)
-	tags := attr(b.Attrs, cluster.AttrTags)
-	return ownership != nil && !bytes.Equal(ownership, attr(existing.Attrs, cluster.AttrOwnership)) ||
-		tags != nil && !bytes.Equal(tags, attr(existing.Attrs, cluster.AttrTags)) ||
-		attr(b.Attrs, cluster.AttrLock) != nil && attr(existing.Attrs, cluster.AttrLock) == nil
+	for _, id := range [...]uint16{cluster.AttrOwnership, cluster.AttrTags} {
+		if value := attr(b.Attrs, id); value != nil && !bytes.Equal(value, attr(existing.Attrs, id)) {
+			return true
+		}
+	}
+	return attr(b.Attrs, cluster.AttrLock) != nil && attr(existing.Attrs, cluster.AttrLock) == nil
 }
 
 // bucketConfiguration reads the body of CreateBucket. It returns the location of the bucket and the
@@ -188,7 +194,8 @@ func (g *Gateway) bucketConfiguration(c *call) (location string, tags []byte, er
 	return location, tags, err
 }
 
-// headBucket answers HeadBucket. The record was read from the name server for this request.
+// headBucket answers HeadBucket. Earlier steps have already read the bucket's record from the name
+// server, so the bucket exists.
 func (g *Gateway) headBucket(c *call) error {
 	c.showRegion()
 	c.showBucketARN()
@@ -219,7 +226,8 @@ func (g *Gateway) getBucketVersioning(c *call) error {
 func (g *Gateway) deleteBucket(c *call) error {
 	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
-	err := g.intents.DeleteBucket(ctx, *c.bkt, false)
+	const force = false
+	err := g.intents.DeleteBucket(ctx, *c.bkt, force)
 	g.buckets.forget(c.bucket)
 	if err != nil {
 		return err

@@ -18,7 +18,8 @@ const updateTries = 16
 // bucketLocks serialises the changes of one bucket record in this gateway. Without it, many clients
 // that set an ACL at the same time would make each other start over until some fail. Buckets with
 // ids that are equal modulo 64 share a lock. A request has the lock during its calls to the name
-// server, for at most content.CommitTimeout. It loses the lock when it is held.
+// server, for at most content.CommitTimeout. A request that has to wait for a service that moves or
+// pauses loses the lock.
 type bucketLocks [64]chan struct{}
 
 func newBucketLocks() (l bucketLocks) {
@@ -46,8 +47,8 @@ func (l *bucketLocks) lock(ctx context.Context, id cluster.BucketID) (unlock fun
 // values (see cluster.SetAttribute). When updateBucket returns, this gateway's cache has the new
 // record. Other gateways see it within bucketTTL. The audit log records the change.
 //
-// It refuses callers whose key may have been revoked, because the change would last. If the bucket
-// got another owner since the request was authorised, the request must be sent again.
+// It refuses callers whose key may have been revoked, because the change would outlast the key. If
+// the bucket has got another owner since the request was authorised, it returns OperationAborted.
 func (g *Gateway) updateBucket(c *call, change func(b *cluster.Bucket) error) error {
 	if err := controlplane.RequireFresh(c.sig); err != nil {
 		return err
@@ -72,6 +73,8 @@ func (g *Gateway) storeBucket(c *call, change func(b *cluster.Bucket) error) err
 	if err != nil {
 		return err
 	}
+
+	// The request loses the lock whenever it is held, so lock may be called more than once.
 	unlock := func() {}
 	defer func() { unlock() }()
 	lock := func() error {
@@ -85,6 +88,8 @@ func (g *Gateway) storeBucket(c *call, change func(b *cluster.Bucket) error) err
 	if err := lock(); err != nil {
 		return err
 	}
+
+	// Update the record, and start over whenever another gateway has changed it first.
 	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
 	b := *c.bkt
@@ -106,9 +111,10 @@ func (g *Gateway) storeBucket(c *call, change func(b *cluster.Bucket) error) err
 			return err
 		}
 		if try == updateTries {
-			return fault.Wrap(fault.Exists, err, "bucket %s is being changed by others", c.bucket) // OperationAborted
+			// The client gets OperationAborted for fault.Exists.
+			return fault.Wrap(fault.Exists, err, "bucket %s is being changed by others", c.bucket)
 		}
-		if c.admission.held.IsAside() {
+		if c.admission.held.IsAside() { // the request was held, and has lost the lock
 			if err := lock(); err != nil {
 				return err
 			}
@@ -120,8 +126,8 @@ func (g *Gateway) storeBucket(c *call, change func(b *cluster.Bucket) error) err
 	}
 }
 
-// sameBucket reads the record of the request's bucket again. It returns fault.NoBucket when the
-// name now belongs to another bucket.
+// sameBucket reads the record of the request's bucket again. It returns fault.NoBucket if the name
+// belongs to another bucket by now, and OperationAborted if the bucket has another owner.
 func (g *Gateway) sameBucket(ctx context.Context, ns cluster.NameServer, c *call) (cluster.Bucket, error) {
 	b, err := ns.GetBucket(ctx, c.bucket)
 	if err == nil && b.ID != c.bkt.ID {

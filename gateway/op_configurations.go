@@ -55,7 +55,8 @@ func (k configurations) delete(g *Gateway, c *call) error {
 	return c.replyEmpty(http.StatusNoContent)
 }
 
-// update changes the bucket. change sees all configurations of the kind.
+// update changes the record of the bucket. change sees all configurations of this kind, even if
+// they are too large to be stored in the record itself.
 func (k configurations) update(g *Gateway, c *call, change func(b *cluster.Bucket) error) error {
 	if err := c.reserveSetting(c.bkt, k.kind.Attribute()); err != nil {
 		return err
@@ -96,7 +97,8 @@ func (k configurations) getAll(g *Gateway, c *call) error {
 	return c.replyXML(write)
 }
 
-// read returns the bucket with all configurations of the kind.
+// read returns the record of the bucket with all configurations of this kind, even if they are too
+// large to be stored in the record itself.
 func (k configurations) read(g *Gateway, c *call) (cluster.Bucket, error) {
 	if err := c.reserveSetting(c.bkt, k.kind.Attribute()); err != nil {
 		return cluster.Bucket{}, err

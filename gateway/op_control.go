@@ -16,24 +16,24 @@ import (
 // v20180820, or of keys in a virtual host. The header x-amz-account-id tells them apart: S3 Control
 // requires it, S3 does not have it, and the signature covers it.
 //
-// Clients put the account id in front of the host name too. Neither that label nor the value of the
-// header selects anything: the ARN names the bucket, and the signature names the caller.
+// Clients also put the account id in front of the host name. The gateway uses neither that label
+// nor the value of the header: the ARN names the bucket, and the signature names the caller.
 
 const (
 	controlPrefix = "/v20180820/"
 	controlTags   = controlPrefix + "tags/" // an ARN follows
 )
 
-// controlRequest has what such a request says besides the bucket.
+// controlRequest has what a request of S3 Control says, besides its bucket.
 type controlRequest struct {
 	tagKeys []string // from the URL of UntagResource
-	tags    []s3.Tag // from the document of TagResource, which has at least one: resourceTags
+	tags    []s3.Tag // from the document of TagResource; empty until resourceTags has read it
 }
 
 // otherControl stands for all calls of S3 Control that have no row in operations.
 var otherControl = &operation{name: "S3Control", record: noRecord, number: numberNotImplemented}
 
-// The errors of this API.
+// These errors exist only in S3 Control.
 var (
 	errNoSuchResource = &s3.Error{Code: "NoSuchResource", Status: http.StatusNotFound,
 		Message: "The specified resource doesn't exist."}
@@ -41,7 +41,7 @@ var (
 		"Of S3 Control, ostor has only TagResource, UntagResource and ListTagsForResource, for buckets.")
 )
 
-// findControl is findOperation for S3 Control.
+// findControl finds the bucket, the query and the operation of a request for S3 Control.
 func (c *call) findControl() (err error) {
 	c.address = address{control: &controlRequest{}}
 	if arn, ok := strings.CutPrefix(c.r.URL.Path, controlTags); ok {
@@ -50,7 +50,9 @@ func (c *call) findControl() (err error) {
 			return err
 		}
 	}
-	var rest []string // tagKeys is the only parameter that may be repeated
+
+	// Take tagKeys out of the query, because it may be repeated, which parseQuery refuses.
+	var rest []string
 	for part := range strings.SplitSeq(c.r.URL.RawQuery, "&") {
 		escaped, ok := strings.CutPrefix(part, "tagKeys=")
 		if !ok {
@@ -67,7 +69,9 @@ func (c *call) findControl() (err error) {
 	if err != nil {
 		return err
 	}
-	if c.query.has("tagKeys") { // the signature would cover a key that the handler does not see
+	// Refuse a tagKeys that the loop above has missed. The signature would cover a tag key that the
+	// handler does not see.
+	if c.query.has("tagKeys") {
 		return badArgument("tagKeys", c.query.get("tagKeys"), "Write tagKeys=KEY, without escapes in the name.")
 	}
 	c.op, err = routes.find(c.r, c.address, c.query)
@@ -76,24 +80,25 @@ func (c *call) findControl() (err error) {
 
 // bucketOfResource returns the bucket that an ARN names, or "" for another kind of resource.
 func bucketOfResource(arn string) (string, error) {
-	f := strings.SplitN(arn, ":", 6) // arn, partition, service, region, account, resource
-	if len(f) != 6 || f[0] != "arn" || !strings.HasPrefix(f[1], "aws") || f[5] == "" {
+	fields := strings.SplitN(arn, ":", 6) // arn, partition, service, region, account, resource
+	if len(fields) != 6 || fields[0] != "arn" || !strings.HasPrefix(fields[1], "aws") || fields[5] == "" {
 		return "", s3.ErrInvalidURI.With("The resource must be an ARN, such as arn:aws:s3:::BUCKET.")
 	}
-	if f[2] != "s3" || f[3] != "" || f[4] != "" || strings.Contains(f[5], "/") {
+	service, region, account, resource := fields[2], fields[3], fields[4], fields[5]
+	if service != "s3" || region != "" || account != "" || strings.Contains(resource, "/") {
 		return "", nil
 	}
-	return f[5], nil
+	return resource, nil
 }
 
-// notAuthorized is AccessDenied in Amazon's words. Terraform looks for them, and then uses
-// GetBucketTagging and PutBucketTagging, which the caller's policies may allow.
+// notAuthorized returns AccessDenied with Amazon's message. Terraform looks for this message, and
+// then falls back to GetBucketTagging and PutBucketTagging, which the caller's policies may allow.
 func (c *call) notAuthorized(action string) *s3.Error {
 	return s3.ErrAccessDenied.With("User: " + c.who.arn() + " is not authorized to perform: " + action +
 		" on resource: arn:aws:s3:::" + c.bucket)
 }
 
-// failControl sends an error of this API.
+// failControl sends an error in the format of S3 Control.
 func (c *call) failControl(e *s3.Error, err error) {
 	switch {
 	case errors.Is(e, s3.ErrNoSuchBucket):

@@ -45,8 +45,9 @@ var (
 		}}
 )
 
-// securityToken answers STS. If a policy asks for the address of the client, a page cannot read the
-// reply. Otherwise it could fetch keys through the browser of a visitor, and take them elsewhere.
+// securityToken answers a request of STS. If a policy asks for the address of the client, web pages
+// may not read the reply. Otherwise a page could fetch temporary keys through the browser of a
+// visitor who has a trusted address, and use them elsewhere.
 func (g *Gateway) securityToken(c *call) error {
 	r := c.planeRequest()
 	values := r.Condition
@@ -59,6 +60,7 @@ func (g *Gateway) securityToken(c *call) error {
 	return g.plane.AnswerSTS(r, c.sts, c.who.arn())
 }
 
+// planeRequest describes the request for package controlplane.
 func (c *call) planeRequest() *controlplane.Request {
 	return &controlplane.Request{HTTP: c.r, Reply: c.w, ID: c.id, Sig: c.sig, Body: c.wholeBody,
 		Condition: func(key string) []string { return c.ownBucket("", access.Action{}).values(key) },
@@ -96,20 +98,23 @@ func (c *call) noteManagementFailure(err error) {
 	c.g.logFailure(c, e, err)
 }
 
-// serveMinIOAdmin refuses a call that ostor does not have before it looks at the signature.
+// serveMinIOAdmin runs the steps of a request for MinIO's admin API. It refuses a call that ostor
+// does not have before it checks the signature.
 func (g *Gateway) serveMinIOAdmin(c *call) error {
 	c.op = minioAdmin
 	if _, err := minioapi.Find(c.r); err != nil && !minioapi.IsTrace(c.r) {
 		return err
 	}
-	if !sigv4.InHeader(c.r) { // for a presigned URL, authenticate would look for an operation of S3
+	// Refuse a presigned URL here, because authenticate would route it as a request of S3.
+	if !sigv4.InHeader(c.r) {
 		return controlplane.ErrNotSignedInHeader
 	}
 	return g.serveSigned(c)
 }
 
-// findLegacy returns the operation of a request with a parameter ?ostor-..., or nil. Operators
-// may let a proxy refuse these parameters, so no other spelling is accepted.
+// findLegacy returns the operation of a request for the older management API, which has a parameter
+// ?ostor-..., or nil. It refuses escapes in the name of that parameter. Operators may let a proxy
+// block these parameters, and another spelling would get past it.
 func findLegacy(a address, q query, raw string) (*operation, error) {
 	var op *operation
 	for i := range q {
@@ -156,7 +161,8 @@ func (g *Gateway) AsAdministrator(incoming *http.Request, who s3.Credential, acc
 	})
 }
 
-// asConsoleUser calls a handler in a request of a user of the console.
+// asConsoleUser runs handle as a request that a user of the console has signed. incoming is the
+// request of their browser.
 func (g *Gateway) asConsoleUser(incoming *http.Request, who s3.Credential, handle handler) error {
 	r := incoming.Clone(incoming.Context())
 	r.Method = http.MethodPost

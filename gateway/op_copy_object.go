@@ -24,22 +24,25 @@ type copySource struct {
 	request   cluster.LookupRequest
 
 	target   target   // set by authorizeSource
-	decision decision // of authorizeSource
-	decrypt  *sse.Key // of encrypted content; set by withSource
+	decision decision // set by authorizeSource
+	decrypt  *sse.Key // decrypts encrypted content; set by withSource
 
-	found bool  // and may be copied
-	size  int64 // of the found object
+	found bool  // the source exists, and the caller may copy it
+	size  int64 // of the source in bytes, once it is found
 }
 
 // copyObject answers CopyObject.
 func (g *Gateway) copyObject(c *call) error {
 	if c.r.Header["X-Amz-Tagging"] != nil && c.header("X-Amz-Tagging-Directive") != "REPLACE" {
-		// The copy does not get these tags, so they must not satisfy a policy that demands them.
+		// The copy does not get the tags in the header, so they must not satisfy a policy that
+		// demands tags. Authorise the request again without them.
 		c.r.Header.Del("X-Amz-Tagging")
 		if err := c.authorize(); err != nil {
 			return err
 		}
 	}
+
+	// Once the client has the status 200, the copy must go on even if the client leaves.
 	client := c.r.Context()
 	ctx, cancel := c.earlyReply().Outlive(client)
 	defer cancel()
@@ -48,8 +51,8 @@ func (g *Gateway) copyObject(c *call) error {
 	return g.copyAnyReading(c, func(g *Gateway, c *call) error { return g.copyToObject(client, c) })
 }
 
-// copyToObject stores the bytes of the source as a new object, and names it like PutObject.
-// client is the context that ends when the client leaves.
+// copyToObject stores the bytes of the source as a new object, and creates a version for them as
+// PutObject does. client is the context that ends when the client leaves.
 func (g *Gateway) copyToObject(client context.Context, c *call) error {
 	m, err := c.writeMetadata()
 	if err != nil {
@@ -78,6 +81,8 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 		return invalidRequest("This copy request is illegal because it is trying to copy an object to itself without " +
 			"changing the object's metadata, storage class, website redirect location or encryption attributes.")
 	}
+
+	// Copy the bytes. The reply may begin while that takes long, so its headers are set first.
 	ns, err := c.names()
 	if err != nil {
 		return err
@@ -112,8 +117,11 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
+
+	// Create the version.
 	if client.Err() != nil && c.mayBeWrittenSince(ns, e.Modified) {
-		// The user may have given the copy up, and must not lose what they have written instead.
+		// The client has left, and the key was written meanwhile. The user may have given up the
+		// copy, and must not lose what they have written instead.
 		g.content.Discard(ctx, to, done.Stored)
 		return client.Err()
 	}
@@ -124,8 +132,10 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 		e, err = c.createPlanned(plan, to, done.Stored, e, cond, changes.ObjectCopy)
 		return err
 	})
-	if done.Scattered() && fault.KindOf(err) == fault.NotSupported { // the parts have too many pieces
-		c.r.Header.Set("X-Amz-Checksum-Algorithm", content.DefaultChecksum.String()) // so the parts are joined
+	if done.Scattered() && fault.KindOf(err) == fault.NotSupported {
+		// The name server refuses so many pieces. Copy again with a checksum algorithm, which joins
+		// the parts into one object.
+		c.r.Header.Set("X-Amz-Checksum-Algorithm", content.DefaultChecksum.String())
 		return g.copyToObject(client, c)
 	}
 	if err != nil {
@@ -142,7 +152,8 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 	return c.replyXML(func(x *s3.XML) { result.Write(x, "CopyObjectResult") })
 }
 
-// admitCopy checks what CopyObject can only check once it has found its source.
+// admitCopy makes the checks of CopyObject that need the source: its size, the quotas, the memory,
+// and the right to copy its tags.
 func (c *call) admitCopy(src *copySource, from *cluster.Entry, retag bool) error {
 	if h := c.header("X-Amz-Copy-Source-Range"); h != "" {
 		if r, ok, _ := s3.ParseRange(h, from.Size); !ok || r.Length != from.Size {
@@ -165,7 +176,8 @@ func (c *call) admitCopy(src *copySource, from *cluster.Entry, retag bool) error
 	return nil
 }
 
-// entryOfCopy returns what is known of a copy before its bytes are stored.
+// entryOfCopy returns the entry for a copy, without the fields that depend on its stored bytes.
+// replace and retag are the results of copyDirectives.
 func (c *call) entryOfCopy(m *metadata, from *cluster.Entry, replace, retag bool) cluster.Entry {
 	e := m.entry(c.key)
 	e.Modified = c.g.modified()
@@ -267,8 +279,8 @@ func parseCopySource(header string) (src *copySource, version string, err error)
 	return src, version, nil
 }
 
-// sourceError replaces fault.NoBucket. That error would make the request start over, as if its own
-// bucket were deleted.
+// sourceError turns fault.NoBucket for the source of a copy into NoSuchBucket. With fault.NoBucket
+// the request would start over, as if its own bucket had been deleted.
 func sourceError(err error) error {
 	if fault.KindOf(err) == fault.NoBucket {
 		return s3.ErrNoSuchBucket
@@ -319,7 +331,8 @@ func (g *Gateway) withSource(ctx context.Context, c *call, src *copySource, use 
 	}
 }
 
-// copyOf describes the copy of e, the version that withSource has found.
+// copyOf describes a copy for package content. e is the version of the source that withSource has
+// found.
 func (c *call) copyOf(src *copySource, e *cluster.Entry, to content.Target) content.Copy {
 	from := content.Source{Bucket: src.target.bucket.ID, Entry: e, Cipher: src.decrypt}
 	return content.Copy{From: from, To: to, Progress: copyProgress{c}}
@@ -329,14 +342,16 @@ func (c *call) copyOf(src *copySource, e *cluster.Entry, to content.Target) cont
 // client sends nothing meanwhile.
 type copyProgress struct{ c *call }
 
-// Begin sets no deadline for a request that can be held, because that could end its wait.
+// Begin sets the first deadline of the connection. A request that can be held gets none, because
+// the deadline could pass while it waits for a service.
 func (p copyProgress) Begin() {
 	if hold.Of(p.c.r.Context()) == nil {
 		p.c.body.Progress.Begin(p.c.w.ResponseWriter)
 	}
 }
 
-// Add keeps the time in which a long copy has advanced from counting as a wait.
+// Add extends the deadline, and notes the progress, so that the time of a long copy does not count
+// as a wait for a service. again says that a failed attempt has copied these bytes before.
 func (p copyProgress) Add(n int, again bool) {
 	p.c.body.Progress.Add(n)
 	if !again {
@@ -366,6 +381,8 @@ func (g *Gateway) copyToPart(c *call) error {
 	ctx := c.r.Context()
 	var done content.Copied
 	var p cluster.Part
+
+	// copyPart copies the bytes from the source e, and fills done and p.
 	copyPart := func(e *cluster.Entry) error {
 		rng := s3.Range{Length: e.Size}
 		if h := c.header("X-Amz-Copy-Source-Range"); h != "" {
@@ -406,7 +423,8 @@ func (g *Gateway) copyToPart(c *call) error {
 		if !done.Scattered() || fault.KindOf(err) != fault.NotSupported {
 			return err
 		}
-		to.Joined = true // the upload has too many pieces
+		// The name server refuses so many pieces in one upload. Copy the part again, as one object.
+		to.Joined = true
 	}
 	result := s3.CopyResult{Modified: p.Modified, ETag: p.ETag, Checksum: namedChecksum(p.Checksum, 0)}
 	return c.replyXML(func(x *s3.XML) { result.Write(x, "CopyPartResult") })

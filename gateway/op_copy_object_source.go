@@ -25,20 +25,23 @@ func splitCopySource(header string) (path, version string, versioned bool, err e
 	return strings.TrimPrefix(path, "/"), version, versioned, nil
 }
 
-// copySourceNames returns the source of a copy for policies, so that another spelling does not get
-// around one. It returns it with and without a leading slash, because policies have both forms.
+// copySourceNames returns the source of a copy as policies see it. It removes the escapes, so that
+// another spelling does not get around a policy. It returns the source with and without a leading
+// slash, because policies have both forms.
 func (c *call) copySourceNames() []string {
 	path, _, _, err := splitCopySource(c.header("X-Amz-Copy-Source"))
-	if err != nil || path == "" { // the handler refuses it
+	if err != nil || path == "" { // the handler refuses such a source
 		return nil
 	}
 	return []string{path, "/" + path}
 }
 
+// escapedVersion matches a "?versionId=" that a client has escaped together with the key.
 var escapedVersion = regexp.MustCompile(`%3[Ff]versionId(?:=|%3[Dd])([\w.-]+)$`)
 
-// otherReadings returns what else the sender of a source may mean, in a spelling that says it
-// clearly: a plus that is not escaped can be a plus, and the version can be escaped with the key.
+// otherReadings returns what else a client may mean by an ambiguous x-amz-copy-source, each in an
+// unambiguous spelling. An unescaped plus may be a plus and not a space, and "?versionId=" may have
+// been escaped together with the key.
 func otherReadings(header string) []string {
 	all := slices.Compact([]string{header, escapedVersion.ReplaceAllString(header, "?versionId=$1")})
 	if strings.Contains(header, "+") {
@@ -49,8 +52,9 @@ func otherReadings(header string) []string {
 	return all[1:]
 }
 
-// copyAnyReading calls copyFrom. If the source that Amazon would read is missing, it tries the
-// other readings. Each of them is authorised like a request of its own.
+// copyAnyReading calls copyFrom. If the source does not exist as Amazon would parse the header, it
+// calls copyFrom again for each result of otherReadings. Each attempt is authorised like a request
+// of its own.
 func (g *Gateway) copyAnyReading(c *call, copyFrom handler) error {
 	first := copyFrom(g, c)
 	if !c.lacksSource(first) {
@@ -72,9 +76,12 @@ func (g *Gateway) copyAnyReading(c *call, copyFrom handler) error {
 	return first
 }
 
-// lacksSource reports whether a copy has failed because its source is missing. Callers who may not
-// list the bucket or read that key are only told that access is denied.
+// lacksSource reports whether a copy may have failed because its source is missing. AccessDenied
+// counts too, because callers get it for a missing key if they may not list the bucket or read that
+// key.
 func (c *call) lacksSource(err error) bool {
-	return c.record.copied != nil && !c.record.copied.found &&
-		(errors.Is(err, s3.ErrNoSuchKey) || errors.Is(err, s3.ErrNoSuchVersion) || errors.Is(err, s3.ErrAccessDenied))
+	if c.record.copied == nil || c.record.copied.found {
+		return false
+	}
+	return errors.Is(err, s3.ErrNoSuchKey) || errors.Is(err, s3.ErrNoSuchVersion) || errors.Is(err, s3.ErrAccessDenied)
 }

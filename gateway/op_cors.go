@@ -15,28 +15,29 @@ import (
 	"ostor/internal/fault"
 )
 
-// maxCORSXML is the limit of S3 for a configuration.
+// maxCORSXML is S3's limit on the size of a CORS configuration, in bytes.
 const maxCORSXML = 64 << 10
 
-// maxRequestHeaders is more than a browser sends. Each header is compared with all allowed ones,
-// and anonymous callers could send thousands.
+// maxRequestHeaders bounds the headers that a preflight request may ask about. No browser sends so
+// many. Each header is compared with all allowed ones, and anonymous callers could send thousands.
 const maxRequestHeaders = 128
 
-// defaultCORS is the configuration of buckets without one, unless Options.DefaultCORS switches it
-// off. It allows pages of all origins, without the credentials of the browser. Without a signature,
-// a page gets only what everybody gets: sentByPage. It has no MaxAge, because a browser would then
-// keep its answer after a bucket has got stricter rules.
+// defaultCORS is the CORS configuration of buckets that have none, unless Options.DefaultCORS
+// switches it off. It allows web pages of all origins, without the credentials of the browser.
+// Without a signature, a page gets only what everybody gets: see sentByPage. It has no MaxAge,
+// because a browser would then keep the answer after a bucket has got stricter rules.
 var defaultCORS = &s3.CORSConfiguration{Rules: []s3.CORSRule{{
 	Origins: []string{"*"}, Methods: []string{"GET", "PUT", "HEAD", "POST", "DELETE"}, Headers: []string{"*"},
 	Expose: []string{
 		"ETag", "Accept-Ranges", "Content-Range", "x-amz-request-id", "x-amz-version-id", "x-amz-delete-marker",
-		"Date", "Retry-After", "x-amz-bucket-region", // SDKs correct their clock, their pace and their region
-		"*", // all others, such as x-amz-meta-*. Only old browsers need the names
+		"Date", "Retry-After", "x-amz-bucket-region", // SDKs correct their clock, rate and region by these
+		"*", // all other headers, such as x-amz-meta-*; only old browsers need the names above
 	},
 }}}
 
-// noBucket stands for the bucket of a request that has none, or names one that does not exist. So
-// the default applies, and a page can list buckets, create one, and get temporary keys.
+// noBucket stands for the bucket of a request that has none, or names one that does not exist. The
+// default CORS configuration applies to it, so that a web page can list buckets, create one, and
+// get temporary keys.
 var noBucket = new(cluster.Bucket)
 
 // corsOf returns the CORS configuration of a bucket, nil when there is none.
@@ -52,10 +53,11 @@ func (g *Gateway) corsOf(b *cluster.Bucket) (*s3.CORSConfiguration, error) {
 	return defaultCORS, nil
 }
 
-// preflight answers OPTIONS: a browser asks whether a page may send a request. The question is
-// always anonymous, and the answer says nothing about the object.
+// preflight answers OPTIONS, with which a browser asks whether a web page may send a request. A
+// preflight request is always anonymous, and the answer says nothing about the object.
 func (g *Gateway) preflight(c *call) error {
-	origin, method := c.header("Origin"), c.header("Access-Control-Request-Method")
+	origin := c.header("Origin")
+	method := c.header("Access-Control-Request-Method")
 	if origin == "" {
 		return s3.ErrBadRequest.With("Insufficient information. Origin request header needed.")
 	}
@@ -102,9 +104,11 @@ func (g *Gateway) preflight(c *call) error {
 // bucketOfPreflight returns the bucket whose rules answer a preflight request.
 func (c *call) bucketOfPreflight(method string, headers []string) (*cluster.Bucket, error) {
 	if c.bucket == "" {
-		// The older management API is at this path too, and may be open without a signature.
+		// The older management API has the path "/" too, and may be open without a signature. Web
+		// pages must not reach it.
 		params, err := queryOf(c.r)
-		if err != nil || method != http.MethodGet && method != http.MethodPost || params.hasLegacy() {
+		getOrPost := method == http.MethodGet || method == http.MethodPost
+		if err != nil || !getOrPost || params.hasLegacy() {
 			return nil, s3.ErrCORSNotEnabled
 		}
 		return noBucket, nil
@@ -113,16 +117,18 @@ func (c *call) bucketOfPreflight(method string, headers []string) (*cluster.Buck
 	if b != noBucket {
 		return b, err
 	}
-	// A browser does not ask about a plain read. Other clients get the error, as at Amazon.
-	if plain := len(headers) == 0 && (method == http.MethodGet || method == http.MethodHead); plain ||
-		!c.g.settings.defaultCORS() {
+	// The bucket does not exist. A browser sends no preflight request for a plain read, so that
+	// comes from another client, which gets the error as at Amazon.
+	reads := method == http.MethodGet || method == http.MethodHead
+	plainRead := reads && len(headers) == 0
+	if plainRead || !c.g.settings.defaultCORS() {
 		return nil, err
 	}
 	return noBucket, nil
 }
 
-// lookupForPage returns the bucket of the request. If there is none, it returns noBucket together
-// with the error.
+// lookupForPage returns the bucket whose CORS rules apply to the request. If the bucket does not
+// exist, it returns noBucket together with the error.
 func (c *call) lookupForPage(ctx context.Context) (*cluster.Bucket, error) {
 	if err := s3.CheckExistingBucketName(c.bucket); err != nil {
 		return noBucket, err
@@ -143,28 +149,29 @@ const (
 	corsVaries                    // the reply has no CORS headers, but would have them for some origins
 )
 
-// addVary tells caches when a reply without CORS headers depends on the origin.
+// addVary sets the header Vary if a reply without CORS headers would have them for another origin.
+// HTTP caches need to know that.
 func (r corsResult) addVary(h http.Header) {
 	if r == corsVaries {
 		h["Vary"] = varyOrigin
 	}
 }
 
-// crossOrigin sets headers that let pages of another origin read the reply, when the CORS
+// crossOrigin sets headers that let web pages of another origin read the reply, when the CORS
 // configuration of the bucket allows it. Errors get them too.
 func (c *call) crossOrigin() error {
 	if c.bkt != nil {
 		return c.crossOriginOf(c.bkt)
 	}
 	if c.op.record == noRecord && c.awaitsCORS() {
-		b, _ := c.lookupForPage(c.optional()) // the operation does not need it
+		b, _ := c.lookupForPage(c.optional()) // ignore the error: the operation works without the bucket
 		return c.crossOriginOf(b)
 	}
 	return nil
 }
 
-// awaitsCORS reports whether a page has sent a request of S3 or STS, and the CORS headers of the
-// reply are not decided yet.
+// awaitsCORS reports whether a web page has sent a request of S3 or STS, and the CORS headers of
+// the reply are not decided yet.
 func (c *call) awaitsCORS() bool {
 	if c.op != nil && c.op.noCORS {
 		return false
@@ -172,12 +179,13 @@ func (c *call) awaitsCORS() bool {
 	return c.cors == corsPending && c.header("Origin") != "" && c.r.Method != http.MethodOptions
 }
 
-// crossOriginOfRefusal is crossOrigin for a request that failed before it had its bucket. Uploaders
-// must read that their URL has expired, to ask for a new one.
+// crossOriginOfRefusal sets the CORS headers for a request that has failed before its bucket was
+// found. An uploader in a browser must be able to read that its URL has expired, to ask for a new
+// one.
 //
-// The sender is unknown. So the request may cost what a preflight request costs, and waits for its
-// turn like one. A server that is busy or failing uses only its cache, which the preflight request
-// has usually filled.
+// The sender is unknown, so the request may cost only what a preflight request costs, and waits in
+// the fair queue like one. A gateway that is busy or failing uses only its cache, which the
+// preflight request has usually filled.
 func (c *call) crossOriginOfRefusal(e *s3.Error) {
 	if c.bkt != nil || !c.awaitsCORS() {
 		return
@@ -188,17 +196,19 @@ func (c *call) crossOriginOfRefusal(e *s3.Error) {
 		s3.CheckExistingBucketName(c.bucket) != nil:
 		b = noBucket
 	case e.Status >= http.StatusInternalServerError && e.Status != http.StatusNotImplemented:
+		// The server is busy or failing, so use only the cache.
 	case c.enter() == nil:
-		b, _ = c.lookupForPage(c.optional()) // the client needs the first error
+		b, _ = c.lookupForPage(c.optional()) // the client must get e, and not this error
 	}
 	if b == nil {
 		if known := c.g.buckets.find(c.bucket); known != nil {
 			b = known.b
 		}
 	}
-	_ = c.crossOriginOf(b) // as above
+	_ = c.crossOriginOf(b) // the client must get e, and not this error
 }
 
+// crossOriginOf sets the CORS headers of the reply by the rules of b. It does nothing if b is nil.
 func (c *call) crossOriginOf(b *cluster.Bucket) error {
 	if b == nil {
 		return nil
@@ -209,7 +219,8 @@ func (c *call) crossOriginOf(b *cluster.Bucket) error {
 		if err != nil || conf == nil {
 			return err
 		}
-		// Pages that skip the preflight request send its header.
+		// A web page that skips the preflight request may send Access-Control-Request-Method with
+		// the request itself.
 		method := cmp.Or(c.header("Access-Control-Request-Method"), c.r.Method)
 		if rule, pattern := conf.Match(origin, method, nil); rule != nil {
 			c.allowOrigin(rule, pattern, origin)
@@ -224,23 +235,26 @@ func (c *call) crossOriginOf(b *cluster.Bucket) error {
 	return nil
 }
 
-// mayBeCachedForPages reports whether a cache could give the reply, for example of an <img>, to a
-// script that is allowed to read it.
+// mayBeCachedForPages reports whether the reply needs the header Vary: a cache could store it, for
+// example for an <img>, and later give it to a script that needs CORS headers.
 //
-// An <img> cannot sign in a header, so the default leaves such requests out. Vary would be the
-// ninth header of most reads, for which the map grows: that is about 5 % of a small one.
+// An <img> cannot be signed in a header, so under the default configuration such requests get no
+// Vary. It would be the ninth header of most reads and make the map of headers grow, which costs
+// about 5 % of a small read.
 func (c *call) mayBeCachedForPages(b *cluster.Bucket) bool {
 	if c.r.Method != http.MethodGet && c.r.Method != http.MethodHead {
 		return false
 	}
-	return attr(b.Attrs, cluster.AttrCORS) != nil ||
-		c.g.settings.defaultCORS() && !strings.HasPrefix(c.header("Authorization"), "AWS")
+	if attr(b.Attrs, cluster.AttrCORS) != nil {
+		return true
+	}
+	return c.g.settings.defaultCORS() && !strings.HasPrefix(c.header("Authorization"), "AWS")
 }
 
-// varyOrigin is shared by the replies, which saves an allocation.
+// varyOrigin is a value of the header Vary. All replies share it, which saves an allocation.
 var varyOrigin = []string{"Origin"}
 
-// hideFromPages takes back what crossOrigin has allowed.
+// hideFromPages removes the header with which crossOrigin has let web pages read the reply.
 func (c *call) hideFromPages() {
 	c.headers.always = slices.DeleteFunc(c.headers.always, func(h replyHeader) bool { return h.name == allowedOrigin })
 	delete(c.w.Header(), allowedOrigin)

@@ -38,7 +38,9 @@ func (g *Gateway) deleteObject(c *call) error {
 		if err != nil {
 			return err
 		}
-		if r.Condition == (cluster.Condition{}) && !versioned { // an object that appears now must stay
+		// There is no object. Delete nothing, because an object that is created right now does not
+		// meet the condition.
+		if r.Condition == (cluster.Condition{}) && !versioned {
 			return c.replyEmpty(http.StatusNoContent)
 		}
 	}
@@ -59,14 +61,16 @@ func (g *Gateway) deleteObject(c *call) error {
 	if r.Imported != "" && d.Found {
 		id = r.Imported
 	}
-	if id != "" && (versioned || c.bkt.Versioning != cluster.Unversioned) {
+	showsVersion := versioned || c.bkt.Versioning != cluster.Unversioned
+	if showsVersion && id != "" {
 		c.set("x-amz-version-id", id)
 	}
 	return c.replyEmpty(http.StatusNoContent)
 }
 
-// isDeleteMarker reports whether a version is known to be a delete marker. Name servers refuse a
-// condition on one as they do on a missing object.
+// isDeleteMarker reports whether a version is known to be a delete marker. The error of a
+// conditional deletion does not say that, because name servers treat a delete marker like a missing
+// object.
 func (c *call) isDeleteMarker(r cluster.LookupRequest) bool {
 	ns, err := c.names()
 	if err != nil {
@@ -76,6 +80,7 @@ func (c *call) isDeleteMarker(r cluster.LookupRequest) bool {
 	return err == nil && e.DeleteMarker
 }
 
+// deleteRequest returns the request with which a name server deletes the current version of a key.
 func (g *Gateway) deleteRequest(c *call, key string) cluster.DeleteEntryRequest {
 	return cluster.DeleteEntryRequest{
 		LookupRequest: cluster.LookupRequest{Bucket: c.bkt.ID, Key: key},
@@ -85,13 +90,14 @@ func (g *Gateway) deleteRequest(c *call, key string) cluster.DeleteEntryRequest 
 	}
 }
 
+// deleteEntry sends a deletion to the name server of its key, and tells the background jobs.
 func (g *Gateway) deleteEntry(ctx context.Context, r cluster.DeleteEntryRequest) (cluster.Deleted, error) {
 	ns, err := g.topology.KeysFor(r.Bucket, r.Key)
 	if err != nil {
 		return cluster.Deleted{}, err
 	}
 	d, err := ns.DeleteEntry(ctx, r)
-	if fault.KindOf(err) == fault.NotFound { // only with a condition
+	if fault.KindOf(err) == fault.NotFound { // only a conditional deletion fails for a missing key
 		return d, s3.ErrNoSuchKey
 	}
 	if err == nil && !d.Version.IsZero() {

@@ -15,12 +15,16 @@ import (
 )
 
 const (
-	maxDeleteKeys    = 1000
-	maxDeleteXML     = 8 << 20 // a thousand keys of 1024 bytes at 6 bytes for each escape, with versions and conditions
-	deleteConcurrent = 32      // parallel deletions of one request; they share fdatasyncs
+	maxDeleteKeys = 1000
+	// maxDeleteXML is enough for a thousand keys of 1024 bytes with versions and conditions, even
+	// if every byte is escaped as six.
+	maxDeleteXML = 8 << 20
+	// deleteConcurrent is how many keys of one request are deleted in parallel. Parallel deletions
+	// share the disk syncs of the name servers.
+	deleteConcurrent = 32
 )
 
-// deleteObjects answers DeleteObjects. Each key is authorised and deleted like by a DeleteObject.
+// deleteObjects answers DeleteObjects. Each key is authorised and deleted as in a DeleteObject.
 func (g *Gateway) deleteObjects(c *call) error {
 	body, err := c.openBody(maxDeleteXML)
 	if err != nil {
@@ -46,16 +50,16 @@ func (g *Gateway) deleteObjects(c *call) error {
 		c.record.deleted = g.deleteAll(c, doc.Objects)
 		return c.limits.bucketErr
 	})
-	// The limit of the bucket lets no key be deleted. Clients repeat a request that has failed, but
-	// not its keys. Once they have the status 200, most of them look only at the errors of the
-	// keys.
+	// If the rate limit of the bucket has refused all keys, fail the whole request while that is
+	// still possible. Clients retry a failed request, but not single keys. Once they have the
+	// status 200, most of them look only at the errors of the keys.
 	if err != nil && !c.w.begun() {
 		return err
 	}
 	return c.replyXML(func(x *s3.XML) { s3.WriteDeleteResult(x, c.record.deleted, doc.Quiet) })
 }
 
-// deleteAll returns the result for each object.
+// deleteAll deletes the objects in parallel, and returns the result for each.
 func (g *Gateway) deleteAll(c *call, objects []s3.DeleteObject) []s3.DeletedObject {
 	done := make([]s3.DeletedObject, len(objects))
 	var next atomic.Int64
@@ -75,14 +79,15 @@ func (g *Gateway) deleteAll(c *call, objects []s3.DeleteObject) []s3.DeletedObje
 	return done
 }
 
-// A refusal that says why repeats the key. So that a request needs little memory, long keys get it
-// only among the first ones.
+// The message that explains a refusal repeats the key. To save memory, a key of more than
+// shortKeyBytes gets that message only if it is among the first explainedKeys of the request.
 const (
 	explainedKeys = 100
 	shortKeyBytes = 128
 )
 
-// withoutKey returns the plain form of a refusal whose message has the key.
+// withoutKey returns the S3 error for err. If that is a refusal whose message repeats the key, it
+// returns the plain error instead.
 func withoutKey(err error, key string) *s3.Error {
 	switch e := errorFor(err); {
 	case e.Status != http.StatusForbidden || !strings.Contains(e.Message, key):
@@ -105,8 +110,8 @@ func (g *Gateway) deleteOne(c *call, i int, o *s3.DeleteObject) s3.DeletedObject
 		if out.Err.Status == http.StatusForbidden {
 			c.result.refused.addKey(i, err)
 		}
-		if out.Err.Status >= http.StatusInternalServerError && out.Err.Status != http.StatusNotImplemented &&
-			!errors.Is(err, s3.ErrSlowDown) {
+		serverFailed := out.Err.Status >= http.StatusInternalServerError && out.Err.Status != http.StatusNotImplemented
+		if serverFailed && !errors.Is(err, s3.ErrSlowDown) {
 			g.logFailure(c, out.Err, err)
 		}
 		return out

@@ -21,14 +21,14 @@ func (c *call) bucketEncryption() (e bucketconf.Encryption, err error) {
 	return e, err
 }
 
-// putBucketEncryption answers PutBucketEncryption. A document that says nothing about SSE-C keeps
-// it refused or allowed, as in S3.
+// putBucketEncryption answers PutBucketEncryption. If the document says nothing about SSE-C, the
+// bucket goes on blocking or allowing it, as in S3.
 func (g *Gateway) putBucketEncryption(c *call) error {
 	var doc s3.BucketEncryption
 	if err := c.readDocument(maxSmallXML, &doc); err != nil {
 		return err
 	}
-	rule := &doc.Rules[0] // the schema has exactly one
+	rule := &doc.Rules[0] // the decoder demands exactly one rule
 	var method sse.Method
 	if d := rule.Default; d != nil {
 		var err error
@@ -41,7 +41,7 @@ func (g *Gateway) putBucketEncryption(c *call) error {
 	if err != nil {
 		return err
 	}
-	if e.Method == sse.KMS { // otherwise every upload would fail
+	if e.Method == sse.KMS { // with a wrong KMS key, every upload would fail
 		if err := g.keys.CheckKMSKey("KMSMasterKeyID", e.KeyID); err != nil {
 			return err
 		}
@@ -64,8 +64,9 @@ func (g *Gateway) putBucketEncryption(c *call) error {
 	return c.replyEmpty(http.StatusOK)
 }
 
-// getBucketEncryption answers GetBucketEncryption. Without a configuration, S3 shows SSE-S3, which
-// all its objects have. Here such a bucket has none, unless the setting of the cluster says so.
+// getBucketEncryption answers GetBucketEncryption. For a bucket without a configuration, Amazon
+// shows SSE-S3, because it encrypts all objects. ostor shows that only if the cluster encrypts all
+// objects too, and otherwise answers that there is no configuration.
 func (g *Gateway) getBucketEncryption(c *call) error {
 	e, err := c.bucketEncryption()
 	if err != nil {

@@ -29,8 +29,8 @@ func (g *Gateway) getObject(c *call) error { return g.lookupAndSend(c, nil) }
 // lookupAndSend replies with the object of the request. p says what a website does with the object,
 // and is nil for a request of S3.
 //
-// It sends nothing before it read and verified the first bytes. So it can look up an object again
-// that was replaced in between, and a damaged one gives an error instead of a broken reply.
+// It sends nothing before it has read and verified the first bytes. So it can start over if the
+// object was replaced in between, and a damaged object gives an error instead of a broken reply.
 func (g *Gateway) lookupAndSend(c *call, p *page) error {
 	r, err := c.versionRequest()
 	if err != nil {
@@ -48,7 +48,9 @@ func (g *Gateway) lookupAndSend(c *call, p *page) error {
 		if err != nil {
 			err = c.hideOwnMissing(missingKey(err, versioned))
 			if c.r.Method == http.MethodHead && errors.Is(err, s3.ErrNoSuchKey) {
-				c.errorHeader("x-amz-delete-marker", "false") // a reply to HEAD has no document that could say this
+				// A reply to HEAD has no error document, so say in a header that no delete marker
+				// is there.
+				c.errorHeader("x-amz-delete-marker", "false")
 			}
 			return err
 		}
@@ -66,7 +68,9 @@ func (g *Gateway) lookupAndSend(c *call, p *page) error {
 		if err == nil || fault.KindOf(err) != fault.NotFound {
 			return err
 		}
-		if c.w.begun() || try == readTries || try > 1 && e.Version == last {
+		// The bytes are gone. Look again, unless the last attempt has failed on the same version.
+		sameVersion := try > 1 && e.Version == last
+		if c.w.begun() || try == readTries || sameVersion {
 			return g.missingContent(ctx, c.bkt.ID, &e, err)
 		}
 		last = e.Version
@@ -74,8 +78,8 @@ func (g *Gateway) lookupAndSend(c *call, p *page) error {
 	}
 }
 
-// deleteMarker returns the error for reading a delete marker: 404 as the current version, 405 by
-// its id.
+// deleteMarker returns the error for reading a delete marker: 404 if it is the current version, and
+// 405 if the request names its version id.
 func (c *call) deleteMarker(e *cluster.Entry, byVersion bool) error {
 	c.errorHeader("x-amz-delete-marker", "true")
 	c.errorHeader("x-amz-version-id", versionID(e))
@@ -103,7 +107,8 @@ func (g *Gateway) sendObject(ctx context.Context, c *call, e *cluster.Entry, dat
 	if err != nil {
 		if errorFor(err).Status == http.StatusRequestedRangeNotSatisfiable {
 			c.errorHeader("Accept-Ranges", "bytes")
-			c.errorHeader("Content-Range", "bytes */"+strconv.FormatInt(e.Size, 10)) // to end a resumed download
+			// From the size, a client that resumes a download learns that it has all bytes.
+			c.errorHeader("Content-Range", "bytes */"+strconv.FormatInt(e.Size, 10))
 		}
 		return err
 	}
@@ -184,25 +189,27 @@ func (c *call) showsChecksum(e *cluster.Entry) bool {
 	return e.Checksum.Algorithm != cluster.ChecksumNone && strings.EqualFold(c.header("X-Amz-Checksum-Mode"), "ENABLED")
 }
 
-// boundUnsentIfBusy bounds what the kernel takes of the reply if many requests are running. Some of
-// their clients may be slow.
+// boundUnsentIfBusy limits how many unsent bytes of the reply the kernel buffers, if many requests
+// are running. Some of their clients may be slow. Otherwise it lifts the limit.
 func (c *call) boundUnsentIfBusy() {
 	a := &c.g.admission
 	conn.BoundUnsent(c.r, a.inFlight.Load()-a.held.Asleep() > conn.FewReplies)
 }
 
-// bodyWriter sends the status before the first bytes.
+// bodyWriter writes the bytes of an object to the client. It sends the status before the first
+// bytes.
 //
-// The kernel takes megabytes at once, so every client looks fast at first, and servers would read
-// far ahead for it. If the first bytes were slow to come, the kernel therefore gets little until
-// the client has shown its speed.
+// The kernel buffers megabytes at once, so every client looks fast at first, and object servers
+// would read far ahead for it. So if the first bytes were slow to come, the client is on trial: the
+// kernel buffers little until the client has shown its speed.
 type bodyWriter struct {
 	c       *call
 	status  int
-	asked   time.Time // for the first bytes; zero for a short reply
+	asked   time.Time // when the read of the first bytes began; zero for a short reply
 	onTrial bool
 }
 
+// trialBytes is how many bytes a client of a bodyWriter gets while it is on trial.
 const trialBytes = 2 * int64(readahead.Start)
 
 func (b *bodyWriter) Write(p []byte) (int, error) {
@@ -221,7 +228,8 @@ func (b *bodyWriter) Write(p []byte) (int, error) {
 	return c.w.Write(p)
 }
 
-// readConditions evaluates the conditions of a read. A 304 has the headers that caches refresh.
+// readConditions evaluates the conditions of a read. For a 304 it adds the headers with which
+// caches refresh their copy.
 func (c *call) readConditions(e *cluster.Entry) error {
 	cond := s3.ParseConditions(c.r.Header)
 	if cond.IsZero() {
@@ -231,33 +239,38 @@ func (c *call) readConditions(e *cluster.Entry) error {
 	if err == nil {
 		return nil
 	}
-	if errorFor(err).Status == http.StatusNotModified {
-		c.errorHeader("ETag", s3.QuoteETag(e.ETag))
-		c.errorHeader("Last-Modified", lastModified(e.Modified))
-		for _, h := range e.Headers {
-			if h.Name == "cache-control" || h.Name == "expires" {
-				c.errorHeader(canonicalSystemHeader(h.Name), h.Value)
-			}
+	if errorFor(err).Status != http.StatusNotModified {
+		return err
+	}
+	c.errorHeader("ETag", s3.QuoteETag(e.ETag))
+	c.errorHeader("Last-Modified", lastModified(e.Modified))
+	for _, h := range e.Headers {
+		if h.Name == "cache-control" || h.Name == "expires" {
+			c.errorHeader(canonicalSystemHeader(h.Name), h.Value)
 		}
-		if c.bkt.Versioning != cluster.Unversioned {
-			c.errorHeader("x-amz-version-id", versionID(e))
+	}
+	if c.bkt.Versioning != cluster.Unversioned {
+		c.errorHeader("x-amz-version-id", versionID(e))
+	}
+	setIfForCaches := func(name, value string) {
+		if name == "Cache-Control" || name == "Expires" {
+			c.errorHeader(name, value)
 		}
-		if bad := c.responseOverrides(func(name, value string) {
-			if name == "Cache-Control" || name == "Expires" {
-				c.errorHeader(name, value)
-			}
-		}); bad != nil {
-			return bad
-		}
+	}
+	if bad := c.responseOverrides(setIfForCaches); bad != nil {
+		return bad
 	}
 	return err
 }
 
-// asked is the part of an object that a request asks for.
+// asked is the range of an object that a request asks for.
 type asked struct {
 	s3.Range
-	partial bool
-	part    *cluster.Part // that has these bytes; of a Range only if the reply has its checksum
+	partial bool // the reply has the status 206
+
+	// part is the part that has exactly these bytes, or nil. For a Range header it is looked up
+	// only if the reply shows checksums.
+	part *cluster.Part
 }
 
 // askedRange returns the bytes that a request asks for by its Range header or its partNumber, or
@@ -265,12 +278,12 @@ type asked struct {
 func (g *Gateway) askedRange(ctx context.Context, c *call, e *cluster.Entry) (asked, error) {
 	all := asked{Length: e.Size}
 	header := c.header("Range")
-	v, ok := c.query.Lookup("partNumber")
+	number, byPart := c.query.Lookup("partNumber")
 	switch {
-	case ok && header != "":
+	case byPart && header != "":
 		return asked{}, invalidRequest("Cannot specify both Range header and partNumber query parameter")
-	case ok:
-		n, err := parsePartNumber(v)
+	case byPart:
+		n, err := parsePartNumber(number)
 		switch {
 		case err != nil:
 			return asked{}, err
@@ -295,7 +308,8 @@ func (g *Gateway) askedRange(ctx context.Context, c *call, e *cluster.Entry) (as
 	return all, nil
 }
 
-// outOfRange adds the size of the object to an InvalidRange. The caller may read the object.
+// outOfRange adds the size of the object to an InvalidRange error. That reveals nothing, because
+// the client is allowed to read the object.
 func outOfRange(err error, header string, size int64) error {
 	if !errors.Is(err, s3.ErrInvalidRange) {
 		return err
@@ -337,8 +351,9 @@ var overrides = []struct{ param, header string }{
 	{"response-expires", "Expires"},
 }
 
-// responseOverrides sets the headers that a signed request asks for. Anonymous requests may not do
-// this, because a link could then make the server send any public bytes as any type.
+// responseOverrides sets the reply headers that the response-* parameters ask for. Anonymous
+// requests may not use them, because a link could then make the server send any public bytes as any
+// content type.
 func (c *call) responseOverrides(set func(name, value string)) error {
 	if len(c.query) == 0 {
 		return nil
@@ -351,10 +366,16 @@ func (c *call) responseOverrides(set func(name, value string)) error {
 		if c.who.anonymous {
 			return invalidRequest("Request specific response headers cannot be used for anonymous GET requests.")
 		}
-		if strings.ContainsFunc(v, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }) {
+		if strings.ContainsFunc(v, isForbiddenInHeader) {
 			return invalidArgument("The value of " + o.param + " has control characters.")
 		}
 		set(o.header, v)
 	}
 	return nil
+}
+
+// isForbiddenInHeader reports whether r is a control character that no header may have. A tab is allowed.
+func isForbiddenInHeader(r rune) bool {
+	const del = 0x7f
+	return (r < ' ' && r != '\t') || r == del
 }

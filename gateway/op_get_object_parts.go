@@ -25,8 +25,11 @@ func (g *Gateway) partRange(ctx context.Context, c *call, e *cluster.Entry, n in
 // partOfRange returns the part that has exactly the bytes of a range, or nil. Clients that download
 // in the sizes of the upload verify each range with the checksum of its part.
 func (c *call) partOfRange(ctx context.Context, e *cluster.Entry, r s3.Range) (*cluster.Part, error) {
-	if e.PartCount == 0 || r.Length < cluster.MinPartBytes && r.Offset+r.Length < e.Size {
-		return nil, nil // only the last part is so small, so small reads cost no second call
+	// Only the last part can be smaller than MinPartBytes. So a small read elsewhere matches no
+	// part, and costs no second call.
+	tooSmall := r.Length < cluster.MinPartBytes && r.Offset+r.Length < e.Size
+	if e.PartCount == 0 || tooSmall {
+		return nil, nil
 	}
 	ns, err := c.names()
 	if err != nil {
@@ -46,7 +49,8 @@ func (c *call) partOfRange(ctx context.Context, e *cluster.Entry, r s3.Range) (*
 // alternates between a guess from the last part that it saw and a step of a binary search.
 func findPart(size int64, n int32, get func(offset int64, limit int) ([]cluster.Part, error)) (cluster.Part, error) {
 	at := int64(0)
-	for lo, hi, guess := int64(0), size, true; lo < hi; guess = !guess { // the part begins in [lo, hi)
+	lo, hi := int64(0), size // the part begins in [lo, hi)
+	for guess := true; lo < hi; guess = !guess {
 		parts, err := get(at, 1)
 		if err != nil {
 			return cluster.Part{}, err
@@ -68,7 +72,7 @@ func findPart(size int64, n int32, get func(offset int64, limit int) ([]cluster.
 			at = min(max(p.Offset+int64(n-p.Number)*p.Size, lo), hi-1)
 		}
 	}
-	// The last part may be empty. Then no offset is in it.
+	// The search misses an empty last part, because that contains no offset. Look at the end.
 	parts, err := get(max(size-1, 0), 2)
 	if err != nil {
 		return cluster.Part{}, err

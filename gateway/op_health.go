@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// serveHealthy answers while the process runs. A supervisor restarts a process that does not
+// serveHealthy answers the liveness check with 200. A supervisor restarts a process that does not
 // answer.
 func serveHealthy(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) }
 
@@ -20,17 +20,21 @@ func (g *Gateway) serveReady(w http.ResponseWriter, _ *http.Request) {
 	w.WriteHeader(http.StatusOK)
 }
 
-// minioHealth begins the paths of MinIO's health checks. They are also keys of the bucket "minio".
+// minioHealth begins the paths of MinIO's health checks. The same paths could be keys in a bucket
+// named "minio".
 const minioHealth = "/minio/health/"
 
-// isMinIOHealth tells a health check from a read of such a key. Only the request decides. If the
-// bucket did, then its owner could make the operator's checks fail.
+// isMinIOHealth reports whether a request is one of MinIO's health checks, and not the read of a
+// key in the bucket "minio". It looks only at the request. If it looked at that bucket, the
+// bucket's owner could make the operator's checks fail.
 func isMinIOHealth(r *http.Request) bool {
 	check, ok := strings.CutPrefix(r.URL.Path, minioHealth)
-	switch {
-	case !ok, !slices.Contains([]string{"live", "ready", "cluster", "cluster/read"}, check),
-		r.Method != http.MethodGet && r.Method != http.MethodHead,
-		r.Header["Authorization"] != nil, r.Header["Amz-Sdk-Invocation-Id"] != nil:
+	if !ok || !slices.Contains([]string{"live", "ready", "cluster", "cluster/read"}, check) {
+		return false
+	}
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	fromS3Client := r.Header["Authorization"] != nil || r.Header["Amz-Sdk-Invocation-Id"] != nil
+	if !reads || fromS3Client {
 		return false
 	}
 	others := r.URL.Query()
@@ -40,13 +44,14 @@ func isMinIOHealth(r *http.Request) bool {
 }
 
 func (g *Gateway) serveMinIOHealth(w http.ResponseWriter, r *http.Request) {
-	if g.settings.defaultCORS() { // for status pages
+	if g.settings.defaultCORS() { // let status pages in a browser read the answer
 		w.Header().Set(allowedOrigin, "*")
 	}
 	switch {
 	case r.URL.Path == minioHealth+"live":
 		serveHealthy(w, r)
-	case r.URL.Query().Get("maintenance") == "true": // may this host stop? A gateway cannot promise that
+	case r.URL.Query().Get("maintenance") == "true":
+		// The client asks whether this host may be stopped. A gateway cannot promise that.
 		w.WriteHeader(http.StatusPreconditionFailed)
 	default:
 		g.serveReady(w, r)

@@ -76,12 +76,12 @@ func (c *call) expirationHeader(e *cluster.Entry) {
 	}
 }
 
-// expiring returns what lifecycle rules ask about a current object.
+// expiring returns the facts about a current object by which lifecycle rules select it.
 func expiring(e *cluster.Entry) *lifecycle.Version {
 	return &lifecycle.Version{Key: e.Key, Size: e.Size, Tags: attr(e.Attrs, cluster.AttrTags), Since: e.Modified}
 }
 
-// abortHeaders says when a lifecycle rule will abort an upload.
+// abortHeaders sets the reply headers that say when a lifecycle rule will abort an upload.
 func (c *call) abortHeaders(u *cluster.Upload) {
 	conf, err := c.g.lifecycleOf(c.r.Context(), c.bkt)
 	if conf == nil || err != nil {

@@ -56,14 +56,15 @@ func (c *call) ownBuckets(scope bucketScope) (all []cluster.OwnedBucket, next st
 	return all, encodeToken(after), nil
 }
 
-// selectBuckets returns up to r.Limit buckets that are in the region of the request, and that the
-// caller may know of. Buckets that are left out do not make the page shorter. after is the name
-// after which the next page begins, or "" if none follows.
+// selectBuckets returns up to r.Limit buckets that the caller may know of, and that match the
+// parameter bucket-region. It reads on to fill the page when it leaves buckets out. after is the
+// name after which the next page begins, or "" if none follows.
 func (c *call) selectBuckets(r cluster.ListBucketsRequest, scope bucketScope) (
 	all []cluster.OwnedBucket, after string, err error) {
 	limit := r.Limit
 	region := c.query.get("bucket-region")
-	seesNone := scope == usableBuckets && r.After == "" // a caller who may know of no bucket is refused
+	// A caller who may know of no bucket at all gets AccessDenied in place of an empty first page.
+	seesNone := scope == usableBuckets && r.After == ""
 	budget := c.listingBudget()
 	for {
 		page, err := c.g.bucketsOfAccount(c.r.Context(), r)
@@ -148,7 +149,8 @@ func (g *Gateway) getUsage(c *call) error {
 			Hidden: !listed, Bytes: u.TotalBytes(), Objects: u.Objects + u.OldVersions, OldVersions: u.OldVersions,
 			Uploads: u.Uploads, UploadBytes: u.UploadBytes})
 	}
-	if scope == allBuckets && len(used) == len(all) { // otherwise it says more than the caller may know
+	// The quota is about the whole account, so show it only to a caller who sees all buckets.
+	if scope == allBuckets && len(used) == len(all) {
 		l, err := c.limitsOf(c.r.Context(), c.who.user)
 		if err != nil {
 			return err
@@ -158,17 +160,19 @@ func (g *Gateway) getUsage(c *call) error {
 	return c.replyXML(result.Write)
 }
 
-// usageOf returns what is stored in those of the buckets that the caller may list, by name.
-// lists decides that for a caller with policies.
+// usageOf returns the usage of each bucket that the caller may list, by the name of the bucket. For
+// a caller with policies, the function lists decides whether they may.
 func (c *call) usageOf(buckets []cluster.OwnedBucket, lists func(cluster.OwnedBucket) (bool, error)) (
 	map[string]cluster.ClassUsage, error) {
 	var ids []cluster.BucketID
 	var names []string
 	for _, b := range buckets {
 		if c.who.identity != nil {
-			if listed, err := lists(b); err != nil {
+			listed, err := lists(b)
+			if err != nil {
 				return nil, err
-			} else if !listed {
+			}
+			if !listed {
 				continue
 			}
 		}
@@ -187,7 +191,7 @@ func (c *call) usageOf(buckets []cluster.OwnedBucket, lists func(cluster.OwnedBu
 // mc admin info.
 func (c *call) usageByBucket() (map[string]cluster.ClassUsage, error) {
 	all := map[string]cluster.ClassUsage{}
-	c.query = nil // a prefix would count in policies
+	c.query = nil // policies must not see a prefix that the client has sent
 	for {
 		page, next, err := c.ownBuckets(allBuckets)
 		if err != nil {
@@ -202,14 +206,17 @@ func (c *call) usageByBucket() (map[string]cluster.ClassUsage, error) {
 	}
 }
 
-// mayCount decides as for the HeadBucket with which mc stat begins, so also by the bucket's policy.
+// mayCount reports whether the caller may see the usage of a bucket in mc admin info. It decides as
+// for the HeadBucket with which mc stat begins, so the bucket's policy counts too.
 func (c *call) mayCount(own cluster.OwnedBucket) (bool, error) {
 	b, err := c.g.bucket(c.r.Context(), own.Name)
-	if errors.Is(err, fault.NoBucket) || err == nil && b.ID != own.ID {
+	switch {
+	case errors.Is(err, fault.NoBucket):
 		return false, nil
-	}
-	if err != nil {
+	case err != nil:
 		return false, err
+	case b.ID != own.ID: // a new bucket has the name
+		return false, nil
 	}
 	t := target{bucket: b}
 	t.settings, err = c.g.settingsOf(b)

@@ -36,11 +36,13 @@ func (l listedDetails) at(i int) *s3.ObjectDetails {
 	return &l[i]
 }
 
+// detailsOfPage looks up the metadata and the tags of the entries in a listing. It returns nil
+// unless the request has metadata=true.
 func (c *call) detailsOfPage(entries []*cluster.Entry) (listedDetails, error) {
 	if c.query.get("metadata") != "true" {
 		return nil, nil
 	}
-	if c.sig != nil && c.sig.Presigned && c.sig.Version == 2 { // the holder of the URL may have added it
+	if c.sig != nil && c.sig.Presigned && c.sig.Version == 2 { // anybody with the URL could add the parameter
 		return nil, invalidRequest("Signature version 2 does not sign the parameter metadata. Use version 4.")
 	}
 	if err := c.keepMemory(int64(min(len(entries), detailsAtOnce)) * stackBytes); err != nil {
@@ -62,7 +64,8 @@ func (c *call) detailsOfPage(entries []*cluster.Entry) (listedDetails, error) {
 		if err := c.reserveMemory(all[from:to].bytes()); err != nil {
 			return nil, err
 		}
-		// Others get a turn, and so the policies may take their time again.
+		// Let other requests run. Because they get their turn, the policies get a new budget of
+		// work.
 		c.admission.permit.Pause()
 		c.admission.permit.Resume()
 		c.rights.policyWork.Store(0)
@@ -70,6 +73,7 @@ func (c *call) detailsOfPage(entries []*cluster.Entry) (listedDetails, error) {
 	return all, nil
 }
 
+// bytes estimates the memory of the details.
 func (l listedDetails) bytes() (n int64) {
 	for _, d := range l {
 		n += int64(len(d.Tags))
@@ -117,7 +121,8 @@ func (c *call) mayRead(t *target, a access.Action, e *cluster.Entry) (bool, erro
 	return d.Effect == access.Allowed, err
 }
 
-// shownMetadata spells the names as MinIO does, because mc compares them exactly.
+// shownMetadata returns the metadata of a version for a listing, or nil if the caller may not read
+// it. It spells the names as MinIO does, because mc compares them exactly.
 func (c *call) shownMetadata(t *target, e *cluster.Entry) (map[string]string, error) {
 	if ok, err := c.mayRead(t, readObject, e); !ok {
 		return nil, err
@@ -131,7 +136,8 @@ func (c *call) shownMetadata(t *target, e *cluster.Entry) (map[string]string, er
 	all := map[string]string{"content-type": defaultContentType}
 	set := func(name, value string) {
 		if !utf8.ValidString(value) || strings.ContainsFunc(value, func(r rune) bool { return !unicode.IsGraphic(r) }) {
-			value = encodedword.Encode(value) // as in a header, because XML cannot have all characters
+			// XML cannot have all characters, so encode the value as in a header.
+			value = encodedword.Encode(value)
 		}
 		all[name] = value
 	}
@@ -144,6 +150,7 @@ func (c *call) shownMetadata(t *target, e *cluster.Entry) (map[string]string, er
 	return all, describeLocks(e, func(a access.Action) (bool, error) { return c.mayRead(t, a, e) }, set)
 }
 
+// shownTags returns the tags of a version as a query string, or "" if the caller may not read them.
 func (c *call) shownTags(t *target, e *cluster.Entry) (string, error) {
 	encoded := attr(e.Attrs, cluster.AttrTags)
 	if encoded == nil {

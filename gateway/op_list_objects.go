@@ -73,12 +73,16 @@ func (g *Gateway) listObjects(c *call) error {
 	}
 	head.Truncated = page.More
 	head.KeyCount = len(page.Entries) + len(page.Prefixes)
-	if page.More && head.V2 {
+	switch {
+	case page.More && head.V2:
 		head.NextToken = encodeToken(page.Last)
-	} else if n := len(page.Entries); page.More &&
-		(head.Delimiter != "" || n == 0 || page.Entries[n-1].Key != page.Last) {
-		// Otherwise clients take the last key as the next marker, as in S3.
-		head.NextMarker = page.Last
+	case page.More:
+		// As in S3, leave NextMarker out if clients can take the last key as the next marker.
+		n := len(page.Entries)
+		endsWithKey := n > 0 && page.Entries[n-1].Key == page.Last
+		if head.Delimiter != "" || !endsWithKey {
+			head.NextMarker = page.Last
+		}
 	}
 	c.showRegion()
 	details, err := c.detailsOfPage(page.Entries)
@@ -115,8 +119,8 @@ func (g *Gateway) listObjects(c *call) error {
 	})
 }
 
-// listingBudget returns the budget of a listing that begins now. Between its steps, the request
-// shares the gateway with those of other tenants.
+// listingBudget returns the time budget of a listing that begins now. Between its steps, the
+// listing lets the requests of other tenants run.
 func (c *call) listingBudget() listing.Budget {
 	begin := c.g.clock()
 	heldBefore, _ := c.admission.held.Total()
@@ -130,7 +134,7 @@ func (c *call) listingBudget() listing.Budget {
 	}
 }
 
-// pageOfKeys lists the bucket of the request.
+// pageOfKeys returns one page of a listing of the request's bucket.
 func (c *call) pageOfKeys(r cluster.ListRequest) (listing.Page, error) {
 	page, err := listing.Objects(c.r.Context(), c.g.topology, r, c.listingBudget())
 	if err == nil && page.More && page.Empty() {
@@ -141,8 +145,8 @@ func (c *call) pageOfKeys(r cluster.ListRequest) (listing.Page, error) {
 }
 
 // wantsPage reports whether a ListObjects request comes from a browser, which gets the listing of a
-// public bucket as a page. SDKs and curl accept any type (*/*) and get XML. So do signed requests,
-// and requests with list-type or encoding-type, because only programs send them.
+// public bucket as a web page. SDKs and curl accept any type (*/*) and get XML. So do signed
+// requests, and requests with list-type or encoding-type, because only programs send them.
 //
 // Each link of the page repeats prefix, marker and delimiter, so they may not be longer than a key.
 // Longer ones match no key, and get an empty listing as XML.
@@ -158,7 +162,7 @@ func (c *call) wantsPage() bool {
 	return pages.Wanted(c.r.Header["Accept"])
 }
 
-// listPage answers ListObjects with a page that shows one directory, from the marker on. The
+// listPage answers ListObjects with a web page that shows one directory, from the marker on. The
 // delimiter is a slash unless the URL has another one.
 func (g *Gateway) listPage(c *call) (err error) {
 	q := c.query
@@ -190,8 +194,8 @@ func (g *Gateway) listPage(c *call) (err error) {
 	return page.Write(c.w)
 }
 
-// A continuation token is a version byte and the last returned name, in base64. So the server needs
-// no memory of it.
+// tokenVersion is the first byte of a continuation token. The last returned name follows, and both
+// are encoded in base64. So the server keeps no state for a token.
 const tokenVersion = '1'
 
 func encodeToken(last string) string {

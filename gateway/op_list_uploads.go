@@ -29,7 +29,7 @@ func (g *Gateway) listMultipartUploads(c *call) error {
 		Bucket: c.bkt.ID, Prefix: result.Prefix, Delimiter: result.Delimiter, KeyMarker: result.KeyMarker,
 		Limit: result.MaxUploads,
 	}
-	if v := result.UploadIDMarker; v != "" && result.KeyMarker != "" { // ignored without a key marker
+	if v := result.UploadIDMarker; v != "" && result.KeyMarker != "" { // without a key marker, the id is ignored
 		r.UploadMarker, err = c.uploadMarker(r.KeyMarker, v)
 		if err != nil {
 			return err
@@ -62,8 +62,11 @@ func (g *Gateway) listMultipartUploads(c *call) error {
 		if page.EndsWithUpload {
 			result.NextUploadID = page.Uploads[len(page.Uploads)-1].ID.String()
 		}
-	} else if n := len(page.Uploads); n > 0 { // as S3 does: clients read the markers before IsTruncated
-		result.NextKeyMarker, result.NextUploadID = page.Uploads[n-1].Key, page.Uploads[n-1].ID.String()
+	} else if n := len(page.Uploads); n > 0 {
+		// S3 sets the markers on the last page too, and clients read them before IsTruncated.
+		last := page.Uploads[n-1]
+		result.NextKeyMarker = last.Key
+		result.NextUploadID = last.ID.String()
 	}
 	return c.replyXML(result.Write)
 }
@@ -79,10 +82,12 @@ func (c *call) uploadMarker(key, marker string) (cluster.UploadID, error) {
 	if !id.SeemsOfOtherKey(key) {
 		return id, nil
 	}
-	if decoded, err := url.QueryUnescape(key); err == nil && c.query.has("encoding-type") &&
-		!id.SeemsOfOtherKey(decoded) { // paginators send NextKeyMarker back as they got it
+	// Paginators send NextKeyMarker back as they got it, so the key may still be URL-encoded.
+	decoded, err := url.QueryUnescape(key)
+	if err == nil && c.query.has("encoding-type") && !id.SeemsOfOtherKey(decoded) {
 		return id, nil
 	}
+	// SeemsOfOtherKey is only a hint, so ask the name server before refusing the marker.
 	if s3.CheckKey(key) != nil {
 		return id, invalid
 	}

@@ -13,7 +13,6 @@ import (
 
 	"ostor/gateway/access"
 	"ostor/gateway/internal/watch"
-	"ostor/gateway/policy"
 	"ostor/gateway/s3"
 	"ostor/internal/base/fair"
 	"ostor/internal/base/pause"
@@ -21,7 +20,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// eventsParam selects MinIO's operations that watch. It is the only parameter that may be repeated.
+// eventsParam selects MinIO's operations that stream events. It is the only query parameter of S3
+// that may be repeated.
 const eventsParam = "events"
 
 var (
@@ -29,39 +29,44 @@ var (
 	listenToAccount = only("s3:ListenNotification")
 )
 
-// The pause between two rounds of a watcher grows with the cost of a round.
+// A watcher pauses between two rounds for watchPause, plus a little for each name server and each
+// bucket, because these make a round more costly.
 const (
 	watchPause     = 200 * time.Millisecond
 	pauseForServer = 20 * time.Millisecond
 	pauseForBucket = 200 * time.Microsecond
 
-	recheckEvery = time.Second // of the caller's key and rights
+	recheckEvery = time.Second // how often a long request checks the caller's key and rights
 )
 
-// watcher is a request that watches. In each round it sends the changes since the last one. Between
-// rounds it has no place in the fair queue.
+// watcher is a request that streams events to its client. In each round it sends the changes since
+// the last round. Between rounds it gives up its permit of the fair queue.
 type watcher struct {
 	*call
 	events  watch.Filter
-	ping    time.Duration
+	ping    time.Duration // after so long without a line, the client gets an empty one
 	cursor  watch.Cursor
-	buckets bucketNames // that are watched
+	buckets bucketNames // the buckets that were watched in the last round
 
-	visible map[cluster.BucketID]*watchedBucket // of open, since the last check
-	checked time.Time
-	sent    time.Time
+	// visible caches the results of the method open until the next recheck.
+	visible map[cluster.BucketID]*watchedBucket
+	checked time.Time // when recheck last read the key and the rights
+	sent    time.Time // when the last line was sent
 }
 
+// watchedBucket is a bucket whose events the caller may see.
 type watchedBucket struct {
 	target
-	gone bool // so is its policy, which may have hidden the keys from an IAM user
+	// gone says that the bucket was deleted. Its policy is gone too, and may have hidden the keys
+	// from an IAM user.
+	gone bool
 }
 
 type bucketNames map[cluster.BucketID]string
 
 // listen answers ListenBucketNotification and ListenNotification with a line of JSON for each
 // event. Unless the client leaves, it ends with an error that cuts the connection. After a clean
-// end, clients would connect again without a word about the events in between.
+// end, clients would reconnect without telling their users that they have missed events.
 func (g *Gateway) listen(c *call) error {
 	w, err := newWatcher(c)
 	if err != nil {
@@ -85,7 +90,7 @@ func (g *Gateway) listen(c *call) error {
 	}
 	err = cmp.Or(context.Cause(ctx), err)
 	if w.send(watch.Line{Error: errorFor(err).Error()}) == nil {
-		_ = w.flush() // err is the cause
+		_ = w.flush() // the request ends with err in any case
 	}
 	return err
 }
@@ -98,9 +103,11 @@ func newWatcher(c *call) (*watcher, error) {
 	if c.sig != nil && c.sig.Presigned {
 		return nil, invalidRequest("A presigned URL cannot watch, because the reply would outlast it.")
 	}
-	// Events show what a listing of the whole prefix shows.
+	// Events reveal as much as a listing of the whole prefix, so policies decide as for that
+	// listing.
 	c.rights.assumed = map[string][]string{"s3:prefix": {c.query.get("prefix")}}
-	seconds, err := c.query.count("ping", 10, 60)
+	const usualPing, longestPing = 10, 60 // in seconds
+	seconds, err := c.query.count("ping", usualPing, longestPing)
 	return &watcher{call: c, events: events, ping: time.Duration(max(seconds, 1)) * time.Second}, err
 }
 
@@ -119,14 +126,18 @@ func (w *watcher) begin(ctx context.Context) (err error) {
 	}
 	w.set("Content-Type", "text/event-stream")
 	w.set("Cache-Control", "no-cache")
-	w.set("X-Accel-Buffering", "no")   // for nginx
-	w.set("X-Ostor-Events", "partial") // see cluster.Feed; it tells ostor migrate to compare listings
+	w.set("X-Accel-Buffering", "no") // keeps nginx from buffering the reply
+	// This header tells ostor migrate that events may be missing, so it must compare listings too.
+	// See cluster.Feed.
+	w.set("X-Ostor-Events", "partial")
 	w.w.long = true
-	w.w.guard = nil // recheck ends the reply, with a line that says why
+	// The usual check of the key would end the reply silently. recheck ends it with a line that
+	// says why.
+	w.w.guard = nil
 	return w.send(watch.Line{})
 }
 
-// rest waits for the next round.
+// rest flushes the reply and waits for the next round, outside of the fair queue.
 func (w *watcher) rest(ctx context.Context) error {
 	w.admission.permit.Leave()
 	if err := w.flush(); err != nil {
@@ -144,11 +155,13 @@ func (w *watcher) rest(ctx context.Context) error {
 	}
 }
 
+// round sends the events since the last round, or an empty line if a ping is due.
 func (w *watcher) round(ctx context.Context) error {
 	if err := w.recheck(ctx); err != nil {
 		return err
 	}
-	// The end comes first, so that the list has the bucket of each change before it.
+	// Find the end of the changes before listing the buckets. Then the list has the bucket of every
+	// change up to that end.
 	end, err := watch.End(ctx, w.g.topology)
 	if err != nil {
 		return err
@@ -209,7 +222,8 @@ func (w *watcher) currentBuckets(ctx context.Context) (bucketNames, error) {
 	return all, nil
 }
 
-// recheck returns an error when the caller's key has ended, or may not watch any more.
+// recheck returns an error if the caller's key is no longer valid, or the caller may no longer
+// watch. It checks that at most once in recheckEvery.
 func (w *watcher) recheck(ctx context.Context) error {
 	w.rights.policyWork.Store(0)
 	if time.Since(w.checked) < recheckEvery {
@@ -224,7 +238,7 @@ func (w *watcher) recheck(ctx context.Context) error {
 	if err := w.enterBucket(ctx); err != nil || watched == nil {
 		return err
 	}
-	if w.bkt.ID != watched.ID { // a new bucket has its name
+	if w.bkt.ID != watched.ID { // the bucket was deleted, and a new one has its name
 		return s3.ErrNoSuchBucket
 	}
 	t := w.target()
@@ -232,14 +246,15 @@ func (w *watcher) recheck(ctx context.Context) error {
 	return w.authorizeTarget(&t, listKeys)
 }
 
-// renewKey reads the key of a long request again. It returns an error when the key has ended.
+// renewKey looks up the access key of a long request again. It returns an error if the key is no
+// longer valid.
 func (c *call) renewKey(ctx context.Context) error {
 	if c.sig == nil {
 		return nil
 	}
 	key, err := c.lookup()(ctx, c.sig.Credential.AccessKey)
-	if errors.Is(err, fault.NotFound) ||
-		err == nil && (key.Secret != c.sig.Credential.Secret || key.UserID != c.sig.Credential.UserID) {
+	replaced := err == nil && (key.Secret != c.sig.Credential.Secret || key.UserID != c.sig.Credential.UserID)
+	if replaced || errors.Is(err, fault.NotFound) {
 		return s3.ErrAccessDenied.With("The access key was revoked.")
 	}
 	if err != nil {
@@ -252,15 +267,16 @@ func (c *call) renewKey(ctx context.Context) error {
 
 // open returns a watched bucket, or nil if the caller may not see its events.
 func (w *watcher) open(ctx context.Context, id cluster.BucketID, name string) (*watchedBucket, error) {
-	if err := w.recheck(ctx); err != nil { // a slow client makes a round long
+	if err := w.recheck(ctx); err != nil { // check within a round too, which a slow client can prolong
 		return nil, err
 	}
 	if t, known := w.visible[id]; known {
 		return t, nil
 	}
 	b, err := w.g.freshBucket(ctx, name)
-	gone := errors.Is(err, fault.NoBucket) || err == nil && b.ID != id
-	if gone { // only the caller's own policies are left
+	replaced := err == nil && b.ID != id
+	gone := replaced || errors.Is(err, fault.NoBucket)
+	if gone { // the bucket has no policy any more, so only the caller's own policies decide
 		b = &cluster.Bucket{ID: id, Name: name, Owner: w.who.user}
 		err = nil
 	}
@@ -280,8 +296,8 @@ func (w *watcher) open(ctx context.Context, id cluster.BucketID, name string) (*
 	return t, err
 }
 
-// seesEvents reports whether a watcher of an account hears of a bucket: they may list it, and no
-// policy denies them to watch it.
+// seesEvents reports whether a watcher of a whole account gets the events of a bucket. The caller
+// must be allowed to list the bucket, and no policy may deny them to watch it.
 func (w *watcher) seesEvents(t *target) (bool, error) {
 	if d, err := w.decide(t, listKeys); err != nil || d.Effect != access.Allowed {
 		return false, err
@@ -290,11 +306,11 @@ func (w *watcher) seesEvents(t *target) (bool, error) {
 	cond := w.conditionsOf(t, listenToBucket)
 	r.Condition = cond.values
 	if r.Caller.Identity != nil {
-		if d, why := r.AskIdentity(); d == policy.Deny && why.Policy != nil {
+		if d, why := r.AskIdentity(); byStatement(d, why) {
 			return false, nil
 		}
 	}
-	r.Caller.Identity = nil // it need not allow this action
+	r.Caller.Identity = nil // ask only the bucket's policy: the caller's own need not allow the action
 	rule := access.Decide(&r).Rule
 	return rule != access.PolicyDenies && cond.err == nil, cond.err
 }
@@ -314,6 +330,7 @@ func (w *watcher) sendRemoved(ctx context.Context, removed bucketNames) error {
 	return w.sendBuckets(ctx, watch.BucketRemoved, removed)
 }
 
+// sendBuckets sends an event about each of the buckets that the caller may see.
 func (w *watcher) sendBuckets(ctx context.Context, event watch.Event, buckets bucketNames) error {
 	if !w.events[event] {
 		return nil
@@ -330,6 +347,7 @@ func (w *watcher) sendBuckets(ctx context.Context, event watch.Event, buckets bu
 	return nil
 }
 
+// sendChanges sends the events of the objects in some buckets, from the watcher's cursor up to end.
 func (w *watcher) sendChanges(ctx context.Context, end watch.Cursor, buckets bucketNames) error {
 	ids := slices.Collect(maps.Keys(buckets))
 	suffix := w.query.get("suffix")
@@ -339,8 +357,11 @@ func (w *watcher) sendChanges(ctx context.Context, end watch.Cursor, buckets buc
 			return nil
 		}
 		t, err := w.open(ctx, change.Bucket, buckets[change.Bucket])
-		if t == nil || t.gone && w.who.identity != nil {
+		if t == nil {
 			return err
+		}
+		if t.gone && w.who.identity != nil { // the deleted bucket's policy may have hidden the key
+			return nil
 		}
 		o, err := w.objectOf(ctx, t.target, change)
 		if err != nil {
@@ -350,8 +371,8 @@ func (w *watcher) sendChanges(ctx context.Context, end watch.Cursor, buckets buc
 	})
 }
 
-// objectOf describes the object of a change. Two mirrors in opposite directions need its metadata
-// to recognise each other's copies.
+// objectOf describes the object of a change, with its metadata. Two mirrors in opposite directions
+// need the metadata to recognise each other's copies.
 func (w *watcher) objectOf(ctx context.Context, t target, change *cluster.FeedChange) (*watch.Object, error) {
 	o := &watch.Object{Key: change.Key, Sequencer: change.ID.String()}
 	if !change.Null {
@@ -374,6 +395,7 @@ func (w *watcher) send(line watch.Line) error {
 	return json.NewEncoder(w.w).Encode(line)
 }
 
+// flush sends the buffered part of the reply to the client.
 func (c *call) flush() error {
 	err := http.NewResponseController(c.w).Flush()
 	c.w.refused = c.w.refused || err != nil

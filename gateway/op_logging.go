@@ -28,7 +28,8 @@ func (g *Gateway) getBucketLogging(c *call) error {
 }
 
 // putBucketLogging answers PutBucketLogging. A document without LoggingEnabled ends the logging.
-// As at Amazon, the target need not admit the log service yet: each delivery is authorised.
+// As at Amazon, the target bucket need not allow the log service to write yet, because each
+// delivery is authorised on its own.
 func (g *Gateway) putBucketLogging(c *call) error {
 	var doc s3.BucketLoggingStatus
 	if err := c.readDocument(maxSmallXML, &doc); err != nil {
@@ -41,10 +42,10 @@ func (g *Gateway) putBucketLogging(c *call) error {
 	if given == nil {
 		return g.setBucketAttr(c, cluster.AttrLogging, nil, http.StatusOK)
 	}
-	if len(grants) > 0 && c.who.anonymous { // they are the ACL of all later logs
+	if len(grants) > 0 && c.who.anonymous { // the grants become the ACL of all later log objects
 		return errAnonymous
 	}
-	if len(grants) > acl.MaxGrants-2 { // service.newObject adds two
+	if len(grants) > acl.MaxGrants-2 { // service.newObject adds two grants of its own
 		return s3.ErrMalformedXML
 	}
 	t := bucketconf.LogTarget{Bucket: given.Bucket, Prefix: given.Prefix, Format: given.KeyFormat}
@@ -74,9 +75,9 @@ func badLogTarget(bucket, message string) error {
 		s3.Detail{Name: "TargetBucket", Value: bucket})
 }
 
-// logBucket returns the target bucket with the key of a new log object, if the bucket can get logs
-// of source (S3 User Guide, "Enabling Amazon S3 server access logging"). The log has requests of a
-// day.
+// logBucket checks that the target bucket can get the access logs of source (S3 User Guide,
+// "Enabling Amazon S3 server access logging"). It returns that bucket with the key for a new log
+// object, which has the requests of the given day.
 func (g *Gateway) logBucket(
 	ctx context.Context, source *cluster.Bucket, t *bucketconf.LogTarget, day time.Time,
 ) (*target, error) {

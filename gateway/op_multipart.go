@@ -24,7 +24,7 @@ const maxCompleteXML = 4 << 20
 // createMultipartUpload answers CreateMultipartUpload. The upload stores the metadata for the
 // object.
 func (g *Gateway) createMultipartUpload(c *call) error {
-	if c.who.anonymous { // parts take space, and no listing of objects shows them
+	if c.who.anonymous { // parts take space, but no listing of objects shows them
 		return s3.ErrAccessDenied.With("Anonymous users cannot initiate multipart uploads. Please authenticate.")
 	}
 	m, err := c.writeMetadata()
@@ -50,7 +50,8 @@ func (g *Gateway) createMultipartUpload(c *call) error {
 		Template: m.entry(c.key),
 	}
 	u.Template.Checksum = sum
-	u.Template.Attrs, _ = c.write.source.annotate(c, u.Template) // completeMultipartUpload makes the note
+	// Drop the notes for replication here. completeMultipartUpload makes them again.
+	u.Template.Attrs, _ = c.write.source.annotate(c, u.Template)
 	if err := ns.CreateUpload(c.r.Context(), c.bkt.ID, u); err != nil {
 		return err
 	}
@@ -75,10 +76,12 @@ func (c *call) checkUploadCondition(ns cluster.Keys) error {
 		return err
 	}
 	exists := err == nil && !e.DeleteMarker
-	matches := func(etag string) bool { return exists && (etag == "*" || etag == e.ETag) }
+	matches := func(etag string) bool { return etag == "*" || etag == e.ETag }
 	switch {
-	case cond.IfMatch != "" && !exists:
+	case !exists && cond.IfMatch != "":
 		return s3.ErrNoSuchKey
+	case !exists:
+		return nil
 	case cond.IfMatch != "" && !matches(cond.IfMatch), cond.IfNoneMatch != "" && matches(cond.IfNoneMatch):
 		return s3.ErrPreconditionFailed
 	}
@@ -105,8 +108,9 @@ func (c *call) uploadChecksum() (cluster.Checksum, error) {
 	case kind != s3.ChecksumComposite && kind != s3.ChecksumFullObject:
 		return cluster.Checksum{}, invalidRequest("Value for x-amz-checksum-type header is invalid.")
 	}
-	if (kind == s3.ChecksumFullObject && a != s3.ChecksumNone && !a.FullObject()) ||
-		(kind == s3.ChecksumComposite && a == s3.ChecksumCRC64NVME) {
+	lacksFullObject := kind == s3.ChecksumFullObject && a != s3.ChecksumNone && !a.FullObject()
+	lacksComposite := kind == s3.ChecksumComposite && a == s3.ChecksumCRC64NVME
+	if lacksFullObject || lacksComposite {
 		return cluster.Checksum{}, invalidRequest(
 			"The " + kind + " checksum type cannot be used with the " + a.String() + " checksum algorithm.")
 	}
@@ -115,14 +119,16 @@ func (c *call) uploadChecksum() (cluster.Checksum, error) {
 	}, nil
 }
 
-// completeMultipartUpload answers CompleteMultipartUpload. The point of no return is CompleteUpload
-// of the name server. The same request again gives the same answer.
+// completeMultipartUpload answers CompleteMultipartUpload. The point of no return is the call
+// CompleteUpload of the name server. A repeated request gets the same answer.
 func (g *Gateway) completeMultipartUpload(c *call) error {
 	id, err := cluster.ParseUploadID(c.query.get("uploadId"))
 	if err != nil {
 		return err
 	}
-	cond, unmet := c.writeCondition() // a repeated request meets the object that it has made
+	// A failed precondition counts only if the upload still exists. A repeated request would
+	// otherwise fail because of the object that its first attempt has created.
+	cond, unmet := c.writeCondition()
 	if unmet != nil && !errors.Is(unmet, s3.ErrPreconditionFailed) {
 		return unmet
 	}
@@ -152,10 +158,12 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 		Bucket: c.bkt.ID, Versioning: c.bkt.Versioning, Key: c.key, ID: id, Parts: parts, Modified: c.modified(),
 		ETag: etag, Condition: cond, Notes: c.note(changes.ObjectCompleted, c.key),
 	}
+
+	// Check the request against the upload, and set the headers for a reply that begins early.
 	plan := plannedVersion{silent: true}
 	u, err := ns.GetUpload(ctx, c.bkt.ID, c.key, id)
 	switch {
-	case fault.KindOf(err) == fault.NoUpload: // it may be completed already; the name server knows
+	case fault.KindOf(err) == fault.NoUpload: // it may be completed already, which the name server knows
 	case err != nil:
 		return err
 	case unmet != nil:
@@ -163,7 +171,8 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 	default:
 		_, copies := c.write.source.annotate(c, u.Template)
 		r.Notes = append(r.Notes, copies...)
-		if objectkey.ObjectHeaders.In(c.r.Header) { // it is not needed here, but must not be a wrong one
+		// The completion needs no SSE-C key, but one that is sent must be the right one.
+		if objectkey.ObjectHeaders.In(c.r.Header) {
 			if _, err := c.encryptionOfUpload(&u); err != nil {
 				return err
 			}
@@ -182,6 +191,8 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 		}
 		r.Reserved = plan.reserved
 	}
+
+	// Complete the upload.
 	var e cluster.Entry
 	err = c.keepAliveFor(plan, func() (err error) {
 		e, err = ns.CompleteUpload(ctx, r)
@@ -190,7 +201,9 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 	if err != nil {
 		e, err = c.write.source.repeated(ctx, c, ns, -1, etag, nameLock(err))
 		if err == nil {
-			_ = ns.AbortUpload(ctx, c.bkt.ID, c.key, id) // nobody needs it; it may have ended already
+			// An earlier import has created the version, so nobody needs this upload. It may be
+			// gone already.
+			_ = ns.AbortUpload(ctx, c.bkt.ID, c.key, id)
 		}
 	}
 	if err != nil {
@@ -207,8 +220,9 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 	return c.replyXML(result.Write)
 }
 
-// namePart adds the number and the ETag of the wrong part to an error, because name servers only
-// report that there is one. When the parts cannot be read, it returns the error unchanged.
+// namePart adds the number and the ETag of the wrong part to InvalidPart or EntityTooSmall, because
+// name servers do not say which part it is. It returns refused unchanged if that is another error,
+// or if the parts cannot be read.
 func (c *call) namePart(
 	ctx context.Context, ns cluster.Keys, id cluster.UploadID, asked []cluster.CompletePart, refused error,
 ) error {
@@ -216,11 +230,12 @@ func (c *call) namePart(
 	if e != s3.ErrInvalidPart && e != s3.ErrEntityTooSmall {
 		return refused
 	}
-	var page []cluster.Part // of the parts that were uploaded, in the order of their numbers, like asked
+	var page []cluster.Part // a page of the uploaded parts, sorted by number as asked is
 	more := true
 	for i := range asked {
-		want, number := &asked[i], s3.Detail{Name: "PartNumber", Value: strconv.Itoa(int(asked[i].Number))}
-		if more && (len(page) == 0 || page[len(page)-1].Number < want.Number) {
+		want := &asked[i]
+		pastPage := len(page) == 0 || page[len(page)-1].Number < want.Number
+		if more && pastPage {
 			var err error
 			page, more, err = ns.ListParts(ctx, c.bkt.ID, c.key, id, want.Number-1, 0)
 			if err != nil {
@@ -233,10 +248,10 @@ func (c *call) namePart(
 		if there {
 			p = page[at]
 		}
-		sameChecksum := want.Checksum.Algorithm == cluster.ChecksumNone ||
-			want.Checksum.Algorithm == p.Checksum.Algorithm && bytes.Equal(want.Checksum.Value, p.Checksum.Value)
-		same := there && p.ETag == want.ETag && sameChecksum
-		switch etag := (s3.Detail{Name: "ETag", Value: want.ETag}); {
+		same := there && p.ETag == want.ETag && fitsChecksum(want.Checksum, p.Checksum)
+		number := s3.Detail{Name: "PartNumber", Value: strconv.Itoa(int(want.Number))}
+		etag := s3.Detail{Name: "ETag", Value: want.ETag}
+		switch {
 		case e == s3.ErrInvalidPart && !same:
 			return s3.Explain(refused, s3.Detail{Name: "UploadId", Value: id.String()}, number, etag)
 		case e == s3.ErrEntityTooSmall && same && p.Size < cluster.MinPartBytes:
@@ -248,7 +263,17 @@ func (c *call) namePart(
 	return refused
 }
 
-// location returns the URL of the object, in the style of this request.
+// fitsChecksum reports whether the checksum that a client has sent for a part is the stored one. A
+// client need not send any.
+func fitsChecksum(sent, stored cluster.Checksum) bool {
+	if sent.Algorithm == cluster.ChecksumNone {
+		return true
+	}
+	return sent.Algorithm == stored.Algorithm && bytes.Equal(sent.Value, stored.Value)
+}
+
+// location returns the URL of the request's object, in path style or virtual-host style as the
+// request is.
 func (c *call) location() string {
 	scheme := "http://"
 	if c.r.TLS != nil {

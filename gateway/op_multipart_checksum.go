@@ -13,9 +13,8 @@ import (
 )
 
 // completeChecksum computes the checksum and the size of a multipart object from what is stored
-// with its parts. It compares them with the checksum, type and size that the client sent. When a
-// part does not exist, it returns no checksum and no error, because the name server decides about
-// that.
+// with its parts. It compares them with the checksum, type and size that the client sent. If a part
+// does not exist, it returns no checksum and no error, and leaves the refusal to the name server.
 func (c *call) completeChecksum(
 	ctx context.Context, ns cluster.Keys, u *cluster.Upload, parts []cluster.CompletePart, given s3.Checksum,
 ) (_ cluster.Checksum, size int64, _ error) {
@@ -32,15 +31,19 @@ func (c *call) completeChecksum(
 			" checksum, and the complete request has a " + given.Algorithm.String() + " checksum.")
 	}
 	if algorithm == s3.ChecksumNone && given.Algorithm > s3.ChecksumSHA256 {
-		// Amazon accepts only the older algorithms here.
+		// For an upload without an algorithm, Amazon accepts only the older algorithms.
 		return cluster.Checksum{}, 0, invalidRequest("Checksum Type mismatch occurred, expected checksum Type: null, " +
 			"actual checksum Type: " + strings.ToLower(given.Algorithm.String()))
 	}
-	if composite && !c.hasOriginal() { // ostor migrate names the checksum of the whole object
+	// Replicas and imports need no checksums of parts. ostor migrate sends the checksum of the
+	// whole object.
+	if composite && !c.hasOriginal() {
 		if err := requirePartChecksums(algorithm, parts); err != nil {
 			return cluster.Checksum{}, 0, err
 		}
 	}
+
+	// Add up what the name server has stored about the parts.
 	sums, ofParts, err := c.recordedChecksums(ctx, ns, u, parts)
 	if err != nil || len(sums) < len(parts) {
 		return cluster.Checksum{}, 0, err
@@ -99,8 +102,8 @@ func requirePartChecksums(a s3.ChecksumAlgorithm, parts []cluster.CompletePart) 
 }
 
 // takeChecksum removes the x-amz-checksum-* header from a CompleteMultipartUpload and returns its
-// value. It is about the whole object there, but code that reads the body would apply it to the
-// body.
+// value. In that operation the header is about the whole object, but the code that reads the body
+// would take it for the checksum of the body.
 func (c *call) takeChecksum() (s3.Checksum, error) {
 	var given s3.Checksum
 	h := maps.Clone(c.r.Header)
@@ -126,9 +129,9 @@ func (c *call) takeChecksum() (s3.Checksum, error) {
 	return given, nil
 }
 
-// recordedChecksums returns size and checksum of the given parts, in their order, from the name
-// server, and the algorithm if all parts have the same. It returns fewer parts when one does not
-// exist, and InvalidPart when the client sent a checksum with a part that differs from the stored
+// recordedChecksums reads the size and the checksum of the given parts from the name server, in
+// their order. same is their algorithm if all have the same one. It returns fewer results if a part
+// does not exist, and InvalidPart if the client has sent a checksum that differs from the stored
 // one.
 func (c *call) recordedChecksums(
 	ctx context.Context, ns cluster.Keys, u *cluster.Upload, parts []cluster.CompletePart,
@@ -148,12 +151,10 @@ func (c *call) recordedChecksums(
 				continue // the client left this part out
 			}
 			want := &parts[len(sums)]
-			if p.Number > want.Number {
+			if p.Number > want.Number { // the wanted part does not exist
 				return nil, s3.ChecksumNone, nil
 			}
-			if want.Checksum.Algorithm != cluster.ChecksumNone &&
-				(want.Checksum.Algorithm != p.Checksum.Algorithm ||
-					!bytes.Equal(want.Checksum.Value, p.Checksum.Value)) {
+			if !fitsChecksum(want.Checksum, p.Checksum) {
 				return nil, s3.ChecksumNone, s3.ErrInvalidPart
 			}
 			switch a := s3.ChecksumAlgorithm(p.Checksum.Algorithm); {

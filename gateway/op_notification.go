@@ -63,7 +63,7 @@ func (g *Gateway) validateTargets(c *call, rules []notify.Rule) error {
 			reason = "Permissions on the destination " + string(r.Kind) +
 				" do not allow S3 to publish notifications from this bucket"
 		}
-		n := strconv.Itoa(len(details)/2 + 1)
+		n := strconv.Itoa(len(details)/2 + 1) // each target has two details, which count from 1
 		details = append(details, s3.Detail{Name: "ArgumentName" + n, Value: name},
 			s3.Detail{Name: "ArgumentValue" + n, Value: reason})
 	}

@@ -23,8 +23,9 @@ func (c *call) lockedBucket() error {
 	return nil
 }
 
-// nameLock explains the error of a name server that was asked to remove, replace or change a
-// version. It denies that only because of a lock.
+// nameLock turns fault.Denied from a name server into an error that names the object lock. A name
+// server refuses to remove, replace or change a version only because of a lock. Other errors stay
+// as they are.
 func nameLock(err error) error {
 	if err != nil && fault.KindOf(err) == fault.Denied {
 		return lockRefusal(s3.ErrLocked, err)
@@ -48,13 +49,16 @@ func (c *call) parseRetention(mode, until, name string) ([]byte, error) {
 	return cluster.Retention{Compliance: mode == s3.Compliance, Until: t}.Encode(), nil
 }
 
-// passedRetention returns the retention in s3.ReplicaRetainedHeader, or nil if none counts.
+// passedRetention returns the expired retention of a replica's original, from
+// s3.ReplicaRetainedHeader. It returns nil if there is none, or if the caller may not set
+// retentions.
 func (c *call) passedRetention() ([]byte, error) {
 	mode, until, given := strings.Cut(c.header(s3.ReplicaRetainedHeader), " ")
 	if !given || !c.isReplica() {
 		return nil, nil
 	}
-	if ok, err := c.allows(writeRetention); !ok || err != nil { // it replaces the default of the bucket
+	// The caller needs the right to set retentions, because this one replaces the bucket's default.
+	if ok, err := c.allows(writeRetention); !ok || err != nil {
 		return nil, err
 	}
 	return c.parseRetention(mode, until, strings.ToLower(s3.ReplicaRetainedHeader))
@@ -91,8 +95,11 @@ func (c *call) newLocks(attrs []cluster.Attribute) ([]cluster.Attribute, error) 
 	if v, err := c.passedRetention(); v != nil || err != nil {
 		return cluster.SetAttribute(attrs, cluster.AttrRetention, v), err
 	}
+
+	// The request has no retention, so the default of the bucket applies. An import gets only the
+	// retention that it has in the other store.
 	d, err := bucketconf.DecodeLock(conf)
-	if err != nil || d == nil || c.isImport() { // an import has what the other store says
+	if err != nil || d == nil || c.isImport() {
 		return attrs, err
 	}
 	t := c.g.modified()
@@ -105,10 +112,12 @@ func (c *call) newLocks(attrs []cluster.Attribute) ([]cluster.Attribute, error) 
 		attrs, cluster.AttrRetention, cluster.Retention{Compliance: d.Mode == s3.Compliance, Until: t}.Encode()), nil
 }
 
-// lockHeaders sets the headers about the locks of an object. Each needs the permission to read that
-// lock.
+// lockHeaders sets the reply headers for the retention and the legal hold of an object. The caller
+// gets each only with the permission to read it.
 func (c *call) lockHeaders(e *cluster.Entry) error { return describeLocks(e, c.allows, c.set) }
 
+// describeLocks calls set with the headers for the retention and the legal hold of e, if allows
+// permits the action that reads them.
 func describeLocks(e *cluster.Entry, allows func(access.Action) (bool, error), set func(name, value string)) error {
 	if v := attr(e.Attrs, cluster.AttrRetention); v != nil {
 		ok, err := allows(readRetention)
@@ -151,7 +160,7 @@ func legalHoldStatus(v []byte) (string, error) {
 var bypassGovernance = only("s3:BypassGovernanceRetention")
 
 // bypasses reports whether the request asks to bypass governance retentions, and the caller may do
-// it. Without the permission, the retention itself refuses the request.
+// it. A missing permission is no error here, because the name server then enforces the retention.
 func (c *call) bypasses(key, version string) (bool, error) {
 	if !c.asksBypass() {
 		return false, nil
@@ -196,7 +205,8 @@ func (g *Gateway) putObjectLockConfiguration(c *call) error {
 	return c.replyEmpty(http.StatusOK)
 }
 
-// checkNotDoomed refuses the first lock configuration of a bucket that the operator is deleting.
+// checkNotDoomed refuses to enable object lock on a bucket that the operator is deleting with all
+// its objects.
 func (c *call) checkNotDoomed(b *cluster.Bucket) error {
 	if attr(b.Attrs, cluster.AttrLock) != nil {
 		return nil
@@ -236,7 +246,8 @@ func (g *Gateway) putObjectRetention(c *call) error {
 	}
 	set := cluster.Attribute{ID: cluster.AttrRetention, Value: passed}
 	if doc != (s3.ObjectRetention{}) {
-		if doc.Mode != s3.Governance && doc.Mode != s3.Compliance || doc.Until == "" {
+		knownMode := doc.Mode == s3.Governance || doc.Mode == s3.Compliance
+		if !knownMode || doc.Until == "" {
 			return s3.MalformedXML("Retention needs both Mode and RetainUntilDate, or neither.")
 		}
 		set.Value, err = c.parseRetention(doc.Mode, doc.Until, "RetainUntilDate")
@@ -247,10 +258,11 @@ func (g *Gateway) putObjectRetention(c *call) error {
 	return g.setLock(c, set)
 }
 
-// readLockDocument reads a retention or a legal hold. Amazon's error for an empty body is another
-// one here than in other operations.
+// readLockDocument reads the document with a retention or a legal hold. For an empty body it
+// returns MalformedXML, as Amazon does in these operations.
 func (c *call) readLockDocument(doc s3.Document) error {
-	err := c.keepDocument() // the decision about a bypass comes later
+	// Keep the document, because policies may ask about it later, when they decide about a bypass.
+	err := c.keepDocument()
 	if err == nil {
 		err = c.readDocument(maxSmallXML, doc)
 	}
@@ -260,7 +272,7 @@ func (c *call) readLockDocument(doc s3.Document) error {
 	return err
 }
 
-// setLock sets one attribute of the version that the request names.
+// setLock sets the retention or the legal hold of the version that the request names, and replies.
 func (g *Gateway) setLock(c *call, set cluster.Attribute) error {
 	e, err := g.updateEntry(c, "", set)
 	if err != nil {
@@ -270,7 +282,8 @@ func (g *Gateway) setLock(c *call, set cluster.Attribute) error {
 	return c.replyEmpty(http.StatusOK)
 }
 
-// lockOf returns one attribute of the version that the request names.
+// lockOf returns the encoded retention or legal hold of the version that the request names. id says
+// which of them.
 func (c *call) lockOf(id uint16) ([]byte, error) {
 	if err := c.lockedBucket(); err != nil {
 		return nil, err

@@ -53,8 +53,8 @@ func (g *Gateway) deleteOwnershipControls(c *call) error {
 	return g.setBucketAttr(c, cluster.AttrOwnership, nil, http.StatusNoContent)
 }
 
-// getPublicAccessBlock answers GetPublicAccessBlock with the settings that the bucket stores. The
-// setting of the cluster is not part of them, like the setting of an account at Amazon.
+// getPublicAccessBlock answers GetPublicAccessBlock with the settings that the bucket stores. It
+// does not show the block of the whole cluster, as Amazon does not show the block of an account.
 func (g *Gateway) getPublicAccessBlock(c *call) error {
 	if attr(c.bkt.Attrs, cluster.AttrPublic) == nil {
 		return s3.ErrNoSuchPublicAccessBlock

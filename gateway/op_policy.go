@@ -36,11 +36,11 @@ func (g *Gateway) getBucketPolicy(c *call) (err error) {
 	return err
 }
 
-// maxPolicyText bounds a bucket policy with the space that indents it.
+// maxPolicyText bounds the bytes of a bucket policy as it is sent, including its white space.
 const maxPolicyText = 128 << 10
 
-// fitPolicy removes the space between the tokens of a policy that is too long with it. Amazon does
-// not count that space either. Any other policy is stored as it was sent.
+// fitPolicy removes the white space between the tokens of a policy that is too long with it. Amazon
+// does not count that space either. Any other policy is stored as it was sent.
 func fitPolicy(doc []byte) []byte {
 	var compact bytes.Buffer
 	if len(doc) <= policy.MaxBytes || json.Compact(&compact, doc) != nil {
@@ -72,7 +72,10 @@ func (g *Gateway) putBucketPolicy(c *call) error {
 		}
 		return s3.ErrMalformedPolicy.With(e.Error() + ".")
 	}
-	for _, id := range slices.DeleteFunc(p.Principals(), c.settings.Policy.Names) { // deleted users may stay
+
+	// The users that the policy names must exist. A deleted user may stay if the old policy names
+	// them too.
+	for _, id := range slices.DeleteFunc(p.Principals(), c.settings.Policy.Names) {
 		_, known, err := g.knownUser(c.r.Context(), id)
 		if err != nil {
 			return err

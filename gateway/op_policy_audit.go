@@ -13,37 +13,49 @@ import (
 	"ostor/internal/cluster"
 )
 
-// policyLog writes changes of buckets' policies and other settings to the audit log. Customers make
-// them. So it limits how much they add to the log, and how many of them wait for it beside
-// operators.
+// policyLog admits the changes of customers to the audit log, such as a new policy or setting of a
+// bucket. It limits how much each account adds to the log, and how many changes wait for the log at
+// the same time, beside the changes of operators.
 //
-// A gateway has one for policies, users and keys, and another one for the other settings of
-// buckets. So a flood of new tags cannot keep a customer from revoking a key.
+// A gateway has one policyLog for policies, users and keys, and a second one for the other settings
+// of buckets. So a flood of new tags cannot keep a customer from revoking a key.
 type policyLog struct {
 	semaphore chan struct{}
-	cost      float64       // of one change, in the unit of policyBurst
-	wait      time.Duration // for a place
+	cost      float64       // what one change takes from an allowance
+	wait      time.Duration // how long a change waits for the semaphore
 
 	mu   sync.Mutex
 	left map[cluster.UserID]allowance
 }
 
-// allowance is how many changes a user may still make.
+// allowance is a token bucket with the number of changes that a user may still make.
 type allowance struct {
 	changes float64
-	at      time.Time
+	at      time.Time // when changes was last computed
 }
 
 const (
-	policyConcurrency = 4
+	policyConcurrency = 4    // changes that may wait for the audit log at the same time
 	policyBurst       = 5000 // changes that a user can make at once
-	policyRate        = 1    // changes a second after that
-	settingCost       = 0.1  // in changes: the entry about another setting than the policy has no document
-	policyWait        = time.Second
-	settingWait       = 20 * time.Second // tools set up many buckets at once, and a mount can be slow
-	noticeWait        = 3 * time.Second  // instead, if a change that hangs will be held and lose its place
-	maxPolicy         = 2 << 10          // bytes of a policy; of longer ones the log has the hash
+	policyRate        = 1    // changes a second that a user can make after the burst
 	maxAllowances     = 100_000
+
+	// settingCost is the cost of changing a setting other than the policy. It is low, because the
+	// entry in the audit log has no document.
+	settingCost = 0.1
+
+	// policyWait and settingWait are how long a change waits for the semaphore. Settings wait
+	// longer, because tools set up many buckets at once, and a mount can be slow.
+	policyWait  = time.Second
+	settingWait = 20 * time.Second
+
+	// noticeWait is the least time that a request waits for the semaphore if requests can be held.
+	// In this time a change that hangs gets held, and gives the semaphore back.
+	noticeWait = 3 * time.Second
+
+	// maxPolicy is the size in bytes up to which the audit log has a whole policy. For a longer
+	// policy it has the hash.
+	maxPolicy = 2 << 10
 )
 
 var (
@@ -57,7 +69,8 @@ func newPolicyLog(cost float64, wait time.Duration) policyLog {
 		left: map[cluster.UserID]allowance{}}
 }
 
-// take counts a change. It returns how long the user must wait, 0 if they may go on.
+// take subtracts the cost of a change from the allowance of a user. It returns 0 if the user may go
+// on, and otherwise how long they must wait.
 func (l *policyLog) take(user cluster.UserID, cost float64, now time.Time) (wait time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -71,23 +84,26 @@ func (l *policyLog) take(user cluster.UserID, cost float64, now time.Time) (wait
 	a.changes = min(policyBurst, a.changes+now.Sub(a.at).Seconds()*policyRate)
 	a.at = now
 	if a.changes < cost {
-		return max(time.Duration((cost-a.changes)/policyRate*float64(time.Second)), 1) // rounding must not admit it
+		seconds := (cost - a.changes) / policyRate
+		return max(time.Duration(seconds*float64(time.Second)), 1) // never 0, which would admit the change
 	}
 	a.changes -= cost
 	l.left[user] = a
 	return 0
 }
 
-// admit waits until the caller may add a change to the audit log. done follows the change.
+// admit waits until the caller may add a change to the audit log. The caller must call done after
+// the change.
 func (l *policyLog) admit(c *call) (done func(), err error) {
 	if wait := l.take(c.who.user, l.cost, c.g.clock()); wait > 0 {
 		return nil, c.retryAfter(wait, errManyChanges)
 	}
 	wait := l.wait
-	if r := hold.Of(c.r.Context()); c.admission.held.IsAside() && r != nil { // all that have woken come at once
-		wait = max(wait, r.Limit(), noticeWait)
-	} else if r != nil {
+	if r := hold.Of(c.r.Context()); r != nil {
 		wait = max(wait, noticeWait)
+		if c.admission.held.IsAside() { // held requests wake up all at once, so the queue is long
+			wait = max(wait, r.Limit())
+		}
 	}
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
@@ -95,14 +111,15 @@ func (l *policyLog) admit(c *call) (done func(), err error) {
 	case l.semaphore <- struct{}{}:
 		return c.admission.held.Lend(func() { <-l.semaphore }), nil
 	case <-timer.C:
-		return nil, errAuditBusy // not retryAfter: no limit of the user refuses it
+		return nil, errAuditBusy // this is no limit of the user, so it does not use retryAfter
 	case <-c.r.Context().Done():
 		return nil, c.r.Context().Err()
 	}
 }
 
-// auditedChange makes a change of the request's bucket between two lines of the audit log. do
-// returns what it has altered, or may have altered in spite of its error.
+// auditedChange calls do, which changes the request's bucket, and writes one line of the audit log
+// before it and one after it. do returns what it has altered, or may have altered in spite of its
+// error.
 func (g *Gateway) auditedChange(c *call, do func() ([]footprint.Effect, error)) error {
 	if c.g.plane.Manager == nil || c.g.plane.Manager.Audit == nil {
 		_, err := do()

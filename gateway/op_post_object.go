@@ -36,7 +36,7 @@ func (c *call) openForm() error {
 	if form.LeastSize() > cluster.MaxPutBytes {
 		return s3.TooLarge(form.Size, cluster.MaxPutBytes)
 	}
-	// Variables are expanded before the fields are compared with the policy, as S3 documents.
+	// Expand ${filename} before the fields are compared with the policy, as S3 documents it.
 	if err := form.ExpandFileName(); err != nil {
 		return err
 	}
@@ -58,17 +58,17 @@ func missingField(name string) error {
 		"Bucket POST must contain a field named '"+name+"'.  If it is specified, please check the order of the fields.")
 }
 
-// The fields of a signed form, in the order in which S3 reports missing ones.
+// These are the fields of a signed form, in the order in which S3 reports missing ones.
 var (
 	formFieldsV4 = []string{"X-Amz-Algorithm", "X-Amz-Credential", "X-Amz-Date", "X-Amz-Signature", "Policy"}
 	formFieldsV2 = []string{"AWSAccessKeyId", "Signature", "Policy"}
 )
 
-// signed reports whether a form has one of the signature fields. A policy alone does not count. It
-// returns an error when some fields are missing.
+// signed reports whether a form has one of the given signature fields. A policy alone does not
+// count. If the form has some of the fields but not all, signed also returns an error.
 func (f *postForm) signed(fields []string) (bool, error) {
 	var missing error
-	any := false
+	hasAny := false
 	for _, name := range fields {
 		switch {
 		case f.Get(strings.ToLower(name)) == "":
@@ -76,10 +76,10 @@ func (f *postForm) signed(fields []string) (bool, error) {
 				missing = missingField(name)
 			}
 		case name != "Policy":
-			any = true
+			hasAny = true
 		}
 	}
-	if !any {
+	if !hasAny {
 		return false, nil
 	}
 	return true, missing
@@ -110,7 +110,8 @@ func (c *call) verifyForm(now time.Time) (*s3.Signature, error) {
 // authenticateForm finds out which user signed the policy of the form, and checks that the policy
 // allows the fields.
 func (c *call) authenticateForm() error {
-	form, now := c.form, c.g.clock()
+	form := c.form
+	now := c.g.clock()
 	var err error
 	c.sig, err = c.verifyForm(now)
 	if err != nil {
@@ -125,6 +126,8 @@ func (c *call) authenticateForm() error {
 	if err != nil {
 		return err
 	}
+
+	// The policy sees the bucket of the URL, whatever a field of that name says.
 	fields := make([]s3.FormField, 0, len(form.Fields)+1)
 	for _, f := range form.Fields {
 		if f.Name != "bucket" {
@@ -134,6 +137,7 @@ func (c *call) authenticateForm() error {
 	if err := form.policy.Check(append(fields, s3.FormField{Name: "bucket", Value: c.bucket}), now); err != nil {
 		return err
 	}
+	// Refuse a file that is too large for certain, before it is read.
 	if errors.Is(form.policy.CheckSize(form.LeastSize()), s3.ErrEntityTooLarge) {
 		return form.policy.CheckSize(form.Size)
 	}
@@ -143,8 +147,8 @@ func (c *call) authenticateForm() error {
 // formHeaders replaces the headers of the request by the fields that describe the object.
 func (c *call) formHeaders() error {
 	h := make(http.Header, len(c.form.Fields))
-	// These come from the request. crossOrigin, authorize and the logs need the first ones. The
-	// others are conditions, or say that the file is only a piece.
+	// Keep some headers of the request. CORS, authorisation and the logs need the first four. The
+	// others are conditions, or say that the file is only a piece of the object.
 	for _, name := range []string{"Origin", "Referer", "User-Agent", "X-Amz-Expected-Bucket-Owner", "If-Match",
 		"If-None-Match", "If-Unmodified-Since", "Content-Range", "X-Amz-Write-Offset-Bytes"} {
 		if v := c.r.Header[name]; v != nil {
@@ -158,28 +162,32 @@ func (c *call) formHeaders() error {
 		case "acl":
 			f.Name = "x-amz-acl"
 		case "tagging":
-			if f.Value == "" { // an input that nobody has filled
+			if f.Value == "" { // the user has left this input of the form empty
 				continue
 			}
 			tags, err := formTags(f.Value)
 			if err != nil {
 				return err
 			}
-			f.Name, f.Value = "x-amz-tagging", tags
+			f.Name = "x-amz-tagging"
+			f.Value = tags
 		case "x-amz-algorithm", "x-amz-credential", "x-amz-date", "x-amz-signature", "x-amz-security-token",
 			"x-amz-content-sha256", "x-amz-trailer":
 			continue
 		default:
 			_, known := writeHeaders[textproto.CanonicalMIMEHeaderKey(f.Name)]
-			if !strings.HasPrefix(f.Name, "x-amz-") && (!known || f.Name == "range") { // a usual name in forms
+			isHeader := known && f.Name != "range" // forms often use "range" for a field of their own
+			if !isHeader && !strings.HasPrefix(f.Name, "x-amz-") {
 				continue
 			}
 		}
+		// The value of user metadata may have control characters, such as the line breaks of a
+		// <textarea>, because replies encode it.
 		literal := f.Name
-		if !strings.HasPrefix(f.Name, "x-amz-meta-") { // replies encode metadata, such as the lines of a <textarea>
+		if !strings.HasPrefix(f.Name, "x-amz-meta-") {
 			literal += f.Value
 		}
-		if strings.ContainsFunc(literal, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }) {
+		if strings.ContainsFunc(literal, isForbiddenInHeader) {
 			return invalidArgument("The field " + f.Name + " has control characters.")
 		}
 		h[textproto.CanonicalMIMEHeaderKey(f.Name)] = []string{strings.TrimSpace(f.Value)}
@@ -226,8 +234,8 @@ func (g *Gateway) postObject(c *call) error {
 	if redirect == "" {
 		redirect = c.form.Get("redirect")
 	}
-	// An invalid URL is ignored.
-	if u, err := url.Parse(redirect); err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" {
+	// A redirect that is no valid URL is ignored.
+	if u, err := url.Parse(redirect); err == nil && isHTTPURL(u) {
 		if u.RawQuery != "" {
 			u.RawQuery += "&"
 		}
@@ -246,4 +254,9 @@ func (g *Gateway) postObject(c *call) error {
 		return c.replyXMLStatus(http.StatusCreated, result.Write)
 	}
 	return c.replyEmpty(http.StatusNoContent)
+}
+
+// isHTTPURL reports whether u has the scheme http or https, and a host.
+func isHTTPURL(u *url.URL) bool {
+	return u.Host != "" && (u.Scheme == "http" || u.Scheme == "https")
 }

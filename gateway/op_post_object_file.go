@@ -17,14 +17,18 @@ import (
 func (c *call) openFile() error {
 	form := c.form
 	most := int64(content.SmallBytes)
-	if form.Size < 0 && c.r.ContentLength >= 0 {
+	var err error
+	if knownSmall := form.Size < 0 && c.r.ContentLength >= 0; knownSmall {
 		most = min(most, c.r.ContentLength)
-		if err := c.keepMemory(most); err != nil {
-			return err
-		}
-	} else if err := c.reserveMemory(streamBytes + content.SmallBytes); err != nil {
+		err = c.keepMemory(most)
+	} else {
+		err = c.reserveMemory(streamBytes + content.SmallBytes)
+	}
+	if err != nil {
 		return err
 	}
+
+	// Read one byte more than a small file can have, to learn whether the file is small.
 	file := bufio.NewReaderSize(form.Content(), int(most)+1)
 	c.r.TransferEncoding = nil
 	switch small, err := file.Peek(int(most) + 1); err {
@@ -59,20 +63,22 @@ func (c *call) admitFile(size int64, exact bool) error {
 	if !exact {
 		size = max(size, c.form.LeastSize())
 	}
-	if err := c.form.checkSize(size); err != nil && (exact || !errors.Is(err, s3.ErrEntityTooSmall)) {
+	err := c.form.checkSize(size)
+	mayStillFit := !exact && errors.Is(err, s3.ErrEntityTooSmall)
+	if err != nil && !mayStillFit {
 		return err
 	}
 	c.cancelReservations()
 	return c.reserve(size, 1)
 }
 
-// storeFile stores the file of a form like storeBody.
+// storeFile stores the file of a form durably, as storeBody does with a body.
 func (c *call) storeFile(to content.Target, body *s3.Body) (content.Stored, error) {
 	if c.form.large == nil {
 		return c.storeBody(to, body)
 	}
 	to.ETag.Prepare(body)
-	if body.Size() > 0 { // an earlier attempt has used up the first bytes
+	if body.Size() > 0 { // an earlier attempt has read the first bytes, which cannot be read again
 		return content.Stored{}, s3.ErrServiceUnavailable
 	}
 	file := content.Unsized{File: c.form.large, Body: body, Likely: c.form.Size, Admit: c.admitFile}

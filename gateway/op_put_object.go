@@ -24,7 +24,8 @@ func (g *Gateway) putObject(c *call) error {
 }
 
 // createObject creates an object from the headers and the body of the request, and describes it in
-// the headers of the reply. store stores the body, and event is what others hear of the object.
+// the headers of the reply. store stores the body, and event is the name of the S3 event that the
+// new object causes.
 func (g *Gateway) createObject(
 	c *call, event string, store func(*call, content.Target, *s3.Body) (content.Stored, error),
 ) (e cluster.Entry, err error) {
@@ -49,14 +50,14 @@ func (g *Gateway) createObject(
 		return e, err
 	}
 
-	// Verify the bytes, and store them durably under a guard.
+	// Verify the bytes and store them durably. A guard protects them from garbage collection.
 	to := c.contentTarget(ns, m.class, m.encryption)
 	kept, err := store(c, to, body)
 	if err != nil {
 		return e, err
 	}
 
-	// Give them their name.
+	// Create the version that refers to the bytes.
 	e = m.entry(c.key)
 	e.Modified = c.modified()
 	e.Size = body.Size()
@@ -119,7 +120,8 @@ func (c *call) contentTarget(ns cluster.Keys, class uint8, how *objectkey.Key) c
 	return to
 }
 
-// randomETags reports whether the bucket of the request saves the MD5 of each body.
+// randomETags reports whether the bucket of the request gives objects random ETags, which spares
+// the gateway the MD5 of each body.
 func (c *call) randomETags() bool {
 	v := attr(c.bkt.Attrs, cluster.AttrTags)
 	return v != nil && bucketconf.RandomETags(v)
@@ -129,17 +131,19 @@ func (c *call) randomETags() bool {
 //
 // A small body is read and verified first, so a bad one never reaches an object server. It is kept
 // for a second attempt of the request. A large body is streamed. It returns io.EOF only after it
-// was verified, and without io.EOF the object server creates no object. It can go to another server
-// while nothing of it was read.
+// was verified, and without io.EOF the object server creates no object. As long as nothing of a
+// large body has been read, another object server can take it.
 func (c *call) storeBody(to content.Target, body *s3.Body) (content.Stored, error) {
 	to.ETag.Prepare(body)
 	ctx := c.r.Context()
 	store := c.g.content
 	c.record.size = body.Size()
 	if body.Size() > content.SmallBytes {
-		defer store.HashApart(body, body.Size())()
+		endHashing := store.HashApart(body, body.Size())
+		defer endHashing()
 		before := c.body.Bytes
-		return store.Stream(ctx, to, body.Size(), body, func() bool { return c.body.Bytes == before })
+		unread := func() bool { return c.body.Bytes == before }
+		return store.Stream(ctx, to, body.Size(), body, unread)
 	}
 	small, err := c.readSmall(body)
 	if err != nil {

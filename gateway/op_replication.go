@@ -16,8 +16,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// getBucketReplication answers GetBucketReplication. It shows other servers only on request (see
-// [replication.ServersHeader]), and never their keys.
+// getBucketReplication answers GetBucketReplication. It shows the endpoints of other servers only
+// on request (see [replication.ServersHeader]), and never their access keys.
 func (g *Gateway) getBucketReplication(c *call) error {
 	if err := c.reserveSetting(c.bkt, cluster.AttrReplication); err != nil {
 		return err
@@ -46,7 +46,7 @@ func (g *Gateway) getBucketReplication(c *call) error {
 	return c.replyXML(func(x *s3.XML) {
 		x.Begin("ReplicationConfiguration")
 		x.Text("Role", conf.Role)
-		for _, rule := range rules { // one by one, so that a long reply is sent in pieces
+		for _, rule := range rules { // write the rules one by one, so that a long reply is sent in pieces
 			x.Open("Rule")
 			x.Raw(string(rule[len("<Rule>") : len(rule)-len("</Rule>")]))
 			x.Close("Rule")
@@ -71,10 +71,12 @@ func (g *Gateway) putBucketReplication(c *call) error {
 	if err := conf.Check(); err != nil {
 		return err
 	}
-	if c.who.user != c.bkt.Owner { // the copies are made with the rights of the owner
+	if c.who.user != c.bkt.Owner { // replicas are made with the rights of the bucket's owner
 		return denied("Only the bucket's account can configure its replication.")
 	}
-	if c.isOfMinIO() { // a bucket policy is not enough, because the caller may have written it
+	// A caller with policies from MinIO needs the right in their own policies. A bucket policy is
+	// not enough, because the caller may have written it.
+	if c.isOfMinIO() {
 		if err := c.authorizeAccount(c.op.needs); err != nil {
 			return err
 		}
@@ -82,6 +84,9 @@ func (g *Gateway) putBucketReplication(c *call) error {
 	if c.bkt.Versioning != cluster.VersioningEnabled {
 		return errReplicaSource
 	}
+
+	// Check each destination. It is on the server in the headers, on the server that the old
+	// configuration has for it, or else in this cluster.
 	given, secret, err := c.geoTarget()
 	if err != nil {
 		return err
@@ -152,7 +157,8 @@ func (g *Gateway) checkReplicaBucket(c *call, rule *replication.Rule) (cluster.U
 	if to.BucketName() == c.bucket {
 		return 0, invalidRequest("Destination bucket cannot be the same as the source bucket.")
 	}
-	// Other servers have classes of their own. Here, a misspelled one would make every copy fail.
+	// Refuse a misspelt storage class, which would make every copy fail. This is checked only in
+	// this cluster, because other servers have classes of their own.
 	if class := to.StorageClass; class != "" && !slices.Contains(storageClasses[:], class) &&
 		!slices.Contains(otherClasses, class) {
 		return 0, s3.MalformedXML("The StorageClass of a Destination is not a storage class, such as STANDARD_IA.")
@@ -189,7 +195,8 @@ func (g *Gateway) checkTakesReplicas(b, source *cluster.Bucket, rule *replicatio
 	return nil
 }
 
-// retainsAll reports whether a bucket has a default retention.
+// retainsAll reports whether a bucket has a default retention. A damaged lock configuration counts
+// as one.
 func retainsAll(b *cluster.Bucket) bool {
 	v := attr(b.Attrs, cluster.AttrLock)
 	if v == nil {
@@ -211,11 +218,11 @@ func (c *call) geoTarget() (t *replication.Target, secret string, err error) {
 	return t, secret, err
 }
 
-// newTarget returns a target without its secret.
+// newTarget checks the endpoint and the keys of another server, and returns a replication target
+// for it. The result does not contain the secret.
 func newTarget(endpoint, key, secret string) (*replication.Target, error) {
 	u, err := url.Parse(endpoint)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" ||
-		u.Path != "" && u.Path != "/" {
+	if err != nil || !isBareEndpoint(u) {
 		return nil, invalidArgument("The endpoint must be a URL such as https://s3.example.com.")
 	}
 	if key == "" || secret == "" {
@@ -224,7 +231,14 @@ func newTarget(endpoint, key, secret string) (*replication.Target, error) {
 	return &replication.Target{Endpoint: u.Scheme + "://" + u.Host, Region: defaultRegion, AccessKey: key}, nil
 }
 
-// probeTarget checks a destination on another server.
+// isBareEndpoint reports whether u is an HTTP URL without a user, a path or a query.
+func isBareEndpoint(u *url.URL) bool {
+	hasPath := u.Path != "" && u.Path != "/"
+	return isHTTPURL(u) && u.User == nil && !hasPath && u.RawQuery == ""
+}
+
+// probeTarget checks that a destination bucket on another server can be reached, and has
+// versioning.
 func (g *Gateway) probeTarget(ctx context.Context, t *replication.Target, secret, bucket string) error {
 	versioned, err := g.jobs.replication.Probe(ctx, t, secret, bucket)
 	switch {

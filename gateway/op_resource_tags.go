@@ -101,9 +101,10 @@ func (g *Gateway) changeBucketTags(c *call, remove []string, add []s3.Tag) error
 	return c.replyEmpty(http.StatusNoContent)
 }
 
-// admitControl has the rules that these operations add to their actions. Signature version 2 would
-// not cover tagKeys. And a statement that denies same, the action of S3 with the same effect, holds
-// here too: it may guard tags that open the bucket (op_abac.go).
+// admitControl makes the extra checks for the tag operations of S3 Control. It refuses signature
+// version 2, which would not cover tagKeys. It also refuses the request if a statement denies same,
+// the S3 action with the same effect. Such a statement may protect tags that give access to the
+// bucket (op_abac.go).
 func (c *call) admitControl(same access.Action) error {
 	if c.sig != nil && c.sig.Version == 2 {
 		return controlplane.ErrNoSigV2
@@ -118,14 +119,15 @@ func (c *call) admitControl(same access.Action) error {
 			return c.refuseAs(c.notAuthorized(same.Name), &t, same, refusedByIdentity(why))
 		}
 	}
-	r.Caller.Identity = nil // it need not allow same
+	r.Caller.Identity = nil // ask only the bucket's policy: the caller's own need not allow same
 	if d := cond.decide(&r); d.Rule == access.PolicyDenies && cond.err == nil {
 		return c.refuseAs(c.notAuthorized(same.Name), &t, same, d)
 	}
 	return cond.err
 }
 
-// byStatement reports whether a statement denies an action, and not only the lack of an Allow.
+// byStatement reports whether a statement denies an action explicitly, as opposed to no statement
+// allowing it.
 func byStatement(d policy.Decision, why policy.Reason) bool {
 	return d == policy.Deny && why.Policy != nil
 }
@@ -137,7 +139,7 @@ func (c *call) authorizeFirstTags() error {
 		return nil
 	}
 	allowed := false
-	silent := policy.Reason{}
+	whyNot := policy.Reason{} // a refusal names s3:TagResource, so this is the reason for that action
 	for _, a := range [...]access.Action{tagResource, writeBucketTags} {
 		d, why, err := c.ownBucket(c.bucket, tagResource).askAccount(a)
 		if err != nil {
@@ -147,17 +149,17 @@ func (c *call) authorizeFirstTags() error {
 			return c.refuseAccount(a, why)
 		}
 		if a == tagResource {
-			silent = why
+			whyNot = why
 		}
 		allowed = allowed || d == policy.Allow
 	}
 	if !allowed {
-		return c.refuseAccount(tagResource, silent)
+		return c.refuseAccount(tagResource, whyNot)
 	}
 	return nil
 }
 
-// resourceTags reads and checks the document of TagResource. It can be called again.
+// resourceTags reads and checks the document of TagResource. A second call returns the same tags.
 func (c *call) resourceTags() ([]s3.Tag, error) {
 	if len(c.control.tags) > 0 {
 		return c.control.tags, nil
@@ -179,8 +181,8 @@ func (c *call) resourceTags() ([]s3.Tag, error) {
 	return doc.Tags, nil
 }
 
-// bucketDocument reads the document of CreateBucket, which is empty without a body. Like
-// resourceTags, it can be called again.
+// bucketDocument reads the document of CreateBucket. Without a body it returns an empty document.
+// It can be called more than once.
 func (c *call) bucketDocument() (*s3.CreateBucketConfiguration, error) {
 	if err := c.keepDocument(); err != nil {
 		return nil, err

@@ -23,7 +23,8 @@ func (c *call) headerTags() ([]byte, error) {
 	return bucketconf.EncodeTags(tags), err
 }
 
-// parseTagging parses x-amz-tagging. Policies ask before authorizeImport has admitted an import.
+// parseTagging parses x-amz-tagging, with the looser rules of an import if the request claims to be
+// one. It goes by the header, because policies ask for the tags before authorizeImport has run.
 func (c *call) parseTagging(v string) ([]s3.Tag, error) {
 	if c.r.Header[s3.ImportHeader] != nil {
 		return importedTags(v)
@@ -63,7 +64,8 @@ func (c *call) readTags(limit int) (*s3.Tagging, error) {
 	return doc, s3.CheckTags(doc.TagSet.Tags, limit)
 }
 
-// documentTags returns the tags in the document of PutObjectTagging. It can be called again.
+// documentTags returns the tags in the document of PutObjectTagging. A second call returns the same
+// tags.
 func (c *call) documentTags() ([]s3.Tag, error) {
 	if c.body.tagging == nil {
 		doc, err := c.readTags(s3.MaxObjectTags)
@@ -93,7 +95,9 @@ func (g *Gateway) updateEntry(c *call, event string, set cluster.Attribute) (clu
 	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
 	update := cluster.UpdateEntryRequest{LookupRequest: r, Set: c.withStamp(set)}
-	if cond := c.conditionsOfWrite(); !cond.IsZero() { // change the version for which they hold
+	// With conditions, change exactly the version that has met them, even if it is replaced
+	// meanwhile.
+	if cond := c.conditionsOfWrite(); !cond.IsZero() {
 		e, err := c.lookupVersion()
 		if err != nil {
 			return cluster.Entry{}, err
@@ -108,11 +112,12 @@ func (g *Gateway) updateEntry(c *call, event string, set cluster.Attribute) (clu
 	if err == nil {
 		g.report(update.Notes, r.Bucket, r.Key)
 	}
-	if fault.KindOf(err) == fault.MethodNotAllowed {
+	if fault.KindOf(err) == fault.MethodNotAllowed { // the version is a delete marker
 		c.errorHeader("x-amz-delete-marker", "true")
 		c.errorHeader("Allow", http.MethodDelete)
 	}
-	return e, missingKey(c.explainBypass(nameLock(err), c.key, c.query.get("versionId")), c.query.has("versionId"))
+	err = c.explainBypass(nameLock(err), c.key, c.query.get("versionId"))
+	return e, missingKey(err, c.query.has("versionId"))
 }
 
 // putObjectTagging answers PutObjectTagging. It replaces all tags of a version in one step.

@@ -18,8 +18,8 @@ import (
 )
 
 // traceForMinIO answers `mc admin trace` with a line of JSON for each request, until the client
-// leaves or loses its rights. It polls the gateways as ostor trace does, and has no place in the
-// fair queue meanwhile.
+// leaves or loses its rights. It polls the gateways as ostor trace does. Meanwhile it has no permit
+// of the fair queue.
 func (g *Gateway) traceForMinIO(c *call) error {
 	if g.plane.Manager == nil {
 		return s3.ErrNotImplemented
@@ -49,8 +49,8 @@ func (g *Gateway) traceForMinIO(c *call) error {
 
 type askRequests = func(context.Context, *requests.Question) (requests.Answer, error)
 
-// withKnownOperation refuses a filter for an operation that does not exist. It would look like
-// silence.
+// withKnownOperation wraps ask, so that it refuses a filter for an operation that does not exist.
+// Otherwise a misspelt name would look as if there were no requests.
 func withKnownOperation(ask askRequests) askRequests {
 	return func(ctx context.Context, q *requests.Question) (requests.Answer, error) {
 		name := requests.OperationOf(q.Query.Operation)
@@ -63,7 +63,7 @@ func withKnownOperation(ask askRequests) askRequests {
 	}
 }
 
-// operationNames returns all that operation.String can return.
+// operationNames returns all names under which metrics and logs count requests.
 func operationNames() []string {
 	names := []string{"None", iamRequest.name, minioAdmin.name, management.name, websiteRequest.name}
 	for i := range operations {
@@ -76,7 +76,7 @@ func operationNames() []string {
 type minioTrace struct {
 	*call
 	query requests.Query
-	scope requests.Scope // of the last round
+	scope requests.Scope // whose requests the caller may see, as of the last round
 	gaps  requests.Gaps
 }
 
@@ -84,7 +84,7 @@ func (t *minioTrace) ask(ctx context.Context, q *requests.Query) (requests.Answe
 	return t.g.plane.Manager.AskRequests(ctx, q, t.scope)
 }
 
-// round sends the requests since the last round, and says which are missing.
+// round sends the requests that have ended since the last round, and a note if some are missing.
 func (t *minioTrace) round(ctx context.Context) error {
 	if err := t.renewKey(ctx); err != nil {
 		return err
@@ -110,7 +110,7 @@ func (t *minioTrace) round(ctx context.Context) error {
 			return err
 		}
 	}
-	if _, err := t.w.Write([]byte(" ")); err != nil { // proxies close a silent connection
+	if _, err := t.w.Write([]byte(" ")); err != nil { // proxies would close a silent connection
 		return err
 	}
 	return t.flush()
@@ -120,16 +120,17 @@ func (t *minioTrace) setHeaders() {
 	if !t.w.begun() {
 		t.set("Content-Type", "text/event-stream")
 		t.set("Cache-Control", "no-cache")
-		t.set("X-Accel-Buffering", "no") // for nginx
+		t.set("X-Accel-Buffering", "no") // keeps nginx from buffering the reply
 	}
 }
 
-// errTooManyTraces has a status after which MinIO's library gives up. After 429 or 503, it would
-// try again for minutes without a word.
+// errTooManyTraces refuses a trace when too many run. It has the status 409, after which MinIO's
+// library gives up. After 429 or 503, the library would retry silently for minutes.
 var errTooManyTraces = &s3.Error{Code: "TooManyWatchers", Status: http.StatusConflict}
 
-// end returns the error with which a trace ends. mc drops the text of this call's errors, so it
-// gets the text as the last line of a trace, before the error cuts the connection.
+// end returns the error with which a trace ends. mc does not show the message of an error of this
+// call. So end sends the message as the last line of the trace, before the error cuts the
+// connection.
 func (t *minioTrace) end(err error) error {
 	switch {
 	case errors.Is(err, requests.ErrTooManyWatchers):
@@ -143,7 +144,7 @@ func (t *minioTrace) end(err error) error {
 	}
 	t.setHeaders()
 	if json.NewEncoder(t.w).Encode(minioapi.TraceOfNote(errorFor(err).Message, t.g.clock(), t.r.Host)) == nil {
-		_ = t.flush() // err is the cause
+		_ = t.flush() // the request ends with err in any case
 	}
 	return err
 }

@@ -39,15 +39,16 @@ func (g *Gateway) updateObjectEncryption(c *call) error {
 	if !e.Encrypted {
 		return invalidRequest("The UpdateObjectEncryption operation doesn't support unencrypted source objects." + only)
 	}
-	now, err := sse.DecodeEnvelope(attr(e.Attrs, cluster.AttrSSE))
+	envelope, err := sse.DecodeEnvelope(attr(e.Attrs, cluster.AttrSSE))
 	if err != nil {
 		return err
 	}
-	if now.Method == sse.Customer {
+	if envelope.Method == sse.Customer {
 		return invalidRequest("The UpdateObjectEncryption operation doesn't support source objects with the " +
 			"encryption type DSSE-KMS or SSE-C." + only)
 	}
-	// The name server decides, because a lock may come meanwhile. But one of 0.4.0 does not look.
+	// Refuse a locked version. The name server checks that too, because a lock may be set
+	// meanwhile. But a name server of release 0.4.0 does not.
 	if err := cluster.CheckRemoval(e.Attrs, g.clock(), false); err != nil {
 		return keyOfLocked(err)
 	}
@@ -75,7 +76,8 @@ func (g *Gateway) updateObjectEncryption(c *call) error {
 	return c.replyEmpty(http.StatusOK)
 }
 
-// keyOfLocked explains the refusal to give a protected version another key.
+// keyOfLocked turns fault.Denied into the error that says that object lock forbids a new encryption
+// key. Other errors stay as they are.
 func keyOfLocked(err error) error {
 	if fault.KindOf(err) != fault.Denied {
 		return err
@@ -84,7 +86,8 @@ func keyOfLocked(err error) error {
 		"protects it. Remove its legal hold or its governance retention first, or wait until its retention ends."), err)
 }
 
-// askedKMSKey returns the key that the document names. It returns Amazon's errors.
+// askedKMSKey reads the document of UpdateObjectEncryption, and returns the KMS key that it names.
+// Its errors have Amazon's messages.
 func (c *call) askedKMSKey() (*sse.KMSKey, error) {
 	var doc objectEncryption
 	if err := c.readDocument(maxSmallXML, &doc); err != nil {

@@ -52,7 +52,8 @@ func (g *Gateway) uploadPart(c *call) error {
 	return c.replyEmpty(http.StatusOK)
 }
 
-// partTarget returns where a part goes, with the encryption and the checksum of its upload.
+// partTarget looks up an upload. It returns where the bytes of a part go, and the encryption key
+// and checksum algorithm of the upload.
 func (c *call) partTarget(id cluster.UploadID, number int32) (
 	to content.Target, how *objectkey.Key, checksum cluster.Checksum, err error) {
 	ns, err := c.names()
@@ -72,8 +73,8 @@ func (c *call) partTarget(id cluster.UploadID, number int32) (
 	return to, how, u.Template.Checksum, nil
 }
 
-// computePartChecksum makes the body of a part compute the checksum of its upload. An upload
-// without an algorithm accepts parts with any checksum, and stores it.
+// computePartChecksum makes the body of a part compute the kind of checksum that its upload has. An
+// upload without an algorithm accepts parts with any checksum, and stores that checksum.
 func (c *call) computePartChecksum(body *s3.Body, upload cluster.Checksum) error {
 	if upload.Algorithm == cluster.ChecksumNone {
 		return c.computeChecksum(body)

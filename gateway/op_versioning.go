@@ -10,7 +10,7 @@ import (
 )
 
 // putBucketVersioning answers PutBucketVersioning. Once enabled, versioning can only be suspended.
-// Other gateways see the change within bucketTTL. S3 asks for fifteen minutes.
+// Other gateways see the change within bucketTTL, where Amazon asks users to wait fifteen minutes.
 func (g *Gateway) putBucketVersioning(c *call) error {
 	if c.header("X-Amz-Mfa") != "" {
 		return notImplemented("MFA delete")
@@ -55,8 +55,8 @@ func (g *Gateway) putBucketVersioning(c *call) error {
 }
 
 // listObjectVersions answers ListObjectVersions with versions and delete markers, ordered by key
-// and then from new to old. A next-version-id-marker is the position of the last version, also for
-// a null version. So a listing continues at the right place when that version is replaced in
+// and then from new to old. NextVersionIdMarker is the position of the last version, even if that
+// is a null version. So a listing continues at the right position when that version is replaced in
 // between. The marker "null" works too.
 func (g *Gateway) listObjectVersions(c *call) error {
 	q := c.query
@@ -136,8 +136,9 @@ func (g *Gateway) listObjectVersions(c *call) error {
 	})
 }
 
-// versionMarker parses version-id-marker. When a null or an imported version is gone, its position
-// is unknown. Then the page begins with all versions of its key, and repeats some of them.
+// versionMarker parses version-id-marker, and returns the position after which the page begins. If
+// the marker names a null or imported version that is gone, its position is unknown. Then the page
+// begins with the newest version of the key, and repeats some versions.
 func (g *Gateway) versionMarker(c *call, key, marker string) (cluster.VersionID, error) {
 	switch {
 	case key == "":

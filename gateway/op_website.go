@@ -10,7 +10,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// maxWebsiteXML is the limit of S3 for a configuration.
+// maxWebsiteXML is S3's limit on the size of a website configuration, in bytes.
 const maxWebsiteXML = 128 << 10
 
 // putBucketWebsite answers PutBucketWebsite.
@@ -43,13 +43,13 @@ func (g *Gateway) deleteBucketWebsite(c *call) error {
 	return g.setBucketAttr(c, cluster.AttrWebsite, nil, http.StatusNoContent)
 }
 
-// redirectHeader makes a website redirect requests for an object. It is stored with the headers of
-// the object, and is the last one in their order.
+// redirectHeader makes a website redirect the requests for an object. It is stored with the headers
+// of the object, always as the last one.
 const redirectHeader = "x-amz-website-redirect-location"
 
 const maxRedirectBytes = 2 << 10
 
-// checkRedirectLocation checks the redirect that a write gives its object.
+// checkRedirectLocation checks the value of x-amz-website-redirect-location in a write.
 func checkRedirectLocation(to string) error {
 	switch {
 	case !strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "http://") && !strings.HasPrefix(to, "https://"):
@@ -70,7 +70,7 @@ func redirectOf(headers []cluster.Header) string {
 }
 
 // copiedHeaders returns the headers of a copy that keeps the metadata of its source. S3 does not
-// copy the redirect: the copy has the one of the request.
+// copy the redirect header, so the copy gets that header only from the request.
 func copiedHeaders(source, request []cluster.Header) []cluster.Header {
 	if redirectOf(source) != "" {
 		source = source[:len(source)-1]

@@ -20,7 +20,7 @@ import (
 
 // A website shows the public objects of a bucket to browsers, at BUCKET.WEBSITE-DOMAIN, or at a
 // domain that is the name of the bucket (S3 User Guide, "Website endpoints"). Queries and
-// signatures have no effect there, and errors are pages.
+// signatures have no effect there, and errors are HTML pages.
 
 // websiteRequest is the operation of all requests to websites.
 var websiteRequest = &operation{name: "Website", request: "GET /", class: classGet, record: cachedRecord,
@@ -76,11 +76,11 @@ func (g *Gateway) getWebsite(c *call) error {
 		return err
 	}
 	if fault.KindOf(err) == fault.NoBucket {
-		c.key = asked // serveSigned tries again
+		c.key = asked // restore the key, because serveSigned tries again
 		return err
 	}
 	e := errorFor(err)
-	if e.Status < http.StatusBadRequest { // NotModified
+	if e.Status < http.StatusBadRequest { // 304 Not Modified is no failure
 		return err
 	}
 	c.clearHeaders()
@@ -94,7 +94,9 @@ func (g *Gateway) getWebsite(c *call) error {
 	return g.getErrorDocument(c, *site.ErrorDocument.Key, e, err)
 }
 
-// getPage sends the object of the request. Paths that end with a slash are folders.
+// getPage sends the object that the path names. For a path that ends with a slash, it sends the
+// index document of that folder. If there is no such object but a folder of that name with an index
+// document, it redirects to the folder.
 func (g *Gateway) getPage(c *call, index string) error {
 	asked := c.key
 	if asked == "" || strings.HasSuffix(asked, "/") {
@@ -105,12 +107,12 @@ func (g *Gateway) getPage(c *call, index string) error {
 		return err
 	}
 	folder := "/" + s3.URLEncode(asked) + "/"
-	if strings.HasPrefix(folder, "//") { // browsers would take the folder for a host
+	if strings.HasPrefix(folder, "//") { // browsers would take the first name after "//" for a host
 		folder = "/%2F" + folder[2:]
 	}
-	second := g.sendPublic(c, asked+"/"+index, page{folder: folder})
-	if second == nil || errorFor(second).Status >= http.StatusInternalServerError {
-		return second
+	folderErr := g.sendPublic(c, asked+"/"+index, page{folder: folder})
+	if folderErr == nil || errorFor(folderErr).Status >= http.StatusInternalServerError {
+		return folderErr
 	}
 	c.key = asked
 	return err
@@ -120,22 +122,22 @@ func (g *Gateway) getPage(c *call, index string) error {
 func (g *Gateway) getErrorDocument(c *call, key string, e *s3.Error, err error) error {
 	asked := c.key
 	c.result.refused.err = err
-	second := g.sendPublic(c, key, page{failed: e})
-	if second == nil || c.w.begun() {
-		return second
+	documentErr := g.sendPublic(c, key, page{failed: e})
+	if documentErr == nil || c.w.begun() {
+		return documentErr
 	}
-	c.logOurs(errorFor(second), second)
+	c.logOurs(errorFor(documentErr), documentErr)
 	c.key = asked
-	return &noErrorDocument{err, errorFor(second), key}
+	return &noErrorDocument{err, errorFor(documentErr), key}
 }
 
-// page says what a website does with an object. The zero value sends it.
+// page says what a website does with an object that it has found. The zero value sends the object.
 type page struct {
 	folder string    // redirect to this path, because the object is the index document there
 	failed *s3.Error // send the object as the document of this error
 }
 
-// sendPublic replies with the object with a key, if everybody may read it.
+// sendPublic replies with the object at key, if everybody may read it.
 func (g *Gateway) sendPublic(c *call, key string, p page) error {
 	c.key = key
 	if err := s3.CheckKey(key); err != nil {
@@ -156,7 +158,8 @@ func (g *Gateway) sendPublic(c *call, key string, p page) error {
 	return g.lookupAndSend(c, &p)
 }
 
-// sendPage is sendObject for websites.
+// sendPage replies to a request for a website, once the object e is found. It sends the object, a
+// redirect, or the object as an error document.
 func (g *Gateway) sendPage(ctx context.Context, c *call, p *page, e *cluster.Entry, data []byte) error {
 	to := redirectOf(e.Headers)
 	failed := p.failed
@@ -182,20 +185,21 @@ func (g *Gateway) sendPage(ctx context.Context, c *call, p *page, e *cluster.Ent
 // noErrorDocument is the error of a request whose error document could not be sent either.
 type noErrorDocument struct {
 	error
-	second *s3.Error // of the error document
+	second *s3.Error // why the error document could not be sent
 	key    string
 }
 
 func (e *noErrorDocument) Unwrap() error { return e.error }
 
-// follow redirects the request as a rule says. The key is the one that the client asked for.
+// follow redirects the request as a routing rule of the website says. key is the key that the
+// client asked for.
 func (c *call) follow(r *s3.RoutingRule, key string) error {
 	to := r.Redirect
 	return c.redirectTo(to.Code(), to.Protocol, to.HostName, "/"+r.Path(key))
 }
 
-// redirectTo redirects the request to another path, and keeps its query. Without a protocol or a
-// host, the request's protocol or host stays.
+// redirectTo redirects the request to another path, and keeps its query. If protocol is "" or host
+// is nil, it uses the protocol or the host of the request.
 func (c *call) redirectTo(status int, protocol string, host *string, path string) error {
 	if protocol == "" {
 		protocol = "http"
@@ -217,8 +221,8 @@ func (c *call) redirectTo(status int, protocol string, host *string, path string
 	return c.redirect(status, to)
 }
 
-// redirect sends the browser to a URL. It escapes characters that no URL has, so that nothing in it
-// can end the header.
+// redirect sends the browser to a URL. It escapes the characters that URLs may not have, so that
+// nothing in the URL can end the header Location.
 func (c *call) redirect(status int, to string) error {
 	if err := c.limitBucket(); err != nil {
 		return err
@@ -235,13 +239,14 @@ func (c *call) redirect(status int, to string) error {
 	return c.replyEmpty(status)
 }
 
-// errorCode names an error in the headers of the reply, because HEAD and error documents do not.
+// errorCode puts the code and the message of an error into the headers of the reply. The reply to a
+// HEAD has no body that could say them, and a website's own error document does not.
 func (c *call) errorCode(e *s3.Error) {
 	c.set("x-amz-error-code", e.Code)
 	c.set("x-amz-error-message", escape.ASCII(e.Message))
 }
 
-// replyErrorPage sends a page that describes an error.
+// replyErrorPage sends an HTML page that describes an error.
 func (c *call) replyErrorPage(e *s3.Error, err error) error {
 	page := pages.Error{Status: e.Status}
 	page.Code = e.Code

@@ -6,38 +6,39 @@ import (
 	"ostor/gateway/policy"
 )
 
-// operation is one operation of the S3 API. Other code takes everything about it from here.
+// operation describes one operation of the S3 API. Routing, access, limits, metrics and logs take
+// everything about an operation from here.
 type operation struct {
 	// name is the name in the API reference. Metrics and logs show it.
 	name string
 	// request is the method and the form of the URL, for example "GET /bucket/key?tagging".
 	request string
-	// given is a header, or a query parameter after a question mark, that selects this operation
-	// instead of the one above that has the same request.
+	// given tells operations with the same request apart. It names the header, or after a question
+	// mark the query parameter, whose presence selects this operation.
 	given string
 
-	class  class         // how statistics and limits count it
-	record recordUse     // which bucket record it may start with
-	needs  access.Action // action and ACL permission that let a caller do it
+	class  class         // the group in which statistics and limits count the operation
+	record recordUse     // whether the operation may start with a cached bucket record
+	needs  access.Action // the action and the ACL permission that a caller needs
 	auth   auth          // how the request is authenticated
 
 	tagsInBody bool // the body has tags that conditions of a policy may ask about
 	keysInBody bool // the body has keys, and access is decided for each of them
-	noCORS     bool // replies get no CORS headers, so pages of other origins cannot read them
+	noCORS     bool // replies get no CORS headers, so web pages of other origins cannot read them
 
 	// handle carries out the operation. It is nil for an operation of S3 that this server does not
-	// have: callers that may do it get NotImplemented, all others AccessDenied.
+	// have. Callers who are allowed to do it then get NotImplemented, and all others AccessDenied.
 	handle handler
 
 	number int // index in metrics, set by newRoutingTable
 }
 
-// handler carries out an operation after the request was authenticated and authorised. An error
-// that it returns before the reply began becomes an error document. After that it cuts the
-// connection, unless the client has only got the signs of life of keepAlive.
+// handler carries out an operation after the request was authenticated and authorised. If it
+// returns an error before the reply has begun, the client gets an error document. A later error
+// cuts the connection, unless the client has only got the white space that keepAlive sends.
 type handler func(g *Gateway, c *call) error
 
-// class is a group of operations.
+// class is a group of operations that statistics and rate limits count together.
 type class uint8
 
 const (
@@ -57,24 +58,29 @@ var classNames = [classCount]string{"other", "get", "put", "list", "delete"}
 type recordUse uint8
 
 const (
-	freshRecord     recordUse = iota // ask the name server
+	freshRecord     recordUse = iota // read the bucket's record from the name server
 	cachedRecord                     // use the record in the cache
 	cachedSmallBody                  // cached when the body fits into memory, otherwise fresh
-	noRecord                         // the operation is about the account: every signed request may do it
+	noRecord                         // the operation is about the account, and needs no bucket record
 )
 
 // auth says how a request is authenticated.
 type auth uint8
 
 const (
-	signedRequest auth = iota // by a signature in a header or the query; without one it is anonymous
-	signedForm                // the same, by fields of the form
-	signedSTS                 // as requests to the Security Token Service, or by a token in the form
-	openToAll                 // not at all
-	neverSigned               // as anonymous, also with a signature: requests to websites
+	// signedRequest has its signature in a header or in the query. Without one it is anonymous.
+	signedRequest auth = iota
+	// signedForm has its signature in the fields of a form. Without one it is anonymous.
+	signedForm
+	// signedSTS is signed for the Security Token Service, or has a token in its form.
+	signedSTS
+	// openToAll is not authenticated at all.
+	openToAll
+	// neverSigned is anonymous even if it has a signature. Requests to websites are of this kind.
+	neverSigned
 )
 
-// Actions that the gateway also checks as a part of other operations.
+// The gateway also checks these actions as a part of other operations.
 var (
 	listKeys      = access.Action{Name: "s3:ListBucket", BucketACL: acl.Read}
 	readObject    = access.Action{Name: "s3:GetObject", VersionName: "s3:GetObjectVersion", ObjectACL: acl.Read}
@@ -127,11 +133,11 @@ var operations = []operation{
 	{name: "PostObject", request: "POST /bucket", class: classPut,
 		needs: writeObject, auth: signedForm, handle: (*Gateway).postObject},
 
-	// Extensions of MinIO.
+	// These operations are extensions of MinIO.
 	{name: "ListenNotification", request: "GET /", given: "?" + eventsParam, class: classList, record: noRecord,
 		needs: listenToAccount, handle: (*Gateway).listen},
 	{name: "ListenBucketNotification", request: "GET /bucket", given: "?" + eventsParam, class: classList,
-		needs: listenToBucket, handle: (*Gateway).listen}, // and listKeys
+		needs: listenToBucket, handle: (*Gateway).listen}, // the handler also demands listKeys
 
 	// Configurations of buckets.
 	{name: "GetBucketAbac", request: "GET /bucket?abac",
@@ -257,7 +263,7 @@ var operations = []operation{
 	{name: "DeleteBucketWebsite", request: "DELETE /bucket?website",
 		needs: only("s3:DeleteBucketWebsite"), handle: (*Gateway).deleteBucketWebsite},
 
-	// S3 Control: op_control.go.
+	// These operations belong to S3 Control: see op_control.go.
 	{name: "ListTagsForResource", request: "GET /v20180820/tags/arn",
 		needs: only("s3:ListTagsForResource"), handle: (*Gateway).listTagsForResource},
 	{name: "TagResource", request: "POST /v20180820/tags/arn",
@@ -273,7 +279,7 @@ var operations = []operation{
 	{name: "PutObject", request: "PUT /bucket/key", class: classPut, record: cachedSmallBody,
 		needs: writeObject, handle: (*Gateway).putObject},
 	{name: "CopyObject", request: "PUT /bucket/key", given: "X-Amz-Copy-Source", class: classPut,
-		needs: writeObject, handle: (*Gateway).copyObject}, // and readObject of the source: authorizeSource
+		needs: writeObject, handle: (*Gateway).copyObject}, // authorizeSource also demands readObject
 	{name: "DeleteObject", request: "DELETE /bucket/key", class: classDelete, record: cachedRecord,
 		needs: deleteKey, handle: (*Gateway).deleteObject},
 	{name: "GetObjectAcl", request: "GET /bucket/key?acl", record: cachedRecord,
@@ -362,5 +368,6 @@ func (o *operation) String() string {
 	return o.name
 }
 
-// hasTagsInBody is also defined for a nil operation, which tests of conditions use.
+// hasTagsInBody reports whether the body of the operation has tags. o may be nil, as it is in tests
+// of condition keys.
 func (o *operation) hasTagsInBody() bool { return o != nil && o.tagsInBody }

@@ -16,30 +16,30 @@ import (
 	"ostor/internal/base/fair"
 )
 
-// This step decides when a request runs: it waits in the fair queue, first for its address and
-// then for its user.
+// This step decides when a request runs. The request waits twice in the fair queue: first under the
+// address of its client, and after authentication under its user.
 
-// admission decides when a request runs.
+// admission has the queues and limits that decide when the requests of a gateway run.
 type admission struct {
 	queue    *fair.Queue
 	held     *held.Room    // requests that wait for a service
-	inFlight atomic.Int64  // requests that have had a turn in queue
+	inFlight atomic.Int64  // counts the requests that have entered the queue and not left yet
 	forms    conn.Forms    // forms whose sender is not known yet
-	bulky    bulky.Limiter // of very large documents
+	bulky    bulky.Limiter // lets each tenant send one very large document at a time
 }
 
 // admissionState is what admission has given to one request. leave gives all of it back.
 type admissionState struct {
-	permit    fair.Permit  // in the fair queue
+	permit    fair.Permit  // the request's permit of the fair queue
 	held      held.Request // lets the calls of a client's request wait for a service
 	entered   bool         // the request counts in admission.inFlight
-	endBulky  func()       // ends the turn in admission.bulky; nil without one
-	leaveSeat func()       // gives the seat of a watcher back; nil without one
+	endBulky  func()       // releases admission.bulky; nil unless the request has a bulky document
+	leaveSeat func()       // releases Gateway.watchers; nil unless the request is a watcher
 }
 
-// enter waits for the turn of the request. All that is known is which address it comes from. So a
-// stranger only delays others at the same address. It returns s3.ErrSlowDown when too many requests
-// wait. A request that has entered already does not wait again.
+// enter waits in the fair queue before authentication. Only the client's address is known then, so
+// a stranger delays only others at the same address. It returns s3.ErrSlowDown when too many
+// requests wait. A request that has entered already does not wait again.
 func (c *call) enter() error {
 	if c.admission.entered {
 		return nil
@@ -55,15 +55,20 @@ func (c *call) enter() error {
 	return nil
 }
 
-// enterAsUser waits again, now for the turn of the user who sent the request.
+// enterAsUser waits in the fair queue again after authentication, under the user who has sent the
+// request.
 func (c *call) enterAsUser() error {
+	// Writes mostly wait for the disk, so the queue runs more of them at once. DeleteObjects, which
+	// has no key, counts as a read because it needs the processor.
 	kind := fair.Reads
-	if c.op.class == classPut || c.op.class == classDelete && c.key != "" { // DeleteObjects needs the processor
+	deletesOne := c.op.class == classDelete && c.key != ""
+	if c.op.class == classPut || deletesOne {
 		kind = fair.Writes
 	}
 	s := c.sender()
 	c.admission.held.For(s.Number())
-	c.req = *c.r.WithContext(fair.WithUser(c.r.Context(), s.Number())) // for the name servers
+	// Calls pass the user on, so that name servers can be fair too.
+	c.req = *c.r.WithContext(fair.WithUser(c.r.Context(), s.Number()))
 	if err := c.enterQueue(s, kind); err != nil {
 		return err
 	}
@@ -74,8 +79,8 @@ func (c *call) enterQueue(s fair.Sender, k fair.Kind) error {
 	return c.slowWhenBusy(c.admission.permit.Enter(c.r.Context(), c.g.admission.queue, s, k))
 }
 
-// sender says whose request it is. Anonymous requests count for the owner of the bucket, but not
-// together with the owner's requests.
+// sender returns for whom the fair queue counts the request. Anonymous requests count for the owner
+// of the bucket, but apart from the owner's own requests.
 func (c *call) sender() fair.Sender {
 	s := fair.Sender{User: uint64(c.who.user), IAMUser: uint64(c.who.iamUser), Client: c.client()}
 	if c.bkt != nil {
@@ -89,14 +94,17 @@ func (c *call) sender() fair.Sender {
 
 func (c *call) client() netip.Addr { return fair.ClientOf(proxies.AddrOf(c.r.RemoteAddr)) }
 
-// Memory that a request needs beside its own share.
+// These constants estimate the memory that large requests must reserve.
 const (
-	streamBytes = 256 << 10 // a large object on its way, seen with hundreds of slow clients
-	parsed      = 2         // a document and what is read from it take so many times its size
+	// streamBytes is the memory for streaming a large object, as measured with hundreds of slow
+	// clients.
+	streamBytes = 256 << 10
+	// parsed is how many times its size a document takes, together with its decoded form.
+	parsed = 2
 )
 
-// reserveMemory counts memory that the request needs. It returns s3.ErrSlowDown when there is not
-// enough for this user.
+// reserveMemory reserves memory for the request in the fair queue. It returns s3.ErrSlowDown when
+// there is not enough for this user.
 func (c *call) reserveMemory(bytes int64) error {
 	if bytes > 0 && c.admission.held.IsAside() {
 		return c.slowWhenBusy(c.admission.held.Await(bytes))
@@ -104,8 +112,8 @@ func (c *call) reserveMemory(bytes int64) error {
 	return c.slowWhenBusy(c.admission.permit.Reserve(bytes))
 }
 
-// admitDocument makes room for a document of this size. A bulky one first waits until no other
-// request of the same tenant has one.
+// admitDocument reserves the memory for a document of this size. A request with a very large
+// document first waits until no other request of the same tenant has one.
 func (c *call) admitDocument(size int64) error {
 	if size > bulky.Bytes && c.admission.endBulky == nil {
 		if err := c.acquireBulky(); err != nil {
@@ -115,6 +123,8 @@ func (c *call) admitDocument(size int64) error {
 	return c.reserveMemory(parsed * size)
 }
 
+// acquireBulky waits until no other request of the tenant has a very large document. Other requests
+// run meanwhile, and the wait does not count against the client's deadline.
 func (c *call) acquireBulky() (err error) {
 	c.admission.permit.Pause()
 	defer c.admission.permit.Resume()
@@ -124,10 +134,12 @@ func (c *call) acquireBulky() (err error) {
 	return err
 }
 
-// takeSeat admits a request that watches events or other requests. It keeps its seat until leave.
-// The returned context ends when the server shuts down.
+// takeSeat admits a request that watches events or other requests, of which a gateway has only a
+// limited number. The request counts until leave is called. The returned context ends when the
+// server shuts down.
 func (c *call) takeSeat() (context.Context, error) {
-	ctx, leave, err := c.g.watchers.Take(c.r.Context(), c.who.user, c.sig != nil && c.sig.Credential.System)
+	isOperator := c.sig != nil && c.sig.Credential.System
+	ctx, leave, err := c.g.watchers.Take(c.r.Context(), c.who.user, isOperator)
 	if err != nil {
 		return nil, c.limits.refuse(err)
 	}
@@ -138,9 +150,14 @@ func (c *call) takeSeat() (context.Context, error) {
 // isWatcher reports whether the request watches events or other requests. Such a request does not
 // count as slow, and ostor trace does not show it.
 func (c *call) isWatcher() bool {
-	return c.admission.leaveSeat != nil || c.op == management && controlplane.AsksForRequests(c.r)
+	if c.admission.leaveSeat != nil {
+		return true
+	}
+	return c.op == management && controlplane.AsksForRequests(c.r)
 }
 
+// slowWhenBusy turns fair.ErrBusy into s3.ErrSlowDown, and counts the request as shed. Other errors
+// stay as they are.
 func (c *call) slowWhenBusy(err error) error {
 	if errors.Is(err, fair.ErrBusy) {
 		c.g.metrics.shed.Inc()

@@ -8,10 +8,10 @@ import (
 	"ostor/gateway/s3"
 )
 
-// The fields of a form hold its signature, so the sender is only known when all fields have
-// arrived. Until then the request may come from anybody. So it does not count as one that is being
-// answered (Limits.Requests). Reading the fields has its own limits: s3.OpenForm reads at most
-// 20 KB, and conn.Forms bounds the time and the number of such forms.
+// The fields of a form contain its signature, so the sender is only known when all fields have
+// arrived. Until then the request may come from anybody, so it does not count towards
+// Limits.Requests. Reading the fields has its own limits: s3.OpenForm reads at most 20 KB, and
+// conn.Forms bounds the time and the number of such forms.
 
 // readForm reads the fields of a form. It returns s3.ErrSlowDown when the form was cut off to make
 // room for another one.
@@ -28,13 +28,14 @@ func (c *call) readSTS() error {
 	const form = "application/x-www-form-urlencoded"
 	kind, _, _ := strings.Cut(c.header("Content-Type"), ";")
 	if !strings.EqualFold(strings.TrimSpace(kind), form) && !c.query.has("Action") {
-		return s3.ErrMethodNotAllowed // as for S3, which has no POST of /
+		return s3.ErrMethodNotAllowed // the request is for S3, which has no POST of /
 	}
 	c.sts = &controlplane.Form{}
 	return c.queueForm(func() error { return c.sts.Read(c.r.Body) })
 }
 
-// queueForm calls read, which reads fields, in the queue of forms.
+// queueForm calls read, which reads the fields of a form, within the limits for forms whose sender
+// is not known yet.
 func (c *call) queueForm(read func() error) error {
 	cut, err := c.g.admission.forms.Read(c.w.ResponseWriter, read)
 	if err != nil && cut {
@@ -42,9 +43,11 @@ func (c *call) queueForm(read func() error) error {
 		return s3.ErrSlowDown.With("Too many forms are arriving at this gateway. Try again later.")
 	}
 	if err == nil {
-		c.body.Progress.Begin(c.w.ResponseWriter) // the rest of the body gets its own time
+		c.body.Progress.Begin(c.w.ResponseWriter) // the rest of the body gets a new deadline
 		if !c.body.End.IsZero() {
-			c.body.Progress.Received() // a deadline would end the request while it is held
+			// The body is complete, so end the deadline. It could otherwise pass while the request
+			// is held.
+			c.body.Progress.Received()
 		}
 	}
 	return err

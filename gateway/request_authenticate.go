@@ -23,22 +23,22 @@ type senderState struct {
 	sig      *s3.Signature // nil for an anonymous request, and for a request of a service
 	keyWatch keyWatch
 
-	// A form has its signature in its fields, so it is read before authentication. Each is nil for
-	// other requests.
-	form *postForm          // of PostObject
-	sts  *controlplane.Form // of STS or IAM
+	// A form has its signature in its fields, so it is read before authentication. Both fields are
+	// nil for a request that is no form.
+	form *postForm          // the form of a PostObject
+	sts  *controlplane.Form // the form of a request for STS or IAM
 }
 
-// principal is who sent a request.
+// principal describes who has sent a request.
 type principal struct {
 	user      cluster.UserID // the account; 0 when anonymous
 	name      string         // e-mail address
 	anonymous bool
 
-	iamUser     cluster.UserID // the user or role in that account; 0 = its root user
+	iamUser     cluster.UserID // the IAM user or role in that account; 0 = its root user
 	iamUserName string
 	identity    *policy.Identity
-	profile     *s3.Profile // nil: the customer has not described the IAM user
+	profile     *s3.Profile // what the customer says about the IAM user; nil = nothing
 
 	service *service // set when the gateway itself sends the request; user is 0 then
 }
@@ -55,7 +55,8 @@ func (p *principal) caller() access.Caller {
 	return access.Caller{User: p.user, Anonymous: p.anonymous, Member: p.iamUser, Identity: p.identity}
 }
 
-// self returns the IAM user, or the account for its root user.
+// self returns the id of the IAM user, or the id of the account if its root user has sent the
+// request.
 func (p *principal) self() cluster.UserID { return cmp.Or(p.iamUser, p.user) }
 
 // arn names the caller as Amazon does.
@@ -70,8 +71,8 @@ func (p *principal) arn() string {
 }
 
 // authenticate finds out which user signed the request, and fills c.who and c.sig. Every request
-// that is not open to all passes here. Bodies are only opened with c.sig, so a handler reads the
-// signed bytes.
+// that is not open to all passes here. openBody verifies the body against c.sig, so a handler reads
+// only signed bytes.
 //
 // The verifiers refuse headers that change the effect of a request and that the signature does not
 // cover. Otherwise x-amz-copy-source, added to a presigned URL of somebody else, would read any
@@ -86,7 +87,7 @@ func (c *call) authenticate() error {
 }
 
 func (c *call) verifySignature() error {
-	if c.knowsSender() { // the gateway sends the request itself: serveOwn, asConsoleUser
+	if c.knowsSender() { // serveOwn and asConsoleUser set the sender themselves
 		return nil
 	}
 	switch c.op.auth {
@@ -105,13 +106,14 @@ func (c *call) verifySignature() error {
 	switch {
 	case sigv4.InHeader(r) || sigv4.InQuery(r):
 		c.sig, err = g.verifierOf(c.op).Verify(r, now, c.lookup())
-	case (sigv2.InHeader(r) || sigv2.InQuery(r)) && !g.settings.sigV2():
-		return controlplane.ErrNoSigV2
 	case sigv2.InHeader(r) || sigv2.InQuery(r):
+		if !g.settings.sigV2() {
+			return controlplane.ErrNoSigV2
+		}
 		c.sig, err = sigv2.Verify(r, now, c.hosted, c.lookup())
 	case c.header("Authorization") != "":
 		return invalidArgument("Unsupported Authorization Type")
-	case len(r.Header["Authorization"]) > 0: // and empty
+	case len(r.Header["Authorization"]) > 0: // the header is there, but empty
 		return s3.ErrAccessDenied
 	default:
 		c.who.anonymous = true
@@ -121,7 +123,7 @@ func (c *call) verifySignature() error {
 		return err
 	}
 	c.who = principalOf(&c.sig.Credential)
-	if c.sig.Presigned && !c.op.manages() { // which refuses presigned requests
+	if c.sig.Presigned && !c.op.manages() { // the management API refuses presigned requests
 		return c.takeQueryHeaders()
 	}
 	return nil
@@ -130,7 +132,7 @@ func (c *call) verifySignature() error {
 // knowsSender reports whether the request is known to come from a user or from a service.
 func (s *senderState) knowsSender() bool { return s.sig != nil || s.who.service != nil }
 
-// authenticateSTS finds out who signed a form, and for which service.
+// authenticateSTS finds out who signed a form, and whether the form is for STS or for IAM.
 func (c *call) authenticateSTS() (err error) {
 	if err := c.sts.Parse(c.query.all, c.header("Authorization")); err != nil {
 		return err
@@ -171,6 +173,8 @@ func (c *call) lookup() s3.Lookup {
 	return c.g.lookupWith(token)
 }
 
+// lookupWith returns the lookup for temporary keys with this session token, or for permanent keys
+// if token is "".
 func (g *Gateway) lookupWith(token string) s3.Lookup {
 	if token == "" {
 		return g.lookup
@@ -180,8 +184,9 @@ func (g *Gateway) lookupWith(token string) s3.Lookup {
 	}
 }
 
-// verifierOf returns the verifier for an operation of S3. A client that asks for the region can't
-// sign with it yet, and MinIO's admin API has no region.
+// verifierOf returns the signature verifier for an operation. Two operations accept any region:
+// GetBucketLocation, whose client does not know the region yet, and MinIO's admin API, which has no
+// region.
 func (r *regions) verifierOf(op *operation) *sigv4.Verifier {
 	if op.name == "GetBucketLocation" || op == minioAdmin {
 		return r.lenient
@@ -191,7 +196,8 @@ func (r *regions) verifierOf(op *operation) *sigv4.Verifier {
 
 // takeQueryHeaders turns the x-amz-* parameters of a presigned URL into headers of the request, as
 // S3 does. Some SDKs put the headers of a lock or an ACL there, and without this they would have no
-// effect. Version 4 signs the whole query, version 2 signs these parameters as headers.
+// effect. The signature covers them: version 4 signs the whole query, and version 2 signs these
+// parameters as headers.
 func (c *call) takeQueryHeaders() error {
 	for _, p := range c.query {
 		name := textproto.CanonicalMIMEHeaderKey(p.name)
@@ -201,36 +207,42 @@ func (c *call) takeQueryHeaders() error {
 		if err := s3.CheckHeaderParam(p.name, p.value); err != nil {
 			return err
 		}
-		if sent := c.r.Header[name]; len(sent) > 0 && (len(sent) > 1 || sent[0] != p.value) {
+		if sent := c.r.Header[name]; len(sent) > 0 && !slices.Equal(sent, []string{p.value}) {
 			return invalidRequest("The header " + p.name + " and the query parameter of that name differ.")
 		}
 		c.r.Header[name] = []string{strings.TrimSpace(p.value)}
 	}
 	if c.sig != nil && c.sig.Version == 4 && !c.urlSigns("x-amz-content-sha256") {
-		// It only repeats what the signature says. The holder of the URL must not be able to change
-		// the condition key of this name with it.
+		// Drop the unsigned header, which only repeats what the signature says. Otherwise anybody
+		// with the URL could use it to change the condition key of the same name.
 		c.r.Header.Del("X-Amz-Content-Sha256")
 	}
 	var err error
-	c.op, err = routes.find(c.r, c.address, c.query) // x-amz-copy-source selects another operation
+	c.op, err = routes.find(c.r, c.address, c.query) // route again: x-amz-copy-source selects another operation
 	return err
 }
 
-// urlSigns reports whether a presigned URL of version 4 lists a header, given in lower case.
+// urlSigns reports whether a presigned URL of version 4 signs a header, whose name is given in
+// lower case.
 func (c *call) urlSigns(header string) bool {
 	return slices.Contains(strings.Split(strings.ToLower(c.query.get("X-Amz-SignedHeaders")), ";"), header)
 }
 
 // isChecksumOfNothing reports whether a parameter has the checksum of an empty body. The SDK for
-// JavaScript computes it when it makes a URL for a body that it has not seen. Amazon ignores all
-// checksums in a query. Here the others count, because somebody chose them to fix the content.
+// JavaScript adds one when it presigns a URL for a body that it has not seen, so ostor ignores it.
+// Amazon ignores all checksums in a query. ostor enforces the other ones, because somebody has
+// chosen them to pin the content.
 func isChecksumOfNothing(p param) bool {
 	a, ok := s3.ChecksumOfHeader(strings.ToLower(p.name))
-	return ok && (p.value == "" || p.value == s3.SumChecksum(a, nil).Text(0))
+	if !ok {
+		return false
+	}
+	return p.value == "" || p.value == s3.SumChecksum(a, nil).Text(0)
 }
 
-// signatureParams are the parameters that belong to the signature. boto3 also leaves the name of a
-// checksum algorithm in a URL, although there is no checksum yet. It is ignored.
+// signatureParams are the x-amz-* parameters of a presigned URL that do not become headers. They
+// belong to the signature, except for the name of a checksum algorithm, which boto3 leaves in a URL
+// although there is no checksum yet.
 var signatureParams = set(
 	"X-Amz-Sdk-Checksum-Algorithm", "X-Amz-Algorithm", "X-Amz-Credential", "X-Amz-Date", "X-Amz-Expires",
 	"X-Amz-Signedheaders", "X-Amz-Signature", "X-Amz-Security-Token", "X-Amz-Content-Sha256",

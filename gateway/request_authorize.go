@@ -21,27 +21,30 @@ import (
 
 // rightsState is what authorisation knows about one request.
 type rightsState struct {
-	decision decision // about the operation itself
-	// assumed has values of condition keys that replace the values of the request, for example
-	// because the request watches, or is only explained.
+	decision decision // the decision about the request's own operation
+	// assumed has values of condition keys that replace the values of the request. For example, a
+	// watcher of events is authorised as if it listed its prefix.
 	assumed    map[string][]string
-	policyWork atomic.Int64 // what the policies have cost so far: see maxPolicyWork
+	policyWork atomic.Int64 // what evaluating policies has cost so far: see maxPolicyWork
 }
 
 // target is the bucket or object that a decision is about.
 type target struct {
 	bucket    *cluster.Bucket
-	settings  *access.Settings // of bucket
+	settings  *access.Settings // the access settings of bucket
 	key       string           // "" for the bucket
 	version   string           // versionId as the client wrote it
-	versioned bool             // version is given
+	versioned bool             // the request names a version
 
 	copySource bool   // the target is the source of a copy
-	listed     string // asks whether a listing may show this key: it is the value of s3:prefix
-	etag       string // the condition for this key of a DeleteObjects: the value of s3:if-match
+	listed     string // s3:prefix for a decision about whether a listing may show this key
+	etag       string // s3:if-match for one key of a DeleteObjects
 
-	begun  http.Header    // stands for the first request of the upload: decideAsBegun
-	copied *cluster.Entry // its tags stand for those of the request: authorizeTagCopy
+	// begun stands for the headers of the request that began a multipart upload: see decideAsBegun.
+	begun http.Header
+	// copied is the source of a copy. Its tags stand for the tags of the request: see
+	// authorizeTagCopy.
+	copied *cluster.Entry
 }
 
 // target returns the bucket, key and version of the request itself.
@@ -70,9 +73,9 @@ func (c *call) accessRequest(t *target, a access.Action) access.Request {
 type decision struct {
 	access.Decision
 	why      access.Why
-	onObject bool // a policy or an ACL has looked at the object, so the answer may show that it exists
+	onObject bool // a policy or an ACL has looked at the object, so the reply may reveal that it exists
 
-	// Of the object, if its ACL has refused.
+	// These fields describe the object if its ACL has refused the request.
 	publicACL bool
 	owner     cluster.UserID
 }
@@ -83,8 +86,8 @@ func (f *conditions) decide(r *access.Request) decision {
 	return decision{Decision: d, why: r.Why, onObject: f.looked}
 }
 
-// decide asks package access about one action. It returns an error when a fact could not be found
-// out. The caller must then refuse the request.
+// decide asks package access whether the caller may do an action on a target. It returns an error
+// when a fact that the decision needs could not be found out. The request must then be refused.
 func (c *call) decide(t *target, a access.Action) (decision, error) {
 	r := c.accessRequest(t, a)
 	if t.settings.Policy == nil && c.who.identity == nil { // the usual case costs no allocation
@@ -101,14 +104,19 @@ func (c *call) decide(t *target, a access.Action) (decision, error) {
 	r.Work = &c.rights.policyWork
 	d := cond.decide(&r)
 	if cond.usedAddress && c.sentByPage(t) {
+		// Any web page may have sent the request, so it must also be allowed for a stranger's
+		// address. The stricter decision counts.
 		cond.stranger = true
-		if s := cond.decide(&r); d.Effect == access.Allowed || s.Effect == access.Denied {
-			d = s
+		if asStranger := cond.decide(&r); d.Effect == access.Allowed || asStranger.Effect == access.Denied {
+			d = asStranger
 		}
 	}
 	if cond.err != nil {
 		return decision{}, cond.err
 	}
+
+	// Three cases need a second decision: the later requests of a multipart upload, a deletion that
+	// removes a null version, and the request of a replica.
 	if d.Effect == access.Denied && a == writeObject && cond.usedFirst {
 		var err error
 		d, err = c.decideAsBegun(*t, d)
@@ -129,16 +137,16 @@ func (c *call) decide(t *target, a access.Action) (decision, error) {
 	return d, cond.err
 }
 
-// guardsOnlyVersion reports whether a deletion without a version id removes a version for good,
-// although the bucket's policy may forbid that. Amazon refuses it then (API Reference,
-// DeleteObject).
+// guardsOnlyVersion reports whether a deletion without a version id must also be checked against
+// s3:DeleteObjectVersion. In a bucket without versioning, it removes the only version for good.
+// Amazon refuses that if the bucket's policy denies this action (API Reference, DeleteObject).
 func guardsOnlyVersion(t *target) bool {
 	return !t.versioned && t.bucket.Versioning == cluster.Unversioned &&
 		t.settings.Policy.NamesInDeny("s3:deleteobjectversion")
 }
 
-// decideAsNullVersion returns allowed, unless the bucket's policy denies the deletion of the
-// target's null version. No policy has to allow that.
+// decideAsNullVersion returns the decision allowed, unless the bucket's policy explicitly denies
+// the deletion of the target's null version. No policy has to allow that deletion.
 func (c *call) decideAsNullVersion(t target, allowed decision) (decision, error) {
 	t.version = s3.NullVersion
 	t.versioned = true
@@ -153,28 +161,40 @@ func (c *call) decideAsNullVersion(t target, allowed decision) (decision, error)
 	return allowed, cond.err
 }
 
-// maxPolicyWork limits what the policies may cost in one request (policy.Request.Work): up to 50
-// ms. The longest policy compares a key with 600 patterns, and DeleteObjects has a thousand keys.
+// maxPolicyWork limits what evaluating policies may cost in one request (policy.Request.Work). It
+// amounts to at most 50 ms. The limit is needed because the longest policy compares a key with 600
+// patterns, and a DeleteObjects has a thousand keys.
 const maxPolicyWork = 64 << 20
 
-// errPolicyWork is for the rest of the keys in a DeleteObjects, which clients may send again, and
-// for a ListBuckets that decides about each bucket.
+// errPolicyWork says that a request has exceeded maxPolicyWork. The remaining keys of a
+// DeleteObjects get it, and clients may send them again. So does a ListBuckets that decides about
+// each bucket.
 var errPolicyWork = s3.ErrSlowDown.With(
 	"The policies take too long for all keys or buckets of this request. Send fewer keys, or shorten the policies.")
 
-// sentByPage reports whether any website may have sent an unsigned request, through the browser of
-// somebody who does not know it. Then the address of the client does not open the bucket: the
-// page gets only what a stranger gets. A CORS configuration says which pages may read the bucket,
-// but not which may copy from it to another one.
+// sentByPage reports whether an arbitrary web page may have sent this unsigned request, through the
+// browser of a visitor who does not know it. The visitor's address must not open the bucket then,
+// so the page gets only what a stranger gets.
 func (c *call) sentByPage(t *target) bool {
-	return c.who.anonymous && c.header("Origin") != "" &&
-		(t.copySource || attr(t.bucket.Attrs, cluster.AttrCORS) == nil && c.g.settings.defaultCORS())
+	if !c.who.anonymous || c.header("Origin") == "" {
+		return false
+	}
+	// A CORS configuration says which pages may read its bucket, but not which may copy from it.
+	if t.copySource {
+		return true
+	}
+	// The default configuration admits all pages.
+	return attr(t.bucket.Attrs, cluster.AttrCORS) == nil && c.g.settings.defaultCORS()
 }
 
-// readTagsFor reads the tags in the body of PutObjectTagging when conditions of the policy ask
-// about them. It does not wait for the body of an anonymous caller that the policy allows nothing.
+// readTagsFor reads the tags in the body of PutObjectTagging if a condition of a policy asks about
+// them. It does not wait for the body of an anonymous caller whom the policy cannot allow the
+// action anyway.
 func (c *call) readTagsFor(r *access.Request) error {
-	if !c.op.hasTagsInBody() || !r.Settings.Policy.NeedsRequestTags() && !c.who.identity.NeedsRequestTags() {
+	if !c.op.hasTagsInBody() {
+		return nil
+	}
+	if !r.Settings.Policy.NeedsRequestTags() && !c.who.identity.NeedsRequestTags() {
 		return nil
 	}
 	if r.Caller.Anonymous && !r.Settings.PolicyCanAllow(r.Caller, r.Action) {
@@ -194,8 +214,9 @@ func (c *call) authorizeTarget(t *target, a access.Action) error {
 	return err
 }
 
-// allows reports whether the caller may do another action on the object of the request. If not, the
-// reply leaves out the data that this action would show.
+// allows reports whether the caller may do an additional action on the target of the request, such
+// as reading the tags of the object. A refusal is no error, so that the reply can leave out what
+// that action would show.
 func (c *call) allows(a access.Action) (bool, error) {
 	t := c.target()
 	d, err := c.decide(&t, a)
@@ -248,7 +269,8 @@ func (c *call) ownBucket(name string, a access.Action) *conditions {
 	return c.conditionsOf(&target{bucket: &cluster.Bucket{Name: name, Owner: c.who.user, Location: c.g.region}}, a)
 }
 
-// askAccount asks the caller's own policies about an action on the bucket of ownBucket.
+// askAccount asks the caller's own policies about an action on a bucket of their account. f must
+// come from ownBucket.
 func (f *conditions) askAccount(a access.Action) (policy.Decision, policy.Reason, error) {
 	user, owner := f.c.who.caller().PolicyIDs()
 	d, why := f.c.who.identity.Decide(&policy.Request{User: user, Owner: owner, Action: a.Name,
@@ -256,14 +278,15 @@ func (f *conditions) askAccount(a access.Action) (policy.Decision, policy.Reason
 	return d, why, f.err
 }
 
-// authorizeBucketList authorizes ListBuckets. When no policy of the caller mentions it, the request
-// goes on with the decision ImplicitDeny, which narrows the list: see bucketScope.
+// authorizeBucketList authorizes ListBuckets. It refuses the request only if a statement denies it.
+// If no policy of the caller allows it either, the request goes on with the decision ImplicitDeny,
+// and lists only the buckets that the caller may use: see bucketScope.
 func (c *call) authorizeBucketList() error {
 	if c.who.identity == nil {
 		return nil
 	}
 	d, why, err := c.ownBucket("", c.op.needs).askAccount(c.op.needs)
-	if err == nil && d == policy.Deny && why.Policy != nil {
+	if err == nil && byStatement(d, why) {
 		return c.refuseAccount(c.op.needs, why)
 	}
 	if d != policy.Allow {
@@ -277,11 +300,11 @@ func (c *call) authorizeBucketList() error {
 type bucketScope uint8
 
 const (
-	usableBuckets bucketScope = iota // only the buckets that the caller may use: seesBucket
+	usableBuckets bucketScope = iota // only the buckets that the caller may use: see seesBucket
 	allBuckets
 )
 
-// bucketScope returns what follows from the decision of authorizeBucketList.
+// bucketScope returns which buckets ListBuckets may show after the decision of authorizeBucketList.
 func (d *decision) bucketScope() bucketScope {
 	if d.Rule == access.ImplicitDeny {
 		return usableBuckets
@@ -295,8 +318,12 @@ func (c *call) seesBucket(name string) (bool, error) {
 	for _, a := range [...]access.Action{listKeys, only("s3:GetBucketLocation")} {
 		top := c.ownBucket(name, a)
 		top.assumed = map[string][]string{"s3:prefix": {""}, "s3:delimiter": {"/"}}
-		if d, _, err := top.askAccount(a); d == policy.Allow || err != nil {
-			return err == nil, err
+		d, _, err := top.askAccount(a)
+		if err != nil {
+			return false, err
+		}
+		if d == policy.Allow {
+			return true, nil
 		}
 		if c.rights.policyWork.Load() > maxPolicyWork {
 			return false, errPolicyWork
@@ -316,8 +343,9 @@ func (c *call) listsBucket(name string) (bool, error) {
 	return d == policy.Allow, err
 }
 
-// authorize decides whether the caller may do the operation in the bucket of the request. When the
-// object or the upload decides, the handler finishes the decision: checkEntry, checkUpload.
+// authorize decides whether the caller may do the operation in the bucket of the request. If that
+// depends on the object or the upload, the handler must finish the decision with checkEntry or
+// checkUpload.
 func (c *call) authorize() error {
 	if expected := c.header("X-Amz-Expected-Bucket-Owner"); expected != "" && expected != c.bkt.Owner.String() {
 		return deniedIn(c.bkt, "x-amz-expected-bucket-owner does not name the owner, "+c.bkt.Owner.String()+".")
@@ -334,8 +362,10 @@ func (c *call) authorize() error {
 		return c.authorizeDeletes()
 	}
 	if c.op.isWebsite() {
-		return nil // sendPublic decides about each object
+		return nil // sendPublic authorises each object that a website reads
 	}
+
+	// Decide about the operation itself.
 	t := c.target()
 	c.rights.decision, err = c.decide(&t, c.op.needs)
 	if err != nil {
@@ -344,6 +374,8 @@ func (c *call) authorize() error {
 	if c.rights.decision.Effect == access.Denied {
 		return c.refuse(&t, c.op.needs, c.rights.decision)
 	}
+
+	// Authorise what the headers add to the operation.
 	if c.r.Method != http.MethodGet && c.r.Header[s3.ReplicaHeader] != nil {
 		if err := c.authorizeReplica(&t); err != nil {
 			return err
@@ -355,7 +387,7 @@ func (c *call) authorize() error {
 		}
 	}
 	if c.op.needs.OwnerAlways && c.who.user != c.bkt.Owner {
-		return s3.ErrMethodNotAllowed // the policy allows it, but only an owner manages policies
+		return s3.ErrMethodNotAllowed // a policy allows the action, but only the bucket's owner manages its policy
 	}
 	if c.op.needs == writeObject {
 		return c.authorizeImplied(&t)
@@ -367,7 +399,8 @@ func (c *call) authorize() error {
 // (S3 User Guide, "Using Requester Pays general purpose buckets"). The owner need not confirm it.
 // Nobody is billed here: the setting keeps out callers that do not expect to pay.
 func (c *call) confirmPayer(s *access.Settings, b *cluster.Bucket) error {
-	if !s.RequesterPays || !c.who.anonymous && c.who.user == b.Owner {
+	isOwner := !c.who.anonymous && c.who.user == b.Owner
+	if !s.RequesterPays || isOwner {
 		return nil
 	}
 	if c.who.anonymous || c.header("X-Amz-Request-Payer") != "requester" {
@@ -378,9 +411,10 @@ func (c *call) confirmPayer(s *access.Settings, b *cluster.Bucket) error {
 	return nil
 }
 
-// Actions that headers of a write imply. A policy must allow them besides s3:PutObject. WRITE in
-// the ACL of a bucket includes tags and ACLs, because ACLs have no finer permission, but no locks:
-// otherwise a writer could fill the bucket with objects that nobody can delete for a hundred years.
+// The headers of a write can imply these actions, which a policy must then allow besides
+// s3:PutObject. WRITE in the ACL of a bucket includes tags and ACLs, because ACLs have no finer
+// permission. It includes no locks, because a writer could then fill the bucket with objects that
+// nobody can delete for a hundred years.
 var (
 	writeTags      = access.Action{Name: "s3:PutObjectTagging", BucketACL: acl.Write}
 	writeACL       = access.Action{Name: "s3:PutObjectAcl", BucketACL: acl.Write}
@@ -396,12 +430,15 @@ func (c *call) authorizeImplied(t *target) error {
 			return err
 		}
 	}
-	if c.sharesUpload() && c.who.service == nil { // Amazon's own policies for its services do not allow it
+	// A service needs no right for its ACL, because the policies that Amazon documents for its
+	// services do not grant one.
+	if c.sharesUpload() && c.who.service == nil {
 		if err := c.authorizeUploadACL(t); err != nil {
 			return err
 		}
 	}
-	if c.who.anonymous && h["X-Amz-Copy-Source"] != nil && c.sharesUpload() { // onto itself, it is a PutObjectAcl
+	// A copy of an object onto itself would be a PutObjectAcl, which needs a signature.
+	if c.who.anonymous && h["X-Amz-Copy-Source"] != nil && c.sharesUpload() {
 		return s3.ErrAccessDenied.With("Anonymous users cannot share a copy by an ACL. Please authenticate.")
 	}
 	if h["X-Amz-Object-Lock-Mode"] != nil || h["X-Amz-Object-Lock-Retain-Until-Date"] != nil {
@@ -415,8 +452,9 @@ func (c *call) authorizeImplied(t *target) error {
 	return nil
 }
 
-// authorizeDeletes refuses a DeleteObjects before its body is read when neither policy nor ACL can
-// allow the caller any key. With a policy, a signed request always passes: authorizeKey decides.
+// authorizeDeletes refuses a DeleteObjects before its body is read, if neither a policy nor the ACL
+// can allow the caller to delete any key. With a policy, a signed request always passes here, and
+// authorizeKey decides about each key.
 func (c *call) authorizeDeletes() error {
 	byACL := *c.settings
 	byACL.Policy = nil
@@ -452,13 +490,13 @@ func (c *call) authorizeKey(o *s3.DeleteObject) error {
 	return c.authorizeTarget(&t, deleteKey)
 }
 
-// authorizeSource reads the record of the source's bucket and decides whether the caller may read
-// the source of a copy.
+// authorizeSource finds the bucket of a copy's source, and decides whether the caller may read the
+// source.
 func (c *call) authorizeSource(src *copySource, version string) error {
 	b := c.bkt
 	if src.bucket != c.bucket {
-		// The record is not taken from the cache. So a deleted bucket needs no second attempt. The
-		// copy itself costs far more than this read.
+		// Read the record from the name server and not from the cache, so that a deleted bucket
+		// needs no second attempt. The copy itself costs far more than this read.
 		var err error
 		b, err = c.g.freshBucket(c.r.Context(), src.bucket)
 		if err != nil {
@@ -491,7 +529,8 @@ func (c *call) authorizeSource(src *copySource, version string) error {
 }
 
 // authorizeTagCopy decides whether a copy may take the tags of its source: the caller must be
-// allowed to read them there, and to write an object with these tags here.
+// allowed to read the tags of the source, and to write an object with these tags to the
+// destination.
 func (c *call) authorizeTagCopy(src *copySource, e *cluster.Entry) error {
 	if err := c.authorizeTarget(&src.target, readTags); err != nil {
 		return err
@@ -504,7 +543,8 @@ func (c *call) authorizeTagCopy(src *copySource, e *cluster.Entry) error {
 	return c.authorizeTarget(&t, writeTags)
 }
 
-// checkEntry finishes the decision about the request when the object decides.
+// checkEntry finishes the decision about the request if that depends on the object e. Then it
+// applies the limits of the bucket.
 func (c *call) checkEntry(e *cluster.Entry) error {
 	t := c.target()
 	if err := c.checkObject(&t, c.op.needs, c.rights.decision, e); err != nil {
@@ -513,7 +553,8 @@ func (c *call) checkEntry(e *cluster.Entry) error {
 	return c.limitBucket()
 }
 
-// checkObject returns AccessDenied unless decideObject allows an action.
+// checkObject finishes the decision d about an action if that depends on the object e. It returns
+// AccessDenied if the object's owner and ACL do not allow the action.
 func (c *call) checkObject(t *target, a access.Action, d decision, e *cluster.Entry) error {
 	if d.Effect != access.AskObject {
 		return nil
@@ -525,7 +566,8 @@ func (c *call) checkObject(t *target, a access.Action, d decision, e *cluster.En
 	return err
 }
 
-// decideObject finishes the decision d about an action, if the object decides.
+// decideObject finishes the decision d about an action by the owner and the ACL of the object e. It
+// returns d unchanged if d is final already.
 func (c *call) decideObject(t *target, a access.Action, d decision, e *cluster.Entry) (decision, error) {
 	if d.Effect != access.AskObject {
 		return d, nil
@@ -533,7 +575,7 @@ func (c *call) decideObject(t *target, a access.Action, d decision, e *cluster.E
 	list, err := objectACL(e)
 	d.Decision = access.DecideObject(c.who.caller(), t.settings, a.ObjectACL,
 		&access.Object{Owner: e.Owner, ACL: list, Written: e.Begun()})
-	if d.Effect == access.Allowed { // also an owner that replaces a damaged ACL
+	if d.Effect == access.Allowed { // ignore err, so that an owner can replace a damaged ACL
 		return d, nil
 	}
 	d.onObject = true
@@ -542,8 +584,8 @@ func (c *call) decideObject(t *target, a access.Action, d decision, e *cluster.E
 	return d, err
 }
 
-// checkUpload finishes the decision about the request when the upload decides. An upload that does
-// not exist is AccessDenied too, so that ids cannot be guessed.
+// checkUpload finishes the decision about the request if that depends on who began the upload. An
+// upload that does not exist gives AccessDenied too, so that ids cannot be guessed.
 func (c *call) checkUpload(ctx context.Context, ns cluster.Keys, id cluster.UploadID) error {
 	if c.rights.decision.Effect != access.AskUpload {
 		return nil
@@ -562,7 +604,8 @@ func (c *call) checkUpload(ctx context.Context, ns cluster.Keys, id cluster.Uplo
 	return c.limitBucket()
 }
 
-// hideOwnMissing is hideMissing for the object of the request.
+// hideOwnMissing calls hideMissing for the object of the request. A NoSuchKey that the caller gets
+// counts towards the limits of the bucket.
 func (c *call) hideOwnMissing(err error) error {
 	t := c.target()
 	err = c.hideMissing(&t, err)
@@ -572,14 +615,14 @@ func (c *call) hideOwnMissing(err error) error {
 	return err
 }
 
-// errHidden is the AccessDenied of hideMissing for strangers.
+// errHidden is the AccessDenied that hideMissing gives to strangers in place of NoSuchKey.
 var errHidden = s3.Explain(s3.ErrAccessDenied)
 
 // hideMissing replaces NoSuchKey by AccessDenied when the caller may not list the bucket of t, so
 // that names cannot be guessed. Other errors stay as they are.
 func (c *call) hideMissing(t *target, err error) error {
 	missing := errors.Is(err, s3.ErrNoSuchKey) || errors.Is(err, s3.ErrNoSuchVersion) ||
-		errors.Is(err, s3.ErrMethodNotAllowed) // a delete marker that was asked for by its id
+		errors.Is(err, s3.ErrMethodNotAllowed) // the request names a delete marker by its id
 	if !missing {
 		return err
 	}
@@ -588,7 +631,7 @@ func (c *call) hideMissing(t *target, err error) error {
 		return derr
 	}
 	if d.Effect != access.Allowed {
-		c.headers.onError = nil // they describe the delete marker
+		c.headers.onError = nil // these headers would reveal a delete marker
 		return c.refuseMissing(t, d)
 	}
 	return err
@@ -611,9 +654,9 @@ var grantHeaders = [...]struct {
 	{"X-Amz-Grant-Full-Control", acl.FullControl},
 }
 
-// dropEmptyACL removes the ACL headers without a value, which applications send when their setting
-// for the ACL is empty. It runs between the signature, which covers them, and the policies, which
-// must see them as absent.
+// dropEmptyACL removes ACL headers without a value, which applications send when their setting for
+// the ACL is empty. It must run after authentication, because the signature covers these headers,
+// and before authorisation, because policies must see them as absent.
 func (c *call) dropEmptyACL() {
 	if !c.writes() {
 		return

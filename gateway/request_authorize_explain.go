@@ -15,8 +15,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// explain says whether a request would be allowed, and which rule decides. It makes the decision as
-// for a real request.
+// explain says whether a request would be allowed, and which rule decides. It decides in the same
+// way as for a real request.
 func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explanation, error) {
 	action, versioned, err := actionNamed(q.Action)
 	if err != nil {
@@ -25,6 +25,8 @@ func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explana
 	bucket, key, assumed := askedAbout(q, action)
 	c := &call{g: g, bucket: bucket, key: key, rights: rightsState{assumed: assumed}}
 	c.r = (&http.Request{Method: http.MethodGet, URL: &url.URL{}, Header: http.Header{}}).WithContext(ctx)
+
+	// Set the sender, as authentication would.
 	if q.User == 0 {
 		c.who.anonymous = true
 	} else {
@@ -40,7 +42,8 @@ func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explana
 			cred, err = g.accounts.Lookup(ctx, q.Key)
 			if errors.Is(err, s3.ErrInvalidAccessKeyID) {
 				return admin.Explanation{Rule: "KeyDisabled", Reason: "the access key is switched off or expired"}, nil
-			} else if err != nil {
+			}
+			if err != nil {
 				return admin.Explanation{}, err
 			}
 		}
@@ -50,6 +53,8 @@ func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explana
 	if action.Name == policy.ListBuckets || action.Name == newBucket.Name || action.Name == listenToAccount.Name {
 		return c.explainAccount(action)
 	}
+
+	// Find the bucket and decide, as authorisation would.
 	c.bkt, err = g.freshBucket(ctx, bucket)
 	if err != nil {
 		if fault.KindOf(err) == fault.NoBucket {
@@ -71,6 +76,8 @@ func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explana
 		return admin.Explanation{Rule: string(access.OwnerManagesPolicy),
 			Reason: "only the owner of a bucket can manage its policy"}, nil
 	}
+
+	// Finish a decision that depends on the upload or the object, as the handler would.
 	r := c.accessRequest(&t, action)
 	r.Condition = c.conditionsOf(&t, action).values
 	switch d.Effect {
@@ -123,7 +130,7 @@ var reasons = map[access.Rule]string{
 	access.ImplicitDeny:       "neither the policy of the bucket nor an ACL allows it",
 }
 
-// reasonFor returns a sentence about a decision.
+// reasonFor returns a sentence that says why a request is allowed or refused.
 func reasonFor(r *access.Request, d decision) string {
 	if d.Effect == access.Denied {
 		return d.refusalReason()
@@ -143,8 +150,8 @@ func reasonFor(r *access.Request, d decision) string {
 	return text
 }
 
-// askedAbout returns the bucket, the key and the conditions of a question. In a listing, the rest
-// of an s3:// address is the prefix, as it is for the AWS tools.
+// askedAbout returns the bucket, the key and the condition values of a question. For a listing, the
+// rest of an s3:// address is the prefix and not a key, as it is for the AWS tools.
 func askedAbout(q *admin.Question, a access.Action) (bucket, key string, conditions map[string][]string) {
 	name, isAddress := strings.CutPrefix(strings.TrimPrefix(q.Resource, "arn:aws:s3:::"), "s3://")
 	bucket, key, _ = strings.Cut(name, "/")
@@ -156,16 +163,18 @@ func askedAbout(q *admin.Question, a access.Action) (bucket, key string, conditi
 	return bucket, "", conditions
 }
 
-// actionNamed returns the action with a name in policies, or else the action that an operation
-// needs, and whether it is about a version. The name may lack "s3:".
+// actionNamed finds an action by its name in policies, with or without "s3:", or else by the name
+// of an operation that needs it. versioned says that the name is that of the action on a version.
 func actionNamed(text string) (a access.Action, versioned bool, err error) {
 	plain := strings.TrimPrefix(strings.ToLower(text), "s3:")
 	name := "s3:" + plain
 	for i := range operations {
-		if a := operations[i].needs; a.Name != "" && strings.EqualFold(a.Name, name) {
-			return a, false, nil
-		} else if a.VersionName != "" && strings.EqualFold(a.VersionName, name) {
-			return a, true, nil
+		needs := operations[i].needs
+		if needs.Name != "" && strings.EqualFold(needs.Name, name) {
+			return needs, false, nil
+		}
+		if needs.VersionName != "" && strings.EqualFold(needs.VersionName, name) {
+			return needs, true, nil
 		}
 	}
 	if strings.EqualFold(name, bypassGovernance.Name) {

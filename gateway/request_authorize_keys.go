@@ -20,28 +20,31 @@ import (
 	"ostor/internal/fault"
 )
 
-// conditions returns the values of condition keys for one decision of a policy.
+// conditions supplies the values of condition keys for one decision of a policy. It finds each
+// value only when the policy asks for it.
 type conditions struct {
 	target
 	c       *call
-	action  string              // says which keys exist: policy.ActionHasKey
-	assumed map[string][]string // in place of the values of the request
+	action  string              // decides which condition keys exist: see policy.ActionHasKey
+	assumed map[string][]string // values that replace those of the request
 
-	looked bool          // entry is filled
+	looked bool          // the method lookup has filled entry
 	entry  cluster.Entry // the object of the target; zero when there is none
-	err    error         // a fact could not be found out: the decision does not count
+	err    error         // a fact could not be found out, so the decision does not count
 
-	encoded []byte // of tags
+	// tags caches the tags that were decoded last, and encoded has their stored form.
+	encoded []byte
 	tags    []s3.Tag
 
-	// What the request asks for. Each is nil until a policy needs it.
+	// These fields have what the document or the headers of the request ask for. Each is nil until
+	// a policy needs it.
 	lock      *objectLock
 	inventory *bucketconf.InventoryConfiguration
 	creation  *s3.CreateBucketConfiguration
 
 	usedFirst   bool // the policy asked for a header that only the first request of an upload has
 	usedAddress bool // the policy asked for the address of the client
-	stranger    bool // answer with an address that nobody has
+	stranger    bool // give the policy strangersAddress in place of the client's address
 }
 
 // conditionsOf returns the condition keys of an action on a target.
@@ -49,11 +52,12 @@ func (c *call) conditionsOf(t *target, a access.Action) *conditions {
 	return &conditions{target: *t, c: c, action: a.NameFor(t.versioned), assumed: c.rights.assumed}
 }
 
-// strangersAddress is in no network that a policy trusts, except in networks that contain
-// everybody.
+// strangersAddress stands for the address of an arbitrary stranger. A policy trusts it only if it
+// trusts a network that contains everybody.
 const strangersAddress = "0.0.0.0"
 
-// Condition keys about encryption. Only the request that begins an upload has the first two.
+// These are the condition keys about encryption. In a multipart upload, only the request that
+// begins it has the headers for the first two.
 const (
 	keyEncryption = "s3:x-amz-server-side-encryption"
 	keyKMSKey     = "s3:x-amz-server-side-encryption-aws-kms-key-id"
@@ -83,6 +87,9 @@ var headerKeys = map[string]string{
 // Condition of a policy.Request.
 func (f *conditions) values(key string) []string {
 	c := f.c
+
+	// These keys come from headers, tags or documents, or have values that replace those of the
+	// request.
 	key, unlisted := strings.CutPrefix(key, policy.Unlisted)
 	if !unlisted && !policy.ActionHasKey(f.action, key) {
 		return nil
@@ -97,8 +104,9 @@ func (f *conditions) values(key string) []string {
 		return one(f.etag)
 	}
 	if name, ok := headerKeys[key]; ok {
+		aboutEncryption := key == keyEncryption || key == keyKMSKey
 		switch {
-		case (key == keyEncryption || key == keyKMSKey) && c.query.has("uploadId"):
+		case aboutEncryption && c.query.has("uploadId"):
 			return f.uploadEncryption(key)
 		case key == keyKMSKey:
 			return c.g.kmsKeyValues(c.header(name))
@@ -138,7 +146,9 @@ func (f *conditions) values(key string) []string {
 		return f.listingParameter(key[len("s3:"):])
 	case "s3:versionid":
 		return f.versionID()
-	case "s3:locationconstraint", "aws:requestedregion": // the client chooses the signature's region
+	case "s3:locationconstraint", "aws:requestedregion":
+		// Use the bucket's region and not that of the signature, which the client can choose
+		// freely.
 		return f.location()
 	case "aws:viaawsservice", "aws:viaawsmcpservice":
 		return one("false")
@@ -166,8 +176,10 @@ func (f *conditions) values(key string) []string {
 	return c.signatureValues(key)
 }
 
+// one returns v as the only value of a condition key, or nil if v is empty.
 func one(v string) []string { return given(v, v != "") }
 
+// given returns v as the only value of a condition key if ok is true, and otherwise nil.
 func given(v string, ok bool) []string {
 	if !ok {
 		return nil
@@ -175,8 +187,9 @@ func given(v string, ok bool) []string {
 	return []string{v}
 }
 
-// listingParameter returns a parameter of a listing. Other operations need s3:ListBucket too, such
-// as HeadBucket, but their query has no effect on what they show.
+// listingParameter returns a query parameter of a listing, such as prefix. It returns nil for other
+// operations that need s3:ListBucket, such as HeadBucket, because their query has no effect on what
+// they show.
 func (f *conditions) listingParameter(name string) []string {
 	if f.listed != "" && name == "prefix" {
 		return []string{f.listed}
@@ -187,10 +200,12 @@ func (f *conditions) listingParameter(name string) []string {
 	return given(f.c.query.Lookup(name))
 }
 
-// keyCreation lets a policy demand If-None-Match only of the requests that can have it.
+// keyCreation is the condition key that says whether a request creates an object. With it, a policy
+// can demand If-None-Match only of the requests that can have that header.
 const keyCreation = "s3:objectcreationoperation"
 
-// objectCreation returns whether a write makes an object, or only prepares one.
+// objectCreation returns the value of keyCreation: "false" for the steps of an upload that only
+// prepare an object, and otherwise "true".
 func (f *conditions) objectCreation() []string {
 	switch f.c.op.String() {
 	case "CreateMultipartUpload", "UploadPart", "UploadPartCopy":
@@ -199,13 +214,14 @@ func (f *conditions) objectCreation() []string {
 	return one("true")
 }
 
-// payloadHash returns x-amz-content-sha256. A presigned URL has its value without the header.
+// payloadHash returns the value of the condition key s3:x-amz-content-sha256. For a presigned URL
+// without that header, it is UNSIGNED-PAYLOAD unless the URL signs the body.
 func (c *call) payloadHash() []string {
 	if v := c.header("X-Amz-Content-Sha256"); v != "" {
 		return one(v)
 	}
-	return given("UNSIGNED-PAYLOAD",
-		c.sig != nil && c.sig.Version == 4 && c.sig.Presigned && c.sig.Payload != s3.PayloadHashed)
+	presignedV4 := c.sig != nil && c.sig.Version == 4 && c.sig.Presigned
+	return given("UNSIGNED-PAYLOAD", presignedV4 && c.sig.Payload != s3.PayloadHashed)
 }
 
 // sourceIP returns the address of the client. Headers such as X-Forwarded-For count only from
@@ -235,8 +251,9 @@ func (c *call) tlsVersion() []string {
 	return nil
 }
 
-// versionID returns the id of the target's version as replies show it. A null version can also be
-// found by an id like any other version. A policy about "null" holds for that id too.
+// versionID returns the id of the target's version as replies show it. A request can also name a
+// null version by an ordinary id. Policies see "null" then too, so that this id does not get around
+// them.
 func (f *conditions) versionID() []string {
 	if f.versioned && f.version != s3.NullVersion && f.lookup().Null {
 		return []string{s3.NullVersion}
@@ -257,11 +274,13 @@ func (f *conditions) tag(attrs []cluster.Attribute, name string) []string {
 	return tagValues(f.tags, name)
 }
 
-// tagValues returns the different values of the tags with a name, which is in lower case. The name
-// of a condition key has no case, but the key of a tag has.
+// tagValues returns the distinct values of the tags whose key is name, which is in lower case.
+// Several tags can match, because the names of condition keys ignore case and the keys of tags do
+// not.
 func tagValues(tags []s3.Tag, name string) (values []string) {
 	for _, t := range tags {
-		same := strings.EqualFold(t.Key, name) || strings.ToLower(t.Key) == name // as for the Turkish İ
+		// EqualFold alone misses some letters, such as the Turkish İ.
+		same := strings.EqualFold(t.Key, name) || strings.ToLower(t.Key) == name
 		if same && !slices.Contains(values, t.Value) {
 			values = append(values, t.Value)
 		}
@@ -279,7 +298,9 @@ func (g *Gateway) kmsKeyValues(given string) []string {
 	return []string{given, g.keys.ARN(name)}
 }
 
-// uploadEncryption returns the value of a key about encryption for a request of an upload.
+// uploadEncryption returns the value of a condition key about encryption for a later request of a
+// multipart upload. It comes from the stored upload, because only the first request has the
+// headers.
 func (f *conditions) uploadEncryption(key string) []string {
 	u, err := f.c.uploadOf(&f.target)
 	var e *sse.Envelope
@@ -298,10 +319,14 @@ func (f *conditions) uploadEncryption(key string) []string {
 	return one(objectkey.MethodName(e.Method))
 }
 
-// lookup returns the entry of the target. It reads the entry when a policy asks for the first time.
+// lookup returns the entry of the target, or a zero entry if there is none. It asks the name server
+// only once.
 func (f *conditions) lookup() *cluster.Entry {
+	if f.looked {
+		return &f.entry
+	}
 	r := cluster.LookupRequest{Bucket: f.bucket.ID, Key: f.key}
-	if f.looked || f.versioned && parseVersion(f.version, &r) != nil { // the handler refuses a bad version
+	if f.versioned && parseVersion(f.version, &r) != nil { // the handler refuses a bad version id
 		return &f.entry
 	}
 	f.looked = true
@@ -317,8 +342,8 @@ func (f *conditions) lookup() *cluster.Entry {
 	return &f.entry
 }
 
-// requestTag returns the values of a key about the tags in the request: in x-amz-tagging, in
-// the document of PutObjectTagging, or on the source of a copy.
+// requestTag returns the values of a condition key about the tags that the request sets. They are
+// in x-amz-tagging, in the document of PutObjectTagging, or on the source of a copy.
 func (f *conditions) requestTag(key string) []string {
 	var tags []s3.Tag
 	var err error
@@ -328,7 +353,7 @@ func (f *conditions) requestTag(key string) []string {
 		f.err = cmp.Or(f.err, err)
 	case !f.c.op.hasTagsInBody():
 		tags, err = f.c.parseTagging(f.writeHeader("X-Amz-Tagging"))
-	case f.c.body.tagging != nil: // readTagsFor has read the document, unless the policy allows the caller nothing
+	case f.c.body.tagging != nil: // readTagsFor has read it, unless the caller is refused anyway
 		tags = f.c.body.tagging.TagSet.Tags
 	}
 	if err != nil { // the handler refuses bad tags

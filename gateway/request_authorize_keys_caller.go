@@ -9,8 +9,8 @@ import (
 	"ostor/gateway/s3"
 )
 
-// signatureValues returns the values of keys about the signature: how the request was signed, when,
-// and by which user.
+// signatureValues returns the values of the condition keys about the signature: how the request was
+// signed, when, and by which user.
 func (c *call) signatureValues(key string) []string {
 	if c.who.service != nil {
 		return c.who.service.conditionValue(key)
@@ -44,7 +44,7 @@ func (c *call) signatureValues(key string) []string {
 	case "s3:signatureage":
 		// A URL or form of version 2 has only an expiry, not the time when it was signed. It gets
 		// the largest age, so that a policy with a limit refuses it.
-		if c.sig.Version == 2 && (c.sig.Presigned || c.form != nil) {
+		if onlyExpiry := c.sig.Presigned || c.form != nil; c.sig.Version == 2 && onlyExpiry {
 			return []string{"9223372036854775807"}
 		}
 		return []string{strconv.FormatInt(max(c.g.clock().Sub(c.sig.Time).Milliseconds(), 0), 10)}
@@ -70,7 +70,8 @@ func (c *call) signatureValues(key string) []string {
 	return sessionValues(&c.sig.Credential, key)
 }
 
-// profileValues returns the values of keys that come from what a customer says about a user.
+// profileValues returns the values of the condition keys that come from the profile of an IAM user
+// or role, such as its name and tags. ok is false if the profile does not decide this key.
 func (p *principal) profileValues(key string) (values []string, ok bool) {
 	if p.profile == nil {
 		return nil, false
@@ -92,7 +93,7 @@ func (p *principal) profileValues(key string) (values []string, ok bool) {
 	return nil, false
 }
 
-// sessionValues returns the values of keys that only temporary keys have.
+// sessionValues returns the values of the condition keys that exist only for temporary access keys.
 func sessionValues(cred *s3.Credential, key string) []string {
 	if !cred.Temporary {
 		return nil
@@ -104,7 +105,7 @@ func sessionValues(cred *s3.Credential, key string) []string {
 		return one(cred.Issued.UTC().Format(time.RFC3339))
 	}
 	_, provider, _ := strings.Cut(strings.ToLower(strings.TrimSuffix(cred.Web.Issuer, "/")), "://")
-	switch strings.Replace(key, "/:", ":", 1) { // some issuers end with a slash
+	switch strings.Replace(key, "/:", ":", 1) { // some issuers end with a slash, which provider lacks
 	case provider + ":sub":
 		return one(cred.Web.Subject)
 	case provider + ":aud":

@@ -10,22 +10,24 @@ import (
 	"ostor/gateway/s3"
 )
 
-// Some operations have the values of condition keys in their document. It is read only when a
-// policy asks for such a key. Headers of the same name do not count, because they have no effect.
+// Some operations have the values of condition keys in their document. The document is read only
+// when a policy asks for such a key. Headers of the same name do not count, because these
+// operations ignore them.
 
 // Condition keys about object lock.
 const (
-	keysOfLocks  = "s3:object-lock-" // the beginning of each
+	keysOfLocks  = "s3:object-lock-" // the prefix of all these keys
 	keyLockMode  = "s3:object-lock-mode"
 	keyLockUntil = "s3:object-lock-retain-until-date"
 	keyLockDays  = "s3:object-lock-remaining-retention-days"
 	keyLegalHold = "s3:object-lock-legal-hold"
 )
 
-// objectLock is the retention and the legal hold that a request asks for, as it writes them.
+// objectLock is the retention and the legal hold that a request asks for, as the texts that it has
+// sent.
 type objectLock struct{ mode, until, legalHold string }
 
-// lockValue returns the value of a key about object lock.
+// lockValue returns the value of a condition key about object lock.
 func (f *conditions) lockValue(key string) []string {
 	if f.lock == nil {
 		f.lock = f.askedLock()
@@ -38,26 +40,31 @@ func (f *conditions) lockValue(key string) []string {
 	}
 	until, ok := s3.ParseISOTime(f.lock.until)
 	switch {
-	case !ok: // there is none, or the handler refuses it
+	case !ok: // the request has no date, or an invalid one that the handler refuses
 		return nil
-	case key == keyLockUntil: // policies may compare it as a date, or as the text that was sent
+	case key == keyLockUntil: // policies may compare the date as a date, or as the text that was sent
 		if _, err := time.Parse(time.RFC3339, f.lock.until); err == nil {
 			return one(f.lock.until)
 		}
 		return one(until.Format(time.RFC3339Nano))
-	case key == keyLockDays: // rounded up; a Duration would end after 292 years
+	case key == keyLockDays:
+		// Count in milliseconds, because a Duration overflows after 292 years. Round up to whole
+		// days.
 		const day = 24 * 60 * 60 * 1000
-		return one(strconv.FormatInt(max(until.UnixMilli()-f.c.g.clock().UnixMilli()+day-1, 0)/day, 10))
+		left := max(until.UnixMilli()-f.c.g.clock().UnixMilli(), 0)
+		return one(strconv.FormatInt((left+day-1)/day, 10))
 	}
 	return nil
 }
 
+// askedLock reads the lock that the request asks for, from its document or from its headers.
 func (f *conditions) askedLock() *objectLock {
 	switch c := f.c; c.op.String() {
 	case "PutObjectRetention":
 		var doc s3.ObjectRetention
 		f.peek(&doc)
-		if doc == (s3.ObjectRetention{}) && c.r.Header[s3.ReplicaHeader] != nil { // see passedRetention
+		// A replica sends an expired retention in a header: see passedRetention.
+		if doc == (s3.ObjectRetention{}) && c.r.Header[s3.ReplicaHeader] != nil {
 			doc.Mode, doc.Until, _ = strings.Cut(c.header(s3.ReplicaRetainedHeader), " ")
 		}
 		return &objectLock{mode: doc.Mode, until: doc.Until}
@@ -65,7 +72,7 @@ func (f *conditions) askedLock() *objectLock {
 		var doc s3.LegalHold
 		f.peek(&doc)
 		return &objectLock{legalHold: doc.Status}
-	case "DeleteObject", "DeleteObjects": // they may bypass a retention, but set none
+	case "DeleteObject", "DeleteObjects": // a deletion may bypass a retention, but sets none
 		return &objectLock{}
 	default:
 		return &objectLock{c.header("X-Amz-Object-Lock-Mode"), c.header("X-Amz-Object-Lock-Retain-Until-Date"),
@@ -89,28 +96,33 @@ func (f *conditions) location() []string {
 	location := f.bucket.Location
 	if f.c.op.String() == "CreateBucket" && f.err == nil {
 		if conf := f.newBucket(); f.err == nil {
-			location, _ = f.c.g.newLocation(conf.LocationConstraint) // the handler refuses a wrong one
+			// Ignore the error, because the handler refuses a wrong region.
+			location, _ = f.c.g.newLocation(conf.LocationConstraint)
 		}
 	}
 	return one(f.c.g.locationOf(location))
 }
 
-// peek decodes the document of the request, and keeps it for readDocument. It does not wait for the
-// body of an anonymous caller that the policy allows nothing.
+// peek decodes the document of the request into doc, and keeps its bytes for readDocument. It does
+// not wait for the body of an anonymous caller whom the policy cannot allow the action anyway.
 func (f *conditions) peek(doc s3.Document) {
 	c := f.c
-	if f.err != nil || c.who.anonymous && !f.settings.PolicyCanAllow(c.who.caller(), c.op.needs) {
+	if f.err != nil {
+		return
+	}
+	if c.who.anonymous && !f.settings.PolicyCanAllow(c.who.caller(), c.op.needs) {
 		return
 	}
 	f.err = c.keepDocument()
-	if f.err == nil && len(c.body.document) > 0 { // the handler refuses an empty one
+	if f.err == nil && len(c.body.document) > 0 { // the handler refuses an empty document
 		f.err = s3.DecodeXML(bytes.NewReader(c.body.document), maxSmallXML, doc)
 	}
 }
 
-// resourceTag returns the values of keyTagKeys or of a key that begins with keyRequestTag.
+// resourceTag returns the values of aws:TagKeys or aws:RequestTag/..., which are about the tags
+// that the request gives to a bucket or takes from it.
 func (f *conditions) resourceTag(key string) []string {
-	if f.err != nil { // the body can't be read again
+	if f.err != nil { // reading the body may have failed, and it cannot be read again
 		return nil
 	}
 	var tags []s3.Tag
@@ -130,7 +142,9 @@ func (f *conditions) resourceTag(key string) []string {
 		return keysOf(tags)
 	}
 	values := tagValues(tags, key[len(keyRequestTag):])
-	if len(values) > 1 { // one of them would pass the condition for the other
+	// The keys of two tags differ only in case. One value would satisfy the condition for both
+	// tags.
+	if len(values) > 1 {
 		f.err = s3.ErrInvalidTag.With("A policy asks about a tag whose key is given in two spellings. Send only one.")
 	}
 	return values

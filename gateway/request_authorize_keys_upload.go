@@ -13,15 +13,17 @@ import (
 	"ostor/internal/fault"
 )
 
-// Only the first request of a multipart upload has headers for the ACL, the tags and the class. A
-// policy that demands one of them must not refuse the parts and the completion. The upload stores
-// what the headers mean, not their text. So such a request is allowed if it would be with any
-// headers that make the same object.
+// Only the first request of a multipart upload has headers for the ACL, the tags and the storage
+// class. A policy that demands one of these headers must not refuse the parts and the completion.
+// But the upload stores what the headers mean, not their text. So a later request is allowed if it
+// would be allowed with any headers that give the object the same ACL, tags and class.
 
-// writeHeader returns a header of the request for a condition.
+// writeHeader returns a header of the request for a condition key. While decideAsBegun runs, the
+// headers for the ACL, the tags and the class come from the upload instead.
 func (f *conditions) writeHeader(name string) string {
-	if name != "X-Amz-Acl" && name != "X-Amz-Tagging" && name != "X-Amz-Storage-Class" &&
-		!strings.HasPrefix(name, "X-Amz-Grant-") {
+	onlyInFirst := name == "X-Amz-Acl" || name == "X-Amz-Tagging" || name == "X-Amz-Storage-Class" ||
+		strings.HasPrefix(name, "X-Amz-Grant-")
+	if !onlyInFirst {
 		return f.c.header(name)
 	}
 	if f.begun != nil {
@@ -31,8 +33,9 @@ func (f *conditions) writeHeader(name string) string {
 	return f.c.header(name)
 }
 
-// decideAsBegun decides again about a write that was refused. It returns refusal unless the write
-// belongs to an upload, and is allowed with the headers of the first request.
+// decideAsBegun decides again about a write that was refused. It returns refusal, unless the write
+// is a later request of a multipart upload and is allowed with the headers of the upload's first
+// request.
 func (c *call) decideAsBegun(t target, refusal decision) (decision, error) {
 	if name := c.op.String(); name != "UploadPart" && name != "UploadPartCopy" && name != "CompleteMultipartUpload" {
 		return refusal, nil
@@ -45,7 +48,8 @@ func (c *call) decideAsBegun(t target, refusal decision) (decision, error) {
 	if err != nil {
 		return refusal, err
 	}
-	for _, t.begun = range spellings {
+	for _, headers := range spellings {
+		t.begun = headers
 		if d, err := c.decide(&t, writeObject); d.Effect == access.Allowed || err != nil {
 			return d, err
 		}
@@ -53,8 +57,8 @@ func (c *call) decideAsBegun(t target, refusal decision) (decision, error) {
 	return refusal, nil
 }
 
-// uploadOf returns the upload that the request names. It returns nil if there is none, which the
-// handler refuses.
+// uploadOf returns the upload that the request names, or nil if it does not exist. The handler
+// refuses the request then.
 func (c *call) uploadOf(t *target) (*cluster.Upload, error) {
 	id, invalid := cluster.ParseUploadID(c.query.get("uploadId"))
 	if invalid != nil {
@@ -74,7 +78,8 @@ func (c *call) uploadOf(t *target) (*cluster.Upload, error) {
 	return &u, nil
 }
 
-// firstHeaders returns sets of headers that give an object the ACL, the tags and the class of e.
+// firstHeaders returns the sets of headers with which an upload may have begun. Each set gives an
+// object the ACL, the tags and the storage class of e.
 func firstHeaders(e *cluster.Entry, bucketOwner cluster.UserID) (all []http.Header, err error) {
 	tags, err := bucketconf.DecodeTags(attr(e.Attrs, cluster.AttrTags))
 	if err != nil {
@@ -89,6 +94,9 @@ func firstHeaders(e *cluster.Entry, bucketOwner cluster.UserID) (all []http.Head
 		all = append(all, h)
 		return h
 	}
+
+	// The ACL may have come from no header, from a canned ACL, or from grant headers with or
+	// without quotes.
 	grants, err := objectACL(e)
 	if err != nil {
 		return nil, err

@@ -11,19 +11,25 @@ import (
 	"ostor/internal/cluster"
 )
 
-// At MinIO, ACLs never open anything. It ignores those of new objects and buckets, and refuses to
-// set others than private. Applications rely on both, so callers whose policies were translated
-// from MinIO get the same answers, unless a policy allows them the ACL itself (policy.MinIOID).
+// At MinIO, ACLs never grant access. It ignores the ACLs of new objects and buckets, and refuses to
+// set any ACL but private. Applications rely on both, so callers whose policies were translated
+// from MinIO get the same answers, unless a policy allows them to set ACLs (policy.MinIOID).
 
-// isOfMinIO reports whether the caller's rights may come from a translated policy.
+// isOfMinIO reports whether the caller's rights may come from a policy that was translated from
+// MinIO.
 func (c *call) isOfMinIO() bool {
-	return c.who.identity.OfMinIO() || c.who.anonymous && c.settings != nil && c.settings.Policy.OfMinIO()
+	if c.who.identity.OfMinIO() {
+		return true
+	}
+	return c.who.anonymous && c.settings != nil && c.settings.Policy.OfMinIO()
 }
 
-// assumeGrants tells the decisions that follow that the request's ACL grants something to others.
+// assumeGrants sets the condition key that says that the request's ACL grants something to others.
+// All later decisions about the request see it.
 func (c *call) assumeGrants() { c.rights.assumed = map[string][]string{policy.GrantsKey: {"true"}} }
 
-// authorizeUploadACL authorizes an upload's ACL that grants something to others, or drops the ACL.
+// authorizeUploadACL authorizes the ACL of an upload that grants something to others. If a caller
+// with policies from MinIO may not set that ACL, it drops the ACL and lets the upload pass.
 func (c *call) authorizeUploadACL(t *target) error {
 	c.assumeGrants()
 	d, err := c.decide(t, writeACL)
@@ -63,7 +69,7 @@ func (c *call) dropACL() {
 	}
 }
 
-// dropHeader removes a header, also where a presigned URL has it.
+// dropHeader removes a header from the request, and also from the query of a presigned URL.
 func (c *call) dropHeader(name string) {
 	if c.r.Header[name] != nil {
 		c.r.Header.Del(name)
@@ -71,17 +77,19 @@ func (c *call) dropHeader(name string) {
 	}
 }
 
-// errMinIOGrants has MinIO's status. s3cmd copies ACLs with objects, and goes on after this one.
+// errMinIOGrants refuses an ACL with the status that MinIO uses. s3cmd copies the ACL with each
+// object, and goes on after this status.
 var errMinIOGrants = s3.ErrNotImplemented.With(
 	"Policies of MinIO allow only private ACLs. Share with a bucket policy, or ask for the right to set ACLs.")
 
-// authorizeGrants decides again about a PutBucketAcl or PutObjectAcl, whose ACL is known by now. e
-// is the object, and nil for a bucket.
+// authorizeGrants decides again about a PutBucketAcl or PutObjectAcl once its ACL is known, because
+// policies from MinIO allow only private ACLs. e is the object, or nil for a bucket.
 func (c *call) authorizeGrants(grants acl.ACL, e *cluster.Entry) error {
 	toOthers := func(g acl.Grant) bool {
 		return g.Grantee.Kind != acl.User || cluster.UserID(g.Grantee.User) != c.bkt.Owner
 	}
-	if !c.isOfMinIO() && !c.settings.Policy.OfMinIO() || !slices.ContainsFunc(grants, toOthers) {
+	minioRules := c.isOfMinIO() || c.settings.Policy.OfMinIO()
+	if !minioRules || !slices.ContainsFunc(grants, toOthers) {
 		return nil
 	}
 	c.assumeGrants()

@@ -11,20 +11,20 @@ import (
 	"ostor/internal/cluster"
 )
 
-// maxSmallXML bounds documents about one thing. Documents with up to a thousand keys or ten
-// thousand parts have their own bounds.
+// maxSmallXML bounds the size of most request documents, in bytes. Documents with up to a thousand
+// keys or ten thousand parts have their own bounds.
 const maxSmallXML = 64 << 10
 
 // bodyState is the body of one request. It can be read only once, so the state keeps what policies
 // and the handler both need, or what a second attempt needs again.
 type bodyState struct {
-	conn.Body // as the client sends it
+	conn.Body // the raw body, as the client sends it
 
 	opened   *s3.Body    // nil until openBody is called
 	document []byte      // nil until keepDocument has read it
-	tagging  *s3.Tagging // of PutObjectTagging; nil until documentTags has decoded it
-	small    []byte      // the verified content of a small object, in a pooled buffer: readSmall
-	release  func()      // gives that buffer back; nil without one
+	tagging  *s3.Tagging // the tags of PutObjectTagging; nil until documentTags has decoded them
+	small    []byte      // the verified content of a small object, which readSmall puts in a pooled buffer
+	release  func()      // returns the buffer of small to its pool; nil without a buffer
 }
 
 // freeBuffer gives the buffer of a small body back, at the end of the request.
@@ -47,7 +47,7 @@ func (c *call) openBody(maxBytes int64) (*s3.Body, error) {
 	if err != nil {
 		return nil, err
 	}
-	if maxBytes < cluster.MaxPutBytes {
+	if isDocument := maxBytes < cluster.MaxPutBytes; isDocument {
 		err = c.admitDocument(body.Size())
 	} else if body.Size() > content.SmallBytes {
 		err = c.reserveMemory(streamBytes)
@@ -59,17 +59,22 @@ func (c *call) openBody(maxBytes int64) (*s3.Body, error) {
 	return body, nil
 }
 
-// maxUnsizedBody bounds bodies without a length. They are held in memory, because an object server
-// needs the size before the bytes.
+// maxUnsizedBody bounds a body that has no length. Such a body is read into memory, because an
+// object server needs the size before the bytes.
 const maxUnsizedBody = content.SmallBytes
 
-// gatherUnsized reads a body that came with Transfer-Encoding: chunked and no length, so that its
-// length is known. A larger one is MissingContentLength; S3 answers that to all such requests. A
-// body in aws-chunked encoding has its own length.
+// gatherUnsized reads a body with Transfer-Encoding: chunked into memory, so that its length is
+// known. A body of more than maxUnsizedBody gets MissingContentLength, which S3 answers to all such
+// requests. A body in the encoding aws-chunked is left alone, because a header has its length.
 func (c *call) gatherUnsized() error {
-	awsChunked := c.sig != nil && c.sig.Payload.Chunked() ||
-		c.sig == nil && len(c.r.Header["X-Amz-Decoded-Content-Length"]) > 0
-	if len(c.r.TransferEncoding) == 0 || awsChunked {
+	if len(c.r.TransferEncoding) == 0 {
+		return nil
+	}
+	awsChunked := len(c.r.Header["X-Amz-Decoded-Content-Length"]) > 0
+	if c.sig != nil { // in a signed request, only the signature says how the body is encoded
+		awsChunked = c.sig.Payload.Chunked()
+	}
+	if awsChunked {
 		return nil
 	}
 	if err := c.keepMemory(maxUnsizedBody); err != nil {
@@ -95,8 +100,8 @@ func (c *call) lengthless() bool {
 		len(c.r.Header["Content-Length"]) == 0 && len(c.r.TransferEncoding) == 0
 }
 
-// wholeBody reads and verifies a small body. Without a body it returns an empty slice, also after
-// it checked that the signature was not made for another body.
+// wholeBody reads and verifies a small body. Without a body it returns an empty slice, after
+// checking that the signature was not made for another body.
 func (c *call) wholeBody(maxBytes int64) ([]byte, error) {
 	body, err := c.openBody(maxBytes)
 	if err != nil {
@@ -140,7 +145,8 @@ func (c *call) keepDocument() (err error) {
 	return err
 }
 
-// documentError replaces the error for an object that is too large by the one for a document.
+// documentError turns EntityTooLarge, which S3 uses for objects, into its error for a document that
+// is too large.
 func documentError(err error) error {
 	if errors.Is(err, s3.ErrEntityTooLarge) {
 		return s3.ErrMaxMessageLengthExceeded

@@ -24,15 +24,15 @@ import (
 // bucketState is the bucket of one request.
 type bucketState struct {
 	bkt      *cluster.Bucket  // not modified; nil for operations on the account
-	settings *access.Settings // of bkt
-	fresh    bool             // bkt was read from the name server for this request; other steps call currentBucket
+	settings *access.Settings // the access settings of bkt
+	fresh    bool             // bkt was read from the name server for this request: see currentBucket
 }
 
 // bucketCache keeps bucket records with their decoded access settings, so that a request for an
 // object does not ask two name servers.
 //
-// A record is used without a question for bucketTTL. After that, the gateway asks its name server
-// whether id and epoch are still the same, and a short answer renews it. So every gateway sees a
+// A cached record is trusted for bucketTTL. After that, the gateway asks the name server whether id
+// and epoch are still the same, and a short answer renews the record. So every gateway sees a
 // change, for example of versioning or a policy, within bucketTTL.
 //
 // A stale record does no harm to names and bytes: a bucket that is deleted and created again gets a
@@ -45,7 +45,8 @@ type bucketCache struct {
 	counts *cacheCounts
 }
 
-// cachedBucket is one record. Only the atomic fields change.
+// cachedBucket is one record in the bucketCache, with its decoded settings. Only the atomic fields
+// change.
 type cachedBucket struct {
 	b           *cluster.Bucket // not modified
 	settings    atomic.Pointer[access.Settings]
@@ -53,9 +54,9 @@ type cachedBucket struct {
 	events      atomic.Pointer[notify.Configuration]
 	replication atomic.Pointer[replication.Configuration]
 	cors        atomic.Pointer[s3.CORSConfiguration]
-	until       atomic.Int64 // Unix time in ns; after it the name server is asked
-	used        atomic.Bool  // since the last eviction
-	size        int          // estimate, with the decoded settings
+	until       atomic.Int64 // when the record expires, as Unix time in ns
+	used        atomic.Bool  // the record was used since the last eviction
+	size        int          // estimated bytes, with the decoded settings
 }
 
 var (
@@ -83,7 +84,8 @@ func (g *Gateway) settingsOf(b *cluster.Bucket) (*access.Settings, error) {
 	return &all, nil
 }
 
-// decodeOnce decodes a part of a record. For a cached record, it keeps the result in a field.
+// decodeOnce decodes a setting of a bucket. If b is the cached record, it keeps the result in the
+// field of the cache entry that field returns, and decodes only the first time.
 func decodeOnce[T any](g *Gateway, b *cluster.Bucket, field func(*cachedBucket) *atomic.Pointer[T],
 	decode func(*cluster.Bucket) (*T, error)) (*T, error) {
 	e := g.buckets.find(b.Name)
@@ -100,7 +102,7 @@ func decodeOnce[T any](g *Gateway, b *cluster.Bucket, field func(*cachedBucket) 
 	return v, err
 }
 
-// cacheCounts count lookups by their result, and evictions.
+// cacheCounts has the metrics of the bucket cache: lookups by their result, and evictions.
 type cacheCounts struct{ hits, same, reads, evicted prometheus.Counter }
 
 const (
@@ -121,14 +123,14 @@ func sizeOf(b *cluster.Bucket) int {
 	return n
 }
 
-// find returns the cached record of a bucket, also an old one.
+// find returns the cached record of a bucket even if it has expired, or nil.
 func (bc *bucketCache) find(name string) *cachedBucket {
 	bc.mu.RLock()
 	defer bc.mu.RUnlock()
 	return bc.m[name]
 }
 
-// get returns a record that can be used without a question to its name server, otherwise nil.
+// get returns the cached record of a bucket, or nil if there is none or it has expired.
 func (bc *bucketCache) get(name string, now time.Time) *cluster.Bucket {
 	e := bc.find(name)
 	if e == nil || now.UnixNano() >= e.until.Load() {
@@ -141,14 +143,14 @@ func (bc *bucketCache) get(name string, now time.Time) *cluster.Bucket {
 	return e.b
 }
 
-// put stores a record that a name server sent after now.
+// put caches a record. now is a time before the name server was asked for it.
 func (bc *bucketCache) put(b *cluster.Bucket, now time.Time) {
 	e := &cachedBucket{b: b, size: sizeOf(b)}
 	e.until.Store(now.Add(bucketTTL).UnixNano())
 	bc.mu.Lock()
 	defer bc.mu.Unlock()
 	old := bc.m[b.Name]
-	// A read that overlapped with an update must not bring the old record back.
+	// Keep a newer record. A read that overlapped with an update must not bring the old one back.
 	if old != nil && old.b.ID == b.ID && old.b.Epoch > b.Epoch {
 		return
 	}
@@ -166,8 +168,8 @@ func (bc *bucketCache) put(b *cluster.Bucket, now time.Time) {
 	bc.bytes += e.size
 }
 
-// evict makes room for size bytes, and for an eighth of the cache, so that the next calls of put
-// need no eviction. It keeps records that were used since the last eviction when there are others.
+// evict makes room for size bytes and frees an eighth of the cache, so that the next calls of put
+// need no eviction. Its first pass spares the records that were used since the last eviction.
 func (bc *bucketCache) evict(size int) {
 	for range 2 {
 		for name, e := range bc.m {
@@ -202,9 +204,10 @@ func (g *Gateway) bucket(ctx context.Context, name string) (*cluster.Bucket, err
 	return g.freshBucket(ctx, name)
 }
 
-// freshBucket asks the name server for the record, or whether the cached one is still current.
+// freshBucket returns the current record of a bucket from its name server, and updates the cache.
+// If a record is cached, the name server need only confirm it.
 func (g *Gateway) freshBucket(ctx context.Context, name string) (*cluster.Bucket, error) {
-	now := g.clock() // taken before the question, so that the answer is not older
+	now := g.clock() // read the clock first, so that the record is at least as new as this time
 	ns, err := g.topology.NameServerOfBucket(name)
 	if err != nil {
 		return nil, err
@@ -222,7 +225,9 @@ func (g *Gateway) freshBucket(ctx context.Context, name string) (*cluster.Bucket
 		g.buckets.forget(name)
 		return nil, err
 	case err != nil:
-		if old != nil { // it only serves to label refusals, until the name server confirms it
+		// Let the cached record expire. Until the name server confirms it, it only serves for the
+		// logs and CORS headers of refused requests.
+		if old != nil {
 			old.until.Store(0)
 		}
 		return nil, err
@@ -237,7 +242,8 @@ func (g *Gateway) freshBucket(ctx context.Context, name string) (*cluster.Bucket
 	return &b, nil
 }
 
-// lookupError calls the name of a missing bucket invalid if only an import could create it.
+// lookupError turns fault.NoBucket into InvalidBucketName if only an import could create a bucket
+// with this name. Other errors stay as they are.
 func lookupError(name string, err error) error {
 	if fault.KindOf(err) == fault.NoBucket && s3.CheckMinIOBucketName(name) != nil {
 		return s3.ErrInvalidBucketName

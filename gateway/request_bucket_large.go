@@ -10,16 +10,18 @@ import (
 	"ostor/internal/cluster/overflow"
 )
 
-// This file reads and admits the settings that are too large for the record of a bucket.
+// This file reads the settings that are too large for the record of a bucket, and reserves memory
+// for them. Such a setting is called deferred: the record has only a reference to it.
 
 const (
 	// maxRulesXML bounds the documents with 1,000 lifecycle or replication rules. It is enough for
 	// the longest ids, prefixes and tags in ASCII, also if each character is escaped.
 	maxRulesXML = 16 << 20
-	// maxDeferredCache bounds the decoded rules that are not in the records of their buckets.
+	// maxDeferredCache bounds the cache of decoded rules that are too large for the records of
+	// their buckets, in bytes.
 	maxDeferredCache = 64 << 20
-	// settingCopies is how often a request has a large setting in memory: as it is stored, in its
-	// parts, and in a call to the name server.
+	// settingCopies is how many copies of a large setting a request has in memory: the stored
+	// value, its parts, and the call to the name server.
 	settingCopies = 3
 )
 
@@ -31,8 +33,9 @@ var (
 		"bucket. This change would exceed that.")
 )
 
-// rulesOf returns the decoded value of an attribute that the bucket has, and that may be deferred.
-// It returns nil if the attribute has just been removed.
+// rulesOf returns the decoded rules in an attribute of the bucket, such as its lifecycle rules. The
+// bucket must have the attribute. If the rules are too large for the record, rulesOf fetches them,
+// and returns nil if they have just been removed.
 func rulesOf[T any](ctx context.Context, g *Gateway, b *cluster.Bucket, id uint16,
 	field func(*cachedBucket) *atomic.Pointer[T], decode func([]byte) (*T, error)) (*T, error) {
 	if isDeferred(b, id) {
@@ -41,13 +44,15 @@ func rulesOf[T any](ctx context.Context, g *Gateway, b *cluster.Bucket, id uint1
 	return decodeOnce(g, b, field, func(b *cluster.Bucket) (*T, error) { return decode(attr(b.Attrs, id)) })
 }
 
+// isDeferred reports whether an attribute is too large for the record, which has only a reference
+// to it.
 func isDeferred(b *cluster.Bucket, id uint16) bool {
 	_, ok := overflow.RefOf(b, id)
 	return ok
 }
 
-// reserveRecord counts the memory of a bucket with unusually large settings. A request keeps them
-// alive until it ends, also after the cache has dropped them.
+// reserveRecord reserves memory for the record of a bucket with unusually large settings. A request
+// keeps the record alive until it ends, even after the cache has dropped it.
 func (c *call) reserveRecord() error {
 	if c.bkt == nil {
 		return nil
@@ -62,7 +67,8 @@ func (c *call) reserveRecord() error {
 	return c.reserveMemory(int64(size))
 }
 
-// reserveSetting counts the memory of a request that works with a deferred value of b.
+// reserveSetting reserves memory for a request that works with an attribute of b, if that attribute
+// is too large for the record.
 func (c *call) reserveSetting(b *cluster.Bucket, id uint16) error {
 	ref, ok := overflow.RefOf(b, id)
 	if !ok {
@@ -71,7 +77,8 @@ func (c *call) reserveSetting(b *cluster.Bucket, id uint16) error {
 	return c.reserveMemory(settingCopies * int64(ref.Bytes))
 }
 
-// admitSetting refuses a new value that is too large, and counts the memory of a large one.
+// admitSetting refuses a new value for an attribute of a bucket if it is too large, and reserves
+// memory for a large value.
 func (c *call) admitSetting(id uint16, value []byte) error {
 	switch {
 	case !overflow.IsDeferred(id, len(value)):

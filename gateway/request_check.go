@@ -15,8 +15,8 @@ import (
 
 // A handler reads the headers that it knows. This file decides about all others. Most of them are
 // harmless: clients repeat the headers of an upload in each of its requests, and S3 ignores that.
-// But a request must fail if it would do something else than its sender means when a header is
-// ignored.
+// But a request must fail if ignoring a header would make it do something else than its sender
+// means.
 
 // refusedHeaders ask for features that this server does not have, in any operation.
 var refusedHeaders = []string{
@@ -32,7 +32,8 @@ var refusedHeaders = []string{
 	"X-Minio-Extract", // reads the files in a ZIP archive
 }
 
-// defaultValues are values with which a header asks for what this server does anyway.
+// defaultValues has, for headers that ostor does not implement, the value that asks for what ostor
+// does anyway.
 var defaultValues = map[string]string{
 	"X-Amz-Bucket-Namespace":       "global",
 	"X-Amz-Object-Lock-Event-Hold": "OFF",
@@ -52,9 +53,9 @@ const forceHeader = "X-Minio-Force-Delete"
 
 // headerRule says what a request that changes something may do with a header.
 type headerRule struct {
-	in     operationSet // where the header is carried out, or is harmless
-	once   bool         // handlers read one value, so there must be no other
-	values []string     // all that are valid, in any case; nil: the handler checks the value
+	in     operationSet // the operations that carry the header out, or in which it is harmless
+	once   bool         // the header may not have different values, because handlers read only one
+	values []string     // the valid values, ignoring case; nil = the handler checks the value
 }
 
 // operationSet reports whether an operation, given by its name, is in the set.
@@ -78,30 +79,31 @@ var (
 	ofPieces   = headerRule{in: notIn("PutObject", "PostObject", "CopyObject", "DeleteObject", "UploadPart",
 		"UploadPartCopy")}
 
-	// conditional has the operations that check conditions, and the steps of an upload that change
-	// no object: clients repeat the headers there.
+	// conditional has the operations that check conditional headers. It also has the steps of an
+	// upload that change no object, because clients repeat the headers there.
 	conditional = onlyIn("PutObject", "PostObject", "CopyObject", "DeleteObject",
 		"CreateMultipartUpload", "CompleteMultipartUpload", "UploadPart", "UploadPartCopy", "AbortMultipartUpload",
 		"PutObjectAcl", "PutObjectTagging", "DeleteObjectTagging", "PutObjectRetention", "PutObjectLegalHold",
 		"UpdateObjectEncryption", "RestoreObject")
 )
 
-// writeHeaders has the headers of PUT, POST and DELETE. TestHeadersOfTheSDK checks that it has all
-// of the API. A header outside of its operations is NotImplemented, as in S3.
+// writeHeaders has the rules for the headers of PUT, POST and DELETE. TestHeadersOfTheSDK checks
+// that it has all headers of the API. In an operation that its rule does not list, a header gives
+// NotImplemented, as in S3.
 var writeHeaders = map[string]headerRule{
-	// A piece of an object would replace all of it.
+	// If these headers were ignored, a piece of an object would replace all of it.
 	"Content-Range":  ofPieces,
 	"Range":          ofPieces,
 	"X-Update-Range": {in: nowhere},
 
-	// The change would be made although the condition does not hold.
+	// If these headers were ignored, the change would be made although the condition does not hold.
 	"If-Match":                          {in: conditional},
-	"If-None-Match":                     {in: conditional}, // deleteObject refuses it
+	"If-None-Match":                     {in: conditional}, // deleteObject refuses this one
 	"If-Unmodified-Since":               {in: conditional, once: true},
 	"X-Amz-If-Match-Last-Modified-Time": {in: onlyIn("DeleteObject"), once: true},
 	"X-Amz-If-Match-Size":               {in: onlyIn("DeleteObject"), once: true},
 
-	// A copy whose source is lost would store an empty object.
+	// If these headers were ignored, a copy would store an empty object.
 	"X-Amz-Copy-Source":                                           ofCopies,
 	"X-Amz-Copy-Source-If-Match":                                  {in: ofCopies.in},
 	"X-Amz-Copy-Source-If-None-Match":                             {in: ofCopies.in},
@@ -110,24 +112,24 @@ var writeHeaders = map[string]headerRule{
 	"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Algorithm": single, // MinIO's clients send them with parts
 	"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Key":       single,
 	"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Key-Md5":   single,
-	"X-Amz-Copy-Source-Range":                                     ofCopies, // copyObject refuses a piece
+	"X-Amz-Copy-Source-Range":                                     ofCopies, // admitCopy refuses a partial range
 
-	// Extensions of MinIO. Its forced DeleteBucket is harmless: a bucket with objects stays, and
-	// the reply says so.
-	"X-Minio-Fanout-List":         {in: nowhere},               // stores the file of a form under several keys
-	"X-Minio-Source-Deletemarker": {in: notIn("DeleteObject")}, // creates the version instead of deleting it
+	// These headers are extensions of MinIO. A forced DeleteBucket is harmless here: a bucket with
+	// objects stays, and the reply says so.
+	"X-Minio-Fanout-List":         {in: nowhere},               // stores a form's file under several keys
+	"X-Minio-Source-Deletemarker": {in: notIn("DeleteObject")}, // creates a version, not deletes it
 	forceHeader:                   {in: notIn("DeleteObject")},
 	snowballHeader:                {in: notIn("PutObject")},
 
-	// The bucket would have no lock with another spelling of true.
+	// Refuse other spellings of true, because the bucket would get no lock.
 	"X-Amz-Bucket-Object-Lock-Enabled": {in: anywhere, once: true, values: []string{"true", "false"}},
 
-	// All values but true leave the protection on.
+	// Any value is safe in these headers, because all values but true leave the protection on.
 	"X-Amz-Bypass-Governance-Retention":       single,
 	"X-Amz-Confirm-Remove-Self-Bucket-Access": repeatable,
 	"X-Amz-Skip-Destination-Validation":       single,
 
-	// No object has annotations, so both values mean the same.
+	// No object has annotations, so COPY and EXCLUDE mean the same.
 	annotationDirective: {in: anywhere, values: []string{"COPY", "EXCLUDE"}},
 
 	"X-Amz-Acl":                                       single,
@@ -163,8 +165,9 @@ var writeHeaders = map[string]headerRule{
 	"X-Amz-Website-Redirect-Location":                 single,
 }
 
-// protectingHeaders begin the names of headers that protect data or say where it comes from. One
-// that is not in writeHeaders is misspelt, or newer than this server.
+// protectingHeaders are the prefixes of headers that protect data or say where it comes from. A
+// write with such a header is refused unless writeHeaders has it, because it is misspelt or newer
+// than this server.
 var protectingHeaders = []string{"X-Amz-Bucket-Object-Lock", "X-Amz-Copy-Source", "X-Amz-Grant-", "X-Amz-If-",
 	"X-Amz-Object-Lock", "X-Amz-Rename-", "X-Amz-Server-Side-Encryption"}
 
@@ -173,7 +176,9 @@ var protectingHeaders = []string{"X-Amz-Bucket-Object-Lock", "X-Amz-Copy-Source"
 func (c *call) checkRequest() error {
 	writes := c.writes()
 	for name, values := range c.r.Header {
-		if c.op.isWebsite() || !writes && !strings.HasPrefix(name, "X-") {
+		// A read can do no harm by ignoring a standard header of HTTP.
+		matters := writes || strings.HasPrefix(name, "X-")
+		if !matters || c.op.isWebsite() {
 			continue
 		}
 		if err := c.checkHeader(name, values, writes); err != nil {
@@ -199,11 +204,13 @@ func (c *call) header(name string) string {
 	return ""
 }
 
-// writes reports whether the request is one of S3 that may change something.
+// writes reports whether the request is an S3 request that may change something.
 func (c *call) writes() bool {
 	return c.r.Method != http.MethodGet && c.r.Method != http.MethodHead && c.bucket != "" && !c.op.manages()
 }
 
+// checkHeader refuses a header that the operation would ignore, or whose values break its rule in
+// writeHeaders. writes says whether the request may change something.
 func (c *call) checkHeader(name string, values []string, writes bool) error {
 	refused := slices.Contains(refusedHeaders, name)
 	rule := headerRule{}
@@ -232,29 +239,36 @@ func (c *call) checkHeader(name string, values []string, writes bool) error {
 	return nil
 }
 
-// isHarmless reports whether a header that this server does not carry out asks for nothing.
+// isHarmless reports whether a header that this server does not implement can be ignored, because
+// it asks for nothing.
 func (c *call) isHarmless(name string, values []string) bool {
 	switch {
 	case !strings.HasPrefix(name, "X-") && strings.Join(values, "") == "":
-		return true // proxies and libraries pass on ranges and conditions that nobody has set
+		return true // proxies and libraries send empty headers for ranges and conditions that nobody has set
 	case name == "If-Match":
 		return slices.Equal(values, []string{"*"}) && c.op.name != "CreateBucket" && c.op.name != "DeleteObjects"
 	case name == "If-None-Match":
-		return c.op.name == "CreateBucket" // it never changes a bucket that exists
+		return c.op.name == "CreateBucket" // CreateBucket never changes a bucket that exists
 	case name == "Range", name == "Content-Range":
 		return len(values) == 1 && c.coversBody(values[0])
 	case name == snowballHeader && c.hasOriginal():
-		return true // it is metadata of the original
+		return true // in a replica or an import, the header is only metadata of the original
 	case name == forceHeader && c.op.name == "DeleteObject" && c.bkt.Versioning == cluster.Unversioned &&
 		!strings.HasSuffix(c.key, "/"):
-		return !c.mayBeFolder() // applications set it for plain deletions
+		return !c.mayBeFolder() // applications also set the header when they delete a single object
 	}
-	v, ok := defaultValues[name]
-	return ok && len(values) == 1 && (strings.EqualFold(values[0], v) || v == "false" && isOff(values[0]))
+	usual, ok := defaultValues[name]
+	if !ok || len(values) != 1 {
+		return false
+	}
+	if usual == "false" && isOff(values[0]) {
+		return true
+	}
+	return strings.EqualFold(values[0], usual)
 }
 
-// mayBeFolder reports whether keys may lie below the key of the request. A caller who may not list
-// them must not learn of them.
+// mayBeFolder reports whether there may be keys below the key of the request, as in a folder. It
+// returns false for a caller who may not list these keys, who must not learn of them.
 func (c *call) mayBeFolder() bool {
 	folder := target{bucket: c.bkt, settings: c.settings, listed: c.key + "/"}
 	if d, err := c.decide(&folder, listKeys); err != nil || d.Effect != access.Allowed {
@@ -272,8 +286,8 @@ func isOff(value string) bool {
 // byteRange matches the values of Range and Content-Range: first byte, last byte and total.
 var byteRange = regexp.MustCompile(`^bytes[ =](\d{1,18})-(\d{0,18})(?:/(\d{1,18}|\*))?$`)
 
-// coversBody reports whether a range says only where the body belongs anyway: it is the whole
-// object, or as long as the part. Uploaders for browsers send one with every request.
+// coversBody reports whether the range in a write changes nothing, because it covers the whole
+// object, or is as long as the part. Uploaders for browsers send a range with every request.
 func (c *call) coversBody(value string) bool {
 	m := byteRange.FindStringSubmatch(value)
 	if m == nil {
@@ -281,7 +295,7 @@ func (c *call) coversBody(value string) bool {
 	}
 	first, _ := strconv.ParseInt(m[1], 10, 64)
 	last, err := strconv.ParseInt(m[2], 10, 64)
-	if err != nil { // up to the end
+	if err != nil { // the range has no last byte, so it goes to the end
 		return first == 0 && m[3] == ""
 	}
 	length := strconv.FormatInt(last-first+1, 10)
@@ -307,8 +321,8 @@ func (c *call) checkBody() error {
 	case c.r.Method != http.MethodDelete && c.op.name != "CopyObject" && c.op.name != "UploadPartCopy":
 		return nil
 	}
-	// The body of a DELETE may say which part of the resource its sender means. Some libraries for
-	// HTTP send an empty value of JSON.
+	// A DELETE or a copy takes no body. Refuse one, because it may say which part of the resource
+	// the sender means. But accept an empty JSON value, which some HTTP libraries send.
 	const most = 100
 	body, err := c.wholeBody(most)
 	text := strings.Join(strings.Fields(string(body)), "")
@@ -319,11 +333,14 @@ func (c *call) checkBody() error {
 }
 
 // checkFraming refuses a body in the encoding aws-chunked when x-amz-content-sha256 does not
-// announce it. Content-Encoding does not tell, because clients also send it with plain bodies.
+// announce it. Content-Encoding is no reliable sign, because clients also send it with plain
+// bodies.
 func (c *call) checkFraming() error {
 	decoded := c.header("X-Amz-Decoded-Content-Length")
-	chunked := c.sig != nil && c.sig.Payload.Chunked() ||
-		c.sig == nil && strings.HasPrefix(c.header("X-Amz-Content-Sha256"), "STREAMING-")
+	chunked := strings.HasPrefix(c.header("X-Amz-Content-Sha256"), "STREAMING-")
+	if c.sig != nil { // in a signed request, only the signature says how the body is encoded
+		chunked = c.sig.Payload.Chunked()
+	}
 	if decoded == "" || chunked {
 		return nil
 	}

@@ -17,19 +17,21 @@ import (
 // of Swift.
 var foreignParameters = []string{"append", "multipart-manifest"}
 
-// foreignReads select operations of MinIO on a bucket. Its clients would misread a listing.
+// foreignReads are the parameters that select MinIO's own reads of a bucket. They are refused,
+// because MinIO's clients would misread the listing that they would get instead.
 var foreignReads = []string{"minio-inventory", "qos", "qos-metrics", "replication-check", "replication-metrics",
 	"replication-reset-status"}
 
-// idleParameters are headers with a value that changes nothing, so they may be in any query.
+// idleParameters has headers with the value that changes nothing. With that value, they are
+// accepted as parameters of any URL.
 var idleParameters = map[string]string{
 	"X-Amz-Acl": "private", "X-Amz-Request-Payer": "requester", "X-Amz-Storage-Class": "STANDARD",
 	"X-Amz-Metadata-Directive": "COPY", "X-Amz-Tagging-Directive": "COPY",
 	"X-Amz-Bypass-Governance-Retention": "false", "X-Amz-Bucket-Object-Lock-Enabled": "false",
 }
 
-// idleWords are added to URLs by applications and people, and select nothing in any store. Some of
-// them begin like a sub-resource.
+// idleWords are parameters that applications and people add to URLs, and that select nothing in any
+// store. They are listed because some of them begin like a sub-resource.
 var idleWords = set("attachment", "cachebust", "cachebuster", "debug", "download", "inline", "nocache", "notify",
 	"overwrite", "pretty", "replace", "requestid", "resize", "retry", "sessionid", "timestamp", "token", "trace",
 	"verbose")
@@ -46,12 +48,16 @@ func (c *call) checkParameter(p param) error {
 		return c.checkNamedOperation(p.value)
 	case strings.HasPrefix(lower, "x-amz-"):
 		return c.checkHeaderInQuery(p)
-	case strings.HasPrefix(lower, "x-"): // S3 leaves these to applications
+	case strings.HasPrefix(lower, "x-"): // S3 leaves other x-* parameters to applications
 		return nil
-	case idleWords[bareName(p.name)], p.value == "" && isNear(p.name, "versionId") && c.key != "":
+	case idleWords[bareName(p.name)]:
 		return nil
-	case p.name == "versionId" && c.key == "",
-		(p.name == "partNumber" || p.name == "prefix") && c.r.Method == http.MethodDelete:
+	case p.value == "" && isNear(p.name, "versionId") && c.key != "":
+		return nil
+	}
+	versionOfBucket := p.name == "versionId" && c.key == ""
+	narrowsDelete := c.r.Method == http.MethodDelete && (p.name == "partNumber" || p.name == "prefix")
+	if versionOfBucket || narrowsDelete {
 		return badArgument(p.name, p.value, c.op.name+" does not take the parameter "+p.name+".")
 	}
 	if meant := misspelt(p.name, "versionId", "uploadId", "partNumber"); meant != "" && c.couldMiss(meant) {
@@ -66,25 +72,29 @@ func (c *call) checkParameter(p param) error {
 	return nil
 }
 
-// couldMiss reports whether the request would do something else with a parameter that it lacks.
+// couldMiss reports whether the request lacks the parameter with this name, and would do something
+// else if it had it.
 func (c *call) couldMiss(name string) bool {
 	switch {
 	case c.query.has(name), c.op.name == "DeleteObjects" && name != "versionId":
 		return false
-	case c.query.has("uploadId"): // an abort may be meant for one part
+	case c.query.has("uploadId"): // the sender of an abort may mean only one part
 		return c.op.name == "AbortMultipartUpload" && name == "partNumber"
 	}
 	return !c.isPlainWrite()
 }
 
-// isPlainWrite reports whether the request stores a whole object, and was not meant as a part. Then
-// names such as upload_id are the application's own.
+// isPlainWrite reports whether the request stores a whole object, and was not meant as a part of an
+// upload. Then a parameter such as upload_id belongs to the application, and is no misspelling.
 func (c *call) isPlainWrite() bool {
-	names := func(meant string) bool {
+	has := func(meant string) bool {
 		return slices.ContainsFunc(c.query, func(p param) bool { return isNear(p.name, meant) })
 	}
-	return slices.Contains([]string{"PutObject", "PostObject", "CopyObject", "CreateMultipartUpload"}, c.op.name) &&
-		!(names("uploadId") && names("partNumber"))
+	if !slices.Contains([]string{"PutObject", "PostObject", "CopyObject", "CreateMultipartUpload"}, c.op.name) {
+		return false
+	}
+	meantAsPart := has("uploadId") && has("partNumber")
+	return !meantAsPart
 }
 
 // seemsSubresource reports whether a parameter that selects no operation was meant to select one.
@@ -102,41 +112,46 @@ func (c *call) seemsSubresource(p param) bool {
 	case strings.ContainsAny(lower, "0123456789_"):
 		return false
 	}
-	// An SDK of Amazon that sends an unknown word is newer than this server.
+	// An unknown word counts as a sub-resource in a request for a bucket, and when an SDK of Amazon
+	// sends it. That SDK is then newer than this server.
 	return c.key == "" || c.header("Amz-Sdk-Invocation-Id") != ""
 }
 
-// checkNamedOperation refuses a request that has become a PutObject or a DeleteObject, although the
-// SDK that made it names another operation. An AbortMultipartUpload without an id of an upload
-// would delete the object.
+// checkNamedOperation refuses a request that was routed as a PutObject or a DeleteObject, although
+// its parameter x-id names another operation. For example, an AbortMultipartUpload that has lost
+// its uploadId would delete the object.
 func (c *call) checkNamedOperation(name string) error {
-	if name == c.op.name || c.op.name != "PutObject" && c.op.name != "DeleteObject" ||
-		!slices.Contains([]string{"CopyObject", "UploadPart", "UploadPartCopy", "AbortMultipartUpload"}, name) {
+	if c.op.name != "PutObject" && c.op.name != "DeleteObject" {
+		return nil
+	}
+	if !slices.Contains([]string{"CopyObject", "UploadPart", "UploadPartCopy", "AbortMultipartUpload"}, name) {
 		return nil
 	}
 	return invalidRequest("x-id says " + name + ", but the request is a " + c.op.name + ": its uploadId or its " +
 		"x-amz-copy-source is missing.")
 }
 
-// checkHeaderInQuery refuses a header that is a parameter of a URL that is not presigned. It would
-// have no effect there.
+// checkHeaderInQuery refuses an x-amz-* header that is sent as a query parameter, unless the URL is
+// presigned. The header would have no effect there.
 func (c *call) checkHeaderInQuery(p param) error {
 	name := textproto.CanonicalMIMEHeaderKey(p.name)
 	_, known := writeHeaders[name]
 	switch {
 	case !known && !slices.Contains(refusedHeaders, name), signatureParams[name]:
-	case c.header(name) == strings.TrimSpace(p.value): // takeQueryHeaders has made it a header, or it is both
+	case c.header(name) == strings.TrimSpace(p.value):
+		// The request has the same header, from the client or from takeQueryHeaders.
 	case p.value != "" && p.value == idleParameters[name]:
 	case name == "X-Amz-Sdk-Checksum-Algorithm": // it only announces a checksum
-	case name == annotationDirective: // Amazon takes it in every URL
-		return c.checkHeader(name, []string{p.value}, true)
+	case name == annotationDirective: // Amazon accepts this one in every URL
+		const writes = true
+		return c.checkHeader(name, []string{p.value}, writes)
 	default:
 		return badArgument(p.name, "", "Only a presigned URL can have "+p.name+" as a parameter. Send it as a header.")
 	}
 	return nil
 }
 
-// misspelt returns the one of names that name is a wrong spelling of, or "".
+// misspelt returns the first of names of which name is a misspelling, or "".
 func misspelt(name string, names ...string) string {
 	for _, meant := range names {
 		if name != meant && isNear(name, meant) {
@@ -146,32 +161,41 @@ func misspelt(name string, names ...string) string {
 	return ""
 }
 
-// isNear reports whether two names differ in at most one letter, or in the order of two, apart from
-// case and separators.
+// isNear reports whether two names differ by at most one typo: a letter that is added, missing or
+// wrong, or two neighbours that are swapped. It ignores case and separators.
 func isNear(a, b string) bool {
-	a, b = bareName(a), bareName(b)
+	a = bareName(a)
+	b = bareName(b)
+
+	// Cut off the common prefix and the common suffix.
 	for a != "" && b != "" && a[0] == b[0] {
-		a, b = a[1:], b[1:]
+		a = a[1:]
+		b = b[1:]
 	}
 	for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
-		a, b = a[:len(a)-1], b[:len(b)-1]
+		a = a[:len(a)-1]
+		b = b[:len(b)-1]
 	}
-	return len(a) <= 1 && len(b) <= 1 || len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0]
+
+	oneLetter := len(a) <= 1 && len(b) <= 1
+	swapped := len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0]
+	return oneLetter || swapped
 }
 
-// bareName returns a name without what people get wrong in it. "amp;" is left of a URL that was
-// escaped for HTML.
+// bareName returns a name in lower case and without separators, both of which people often get
+// wrong. It also removes "amp;", which is left over in a URL that was escaped for HTML.
 func bareName(name string) string { return separators.Replace(strings.ToLower(name)) }
 
 var separators = strings.NewReplacer("-", "", "_", "", " ", "", "?", "", "amp;", "")
 
-// resemblesSubresource reports whether a name is near the name of a sub-resource, or begins like
-// it, as tags and tagging do.
+// resemblesSubresource reports whether a name differs from the name of a sub-resource by one typo,
+// or begins with the same three letters, as "tags" and "tagging" do.
 func (t *routingTable) resemblesSubresource(name string) bool {
 	const stem = 3
 	name = bareName(name)
 	for known := range t.bareNames {
-		if isNear(name, known) || len(name) >= stem && strings.HasPrefix(known, name[:stem]) {
+		sameStem := len(name) >= stem && strings.HasPrefix(known, name[:stem])
+		if sameStem || isNear(name, known) {
 			return true
 		}
 	}

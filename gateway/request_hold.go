@@ -12,39 +12,45 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Every call of a client's request may wait for a service that moves or pauses (package held). This
-// file has what depends on the operation: the memory that it keeps meanwhile, and the exceptions.
+// Whenever a client's request calls a server, it may be held: it waits for a service that moves or
+// pauses (package held). This file has the parts that depend on the operation: how much memory a
+// held request keeps, and which calls do not wait.
 
-// Memory of a request that needs no reservation.
+// These constants estimate the memory that a request keeps while it is held.
 const (
-	headerBytes = 128      // of each header
-	rowBytes    = 400      // of an item of a listing, with a usual key
-	stackBytes  = 16 << 10 // of a goroutine in a call
+	headerBytes = 128      // for each header
+	rowBytes    = 400      // for each item of a listing, with a usual key
+	stackBytes  = 16 << 10 // for each goroutine that calls a server
 )
 
-// keepMemory counts memory that needs no reservation, because the number of running requests bounds
-// it. It matters when the request is held, or has woken.
+// keepMemory notes memory that the request is about to use. A running request need not reserve it,
+// because the number of running requests bounds it. It counts only while the request is held, or
+// has just woken.
 func (c *call) keepMemory(bytes int64) error { return c.slowWhenBusy(c.admission.held.Keep(bytes)) }
 
-// keepPage is keepMemory for a listing of so many items.
+// keepPage calls keepMemory for a page of a listing with this number of items.
 func (c *call) keepPage(items int) error { return c.keepMemory(int64(items) * rowBytes) }
 
-// optional returns the context for a call that the request can do without.
+// optional returns the context for a call that the request can do without. Such a call does not
+// wait for a service that moves or pauses.
 func (c *call) optional() context.Context { return c.admission.held.Without(c.r.Context()) }
 
-// chooseWaits decides before the authentication what is worth a wait.
+// chooseWaits decides, before authentication, how the request behaves while a service is
+// unreachable. A request for the state of the cluster never waits, because it must show a fault at
+// once. An operation that needs a fresh access key waits for the name server, and uses no stale
+// one.
 func (c *call) chooseWaits() {
 	switch ctx := c.r.Context(); {
 	case c.op == management && c.r.URL.Path == admin.Prefix+"/cluster",
-		c.op == minioAdmin && path.Base(c.r.URL.Path) == "info": // these must show a fault at once
+		c.op == minioAdmin && path.Base(c.r.URL.Path) == "info":
 		c.req = *c.r.WithContext(hold.Without(ctx))
 	case c.needsFreshKey():
 		c.req = *c.r.WithContext(account.WithoutStale(ctx))
 	}
 }
 
-// needsFreshKey reports whether the operation refuses a key that may have been revoked
-// (controlplane.RequireFresh). authenticateSTS decides that for its forms.
+// needsFreshKey reports whether the operation refuses an access key that may have been revoked
+// (controlplane.RequireFresh). For the forms of STS and IAM, authenticateSTS decides that.
 func (c *call) needsFreshKey() bool {
 	switch {
 	case c.op.manages(), c.op == minioAdmin, c.op.name == "PutObjectAcl":
@@ -53,17 +59,18 @@ func (c *call) needsFreshKey() bool {
 		c.op.name == "DeleteBucket":
 		return false
 	}
-	return c.r.Method != http.MethodGet && c.r.Method != http.MethodHead // it changes a bucket
+	return c.r.Method != http.MethodGet && c.r.Method != http.MethodHead // the request changes a bucket
 }
 
-// connectivityOf returns held.Options.Connectivity.
+// connectivityOf returns a function that reports whether the mount is stalled, and whether this
+// host is cut off. It reports neither if the topology has no connectivity monitor.
 func connectivityOf(t cluster.Topology) func() (stalled, cutOff bool) {
 	monitor, ok := t.(interface{ Connectivity() discovery.Connectivity })
 	return func() (stalled, cutOff bool) {
 		if !ok {
 			return false, false
 		}
-		o := monitor.Connectivity()
-		return o == discovery.Stalled, o == discovery.CutOff
+		state := monitor.Connectivity()
+		return state == discovery.Stalled, state == discovery.CutOff
 	}
 }

@@ -19,8 +19,8 @@ import (
 // breaks none.
 type keyWatch struct {
 	lookup s3.Lookup
-	key    string       // the permanent one
-	next   atomic.Int64 // of conn.Elapsed: when to look again
+	key    string       // the access key, or for a temporary key the permanent one that made it
+	next   atomic.Int64 // when to check the key again, on the clock of conn.Elapsed
 }
 
 // watchKey starts to watch the key of a request whose signature is verified.
@@ -42,13 +42,14 @@ func (c *call) watchKey() {
 	c.w.guard = w
 }
 
-// Check returns an error if the key is disabled. A key that cannot be looked up ends no transfer.
+// Check returns an error if the operator has disabled the key. If the key cannot be looked up, the
+// transfer goes on.
 func (w *keyWatch) Check() error {
 	now := conn.Elapsed()
 	if int64(now) < w.next.Load() {
 		return nil
 	}
-	// The lookup goes on in the background when this ends, so a later check finds its answer.
+	// After the timeout, the lookup goes on in the background, so a later check finds its answer.
 	ctx, cancel := context.WithTimeout(context.Background(), keyWait)
 	defer cancel()
 	_, err := w.lookup(ctx, w.key)

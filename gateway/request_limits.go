@@ -21,15 +21,15 @@ import (
 
 // limitState is what the limits know about one request.
 type limitState struct {
-	// limitsOf remembers the limits of the last user that it was asked about.
+	// limitsOf caches its last answer here: ofUser has the limits of user.
 	user   cluster.UserID
 	ofUser account.Effective
 
-	// limitBucket counts a request once, also if several goroutines call it.
+	// These fields let limitBucket count a request only once, even if several goroutines call it.
 	bucketOnce sync.Once
 	bucketErr  error
 
-	reserved []throttle.Reservation // what reserve has taken from the quotas
+	reserved []throttle.Reservation // what the method reserve has taken from the quotas
 
 	// refusal is the error with which a limit has refused the request, or nil. The request need
 	// not end with it: DeleteObjects may report it for each key, and a website may redirect.
@@ -49,10 +49,12 @@ func (s *limitState) wereReached() bool { return s.refusal != nil }
 // limitRates returns s3.ErrSlowDown when the caller or the bucket has used up its limit. It also
 // prepares the limits of bandwidth.
 //
-// If limits cannot be read, there are none: nobody should be refused because of a server that the
-// request does not need.
+// If the limits cannot be read, none apply. Nobody should be refused because of a server that the
+// request does not otherwise need.
 func (c *call) limitRates() error {
-	if c.who.service != nil { // a slow transfer would delay the others
+	// The gateway's own requests have no rate limits, because one slow transfer would delay its
+	// other ones.
+	if c.who.service != nil {
 		return nil
 	}
 	if !c.who.anonymous {
@@ -63,7 +65,9 @@ func (c *call) limitRates() error {
 		}
 	}
 	if c.bkt == nil || c.rights.decision.Effect != access.Allowed {
-		return nil // limitBucket follows when the object, the upload or the keys in the body have decided
+		// If the decision is still open, the handler calls limitBucket once the object, the upload
+		// or a key in the body is allowed.
+		return nil
 	}
 	return c.limitBucket()
 }
@@ -95,7 +99,7 @@ func (c *call) limitsOf(ctx context.Context, user cluster.UserID) (account.Effec
 	return l, err
 }
 
-// limitTo applies the limits of a user or a bucket.
+// limitTo applies the limits on requests and bandwidth of a user or a bucket.
 func (c *call) limitTo(l *limits.Values, of throttle.Subject) error {
 	if l.Operations == (limits.Operations{}) && l.Bandwidth == (limits.Bandwidth{}) {
 		return nil
@@ -105,7 +109,8 @@ func (c *call) limitTo(l *limits.Values, of throttle.Subject) error {
 			return c.slowDown(of, wait, fmt.Sprintf("%g requests a second (%s)", rate, kind))
 		}
 	}
-	// Only the bytes of objects are limited. Small replies would wait for large transfers.
+	// Limit only the bandwidth of object contents. Otherwise small replies would wait behind large
+	// transfers.
 	transfer := throttle.Transfer{Of: of, Client: &c.body.Body}
 	var paces *throttle.Paces
 	switch c.op.class {
@@ -129,7 +134,8 @@ func (c *call) limitTo(l *limits.Values, of throttle.Subject) error {
 	return nil
 }
 
-// kindOf returns the limit that applies to a request, and its name.
+// kindOf returns the limit in requests a second for a class of operations, and the name of that
+// limit.
 func kindOf(r *limits.Operations, c class) (float64, string) {
 	own := [classCount]float64{classGet: r.Get, classPut: r.Put, classList: r.List, classDelete: r.Delete}[c]
 	if own > 0 {
@@ -145,7 +151,8 @@ func (c *call) slowDown(of throttle.Subject, wait time.Duration, limit string) e
 	return &refusal{error: err, reason: "The " + of.Kind() + " has reached its limit of " + limit + "."}
 }
 
-// retryAfter returns the refusal by a limit, and tells the client how long to wait.
+// retryAfter notes that a limit refuses the request, and returns refusal. The header Retry-After
+// tells the client how long to wait.
 func (c *call) retryAfter(wait time.Duration, refusal *s3.Error) error {
 	c.errorHeader("Retry-After", strconv.FormatFloat(math.Ceil(wait.Seconds()), 'f', 0, 64))
 	return c.limits.refuse(refusal)
@@ -159,9 +166,9 @@ func (c *call) endTransfers() {
 	}
 }
 
-// reserve returns s3.ErrQuotaExceeded when the bucket of the request, or its owner, may not store
-// so much more. Otherwise the bytes and objects count as used until the end of the request. A
-// second call of the same request changes nothing.
+// reserve takes bytes and objects from the quotas of the request's bucket and of its owner. They
+// count as used until the request ends. It returns s3.ErrQuotaExceeded if a quota has no room for
+// them. A second call of the same request changes nothing.
 func (c *call) reserve(bytes, objects int64) error {
 	if len(c.limits.reserved) > 0 {
 		return nil
@@ -182,8 +189,9 @@ func (c *call) reserve(bytes, objects int64) error {
 			continue
 		}
 		reserved, used, ok := c.g.throttle.Reserve(c.r.Context(), q.of, q.quota, add)
-		if !ok && add.Objects > 0 && !throttle.Exceeds(used, limits.Quota{Bytes: add.Bytes}, q.quota) && c.replaces() {
-			// Only the number of objects is at its limit, and it stays the same.
+		onlyObjectsFull := !ok && add.Objects > 0 && !throttle.Exceeds(used, limits.Quota{Bytes: add.Bytes}, q.quota)
+		if onlyObjectsFull && c.replaces() {
+			// Only the number of objects is at its limit, and this request does not raise it.
 			add.Objects = 0
 			reserved, used, ok = c.g.throttle.Reserve(c.r.Context(), q.of, q.quota, add)
 		}
@@ -208,7 +216,8 @@ func (c *call) replaces() bool {
 	return err == nil
 }
 
-// quotaExceeded returns an error with the figures. Only the owner of the bucket may know them.
+// quotaExceeded returns the error for a full quota. Only the owner of the bucket is told the
+// figures.
 func (c *call) quotaExceeded(what string, quota, used, add limits.Quota) error {
 	if what == "user" {
 		what = "account" // the users of an account share its quota
@@ -232,7 +241,8 @@ func (c *call) cancelReservations() {
 	c.limits.reserved = nil
 }
 
-// freeQuotas ends the reservations of a request.
+// freeQuotas ends the reservations of a request. If the request has succeeded, what it has stored
+// stays counted.
 func (c *call) freeQuotas(end replyEnd) {
 	if len(c.limits.reserved) > 0 {
 		c.g.throttle.Release(c.limits.reserved, c.result.succeeded() && end == replyComplete)

@@ -8,17 +8,17 @@ import (
 	"ostor/internal/iam/miniopolicy"
 )
 
-// MinIO's SDKs depend on a few answers that differ from Amazon's. A client that names itself
-// MinIO's gets them, from the table below. None gives a right: any client could send what a
-// document is rewritten to.
+// MinIO's SDKs depend on a few answers that differ from Amazon's. A client whose User-Agent names
+// MinIO gets these answers, from the table below. That gives it no rights, because any client could
+// send the rewritten document itself.
 
-// dialect has the answers that depend on the client.
+// dialect has the behaviour that differs between the clients of Amazon and of MinIO.
 type dialect struct {
-	// These rewrite a document before it is checked.
+	// These functions rewrite a document before it is checked.
 	lifecycle func(*lifecycle.Configuration)
 	policy    func(doc []byte, bucket string) []byte
 
-	putTagging, deleteReplication int  // the statuses of these calls for a bucket
+	putTagging, deleteReplication int  // the statuses of PutBucketTagging and DeleteBucketReplication
 	copyETag                      bool // the reply to CopyObject has the header ETag
 }
 
@@ -32,19 +32,20 @@ var (
 		lifecycle:         lifecycle.GiveFilters,    // minio-go sends no Filter for a whole bucket
 		policy:            miniopolicy.WithinBucket, // Terraform's "public-read" names all buckets
 		putTagging:        http.StatusOK,            // minio-js takes 204 for an error
-		deleteReplication: http.StatusOK,            // and so does minio-go
-		copyETag:          true,                     // minio-js does not look into the document
+		deleteReplication: http.StatusOK,            // minio-go takes 204 for an error
+		copyETag:          true,                     // minio-js does not read the ETag in the document
 	}
 )
 
-// dialect returns the answers for the client of the request.
+// dialect returns the dialect for the client of the request.
 func (c *call) dialect() *dialect {
-	if strings.HasPrefix(c.r.UserAgent(), "MinIO (") { // all of its SDKs, and mc
+	if strings.HasPrefix(c.r.UserAgent(), "MinIO (") { // all SDKs of MinIO, and mc, begin so
 		return &minioDialect
 	}
 	return &amazonDialect
 }
 
-// needsETagHeader reports whether the client is minio-js, for which the reply to CopyObject cannot
-// begin before the ETag is known. That SDK waits without a timeout.
+// needsETagHeader reports whether the client is minio-js, which reads the ETag of a copy from a
+// header. So its reply cannot begin early. That does no harm, because this SDK waits without a
+// timeout.
 func (c *call) needsETagHeader() bool { return strings.Contains(c.r.UserAgent(), " minio-js/") }

@@ -21,8 +21,8 @@ import (
 // inventories of a bucket.
 type service struct {
 	name   string          // as policies name it, such as access.LogDelivery
-	source *cluster.Bucket // the bucket for which it works
-	grants acl.ACL         // of log objects, for others than the owner
+	source *cluster.Bucket // the bucket whose log or inventory the service writes
+	grants acl.ACL         // what log objects grant to others than their owner
 }
 
 // conditionValue returns the value of a condition key about the sender.
@@ -40,8 +40,9 @@ func (s *service) conditionValue(key string) []string {
 	return nil
 }
 
-// newObject returns the owner and the ACL of an object in the bucket of a request. Inventories
-// belong to the owner of the bucket.
+// newObject returns the owner and the encoded ACL of an object that the service writes. Log objects
+// belong to logDeliveryUser unless ACLs are disabled. Inventories belong to the owner of the
+// bucket.
 func (s *service) newObject(c *call) (owner cluster.UserID, value []byte, err error) {
 	if c.settings.Ownership == access.BucketOwnerEnforced || s.name != access.LogDelivery {
 		return c.bkt.Owner, nil, nil
@@ -64,6 +65,8 @@ func (g *Gateway) putAs(ctx context.Context, s *service, bucket, key string, h h
 	r.URL = &url.URL{Path: "/" + bucket + "/" + key}
 	r.RequestURI = r.URL.RequestURI()
 	r.Header = h
+
+	// If the handler panics, answer recovers, and err keeps this value.
 	err = fault.New(fault.Internal, "the request panicked")
 	g.answer(noReply{}, r, "", func(g *Gateway, c *call) error {
 		c.who.service = s
@@ -77,11 +80,12 @@ func (g *Gateway) putAs(ctx context.Context, s *service, bucket, key string, h h
 	return err
 }
 
-// serveOwn answers a request that the gateway sends itself. The caller has set c.who, and
+// serveOwn answers a request that the gateway sends itself. The caller must have set c.who, and
 // also c.sig unless the sender is a service.
 //
-// job is the context of the sender. Unless that says how its calls wait, the job tries again later.
-// Then the request waits only to learn whether its change was made.
+// job is the context of the background job that sends the request. If that context says how long
+// calls wait for a service, the request waits as long. Otherwise the job will retry a failed
+// request, so the request waits only to learn whether its change was made.
 func (g *Gateway) serveOwn(job context.Context, c *call) error {
 	if r := hold.Of(job); r != nil {
 		c.req = *c.r.WithContext(hold.With(c.r.Context(), r))
@@ -94,7 +98,7 @@ func (g *Gateway) serveOwn(job context.Context, c *call) error {
 	return g.serveSigned(c)
 }
 
-// noReply is the writer of a request whose reply nobody reads.
+// noReply is the http.ResponseWriter for a request whose reply nobody reads.
 type noReply http.Header
 
 func (w noReply) Header() http.Header       { return http.Header(w) }

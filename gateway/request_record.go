@@ -19,7 +19,7 @@ import (
 // The last step records a finished request: in the metrics, in the traffic of its user and bucket,
 // in its trace, for ostor trace, and in the access logs.
 
-// recorder has the places where finished requests are recorded, besides the metrics.
+// recorder has the logs and traces in which finished requests are recorded, besides the metrics.
 type recorder struct {
 	accessLog   *slog.Logger      // nil = none
 	accessLines *accesslog.Writer // nil = none
@@ -33,8 +33,8 @@ type recorder struct {
 type recordState struct {
 	span    *trace.Span        // nil if the request is not traced
 	kmsTime atomic.Int64       // nanoseconds that the KMS has taken
-	size    int64              // of the object; -1 if it is unknown
-	copied  *copySource        // the source of a copy, which also its refusals name
+	size    int64              // the size of the object in bytes; -1 if it is unknown
+	copied  *copySource        // the source of a copy, set even if the copy is refused
 	deleted []s3.DeletedObject // the results of DeleteObjects
 }
 
@@ -47,23 +47,25 @@ func (g *Gateway) finish(c *call, start time.Time) {
 	w := c.w
 	replied := w.first
 	if replied.IsZero() {
-		replied = time.Now() // cut off before a reply
+		replied = time.Now() // the request was cut off before its reply began
 	}
 	received := start
 	if !c.body.End.IsZero() {
 		received = c.body.End
 	}
+
+	// Choose the status that the logs and the metrics show.
 	status := cmp.Or(c.result.status, w.status)
 	if status == 0 {
 		status = http.StatusInternalServerError
 	}
 	if c.clientLeft() {
 		g.metrics.cancelled.Inc()
-		status = min(status, statusClientGone) // not counted as an error of the server
+		status = min(status, statusClientGone) // a 5xx must not count as an error of the server then
 	}
 	observed := status
 	if c.limits.wereReached() {
-		observed = http.StatusTooManyRequests // the server has no problem
+		observed = http.StatusTooManyRequests // the 503 of a limit is no error of the server
 	}
 	turnAround := max(replied.Sub(received), 0)
 	g.metrics.observe(c.op, observed, turnAround, c.body.Bytes, w.bytes)
@@ -93,8 +95,8 @@ func (g *Gateway) finish(c *call, start time.Time) {
 	}
 }
 
-// knownBucket returns the record of the request's bucket, or nil. A request that was refused early,
-// maybe because of its signature, gets the cached one.
+// knownBucket returns the record of the request's bucket, or nil. For a request that was refused
+// before its bucket was found, for example because of its signature, it returns the cached record.
 func (c *call) knownBucket() *cluster.Bucket {
 	if c.bkt == nil && c.bucket != "" {
 		if known := c.g.buckets.find(c.bucket); known != nil {
@@ -113,7 +115,7 @@ func (m *metrics) observe(op *operation, status int, latency time.Duration, in, 
 	if op != nil {
 		o = &m.operations[op.number]
 	}
-	class := min(max(status/100, 2), 5)
+	class := min(max(status/100, 2), 5) // the first digit of the status, from 2 to 5
 	o.requests[class].Inc()
 	if class == 5 {
 		o.errors.Inc()
@@ -132,8 +134,8 @@ func (m *metrics) observe(op *operation, status int, latency time.Duration, in, 
 }
 
 // usage counts requests and bytes by bucket and by user. Clients can create any number of both, so
-// it keeps at most maxUsage of each. When there are more, it drops the entries that were not used
-// for the longest time, and adds their counts to usageOther. So a sum over all labels never falls.
+// it keeps at most maxUsage of each. When there are more, it drops the least recently used entries,
+// and adds their counts to usageOther. So a sum over all labels never falls.
 // Counting a request takes three map lookups and no allocation.
 //
 // Only existing buckets and users with a valid signature are counted by name. Everything else is
@@ -153,8 +155,8 @@ type usage struct {
 
 const (
 	maxUsage       = 1000
-	usageOther     = "_other" // no bucket name can begin with an underscore
-	usageAnonymous = "anonymous"
+	usageOther     = "_other"    // no bucket name can begin with an underscore
+	usageAnonymous = "anonymous" // the label for all anonymous requests
 	directionIn    = 0
 	directionOut   = 1
 )
@@ -179,20 +181,28 @@ func (u *usage) add(c *call, in, out int64) {
 	}
 }
 
-// countTraffic counts a finished request for the management API. Refused requests of others do not
-// count for a bucket.
+// countTraffic counts a finished request in the traffic that the management API shows. A request
+// that gets 403 counts for the bucket only if the bucket's owner has signed it.
 func (g *Gateway) countTraffic(c *call, status int) {
 	if g.recorder.traffic == nil || c.op == nil {
 		return
 	}
 	k := traffic.Key{User: c.who.user}
-	if c.bkt != nil && (status != http.StatusForbidden || c.sig != nil && c.who.user == c.bkt.Owner) {
-		k.Bucket, k.Created, k.Owner = c.bkt.Name, c.bkt.Created.Unix(), c.bkt.Owner
-	} else if c.sig == nil {
+	byOwner := c.bkt != nil && c.sig != nil && c.who.user == c.bkt.Owner
+	countsForBucket := c.bkt != nil && (status != http.StatusForbidden || byOwner)
+	if !countsForBucket && c.sig == nil {
 		return
 	}
+	if countsForBucket {
+		k.Bucket = c.bkt.Name
+		k.Created = c.bkt.Created.Unix()
+		k.Owner = c.bkt.Owner
+	}
 	n := traffic.Counts{In: c.body.Bytes, Out: c.w.bytes}
-	*[classCount]*int64{&n.Other, &n.Get, &n.Put, &n.List, &n.Delete}[c.op.class] = 1
+	byClass := [classCount]*int64{
+		classOther: &n.Other, classGet: &n.Get, classPut: &n.Put, classList: &n.List, classDelete: &n.Delete,
+	}
+	*byClass[c.op.class] = 1
 	g.recorder.traffic.Count(k, n)
 }
 
@@ -200,16 +210,16 @@ func (g *Gateway) countTraffic(c *call, status int) {
 type usageTable[K comparable] struct {
 	mu    sync.RWMutex
 	m     map[K]*counters
-	clock atomic.Uint64 // counts insertions
+	clock atomic.Uint64 // counts insertions, and measures the age of entries
 	other counters
 }
 
-// counters belong to one name. They are added to under the read lock of the table, and moved to
-// usageTable.other under the write lock.
+// counters has the counts of one bucket or user. They grow under the read lock of their table, and
+// are moved to usageTable.other under its write lock.
 type counters struct {
 	requests [classCount]atomic.Uint64
 	bytes    [2]atomic.Uint64
-	seen     atomic.Uint64 // the table's clock when it was last used
+	seen     atomic.Uint64 // the table's clock when these counters were last used
 }
 
 func (c *counters) add(kind class, in, out int64) {
@@ -222,6 +232,7 @@ func (c *counters) add(kind class, in, out int64) {
 	}
 }
 
+// add counts a request for k. Only the first request for k takes the write lock.
 func (t *usageTable[K]) add(k K, kind class, in, out int64) {
 	t.mu.RLock()
 	c, ok := t.m[k]
@@ -252,17 +263,19 @@ func (t *usageTable[K]) add(k K, kind class, in, out int64) {
 	c.add(kind, in, out)
 }
 
-// drop moves the counters of an eighth of the names to t.other. It chooses the entries that were
-// not used for the longest time. Dropping many at a time makes the search rare.
+// drop removes the least recently used eighth of the entries, and adds their counts to t.other.
+// Dropping many at a time makes the search rare.
 func (t *usageTable[K]) drop() {
+	const keep = maxUsage - maxUsage/8
 	now := t.clock.Load()
-	// Ages are counted in insertions.
-	for limit := uint64(maxUsage); len(t.m) > maxUsage-maxUsage/8; limit /= 2 {
+	// Drop the entries that are at least minAge insertions old, and halve that age until enough are
+	// gone.
+	for minAge := uint64(maxUsage); len(t.m) > keep; minAge /= 2 {
 		for k, c := range t.m {
-			if len(t.m) <= maxUsage-maxUsage/8 {
+			if len(t.m) <= keep {
 				return
 			}
-			if now-c.seen.Load() >= limit {
+			if now-c.seen.Load() >= minAge {
 				for i := range c.requests {
 					t.other.requests[i].Add(c.requests[i].Load())
 				}

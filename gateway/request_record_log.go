@@ -21,12 +21,14 @@ func (g *Gateway) logAccess(c *call, e *accesslog.Entry) {
 	case c.who.anonymous:
 		e.Signer = usageAnonymous
 	}
-	e.Code, e.Refused, e.TraceID = c.result.code, c.result.refused.keys, c.record.span.ID()
+	e.Code = c.result.code
+	e.Refused = c.result.refused.keys
+	e.TraceID = c.record.span.ID()
 	if g.recorder.accessLines != nil {
 		g.recorder.accessLines.Add(e)
 	}
 	if g.recorder.accessLog != nil {
-		ctx := context.Background() // write the record also when the client left
+		ctx := context.Background() // write the record even if the client has left
 		g.recorder.accessLog.LogAttrs(ctx, slog.LevelInfo, accesslog.RequestMessage, e.Fields()...)
 	}
 }
@@ -38,9 +40,9 @@ func truncated(s string, max int) string {
 	return s
 }
 
-// endSpan ends the trace of a request, and adds what is known about it now. The names come from
-// OpenTelemetry. There is no URL, because it can have a signature, and no key, because customers
-// put personal data there. The access log has the key under the same request id.
+// endSpan adds the attributes of a finished request to its trace, and ends the trace. Their names
+// come from OpenTelemetry. The trace has no URL, which may contain a signature, and no key, in
+// which customers put personal data. The access log has the key under the same request id.
 func (c *call) endSpan(status int) {
 	s := c.record.span
 	s.Rename(c.op.String())
@@ -70,7 +72,8 @@ func (c *call) endSpan(status int) {
 	s.End(nil)
 }
 
-// withTrace returns log. If the request is traced, its records have the id of the trace.
+// withTrace returns a logger that adds the id of the request's trace to each record. If the request
+// is not traced, it returns log.
 func (c *call) withTrace(log *slog.Logger) *slog.Logger {
 	if c.record.span == nil {
 		return log

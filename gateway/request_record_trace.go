@@ -19,15 +19,19 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// recordRequest records a finished request in the access log. It also gives the request to ostor
-// trace if it has failed, was slow, or somebody watches. Otherwise it costs one look at the clock.
+// recordRequest records a finished request in the access log. It also keeps the request for ostor
+// trace if it has failed, was slow, or somebody is tracing. If neither applies, it only reads the
+// clock.
 func (g *Gateway) recordRequest(c *call, start, replied time.Time, status int) {
 	took := time.Since(start)
 	hasError := c.result.code != "" && status != http.StatusNotModified
 	failed := status >= http.StatusBadRequest || hasError || c.wasRefused()
-	watched := c.isWatcher() && (status < http.StatusBadRequest || status == statusClientGone)
-	traced := g.recorder.requests != nil && !watched &&
-		(failed || took >= requests.Slow || g.recorder.requests.IsWatched())
+	// A watcher runs for long by design, so ostor trace leaves it out unless it has failed.
+	endedWell := status < http.StatusBadRequest || status == statusClientGone
+	watched := endedWell && c.isWatcher()
+	mayTrace := g.recorder.requests != nil && !watched
+	notable := failed || took >= requests.Slow
+	traced := mayTrace && (notable || g.recorder.requests.IsWatched())
 	logged := g.recorder.accessLog != nil || g.recorder.accessLines != nil
 	if !traced && !logged {
 		return
@@ -57,8 +61,9 @@ func (g *Gateway) recordRequest(c *call, start, replied time.Time, status int) {
 	}
 }
 
-// outlastsKey reports whether a request makes a bucket, or gives an object an ACL or a lock. ostor
-// key leftovers looks for these requests, because the audit log lacks them.
+// outlastsKey reports whether the effect of a request lasts after its access key is revoked: it
+// creates a bucket, or gives an object an ACL or a lock. The command ostor key leftovers looks for
+// these requests in the access log, because the audit log lacks them.
 func (c *call) outlastsKey() bool {
 	if c.op == nil || c.op.class == classGet {
 		return false
@@ -73,8 +78,9 @@ func (c *call) outlastsKey() bool {
 	return false
 }
 
-// calledFor returns what a request asks of an API that counts as one operation, or "". It leaves
-// out the rest of a path, where people put access keys, and by mistake secret keys.
+// calledFor returns the name of the call within an API that counts as one operation, such as the
+// Action of an IAM request, or "". It leaves out the rest of a path, where people put access keys,
+// and by mistake secret keys.
 func (c *call) calledFor() string {
 	switch {
 	case c.sts != nil:
@@ -93,7 +99,8 @@ func (c *call) calledFor() string {
 	return ""
 }
 
-// tracedSender returns whose key a request has named, as the trace and the logs may show it.
+// tracedSender returns the owner of the access key that a request has named, as the trace and the
+// logs may show it. That also works if the signature was wrong.
 func (c *call) tracedSender() requests.Sender {
 	switch {
 	case c.who.service != nil:
@@ -106,7 +113,7 @@ func (c *call) tracedSender() requests.Sender {
 	if k, ok := errors.AsType[*keyRefusal](c.result.refused.err); ok {
 		return k.sender
 	}
-	if key := c.namedKey(); key != "" { // the request has ended before anybody looked for its key
+	if key := c.namedKey(); key != "" { // the request has ended before its key was looked up
 		return c.g.unknownSender(key)
 	}
 	return requests.Sender{}
@@ -123,7 +130,7 @@ func senderOf(who *s3.Credential) requests.Sender {
 	return s
 }
 
-// describeFailure adds the error of a request, and what the gateway knows about its cause.
+// describeFailure adds to r the error of the request, and what the gateway knows about its cause.
 func (c *call) describeFailure(r *requests.Request) {
 	switch {
 	case c.result.code == "" && r.Status == statusClientGone:
@@ -131,18 +138,18 @@ func (c *call) describeFailure(r *requests.Request) {
 		return
 	case c.result.code == "" && r.Status >= http.StatusBadRequest: // the management API has sent its own error
 		return
-	case c.result.code == "":
+	case c.result.code == "": // a DeleteObjects has succeeded, but refused some keys
 		r.SetRefusedKeys(c.result.refused.keys)
 	default:
 		cause := c.result.refused.err
 		e := errorFor(cause)
 		r.Code = e.Code
 		r.Message = e.Message
-		if e.Status == http.StatusNotFound { // frequent, and the error says it all
+		if e.Status == http.StatusNotFound { // these errors are frequent, and need no explanation
 			return
 		}
 		if e.Status >= http.StatusInternalServerError && cause.Error() != e.Error() {
-			r.Why = &requests.Why{Reason: cause.Error(), Private: true} // it names files and hosts
+			r.Why = &requests.Why{Reason: cause.Error(), Private: true} // the cause names files and hosts
 			return
 		}
 	}
@@ -151,7 +158,9 @@ func (c *call) describeFailure(r *requests.Request) {
 		x.reason += fmt.Sprintf(" In all, %d keys were refused.", x.keys)
 	}
 	r.Why = &requests.Why{Action: x.action, Resource: x.resource, Reason: x.reason, Private: x.private}
-	if r.User != "" { // policies are named after the address that ostor made up
+	// The policies of an IAM user are named after an address that ostor has made up, USER@ACCOUNT.
+	// Show only the user's name.
+	if r.User != "" {
 		r.Why.Reason = strings.ReplaceAll(x.reason, r.User+"@"+cluster.UserID(r.AccountID).String(), r.User)
 	}
 }
@@ -165,26 +174,27 @@ func (c *call) spent(took time.Duration) requests.Spent {
 	if s.Held > 0 {
 		s.HeldFor = serviceName(cluster.ServiceID(service))
 	}
-	out, limit := c.w.paces.Waited()
-	in, limitIn := c.body.Paces.Waited()
-	if in > out {
+	limitedOut, limit := c.w.paces.Waited()
+	limitedIn, limitIn := c.body.Paces.Waited()
+	if limitedIn > limitedOut { // name the limit that has cost more time
 		limit = limitIn
 	}
-	s.Limit = in + out
+	s.Limit = limitedIn + limitedOut
 	if s.Limit > 0 {
 		s.LimitOf = c.limitName(&limit)
 	}
-	s.Client = c.body.Waited + c.w.waited - out
+	s.Client = c.body.Waited + c.w.waited - limitedOut // c.w.waited includes the wait for the limit
 	s.Storage = max(took-s.Limit-s.Queue-s.Held-s.Client-s.Keys, 0)
 	return s
 }
 
-// limitName has the rate unless another account would learn it.
+// limitName describes a bandwidth limit for ostor trace. It leaves out the rate of a bucket if
+// another account would learn it.
 func (c *call) limitName(limit *throttle.Transfer) string {
 	switch rate := parse.FormatSize(limit.Rate) + "/s"; {
 	case limit.Of.User != 0:
 		return "the account's limit of " + rate
-	case c.who.anonymous || c.isInsider(nil): // only operators see anonymous requests
+	case c.who.anonymous || c.isInsider(nil): // only operators can trace anonymous requests
 		return "the bucket's limit of " + rate
 	}
 	return "the bucket's limit"

@@ -16,28 +16,29 @@ import (
 	"ostor/internal/observe/requests"
 )
 
-// explained is what the gateway can tell about a failed request, beyond the client's error. Only
-// reason can have facts that the caller's account must not learn.
+// explained is what the gateway can say about a failed request, beyond the error that the client
+// gets. Only its reason may have facts that the caller's account must not learn.
 type explained struct {
 	action, resource string // such as s3:GetObject and arn:aws:s3:::photos/a.jpg; "" if none
 	reason           string // one or two sentences for the operator; "" if the error says it all
-	// private says that reason tells of another account's rules, or of facts that only an operator
-	// may know.
+	// private says that only operators may see reason, because it reveals the rules of another
+	// account, or other facts that the caller must not learn.
 	private bool
-	// sender is whose key the request has named, also with a wrong signature. See unknownSender
-	// for a key that ostor does not know.
+	// sender is the owner of the access key that the request has named, even with a wrong
+	// signature. See unknownSender for a key that ostor does not know.
 	sender requests.Sender
-	keys   int // how many keys of a DeleteObjects were refused; the rest is about the first
+	keys   int // how many keys of a DeleteObjects were refused; the other fields describe the first
 }
 
-// refused keeps the error of a request until it is explained.
+// refused keeps the errors of a request, so that the method explanation can describe them later.
 type refused struct {
-	err error // that the request ended with
+	err error // the error with which the request has ended
 
-	mu     sync.Mutex // the keys of a DeleteObjects are deleted in parallel
-	keys   int        // how many of them were refused
-	first  int        // index of the first one
-	keyErr error      // of that key
+	// The keys of a DeleteObjects are deleted in parallel, so mu guards the fields below.
+	mu     sync.Mutex
+	keys   int   // how many keys were refused
+	first  int   // the index of the first refused key
+	keyErr error // the error of the first refused key
 }
 
 // addKey notes that the key with index i of a DeleteObjects was refused.
@@ -54,12 +55,15 @@ func (r *refused) addKey(i int, err error) {
 // wasRefused reports whether a DeleteObjects has refused some of its keys.
 func (c *call) wasRefused() bool { return c.result.refused.keys > 0 }
 
-// explanation tells why a request failed. It calls no server and evaluates no policy.
+// explanation says why a request has failed. It calls no server and evaluates no policy.
 func (c *call) explanation() (x explained) {
-	err, t := c.result.refused.err, c.target()
-	if err == nil && c.wasRefused() {
+	err := c.result.refused.err
+	t := c.target()
+	if err == nil && c.wasRefused() { // explain the first refused key of a DeleteObjects
 		first := &c.record.deleted[c.result.refused.first]
-		err, t, x.keys = c.result.refused.keyErr, c.targetKey(first.Key, first.VersionID), c.result.refused.keys
+		err = c.result.refused.keyErr
+		t = c.targetKey(first.Key, first.VersionID)
+		x.keys = c.result.refused.keys
 	}
 	if c.op != nil && c.op.needs.Name != "" {
 		x.action = c.op.needs.NameFor(t.versioned)
@@ -89,18 +93,18 @@ func (c *call) explanation() (x explained) {
 
 const reasonKeyDenied = "The key management service denies ostor the use of the key."
 
-// refusal is the error for the client, with the facts for explanation.
+// refusal wraps the error that the client gets, and adds the facts that explain it to operators.
 type refusal struct {
 	error
-	reason string          // whole sentences; they precede those about decision
-	bucket *cluster.Bucket // whose rules have refused; nil = the bucket of the request
+	reason string          // whole sentences, which precede the description of decision
+	bucket *cluster.Bucket // the bucket whose rules have refused; nil = the bucket of the request
 	hidden bool            // the facts show whether an object exists, which the caller may not learn
-	byLock bool            // see isLocked
+	byLock bool            // object lock has refused the request: see isLocked
 
-	// An action that was refused; "" = none.
+	// These fields describe the action that was refused. action is "" if there is none.
 	action, key string
 	decision    decision
-	settings    *access.Settings // of bucket; nil if it need not exist
+	settings    *access.Settings // the access settings of bucket; nil if the bucket need not exist
 }
 
 func (r *refusal) Unwrap() error { return r.error }
@@ -108,12 +112,13 @@ func (r *refusal) Unwrap() error { return r.error }
 // denied returns a plain AccessDenied, with a reason that the client does not see.
 func denied(reason string) error { return deniedIn(nil, reason) }
 
-// deniedIn is denied for a rule of a bucket that may be the source of a copy.
+// deniedIn is like denied, for a rule of the bucket b. That may be the source bucket of a copy.
 func deniedIn(b *cluster.Bucket, reason string) error {
 	return &refusal{error: s3.ErrAccessDenied, reason: reason, bucket: b}
 }
 
-// lockRefusal returns reply with the lock that a name server has named in its error.
+// lockRefusal returns a refusal with the error reply for the client. Its reason is the object lock
+// that a name server has named in err.
 func lockRefusal(reply *s3.Error, err error) error {
 	lock, ok := errors.AsType[fault.Lock](err)
 	if !ok {
@@ -136,29 +141,33 @@ func isLocked(err error) bool {
 	return ok && r.byLock
 }
 
+// explainRefusal fills x with the facts of a refusal, and decides whether only operators may see
+// them.
 func (c *call) explainRefusal(r *refusal, x *explained) {
-	x.reason, x.private = r.reason, r.hidden || !c.isInsider(r.bucket)
+	x.reason = r.reason
+	x.private = r.hidden || !c.isInsider(r.bucket)
 	if r.action == "" {
 		return
 	}
 	resource := resourceARN(r.bucket.Name, r.key)
-	if !x.private { // otherwise even the step that failed says too much
+	if !x.private { // otherwise even the name of the refused action would reveal too much
 		x.action = r.action
 		x.resource = resource
 	}
 	what := r.action
-	if resource != resourceARN(c.bucket, c.key) { // the source of a copy, or one of several keys
+	if resource != resourceARN(c.bucket, c.key) { // it is the source of a copy, or one of several keys
 		what += " on " + resource
 	}
 	d := &r.decision
 	x.reason = strings.TrimSpace(r.reason+" "+what) + " is refused, because " + d.refusalReason() + "." + r.aclNote()
-	// The names of the operator's groups and statements are not for customers.
+	// Customers must not see the names of the operator's groups and statements.
 	if own := d.why.Identity; !own.Denier.IsZero() && own.Layer.Kind == policy.IdentityBased {
 		x.private = x.private || !own.Policy.Policy.OfCustomer()
 	}
 }
 
-// refusalReason is reasonFor for a refusal. It evaluates no policy.
+// refusalReason returns the part of a sentence that says which policy or rule has refused a
+// request. It evaluates no policy.
 func (d *decision) refusalReason() string {
 	switch own := d.why.Identity; {
 	case !own.Denier.IsZero():
@@ -173,15 +182,20 @@ func (d *decision) refusalReason() string {
 	return reasons[d.Rule]
 }
 
-// aclNote returns a sentence about why the ACL did not help, or "".
+// aclNote returns a sentence that says why no ACL has allowed the request, or "".
 func (r *refusal) aclNote() string {
 	d := &r.decision
-	switch {
-	case d.Rule != access.ImplicitDeny:
+	if d.Rule != access.ImplicitDeny {
 		return ""
+	}
+	publicACL := d.publicACL
+	if d.owner == 0 { // no object has refused the request, so the bucket's ACL counts
+		publicACL = publicACL || r.settings.ACL.Public()
+	}
+	switch {
 	case r.settings.Ownership == access.BucketOwnerEnforced:
 		return " ACLs do not count in this bucket (BucketOwnerEnforced)."
-	case r.settings.Block.Has(access.IgnorePublicACLs) && (d.publicACL || d.owner == 0 && r.settings.ACL.Public()):
+	case publicACL && r.settings.Block.Has(access.IgnorePublicACLs):
 		return " The ACL is public, but IgnorePublicAcls of Block Public Access is on."
 	case d.owner != 0 && d.owner != r.bucket.Owner:
 		return " The object belongs to the account " + d.owner.String() + "."

@@ -13,14 +13,16 @@ import (
 )
 
 // A refusal tells the client why, in Amazon's words (S3 User Guide, "Troubleshoot access denied
-// (403 Forbidden) errors in Amazon S3"). Programs match on their form.
+// (403 Forbidden) errors in Amazon S3"). Programs match these messages, so their form must stay.
+// Three rules keep a message from revealing too much:
 //
 //  1. Only a caller whose account owns all buckets of the request gets more than "Access Denied."
 //
-//     Why: even the step that failed tells of another account's rules. A copy that fails at its
-//     source has passed the policy of its destination.
+//     Why: even the name of the refused action reveals another account's rules. For example, a copy
+//     that fails at its source has passed the policy of its destination.
 //
-//  2. If the object had a say, a caller who may not list its key gets the message of a missing key.
+//  2. If the decision depended on the object, a caller who may not list its key gets the same
+//     message as for a missing key.
 //
 //     Why: otherwise the message would show that the key exists.
 //
@@ -31,13 +33,23 @@ import (
 // isInsider reports whether the caller's account owns b and the buckets of the request. b may be
 // nil.
 func (c *call) isInsider(b *cluster.Bucket) bool {
-	owns := func(b *cluster.Bucket) bool { return b == nil || c.who.user != 0 && b.Owner == c.who.user }
-	return owns(b) && owns(c.bkt) && (c.record.copied == nil || owns(c.record.copied.target.bucket))
+	owns := func(b *cluster.Bucket) bool {
+		if b == nil {
+			return true
+		}
+		return c.who.user != 0 && b.Owner == c.who.user
+	}
+	if c.record.copied != nil && !owns(c.record.copied.target.bucket) {
+		return false
+	}
+	return owns(b) && owns(c.bkt)
 }
 
-// isToldWhy is isInsider for a caller who has signed the request with their own key.
+// isToldWhy reports whether the reply may say why the request was refused. The caller must be an
+// insider, and must not use a presigned URL or a form.
 func (c *call) isToldWhy(b *cluster.Bucket) bool {
-	return c.isInsider(b) && c.form == nil && (c.sig == nil || !c.sig.Presigned)
+	presigned := c.sig != nil && c.sig.Presigned
+	return c.isInsider(b) && c.form == nil && !presigned
 }
 
 // refuse returns AccessDenied for an action that d has not allowed.
@@ -52,8 +64,8 @@ func (c *call) refuse(t *target, a access.Action, d decision) error {
 	return r
 }
 
-// refuseAs returns a refusal with the reply that strangers get. The log says at level Debug which
-// rule decided.
+// refuseAs returns a refusal whose reply is toStrangers, unless the caller may learn the reason. It
+// logs at level Debug which rule has decided.
 func (c *call) refuseAs(toStrangers error, t *target, a access.Action, d decision) *refusal {
 	c.g.log.LogAttrs(c.r.Context(), slog.LevelDebug, "access denied", slog.String(logkey.RequestID, c.id),
 		slog.String(logkey.Operation, c.op.String()), slog.String("rule", string(d.Rule)))
@@ -77,8 +89,8 @@ func refusedByIdentity(why policy.Reason) decision {
 		why: access.Why{Identity: why}}
 }
 
-// refuseMissing returns AccessDenied for a missing key. listing has not allowed the caller to list
-// that key.
+// refuseMissing returns AccessDenied in place of the error for a missing key. listing is the
+// decision that has not allowed the caller to list that key.
 func (c *call) refuseMissing(t *target, listing decision) error {
 	r := c.refuseAs(errHidden, &target{bucket: t.bucket, settings: t.settings}, listKeys, listing)
 	r.reason = "The key or version does not exist, which the caller may only learn with s3:ListBucket."
@@ -89,10 +101,11 @@ func (c *call) refuseMissing(t *target, listing decision) error {
 	return r
 }
 
-// hideExistence gives r the reply of refuseMissing, unless the caller may list the key of t.
+// hideExistence makes the refusal r look like the refusal for a missing key, unless the caller may
+// list the key of t. So the reply does not reveal that the object exists.
 func (c *call) hideExistence(t *target, r *refusal) error {
 	if !c.isInsider(t.bucket) {
-		return r
+		return r // strangers get the same plain reply in both cases
 	}
 	switch listing, err := c.decideListing(t); {
 	case err != nil:
@@ -107,6 +120,8 @@ func (c *call) hideExistence(t *target, r *refusal) error {
 	return r
 }
 
+// mayNotList returns the AccessDenied that an insider without s3:ListBucket gets, both for a
+// missing key and for an object that they may not use.
 func (c *call) mayNotList(t *target, listing *decision) error {
 	return s3.ErrAccessDenied.With(c.mayNot(listKeys.Name, t.bucket.Name, "") + listing.context(listKeys.Name) +
 		". Without that permission, a missing key gets the same answer as an object that the user may not use.")
@@ -130,16 +145,16 @@ func (c *call) refusePublic(setting access.PublicAccessBlock) error {
 	return r
 }
 
-// explainBypass adds to the refusal by a lock that the caller may not bypass governance, if they
-// have asked for that. It returns other errors as they are.
+// explainBypass extends a refusal by object lock if the caller has asked to bypass governance, but
+// lacks that right. The new refusal says so. It returns other errors as they are.
 func (c *call) explainBypass(err error, key, version string) error {
 	lock, ok := errors.AsType[*refusal](err)
 	if !ok || !lock.byLock || !c.asksBypass() {
 		return err
 	}
 	t := c.targetKey(key, version)
-	d, unknown := c.decide(&t, bypassGovernance)
-	if unknown != nil || d.Effect == access.Allowed {
+	d, decideErr := c.decide(&t, bypassGovernance)
+	if decideErr != nil || d.Effect == access.Allowed {
 		return err
 	}
 	r := c.refuseAs(s3.ErrLocked, &t, bypassGovernance, d)
@@ -151,7 +166,7 @@ func (c *call) explainBypass(err error, key, version string) error {
 	return r
 }
 
-// mayNot returns the beginning of a message: who may not do what.
+// mayNot returns the beginning of the message of an AccessDenied: who may not do what.
 func (c *call) mayNot(action, bucket, key string) string {
 	text := "User: " + c.who.arn() + " is not authorized to perform: " + action
 	if bucket == "" {
@@ -160,7 +175,8 @@ func (c *call) mayNot(action, bucket, key string) string {
 	return text + ` on resource: "` + resourceARN(bucket, key) + `"`
 }
 
-// context returns the end of a message: which kind of policy has refused an action.
+// context returns the end of the message of an AccessDenied: which kind of policy has refused an
+// action.
 func (d *decision) context(action string) string {
 	own := d.why.Identity
 	kind := "resource-based policy"
@@ -170,7 +186,7 @@ func (d *decision) context(action string) string {
 	switch {
 	case own.Denier.IsZero() && d.why.Denier.IsZero():
 		return " because no " + kind + " allows the " + action + " action"
-	case strings.HasPrefix(kind, "i"):
+	case strings.HasPrefix(kind, "i"): // "identity-based policy" needs the article "an"
 		return " with an explicit deny in an " + kind
 	}
 	return " with an explicit deny in a " + kind

@@ -21,28 +21,30 @@ import (
 // keyRefusal is the error of a request that has named an access key, and failed to authenticate.
 type keyRefusal struct {
 	error
-	sender requests.Sender // see unknownSender for a key that is not known
+	sender requests.Sender // the owner of the key; see unknownSender for a key that is not known
 }
 
 func (k *keyRefusal) Unwrap() error { return k.error }
 
 // unknownSender returns the sender of a request whose access key may belong to nobody. People swap
-// the access key with the secret key, so the key is cut unless ostor has made it.
+// the access key with the secret key by mistake, so the result shows only a part of the key, unless
+// it has the form of ostor's access keys.
 func (g *Gateway) unknownSender(key string) requests.Sender {
 	s := requests.Sender{AccessKey: account.ShownKey(key)}
 	if a, ok := g.accounts.(interface{ Fingerprints(string) []string }); ok && s.AccessKey != key {
 		all := a.Fingerprints(key)
-		s.Fingerprint = all[len(all)-1]
+		s.Fingerprint = all[len(all)-1] // the fingerprint made with the newest cluster key
 	}
 	return s
 }
 
-// ownerWait is how long a refused request waits to learn whose key it has named.
+// ownerWait is how long a request that has failed to authenticate waits for the lookup of its
+// access key's owner.
 const ownerWait = 250 * time.Millisecond
 
-// refuseKey adds the access key and its user to an error of authentication. The verifiers check the
-// clock and the region before they look for the key, so that may be left to do. It costs no more
-// than a wrong signature does.
+// refuseKey adds the access key and its owner to an error of authentication. The verifiers check
+// the clock and the region before they look up the key, so refuseKey may have to look it up itself.
+// That costs no more than a wrong signature does.
 func (c *call) refuseKey(err error) error {
 	key := c.namedKey()
 	if key == "" {
@@ -50,25 +52,29 @@ func (c *call) refuseKey(err error) error {
 	}
 	ctx, cancel := context.WithTimeout(hold.Without(c.r.Context()), ownerWait)
 	defer cancel()
+
+	// Look up the key, unless err is the result of that lookup.
 	cred := s3.Credential{}
-	unknown := err
+	lookupErr := err
 	if isAboutRequest(err) {
 		lookup := c.lookup()
 		if c.form != nil {
 			lookup = c.g.lookupWith(c.form.Get("x-amz-security-token"))
 		}
-		cred, unknown = lookup(ctx, key)
+		cred, lookupErr = lookup(ctx, key)
 	}
-	if errors.Is(unknown, s3.ErrInvalidToken) { // it may come with a permanent key
-		cred, unknown = c.g.lookup(ctx, key)
+	if errors.Is(lookupErr, s3.ErrInvalidToken) { // the client may have sent a token with a permanent key
+		cred, lookupErr = c.g.lookup(ctx, key)
 	}
+
+	// If the key exists but does not work, the error names its owner.
 	parent := cred.Parent
-	if e, ok := errors.AsType[*account.KeyError](unknown); ok {
+	if e, ok := errors.AsType[*account.KeyError](lookupErr); ok {
 		parent = e.Parent
-		cred, unknown = c.g.accounts.Identity(ctx, e.User)
-		if unknown != nil { // the user is disabled too
+		cred, lookupErr = c.g.accounts.Identity(ctx, e.User)
+		if lookupErr != nil { // the user is disabled too
 			cred = s3.Credential{UserID: uint64(e.Account), Email: e.Name}
-			unknown = nil
+			lookupErr = nil
 			if e.User != e.Account {
 				cred.Email = ""
 				cred.Member = uint64(e.User)
@@ -76,9 +82,10 @@ func (c *call) refuseKey(err error) error {
 			}
 		}
 	}
+
 	cred.AccessKey = key
 	sender := senderOf(&cred)
-	if unknown != nil || sender.UserID == 0 {
+	if lookupErr != nil || sender.UserID == 0 {
 		sender = c.g.unknownSender(key)
 	}
 	sender.ParentKey = parent
@@ -93,9 +100,11 @@ func isAboutRequest(err error) bool {
 		!e.Is(s3.ErrExpiredToken)
 }
 
-// namedKey returns the access key in a signature that may be malformed, or "".
+// namedKey returns the access key that the request names, or "". It also works for a malformed
+// signature.
 func (c *call) namedKey() string {
-	v4, v2 := c.query.get("X-Amz-Credential"), c.query.get("AWSAccessKeyId")
+	v4 := c.query.get("X-Amz-Credential")
+	v2 := c.query.get("AWSAccessKeyId")
 	switch header := c.header("Authorization"); {
 	case sigv4.InHeader(c.r):
 		_, v4, _ = strings.Cut(header, "Credential=")
@@ -107,7 +116,9 @@ func (c *call) namedKey() string {
 		v4 = c.form.Get("x-amz-credential")
 		v2 = c.form.Get("awsaccesskeyid")
 	}
-	for range 4 { // date, region, service and terminator; the key itself may have slashes
+	// Cut off the terminator, the service, the region and the date. Cut from the end, because the
+	// key itself may have slashes.
+	for range 4 {
 		v4 = v4[:max(strings.LastIndexByte(v4, '/'), 0)]
 	}
 	return cmp.Or(v4, v2)

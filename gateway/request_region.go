@@ -9,9 +9,10 @@ import (
 	"ostor/gateway/sigv4"
 )
 
-// A cluster is in one place, so a region is only a name. Without Options.Region every name is
-// accepted, and a bucket keeps the one that it was created with. With it, signatures must name that
-// region, all buckets are in it, and the replies that clients look at say so.
+// A cluster has one location, so a region is only a name. Without Options.Region every name is
+// accepted, and a bucket keeps the region that it was created with. With Options.Region, signatures
+// must name that region, all buckets are in it, and the replies from which clients learn the region
+// say so.
 
 // defaultRegion is the region that replies name when neither the gateway nor the bucket has one.
 const defaultRegion = sigv4.DefaultRegion
@@ -32,7 +33,7 @@ func newRegions(only string) regions {
 	return regions{region: only, verifier: sigv4.New(sigv4.Options{Region: only}), lenient: lenient}
 }
 
-// acceptsRegion reports whether a document may name a region. It need not name one.
+// acceptsRegion reports whether a document may name this region. An empty name is always accepted.
 func (r *regions) acceptsRegion(name string) bool {
 	return r.anyRegion || name == "" || name == r.region
 }
@@ -40,8 +41,9 @@ func (r *regions) acceptsRegion(name string) bool {
 // regionName matches the names that SDKs can sign with: they are labels of host names.
 var regionName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9-]{0,62}$`)
 
-// newLocation returns the region of a new bucket with a LocationConstraint. It does not keep a
-// value such as Ceph's ":placement", because clients would take it for a region.
+// newLocation returns the region for a new bucket with this LocationConstraint. In place of a value
+// that is no region name, such as Ceph's ":placement", it returns the gateway's region, because
+// clients would take the value for a region.
 func (r *regions) newLocation(constraint string) (string, error) {
 	switch {
 	case !r.acceptsRegion(constraint):
@@ -53,8 +55,9 @@ func (r *regions) newLocation(constraint string) (string, error) {
 	return r.region, nil
 }
 
-// locationOf returns the region of a bucket. A stored location may be older than the region of the
-// gateway. Then clients must not learn it, because they would sign with it.
+// locationOf returns the region that clients see for a bucket with this stored location. If the
+// gateway has a fixed region, that replaces the stored one, which may date from before it was set.
+// Clients would otherwise sign with the wrong region.
 func (r *regions) locationOf(stored string) string {
 	if r.anyRegion {
 		return cmp.Or(stored, r.region)
@@ -62,8 +65,8 @@ func (r *regions) locationOf(stored string) string {
 	return r.region
 }
 
-// regionOf is locationOf for the replies that name a region, and not a LocationConstraint. EU is
-// the old constraint for eu-west-1.
+// regionOf is like locationOf, for the replies that name a region and not a LocationConstraint. It
+// translates EU, the old constraint for eu-west-1.
 func (r *regions) regionOf(stored string) string {
 	if r.anyRegion && stored == "EU" {
 		return "eu-west-1"
@@ -86,8 +89,10 @@ func (c *call) refusalShowsRegion(e *s3.Error) bool {
 	if isScopeError(e) {
 		return true
 	}
-	return c.op != nil && !errors.Is(e, s3.ErrNoSuchBucket) &&
-		(c.op.name == "HeadBucket" || c.op.name == "ListObjects" || c.op.name == "ListObjectsV2")
+	if c.op == nil || errors.Is(e, s3.ErrNoSuchBucket) {
+		return false
+	}
+	return c.op.name == "HeadBucket" || c.op.name == "ListObjects" || c.op.name == "ListObjectsV2"
 }
 
 // isScopeError reports whether e is the error for a signature of another region.

@@ -24,16 +24,16 @@ import (
 type response struct {
 	http.ResponseWriter
 	now     func() time.Time
-	long    bool // writes may wait for the client
-	refused bool // the client does not take the reply
+	long    bool // the reply is so long that writes may wait for the client
+	refused bool // a write to the client has failed
 	status  int  // 0 before the reply began
 	bytes   int64
 	first   time.Time      // when the reply began
 	paces   throttle.Paces // limits of bandwidth
-	waited  time.Duration  // for the client and for paces
+	waited  time.Duration  // how long writes have waited for the client and for bandwidth limits
 	permit  *fair.Permit
 	held    *held.Request
-	guard   conn.Guard // of a long reply; nil = none
+	guard   conn.Guard // ends a long reply if its access key is disabled; nil = none
 
 	early          *keepalive.Reply // nil until a handler has a step that may take long
 	awaitsDocument bool             // the client has the status and white space, and no result yet
@@ -53,7 +53,9 @@ func (w *response) Write(p []byte) (int, error) {
 	if w.status == 0 {
 		w.WriteHeader(http.StatusOK)
 	}
-	if w.long || len(w.paces) > 0 { // a short reply fits into the buffer of the connection
+	// Let other requests run while this write may wait. A short reply fits into the buffer of the
+	// connection, and does not wait.
+	if w.long || len(w.paces) > 0 {
 		w.permit.Pause()
 		defer w.permit.Resume()
 		defer w.held.Moved()
@@ -71,9 +73,11 @@ func (w *response) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// bufferedBytes of a reply wait in the buffers of net/http, and not for the client.
+// bufferedBytes is how much of a reply fits into the buffers of net/http. Writing that much does
+// not wait for the client.
 const bufferedBytes = 4 << 10
 
+// send writes p within the bandwidth limits, and adds the time that this takes to w.waited.
 func (w *response) send(p []byte) (n int, err error) {
 	if len(w.paces) == 0 && w.bytes+int64(len(p)) <= bufferedBytes {
 		return w.ResponseWriter.Write(p)
@@ -94,16 +98,17 @@ func (w *response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 // begun reports whether the client may have seen a status.
 func (w *response) begun() bool { return w.status != 0 }
 
-// headerState has the headers of one request that outlast clearHeaders.
+// headerState has the reply headers of one request that are set again after clearHeaders.
 type headerState struct {
-	always  []replyHeader // of every reply, also of errors
-	onError []replyHeader // only of an error
+	always  []replyHeader // headers for every reply, including errors
+	onError []replyHeader // headers that only an error gets
 	values  []string      // storage for the values of all headers
 }
 
 type replyHeader struct{ name, value string }
 
-// store returns a slice with one value. Most replies need one allocation for all their values.
+// store returns a slice with one header value. The slices share an array, so that most replies need
+// only one allocation for all their values.
 func (s *headerState) store(value string) []string {
 	if len(s.values) == cap(s.values) {
 		s.values = make([]string, 0, 16)
@@ -113,8 +118,8 @@ func (s *headerState) store(value string) []string {
 	return s.values[n : n+1 : n+1]
 }
 
-// set sets a header to one value. The name is sent as given, in the spelling of S3 ("ETag",
-// "x-amz-request-id").
+// set sets a header of the reply to one value. The name is sent as given, in the spelling of S3
+// ("ETag", "x-amz-request-id").
 func (c *call) set(name, value string) { c.w.Header()[name] = c.headers.store(value) }
 
 // clearHeaders removes the headers of a failed attempt, except the standard headers.
@@ -124,8 +129,8 @@ func (c *call) clearHeaders() {
 	c.standardHeaders()
 }
 
-// noSniff stops browsers from guessing the type of stored bytes. They could take an object for a
-// page with scripts.
+// noSniff stops browsers from guessing the type of stored bytes. They could otherwise take an
+// object for a web page, and run its scripts.
 var noSniff = []string{"nosniff"}
 
 // standardHeaders sets the headers of every reply.
@@ -150,13 +155,13 @@ func (c *call) clientLeft() bool {
 	return c.w.refused || c.r.Context().Err() != nil || c.admission.held.Left()
 }
 
-// requestIDs makes the ids that replies, logs and events have.
+// requestIDs makes the request ids that replies, logs and events show.
 type requestIDs struct {
 	service    cluster.ServiceID
 	base       uint64 // random, so that ids differ after a restart
 	count      atomic.Uint64
 	host       string   // x-amz-id-2: the process that answered
-	hostHeader []string // host, shared by all replies
+	hostHeader []string // host as a header value, which all replies share
 }
 
 func newRequestIDs(service cluster.ServiceID) requestIDs {
@@ -165,8 +170,9 @@ func newRequestIDs(service cluster.ServiceID) requestIDs {
 	return requestIDs{service: service, base: base, host: host, hostHeader: []string{host}}
 }
 
-// next returns the id of a request: 16 digits of the gateway's service id, and 16 digits of
-// a number that is different for each request, also after a restart. The servers get the number.
+// next returns the id for a new request. text has 16 hex digits of the gateway's service id, and 16
+// hex digits of number. number is different for each request, even after a restart, and calls pass
+// it on to the servers.
 func (ids *requestIDs) next() (number uint64, text string) {
 	// An odd multiplier permutes the values of the counter. So numbers stay unique, but successive
 	// ones do not look alike.
@@ -189,7 +195,8 @@ func (c *call) replyXML(write func(x *s3.XML)) error {
 	return c.replyXMLStatus(http.StatusOK, write)
 }
 
-// replyXMLStatus sends a long document in pieces, and then without a Content-Length.
+// replyXMLStatus sends the document that write produces, with a status. A long document is sent in
+// pieces, without a Content-Length.
 func (c *call) replyXMLStatus(status int, write func(x *s3.XML)) error {
 	x := xmlBuffers.Get().(*s3.XML)
 	defer xmlBuffers.Put(x)

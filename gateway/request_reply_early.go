@@ -23,11 +23,13 @@ func (c *call) earlyReply() *keepalive.Reply {
 	return c.w.early
 }
 
-// keepAlive calls step, and gives the client signs of life if that takes long. step must neither
-// set a header nor write the reply.
+// keepAlive calls step. If that takes long, it begins the reply and sends white space, so that the
+// client does not time out. step must neither set a header nor write the reply.
 func (c *call) keepAlive(step func() error) (err error) {
 	early := c.earlyReply()
-	defer func() { // also after a panic, whose error document must not get a second status
+	// Note whether the reply has begun. Do so after a panic too, because its error document must
+	// not get a second status.
+	defer func() {
 		if sent := early.Sent(); sent.Header != nil {
 			c.w.status = http.StatusOK
 			c.w.first = sent.At
@@ -42,12 +44,13 @@ func (c *call) keepAlive(step func() error) (err error) {
 // plannedVersion is a version that a request is about to create.
 type plannedVersion struct {
 	reserved cluster.VersionID // zero = the name server chooses the id
-	silent   bool              // the headers are not known, so the reply cannot begin early
+	silent   bool              // the headers are not known yet, so the reply must not begin early
 }
 
-// planVersion sets the headers that writtenVersion will set once e exists.
+// planVersion sets the reply headers for the version e before it exists, so that the reply can
+// begin early. If the version needs an id, planVersion reserves one.
 func (c *call) planVersion(ns cluster.Keys, e cluster.Entry) (plannedVersion, error) {
-	if c.hasOriginal() { // the reply to a replica or an import says what became of it
+	if c.hasOriginal() { // the reply to a replica or an import has headers that depend on the result
 		return plannedVersion{silent: true}, nil
 	}
 	e.Null = c.bkt.Versioning != cluster.VersioningEnabled
@@ -66,7 +69,7 @@ func (c *call) planVersion(ns cluster.Keys, e cluster.Entry) (plannedVersion, er
 }
 
 // reserveVersion returns the id for the version that the request creates. A copy that starts over
-// keeps the id that its client has got already.
+// keeps the id that was sent to its client already.
 func (c *call) reserveVersion(ns cluster.Keys) (cluster.VersionID, error) {
 	//nolint:staticcheck // Replies spell their headers as S3 does. See set.
 	sent := c.earlyReply().Sent().Header["x-amz-version-id"]
@@ -76,7 +79,8 @@ func (c *call) reserveVersion(ns cluster.Keys) (cluster.VersionID, error) {
 	return ns.ReserveVersion(c.r.Context(), c.bkt.ID, c.key)
 }
 
-// keepAliveFor is keepAlive for a step towards a planned version.
+// keepAliveFor calls step through keepAlive, unless the plan says that the reply must not begin
+// early.
 func (c *call) keepAliveFor(plan plannedVersion, step func() error) error {
 	if plan.silent {
 		return step()
@@ -84,8 +88,8 @@ func (c *call) keepAliveFor(plan plannedVersion, step func() error) error {
 	return c.keepAlive(step)
 }
 
-// errOtherVersion is the result of a request whose reply has named a wrong version. Clients repeat
-// a request after this code, and then learn the right one.
+// errOtherVersion is the result of a request whose reply has begun early with a version id that
+// turns out to be wrong. Clients retry after this error code, and then learn the right id.
 var errOtherVersion = s3.ErrSlowDown.With("Another request has changed the key meanwhile, so the version id " +
 	"in the headers of this reply is wrong. Send the request again.")
 
@@ -122,6 +126,6 @@ func (c *call) failEarlyReply(doc *s3.ErrorReply) replyEnd {
 	if !c.w.early.SeesError(doc.Code, len(text)) {
 		return replyBroken
 	}
-	_, _ = c.w.Write(text) // the client may have left
+	_, _ = c.w.Write(text) // an error only means that the client has left
 	return replyComplete
 }

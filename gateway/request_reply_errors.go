@@ -39,7 +39,7 @@ var errorOfKind = map[fault.Kind]*s3.Error{
 	fault.PartOrder:    s3.ErrInvalidPartOrder,
 	fault.PartTooSmall: s3.ErrEntityTooSmall,
 	fault.TooLarge:     s3.ErrEntityTooLarge,
-	// a name server restarted between guard and create; the same request succeeds
+	// A name server has restarted during the write. The same request will succeed.
 	fault.GuardGone:        s3.ErrServiceUnavailable,
 	fault.Truncated:        s3.ErrIncompleteBody,
 	fault.NotSupported:     s3.ErrNotImplemented,
@@ -55,7 +55,7 @@ func errorFor(err error) *s3.Error {
 	if e, ok := errors.AsType[*s3.Error](err); ok {
 		return e
 	}
-	if fault.IsNewer(err) { // another attempt may reach a host that has the update
+	if fault.IsNewer(err) { // a retry may reach a host that has the newer release
 		return s3.ErrServiceUnavailable.With("A newer ostor wrote this data. The administrator must update ostor on " +
 			"this host.")
 	}
@@ -69,9 +69,9 @@ func errorFor(err error) *s3.Error {
 	return s3.ErrInternalError
 }
 
-// missingContent returns the error for a version whose bytes were not found. They are lost only if
-// the version still exists (docs/reference/repair.md). The status for that is not 5xx, because
-// clients would repeat the request.
+// missingContent returns the error for a version whose bytes were not found. If the version still
+// exists, its content is lost (docs/reference/repair.md). That error has no 5xx status, because
+// clients would retry in vain.
 func (g *Gateway) missingContent(ctx context.Context, bucket cluster.BucketID, e *cluster.Entry, cause error) error {
 	_, err := g.content.LookupAgain(ctx, bucket, e)
 	switch {
@@ -96,9 +96,9 @@ func notImplemented(what string) *s3.Error {
 
 // resultState says how a request has failed. It is zero after a success.
 type resultState struct {
-	code    string  // of the error that the request has ended with; "" for none
-	status  int     // for logs and metrics, if it is not the status that was sent; otherwise 0
-	refused refused // the causes, for explanation
+	code    string  // the code of the error with which the request has ended; "" for none
+	status  int     // the status for logs and metrics if it differs from the one that was sent; otherwise 0
+	refused refused // the causes of the failure, for the method explanation
 }
 
 // succeeded reports whether the request has ended without an error.
@@ -112,14 +112,16 @@ const (
 	replyBroken                   // the reply cannot be finished, so the connection must be cut
 )
 
-// fail ends a request with err, and sends the error document. It returns replyBroken when the reply
-// has begun with more than white space.
+// fail ends a request with err, and sends the error document. It returns replyBroken if that is no
+// longer possible, because the client has already got more than white space.
 func (c *call) fail(err error) replyEnd {
 	e := errorFor(err)
 	c.result.code = e.Code
 	c.result.refused.err = err
+	// If the client has left, a broken reply or a 5xx counts as the client's doing.
+	brokenOrOurs := c.w.begun() || e.Status >= http.StatusInternalServerError
 	switch {
-	case c.clientLeft() && (c.w.begun() || e.Status >= http.StatusInternalServerError):
+	case brokenOrOurs && c.clientLeft():
 		c.result.code = ""
 		c.result.status = statusClientGone
 	case c.w.begun():
@@ -147,7 +149,7 @@ func (c *call) fail(err error) replyEnd {
 func (c *call) replyError(e *s3.Error, err error) {
 	c.crossOriginOfRefusal(e)
 	c.clearHeaders()
-	if e.Status == http.StatusServiceUnavailable { // the headers of the error may have a better time
+	if e.Status == http.StatusServiceUnavailable { // headers.onError below may replace this with a better time
 		c.set("Retry-After", "1")
 	}
 	if e.Status == http.StatusMethodNotAllowed {
@@ -174,9 +176,10 @@ func (c *call) replyError(e *s3.Error, err error) {
 		c.sts.Fail(c.planeRequest(), e)
 		return
 	}
-	// A client that still sends a large body learns from this header that it may stop. For clients
-	// that read the reply only after they sent everything, see package conn.
-	large := c.r.ContentLength > conn.ProgressBytes || c.form != nil && c.form.large != nil
+	// "Connection: close" tells a client that still sends a large body that it may stop. For
+	// clients that read the reply only after they have sent everything, see package conn.
+	largeForm := c.form != nil && c.form.large != nil
+	large := largeForm || c.r.ContentLength > conn.ProgressBytes
 	if large && c.body.End.IsZero() {
 		c.set("Connection", "close")
 	}
@@ -207,7 +210,7 @@ func (c *call) errorDocument(e *s3.Error, err error) *s3.ErrorReply {
 	return doc
 }
 
-// logOurs logs an error that the server caused.
+// logOurs logs an error if the server has caused it, and not the client or a limit.
 func (c *call) logOurs(e *s3.Error, err error) {
 	ours := e.Status >= http.StatusInternalServerError && !errors.Is(e, s3.ErrNotImplemented) && !c.limits.wereReached()
 	if ours || errors.Is(e, s3.ErrContentLost) {
@@ -215,7 +218,8 @@ func (c *call) logOurs(e *s3.Error, err error) {
 	}
 }
 
-// detailsOf returns the details that err has, or the details for its code.
+// detailsOf returns the extra elements for an error document: those that err carries, or else the
+// usual ones for the code of e.
 func (c *call) detailsOf(e *s3.Error, err error) []s3.Detail {
 	if details := s3.DetailsOf(err); details != nil {
 		return details
@@ -234,8 +238,8 @@ func resourceOf(u *url.URL) string {
 	return u.Path
 }
 
-// details returns the elements that S3 adds to an error document for a code. For a copy it returns
-// none, because the error may be about the source.
+// details returns the elements that S3 adds to an error document with the code of e. For a copy it
+// returns none, because the error may be about the source.
 func (c *call) details(e *s3.Error) []s3.Detail {
 	if c.r.Header["X-Amz-Copy-Source"] != nil {
 		return nil
@@ -278,8 +282,8 @@ func resourceType(a address) string {
 	return "OBJECT"
 }
 
-// failedCondition returns the header that caused a 412. For reads, If-None-Match causes 304
-// instead. If-Match has precedence over If-Unmodified-Since.
+// failedCondition returns the name of the header that has caused a 412. In a read that cannot be
+// If-None-Match, which causes 304 instead. If-Match has precedence over If-Unmodified-Since.
 func failedCondition(r *http.Request) string {
 	other := "If-None-Match"
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
@@ -314,10 +318,12 @@ func (g *Gateway) logFailure(c *call, e *s3.Error, err error) {
 		slog.Int(logkey.Status, e.Status), slog.Any(logkey.Error, err))
 }
 
-// fullEvery is the time between two warnings about a storage that is full, or a server that is too
-// busy. Many requests fail then, and clients repeat them.
+// fullEvery is the least time between two warnings that the storage is full, or that a server is
+// too busy. Without it the log would flood, because many requests fail then, and clients retry
+// them.
 const fullEvery = 10 * time.Second
 
+// mayWarnFull returns true at most once in fullEvery.
 func (g *Gateway) mayWarnFull() bool {
 	now := g.clock().UnixNano()
 	last := g.recorder.warnedFull.Load()

@@ -26,11 +26,12 @@ import (
 // ServeHTTP answers one request.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.ContentLength != 0 {
-		// net/http reads the rest of the body before the next request, also when no handler wants
-		// it. S3 requests get more time in serveS3. Writers without a connection return an error.
+		// Set a short deadline, because net/http reads the rest of the body before the next
+		// request, even if no handler wants it. S3 requests get more time in serveS3. The call
+		// fails only for a writer without a connection.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(conn.RefusalTimeout))
 	}
-	front := g.settings.front() // once: the domains may change at any time
+	front := g.settings.front() // read it only once, because the domains may change at any time
 	front.Restore(r)
 	bucket, website := front.hostedBucket(r.Host)
 	if website {
@@ -45,8 +46,8 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		g.serveMinIOHealth(w, r)
 		return
 	}
-	// Match is called directly, because the ServeHTTP of mux copies the request twice to carry
-	// variables that no route here has.
+	// Call Match directly. The ServeHTTP of mux would copy the request twice, to carry variables
+	// that no route here has.
 	var match mux.RouteMatch
 	if !g.router.Match(r, &match) {
 		http.NotFound(w, r)
@@ -65,7 +66,7 @@ func (f *Front) hostedBucket(host string) (bucket string, website bool) {
 		return "", false
 	}
 	host = hostName(host)
-	for _, d := range f.domains { // longest first
+	for _, d := range f.domains { // the longest domain comes first
 		if host == d.name {
 			return "", d.website
 		}
@@ -73,8 +74,10 @@ func (f *Front) hostedBucket(host string) (bucket string, website bool) {
 			return b[:len(b)-1], d.website
 		}
 	}
-	// Clients of S3 Control put a label in front of the endpoint, also if that is an address.
-	if _, parent, ok := strings.Cut(host, "."); f.customers && ok && !isAddress(host) && !isAddress(parent) {
+	// Any other host name may be a customer's own domain for a website. But clients of S3 Control
+	// put a label in front of the endpoint, even if that is an IP address.
+	_, parent, hasParent := strings.Cut(host, ".")
+	if f.customers && hasParent && !isAddress(host) && !isAddress(parent) {
 		return host, true // the bucket has the name of the customer's domain
 	}
 	return "", false
@@ -84,21 +87,21 @@ func (f *Front) hostedBucket(host string) (bucket string, website bool) {
 // "-", so no S3 request in path style has such a path.
 const ownPrefix = "/-/"
 
-// newRouter returns the routes of the endpoint, except for hosts such as bucket.DOMAIN. Keys may
-// have any name there, so ServeHTTP passes all their requests to S3 or to the bucket's website. The
-// first route that matches is taken:
+// newRouter returns the routes of the endpoint. They do not apply to hosts such as bucket.DOMAIN,
+// where every path can be a key, so ServeHTTP passes those requests to S3 or to the bucket's
+// website. The first route that matches is taken:
 //
 //	/-/healthy           200 while the process answers
 //	/-/ready             200 while the gateway can serve requests, otherwise 503
 //	/-/admin/...         the management API
 //	HEAD /, OPTIONS /    the same as /-/ready, for load balancers of Ceph and HAProxy
 //	GET / of a browser   a page that explains this endpoint
-//	/minio/... of mc     MinIO's admin API: see minioadmin.Claims
+//	/minio/... of mc     MinIO's admin API: see minioapi.Claims
 //	everything else      S3, path style
 //
-// The router neither cleans nor decodes paths, because keys are opaque bytes. Every S3 request
-// passes these matchers, so they are functions. From templates for hosts and paths, mux would make
-// regular expressions. They are slower, and distinguish upper and lower case in host names.
+// The router neither cleans nor decodes paths, because keys are opaque bytes. The matchers are
+// functions, because every S3 request passes them. From templates for hosts and paths, mux would
+// make regular expressions, which are slower, and distinguish upper and lower case in host names.
 func (g *Gateway) newRouter() *mux.Router {
 	r := mux.NewRouter().SkipClean(true).UseEncodedPath()
 
@@ -135,7 +138,8 @@ func isUnsignedRoot(r *http.Request, _ *mux.RouteMatch) bool {
 	return r.URL.Path == "/" && r.URL.RawQuery == "" && r.Header["Authorization"] == nil
 }
 
-// hasNoOrigin tells the check of a load balancer from the preflight request of a browser.
+// hasNoOrigin distinguishes the health check of a load balancer from the preflight request of a
+// browser, which has an Origin.
 func hasNoOrigin(r *http.Request, _ *mux.RouteMatch) bool { return r.Header["Origin"] == nil }
 
 // isBrowser reports whether the client prefers HTML. S3 clients do not: they get the XML error of
@@ -188,7 +192,7 @@ func isControl(r *http.Request) bool {
 // manages reports whether an operation belongs to the management API.
 func (o *operation) manages() bool { return o == management || o == legacyManagement }
 
-// isWebsite is also defined for a nil operation.
+// isWebsite reports whether the request is for a website. o may be nil.
 func (o *operation) isWebsite() bool { return o != nil && o.auth == neverSigned }
 
 // address is the bucket and the key in a request's URL. A key is opaque bytes: it is never cleaned,
@@ -199,7 +203,7 @@ type address struct {
 	// hosted is the bucket in the Host header (virtual-host style), "" in path style. Signature
 	// version 2 signs it.
 	hosted string
-	// control is set for a request to S3 Control. bucket is then the one in its ARN, or "".
+	// control is set for a request to S3 Control. bucket is then the bucket in its ARN, or "".
 	control *controlRequest
 }
 
@@ -255,30 +259,39 @@ func addressOf(r *http.Request, hosted string) (address, error) {
 //   - Two sub-resources in one request, or one of another level, are errors in S3. With mux, each
 //     would need a route of its own.
 type routingTable struct {
-	levels  [3]level // service, bucket, object
-	control byMethod // S3 Control on the tags of a bucket
+	levels  [3]level // indexed by serviceLevel, bucketLevel and objectLevel
+	control byMethod // the operations of S3 Control on the tags of a bucket
 	options *operation
-	numbers int // of operations, for metrics: see operation.number
+	numbers int // how many values of operation.number are in use
 
-	bareNames map[string]bool // of all sub-resources: see bareName
+	bareNames map[string]bool // the names of all sub-resources, as bareName returns them
 }
+
+// These are the indexes of routingTable.levels.
+const (
+	serviceLevel = iota
+	bucketLevel
+	objectLevel
+)
 
 // level has the operations on the service, on buckets or on objects.
 type level struct {
-	plain        byMethod             // without a sub-resource
+	plain        byMethod             // the operations without a sub-resource
 	subresources map[string]*byMethod // by the name of the query parameter
 }
 
 // byMethod has an operation for each method, nil where the method is not allowed.
 type byMethod [5]*choice
 
-// choice is an operation, and those that take its place when a header or parameter is given.
+// choice is an operation, and the variants that replace it when a certain header or parameter is
+// given.
 type choice struct {
 	op       *operation
 	variants []*operation
 }
 
-// Numbers of the operations that are not counted by name.
+// These are the values of operation.number for requests that the metrics do not count by the name
+// of an operation.
 const (
 	numberNone           = 0 // refused before the operation was known
 	numberNotImplemented = 1
@@ -303,20 +316,23 @@ func methodIndex(method string) int {
 	return -1
 }
 
-// newRoutingTable reads the rows. A row that is malformed or given twice is a mistake in the
-// source: it panics at the start of the program.
+// newRoutingTable makes the table from the rows of operations, and numbers them. A row that is
+// malformed or given twice is a mistake in the source, so it panics at the start of the program.
 func newRoutingTable(rows []operation) *routingTable {
 	t := &routingTable{numbers: firstNumber, bareNames: map[string]bool{}}
 	for i := range t.levels {
 		t.levels[i].subresources = make(map[string]*byMethod)
 	}
-	for _, op := range []*operation{management, legacyManagement} {
-		op.number = t.numbers
-	}
+
+	// These operations have no row. Both management APIs count as one.
+	management.number = t.numbers
+	legacyManagement.number = t.numbers
 	websiteRequest.number = t.numbers + 1
 	iamRequest.number = t.numbers + 2
 	minioAdmin.number = t.numbers + 3
 	t.numbers += 4
+
+	// Number each row, and put it into the table.
 	for i := range rows {
 		op := &rows[i]
 		op.number = numberNotImplemented
@@ -328,13 +344,13 @@ func newRoutingTable(rows []operation) *routingTable {
 			t.options = op
 			continue
 		}
-		place := t.choiceOf(op.request)
+		cell := t.choiceOf(op.request)
+		sameVariant := func(v *operation) bool { return v.given == op.given }
 		switch {
-		case op.given == "" && *place == nil:
-			*place = &choice{op: op}
-		case op.given != "" && *place != nil &&
-			!slices.ContainsFunc((*place).variants, func(v *operation) bool { return v.given == op.given }):
-			(*place).variants = append((*place).variants, op)
+		case op.given == "" && *cell == nil:
+			*cell = &choice{op: op}
+		case op.given != "" && *cell != nil && !slices.ContainsFunc((*cell).variants, sameVariant):
+			(*cell).variants = append((*cell).variants, op)
 		default:
 			panic(fmt.Sprintf("gateway: %s: another operation has the request %q", op.name, op.request))
 		}
@@ -350,11 +366,11 @@ func (t *routingTable) choiceOf(request string) **choice {
 	m := methodIndex(method)
 	switch path {
 	case "/":
-		i = 0
+		i = serviceLevel
 	case "/bucket":
-		i = 1
+		i = bucketLevel
 	case "/bucket/key":
-		i = 2
+		i = objectLevel
 	case controlTags + "arn":
 		return &t.control[m]
 	}
@@ -375,19 +391,20 @@ func (t *routingTable) choiceOf(request string) **choice {
 
 // find returns the operation that method, address, query and headers select.
 func (t *routingTable) find(r *http.Request, a address, q query) (*operation, error) {
-	l := &t.levels[2]
+	l := &t.levels[objectLevel]
 	switch {
 	case a.control != nil && a.bucket == "":
 		return otherControl, nil
 	case a.control != nil:
 		return t.control.find(r, q)
 	case a.bucket == "" && r.Method == http.MethodGet && q.has("Action"):
-		// The Security Token Service takes its fields in a GET too. GDAL sends them so.
-		return t.levels[0].plain[methodIndex(http.MethodPost)].op, nil
+		// The Security Token Service also accepts its fields in the query of a GET, as GDAL sends
+		// them.
+		return t.levels[serviceLevel].plain[methodIndex(http.MethodPost)].op, nil
 	case a.bucket == "":
-		l = &t.levels[0]
+		l = &t.levels[serviceLevel]
 	case a.key == "":
-		l = &t.levels[1]
+		l = &t.levels[bucketLevel]
 	}
 	ops, err := t.subresource(l, q)
 	if err != nil {
@@ -461,16 +478,22 @@ const maxParams = s3.MaxFields
 func parseQuery(raw string) (query, error) { return splitQuery(raw, false) }
 
 // queryOf parses the query of an S3 request. In a read without a signature, the first value of a
-// repeated parameter counts, as at Amazon. Links to public objects collect such parameters.
+// repeated parameter counts, as at Amazon. Links to public objects often get a parameter twice when
+// they are passed on.
 func queryOf(r *http.Request) (query, error) {
 	q, err := parseQuery(r.URL.RawQuery)
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-	if err != nil && reads && r.Header["Authorization"] == nil && !sigv4.InQuery(r) && !sigv2.InQuery(r) {
-		return splitQuery(r.URL.RawQuery, true)
+	if err == nil || !reads {
+		return q, err
 	}
-	return q, err
+	if signed := r.Header["Authorization"] != nil || sigv4.InQuery(r) || sigv2.InQuery(r); signed {
+		return q, err
+	}
+	return splitQuery(r.URL.RawQuery, true)
 }
 
+// splitQuery splits and unescapes a raw query. A repeated parameter is an error, unless skipRepeats
+// is set. Then its first value counts.
 func splitQuery(raw string, skipRepeats bool) (query, error) {
 	if raw == "" {
 		return nil, nil
@@ -495,7 +518,7 @@ func splitQuery(raw string, skipRepeats bool) (query, error) {
 		switch {
 		case !q.has(name):
 			q = append(q, param{name, value})
-		case name == eventsParam: // its values are a set
+		case name == eventsParam: // this parameter may be repeated, so join its values
 			q[slices.IndexFunc(q, func(p param) bool { return p.name == name })].value += "," + value
 		case !skipRepeats:
 			return nil, invalidArgument("Query parameter " + strconv.Quote(name) + " is given more than once.")
@@ -551,7 +574,7 @@ func (q query) encodingURL() (bool, error) {
 	return false, badArgument("encoding-type", q.get("encoding-type"), "Invalid Encoding Method specified in Request")
 }
 
-// Names lets package admin find misspelt parameters.
+// Names returns the names of all parameters. Package admin uses them to find misspelt ones.
 func (q query) Names() (names []string) {
 	for name := range q.all {
 		names = append(names, name)

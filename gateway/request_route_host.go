@@ -13,13 +13,14 @@ import (
 	"ostor/internal/fault"
 )
 
-// Many SDKs put the bucket into the host name. If that name is below none of its domains, the
-// gateway takes the first part of the key for the bucket. This file refuses requests that show
-// this mistake, before they act on the wrong bucket, and explains the errors of the others.
+// Many SDKs put the bucket into the host name. If that name is below none of the gateway's domains,
+// the gateway takes the first part of the key for the bucket. This file refuses requests that
+// clearly show this mistake, before they act on the wrong bucket. If another request fails and may
+// have made the same mistake, its error gets a hint.
 //
 // A host name alone proves nothing: backup.example.com may be the endpoint of somebody who has a
-// bucket "backup". Their requests in path style must work. Only the caller's own buckets count, so
-// that no reply depends on the buckets of others.
+// bucket "backup". Their requests in path style must work. Only the caller's own buckets count as
+// evidence, so that no reply depends on the buckets of others.
 
 const pathStyleHint = "The bucket seems to be in the host name, but this server does not know that domain. " +
 	"Set the client to path style (forcePathStyle, use_path_style). If it uses path style already, or cannot, " +
@@ -39,10 +40,11 @@ func (c *call) checkHost() error {
 	if c.namesObjectOperation() {
 		return errBucketInHost
 	}
-	if c.who.anonymous || slices.Contains(names, c.bucket) { // some clients name the bucket in both places
+	if c.who.anonymous || slices.Contains(names, c.bucket) { // some clients have it in both host and path
 		return nil
 	}
-	listsObjects := c.bucket == "" && (c.query.has("list-type") || c.query.has("encoding-type"))
+	hasListParameter := c.query.has("list-type") || c.query.has("encoding-type")
+	listsObjects := c.bucket == "" && hasListParameter
 	if !listsObjects && !c.writes() {
 		return nil
 	}
@@ -56,7 +58,8 @@ func (c *call) checkHost() error {
 	return c.checkBucketWrite(b)
 }
 
-// checkBucketWrite refuses a change of a bucket that may be meant for an object of that name in b.
+// checkBucketWrite refuses a request that would change a bucket, if it may be meant for an object
+// of the same name in b, the bucket in the host name.
 func (c *call) checkBucketWrite(b *cluster.Bucket) error {
 	switch {
 	case c.op.name == "CreateBucket":
@@ -65,14 +68,14 @@ func (c *call) checkBucketWrite(b *cluster.Bucket) error {
 		}
 		return nil
 	case c.op.name != "DeleteBucket" && !c.query.has("acl") && !c.query.has("tagging"):
-		return nil // objects have no such request
+		return nil // no operation on an object looks like this request
 	}
 	settings, err := c.g.settingsOf(b)
 	if err != nil {
 		return err
 	}
 	d, err := c.decide(&target{bucket: b, settings: settings, listed: c.bucket}, listKeys)
-	if err != nil || d.Effect != access.Allowed { // the reply would tell whether the key exists
+	if err != nil || d.Effect != access.Allowed { // a refusal would reveal that the key exists
 		return err
 	}
 	ns, err := c.g.topology.KeysFor(b.ID, c.bucket)
@@ -97,7 +100,9 @@ func (c *call) describesObject() bool {
 			return true
 		}
 	}
-	// A body is a CreateBucketConfiguration, or an error. Some SDKs give every request a type.
+	// A request with a body is a CreateBucket, or fails anyway. The headers below prove little,
+	// because some SDKs send a Content-Type with every request. So they count only if the host name
+	// looks like that of a bucket.
 	if c.r.ContentLength != 0 || bucketBeforeServer(c.r.Host) == "" {
 		return false
 	}
@@ -113,7 +118,8 @@ func (c *call) namesObjectOperation() bool {
 	})
 }
 
-// hintAtHost returns the message of e, with pathStyleHint if a bucket in the host name explains it.
+// hintAtHost returns the message of e. It appends pathStyleHint if a bucket in the host name may
+// have caused the error.
 func (c *call) hintAtHost(e *s3.Error) string {
 	inOwnBucket := c.key != "" && c.bkt != nil && c.bkt.Owner == c.who.user
 	refused := e.Status >= http.StatusBadRequest && e.Status < http.StatusInternalServerError
@@ -127,31 +133,34 @@ func (c *call) hintAtHost(e *s3.Error) string {
 	return strings.TrimSuffix(e.Message, ".") + ". " + pathStyleHint
 }
 
-// mayBeHosted reports whether a failed request is likely to be meant for one of the named buckets.
+// mayBeHosted reports whether a failed request was probably meant for a bucket in its host name.
+// names are the candidates from hostBuckets.
 func (c *call) mayBeHosted(e *s3.Error, names []string) bool {
 	switch {
-	case c.op == nil: // the operation may exist one level lower
+	case c.op == nil: // routing has failed, but may succeed with the bucket from the host name
 		a, err := addressOf(c.r, names[0])
 		if err == nil {
 			_, err = routes.find(c.r, a, c.query)
 		}
 		return err == nil && e.Is(s3.ErrMethodNotAllowed)
 	case c.sig != nil:
-		b, _ := c.firstOwnBucket(names) // the first error matters more
+		b, _ := c.firstOwnBucket(names) // the client must get e, and not this error
 		return b != nil
-	case c.who.anonymous, sigv2.InHeader(c.r), sigv2.InQuery(c.r): // version 2 signs the bucket of the host
+	case c.who.anonymous, sigv2.InHeader(c.r), sigv2.InQuery(c.r):
+		// Version 2 signs the bucket in the host name, so this mistake makes its signature fail.
 		return bucketBeforeServer(c.r.Host) != ""
 	}
 	return false
 }
 
-// maxHostLabels limits the buckets that one request looks for.
+// maxHostLabels limits how many beginnings of a host name one request tries as names of buckets.
 const maxHostLabels = 4
 
-// hostBuckets returns the names of buckets with which an unknown host name of an S3 request begins.
+// hostBuckets returns the beginnings of an unknown host name that could be names of buckets, such
+// as "aaa" and "aaa.bbb" for aaa.bbb.com. It returns nil for a known host, and for requests of
+// other APIs than S3.
 func (c *call) hostBuckets() (names []string) {
-	other := c.op != nil && (c.op.manages() || c.op.isWebsite() || c.op == minioAdmin || c.op.auth == signedSTS)
-	if other || c.hosted != "" || c.control != nil {
+	if c.op.isOfOtherAPI() || c.control != nil || c.hosted != "" {
 		return nil
 	}
 	host := hostName(c.r.Host)
@@ -164,6 +173,15 @@ func (c *call) hostBuckets() (names []string) {
 		}
 	}
 	return names
+}
+
+// isOfOtherAPI reports whether the operation belongs to a website, a management API, STS or IAM. o
+// may be nil.
+func (o *operation) isOfOtherAPI() bool {
+	if o == nil {
+		return false
+	}
+	return o.manages() || o.isWebsite() || o == minioAdmin || o.auth == signedSTS
 }
 
 // isEndpoint reports whether the operator has named a host as an endpoint.
@@ -181,7 +199,9 @@ func bucketBeforeServer(host string) string {
 	if bucket, _, ok := strings.Cut(host, ".s3."); ok {
 		return bucket
 	}
-	if bucket, port, ok := strings.Cut(host, ".localhost"); ok && (port == "" || port[0] == ':') {
+	bucket, rest, found := strings.Cut(host, ".localhost")
+	endsThere := rest == "" || rest[0] == ':' // only a port may follow
+	if found && endsThere {
 		return bucket
 	}
 	return ""

@@ -24,7 +24,8 @@ const refuseTimeout = time.Second
 // cutTimeout is how long Shutdown waits for requests whose connections it has closed.
 const cutTimeout = 2 * time.Second
 
-// logTimeout is how long Shutdown still delivers access logs of buckets after its time has ended.
+// logTimeout is how long Shutdown still delivers the access logs of buckets after its context has
+// ended.
 const logTimeout = 2 * time.Second
 
 // Serve starts to answer requests on l, and returns. The server closes l.
@@ -40,7 +41,8 @@ func serve(l net.Listener, g *Gateway, h http.Handler) *Server {
 // Jobs describes the background jobs.
 func (s *Server) Jobs() []worker.Status { return s.jobs.status() }
 
-// DownloadTrouble returns why a name server does not learn of the running downloads, or nil.
+// DownloadTrouble returns why the gateway cannot tell a name server about its running downloads, or
+// nil.
 func (g *Gateway) DownloadTrouble() error { return g.downloads.Trouble() }
 
 // Also answers the requests on another listener with h, under the same limits. The server closes l.
@@ -49,35 +51,37 @@ func (s *Server) Also(l net.Listener, h http.Handler) {
 	s.conns.Serve(s.gateway.settings.front().proxies.Listen(l), h)
 }
 
-// Drain sends clients elsewhere before a Shutdown. The server still answers every request, but
-// reports that it is not ready, and ends each connection with its next reply.
+// Drain sends clients to other gateways before a Shutdown. The server still answers every request,
+// but reports that it is not ready, and closes each connection after its next reply.
 func (s *Server) Drain() {
 	s.gateway.draining.Store(true)
 	s.conns.Drain()
 }
 
-// AwaitQuiet waits after Drain until busy clients know of it and no long request runs, or until ctx
-// ends. A Shutdown that follows is then short.
+// AwaitQuiet waits after Drain until busy clients have learnt of the drain and no long request
+// runs, or until ctx ends. A Shutdown that follows is then short.
 func (s *Server) AwaitQuiet(ctx context.Context) { s.conns.AwaitQuiet(ctx) }
 
 // Shutdown closes the listeners and waits for running requests until ctx ends. Then it answers held
-// requests with 503, and closes the connections of the others. At last it delivers the access logs
+// requests with 503, and closes the connections of the others. Finally it delivers the access logs
 // of buckets. It returns the error of ctx or of a listener.
 func (s *Server) Shutdown(ctx context.Context) error {
-	s.gateway.watchers.Close() // their requests never end by themselves
+	s.gateway.watchers.Close() // watchers never end by themselves
 	err := s.conns.Shutdown(ctx)
-	if err != nil {
+	if err != nil { // the time is up, but some requests still run
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), refuseTimeout+cutTimeout+logTimeout)
 		defer cancel()
 		if s.gateway.admission.held.Close() {
 			refusing, cancel := context.WithTimeout(ctx, refuseTimeout)
 			defer cancel()
-			_ = s.conns.Shutdown(refusing) // err says already that the time has ended
+			_ = s.conns.Shutdown(refusing) // err already says that the time is up
 		}
 		err = errors.Join(err, s.conns.Close())
-		// Their requests end now, and are counted.
-		for end := time.Now().Add(cutTimeout); s.gateway.admission.inFlight.Load() > 0 && time.Now().Before(end); {
+		// Wait briefly for the requests whose connections were closed, so that they are counted and
+		// logged.
+		deadline := time.Now().Add(cutTimeout)
+		for s.gateway.admission.inFlight.Load() > 0 && time.Now().Before(deadline) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}
