@@ -62,7 +62,7 @@ func TestWatcherKeepsItsSeat(t *testing.T) {
 	if c.isWatcher() {
 		t.Error("a request without a seat counts as a watcher")
 	}
-	seat, err := c.takeSeat()
+	seat, err := c.admitWatcher()
 	if err != nil || !c.isWatcher() {
 		t.Fatalf("the request does not count as a watcher: %v", err)
 	}

@@ -56,11 +56,11 @@ func (c *call) bucketsToSearch() (map[string]bool, error) {
 	// Search the account's buckets unless a statement explicitly denies ListBuckets. A policy that
 	// only fails to allow that action does not hide them here.
 	list := only(policy.ListBuckets)
-	d, why, err := c.ownBucket("", list).askAccount(list)
+	d, why, err := c.ownBucketConditions("", list).askAccount(list)
 	if err != nil {
 		return nil, err
 	}
-	if !byStatement(d, why) {
+	if !isExplicitDeny(d, why) {
 		c.query = query{{"max-buckets", strconv.Itoa(maxSearchedBuckets)}}
 		own, _, err := c.ownBuckets(allBuckets)
 		c.query = nil
@@ -71,7 +71,7 @@ func (c *call) bucketsToSearch() (map[string]bool, error) {
 			named[own[i].Name] = false
 		}
 	}
-	q := c.pathRequest(c.ownBucket("", listKeys))
+	q := c.pathRequest(c.ownBucketConditions("", listKeys))
 	for _, path := range c.who.identity.Paths(&q) {
 		name, _, _ := strings.Cut(path, "/")
 		named[name] = true

@@ -13,11 +13,11 @@ import (
 // It must not be modified once a gateway uses it.
 type Front struct {
 	domains []domain // longest first
-	// customers says that a host name below none of the domains is a customer's own domain for a
-	// website (docs/reference/websites.md).
-	customers bool
-	proxies   proxies.Trusted
-	URL       string // where clients reach S3 through the proxy; "" = not known
+	// customerDomains says that a host name below none of the domains is a customer's own domain
+	// for a website (docs/reference/websites.md).
+	customerDomains bool
+	proxies         proxies.Trusted
+	URL             string // where clients reach S3 through the proxy; "" = not known
 }
 
 // domain is a host name. Buckets are virtual hosts below it.
@@ -29,7 +29,7 @@ type domain struct {
 // NewFront returns a Front. Buckets are virtual hosts below the domains, and websites below the
 // website domains. It returns fault.Invalid when a domain is not a host name, or is in both lists.
 func NewFront(domains, websites []string, trusted proxies.Trusted) (*Front, error) {
-	f := &Front{customers: len(domains) > 0 && len(websites) > 0, proxies: trusted}
+	f := &Front{customerDomains: len(domains) > 0 && len(websites) > 0, proxies: trusted}
 	for i, d := range slices.Concat(domains, websites) {
 		name := strings.ToLower(strings.Trim(d, "."))
 		if name == "" || strings.ContainsAny(name, "/:@ ") {

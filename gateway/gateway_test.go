@@ -384,7 +384,7 @@ func TestFullStorageLogsLittle(t *testing.T) {
 		if got := strings.Count(log.String(), "request failed"); got != want {
 			t.Errorf("%d warnings, want %d", got, want)
 		}
-		now = now.Add(fullEvery / 2)
+		now = now.Add(fullWarningEvery / 2)
 	}
 }
 

@@ -91,7 +91,7 @@ func (s inventorySource) Expires(ctx context.Context, b *cluster.Bucket, e *clus
 		}
 		e = &found
 	}
-	at, _ := conf.Expiration(expiring(e), s.g.settings.lifecycleDay())
+	at, _ := conf.Expiration(lifecycleVersion(e), s.g.settings.lifecycleDay())
 	return at, nil
 }
 

@@ -49,8 +49,8 @@ func (j *replicationJob) init(g *Gateway, localTargets func() bool) {
 	j.Replicator = replication.New(replication.Options{
 		Local: g.inProcess, Secret: g.openTargetSecret, Entry: g.changedEntry,
 		Versions:   g.eachVersion,
-		SetReplica: g.setReplica, Tell: g.tellOfReplica, LocalTargets: localTargets, Clock: g.clock, Logger: g.log,
-		Wants: g.jobs.events.wants, Configuration: g.readReplication,
+		SetReplica: g.setReplica, Tell: g.queueReplicationEvents, LocalTargets: localTargets,
+		Clock: g.clock, Logger: g.log, Wants: g.jobs.events.wants, Configuration: g.readReplication,
 		Copied: func(bytes int64, delay time.Duration) {
 			g.metrics.replicated.Inc()
 			g.metrics.copied.Add(float64(bytes))
@@ -194,15 +194,15 @@ func (g *Gateway) setReplica(ctx context.Context, change *cluster.Change, value 
 	if err != nil {
 		return err
 	}
-	ctx, cancel := recording(ctx)
+	ctx, cancel := resultContext(ctx)
 	defer cancel()
 	_, err = ns.UpdateEntry(ctx, cluster.UpdateEntryRequest{LookupRequest: versionOf(change),
 		Set: []cluster.Attribute{{ID: cluster.AttrReplica, Value: value}}})
 	return err
 }
 
-// tellOfReplica queues event notifications about the replication of a version.
-func (g *Gateway) tellOfReplica(ctx context.Context, change *cluster.Change, events []changes.Note) error {
+// queueReplicationEvents queues event notifications about the replication of a version.
+func (g *Gateway) queueReplicationEvents(ctx context.Context, change *cluster.Change, events []changes.Note) error {
 	ns, err := g.topology.KeysFor(change.Bucket, change.Key)
 	if err != nil {
 		return err
@@ -212,18 +212,18 @@ func (g *Gateway) tellOfReplica(ctx context.Context, change *cluster.Change, eve
 		r.Notes = append(r.Notes, cluster.Note{Queue: cluster.QueueEvents, Bucket: change.BucketName,
 			Text: events[i].Encode()})
 	}
-	ctx, cancel := recording(ctx)
+	ctx, cancel := resultContext(ctx)
 	defer cancel()
 	_, err = ns.UpdateEntry(ctx, r)
 	if err == nil {
-		g.report(r.Notes, change.Bucket, change.Key)
+		g.wakeJobs(r.Notes, change.Bucket, change.Key)
 	}
 	return err
 }
 
-// recording returns the context for a call that records the result of a replication. Such a call
-// waits for a name server that moves, because the destination has the copy already.
-func recording(ctx context.Context) (context.Context, context.CancelFunc) {
+// resultContext returns the context for a call that records the result of a replication. Such a
+// call waits for a name server that moves, because the destination has the copy already.
+func resultContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	return content.Committing(hold.With(ctx, hold.LongWait(ctx)))
 }
 
@@ -233,15 +233,15 @@ func versionOf(c *cluster.Change) cluster.LookupRequest {
 
 const targetSecretUse = "ostor replication "
 
-// boundTarget returns the data to which the encrypted secret of a target is bound. The secret
+// secretBinding returns the data to which the encrypted secret of a target is bound. The secret
 // cannot be decrypted for another endpoint or access key, so nobody can have it sent elsewhere.
-func boundTarget(t *replication.Target) []byte { return []byte(t.Endpoint + " " + t.AccessKey) }
+func secretBinding(t *replication.Target) []byte { return []byte(t.Endpoint + " " + t.AccessKey) }
 
 // sealTargetSecret encrypts the secret key of a replication target, and stores it in t.
 func (g *Gateway) sealTargetSecret(t *replication.Target, secret string) {
 	id, outer := g.accounts.ObjectKey()
 	t.KeyID = id
-	t.Secret = sse.SealText(outer, targetSecretUse, secret, boundTarget(t))
+	t.Secret = sse.SealText(outer, targetSecretUse, secret, secretBinding(t))
 }
 
 // openTargetSecret decrypts the secret key of a replication target.
@@ -250,7 +250,7 @@ func (g *Gateway) openTargetSecret(ctx context.Context, t *replication.Target) (
 	if err != nil {
 		return "", err
 	}
-	secret, ok := sse.OpenText(outer, targetSecretUse, t.Secret, boundTarget(t))
+	secret, ok := sse.OpenText(outer, targetSecretUse, t.Secret, secretBinding(t))
 	if !ok {
 		return "", fault.New(fault.Corrupt, "cannot decrypt the secret for %s", t.Endpoint)
 	}

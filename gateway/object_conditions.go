@@ -82,7 +82,7 @@ func (c *call) checkConditionsOfWrite(e *cluster.Entry) error {
 // checkedETag looks up an object, checks the conditions of the write against it, and returns its
 // ETag. It returns "" if there is no object. The request must have no If-Match.
 func (c *call) checkedETag(r cluster.LookupRequest) (string, error) {
-	ns, err := c.names()
+	ns, err := c.nameServer()
 	if err != nil {
 		return "", err
 	}

@@ -201,7 +201,7 @@ func (i *fromImport) version(c *call) cluster.LookupRequest {
 // delete answers DeleteObject of an import. With a versionId it removes that version if it
 // was imported, never one that was written here. Without one it imports a delete marker.
 func (i *fromImport) delete(c *call) error {
-	ns, err := c.names()
+	ns, err := c.nameServer()
 	if err != nil {
 		return err
 	}
@@ -256,7 +256,7 @@ func (i *fromImport) repeatedMarker(ctx context.Context, c *call, ns cluster.Key
 	if err == nil {
 		return e, nil
 	}
-	old, err := i.repeated(ctx, c, ns, 0, "", nameLock(err))
+	old, err := i.repeated(ctx, c, ns, 0, "", explainLock(err))
 	if err == nil && !old.DeleteMarker {
 		err = s3.ErrVersionExists
 	}

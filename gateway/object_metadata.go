@@ -349,9 +349,9 @@ func (c *call) encryptionHeaders(key *objectkey.Key) {
 	}
 }
 
-// writtenVersion sets x-amz-version-id and x-amz-expiration in the reply of a write. S3 leaves out
-// the id of a null version, also while versioning is suspended.
-func (c *call) writtenVersion(e *cluster.Entry) {
+// writtenVersionHeaders sets x-amz-version-id and x-amz-expiration in the reply of a write. S3
+// leaves out the id of a null version, also while versioning is suspended.
+func (c *call) writtenVersionHeaders(e *cluster.Entry) {
 	c.replicaHeader(e)
 	if attr(c.bkt.Attrs, cluster.AttrLifecycle) != nil {
 		c.expirationHeader(e)

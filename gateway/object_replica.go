@@ -76,7 +76,7 @@ func (c *call) deleteOrReplicate(ctx context.Context, r cluster.DeleteEntryReque
 	if !ok || !addsPlainMarker(&r) {
 		return c.g.deleteEntry(ctx, r)
 	}
-	ns, err := c.names()
+	ns, err := c.nameServer()
 	if err != nil {
 		return cluster.Deleted{}, err
 	}
@@ -88,9 +88,9 @@ func (c *call) deleteOrReplicate(ctx context.Context, r cluster.DeleteEntryReque
 		return c.g.deleteEntry(ctx, r)
 	}
 	if err != nil {
-		return cluster.Deleted{}, nameLock(err)
+		return cluster.Deleted{}, explainLock(err)
 	}
-	c.g.report(r.Notes, r.Bucket, r.Key)
+	c.g.wakeJobs(r.Notes, r.Bucket, r.Key)
 	c.replicaHeader(&e)
 	d := cluster.Deleted{DeleteMarker: true, Null: e.Null, Version: e.Version}
 	// A marker that has arrived late is a noncurrent version with an internal id. Return the id by

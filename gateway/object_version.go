@@ -29,7 +29,7 @@ func (c *call) createPlanned(
 ) (cluster.Entry, error) {
 	ctx := c.r.Context()
 	r := cluster.CreateEntryRequest{
-		Bucket: c.bkt.ID, Versioning: c.bkt.Versioning, Entry: e, Condition: cond, Notes: c.note(event, c.key),
+		Bucket: c.bkt.ID, Versioning: c.bkt.Versioning, Entry: e, Condition: cond, Notes: c.notesFor(event, c.key),
 		Reserved: plan.reserved,
 	}
 	var copies []cluster.Note
@@ -41,9 +41,9 @@ func (c *call) createPlanned(
 	}
 	created, err := c.g.content.Create(ctx, to, r, kept)
 	if err != nil {
-		return c.write.source.repeated(ctx, c, to.Names, e.Size, r.Entry.ETag, nameLock(err))
+		return c.write.source.repeated(ctx, c, to.Names, e.Size, r.Entry.ETag, explainLock(err))
 	}
-	c.g.report(r.Notes, r.Bucket, c.key)
+	c.g.wakeJobs(r.Notes, r.Bucket, c.key)
 	return created, nil
 }
 
@@ -142,17 +142,17 @@ func (c *call) modified() time.Time {
 // modified returns the time of a new version. Versions are ordered by their ids, not by this time.
 func (g *Gateway) modified() time.Time { return g.clock().UTC().Truncate(time.Millisecond) }
 
-// note returns the notes that queue a change of a key for event notifications, and a new delete
+// notesFor returns the notes that queue a change of a key for event notifications, and a new delete
 // marker for replication. It returns nil if no rule wants the change. The name server stores the
-// notes together with the change. After the change, the caller must call report.
+// notes together with the change. After the change, the caller must call wakeJobs.
 //
 // Several goroutines of a DeleteObjects call it at the same time, so it must not modify c.
-func (c *call) note(event, key string) []cluster.Note {
-	return c.noteVersion(event, &cluster.LookupRequest{Key: key})
+func (c *call) notesFor(event, key string) []cluster.Note {
+	return c.notesForVersion(event, &cluster.LookupRequest{Key: key})
 }
 
-// noteVersion is like note, for a change of the version that r names.
-func (c *call) noteVersion(event string, r *cluster.LookupRequest) (notes []cluster.Note) {
+// notesForVersion is like notesFor, for a change of the version that r names.
+func (c *call) notesForVersion(event string, r *cluster.LookupRequest) (notes []cluster.Note) {
 	key := r.Key
 	g := c.g
 	if c.isImport() { // an imported version is not new, so it causes no events
@@ -179,8 +179,8 @@ func (j *eventJob) wants(b *cluster.Bucket, event, key string) bool {
 	return attr(b.Attrs, cluster.AttrNotification) != nil && j.handler.Wants(b, event, key)
 }
 
-// report tells the background jobs that a change with these notes waits in their queues.
-func (g *Gateway) report(notes []cluster.Note, bucket cluster.BucketID, key string) {
+// wakeJobs tells the background jobs that a change with these notes waits in their queues.
+func (g *Gateway) wakeJobs(notes []cluster.Note, bucket cluster.BucketID, key string) {
 	for i := range notes {
 		if notes[i].Queue == cluster.QueueReplication {
 			g.jobs.replication.reader.Add(bucket, key)

@@ -99,13 +99,13 @@ func (g *Gateway) putObjectACL(c *call) error {
 	if err := c.checkNewACL(c.settings, grants); err != nil {
 		return err
 	}
-	ns, err := c.names()
+	ns, err := c.nameServer()
 	if err != nil {
 		return err
 	}
 	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
-	notes := append(c.note(changes.ACLPut, c.key), c.replicateUpdate(cluster.AttrACL)...)
+	notes := append(c.notesFor(changes.ACLPut, c.key), c.replicateUpdate(cluster.AttrACL)...)
 	updated, err := ns.UpdateEntry(ctx, cluster.UpdateEntryRequest{
 		LookupRequest: cluster.LookupRequest{Bucket: c.bkt.ID, Key: c.key, Version: e.Version},
 		Set: c.withStamp(cluster.Attribute{ID: cluster.AttrACL, Value: encodeACL(grants, owner)},
@@ -115,7 +115,7 @@ func (g *Gateway) putObjectACL(c *call) error {
 	if err != nil {
 		return missingKey(err, c.query.has("versionId"))
 	}
-	g.report(notes, c.bkt.ID, c.key)
+	g.wakeJobs(notes, c.bkt.ID, c.key)
 	c.versionHeader(&updated)
 	return c.replyEmpty(http.StatusOK)
 }

@@ -96,5 +96,5 @@ func (c *call) seesAddresses(e *cluster.Entry) (bool, error) {
 		return c.allows(writeBucketACL)
 	}
 	t := c.target()
-	return c.mayRead(&t, writeObjectACL, e)
+	return c.mayDoOnVersion(&t, writeObjectACL, e)
 }

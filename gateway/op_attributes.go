@@ -102,7 +102,7 @@ func (g *Gateway) getObjectAttributes(c *call) error {
 func (g *Gateway) attributeParts(ctx context.Context, c *call, e *cluster.Entry, out *s3.AttributeParts) error {
 	out.Count = int(e.PartCount)
 	out.NextMarker = out.Marker
-	ns, err := c.names()
+	ns, err := c.nameServer()
 	if err != nil {
 		return err
 	}

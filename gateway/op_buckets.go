@@ -81,7 +81,7 @@ func (g *Gateway) storeNewBucket(c *call, b cluster.Bucket) error {
 		return g.createAgain(&b, &existing)
 	}
 	if err == nil && c.admission.held.KeptWaiting() {
-		return g.checkOwner(ctx, existing)
+		return g.undoIfOwnerDisabled(ctx, existing)
 	}
 	return err
 }
@@ -98,10 +98,10 @@ func (c *call) checkNewBucketName() error {
 	return s3.CheckBucketName(c.bucket)
 }
 
-// checkOwner deletes a new bucket again if its account was disabled or deleted while the request
-// was held. The deletion of an account waits only seconds for running requests, and must leave no
-// bucket behind.
-func (g *Gateway) checkOwner(ctx context.Context, b cluster.Bucket) error {
+// undoIfOwnerDisabled deletes a new bucket again if its account was disabled or deleted while the
+// request was held. The deletion of an account waits only seconds for running requests, and must
+// leave no bucket behind.
+func (g *Gateway) undoIfOwnerDisabled(ctx context.Context, b cluster.Bucket) error {
 	owner, err := g.accounts.Describe(ctx, b.Owner)
 	if fault.KindOf(err) != fault.NotFound && !owner.Disabled {
 		return err

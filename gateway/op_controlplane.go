@@ -63,7 +63,7 @@ func (g *Gateway) securityToken(c *call) error {
 // planeRequest describes the request for package controlplane.
 func (c *call) planeRequest() *controlplane.Request {
 	return &controlplane.Request{HTTP: c.r, Reply: c.w, ID: c.id, Sig: c.sig, Body: c.wholeBody,
-		Condition: func(key string) []string { return c.ownBucket("", access.Action{}).values(key) },
+		Condition: func(key string) []string { return c.ownBucketConditions("", access.Action{}).values(key) },
 		Admit:     func() (func(), error) { return c.g.policyLog.admit(c) }}
 }
 

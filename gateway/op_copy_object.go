@@ -48,7 +48,7 @@ func (g *Gateway) copyObject(c *call) error {
 	defer cancel()
 	c.req = *c.r.WithContext(ctx)
 	defer func() { c.req = *c.r.WithContext(client) }()
-	return g.copyAnyReading(c, func(g *Gateway, c *call) error { return g.copyToObject(client, c) })
+	return g.copyAnyInterpretation(c, func(g *Gateway, c *call) error { return g.copyToObject(client, c) })
 }
 
 // copyToObject stores the bytes of the source as a new object, and creates a version for them as
@@ -83,7 +83,7 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 	}
 
 	// Copy the bytes. The reply may begin while that takes long, so its headers are set first.
-	ns, err := c.names()
+	ns, err := c.nameServer()
 	if err != nil {
 		return err
 	}
@@ -141,7 +141,7 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	c.writtenVersion(&e)
+	c.writtenVersionHeaders(&e)
 	result := s3.CopyResult{
 		Modified: e.Modified, ETag: e.ETag, Checksum: namedChecksum(e.Checksum, int(e.PartCount)),
 		ChecksumType: checksumType(e.Checksum),
@@ -164,7 +164,7 @@ func (c *call) admitCopy(src *copySource, from *cluster.Entry, retag bool) error
 		return invalidRequest("The specified copy source is larger than the maximum allowable size for a " +
 			"copy source: " + strconv.FormatInt(cluster.MaxPutBytes, 10))
 	}
-	if err := c.reserve(from.Size, 1); err != nil {
+	if err := c.reserveQuota(from.Size, 1); err != nil {
 		return err
 	}
 	if err := c.keepMemory(min(from.Size, streamBytes)); err != nil {
@@ -362,7 +362,9 @@ func (p copyProgress) Add(n int, again bool) {
 func (p copyProgress) End() { p.c.body.Progress.Received() }
 
 // uploadPartCopy answers UploadPartCopy.
-func (g *Gateway) uploadPartCopy(c *call) error { return g.copyAnyReading(c, (*Gateway).copyToPart) }
+func (g *Gateway) uploadPartCopy(c *call) error {
+	return g.copyAnyInterpretation(c, (*Gateway).copyToPart)
+}
 
 // copyToPart stores the source, or a range of it, as a part.
 func (g *Gateway) copyToPart(c *call) error {
@@ -395,7 +397,7 @@ func (g *Gateway) copyToPart(c *call) error {
 		if rng.Length > cluster.MaxPutBytes {
 			return s3.TooLarge(rng.Length, cluster.MaxPutBytes)
 		}
-		if err := c.reserve(rng.Length, 0); err != nil {
+		if err := c.reserveQuota(rng.Length, 0); err != nil {
 			return err
 		}
 		if err := c.keepMemory(min(rng.Length, streamBytes)); err != nil {

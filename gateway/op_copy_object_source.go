@@ -39,10 +39,10 @@ func (c *call) copySourceNames() []string {
 // escapedVersion matches a "?versionId=" that a client has escaped together with the key.
 var escapedVersion = regexp.MustCompile(`%3[Ff]versionId(?:=|%3[Dd])([\w.-]+)$`)
 
-// otherReadings returns what else a client may mean by an ambiguous x-amz-copy-source, each in an
-// unambiguous spelling. An unescaped plus may be a plus and not a space, and "?versionId=" may have
-// been escaped together with the key.
-func otherReadings(header string) []string {
+// otherInterpretations returns what else a client may mean by an ambiguous x-amz-copy-source, each
+// in an unambiguous spelling. An unescaped plus may be a plus and not a space, and "?versionId="
+// may have been escaped together with the key.
+func otherInterpretations(header string) []string {
 	all := slices.Compact([]string{header, escapedVersion.ReplaceAllString(header, "?versionId=$1")})
 	if strings.Contains(header, "+") {
 		for _, source := range all {
@@ -52,17 +52,17 @@ func otherReadings(header string) []string {
 	return all[1:]
 }
 
-// copyAnyReading calls copyFrom. If the source does not exist as Amazon would parse the header, it
-// calls copyFrom again for each result of otherReadings. Each attempt is authorised like a request
-// of its own.
-func (g *Gateway) copyAnyReading(c *call, copyFrom handler) error {
+// copyAnyInterpretation calls copyFrom. If the source does not exist as Amazon would parse the
+// header, it calls copyFrom again for each result of otherInterpretations. Each attempt is
+// authorised like a request of its own.
+func (g *Gateway) copyAnyInterpretation(c *call, copyFrom handler) error {
 	first := copyFrom(g, c)
 	if !c.lacksSource(first) {
 		return first
 	}
 	header := c.header("X-Amz-Copy-Source")
 	source := c.record.copied
-	for _, other := range otherReadings(header) {
+	for _, other := range otherInterpretations(header) {
 		c.r.Header.Set("X-Amz-Copy-Source", other)
 		if _, _, err := parseCopySource(other); err != nil || c.authorize() != nil {
 			continue

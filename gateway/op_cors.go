@@ -164,7 +164,7 @@ func (c *call) crossOrigin() error {
 		return c.crossOriginOf(c.bkt)
 	}
 	if c.op.record == noRecord && c.awaitsCORS() {
-		b, _ := c.lookupForPage(c.optional()) // ignore the error: the operation works without the bucket
+		b, _ := c.lookupForPage(c.optionalContext()) // ignore the error: the operation works without the bucket
 		return c.crossOriginOf(b)
 	}
 	return nil
@@ -198,7 +198,7 @@ func (c *call) crossOriginOfRefusal(e *s3.Error) {
 	case e.Status >= http.StatusInternalServerError && e.Status != http.StatusNotImplemented:
 		// The server is busy or failing, so use only the cache.
 	case c.enter() == nil:
-		b, _ = c.lookupForPage(c.optional()) // the client must get e, and not this error
+		b, _ = c.lookupForPage(c.optionalContext()) // the client must get e, and not this error
 	}
 	if b == nil {
 		if known := c.g.buckets.find(c.bucket); known != nil {

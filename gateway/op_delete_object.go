@@ -44,7 +44,7 @@ func (g *Gateway) deleteObject(c *call) error {
 			return c.replyEmpty(http.StatusNoContent)
 		}
 	}
-	r.Notes = c.noteVersion(deletionEvent(&r), &r.LookupRequest)
+	r.Notes = c.notesForVersion(deletionEvent(&r), &r.LookupRequest)
 	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
 	d, err := c.deleteOrReplicate(ctx, r)
@@ -72,7 +72,7 @@ func (g *Gateway) deleteObject(c *call) error {
 // conditional deletion does not say that, because name servers treat a delete marker like a missing
 // object.
 func (c *call) isDeleteMarker(r cluster.LookupRequest) bool {
-	ns, err := c.names()
+	ns, err := c.nameServer()
 	if err != nil {
 		return false
 	}
@@ -101,9 +101,9 @@ func (g *Gateway) deleteEntry(ctx context.Context, r cluster.DeleteEntryRequest)
 		return d, s3.ErrNoSuchKey
 	}
 	if err == nil && !d.Version.IsZero() {
-		g.report(r.Notes, r.Bucket, r.Key)
+		g.wakeJobs(r.Notes, r.Bucket, r.Key)
 	}
-	return d, nameLock(err)
+	return d, explainLock(err)
 }
 
 // deletedVersion returns the version id for the reply to a delete, or "".

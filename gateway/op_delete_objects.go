@@ -142,7 +142,7 @@ func (g *Gateway) deleteOne(c *call, i int, o *s3.DeleteObject) s3.DeletedObject
 	if err := bulkCondition(o, &r.Condition); err != nil {
 		return fail(err)
 	}
-	r.Notes = c.noteVersion(deletionEvent(&r), &r.LookupRequest)
+	r.Notes = c.notesForVersion(deletionEvent(&r), &r.LookupRequest)
 	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
 	d, err := g.deleteEntry(ctx, r)

@@ -37,7 +37,7 @@ func (g *Gateway) lookupAndSend(c *call, p *page) error {
 		return err
 	}
 	versioned := c.query.has("versionId")
-	ns, err := c.names()
+	ns, err := c.nameServer()
 	if err != nil {
 		return err
 	}
@@ -168,7 +168,7 @@ func (g *Gateway) sendBytes(
 
 // describePart sets the headers about parts and checksums. The checksum must cover exactly the
 // bytes in the reply, so only a whole object or a whole part has one.
-func (c *call) describePart(e *cluster.Entry, want *asked) {
+func (c *call) describePart(e *cluster.Entry, want *wantedRange) {
 	p := want.part
 	if p != nil && c.query.has("partNumber") {
 		c.set("x-amz-mp-parts-count", strconv.Itoa(int(e.PartCount)))
@@ -263,8 +263,8 @@ func (c *call) readConditions(e *cluster.Entry) error {
 	return err
 }
 
-// asked is the range of an object that a request asks for.
-type asked struct {
+// wantedRange is the range of an object that a request asks for.
+type wantedRange struct {
 	s3.Range
 	partial bool // the reply has the status 206
 
@@ -275,34 +275,34 @@ type asked struct {
 
 // askedRange returns the bytes that a request asks for by its Range header or its partNumber, or
 // all bytes. An empty object has a Range of length 0, which is not partial.
-func (g *Gateway) askedRange(ctx context.Context, c *call, e *cluster.Entry) (asked, error) {
-	all := asked{Length: e.Size}
+func (g *Gateway) askedRange(ctx context.Context, c *call, e *cluster.Entry) (wantedRange, error) {
+	all := wantedRange{Length: e.Size}
 	header := c.header("Range")
 	number, byPart := c.query.Lookup("partNumber")
 	switch {
 	case byPart && header != "":
-		return asked{}, invalidRequest("Cannot specify both Range header and partNumber query parameter")
+		return wantedRange{}, invalidRequest("Cannot specify both Range header and partNumber query parameter")
 	case byPart:
 		n, err := parsePartNumber(number)
 		switch {
 		case err != nil:
-			return asked{}, err
+			return wantedRange{}, err
 		case e.PartCount > 0:
 			return g.partRange(ctx, c, e, n)
 		case n != 1: // an object without parts counts as its own part 1
-			return asked{}, errNoSuchPart
+			return wantedRange{}, errNoSuchPart
 		}
 		all.partial = e.Size > 0
 	case header != "" && s3.RangeHolds(c.r.Header, e.ETag, e.Modified):
 		rng, partial, err := s3.ParseRange(header, e.Size)
 		switch {
 		case err != nil:
-			return asked{}, outOfRange(err, header, e.Size)
+			return wantedRange{}, outOfRange(err, header, e.Size)
 		case partial && c.showsChecksum(e):
 			part, err := c.partOfRange(ctx, e, rng)
-			return asked{Range: rng, partial: true, part: part}, err
+			return wantedRange{Range: rng, partial: true, part: part}, err
 		case partial:
-			return asked{Range: rng, partial: true}, nil
+			return wantedRange{Range: rng, partial: true}, nil
 		}
 	}
 	return all, nil
@@ -374,7 +374,8 @@ func (c *call) responseOverrides(set func(name, value string)) error {
 	return nil
 }
 
-// isForbiddenInHeader reports whether r is a control character that no header may have. A tab is allowed.
+// isForbiddenInHeader reports whether r is a control character that no header may have. A tab is
+// allowed.
 func isForbiddenInHeader(r rune) bool {
 	const del = 0x7f
 	return (r < ' ' && r != '\t') || r == del

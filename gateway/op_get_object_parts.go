@@ -8,18 +8,18 @@ import (
 )
 
 // partRange returns the bytes of part n of an object.
-func (g *Gateway) partRange(ctx context.Context, c *call, e *cluster.Entry, n int32) (asked, error) {
-	ns, err := c.names()
+func (g *Gateway) partRange(ctx context.Context, c *call, e *cluster.Entry, n int32) (wantedRange, error) {
+	ns, err := c.nameServer()
 	if err != nil {
-		return asked{}, err
+		return wantedRange{}, err
 	}
 	p, err := findPart(e.Size, n, func(offset int64, limit int) ([]cluster.Part, error) {
 		return ns.Parts(ctx, c.bkt.ID, e.Key, e.Table, offset, limit)
 	})
 	if err != nil {
-		return asked{}, err
+		return wantedRange{}, err
 	}
-	return asked{Offset: p.Offset, Length: p.Size, partial: p.Size > 0, part: &p}, nil
+	return wantedRange{Offset: p.Offset, Length: p.Size, partial: p.Size > 0, part: &p}, nil
 }
 
 // partOfRange returns the part that has exactly the bytes of a range, or nil. Clients that download
@@ -31,7 +31,7 @@ func (c *call) partOfRange(ctx context.Context, e *cluster.Entry, r s3.Range) (*
 	if e.PartCount == 0 || tooSmall {
 		return nil, nil
 	}
-	ns, err := c.names()
+	ns, err := c.nameServer()
 	if err != nil {
 		return nil, err
 	}

@@ -71,13 +71,13 @@ func (c *call) expirationHeader(e *cluster.Entry) {
 	if conf == nil || err != nil {
 		return
 	}
-	if at, rule := conf.Expiration(expiring(e), c.g.settings.lifecycleDay()); !at.IsZero() {
+	if at, rule := conf.Expiration(lifecycleVersion(e), c.g.settings.lifecycleDay()); !at.IsZero() {
 		c.set("x-amz-expiration", `expiry-date="`+lastModified(at)+`", rule-id="`+shownRuleID(rule)+`"`)
 	}
 }
 
-// expiring returns the facts about a current object by which lifecycle rules select it.
-func expiring(e *cluster.Entry) *lifecycle.Version {
+// lifecycleVersion returns the facts about a current object by which lifecycle rules select it.
+func lifecycleVersion(e *cluster.Entry) *lifecycle.Version {
 	return &lifecycle.Version{Key: e.Key, Size: e.Size, Tags: attr(e.Attrs, cluster.AttrTags), Since: e.Modified}
 }
 

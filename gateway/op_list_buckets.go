@@ -197,7 +197,7 @@ func (c *call) usageByBucket() (map[string]cluster.ClassUsage, error) {
 		if err != nil {
 			return nil, err
 		}
-		used, err := c.usageOf(page, c.mayCount)
+		used, err := c.usageOf(page, c.maySeeUsage)
 		maps.Copy(all, used)
 		if err != nil || next == "" {
 			return all, err
@@ -206,9 +206,9 @@ func (c *call) usageByBucket() (map[string]cluster.ClassUsage, error) {
 	}
 }
 
-// mayCount reports whether the caller may see the usage of a bucket in mc admin info. It decides as
-// for the HeadBucket with which mc stat begins, so the bucket's policy counts too.
-func (c *call) mayCount(own cluster.OwnedBucket) (bool, error) {
+// maySeeUsage reports whether the caller may see the usage of a bucket in mc admin info. It decides
+// as for the HeadBucket with which mc stat begins, so the bucket's policy counts too.
+func (c *call) maySeeUsage(own cluster.OwnedBucket) (bool, error) {
 	b, err := c.g.bucket(c.r.Context(), own.Name)
 	switch {
 	case errors.Is(err, fault.NoBucket):

@@ -111,8 +111,8 @@ func (c *call) detailsOfVersion(ctx context.Context, t target, version cluster.V
 	return d, err
 }
 
-// mayRead reports whether the caller may do an action on a version.
-func (c *call) mayRead(t *target, a access.Action, e *cluster.Entry) (bool, error) {
+// mayDoOnVersion reports whether the caller may do an action on a version.
+func (c *call) mayDoOnVersion(t *target, a access.Action, e *cluster.Entry) (bool, error) {
 	d, err := c.decide(t, a)
 	if err != nil || d.Effect == access.Denied {
 		return false, err
@@ -124,7 +124,7 @@ func (c *call) mayRead(t *target, a access.Action, e *cluster.Entry) (bool, erro
 // shownMetadata returns the metadata of a version for a listing, or nil if the caller may not read
 // it. It spells the names as MinIO does, because mc compares them exactly.
 func (c *call) shownMetadata(t *target, e *cluster.Entry) (map[string]string, error) {
-	if ok, err := c.mayRead(t, readObject, e); !ok {
+	if ok, err := c.mayDoOnVersion(t, readObject, e); !ok {
 		return nil, err
 	}
 	if e.Encrypted { // with SSE-C, only those who have the key see the metadata
@@ -147,7 +147,7 @@ func (c *call) shownMetadata(t *target, e *cluster.Entry) (map[string]string, er
 	for _, h := range e.UserMeta {
 		set(http.CanonicalHeaderKey("x-amz-meta-"+h.Name), h.Value)
 	}
-	return all, describeLocks(e, func(a access.Action) (bool, error) { return c.mayRead(t, a, e) }, set)
+	return all, describeLocks(e, func(a access.Action) (bool, error) { return c.mayDoOnVersion(t, a, e) }, set)
 }
 
 // shownTags returns the tags of a version as a query string, or "" if the caller may not read them.
@@ -156,7 +156,7 @@ func (c *call) shownTags(t *target, e *cluster.Entry) (string, error) {
 	if encoded == nil {
 		return "", nil
 	}
-	if ok, err := c.mayRead(t, readTags, e); !ok {
+	if ok, err := c.mayDoOnVersion(t, readTags, e); !ok {
 		return "", err
 	}
 	tags, err := bucketconf.DecodeTags(encoded)

@@ -72,7 +72,7 @@ func (g *Gateway) listen(c *call) error {
 	if err != nil {
 		return err
 	}
-	ctx, err := c.takeSeat()
+	ctx, err := c.admitWatcher()
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (g *Gateway) listen(c *call) error {
 		return err
 	}
 	for err == nil {
-		err = w.rest(ctx)
+		err = w.awaitRound(ctx)
 		if err == nil {
 			err = w.round(ctx)
 		}
@@ -137,8 +137,8 @@ func (w *watcher) begin(ctx context.Context) (err error) {
 	return w.send(watch.Line{})
 }
 
-// rest flushes the reply and waits for the next round, outside of the fair queue.
-func (w *watcher) rest(ctx context.Context) error {
+// awaitRound flushes the reply and waits for the next round, outside of the fair queue.
+func (w *watcher) awaitRound(ctx context.Context) error {
 	w.admission.permit.Leave()
 	if err := w.flush(); err != nil {
 		return err
@@ -306,7 +306,7 @@ func (w *watcher) seesEvents(t *target) (bool, error) {
 	cond := w.conditionsOf(t, listenToBucket)
 	r.Condition = cond.values
 	if r.Caller.Identity != nil {
-		if d, why := r.AskIdentity(); byStatement(d, why) {
+		if d, why := r.AskIdentity(); isExplicitDeny(d, why) {
 			return false, nil
 		}
 	}
@@ -398,6 +398,6 @@ func (w *watcher) send(line watch.Line) error {
 // flush sends the buffered part of the reply to the client.
 func (c *call) flush() error {
 	err := http.NewResponseController(c.w).Flush()
-	c.w.refused = c.w.refused || err != nil
+	c.w.writeFailed = c.w.writeFailed || err != nil
 	return err
 }

@@ -99,7 +99,7 @@ func (g *Gateway) logBucket(
 	if settings.RequesterPays {
 		return nil, badLogTarget(t.Bucket, "The target bucket for logging must not have Requester Pays enabled")
 	}
-	if retainsAll(b) {
+	if hasDefaultRetention(b) {
 		return nil, badLogTarget(t.Bucket, "The target bucket for logging must not have a default retention period")
 	}
 	key := t.NewKey(source, g.locationOf(source.Location), day, g.clock())

@@ -35,10 +35,10 @@ func (g *Gateway) createMultipartUpload(c *call) error {
 	if err != nil {
 		return err
 	}
-	if err := c.reserve(0, 1); err != nil {
+	if err := c.reserveQuota(0, 1); err != nil {
 		return err
 	}
-	ns, err := c.names()
+	ns, err := c.nameServer()
 	if err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 		}
 		return err
 	}
-	ns, err := c.names()
+	ns, err := c.nameServer()
 	if err != nil {
 		return err
 	}
@@ -151,12 +151,12 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 	defer cancel()
 	parts, etag, err := completedParts(&doc)
 	if err != nil {
-		return c.namePart(ctx, ns, id, parts, err)
+		return c.explainBadPart(ctx, ns, id, parts, err)
 	}
 	etag = c.write.source.etag(etag)
 	r := cluster.CompleteUploadRequest{
 		Bucket: c.bkt.ID, Versioning: c.bkt.Versioning, Key: c.key, ID: id, Parts: parts, Modified: c.modified(),
-		ETag: etag, Condition: cond, Notes: c.note(changes.ObjectCompleted, c.key),
+		ETag: etag, Condition: cond, Notes: c.notesFor(changes.ObjectCompleted, c.key),
 	}
 
 	// Check the request against the upload, and set the headers for a reply that begins early.
@@ -182,7 +182,7 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 		planned.Modified = r.Modified
 		r.Checksum, planned.Size, err = c.completeChecksum(ctx, ns, &u, parts, given)
 		if err != nil {
-			return c.namePart(ctx, ns, id, parts, err)
+			return c.explainBadPart(ctx, ns, id, parts, err)
 		}
 		c.completedHeaders(&planned)
 		plan, err = c.planVersion(ns, planned)
@@ -199,7 +199,7 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 		return err
 	})
 	if err != nil {
-		e, err = c.write.source.repeated(ctx, c, ns, -1, etag, nameLock(err))
+		e, err = c.write.source.repeated(ctx, c, ns, -1, etag, explainLock(err))
 		if err == nil {
 			// An earlier import has created the version, so nobody needs this upload. It may be
 			// gone already.
@@ -207,23 +207,23 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 		}
 	}
 	if err != nil {
-		return c.namePart(ctx, ns, id, parts, missingKey(err, false))
+		return c.explainBadPart(ctx, ns, id, parts, missingKey(err, false))
 	}
-	g.report(r.Notes, r.Bucket, r.Key)
+	g.wakeJobs(r.Notes, r.Bucket, r.Key)
 	c.record.size = e.Size
-	c.writtenVersion(&e)
+	c.writtenVersionHeaders(&e)
 	c.completedHeaders(&e)
 	result := s3.CompleteResult{
-		Location: c.location(), Bucket: c.bucket, Key: c.key, ETag: e.ETag,
+		Location: c.objectURL(), Bucket: c.bucket, Key: c.key, ETag: e.ETag,
 		Checksum: namedChecksum(e.Checksum, int(e.PartCount)), ChecksumType: checksumType(e.Checksum),
 	}
 	return c.replyXML(result.Write)
 }
 
-// namePart adds the number and the ETag of the wrong part to InvalidPart or EntityTooSmall, because
-// name servers do not say which part it is. It returns refused unchanged if that is another error,
-// or if the parts cannot be read.
-func (c *call) namePart(
+// explainBadPart adds the number and the ETag of the wrong part to InvalidPart or EntityTooSmall,
+// because name servers do not say which part it is. It returns refused unchanged if that is another
+// error, or if the parts cannot be read.
+func (c *call) explainBadPart(
 	ctx context.Context, ns cluster.Keys, id cluster.UploadID, asked []cluster.CompletePart, refused error,
 ) error {
 	e := errorFor(refused)
@@ -272,9 +272,9 @@ func fitsChecksum(sent, stored cluster.Checksum) bool {
 	return sent.Algorithm == stored.Algorithm && bytes.Equal(sent.Value, stored.Value)
 }
 
-// location returns the URL of the request's object, in path style or virtual-host style as the
+// objectURL returns the URL of the request's object, in path style or virtual-host style as the
 // request is.
-func (c *call) location() string {
+func (c *call) objectURL() string {
 	scheme := "http://"
 	if c.r.TLS != nil {
 		scheme = "https://"
@@ -317,7 +317,7 @@ func (g *Gateway) abortMultipartUpload(c *call) error {
 	if err != nil {
 		return err
 	}
-	ns, err := c.names()
+	ns, err := c.nameServer()
 	if err != nil {
 		return err
 	}
@@ -355,7 +355,7 @@ func (g *Gateway) listParts(c *call) error {
 		}
 		result.Marker = int32(n)
 	}
-	ns, err := c.names()
+	ns, err := c.nameServer()
 	if err != nil {
 		return err
 	}

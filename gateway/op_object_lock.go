@@ -15,18 +15,18 @@ import (
 // Handlers here only read and show locks. Name servers enforce them, in the transaction that
 // removes a version, or changes its retention or its key.
 
-// lockedBucket returns an error unless the bucket of the request has object lock.
-func (c *call) lockedBucket() error {
+// requireObjectLock returns an error unless the bucket of the request has object lock.
+func (c *call) requireObjectLock() error {
 	if attr(c.bkt.Attrs, cluster.AttrLock) == nil {
 		return invalidRequest("Bucket is missing Object Lock Configuration")
 	}
 	return nil
 }
 
-// nameLock turns fault.Denied from a name server into an error that names the object lock. A name
-// server refuses to remove, replace or change a version only because of a lock. Other errors stay
-// as they are.
-func nameLock(err error) error {
+// explainLock turns fault.Denied from a name server into an error that names the object lock. A
+// name server refuses to remove, replace or change a version only because of a lock. Other errors
+// stay as they are.
+func explainLock(err error) error {
 	if err != nil && fault.KindOf(err) == fault.Denied {
 		return lockRefusal(s3.ErrLocked, err)
 	}
@@ -49,10 +49,10 @@ func (c *call) parseRetention(mode, until, name string) ([]byte, error) {
 	return cluster.Retention{Compliance: mode == s3.Compliance, Until: t}.Encode(), nil
 }
 
-// passedRetention returns the expired retention of a replica's original, from
+// expiredRetention returns the expired retention of a replica's original, from
 // s3.ReplicaRetainedHeader. It returns nil if there is none, or if the caller may not set
 // retentions.
-func (c *call) passedRetention() ([]byte, error) {
+func (c *call) expiredRetention() ([]byte, error) {
 	mode, until, given := strings.Cut(c.header(s3.ReplicaRetainedHeader), " ")
 	if !given || !c.isReplica() {
 		return nil, nil
@@ -75,7 +75,7 @@ func (c *call) newLocks(attrs []cluster.Attribute) ([]cluster.Attribute, error) 
 		return attrs, nil
 	}
 	if conf == nil {
-		return nil, c.lockedBucket()
+		return nil, c.requireObjectLock()
 	}
 	switch legalHold {
 	case "":
@@ -92,7 +92,7 @@ func (c *call) newLocks(attrs []cluster.Attribute) ([]cluster.Attribute, error) 
 		v, err := c.parseRetention(mode, until, "x-amz-object-lock-retain-until-date")
 		return cluster.SetAttribute(attrs, cluster.AttrRetention, v), err
 	}
-	if v, err := c.passedRetention(); v != nil || err != nil {
+	if v, err := c.expiredRetention(); v != nil || err != nil {
 		return cluster.SetAttribute(attrs, cluster.AttrRetention, v), err
 	}
 
@@ -233,14 +233,14 @@ func (g *Gateway) getObjectLockConfiguration(c *call) error {
 
 // putObjectRetention answers PutObjectRetention. An empty document removes the retention.
 func (g *Gateway) putObjectRetention(c *call) error {
-	if err := c.lockedBucket(); err != nil {
+	if err := c.requireObjectLock(); err != nil {
 		return err
 	}
 	var doc s3.ObjectRetention
 	if err := c.readLockDocument(&doc); err != nil {
 		return err
 	}
-	passed, err := c.passedRetention()
+	passed, err := c.expiredRetention()
 	if err != nil {
 		return err
 	}
@@ -285,7 +285,7 @@ func (g *Gateway) setLock(c *call, set cluster.Attribute) error {
 // lockOf returns the encoded retention or legal hold of the version that the request names. id says
 // which of them.
 func (c *call) lockOf(id uint16) ([]byte, error) {
-	if err := c.lockedBucket(); err != nil {
+	if err := c.requireObjectLock(); err != nil {
 		return nil, err
 	}
 	e, err := c.lookupVersion()
@@ -315,7 +315,7 @@ func (g *Gateway) getObjectRetention(c *call) error {
 
 // putObjectLegalHold answers PutObjectLegalHold.
 func (g *Gateway) putObjectLegalHold(c *call) error {
-	if err := c.lockedBucket(); err != nil {
+	if err := c.requireObjectLock(); err != nil {
 		return err
 	}
 	var doc s3.LegalHold

@@ -22,7 +22,7 @@ func (c *call) lookupVersion() (cluster.Entry, error) {
 		return cluster.Entry{}, err
 	}
 	versioned := c.query.has("versionId")
-	ns, err := c.names()
+	ns, err := c.nameServer()
 	if err != nil {
 		return cluster.Entry{}, err
 	}

@@ -244,7 +244,7 @@ func (g *Gateway) postObject(c *call) error {
 		c.set("Location", u.String())
 		return c.replyEmpty(http.StatusSeeOther)
 	}
-	location := c.location()
+	location := c.objectURL()
 	c.set("Location", location)
 	switch c.form.Get("success_action_status") {
 	case "200":

@@ -69,7 +69,7 @@ func (c *call) admitFile(size int64, exact bool) error {
 		return err
 	}
 	c.cancelReservations()
-	return c.reserve(size, 1)
+	return c.reserveQuota(size, 1)
 }
 
 // storeFile stores the file of a form durably, as storeBody does with a body.

@@ -14,7 +14,7 @@ import (
 
 // putObject answers PutObject.
 func (g *Gateway) putObject(c *call) error {
-	if c.lengthless() {
+	if c.lacksLength() {
 		return s3.ErrMissingContentLength
 	}
 	if _, err := g.createObject(c, changes.ObjectPut, (*call).storeBody); err != nil {
@@ -42,10 +42,10 @@ func (g *Gateway) createObject(
 	if err != nil {
 		return e, err
 	}
-	if err := c.reserve(body.Size(), 1); err != nil {
+	if err := c.reserveQuota(body.Size(), 1); err != nil {
 		return e, err
 	}
-	ns, err := c.names()
+	ns, err := c.nameServer()
 	if err != nil {
 		return e, err
 	}
@@ -71,7 +71,7 @@ func (g *Gateway) createObject(
 	c.set("ETag", s3.QuoteETag(e.ETag))
 	c.checksumHeaders(e.Checksum, 0)
 	c.encryptionHeaders(m.encryption)
-	c.writtenVersion(&e)
+	c.writtenVersionHeaders(&e)
 	return e, nil
 }
 

@@ -128,7 +128,7 @@ func (g *Gateway) putBucketReplication(c *call) error {
 	if err := c.admitSetting(cluster.AttrReplication, value); err != nil {
 		return err
 	}
-	if err := g.jobs.replication.CheckOutside(c.r.Context(), &conf, retainsAll(c.bkt)); err != nil {
+	if err := g.jobs.replication.CheckOutside(c.r.Context(), &conf, hasDefaultRetention(c.bkt)); err != nil {
 		return err
 	}
 	err = g.updateBucket(c, func(b *cluster.Bucket) error {
@@ -183,7 +183,7 @@ func (g *Gateway) checkTakesReplicas(b, source *cluster.Bucket, rule *replicatio
 		return errReplicaUnversioned
 	case !rule.IsEnabled():
 		return nil
-	case retainsAll(source) && attr(b.Attrs, cluster.AttrLock) == nil:
+	case hasDefaultRetention(source) && attr(b.Attrs, cluster.AttrLock) == nil:
 		return replication.ErrNoLock
 	}
 	if _, err := g.classNamed(to.StorageClass); err != nil {
@@ -195,9 +195,9 @@ func (g *Gateway) checkTakesReplicas(b, source *cluster.Bucket, rule *replicatio
 	return nil
 }
 
-// retainsAll reports whether a bucket has a default retention. A damaged lock configuration counts
-// as one.
-func retainsAll(b *cluster.Bucket) bool {
+// hasDefaultRetention reports whether a bucket has a default retention. A damaged lock
+// configuration counts as one.
+func hasDefaultRetention(b *cluster.Bucket) bool {
 	v := attr(b.Attrs, cluster.AttrLock)
 	if v == nil {
 		return false

@@ -115,7 +115,7 @@ func (c *call) admitControl(same access.Action) error {
 	r.Condition = cond.values
 	r.Work = &c.rights.policyWork
 	if r.Caller.Identity != nil {
-		if d, why := r.AskIdentity(); byStatement(d, why) && cond.err == nil {
+		if d, why := r.AskIdentity(); isExplicitDeny(d, why) && cond.err == nil {
 			return c.refuseAs(c.notAuthorized(same.Name), &t, same, refusedByIdentity(why))
 		}
 	}
@@ -126,9 +126,9 @@ func (c *call) admitControl(same access.Action) error {
 	return cond.err
 }
 
-// byStatement reports whether a statement denies an action explicitly, as opposed to no statement
-// allowing it.
-func byStatement(d policy.Decision, why policy.Reason) bool {
+// isExplicitDeny reports whether a statement denies an action explicitly, as opposed to no
+// statement allowing it.
+func isExplicitDeny(d policy.Decision, why policy.Reason) bool {
 	return d == policy.Deny && why.Policy != nil
 }
 
@@ -141,11 +141,11 @@ func (c *call) authorizeFirstTags() error {
 	allowed := false
 	whyNot := policy.Reason{} // a refusal names s3:TagResource, so this is the reason for that action
 	for _, a := range [...]access.Action{tagResource, writeBucketTags} {
-		d, why, err := c.ownBucket(c.bucket, tagResource).askAccount(a)
+		d, why, err := c.ownBucketConditions(c.bucket, tagResource).askAccount(a)
 		if err != nil {
 			return err
 		}
-		if byStatement(d, why) {
+		if isExplicitDeny(d, why) {
 			return c.refuseAccount(a, why)
 		}
 		if a == tagResource {

@@ -88,7 +88,7 @@ func (g *Gateway) updateEntry(c *call, event string, set cluster.Attribute) (clu
 	if err != nil {
 		return cluster.Entry{}, err
 	}
-	ns, err := c.names()
+	ns, err := c.nameServer()
 	if err != nil {
 		return cluster.Entry{}, err
 	}
@@ -105,18 +105,18 @@ func (g *Gateway) updateEntry(c *call, event string, set cluster.Attribute) (clu
 		update.LookupRequest = cluster.LookupRequest{Bucket: r.Bucket, Key: r.Key, Version: e.Version, Bypass: r.Bypass}
 	}
 	if event != "" {
-		update.Notes = c.noteVersion(event, &r)
+		update.Notes = c.notesForVersion(event, &r)
 	}
 	update.Notes = append(update.Notes, c.replicateUpdate(set.ID)...)
 	e, err := ns.UpdateEntry(ctx, update)
 	if err == nil {
-		g.report(update.Notes, r.Bucket, r.Key)
+		g.wakeJobs(update.Notes, r.Bucket, r.Key)
 	}
 	if fault.KindOf(err) == fault.MethodNotAllowed { // the version is a delete marker
 		c.errorHeader("x-amz-delete-marker", "true")
 		c.errorHeader("Allow", http.MethodDelete)
 	}
-	err = c.explainBypass(nameLock(err), c.key, c.query.get("versionId"))
+	err = c.explainBypass(explainLock(err), c.key, c.query.get("versionId"))
 	return e, missingKey(err, c.query.has("versionId"))
 }
 

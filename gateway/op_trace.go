@@ -29,7 +29,7 @@ func (g *Gateway) traceForMinIO(c *call) error {
 		return err
 	}
 	t := &minioTrace{call: c, query: requests.Query{Filter: filter, Watch: rand.Text(), Limit: requests.MaxLimit}}
-	ctx, err := c.takeSeat()
+	ctx, err := c.admitWatcher()
 	if err != nil {
 		return t.end(err)
 	}

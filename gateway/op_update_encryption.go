@@ -50,7 +50,7 @@ func (g *Gateway) updateObjectEncryption(c *call) error {
 	// Refuse a locked version. The name server checks that too, because a lock may be set
 	// meanwhile. But a name server of release 0.4.0 does not.
 	if err := cluster.CheckRemoval(e.Attrs, g.clock(), false); err != nil {
-		return keyOfLocked(err)
+		return explainLockedKey(err)
 	}
 	how, err := c.encryptionOf(c.bkt.ID, &e, &objectkey.ObjectHeaders)
 	if err != nil {
@@ -60,7 +60,7 @@ func (g *Gateway) updateObjectEncryption(c *call) error {
 	if err != nil {
 		return err
 	}
-	ns, err := c.names()
+	ns, err := c.nameServer()
 	if err != nil {
 		return err
 	}
@@ -71,14 +71,14 @@ func (g *Gateway) updateObjectEncryption(c *call) error {
 		Set:           []cluster.Attribute{{ID: cluster.AttrSSE, Value: changed.Encode()}},
 	})
 	if err != nil { // the object may have been replaced
-		return missingKey(keyOfLocked(err), false)
+		return missingKey(explainLockedKey(err), false)
 	}
 	return c.replyEmpty(http.StatusOK)
 }
 
-// keyOfLocked turns fault.Denied into the error that says that object lock forbids a new encryption
-// key. Other errors stay as they are.
-func keyOfLocked(err error) error {
+// explainLockedKey turns fault.Denied into the error that says that object lock forbids a new
+// encryption key. Other errors stay as they are.
+func explainLockedKey(err error) error {
 	if fault.KindOf(err) != fault.Denied {
 		return err
 	}

@@ -15,14 +15,14 @@ func (g *Gateway) uploadPart(c *call) error {
 	if err != nil {
 		return err
 	}
-	if c.lengthless() {
+	if c.lacksLength() {
 		return s3.ErrMissingContentLength
 	}
 	body, err := c.openBody(cluster.MaxPutBytes)
 	if err != nil {
 		return err
 	}
-	if err := c.reserve(body.Size(), 0); err != nil {
+	if err := c.reserveQuota(body.Size(), 0); err != nil {
 		return err
 	}
 	to, how, checksum, err := c.partTarget(id, number)
@@ -56,7 +56,7 @@ func (g *Gateway) uploadPart(c *call) error {
 // and checksum algorithm of the upload.
 func (c *call) partTarget(id cluster.UploadID, number int32) (
 	to content.Target, how *objectkey.Key, checksum cluster.Checksum, err error) {
-	ns, err := c.names()
+	ns, err := c.nameServer()
 	if err != nil {
 		return to, nil, checksum, err
 	}

@@ -85,7 +85,7 @@ func (g *Gateway) getWebsite(c *call) error {
 	}
 	c.clearHeaders()
 	if rule := site.Rule(asked, e.Status); rule != nil {
-		c.logOurs(e, err)
+		c.logServerError(e, err)
 		return c.follow(rule, asked)
 	}
 	if site.ErrorDocument == nil || e.Status >= http.StatusInternalServerError {
@@ -126,7 +126,7 @@ func (g *Gateway) getErrorDocument(c *call, key string, e *s3.Error, err error) 
 	if documentErr == nil || c.w.begun() {
 		return documentErr
 	}
-	c.logOurs(errorFor(documentErr), documentErr)
+	c.logServerError(errorFor(documentErr), documentErr)
 	c.key = asked
 	return &noErrorDocument{err, errorFor(documentErr), key}
 }

@@ -99,8 +99,8 @@ const (
 	// streamBytes is the memory for streaming a large object, as measured with hundreds of slow
 	// clients.
 	streamBytes = 256 << 10
-	// parsed is how many times its size a document takes, together with its decoded form.
-	parsed = 2
+	// documentCopies is how many times its size a document takes, together with its decoded form.
+	documentCopies = 2
 )
 
 // reserveMemory reserves memory for the request in the fair queue. It returns s3.ErrSlowDown when
@@ -120,7 +120,7 @@ func (c *call) admitDocument(size int64) error {
 			return c.slowWhenBusy(err)
 		}
 	}
-	return c.reserveMemory(parsed * size)
+	return c.reserveMemory(documentCopies * size)
 }
 
 // acquireBulky waits until no other request of the tenant has a very large document. Other requests
@@ -134,10 +134,10 @@ func (c *call) acquireBulky() (err error) {
 	return err
 }
 
-// takeSeat admits a request that watches events or other requests, of which a gateway has only a
-// limited number. The request counts until leave is called. The returned context ends when the
+// admitWatcher admits a request that watches events or other requests, of which a gateway has only
+// a limited number. The request counts until leave is called. The returned context ends when the
 // server shuts down.
-func (c *call) takeSeat() (context.Context, error) {
+func (c *call) admitWatcher() (context.Context, error) {
 	isOperator := c.sig != nil && c.sig.Credential.System
 	ctx, leave, err := c.g.watchers.Take(c.r.Context(), c.who.user, isOperator)
 	if err != nil {

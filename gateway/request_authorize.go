@@ -40,8 +40,9 @@ type target struct {
 	listed     string // s3:prefix for a decision about whether a listing may show this key
 	etag       string // s3:if-match for one key of a DeleteObjects
 
-	// begun stands for the headers of the request that began a multipart upload: see decideAsBegun.
-	begun http.Header
+	// firstHeaders stands for the headers of the request that began a multipart upload: see
+	// decideWithFirstHeaders.
+	firstHeaders http.Header
 	// copied is the source of a copy. Its tags stand for the tags of the request: see
 	// authorizeTagCopy.
 	copied *cluster.Entry
@@ -83,7 +84,7 @@ type decision struct {
 // decide asks package access about a request whose conditions are f.
 func (f *conditions) decide(r *access.Request) decision {
 	d := access.Decide(r)
-	return decision{Decision: d, why: r.Why, onObject: f.looked}
+	return decision{Decision: d, why: r.Why, onObject: f.entryLoaded}
 }
 
 // decide asks package access whether the caller may do an action on a target. It returns an error
@@ -117,14 +118,14 @@ func (c *call) decide(t *target, a access.Action) (decision, error) {
 
 	// Three cases need a second decision: the later requests of a multipart upload, a deletion that
 	// removes a null version, and the request of a replica.
-	if d.Effect == access.Denied && a == writeObject && cond.usedFirst {
+	if d.Effect == access.Denied && a == writeObject && cond.usedFirstHeader {
 		var err error
-		d, err = c.decideAsBegun(*t, d)
+		d, err = c.decideWithFirstHeaders(*t, d)
 		if err != nil {
 			return decision{}, err
 		}
 	}
-	if d.Effect == access.Allowed && a == deleteKey && guardsOnlyVersion(t) {
+	if d.Effect == access.Allowed && a == deleteKey && needsNullVersionCheck(t) {
 		return c.decideAsNullVersion(*t, d)
 	}
 	if d.Rule == access.ImplicitDeny {
@@ -137,10 +138,11 @@ func (c *call) decide(t *target, a access.Action) (decision, error) {
 	return d, cond.err
 }
 
-// guardsOnlyVersion reports whether a deletion without a version id must also be checked against
-// s3:DeleteObjectVersion. In a bucket without versioning, it removes the only version for good.
-// Amazon refuses that if the bucket's policy denies this action (API Reference, DeleteObject).
-func guardsOnlyVersion(t *target) bool {
+// needsNullVersionCheck reports whether a deletion without a version id must also be checked
+// against s3:DeleteObjectVersion. In a bucket without versioning, it removes the only version for
+// good. Amazon refuses that if the bucket's policy denies this action (API Reference,
+// DeleteObject).
+func needsNullVersionCheck(t *target) bool {
 	return !t.versioned && t.bucket.Versioning == cluster.Unversioned &&
 		t.settings.Policy.NamesInDeny("s3:deleteobjectversion")
 }
@@ -256,21 +258,21 @@ func (c *call) authorizeAccount(a access.Action) error {
 	if c.who.identity == nil || a.Name == "" {
 		return nil
 	}
-	d, why, err := c.ownBucket(c.bucket, a).askAccount(a)
+	d, why, err := c.ownBucketConditions(c.bucket, a).askAccount(a)
 	if err == nil && d != policy.Allow {
 		err = c.refuseAccount(a, why)
 	}
 	return err
 }
 
-// ownBucket returns the condition keys of an action on a bucket of the caller's account, which may
-// not exist yet.
-func (c *call) ownBucket(name string, a access.Action) *conditions {
+// ownBucketConditions returns the condition keys of an action on a bucket of the caller's account,
+// which may not exist yet.
+func (c *call) ownBucketConditions(name string, a access.Action) *conditions {
 	return c.conditionsOf(&target{bucket: &cluster.Bucket{Name: name, Owner: c.who.user, Location: c.g.region}}, a)
 }
 
 // askAccount asks the caller's own policies about an action on a bucket of their account. f must
-// come from ownBucket.
+// come from ownBucketConditions.
 func (f *conditions) askAccount(a access.Action) (policy.Decision, policy.Reason, error) {
 	user, owner := f.c.who.caller().PolicyIDs()
 	d, why := f.c.who.identity.Decide(&policy.Request{User: user, Owner: owner, Action: a.Name,
@@ -285,8 +287,8 @@ func (c *call) authorizeBucketList() error {
 	if c.who.identity == nil {
 		return nil
 	}
-	d, why, err := c.ownBucket("", c.op.needs).askAccount(c.op.needs)
-	if err == nil && byStatement(d, why) {
+	d, why, err := c.ownBucketConditions("", c.op.needs).askAccount(c.op.needs)
+	if err == nil && isExplicitDeny(d, why) {
 		return c.refuseAccount(c.op.needs, why)
 	}
 	if d != policy.Allow {
@@ -316,7 +318,7 @@ func (d *decision) bucketScope() bucketScope {
 // for its location. Tools send one of these requests to each bucket that they show.
 func (c *call) seesBucket(name string) (bool, error) {
 	for _, a := range [...]access.Action{listKeys, only("s3:GetBucketLocation")} {
-		top := c.ownBucket(name, a)
+		top := c.ownBucketConditions(name, a)
 		top.assumed = map[string][]string{"s3:prefix": {""}, "s3:delimiter": {"/"}}
 		d, _, err := top.askAccount(a)
 		if err != nil {
@@ -334,7 +336,7 @@ func (c *call) seesBucket(name string) (bool, error) {
 
 // listsBucket reports whether the caller's own policies let them list a whole bucket.
 func (c *call) listsBucket(name string) (bool, error) {
-	whole := c.ownBucket(name, listKeys)
+	whole := c.ownBucketConditions(name, listKeys)
 	whole.assumed = map[string][]string{"s3:prefix": {""}}
 	d, _, err := whole.askAccount(listKeys)
 	if err == nil && c.rights.policyWork.Load() > maxPolicyWork {

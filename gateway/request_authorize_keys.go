@@ -28,9 +28,9 @@ type conditions struct {
 	action  string              // decides which condition keys exist: see policy.ActionHasKey
 	assumed map[string][]string // values that replace those of the request
 
-	looked bool          // the method lookup has filled entry
-	entry  cluster.Entry // the object of the target; zero when there is none
-	err    error         // a fact could not be found out, so the decision does not count
+	entryLoaded bool          // the method lookup has filled entry
+	entry       cluster.Entry // the object of the target; zero when there is none
+	err         error         // a fact could not be found out, so the decision does not count
 
 	// tags caches the tags that were decoded last, and encoded has their stored form.
 	encoded []byte
@@ -42,9 +42,9 @@ type conditions struct {
 	inventory *bucketconf.InventoryConfiguration
 	creation  *s3.CreateBucketConfiguration
 
-	usedFirst   bool // the policy asked for a header that only the first request of an upload has
-	usedAddress bool // the policy asked for the address of the client
-	stranger    bool // give the policy strangersAddress in place of the client's address
+	usedFirstHeader bool // the policy asked for a header that only the first request of an upload has
+	usedAddress     bool // the policy asked for the address of the client
+	stranger        bool // give the policy strangersAddress in place of the client's address
 }
 
 // conditionsOf returns the condition keys of an action on a target.
@@ -101,7 +101,7 @@ func (f *conditions) values(key string) []string {
 		return v
 	}
 	if key == "s3:if-match" && c.op != nil && c.op.keysInBody {
-		return one(f.etag)
+		return nonEmpty(f.etag)
 	}
 	if name, ok := headerKeys[key]; ok {
 		aboutEncryption := key == keyEncryption || key == keyKMSKey
@@ -111,7 +111,7 @@ func (f *conditions) values(key string) []string {
 		case key == keyKMSKey:
 			return c.g.kmsKeyValues(c.header(name))
 		}
-		return one(f.writeHeader(name))
+		return nonEmpty(f.writeHeader(name))
 	}
 	if name, ok := strings.CutPrefix(key, "s3:existingobjecttag/"); ok {
 		if f.key == "" {
@@ -151,9 +151,9 @@ func (f *conditions) values(key string) []string {
 		// freely.
 		return f.location()
 	case "aws:viaawsservice", "aws:viaawsmcpservice":
-		return one("false")
+		return nonEmpty("false")
 	case "s3:resourceaccount", "aws:resourceaccount":
-		return given(f.bucket.Owner.String(), f.bucket.Owner != 0)
+		return valueIf(f.bucket.Owner.String(), f.bucket.Owner != 0)
 	case "s3:tlsversion":
 		return c.tlsVersion()
 	case "aws:securetransport":
@@ -165,9 +165,9 @@ func (f *conditions) values(key string) []string {
 		}
 		return c.sourceIP()
 	case "aws:useragent":
-		return one(c.header("User-Agent"))
+		return nonEmpty(c.header("User-Agent"))
 	case "aws:referer":
-		return one(c.header("Referer"))
+		return nonEmpty(c.header("Referer"))
 	case "aws:currenttime":
 		return []string{c.g.clock().UTC().Format(time.RFC3339)}
 	case "aws:epochtime":
@@ -176,11 +176,11 @@ func (f *conditions) values(key string) []string {
 	return c.signatureValues(key)
 }
 
-// one returns v as the only value of a condition key, or nil if v is empty.
-func one(v string) []string { return given(v, v != "") }
+// nonEmpty returns v as the only value of a condition key, or nil if v is empty.
+func nonEmpty(v string) []string { return valueIf(v, v != "") }
 
-// given returns v as the only value of a condition key if ok is true, and otherwise nil.
-func given(v string, ok bool) []string {
+// valueIf returns v as the only value of a condition key if ok is true, and otherwise nil.
+func valueIf(v string, ok bool) []string {
 	if !ok {
 		return nil
 	}
@@ -197,7 +197,7 @@ func (f *conditions) listingParameter(name string) []string {
 	if op := f.c.op; op == nil || op.class != classList || op.needs.Name != f.action {
 		return nil
 	}
-	return given(f.c.query.Lookup(name))
+	return valueIf(f.c.query.Lookup(name))
 }
 
 // keyCreation is the condition key that says whether a request creates an object. With it, a policy
@@ -209,19 +209,19 @@ const keyCreation = "s3:objectcreationoperation"
 func (f *conditions) objectCreation() []string {
 	switch f.c.op.String() {
 	case "CreateMultipartUpload", "UploadPart", "UploadPartCopy":
-		return one("false")
+		return nonEmpty("false")
 	}
-	return one("true")
+	return nonEmpty("true")
 }
 
 // payloadHash returns the value of the condition key s3:x-amz-content-sha256. For a presigned URL
 // without that header, it is UNSIGNED-PAYLOAD unless the URL signs the body.
 func (c *call) payloadHash() []string {
 	if v := c.header("X-Amz-Content-Sha256"); v != "" {
-		return one(v)
+		return nonEmpty(v)
 	}
 	presignedV4 := c.sig != nil && c.sig.Version == 4 && c.sig.Presigned
-	return given("UNSIGNED-PAYLOAD", presignedV4 && c.sig.Payload != s3.PayloadHashed)
+	return valueIf("UNSIGNED-PAYLOAD", presignedV4 && c.sig.Payload != s3.PayloadHashed)
 }
 
 // sourceIP returns the address of the client. Headers such as X-Forwarded-For count only from
@@ -258,7 +258,7 @@ func (f *conditions) versionID() []string {
 	if f.versioned && f.version != s3.NullVersion && f.lookup().Null {
 		return []string{s3.NullVersion}
 	}
-	return given(f.version, f.versioned)
+	return valueIf(f.version, f.versioned)
 }
 
 // tag returns the value of a tag that the object or bucket with these attributes has.
@@ -293,7 +293,7 @@ func tagValues(tags []s3.Tag, name string) (values []string) {
 func (g *Gateway) kmsKeyValues(given string) []string {
 	name, err := objectkey.KMSName(given)
 	if given == "" || err != nil {
-		return one(given)
+		return nonEmpty(given)
 	}
 	return []string{given, g.keys.ARN(name)}
 }
@@ -316,20 +316,20 @@ func (f *conditions) uploadEncryption(key string) []string {
 	case key == keyKMSKey:
 		return f.c.g.kmsKeyValues(e.KMS.ID)
 	}
-	return one(objectkey.MethodName(e.Method))
+	return nonEmpty(objectkey.MethodName(e.Method))
 }
 
 // lookup returns the entry of the target, or a zero entry if there is none. It asks the name server
 // only once.
 func (f *conditions) lookup() *cluster.Entry {
-	if f.looked {
+	if f.entryLoaded {
 		return &f.entry
 	}
 	r := cluster.LookupRequest{Bucket: f.bucket.ID, Key: f.key}
 	if f.versioned && parseVersion(f.version, &r) != nil { // the handler refuses a bad version id
 		return &f.entry
 	}
-	f.looked = true
+	f.entryLoaded = true
 	ns, err := f.c.g.topology.KeysFor(f.bucket.ID, f.key)
 	if err != nil {
 		f.err = err

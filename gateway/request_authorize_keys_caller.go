@@ -54,9 +54,9 @@ func (c *call) signatureValues(key string) []string {
 		return []string{c.who.user.String()}
 	case "aws:username":
 		if c.who.iamUser != 0 {
-			return one(c.who.iamUserName)
+			return nonEmpty(c.who.iamUserName)
 		}
-		return one(c.who.name)
+		return nonEmpty(c.who.name)
 	case "aws:principalarn":
 		return []string{c.who.arn()}
 	case "aws:principalisawsservice":
@@ -78,17 +78,17 @@ func (p *principal) profileValues(key string) (values []string, ok bool) {
 	}
 	if name, ok := strings.CutPrefix(key, policy.PrincipalTag); ok {
 		value, has := p.profile.Tags[name]
-		return given(value, has), true
+		return valueIf(value, has), true
 	}
 	switch {
 	case key == "aws:username":
-		return given(p.profile.Name, !p.profile.Role), true
+		return valueIf(p.profile.Name, !p.profile.Role), true
 	case key == "aws:sourceidentity":
-		return one(p.profile.SourceIdentity), true
+		return nonEmpty(p.profile.SourceIdentity), true
 	case key == "aws:principaltype" && p.profile.Role:
-		return one("AssumedRole"), true
+		return nonEmpty("AssumedRole"), true
 	case key == "aws:userid" && p.profile.Role:
-		return one(p.iamUser.String() + ":" + p.profile.Session), true
+		return nonEmpty(p.iamUser.String() + ":" + p.profile.Session), true
 	}
 	return nil, false
 }
@@ -100,16 +100,16 @@ func sessionValues(cred *s3.Credential, key string) []string {
 	}
 	switch key {
 	case "aws:multifactorauthpresent":
-		return one("false")
+		return nonEmpty("false")
 	case "aws:tokenissuetime":
-		return one(cred.Issued.UTC().Format(time.RFC3339))
+		return nonEmpty(cred.Issued.UTC().Format(time.RFC3339))
 	}
 	_, provider, _ := strings.Cut(strings.ToLower(strings.TrimSuffix(cred.Web.Issuer, "/")), "://")
 	switch strings.Replace(key, "/:", ":", 1) { // some issuers end with a slash, which provider lacks
 	case provider + ":sub":
-		return one(cred.Web.Subject)
+		return nonEmpty(cred.Web.Subject)
 	case provider + ":aud":
-		return one(cred.Web.Audience)
+		return nonEmpty(cred.Web.Audience)
 	}
 	return nil
 }

@@ -34,9 +34,9 @@ func (f *conditions) lockValue(key string) []string {
 	}
 	switch key {
 	case keyLockMode:
-		return one(f.lock.mode)
+		return nonEmpty(f.lock.mode)
 	case keyLegalHold:
-		return one(f.lock.legalHold)
+		return nonEmpty(f.lock.legalHold)
 	}
 	until, ok := s3.ParseISOTime(f.lock.until)
 	switch {
@@ -44,15 +44,15 @@ func (f *conditions) lockValue(key string) []string {
 		return nil
 	case key == keyLockUntil: // policies may compare the date as a date, or as the text that was sent
 		if _, err := time.Parse(time.RFC3339, f.lock.until); err == nil {
-			return one(f.lock.until)
+			return nonEmpty(f.lock.until)
 		}
-		return one(until.Format(time.RFC3339Nano))
+		return nonEmpty(until.Format(time.RFC3339Nano))
 	case key == keyLockDays:
 		// Count in milliseconds, because a Duration overflows after 292 years. Round up to whole
 		// days.
 		const day = 24 * 60 * 60 * 1000
 		left := max(until.UnixMilli()-f.c.g.clock().UnixMilli(), 0)
-		return one(strconv.FormatInt((left+day-1)/day, 10))
+		return nonEmpty(strconv.FormatInt((left+day-1)/day, 10))
 	}
 	return nil
 }
@@ -63,7 +63,7 @@ func (f *conditions) askedLock() *objectLock {
 	case "PutObjectRetention":
 		var doc s3.ObjectRetention
 		f.peek(&doc)
-		// A replica sends an expired retention in a header: see passedRetention.
+		// A replica sends an expired retention in a header: see expiredRetention.
 		if doc == (s3.ObjectRetention{}) && c.r.Header[s3.ReplicaHeader] != nil {
 			doc.Mode, doc.Until, _ = strings.Cut(c.header(s3.ReplicaRetainedHeader), " ")
 		}
@@ -95,12 +95,12 @@ func (f *conditions) inventoryFields() []string {
 func (f *conditions) location() []string {
 	location := f.bucket.Location
 	if f.c.op.String() == "CreateBucket" && f.err == nil {
-		if conf := f.newBucket(); f.err == nil {
+		if conf := f.creationDocument(); f.err == nil {
 			// Ignore the error, because the handler refuses a wrong region.
 			location, _ = f.c.g.newLocation(conf.LocationConstraint)
 		}
 	}
-	return one(f.c.g.locationOf(location))
+	return nonEmpty(f.c.g.locationOf(location))
 }
 
 // peek decodes the document of the request into doc, and keeps its bytes for readDocument. It does
@@ -134,7 +134,7 @@ func (f *conditions) resourceTag(key string) []string {
 	case "TagResource":
 		tags, f.err = c.resourceTags()
 	case "CreateBucket":
-		if conf := f.newBucket(); f.err == nil && conf.Tags != nil {
+		if conf := f.creationDocument(); f.err == nil && conf.Tags != nil {
 			tags = conf.Tags.Tags
 		}
 	}
@@ -150,8 +150,8 @@ func (f *conditions) resourceTag(key string) []string {
 	return values
 }
 
-// newBucket returns the document of CreateBucket, or sets f.err.
-func (f *conditions) newBucket() *s3.CreateBucketConfiguration {
+// creationDocument returns the document of CreateBucket, or sets f.err.
+func (f *conditions) creationDocument() *s3.CreateBucketConfiguration {
 	if f.creation == nil {
 		f.creation, f.err = f.c.bucketDocument()
 	}

@@ -18,25 +18,25 @@ import (
 // But the upload stores what the headers mean, not their text. So a later request is allowed if it
 // would be allowed with any headers that give the object the same ACL, tags and class.
 
-// writeHeader returns a header of the request for a condition key. While decideAsBegun runs, the
-// headers for the ACL, the tags and the class come from the upload instead.
+// writeHeader returns a header of the request for a condition key. While decideWithFirstHeaders
+// runs, the headers for the ACL, the tags and the class come from the upload instead.
 func (f *conditions) writeHeader(name string) string {
 	onlyInFirst := name == "X-Amz-Acl" || name == "X-Amz-Tagging" || name == "X-Amz-Storage-Class" ||
 		strings.HasPrefix(name, "X-Amz-Grant-")
 	if !onlyInFirst {
 		return f.c.header(name)
 	}
-	if f.begun != nil {
-		return f.begun.Get(name)
+	if f.firstHeaders != nil {
+		return f.firstHeaders.Get(name)
 	}
-	f.usedFirst = true
+	f.usedFirstHeader = true
 	return f.c.header(name)
 }
 
-// decideAsBegun decides again about a write that was refused. It returns refusal, unless the write
-// is a later request of a multipart upload and is allowed with the headers of the upload's first
-// request.
-func (c *call) decideAsBegun(t target, refusal decision) (decision, error) {
+// decideWithFirstHeaders decides again about a write that was refused. It returns refusal, unless
+// the write is a later request of a multipart upload and is allowed with the headers of the
+// upload's first request.
+func (c *call) decideWithFirstHeaders(t target, refusal decision) (decision, error) {
 	if name := c.op.String(); name != "UploadPart" && name != "UploadPartCopy" && name != "CompleteMultipartUpload" {
 		return refusal, nil
 	}
@@ -49,7 +49,7 @@ func (c *call) decideAsBegun(t target, refusal decision) (decision, error) {
 		return refusal, err
 	}
 	for _, headers := range spellings {
-		t.begun = headers
+		t.firstHeaders = headers
 		if d, err := c.decide(&t, writeObject); d.Effect == access.Allowed || err != nil {
 			return d, err
 		}

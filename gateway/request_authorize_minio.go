@@ -51,7 +51,7 @@ func (c *call) dropBucketAccess() error {
 		"s3:PutBucketAcl":               c.dropACL,
 		"s3:PutBucketOwnershipControls": func() { c.dropHeader("X-Amz-Object-Ownership") },
 	} {
-		d, _, err := c.ownBucket(c.bucket, only(name)).askAccount(only(name))
+		d, _, err := c.ownBucketConditions(c.bucket, only(name)).askAccount(only(name))
 		if err != nil {
 			return err
 		}

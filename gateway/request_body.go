@@ -93,9 +93,9 @@ func (c *call) gatherUnsized() error {
 	return nil
 }
 
-// lengthless reports whether a request has no header about the length of its body. net/http treats
+// lacksLength reports whether a request has no header about the length of its body. net/http treats
 // it as one without a body. S3 refuses it where the body is an object.
-func (c *call) lengthless() bool {
+func (c *call) lacksLength() bool {
 	return c.r.ContentLength == 0 && c.r.ProtoMajor == 1 &&
 		len(c.r.Header["Content-Length"]) == 0 && len(c.r.TransferEncoding) == 0
 }

@@ -302,8 +302,8 @@ func (c *call) renewBucket(ctx context.Context) error {
 	return c.authorize()
 }
 
-// names returns the name server of the request's key.
-func (c *call) names() (cluster.Keys, error) {
+// nameServer returns the name server of the request's key.
+func (c *call) nameServer() (cluster.Keys, error) {
 	return c.g.topology.KeysFor(c.bkt.ID, c.key)
 }
 

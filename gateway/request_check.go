@@ -75,8 +75,8 @@ func notIn(names ...string) operationSet {
 var (
 	repeatable = headerRule{in: anywhere}
 	single     = headerRule{in: anywhere, once: true}
-	ofCopies   = headerRule{once: true, in: notIn("PutObject", "PostObject", "UploadPart")}
-	ofPieces   = headerRule{in: notIn("PutObject", "PostObject", "CopyObject", "DeleteObject", "UploadPart",
+	copyRule   = headerRule{once: true, in: notIn("PutObject", "PostObject", "UploadPart")}
+	rangeRule  = headerRule{in: notIn("PutObject", "PostObject", "CopyObject", "DeleteObject", "UploadPart",
 		"UploadPartCopy")}
 
 	// conditional has the operations that check conditional headers. It also has the steps of an
@@ -92,8 +92,8 @@ var (
 // NotImplemented, as in S3.
 var writeHeaders = map[string]headerRule{
 	// If these headers were ignored, a piece of an object would replace all of it.
-	"Content-Range":  ofPieces,
-	"Range":          ofPieces,
+	"Content-Range":  rangeRule,
+	"Range":          rangeRule,
 	"X-Update-Range": {in: nowhere},
 
 	// If these headers were ignored, the change would be made although the condition does not hold.
@@ -104,15 +104,15 @@ var writeHeaders = map[string]headerRule{
 	"X-Amz-If-Match-Size":               {in: onlyIn("DeleteObject"), once: true},
 
 	// If these headers were ignored, a copy would store an empty object.
-	"X-Amz-Copy-Source":                                           ofCopies,
-	"X-Amz-Copy-Source-If-Match":                                  {in: ofCopies.in},
-	"X-Amz-Copy-Source-If-None-Match":                             {in: ofCopies.in},
-	"X-Amz-Copy-Source-If-Modified-Since":                         ofCopies,
-	"X-Amz-Copy-Source-If-Unmodified-Since":                       ofCopies,
+	"X-Amz-Copy-Source":                                           copyRule,
+	"X-Amz-Copy-Source-If-Match":                                  {in: copyRule.in},
+	"X-Amz-Copy-Source-If-None-Match":                             {in: copyRule.in},
+	"X-Amz-Copy-Source-If-Modified-Since":                         copyRule,
+	"X-Amz-Copy-Source-If-Unmodified-Since":                       copyRule,
 	"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Algorithm": single, // MinIO's clients send them with parts
 	"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Key":       single,
 	"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Key-Md5":   single,
-	"X-Amz-Copy-Source-Range":                                     ofCopies, // admitCopy refuses a partial range
+	"X-Amz-Copy-Source-Range":                                     copyRule, // admitCopy refuses a partial range
 
 	// These headers are extensions of MinIO. A forced DeleteBucket is harmless here: a bucket with
 	// objects stays, and the reply says so.

@@ -22,17 +22,17 @@ var foreignParameters = []string{"append", "multipart-manifest"}
 var foreignReads = []string{"minio-inventory", "qos", "qos-metrics", "replication-check", "replication-metrics",
 	"replication-reset-status"}
 
-// idleParameters has headers with the value that changes nothing. With that value, they are
+// harmlessParameters has headers with the value that changes nothing. With that value, they are
 // accepted as parameters of any URL.
-var idleParameters = map[string]string{
+var harmlessParameters = map[string]string{
 	"X-Amz-Acl": "private", "X-Amz-Request-Payer": "requester", "X-Amz-Storage-Class": "STANDARD",
 	"X-Amz-Metadata-Directive": "COPY", "X-Amz-Tagging-Directive": "COPY",
 	"X-Amz-Bypass-Governance-Retention": "false", "X-Amz-Bucket-Object-Lock-Enabled": "false",
 }
 
-// idleWords are parameters that applications and people add to URLs, and that select nothing in any
-// store. They are listed because some of them begin like a sub-resource.
-var idleWords = set("attachment", "cachebust", "cachebuster", "debug", "download", "inline", "nocache", "notify",
+// harmlessWords are parameters that applications and people add to URLs, and that select nothing in
+// any store. They are listed because some of them begin like a sub-resource.
+var harmlessWords = set("attachment", "cachebust", "cachebuster", "debug", "download", "inline", "nocache", "notify",
 	"overwrite", "pretty", "replace", "requestid", "resize", "retry", "sessionid", "timestamp", "token", "trace",
 	"verbose")
 
@@ -50,7 +50,7 @@ func (c *call) checkParameter(p param) error {
 		return c.checkHeaderInQuery(p)
 	case strings.HasPrefix(lower, "x-"): // S3 leaves other x-* parameters to applications
 		return nil
-	case idleWords[bareName(p.name)]:
+	case harmlessWords[bareName(p.name)]:
 		return nil
 	case p.value == "" && isNear(p.name, "versionId") && c.key != "":
 		return nil
@@ -140,7 +140,7 @@ func (c *call) checkHeaderInQuery(p param) error {
 	case !known && !slices.Contains(refusedHeaders, name), signatureParams[name]:
 	case c.header(name) == strings.TrimSpace(p.value):
 		// The request has the same header, from the client or from takeQueryHeaders.
-	case p.value != "" && p.value == idleParameters[name]:
+	case p.value != "" && p.value == harmlessParameters[name]:
 	case name == "X-Amz-Sdk-Checksum-Algorithm": // it only announces a checksum
 	case name == annotationDirective: // Amazon accepts this one in every URL
 		const writes = true

@@ -31,9 +31,9 @@ func (c *call) keepMemory(bytes int64) error { return c.slowWhenBusy(c.admission
 // keepPage calls keepMemory for a page of a listing with this number of items.
 func (c *call) keepPage(items int) error { return c.keepMemory(int64(items) * rowBytes) }
 
-// optional returns the context for a call that the request can do without. Such a call does not
-// wait for a service that moves or pauses.
-func (c *call) optional() context.Context { return c.admission.held.Without(c.r.Context()) }
+// optionalContext returns the context for a call that the request can do without. Such a call does
+// not wait for a service that moves or pauses.
+func (c *call) optionalContext() context.Context { return c.admission.held.Without(c.r.Context()) }
 
 // chooseWaits decides, before authentication, how the request behaves while a service is
 // unreachable. A request for the state of the cluster never waits, because it must show a fault at

@@ -29,7 +29,7 @@ type limitState struct {
 	bucketOnce sync.Once
 	bucketErr  error
 
-	reserved []throttle.Reservation // what the method reserve has taken from the quotas
+	reserved []throttle.Reservation // what reserveQuota has taken from the quotas
 
 	// refusal is the error with which a limit has refused the request, or nil. The request need
 	// not end with it: DeleteObjects may report it for each key, and a website may redirect.
@@ -58,7 +58,7 @@ func (c *call) limitRates() error {
 		return nil
 	}
 	if !c.who.anonymous {
-		if l, err := c.limitsOf(c.optional(), c.who.user); err == nil {
+		if l, err := c.limitsOf(c.optionalContext(), c.who.user); err == nil {
 			if err := c.limitTo(&l.User, throttle.Subject{User: c.who.user}); err != nil {
 				return err
 			}
@@ -77,7 +77,7 @@ func (c *call) limitRates() error {
 func (c *call) limitBucket() error {
 	c.limits.bucketOnce.Do(func() {
 		var defaults limits.Limits
-		if l, err := c.limitsOf(c.optional(), c.bkt.Owner); err == nil {
+		if l, err := c.limitsOf(c.optionalContext(), c.bkt.Owner); err == nil {
 			defaults = l.Bucket
 		}
 		own := c.settings.Limits.Values(&defaults)
@@ -104,7 +104,7 @@ func (c *call) limitTo(l *limits.Values, of throttle.Subject) error {
 	if l.Operations == (limits.Operations{}) && l.Bandwidth == (limits.Bandwidth{}) {
 		return nil
 	}
-	if rate, kind := kindOf(&l.Operations, c.op.class); rate > 0 {
+	if rate, kind := rateOf(&l.Operations, c.op.class); rate > 0 {
 		if wait := c.g.throttle.Request(c.r.Context(), of, kind, rate); wait > 0 {
 			return c.slowDown(of, wait, fmt.Sprintf("%g requests a second (%s)", rate, kind))
 		}
@@ -134,9 +134,9 @@ func (c *call) limitTo(l *limits.Values, of throttle.Subject) error {
 	return nil
 }
 
-// kindOf returns the limit in requests a second for a class of operations, and the name of that
+// rateOf returns the limit in requests a second for a class of operations, and the name of that
 // limit.
-func kindOf(r *limits.Operations, c class) (float64, string) {
+func rateOf(r *limits.Operations, c class) (float64, string) {
 	own := [classCount]float64{classGet: r.Get, classPut: r.Put, classList: r.List, classDelete: r.Delete}[c]
 	if own > 0 {
 		return own, classNames[c]
@@ -166,10 +166,10 @@ func (c *call) endTransfers() {
 	}
 }
 
-// reserve takes bytes and objects from the quotas of the request's bucket and of its owner. They
-// count as used until the request ends. It returns s3.ErrQuotaExceeded if a quota has no room for
-// them. A second call of the same request changes nothing.
-func (c *call) reserve(bytes, objects int64) error {
+// reserveQuota takes bytes and objects from the quotas of the request's bucket and of its owner.
+// They count as used until the request ends. It returns s3.ErrQuotaExceeded if a quota has no room
+// for them. A second call of the same request changes nothing.
+func (c *call) reserveQuota(bytes, objects int64) error {
 	if len(c.limits.reserved) > 0 {
 		return nil
 	}
@@ -190,7 +190,7 @@ func (c *call) reserve(bytes, objects int64) error {
 		}
 		reserved, used, ok := c.g.throttle.Reserve(c.r.Context(), q.of, q.quota, add)
 		onlyObjectsFull := !ok && add.Objects > 0 && !throttle.Exceeds(used, limits.Quota{Bytes: add.Bytes}, q.quota)
-		if onlyObjectsFull && c.replaces() {
+		if onlyObjectsFull && c.replacesObject() {
 			// Only the number of objects is at its limit, and this request does not raise it.
 			add.Objects = 0
 			reserved, used, ok = c.g.throttle.Reserve(c.r.Context(), q.of, q.quota, add)
@@ -203,12 +203,13 @@ func (c *call) reserve(bytes, objects int64) error {
 	return nil
 }
 
-// replaces reports whether the request replaces an object, so that the number of objects stays.
-func (c *call) replaces() bool {
+// replacesObject reports whether the request replaces an object, so that the number of objects
+// stays.
+func (c *call) replacesObject() bool {
 	if c.bkt.Versioning != cluster.Unversioned || c.op.name == "CreateMultipartUpload" {
 		return false
 	}
-	names, err := c.names()
+	names, err := c.nameServer()
 	if err != nil {
 		return false
 	}

@@ -25,7 +25,7 @@ import (
 func (g *Gateway) recordRequest(c *call, start, replied time.Time, status int) {
 	took := time.Since(start)
 	hasError := c.result.code != "" && status != http.StatusNotModified
-	failed := status >= http.StatusBadRequest || hasError || c.wasRefused()
+	failed := status >= http.StatusBadRequest || hasError || c.hasRefusedKeys()
 	// A watcher runs for long by design, so ostor trace leaves it out unless it has failed.
 	endedWell := status < http.StatusBadRequest || status == statusClientGone
 	watched := endedWell && c.isWatcher()
@@ -37,7 +37,7 @@ func (g *Gateway) recordRequest(c *call, start, replied time.Time, status int) {
 		return
 	}
 	e := accesslog.Entry{Watches: watched, Request: requests.Request{ID: c.id, Time: start, Duration: took,
-		FirstByte: replied.Sub(start), Method: c.r.Method, Operation: c.op.String(), Call: c.calledFor(),
+		FirstByte: replied.Sub(start), Method: c.r.Method, Operation: c.op.String(), Call: c.apiCallName(),
 		Bucket: c.bucket, Key: c.key, Status: status, Received: c.body.Bytes, Sent: c.w.bytes,
 		Client: c.r.RemoteAddr, Agent: c.header("User-Agent"), Sender: c.tracedSender()}}
 	if c.op != nil && c.op.class == classList && c.key == "" {
@@ -50,7 +50,7 @@ func (g *Gateway) recordRequest(c *call, start, replied time.Time, status int) {
 	}
 	if traced {
 		r := e.Request
-		r.Spent = c.spent(took)
+		r.Spent = c.timeSpent(took)
 		if failed {
 			c.describeFailure(&r)
 		}
@@ -78,10 +78,10 @@ func (c *call) outlastsKey() bool {
 	return false
 }
 
-// calledFor returns the name of the call within an API that counts as one operation, such as the
+// apiCallName returns the name of the call within an API that counts as one operation, such as the
 // Action of an IAM request, or "". It leaves out the rest of a path, where people put access keys,
 // and by mistake secret keys.
-func (c *call) calledFor() string {
+func (c *call) apiCallName() string {
 	switch {
 	case c.sts != nil:
 		return c.sts.Get("Action")
@@ -165,9 +165,9 @@ func (c *call) describeFailure(r *requests.Request) {
 	}
 }
 
-// spent returns where the time of a request went. The gateway measures the waits, and the rest is
-// the work of the servers.
-func (c *call) spent(took time.Duration) requests.Spent {
+// timeSpent returns where the time of a request went. The gateway measures the waits, and the rest
+// is the work of the servers.
+func (c *call) timeSpent(took time.Duration) requests.Spent {
 	s := requests.Spent{Queue: c.admission.permit.Waited(), Keys: time.Duration(c.record.kmsTime.Load())}
 	var service uint64
 	s.Held, service = c.admission.held.Total()

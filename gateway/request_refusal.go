@@ -52,14 +52,14 @@ func (r *refused) addKey(i int, err error) {
 	}
 }
 
-// wasRefused reports whether a DeleteObjects has refused some of its keys.
-func (c *call) wasRefused() bool { return c.result.refused.keys > 0 }
+// hasRefusedKeys reports whether a DeleteObjects has refused some of its keys.
+func (c *call) hasRefusedKeys() bool { return c.result.refused.keys > 0 }
 
 // explanation says why a request has failed. It calls no server and evaluates no policy.
 func (c *call) explanation() (x explained) {
 	err := c.result.refused.err
 	t := c.target()
-	if err == nil && c.wasRefused() { // explain the first refused key of a DeleteObjects
+	if err == nil && c.hasRefusedKeys() { // explain the first refused key of a DeleteObjects
 		first := &c.record.deleted[c.result.refused.first]
 		err = c.result.refused.keyErr
 		t = c.targetKey(first.Key, first.VersionID)

@@ -45,9 +45,9 @@ func (c *call) isInsider(b *cluster.Bucket) bool {
 	return owns(b) && owns(c.bkt)
 }
 
-// isToldWhy reports whether the reply may say why the request was refused. The caller must be an
+// mayLearnWhy reports whether the reply may say why the request was refused. The caller must be an
 // insider, and must not use a presigned URL or a form.
-func (c *call) isToldWhy(b *cluster.Bucket) bool {
+func (c *call) mayLearnWhy(b *cluster.Bucket) bool {
 	presigned := c.sig != nil && c.sig.Presigned
 	return c.isInsider(b) && c.form == nil && !presigned
 }
@@ -71,8 +71,8 @@ func (c *call) refuseAs(toStrangers error, t *target, a access.Action, d decisio
 		slog.String(logkey.Operation, c.op.String()), slog.String("rule", string(d.Rule)))
 	r := &refusal{error: toStrangers, bucket: t.bucket, key: t.key, settings: t.settings,
 		action: a.NameFor(t.versioned), decision: d}
-	if r.action != "" && c.isToldWhy(t.bucket) {
-		r.error = s3.ErrAccessDenied.With(c.mayNot(r.action, t.bucket.Name, t.key) + d.context(r.action))
+	if r.action != "" && c.mayLearnWhy(t.bucket) {
+		r.error = s3.ErrAccessDenied.With(c.mayNot(r.action, t.bucket.Name, t.key) + d.policyClause(r.action))
 	}
 	return r
 }
@@ -95,7 +95,7 @@ func (c *call) refuseMissing(t *target, listing decision) error {
 	r := c.refuseAs(errHidden, &target{bucket: t.bucket, settings: t.settings}, listKeys, listing)
 	r.reason = "The key or version does not exist, which the caller may only learn with s3:ListBucket."
 	r.hidden = true
-	if c.isToldWhy(t.bucket) {
+	if c.mayLearnWhy(t.bucket) {
 		r.error = c.mayNotList(t, &listing)
 	}
 	return r
@@ -113,7 +113,7 @@ func (c *call) hideExistence(t *target, r *refusal) error {
 		r.hidden = true
 	case listing.Effect != access.Allowed:
 		r.hidden = true
-		if c.isToldWhy(t.bucket) {
+		if c.mayLearnWhy(t.bucket) {
 			r.error = c.mayNotList(t, &listing)
 		}
 	}
@@ -123,7 +123,7 @@ func (c *call) hideExistence(t *target, r *refusal) error {
 // mayNotList returns the AccessDenied that an insider without s3:ListBucket gets, both for a
 // missing key and for an object that they may not use.
 func (c *call) mayNotList(t *target, listing *decision) error {
-	return s3.ErrAccessDenied.With(c.mayNot(listKeys.Name, t.bucket.Name, "") + listing.context(listKeys.Name) +
+	return s3.ErrAccessDenied.With(c.mayNot(listKeys.Name, t.bucket.Name, "") + listing.policyClause(listKeys.Name) +
 		". Without that permission, a missing key gets the same answer as an object that the user may not use.")
 }
 
@@ -137,7 +137,7 @@ func (c *call) refusePublic(setting access.PublicAccessBlock) error {
 	if c.g.settings.blockPublic() {
 		r.reason += " The operator has turned it on for all buckets."
 	}
-	if c.isToldWhy(nil) {
+	if c.mayLearnWhy(nil) {
 		t := c.target()
 		r.error = s3.ErrAccessDenied.With(c.mayNot(c.op.needs.NameFor(t.versioned), c.bucket, c.key) + " because " +
 			because)
@@ -160,7 +160,7 @@ func (c *call) explainBypass(err error, key, version string) error {
 	r := c.refuseAs(s3.ErrLocked, &t, bypassGovernance, d)
 	r.reason = lock.reason
 	r.byLock = true
-	if c.isToldWhy(nil) {
+	if c.mayLearnWhy(nil) {
 		r.error = s3.ErrLocked.With(s3.ErrLocked.Message + " " + errorFor(r.error).Message)
 	}
 	return r
@@ -175,9 +175,9 @@ func (c *call) mayNot(action, bucket, key string) string {
 	return text + ` on resource: "` + resourceARN(bucket, key) + `"`
 }
 
-// context returns the end of the message of an AccessDenied: which kind of policy has refused an
-// action.
-func (d *decision) context(action string) string {
+// policyClause returns the end of the message of an AccessDenied: which kind of policy has refused
+// an action.
+func (d *decision) policyClause(action string) string {
 	own := d.why.Identity
 	kind := "resource-based policy"
 	if d.Rule == access.IdentityDenies && d.why.Denier.IsZero() {

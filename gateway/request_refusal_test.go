@@ -295,7 +295,7 @@ func TestRefusalNamesLock(t *testing.T) {
 	} {
 		c := &call{g: s.gateway, r: httptest.NewRequest("DELETE", "/box/k", nil), who: principalOf(&cred),
 			bkt: &cluster.Bucket{Name: "box", Owner: 0xa11ce}, settings: &access.Settings{}}
-		locked := nameLock(cluster.CheckRemoval([]cluster.Attribute{lock}, time.Now(), false))
+		locked := explainLock(cluster.CheckRemoval([]cluster.Attribute{lock}, time.Now(), false))
 		c.result.refused.err = c.explainBypass(locked, "k", "")
 		if x := c.explanation(); errorFor(c.result.refused.err) != s3.ErrLocked || x.reason != want {
 			t.Errorf("got %v, explained as %+v, want %s", c.result.refused.err, x, want)

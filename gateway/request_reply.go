@@ -23,17 +23,17 @@ import (
 // response is the reply to a request. It records status, bytes and the time of the first byte.
 type response struct {
 	http.ResponseWriter
-	now     func() time.Time
-	long    bool // the reply is so long that writes may wait for the client
-	refused bool // a write to the client has failed
-	status  int  // 0 before the reply began
-	bytes   int64
-	first   time.Time      // when the reply began
-	paces   throttle.Paces // limits of bandwidth
-	waited  time.Duration  // how long writes have waited for the client and for bandwidth limits
-	permit  *fair.Permit
-	held    *held.Request
-	guard   conn.Guard // ends a long reply if its access key is disabled; nil = none
+	now         func() time.Time
+	long        bool // the reply is so long that writes may wait for the client
+	writeFailed bool // a write to the client has failed
+	status      int  // 0 before the reply began
+	bytes       int64
+	first       time.Time      // when the reply began
+	paces       throttle.Paces // limits of bandwidth
+	waited      time.Duration  // how long writes have waited for the client and for bandwidth limits
+	permit      *fair.Permit
+	held        *held.Request
+	guard       conn.Guard // ends a long reply if its access key is disabled; nil = none
 
 	early          *keepalive.Reply // nil until a handler has a step that may take long
 	awaitsDocument bool             // the client has the status and white space, and no result yet
@@ -68,7 +68,7 @@ func (w *response) Write(p []byte) (int, error) {
 	n, err := w.send(p)
 	w.bytes += int64(n)
 	if err != nil && !errors.Is(err, http.ErrContentLength) && !errors.Is(err, http.ErrBodyNotAllowed) {
-		w.refused = true
+		w.writeFailed = true
 	}
 	return n, err
 }
@@ -152,7 +152,7 @@ func (c *call) errorHeader(name, value string) {
 
 // clientLeft reports whether the client has closed its connection, or was dropped.
 func (c *call) clientLeft() bool {
-	return c.w.refused || c.r.Context().Err() != nil || c.admission.held.Left()
+	return c.w.writeFailed || c.r.Context().Err() != nil || c.admission.held.Left()
 }
 
 // requestIDs makes the request ids that replies, logs and events show.

@@ -64,7 +64,7 @@ func (c *call) planVersion(ns cluster.Keys, e cluster.Entry) (plannedVersion, er
 			return plannedVersion{}, err
 		}
 	}
-	c.writtenVersion(&e)
+	c.writtenVersionHeaders(&e)
 	return plannedVersion{reserved: e.Version}, nil
 }
 

@@ -127,7 +127,7 @@ func (c *call) fail(err error) replyEnd {
 	case c.w.begun():
 		c.result.status = e.Status
 	}
-	c.logOurs(e, err)
+	c.logServerError(e, err)
 	if e.Status == http.StatusForbidden && c.op != nil && c.op.manages() {
 		var legacy controlplane.Query
 		if c.op == legacyManagement {
@@ -210,8 +210,8 @@ func (c *call) errorDocument(e *s3.Error, err error) *s3.ErrorReply {
 	return doc
 }
 
-// logOurs logs an error if the server has caused it, and not the client or a limit.
-func (c *call) logOurs(e *s3.Error, err error) {
+// logServerError logs an error if the server has caused it, and not the client or a limit.
+func (c *call) logServerError(e *s3.Error, err error) {
 	ours := e.Status >= http.StatusInternalServerError && !errors.Is(e, s3.ErrNotImplemented) && !c.limits.wereReached()
 	if ours || errors.Is(e, s3.ErrContentLost) {
 		c.g.logFailure(c, e, err)
@@ -318,16 +318,16 @@ func (g *Gateway) logFailure(c *call, e *s3.Error, err error) {
 		slog.Int(logkey.Status, e.Status), slog.Any(logkey.Error, err))
 }
 
-// fullEvery is the least time between two warnings that the storage is full, or that a server is
-// too busy. Without it the log would flood, because many requests fail then, and clients retry
-// them.
-const fullEvery = 10 * time.Second
+// fullWarningEvery is the least time between two warnings that the storage is full, or that a
+// server is too busy. Without it the log would flood, because many requests fail then, and clients
+// retry them.
+const fullWarningEvery = 10 * time.Second
 
-// mayWarnFull returns true at most once in fullEvery.
+// mayWarnFull returns true at most once in fullWarningEvery.
 func (g *Gateway) mayWarnFull() bool {
 	now := g.clock().UnixNano()
 	last := g.recorder.warnedFull.Load()
-	return time.Duration(now-last) >= fullEvery && g.recorder.warnedFull.CompareAndSwap(last, now)
+	return time.Duration(now-last) >= fullWarningEvery && g.recorder.warnedFull.CompareAndSwap(last, now)
 }
 
 // allowedMethods returns the Allow header for a resource without a sub-resource.

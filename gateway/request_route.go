@@ -77,7 +77,7 @@ func (f *Front) hostedBucket(host string) (bucket string, website bool) {
 	// Any other host name may be a customer's own domain for a website. But clients of S3 Control
 	// put a label in front of the endpoint, even if that is an IP address.
 	_, parent, hasParent := strings.Cut(host, ".")
-	if f.customers && hasParent && !isAddress(host) && !isAddress(parent) {
+	if f.customerDomains && hasParent && !isAddress(host) && !isAddress(parent) {
 		return host, true // the bucket has the name of the customer's domain
 	}
 	return "", false
