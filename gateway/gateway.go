@@ -97,6 +97,8 @@ func New(o Options) (*Gateway, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Set up the steps of a request, and the parts that handlers work with.
 	slots := cmp.Or(o.Limits.Requests, defaultRequests)
 	memory := cmp.Or(o.Limits.Memory, defaultMemory)
 	g := &Gateway{
@@ -139,6 +141,8 @@ func New(o Options) (*Gateway, error) {
 		Spool: spool.New(spool.Options{Memory: cmp.Or(o.SpoolMemory, memory/4), Dir: o.SpoolDir,
 			Logger: g.log, Lost: g.metrics.unspooled.Inc, Uses: o.SpoolUses})})
 	g.buckets.counts = &g.metrics.buckets
+
+	// The background jobs use those parts, and the management API uses the jobs.
 	if err := g.jobs.init(g, &o); err != nil {
 		return nil, err
 	}
@@ -161,6 +165,7 @@ func New(o Options) (*Gateway, error) {
 		g.plane.STS.IAM = manage.Tenants
 		g.plane.MinIO = minioapi.New(g.plane.Manager, g.clock)
 	}
+
 	g.router = g.newRouter()
 	return g, nil
 }
@@ -208,6 +213,7 @@ func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, 
 		c.body.Progress.Begin(w)
 	}
 
+	// Run the steps. The deferred functions end the request, even after a panic.
 	end := replyComplete
 	defer func() {
 		c.freeQuotas(end)
@@ -263,6 +269,7 @@ func (g *Gateway) serveSigned(c *call) error {
 	if c.op.auth == openToAll {
 		return c.op.handle(g, c)
 	}
+
 	c.chooseWaits()
 	if err := c.authenticate(); err != nil {
 		return err
@@ -272,6 +279,7 @@ func (g *Gateway) serveSigned(c *call) error {
 	if err := c.checkHost(); err != nil {
 		return err
 	}
+
 	c.dropEmptyACL()
 	ctx := c.r.Context()
 	err := c.enterBucket(ctx)
@@ -282,6 +290,7 @@ func (g *Gateway) serveSigned(c *call) error {
 	if err != nil {
 		return err
 	}
+
 	if err := c.enterAsUser(); err != nil {
 		return err
 	}
@@ -296,6 +305,7 @@ func (g *Gateway) serveSigned(c *call) error {
 	if err := c.checkRequest(); err != nil {
 		return err
 	}
+
 	err = c.op.handle(g, c)
 	bucketGone := errors.Is(err, fault.NoBucket) && c.bkt != nil
 	if !bucketGone || c.w.begun() {

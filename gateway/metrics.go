@@ -101,6 +101,7 @@ func newMetrics(reg prometheus.Registerer, queue *fair.Queue, more ...prometheus
 			reads: cache.WithLabelValues("read"), evicted: cache.WithLabelValues("evicted"),
 		},
 	}
+
 	if reg != nil {
 		waiting := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "ostor_s3gw_waiting",
 			Help: "Requests that wait until a processor is free."}, func() float64 { return float64(queue.Waiting()) })
@@ -113,6 +114,8 @@ func newMetrics(reg prometheus.Registerer, queue *fair.Queue, more ...prometheus
 			}
 		}
 	}
+
+	// Look up the metrics of each operation, by its number.
 	forName := func(name string) operationMetrics {
 		o := operationMetrics{errors: failures.WithLabelValues(name), latency: latency.WithLabelValues(name)}
 		for class := 2; class < len(statusClasses); class++ {

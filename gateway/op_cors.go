@@ -238,9 +238,9 @@ func (c *call) crossOriginOf(b *cluster.Bucket) error {
 // mayBeCachedForPages reports whether the reply needs the header Vary: a cache could store it, for
 // example for an <img>, and later give it to a script that needs CORS headers.
 //
-// An <img> cannot be signed in a header, so under the default configuration such requests get no
-// Vary. It would be the ninth header of most reads and make the map of headers grow, which costs
-// about 5 % of a small read.
+// Under the default configuration, a request that is signed in a header gets no Vary, because it
+// cannot come from an <img>. Vary would be the ninth header of most reads and make the map of
+// headers grow, which costs about 5 % of a small read.
 func (c *call) mayBeCachedForPages(b *cluster.Bucket) bool {
 	if c.r.Method != http.MethodGet && c.r.Method != http.MethodHead {
 		return false

@@ -44,6 +44,7 @@ func (g *Gateway) deleteObject(c *call) error {
 			return c.replyEmpty(http.StatusNoContent)
 		}
 	}
+
 	r.Notes = c.notesForVersion(deletionEvent(&r), &r.LookupRequest)
 	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
@@ -54,6 +55,7 @@ func (g *Gateway) deleteObject(c *call) error {
 	if err != nil {
 		return c.explainBypass(err, c.key, c.query.get("versionId"))
 	}
+
 	if d.DeleteMarker {
 		c.set("x-amz-delete-marker", "true")
 	}

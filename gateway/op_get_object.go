@@ -112,6 +112,8 @@ func (g *Gateway) sendObject(ctx context.Context, c *call, e *cluster.Entry, dat
 		}
 		return err
 	}
+
+	// Describe the object in the headers, and send it.
 	c.objectHeaders(e)
 	c.encryptionHeaders(how)
 	if err := c.taggingHeader(e); err != nil {

@@ -91,6 +91,8 @@ func (c *call) selectBuckets(r cluster.ListBucketsRequest, scope bucketScope) (
 			}
 			all = append(all, b)
 		}
+
+		// Read another page, unless the list has ended, the result is full, or the time is up.
 		switch ended := !page.More || len(page.Buckets) == 0; {
 		case ended && seesNone:
 			return nil, "", c.refuseAccount(c.op.needs, c.rights.decision.why.Identity)

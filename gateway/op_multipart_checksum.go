@@ -57,6 +57,7 @@ func (c *call) completeChecksum(
 				"The provided x-amz-mp-object-size header value does not match what was computed.")
 		}
 	}
+
 	if algorithm == s3.ChecksumNone {
 		// The upload has no algorithm. Use the algorithm of the parts, which is CRC64NVME unless
 		// the client sent other checksums with them. A checksum of another algorithm can't be

@@ -133,6 +133,8 @@ func (f *conditions) values(key string) []string {
 			return f.tag(f.bucket.Attrs, name)
 		}
 	}
+
+	// Each of the remaining keys has its own source.
 	switch key {
 	case "s3:x-amz-copy-source":
 		return c.copySourceNames()

@@ -117,7 +117,7 @@ var writeHeaders = map[string]headerRule{
 	// These headers are extensions of MinIO. A forced DeleteBucket is harmless here: a bucket with
 	// objects stays, and the reply says so.
 	"X-Minio-Fanout-List":         {in: nowhere},               // stores a form's file under several keys
-	"X-Minio-Source-Deletemarker": {in: notIn("DeleteObject")}, // creates a version, not deletes it
+	"X-Minio-Source-Deletemarker": {in: notIn("DeleteObject")}, // creates the version as a delete marker
 	forceHeader:                   {in: notIn("DeleteObject")},
 	snowballHeader:                {in: notIn("PutObject")},
 

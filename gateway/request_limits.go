@@ -52,8 +52,8 @@ func (s *limitState) wereReached() bool { return s.refusal != nil }
 // If the limits cannot be read, none apply. Nobody should be refused because of a server that the
 // request does not otherwise need.
 func (c *call) limitRates() error {
-	// The gateway's own requests have no rate limits, because one slow transfer would delay its
-	// other ones.
+	// The writes of access logs and inventories have no rate limits, because one slow transfer
+	// would delay all the others.
 	if c.who.service != nil {
 		return nil
 	}

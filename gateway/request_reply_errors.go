@@ -164,6 +164,8 @@ func (c *call) replyError(e *s3.Error, err error) {
 	if c.refusalShowsRegion(e) {
 		c.showRegion()
 	}
+
+	// Each API has its own format for the body.
 	if e.Status == http.StatusNotModified {
 		_ = c.replyEmpty(e.Status)
 		return
