@@ -22,20 +22,23 @@ import (
 	"ostor/fsbackend"
 )
 
-// hidden begins the name of a temporary file, because nginx includes all other files of a
-// directory. A large one is not hidden: somebody should notice it.
+// hidden is the prefix of a temporary file's name. Without it, nginx would read the file, because
+// nginx includes all visible files of a configuration directory. Stream does not hide its temporary
+// file: it can be large, so somebody should notice if a crash leaves it behind.
 const hidden = "."
 
-// maxStem is the number of characters of a name that its temporary file repeats. With 4 bytes for
-// each, the rest still fits into the 255 bytes of a file name.
+// maxStem is how many characters of the target's name appear in the name of its temporary file.
+// Even with 4 bytes per character, the whole name fits into the 255 bytes of a file name.
 const maxStem = 56
 
-// Replace writes a file that may exist. Under root, the file gets the owner of its directory.
+// Replace writes a file, and replaces it if it exists. If the process runs as root, the file gets
+// the owner of its directory.
 func Replace(name string, data []byte, mode fs.FileMode) error {
 	return replace(name, content(data, mode), os.Rename)
 }
 
-// replaceTries bounds how often a Replace begins again, because concurrent ones have cancelled it.
+// replaceTries limits how often Replace starts over after a concurrent Replace has removed its
+// temporary file.
 const replaceTries = 100
 
 func replace(name string, fill func(*os.File) error, rename func(from, to string) error) (err error) {
@@ -50,9 +53,11 @@ func replace(name string, fill func(*os.File) error, rename func(from, to string
 
 var errCancelled = errors.New("another process keeps replacing the file")
 
-// supersede renames a temporary file to its target. A rename that has failed could happen later,
-// and bring old content back. So the file first gets a name with ".ready-", and each call removes
-// the other files with such names: without its source, a rename cannot happen.
+// supersede renames a temporary file to its target, and cancels all earlier renames to that target.
+//
+// A rename that has reported a failure could still happen later, and bring old content back. To
+// prevent that, the file first gets a name with ".ready-", and each call removes the other files
+// with such names. A late rename then fails, because its source is gone.
 func supersede(from, to string, rename func(from, to string) error) error {
 	dir := filepath.Dir(to)
 	stem := fmt.Sprintf("%s%.*s.ready-", hidden, maxStem, filepath.Base(to))
@@ -68,7 +73,8 @@ func supersede(from, to string, rename func(from, to string) error) error {
 			return err
 		}
 	}
-	ready := filepath.Join(dir, stem+from[strings.LastIndexByte(from, '-')+1:])
+	number := from[strings.LastIndexByte(from, '-')+1:]
+	ready := filepath.Join(dir, stem+number)
 	if err := rename(from, ready); err != nil {
 		return err
 	}
@@ -77,39 +83,42 @@ func supersede(from, to string, rename func(from, to string) error) error {
 		return fmt.Errorf("%w: %w", errCancelled, err)
 	}
 	if err != nil {
-		_ = os.Remove(ready) // otherwise the next call does it
+		_ = os.Remove(ready) // if this fails, the next call removes the file
 	}
 	return err
 }
 
-// isTemporary reports whether a name is a stem and a number.
+// isTemporary reports whether name consists of stem followed by digits.
 func isTemporary(name, stem string) bool {
 	number, ok := strings.CutPrefix(name, stem)
 	return ok && number != "" && strings.Trim(number, "0123456789") == ""
 }
 
 // Create writes a new file that only its owner can read, and returns fs.ErrExist if the name is
-// taken. Under root, the file gets the owner of its directory.
+// taken. If the process runs as root, the file gets the owner of its directory.
 func Create(name string, data []byte) error {
 	return write(name, hidden, content(data, 0o600), os.Link)
 }
 
-// Stream is Create for content of any size, which fill writes. The file belongs to the caller.
+// Stream is like Create for content of any size, which fill writes. The file is owned by the user
+// of the process, even if that is root.
 func Stream(name string, fill func(io.Writer) error) error {
 	return write(name, "", func(f *os.File) error { return fill(f) }, os.Link)
 }
 
+// content returns a fill function for write that stores data, and sets the file's mode and owner.
 func content(data []byte, mode fs.FileMode) func(*os.File) error {
 	return func(f *os.File) error {
 		_, err := f.Write(data)
-		if err == nil && mode != 0o600 { // CreateTemp has set that mode
+		if err == nil && mode != 0o600 { // CreateTemp has set 0600 already
 			err = f.Chmod(mode)
 		}
 		return errors.Join(err, fsbackend.InheritOwner(f.Name()))
 	}
 }
 
-// write fills a temporary file, and gives it its name with publish.
+// write fills and syncs a temporary file whose name starts with prefix. Then it calls publish,
+// which renames or links that file to name.
 func write(name, prefix string, fill func(*os.File) error, publish func(from, to string) error) error {
 	dir := filepath.Dir(name)
 	stem := fmt.Sprintf("%s%.*s.part-", prefix, maxStem, filepath.Base(name))
@@ -128,17 +137,17 @@ func write(name, prefix string, fill func(*os.File) error, publish func(from, to
 	if err == nil {
 		err = publish(f.Name(), name)
 	}
-	_ = os.Remove(f.Name()) // a rename has removed it already
+	_ = os.Remove(f.Name()) // fails harmlessly if publish has renamed the file
 	if err != nil {
 		return err
 	}
 	return fsbackend.SyncHostDir(dir)
 }
 
-// removeAbandoned removes the temporary files that crashes have left, which can hold keys. A recent
-// one may belong to another writer.
+// removeAbandoned removes the temporary files that crashes have left, because they can contain
+// secret keys. It spares files that are less than a day old, which may belong to another writer.
 func removeAbandoned(dir, stem string) {
-	entries, _ := os.ReadDir(dir) // the write reports a directory that does not work
+	entries, _ := os.ReadDir(dir) // if the directory is broken, the write that follows reports it
 	for _, e := range entries {
 		if !isTemporary(e.Name(), stem) {
 			continue

@@ -82,8 +82,9 @@ func TestAbandonedFiles(t *testing.T) {
 	}
 }
 
-// TestFailedRenameLandsLate lets each rename of a Replace fail on a mount that refuses the cleanup
-// too. The rename happens after the next Replace.
+// TestFailedRenameLandsLate checks that a rename that has failed, but happens after the next
+// Replace, cannot bring old content back. It tries both renames of a Replace, and simulates a mount
+// that also refuses to remove the temporary file.
 func TestFailedRenameLandsLate(t *testing.T) {
 	t.Parallel()
 	for failing := range 2 {
@@ -103,10 +104,11 @@ func TestFailedRenameLandsLate(t *testing.T) {
 		if !errors.Is(err, syscall.EIO) {
 			t.Fatalf("rename %d: %v", failing+1, err)
 		}
+		// Put back the file that the failed Replace has cleaned up.
 		if err := errors.Join(os.Link(saved, source), Replace(name, []byte("new"), 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		_ = os.Rename(source, target)
+		_ = os.Rename(source, target) // the failed rename happens late
 		if got, err := os.ReadFile(name); string(got) != "new" {
 			t.Errorf("rename %d: the file has %q, %v", failing+1, got, err)
 		}

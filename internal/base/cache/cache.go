@@ -10,7 +10,8 @@ import (
 // Cache keeps some results of reads, and drops a random one when it is full. It is safe for
 // concurrent use. Set its fields before the first call.
 type Cache[K comparable, V any] struct {
-	Limit int // results
+	Limit int // the largest number of results that are kept
+
 	// Lasts reports whether a read would fail with this error again. Such an error is kept like a
 	// value. If Lasts is nil, no error is kept.
 	Lasts func(error) bool
@@ -19,21 +20,27 @@ type Cache[K comparable, V any] struct {
 	results map[K]*result[V]
 }
 
+// result is the outcome of one read, which may still be running.
 type result[V any] struct {
-	done      chan struct{} // closed when the other fields are set
-	value     V
-	err       error
-	abandoned bool // the context of its reader had ended, so err says nothing to other callers
+	done  chan struct{} // closed when the other fields are set
+	value V
+	err   error
+
+	// abandoned means that the read failed after its caller's context had ended. The error then
+	// says nothing about the key, so the callers that wait for this result read again.
+	abandoned bool
 }
 
 // Get returns the result for a key, and calls read if there is none. Callers that want the same
-// result share one read. ctx is the context that read uses: its end fails no other caller.
+// result share one read. ctx must be the context that read uses. If it is cancelled, the other
+// callers do not fail, but read again.
 func (c *Cache[K, V]) Get(ctx context.Context, key K, read func() (V, error)) (none V, _ error) {
 	for {
 		r, isNew := c.entry(key)
 		if isNew {
 			r.value, r.err = read()
-			if r.err != nil && (c.Lasts == nil || !c.Lasts(r.err)) {
+			keep := r.err == nil || (c.Lasts != nil && c.Lasts(r.err))
+			if !keep {
 				r.abandoned = ctx.Err() != nil
 				c.Drop(key)
 			}
@@ -51,7 +58,8 @@ func (c *Cache[K, V]) Get(ctx context.Context, key K, read func() (V, error)) (n
 	}
 }
 
-// entry returns the result for a key. The caller must complete a new one.
+// entry returns the result for a key, and adds an empty one if there is none. If isNew is true, the
+// caller must fill in the result and close its done channel.
 func (c *Cache[K, V]) entry(key K) (r *result[V], isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -62,6 +70,7 @@ func (c *Cache[K, V]) entry(key K) (r *result[V], isNew bool) {
 	if c.results == nil {
 		c.results = map[K]*result[V]{}
 	}
+	// Make room by evicting whatever the map's random order yields first.
 	for other := range c.results {
 		if len(c.results) < c.Limit {
 			break

@@ -9,7 +9,8 @@ import (
 
 func TestWhatIsKept(t *testing.T) {
 	t.Parallel()
-	damaged, away := errors.New("damaged"), errors.New("away")
+	damaged := errors.New("damaged")
+	unreachable := errors.New("unreachable")
 	isDamage := func(err error) bool { return err == damaged }
 	for name, tc := range map[string]struct {
 		lasts func(error) bool
@@ -19,7 +20,7 @@ func TestWhatIsKept(t *testing.T) {
 		"a value":              {nil, nil, 1},
 		"an error":             {nil, damaged, 2},
 		"an error that lasts":  {isDamage, damaged, 1},
-		"an error that passes": {isDamage, away, 2},
+		"an error that passes": {isDamage, unreachable, 2},
 	} {
 		c := Cache[int, int]{Limit: 1, Lasts: tc.lasts}
 		reads := 0
@@ -49,7 +50,8 @@ func TestLimit(t *testing.T) {
 	}
 }
 
-// TestCallersKeepTheirContexts: three callers want one result, and two of them give up.
+// TestCallersKeepTheirContexts lets three callers ask for one result. Two of them give up, among
+// them the one that reads. The third must still get the result.
 func TestCallersKeepTheirContexts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

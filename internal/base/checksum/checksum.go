@@ -1,8 +1,8 @@
 // Package checksum computes the checksums of stored data. All of them are CRC32C (Castagnoli).
 //
-// Long inputs use AVX-512 where the processor has it. hash/crc32 and klauspost/crc32 1.3 do so only
-// for the IEEE polynomial; BenchmarkCRC32C shows the difference. All else goes to hash/crc32, which
-// uses the CRC instructions of amd64 and arm64.
+// Long inputs use AVX-512 where the processor has it. hash/crc32 and klauspost/crc32 1.3 use it
+// only for the IEEE polynomial; BenchmarkCRC32C shows the difference. All other inputs go to
+// hash/crc32, which uses the CRC instructions of amd64 and arm64.
 package checksum
 
 import "hash/crc32"

@@ -3,8 +3,8 @@ package checksum
 import "testing"
 
 func TestCRC32C(t *testing.T) {
-	// From RFC 3720, appendix B.4: 32 zero bytes. And the usual check value, the checksum of
-	// "123456789".
+	// The checksum of 32 zero bytes is from RFC 3720, appendix B.4. The checksum of "123456789" is
+	// the usual check value of a CRC.
 	if got := CRC32C(make([]byte, 32)); got != 0x8a9136aa {
 		t.Errorf("zero bytes: got %#x, want 0x8a9136aa", got)
 	}

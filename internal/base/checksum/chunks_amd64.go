@@ -2,10 +2,12 @@ package checksum
 
 import "golang.org/x/sys/cpu"
 
-// appendChunksAtOnce is AppendChunks for the start of b. It returns the bytes that it has left.
+// appendChunksAtOnce does the work of AppendChunks for the start of b, four chunks at a time. It
+// returns the extended dst, and the rest of b that it has not processed.
 //
-// hash/crc32 jumps between three places in each 4 KiB, which the prefetcher of the processor does
-// not follow. It does follow four long runs, and so does it with the one run of updateWide.
+// It is faster than hash/crc32, which jumps between three positions in each 4 KiB. The processor's
+// prefetcher does not follow those jumps, but it does follow four long sequential reads. With
+// AVX-512 this function is not needed, because updateWide reads sequentially.
 func appendChunksAtOnce(dst, b []byte) (_, rest []byte) {
 	if hasWide || !cpu.X86.HasSSE42 {
 		return dst, b
@@ -18,5 +20,7 @@ func appendChunksAtOnce(dst, b []byte) (_, rest []byte) {
 	return dst, b
 }
 
+// fourChunks stores the CRC32C of each of the four chunks in b in sums, little endian.
+//
 //go:noescape
 func fourChunks(sums *[16]byte, b *[4 * ChunkBytes]byte)

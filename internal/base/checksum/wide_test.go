@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// TestLongInputs compares with the standard library, for every remainder and alignment.
+// TestLongInputs compares Update with the standard library, for every alignment of the input and
+// every remainder of its length modulo foldBytes.
 func TestLongInputs(t *testing.T) {
 	source := rand.NewChaCha8([32]byte{})
 	data := make([]byte, 2<<20)
@@ -42,7 +43,8 @@ func TestChunks(t *testing.T) {
 	}
 }
 
-// BenchmarkChunks reads more than the caches of a processor hold.
+// BenchmarkChunks compares AppendChunks with one CRC32C call per chunk, on data that does not fit
+// into the processor's caches.
 func BenchmarkChunks(b *testing.B) {
 	data := bytes.Repeat([]byte{1}, 256<<20)
 	sums := []byte(nil)

@@ -5,17 +5,19 @@ import (
 	"time"
 )
 
-// A request that waits for a server is set aside. It does not count as running, and its memory
-// comes from a second allowance, which is as large as the first. It stays aside after its wait,
-// until it leaves or there is ample room. So thousands that wake together displace nobody, and
-// none of them is refused.
+// A request that waits for an unavailable server is "set aside". It does not count as running, and
+// its memory comes from a second allowance, which is as large as the main one. After its wait the
+// request stays aside, until it leaves or the main allowance has ample room. So when thousands of
+// requests wake together, they displace no others, and none of them is refused.
 
 const (
-	// asideTimes is how many times as much of the second allowance a tenant may have as is left for
-	// all others. So one can take seven eighths.
+	// asideRatio limits one tenant's share of the memory for requests that are set aside. The
+	// tenant may have this many times as much as remains free, so it can take at most seven
+	// eighths.
 	asideTimes = 7
-	// surgeTimeout replaces queueTimeout while requests that were set aside are ending. They go
-	// ahead of the queue, and their number says nothing about those who wait in it.
+	// surgeTimeout replaces queueTimeout during a surge, that is, while requests that were set
+	// aside wake up and finish. Those requests bypass the queue, so a long wait is then no sign
+	// that the queued requests are too many.
 	surgeTimeout = 10 * queueTimeout
 )
 
@@ -24,15 +26,18 @@ type asides struct {
 	permits int
 	bytes   int64
 	tenants map[Sender]*asideTenant
-	surge   time.Time // when one has last woken or ended
+	surge   time.Time // when a request that was set aside last woke up or left
 }
 
-// asideTenant counts those of one tenant.
+// asideTenant counts the permits of one tenant that are set aside.
 type asideTenant struct {
 	of      Sender
 	permits int
 	bytes   int64
-	first   chan struct{} // lock, capacity 1: held by the request that gets the next free memory
+
+	// first is a lock, made of a channel with capacity 1. Of the tenant's requests that wait in
+	// Await, the one that holds it gets the next free memory.
+	first chan struct{}
 }
 
 // aside is the state of a permit that is set aside.
@@ -43,9 +48,9 @@ type aside struct {
 }
 
 // SetAside frees the turn and the memory of a request that begins to wait for a server. bytes is
-// what it keeps meanwhile, besides its reservations. SetAside returns false if the tenant of s has
-// too much aside, or the request has no permit. Any goroutine may call it, while another one uses
-// p.
+// the memory that the request keeps while it waits, besides its reservations. SetAside returns
+// false if the tenant of s already has too much memory set aside, or if the request has no permit.
+// Any goroutine may call it, even while another one uses p.
 func (q *Queue) SetAside(p *Permit, s Sender, bytes int64) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -91,8 +96,9 @@ func (q *Queue) Aside() (permits int, bytes int64) {
 	return q.aside.permits, q.aside.bytes
 }
 
-// Await is [Permit.Reserve] for a permit that is set aside. It waits for the memory, because all
-// that have woken ask for it at the same moment. It returns ErrBusy when ctx ends or stop closes.
+// Await is like [Permit.Reserve], for a permit that is set aside. Unlike Reserve it waits for the
+// memory, because all requests that wake together ask for theirs at the same moment. It returns
+// ErrBusy when ctx ends or stop is closed.
 func (p *Permit) Await(ctx context.Context, bytes int64, stop <-chan struct{}) error {
 	q := p.queue
 	q.mu.Lock()
@@ -118,25 +124,35 @@ func (p *Permit) Await(ctx context.Context, bytes int64, stop <-chan struct{}) e
 	return nil
 }
 
-// grow finds more memory for a permit that is set aside, in either allowance.
+// grow reserves more memory for a permit that is set aside, and reports whether it could. If the
+// allowance for such permits is full, it tries to move the permit back to the main allowance.
 func (q *Queue) grow(p *Permit, bytes int64) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	switch {
-	case q.fitsAside(p.aside.tenant.of, bytes):
+	if q.fitsAside(p.aside.tenant.of, bytes) {
 		q.aside.grow(p.aside, bytes)
-	case !q.bringBack(p, bytes):
+	} else if !q.bringBack(p, bytes) {
 		return false
 	}
 	p.bytes += bytes
 	return true
 }
 
-// bringBack counts a request that has woken with the others again, with so many more bytes. It does
-// that only if half of its tenant's memory stays free for new requests.
+// bringBack moves a request that was set aside and has woken back to the main allowance, and
+// reserves more bytes for it. It reports whether it did. It refuses unless half of the memory that
+// the tenant may have stays free for new requests.
 func (q *Queue) bringBack(p *Permit, more int64) bool {
+	if p.aside.asleep {
+		return false
+	}
+
 	bytes := p.bytes + more
-	if p.aside.asleep || 3*(p.part.above.bytes+bytes) > q.bytes-q.all.bytes-bytes || !q.fitsBoth(more) {
+	own := p.part.above.bytes + bytes
+	left := q.bytes - q.all.bytes - bytes
+	// A tenant may have as much as is left. If it doubles its memory, it has 2*own, and left-own
+	// remains.
+	couldDouble := 3*own <= left
+	if !couldDouble || !q.fitsBoth(more) {
 		return false
 	}
 	q.aside.remove(p.aside)
@@ -145,26 +161,34 @@ func (q *Queue) bringBack(p *Permit, more int64) bool {
 	return true
 }
 
+// fitsAside reports whether a tenant may set this many more bytes aside.
 func (q *Queue) fitsAside(tenant Sender, bytes int64) bool {
 	own := bytes
 	if t := q.aside.tenants[tenant]; t != nil {
 		own += t.bytes
 	}
-	return own/asideTimes <= q.bytes-q.aside.bytes-bytes && q.fitsBoth(bytes)
+	left := q.bytes - q.aside.bytes - bytes
+	return own/asideTimes <= left && q.fitsBoth(bytes)
 }
 
-// fitsBoth reports whether the two allowances together have room. They are rarely needed at the
-// same time, so their sum is bounded by one and a half.
+// fitsBoth reports whether the main allowance and the one for requests that are set aside together
+// have room for more bytes. The two are rarely needed at the same time, so their sum is limited to
+// one and a half times the main allowance.
 func (q *Queue) fitsBoth(bytes int64) bool {
-	return q.all.bytes+q.aside.bytes+bytes-q.bytes <= q.bytes/2
+	total := q.all.bytes + q.aside.bytes + bytes
+	return total-q.bytes <= q.bytes/2 // a sum on the right would overflow for NewFixed
 }
 
-// overdue reports whether a request has waited in the queue for too long. The time before
-// the end of a pause of the process does not count.
+// overdue reports whether a request has waited in the queue for too long. If the whole process was
+// paused meanwhile, only the time since it resumed counts.
 func (q *Queue) overdue(w *waiter, now time.Time) bool {
 	q.notePause(now)
 	waited := min(now.Sub(w.since), now.Sub(q.resumed))
-	return waited > surgeTimeout || waited > queueTimeout && now.Sub(q.aside.surge) > queueTimeout
+	if waited > surgeTimeout {
+		return true
+	}
+	surgeIsOver := now.Sub(q.aside.surge) > queueTimeout
+	return waited > queueTimeout && surgeIsOver
 }
 
 func (all *asides) add(a *aside, tenant Sender) {

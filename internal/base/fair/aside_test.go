@@ -31,13 +31,15 @@ func fill(t *testing.T, q *Queue, user uint64) (all []*Permit) {
 	}
 }
 
-// TestAsideTakesNothing: a tenant gets most of the room aside, the next one gets some, and neither
-// loses a turn or memory for it.
+// TestAsideTakesNothing checks that one tenant gets most of the memory for requests that are set
+// aside, and a second tenant gets some. Those requests must take no turns and no memory from the
+// requests that run.
 func TestAsideTakesNothing(t *testing.T) {
 	t.Parallel()
 	const memory = 256 << 20
 	q := New(4, memory)
-	first, second := fill(t, q, 1), fill(t, q, 2)
+	first := fill(t, q, 1)
+	second := fill(t, q, 2)
 	if len(first) < 5000 || len(second) < 500 {
 		t.Errorf("the tenants have %d and %d aside, want 5000 and 500", len(first), len(second))
 	}
@@ -58,8 +60,9 @@ func TestAsideTakesNothing(t *testing.T) {
 	checkEmpty(t, q)
 }
 
-// TestWakeTogether wakes all that fit aside. Each needs much more memory then, and takes a while.
-// Nobody is refused, and the memory stays bounded.
+// TestWakeTogether sets aside as many requests as fit, and wakes them all at once. Each then needs
+// much more memory for a second. No request may be refused, and the memory must stay within its
+// limit.
 func TestWakeTogether(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -96,8 +99,8 @@ func TestWakeTogether(t *testing.T) {
 	})
 }
 
-// TestTimeoutDuringSurge: a request keeps its permit in the queue while those that have woken use
-// the processors.
+// TestTimeoutDuringSurge checks that a queued request is not refused after queueTimeout, as long as
+// requests that were set aside keep finishing.
 func TestTimeoutDuringSurge(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -124,7 +127,7 @@ func TestTimeoutDuringSurge(t *testing.T) {
 }
 
 // TestAsideFromAnotherGoroutine sets requests aside at random moments, also while they wait for a
-// turn. At the end nothing is left.
+// turn. At the end the queue must be empty.
 func TestAsideFromAnotherGoroutine(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
@@ -137,7 +140,9 @@ func TestAsideFromAnotherGoroutine(t *testing.T) {
 			all.Go(func() {
 				for range 50 {
 					var p Permit
-					s, before, asleep := Sender{User: rng.Uint64N(3)}, 3*moment(), moment()
+					s := Sender{User: rng.Uint64N(3)}
+					before := 3 * moment()
+					asleep := moment()
 					all.Go(func() {
 						time.Sleep(before)
 						if q.SetAside(&p, s, asleepBytes) {

@@ -2,10 +2,11 @@
 // the others.
 //
 // While processors are free, each request starts at once. Otherwise requests wait in a [Queue]. The
-// next one belongs to the tenant with the fewest running requests, and among its parts to the one
-// with the fewest. So a tenant who sends one request after the other hardly waits beside one with
-// thousands of connections, and nobody needs settings. A long request counts for longer than a
-// short one, so nobody has to guess what a request costs.
+// next request to run comes from the tenant with the fewest running requests. A tenant's requests
+// are divided into parts, such as one for each bucket, and again the part with the fewest goes
+// first. So a tenant who sends one request after the other hardly waits beside one with thousands
+// of connections, and nobody needs settings. A long request counts for longer than a short one, so
+// nobody has to guess what a request costs.
 //
 //	tenants          parts
 //	user 7     ─┬─   bucket a    2 requests run, 1,900 wait
@@ -14,7 +15,7 @@
 //	192.0.2.1  ───               1 runs. Nobody knows yet who sent it
 //
 // A request counts as running only while the gateway works on it, and not while it waits for its
-// client or for a server that is away: see [Permit.Pause] and [Queue.SetAside]. A request that
+// client or for an unreachable server: see [Permit.Pause] and [Queue.SetAside]. A request that
 // works for seconds goes back into the queue between its steps: see [Permit.Yield].
 package fair
 
@@ -37,20 +38,22 @@ import (
 var ErrBusy = errors.New("fair: too many requests")
 
 const (
-	// queueTimeout bounds the queue of a part. When its first request has waited so long, it is
-	// refused within a second. New ones are refused at once, because they would wait even longer.
-	// Gateways believe that a name server has stopped when it says nothing for 5 s.
+	// queueTimeout limits how long requests wait in the queue of a part. Once the first request has
+	// waited this long, it is refused within a second. New requests of that part are refused at
+	// once, because they would wait even longer. The timeout is below the 5 s of silence after
+	// which a gateway believes that a name server has stopped.
 	queueTimeout = 3 * time.Second
-	// polite is how long a transfer waits for its turn after a pause. Others may need what it
-	// holds, so it goes on after that.
+	// resumeTimeout is how long a transfer waits for its turn after a pause. Then it goes on
+	// without a turn, because other requests may need the resources that it holds.
 	polite = 20 * time.Millisecond
-	// tickEvery is the time between two looks at the processors while requests wait.
+	// tickEvery is how often the queue checks for free processors while requests wait.
 	tickEvery = 2 * time.Millisecond
-	// atOnce is how many requests of a tenant run on busy processors, while others have few.
+	// minPerTenant is how many requests each tenant may run even when the processors are busy,
+	// unless very many requests run in total. See mayRun.
 	atOnce = 2
 
-	maxIdle      = 8192     // shares without requests that a queue remembers
-	requestBytes = 64 << 10 // memory of a request, with its connection and headers
+	maxIdle      = 8192     // how many parts without requests a queue remembers
+	requestBytes = 64 << 10 // the memory of a request, with its connection and headers
 )
 
 // Sender says whose request it is. The tenant is the first of User, Public and Client that is set.
@@ -59,7 +62,7 @@ type Sender struct {
 	User    uint64 // the account that signed the request
 	Public  uint64 // the owner of the bucket, when the request is anonymous
 	Client  netip.Addr
-	IAMUser uint64 // of the account
+	IAMUser uint64 // the IAM user within the account
 	Bucket  uint64
 }
 
@@ -97,11 +100,16 @@ func (s *Sender) tenant() Sender {
 
 // Queue has the requests that run or wait. It is safe for concurrent use.
 type Queue struct {
-	most  int         // requests that run at the same time
-	bytes int64       // memory of all requests, also of waiting and paused ones
-	least [kinds]int  // so many run even when the processors are busy
-	busy  func() bool // work waits for a processor; nil = only most bounds the running requests
-	look  func()      // lets the runtime look at the network, and calls looked then; nil = not needed
+	most  int        // the limit on requests that run at the same time
+	bytes int64      // the limit on the memory of all requests, including waiting and paused ones
+	least [kinds]int // this many requests of each kind may run even when the processors are busy
+
+	// busy reports whether goroutines are waiting for a processor. If it is nil, only maxRunning
+	// limits the running requests.
+	busy func() bool
+	// pollNetwork makes the Go runtime poll the network, and call networkPolled afterwards. It is
+	// nil unless WatchNetwork was called.
+	look func()
 
 	mu       sync.Mutex
 	all      share
@@ -109,25 +117,29 @@ type Queue struct {
 	running  [kinds]int
 	tenants  map[Sender]*share
 	parts    map[Sender]*share
-	sweepAt  int // size of parts at which idle ones are dropped
-	sequence uint64
+	sweepAt  int         // the number of parts at which the idle ones are dropped
+	sequence uint64      // a counter that orders shares with equally many running requests
 	timer    *time.Timer // calls tick while requests wait
 	ticking  bool
-	looking  bool      // nothing starts until the runtime has looked at the network
-	seen     time.Time // when it did
+	looking  bool      // no waiting request is admitted until the runtime has polled the network
+	seen     time.Time // when the runtime last polled the network for this queue
 	expired  time.Time // when expire was last called
 	awake    time.Time // when the process last ran while requests waited
-	resumed  time.Time // when its last pause ended
+	resumed  time.Time // when the process last resumed after a pause of more than a second
 }
 
-// New returns a queue that lets at most most requests run at the same time. Together, all requests
-// may need so many bytes of memory.
-func New(most int, bytes int64) *Queue {
+// New returns a queue that runs up to maxRunning requests at the same time. All requests together
+// may reserve maxBytes of memory.
+func New(maxRunning int, maxBytes int64) *Queue {
 	runnable := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
 	threads := runtime.GOMAXPROCS(0)
 	return &Queue{
-		most: most, bytes: bytes, least: [kinds]int{4 * threads, 128 * threads}, sweepAt: maxIdle,
-		tenants: map[Sender]*share{}, parts: map[Sender]*share{},
+		most:    maxRunning,
+		bytes:   maxBytes,
+		least:   [kinds]int{Reads: 4 * threads, Writes: 128 * threads},
+		sweepAt: maxIdle,
+		tenants: map[Sender]*share{},
+		parts:   map[Sender]*share{},
 		busy: func() bool {
 			metrics.Read(runnable) // takes 0.1 µs
 			return runnable[0].Value.Uint64() >= uint64(threads)
@@ -140,35 +152,36 @@ func New(most int, bytes int64) *Queue {
 // Call it before the first request.
 func (q *Queue) WaitsForServers() { q.least[Reads] *= 4 }
 
-// NewFixed returns a queue for something of which there are n, such as connections. Requests wait
-// for as long as their contexts allow.
+// NewFixed returns a queue that shares out a fixed number n of some resource, such as connections.
+// Requests wait for as long as their contexts allow.
 func NewFixed(n int) *Queue {
 	return &Queue{most: n, bytes: math.MaxInt64, sweepAt: maxIdle, tenants: map[Sender]*share{},
 		parts: map[Sender]*share{}}
 }
 
-// WatchNetwork makes new requests seen while others wait: see [network]. Call it before the first
-// request comes from a network.
+// WatchNetwork makes the queue poll the network regularly while requests wait, so that the process
+// notices new requests of other clients: see [network]. Call it before the first request arrives
+// over a network.
 func (q *Queue) WatchNetwork() { q.look = (&network{seen: q.looked}).look }
 
-// Permit is the admission of one request to a queue. The zero value has none. Only one
-// goroutine at a time may use it.
+// Permit is the admission of one request to a queue. The zero value has not entered any queue. Only
+// one goroutine at a time may use a Permit.
 type Permit struct {
 	queue  *Queue
-	part   *share // nil = no permit
+	part   *share // nil while the request is in no queue
 	kind   Kind
 	bytes  int64
 	paused bool
-	waited time.Duration // for its turns
+	waited time.Duration // the total time for which the request has waited for turns
 
-	// Under Queue.mu, because SetAside changes them:
-	runs  bool   // it counts as running
-	aside *aside // nil = it is not set aside
+	// Queue.mu guards these fields, because SetAside changes them from another goroutine.
+	runs  bool   // the request counts as running
+	aside *aside // nil unless the request is set aside
 }
 
-// Enter waits until it is the turn of the request. It returns ErrBusy, or the error of ctx. When
-// the request has a permit already, it gives that back first: now more is known about its sender.
-// A request that is set aside stays so, and does not wait.
+// Enter waits until it is the turn of the request. It returns ErrBusy, or the error of ctx. A
+// request may enter again when more is known about its sender; it then gives up its earlier permit
+// first. A request that is set aside stays aside, and does not wait.
 func (p *Permit) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	q.mu.Lock()
 	if p.aside != nil {
@@ -180,6 +193,7 @@ func (p *Permit) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 		q.mu.Unlock()
 		return nil
 	}
+
 	if p.part != nil {
 		q.forget(p)
 	}
@@ -193,17 +207,23 @@ func (p *Permit) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	p.part = part
 	p.kind = k
 	p.bytes = requestBytes
-	if tenant := part.above; (q.all.waiting == 0 || tenant.running < q.all.line[0].running) && q.free(tenant, k) {
+
+	// Start at once if there is room, and no waiting tenant has a better claim.
+	tenant := part.above
+	isNext := q.all.waiting == 0 || tenant.running < q.all.line[0].running
+	if isNext && q.free(tenant, k) {
 		q.begin(part, k)
 		p.runs = true
 		q.mu.Unlock()
 		return nil
 	}
-	if q.most == 0 || q.busy != nil && part.first != nil && q.overdue(part.first, time.Now()) {
+
+	if q.waitIsHopeless(part) {
 		q.forget(p)
 		q.mu.Unlock()
 		return ErrBusy
 	}
+
 	w := q.join(part, k)
 	q.mu.Unlock()
 	itsTurn := p.awaitTurn(ctx, w)
@@ -217,9 +237,18 @@ func (p *Permit) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	return cmp.Or(ctx.Err(), ErrBusy)
 }
 
-// Reserve counts memory that the request will need until it leaves. A tenant may have as much as is
-// left for all others. So one can take at most half, and there is always something left for the
-// next.
+// waitIsHopeless reports whether a new request of a part should be refused rather than queued.
+func (q *Queue) waitIsHopeless(part *share) bool {
+	if q.most == 0 {
+		return true
+	}
+	hasTimeout := q.busy != nil // a queue from NewFixed has none
+	return hasTimeout && part.first != nil && q.overdue(part.first, time.Now())
+}
+
+// Reserve reserves memory that the request will need until it leaves, or returns ErrBusy. A tenant
+// may have as much memory as remains free for all others. So one tenant can take at most half, and
+// there is always something left for the next.
 func (p *Permit) Reserve(bytes int64) error {
 	if p.part == nil || bytes <= 0 {
 		return nil
@@ -227,7 +256,8 @@ func (p *Permit) Reserve(bytes int64) error {
 	q := p.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if p.aside != nil { // since the caller has looked; see Await
+	// The request may have been set aside after the caller chose Reserve rather than Await.
+	if p.aside != nil {
 		q.aside.grow(p.aside, bytes)
 	} else if !q.reserve(p.part, bytes) {
 		return ErrBusy
@@ -249,8 +279,8 @@ func (p *Permit) Pause() {
 	q.mu.Unlock()
 }
 
-// Resume ends a pause. It waits for its turn, but not long. A request that is set aside does not
-// wait, and joins the others again if there is ample room.
+// Resume ends a pause. The request waits for its turn, but only briefly. A request that is set
+// aside does not wait, and counts as running again only if there is ample room.
 func (p *Permit) Resume() {
 	if !p.paused {
 		return
@@ -259,8 +289,11 @@ func (p *Permit) Resume() {
 	q := p.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if p.aside != nil && (q.all.waiting > 0 || q.all.running >= q.most/2 || !q.bringBack(p, 0)) {
-		return
+	if p.aside != nil {
+		ampleRoom := q.all.waiting == 0 && q.all.running < q.most/2
+		if !ampleRoom || !q.bringBack(p, 0) {
+			return
+		}
 	}
 	if q.all.waiting > 0 && q.running[p.kind] >= q.least[p.kind] {
 		w := q.join(p.part, p.kind)
@@ -302,7 +335,7 @@ func (p *Permit) Yield(ctx context.Context) error {
 	return nil
 }
 
-// awaitTurn is await for a wait that the request's trace and [Permit.Waited] show.
+// awaitTurn calls await, and records the wait in the request's trace and for [Permit.Waited].
 func (p *Permit) awaitTurn(ctx context.Context, w *waiter) bool {
 	span := trace.Of(ctx)
 	begin := span.Now()
@@ -312,7 +345,7 @@ func (p *Permit) awaitTurn(ctx context.Context, w *waiter) bool {
 	return itsTurn
 }
 
-// Leave gives the permit back. It does nothing when there is none.
+// Leave gives the permit back. It does nothing if the request is in no queue.
 func (p *Permit) Leave() {
 	if p.part == nil {
 		return
@@ -334,23 +367,26 @@ func (q *Queue) Waiting() int {
 	return q.all.waiting
 }
 
-// reserve counts memory if the tenant may have it.
+// reserve reserves memory for the tenant of a part, and reports whether it could. A tenant may have
+// as much as remains free afterwards.
 func (q *Queue) reserve(part *share, bytes int64) bool {
-	if part.above.bytes+bytes > q.bytes-q.all.bytes-bytes || !q.fitsBoth(bytes) {
+	own := part.above.bytes + bytes
+	left := q.bytes - q.all.bytes - bytes
+	if own > left || !q.fitsBoth(bytes) {
 		return false
 	}
 	q.count(part, bytes)
 	return true
 }
 
-// count counts memory of a tenant, and of all.
+// count adds bytes to the memory in use by the part's tenant, and to the queue's total.
 func (q *Queue) count(part *share, bytes int64) {
 	part.above.bytes += bytes
 	q.all.bytes += bytes
 }
 
-// take gives a request the turn that was begun for it. It passes the turn on if the request was set
-// aside meanwhile.
+// take marks a request as running, after begin has counted it. If the request was set aside while
+// it waited, take passes the turn on to the next request.
 func (q *Queue) take(p *Permit) {
 	p.runs = true
 	if p.aside != nil {
@@ -367,7 +403,8 @@ func (q *Queue) stop(p *Permit) {
 	}
 }
 
-// forget ends the permit of a request that does not wait for a turn.
+// forget releases the turn and the memory of a permit, and resets the permit. The request must not
+// be waiting for a turn.
 func (q *Queue) forget(p *Permit) {
 	q.stop(p)
 	p.part.permits--
@@ -379,11 +416,26 @@ func (q *Queue) forget(p *Permit) {
 	*p = Permit{waited: p.waited}
 }
 
-// free reports whether one more request of a tenant may run.
+// mayRun reports whether one more request of a tenant may run.
 func (q *Queue) free(tenant *share, k Kind) bool {
-	n := q.running[k]
-	least := q.least[k]
-	return q.all.running < q.most && (q.busy == nil || n < least || tenant.running < atOnce && n < 4*least || !q.busy())
+	if q.all.running >= q.most {
+		return false
+	}
+	if q.busy == nil {
+		return true
+	}
+
+	// Some requests run even on busy processors: a minimum of each kind, and beyond that a few for
+	// each tenant.
+	running := q.running[k]
+	minimum := q.least[k]
+	if running < minimum {
+		return true
+	}
+	if tenant.running < atOnce && running < 4*minimum {
+		return true
+	}
+	return !q.busy()
 }
 
 // admit lets waiting requests run while there is room.
@@ -409,7 +461,8 @@ func (q *Queue) admit() {
 	}
 }
 
-// looked is called when the runtime has looked at the network.
+// networkPolled is called when the runtime has polled the network. It admits waiting requests
+// again.
 func (q *Queue) looked() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -418,14 +471,16 @@ func (q *Queue) looked() {
 	q.admit()
 }
 
-// join adds a request to the end of the queue of a part. It may be its turn at once.
+// join adds a request to the end of the queue of a part. The request may be admitted before join
+// returns.
 func (q *Queue) join(part *share, k Kind) *waiter {
 	w := &waiter{part: part, kind: k, since: time.Now(), admitted: make(chan bool, 1)}
 	part.push(w)
 	q.sequence++
 	for s := part; s != nil; s = s.above {
 		if s.waiting == 0 {
-			// Behind the others. Otherwise somebody with ever new addresses would always be first.
+			// A share that starts to wait goes behind the others. Otherwise a client that keeps
+			// changing its address would always be first.
 			s.sequence = q.sequence
 		}
 		s.waiting++
@@ -454,15 +509,15 @@ func await[T any](q *Queue, w *waiter, stop <-chan T) bool {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if w.part == nil { // both came at the same time
+	if w.part == nil { // w was admitted or refused at the moment at which stop came
 		return <-w.admitted
 	}
 	q.unlink(w)
 	return false
 }
 
-// tick looks at the processors again. They may be free although no request has ended, because the
-// running ones wait for the disk.
+// tick refuses overdue requests, and checks again for free processors. Processors may be free
+// although no request has ended, because the running requests wait for the disk.
 func (q *Queue) tick() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -479,7 +534,8 @@ func (q *Queue) tick() {
 	}
 }
 
-// notePause notices that the process has paused, because the ticks have stopped for a second.
+// notePause detects that the whole process was paused, from a gap of more than a second between
+// ticks, and records when it resumed.
 func (q *Queue) notePause(now time.Time) {
 	if now.Sub(q.awake) > time.Second {
 		q.resumed = now
@@ -487,7 +543,7 @@ func (q *Queue) notePause(now time.Time) {
 	q.awake = now
 }
 
-// expire refuses the requests that have waited for longest.
+// expire refuses all waiting requests that are overdue.
 func (q *Queue) expire(now time.Time) {
 	for _, part := range q.parts {
 		for part.first != nil && q.overdue(part.first, now) {
@@ -508,7 +564,8 @@ func (q *Queue) unlink(w *waiter) {
 	}
 }
 
-// begin counts a running request. Its shares go behind others that have as many.
+// begin counts a request as running. Its part and its tenant move behind the other shares that have
+// equally many running requests.
 func (q *Queue) begin(part *share, k Kind) {
 	q.sequence++
 	q.running[k]++
@@ -519,6 +576,7 @@ func (q *Queue) begin(part *share, k Kind) {
 	}
 }
 
+// end stops counting a request as running.
 func (q *Queue) end(part *share, k Kind) {
 	q.running[k]--
 	for s := part; s != nil; s = s.above {
@@ -527,7 +585,8 @@ func (q *Queue) end(part *share, k Kind) {
 	}
 }
 
-// find returns the part of a sender, with one more permit.
+// find returns the part of a sender, which it creates if necessary, and counts one more permit in
+// that part.
 func (q *Queue) find(s *Sender) *share {
 	part := q.parts[*s]
 	if part == nil {
@@ -547,7 +606,7 @@ func (q *Queue) find(s *Sender) *share {
 	return part
 }
 
-// sweep forgets the shares of those who have no requests.
+// sweep forgets the parts and tenants that have no requests.
 func (q *Queue) sweep() {
 	used := map[*share]bool{}
 	for key, part := range q.parts {

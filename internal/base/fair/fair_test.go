@@ -24,8 +24,9 @@ func newQueue(n int) *Queue {
 	return q
 }
 
-// crowd lets requests run or wait until it is stopped. Each works for a millisecond, and a request
-// that ends is followed by the next. It returns how many have run for each sender.
+// crowd runs one client for each of the senders, for the given duration. A client sends one request
+// after the other, and each request works for a millisecond. crowd returns how many requests have
+// run for each sender.
 func crowd(q *Queue, duration time.Duration, senders ...Sender) map[Sender]int {
 	var mu sync.Mutex
 	var all sync.WaitGroup
@@ -52,11 +53,12 @@ func crowd(q *Queue, duration time.Duration, senders ...Sender) map[Sender]int {
 
 func times(n int, s Sender) []Sender { return slices.Repeat([]Sender{s}, n) }
 
-// TestShares: everybody gets the same share of a busy gateway, however many connections they have.
-// Buckets and addresses get the same share of what their user gets.
+// TestShares checks that all tenants get the same share of a busy gateway, however many connections
+// they have. Within a tenant, all buckets and addresses get the same share.
 func TestShares(t *testing.T) {
 	t.Parallel()
-	a, b := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
+	a := netip.MustParseAddr("192.0.2.1")
+	b := netip.MustParseAddr("192.0.2.2")
 	for _, tc := range []struct {
 		name    string
 		senders []Sender
@@ -97,7 +99,8 @@ func TestShares(t *testing.T) {
 	}
 }
 
-// TestLightClient: one request after the other hardly waits beside a thousand connections.
+// TestLightClient checks that a client with one request at a time hardly waits beside a tenant with
+// a thousand connections.
 func TestLightClient(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -120,7 +123,8 @@ func TestLightClient(t *testing.T) {
 	})
 }
 
-// TestNewAddresses: somebody who uses a new address for each request is not always first.
+// TestNewAddresses checks that clients who use a new address for each request are not always first
+// in the queue.
 func TestNewAddresses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -155,7 +159,8 @@ func TestNewAddresses(t *testing.T) {
 	})
 }
 
-// TestTimeoutAfterPause: a pause of the process refuses nobody. The wait begins anew after it.
+// TestTimeoutAfterPause checks that a pause of the process does not make the queue refuse a waiting
+// request. The timeout starts again after the pause.
 func TestTimeoutAfterPause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -167,7 +172,7 @@ func TestTimeoutAfterPause(t *testing.T) {
 		refused := make(chan error, 1)
 		go func() { refused <- new(Permit).Enter(t.Context(), q, s, Reads) }()
 		synctest.Wait()
-		q.timer.Reset(time.Minute) // no tick comes during a pause
+		q.timer.Reset(time.Minute) // simulates the pause, during which no tick comes
 		time.Sleep(time.Minute + queueTimeout)
 		synctest.Wait()
 		if len(refused) > 0 {
@@ -179,8 +184,8 @@ func TestTimeoutAfterPause(t *testing.T) {
 	})
 }
 
-// TestQueueTimeout: a request is refused when it has waited for long, and until then, those behind
-// it.
+// TestQueueTimeout checks that a request is refused after it has waited for queueTimeout. While
+// that overdue request is still queued, new requests of its sender are refused at once.
 func TestQueueTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -189,7 +194,8 @@ func TestQueueTimeout(t *testing.T) {
 		if err := stuck.Enter(t.Context(), q, Sender{User: 1}, Reads); err != nil {
 			t.Fatal(err)
 		}
-		for range 5 { // some start at once, because few requests run
+		// Use up the turns that tenants with few running requests get even on busy processors.
+		for range 5 {
 			_ = new(Permit).Enter(t.Context(), q, Sender{User: 9}, Reads)
 			_ = new(Permit).Enter(t.Context(), q, Sender{User: 8}, Reads)
 		}
@@ -216,8 +222,8 @@ func TestQueueTimeout(t *testing.T) {
 	})
 }
 
-// TestFixedQueue: the next free permit goes to the user with the fewest, also when others have
-// waited for longer than a busy gateway lets them.
+// TestFixedQueue checks that the next free permit goes to the user with the fewest permits, and
+// that a queue from NewFixed has no timeout.
 func TestFixedQueue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -259,8 +265,8 @@ func TestFixedQueue(t *testing.T) {
 	})
 }
 
-// TestPause: others run while a request waits for its client. It goes on soon after that, although
-// nothing else ends.
+// TestPause checks that other requests run while a request waits for its client. When that request
+// resumes, it goes on after resumeTimeout, even if no other request ends.
 func TestPause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -297,8 +303,9 @@ func TestPause(t *testing.T) {
 	})
 }
 
-// TestYield: long requests of one tenant, which began on an idle gateway, keep another tenant
-// waiting for no more than one of their steps. A tenant who has too many of them is refused.
+// TestYield starts long requests of one tenant on an idle gateway. Another tenant must then wait
+// for no more than one of their steps. If the first tenant has too many long requests, some are
+// refused.
 func TestYield(t *testing.T) {
 	t.Parallel()
 	const step = 10 * time.Millisecond
@@ -344,14 +351,14 @@ func TestYield(t *testing.T) {
 	}
 }
 
-// TestMemory: a tenant gets at most half of the memory, and something is left for each new one. All
-// of it comes back.
+// TestMemory checks that each tenant gets at most half of the free memory, so that something is
+// left for the next tenant. All memory comes back when the requests leave.
 func TestMemory(t *testing.T) {
 	t.Parallel()
 	const request = requestBytes
 	q := New(1000, 100*request)
 	var permits []*Permit
-	for user, want := range []int{50, 25, 12, 6, 3, 2, 1} { // half of what is left
+	for user, want := range []int{50, 25, 12, 6, 3, 2, 1} { // each user gets half of what is left
 		got := 0
 		for range 100 {
 			p := &Permit{}
@@ -382,8 +389,8 @@ func TestMemory(t *testing.T) {
 	checkEmpty(t, q)
 }
 
-// TestRandom: random requests of random senders end, are cancelled, pause and change their sender.
-// At the end nothing is left.
+// TestRandom runs requests of random senders, which end, are cancelled, pause and change their
+// sender at random. At the end the queue must be empty.
 func TestRandom(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
@@ -414,7 +421,7 @@ func TestRandom(t *testing.T) {
 						p.Pause()
 					}
 					p.Leave()
-					p.Leave()
+					p.Leave() // a second Leave must do nothing
 					cancel()
 				}
 			})
@@ -439,17 +446,17 @@ func checkEmpty(t *testing.T, q *Queue) {
 	}
 }
 
-// TestNetwork: the runtime looks at the network soon, also when there is always something to run.
+// TestNetwork checks that each poll of the network is followed by its callback.
 func TestNetwork(t *testing.T) {
 	t.Parallel()
-	looked := make(chan bool, 1)
-	n := network{seen: func() { looked <- true }}
+	polled := make(chan bool, 1)
+	n := network{seen: func() { polled <- true }}
 	for range 100 {
 		n.look()
 		select {
-		case <-looked:
+		case <-polled:
 		case <-time.After(10 * time.Second):
-			t.Fatal("the runtime did not look at the network for 10 s")
+			t.Fatal("the runtime did not poll the network for 10 s")
 		}
 	}
 }

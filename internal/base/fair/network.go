@@ -6,28 +6,29 @@ import (
 	"time"
 )
 
-// lookEvery is the time between two looks at the network while requests wait.
+// pollEvery is how often the runtime is made to poll the network while requests wait.
 const lookEvery = time.Millisecond
 
-// network lets the Go runtime look at the network.
+// network makes the Go runtime poll the network.
 //
-// The runtime does that when it has nothing to run, and otherwise only every 10 ms. While each
-// request that ends starts one that waits, there is always something to run. So new requests of
-// others are not seen, and a light client has to wait. (With 2,000 busy connections, a client with
-// one got 11 replies a second. Now it gets 230, and 390 alone.)
+// The runtime polls when it has nothing to run, and otherwise only every 10 ms. As long as each
+// request that ends starts a waiting one, there is always something to run. So the process does not
+// notice new requests of other clients, and a light client has to wait. (Beside 2,000 busy
+// connections, a client with one connection gets 11 replies a second without this type, and 230
+// with it. Alone it gets 390.)
 //
-// The trick is a pipe. Its reader only wakes up when the runtime looks at the network.
+// The trick is a pipe: its reader only wakes up when the runtime polls the network.
 type network struct {
-	seen func() // called after each look
+	seen func() // called after each poll
 
 	mu sync.Mutex
-	w  *os.File // nil = nobody reads
+	w  *os.File // the write end of the pipe; nil while no goroutine reads from it
 }
 
-// idleReader is how long the goroutine of the pipe stays without work.
+// idleReader is how long the goroutine that reads the pipe waits for work before it exits.
 const idleReader = time.Second
 
-// look returns at once. The runtime calls seen after its next look at the network.
+// poll asks for a call of n.polled after the runtime's next poll of the network. It does not block.
 func (n *network) look() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -45,18 +46,19 @@ func (n *network) look() {
 	}
 }
 
-// read ends when nobody has needed it for idleReader.
+// read calls n.polled for each byte that arrives in the pipe. It closes the pipe and returns when
+// no byte has arrived for idleReader.
 func (n *network) read(r *os.File) {
 	defer r.Close()
 	b := make([]byte, 1)
 	for {
-		_ = r.SetReadDeadline(time.Now().Add(idleReader)) // pipes have deadlines
+		_ = r.SetReadDeadline(time.Now().Add(idleReader)) // cannot fail: pipes support deadlines
 		if _, err := r.Read(b); err == nil {
 			n.seen()
 			continue
 		}
 		n.mu.Lock()
-		// A byte may have come after the deadline.
+		// Read once more under the lock, because poll may have written a byte after the deadline.
 		_ = r.SetReadDeadline(time.Now().Add(time.Millisecond))
 		_, err := r.Read(b)
 		if err != nil {

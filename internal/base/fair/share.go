@@ -5,25 +5,26 @@ import (
 	"time"
 )
 
-// share counts the requests of a part, of a tenant, or of all.
+// share counts the requests of one part, of one tenant, or of the whole queue. Shares form a tree
+// with these three levels.
 type share struct {
-	above    *share // nil for the share of all
+	above    *share // nil for the share of the whole queue
 	running  int
 	waiting  int
 	sequence uint64 // when the last request began, or the first one joined an empty queue
-	line     line   // the shares below that have waiting requests
-	at       int    // index in the line above; -1 = not there
+	line     line   // the child shares that have waiting requests
+	at       int    // the position in the parent's line, or -1 if the share is not in it
 
-	bytes int64 // of memory; a part does not count them
+	bytes int64 // the reserved memory; always 0 in the share of a part
 
-	// Only of a part:
-	permits     int // requests, also paused ones
+	// These fields are only used in the share of a part.
+	permits     int // the number of requests that have entered, including paused ones
 	first, last *waiter
 }
 
 // waiter is a request that waits.
 type waiter struct {
-	part       *share // nil when it does not wait any more
+	part       *share // nil once the request has stopped waiting
 	kind       Kind
 	prev, next *waiter
 	since      time.Time
@@ -56,7 +57,7 @@ func (s *share) remove(w *waiter) {
 	w.next = nil
 }
 
-// sort puts the share where it belongs in the line above.
+// sort adds the share to its parent's line, removes it, or moves it, after its counts have changed.
 func (s *share) sort() {
 	switch {
 	case s.above == nil:
@@ -70,7 +71,7 @@ func (s *share) sort() {
 }
 
 // line is a heap of shares. The first is the one with the fewest running requests, and among equals
-// the one with the lowest turn.
+// the one with the lowest sequence number.
 type line []*share
 
 func (l line) Len() int { return len(l) }
@@ -84,7 +85,8 @@ func (l line) Less(i, j int) bool {
 
 func (l line) Swap(i, j int) {
 	l[i], l[j] = l[j], l[i]
-	l[i].at, l[j].at = i, j
+	l[i].at = i
+	l[j].at = j
 }
 
 func (l *line) Push(x any) {

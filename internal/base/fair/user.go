@@ -37,7 +37,7 @@ func (c userContext) Value(key any) any {
 // address is known.
 func (s *Sender) Number() uint64 {
 	if s.User == 0 && s.Public != 0 {
-		return ^s.Public // not together with the requests of the owner
+		return ^s.Public // keeps anonymous requests apart from the bucket owner's own
 	}
 	return s.User
 }

@@ -7,21 +7,22 @@
 // # Sending without a copy
 //
 // A socket can send a frozen frame without a copy. The kernel then refers to its pages long after
-// the write has returned, and does not tell when it is done. Even an acknowledgement proves
+// the write has returned, and does not report when it is done. Even a TCP acknowledgement proves
 // nothing: a peer on this host has the same pages in its queue, and may splice them on. So [Free]
 // gives such pages to the kernel instead of using them again. Unlike the pages of sendfile, they
 // never change and are never read from a file again: the peer gets the bytes that were verified.
 //
-// [Write] knows a frame by its address. The writers between a file and the socket therefore need
-// not know about frames, and a writer that encrypts or copies simply passes other memory on.
+// [Write] recognises a frame by its address. The writers between a file and the socket therefore
+// need not know about frames, and a writer that encrypts or copies simply passes other memory on.
 //
-// A unix socket to another process of ostor is different: it tells how much its peer has not read
-// yet, and that peer copies what it reads. So the owner of a frame can [Lend] it, and [Regain] it.
+// A unix socket to another process of ostor is different: the socket reports how much its peer has
+// not read yet, and that peer copies what it reads. So the owner of a frame can [Lend] it, and
+// [Regain] it once the peer has read it.
 //
 // # Goroutines and locks
 //
-// A timer runs while free frames have memory. The package has one lock for frames and one for
-// pipes, and never holds both.
+// A timer runs while any free frame still has memory. The package has one lock for frames and one
+// for pipes, and never holds both.
 package frames
 
 import (
@@ -32,10 +33,11 @@ import (
 // Size is the size of a frame.
 const Size = 1 << 20
 
-// MinLent is the size from which [Write] saves the copy. Less is cheaper to copy.
+// MinLent is the smallest write that [Write] and [Lend] send without a copy. For fewer bytes,
+// copying is cheaper.
 const MinLent = 128 << 10
 
-// Frame is memory from [Alloc], aligned for direct I/O. Its first content is undefined.
+// Frame is memory from [Alloc], aligned for direct I/O. Its initial content is undefined.
 type Frame [Size]byte
 
 // writeCopies writes header and p in the ordinary way, with one system call if possible.

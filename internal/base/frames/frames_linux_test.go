@@ -63,9 +63,11 @@ func TestFreeWhileSending(t *testing.T) {
 
 func TestWithoutSplice(t *testing.T) { seccomptest.Run(t, "TestFreeWhileSending") }
 
-// TestOnlyFrozenFramesAreLent breaks the rule, and changes memory after it was written.
+// TestOnlyFrozenFramesAreLent changes memory after writing it to a socket. The client must see the
+// change only for a frozen frame, which was sent without a copy.
 func TestOnlyFrozenFramesAreLent(t *testing.T) {
-	f, changing := Alloc(), Alloc()
+	f := Alloc()
+	changing := Alloc()
 	defer Free(f)
 	defer Free(changing)
 	Freeze(f)
@@ -78,16 +80,22 @@ func TestOnlyFrozenFramesAreLent(t *testing.T) {
 		}
 		b[0] = 2
 		var got [1]byte
-		if _, err := client.Read(got[:]); err != nil || (got[0] == 2) != (lent && !refused.Load()) {
+		_, err := client.Read(got[:])
+		sawChange := got[0] == 2
+		wantChange := lent && !refused.Load()
+		if err != nil || sawChange != wantChange {
 			t.Errorf("memory %d: got %d, %v", i, got, err)
 		}
 	}
 }
 
-// TestMemoryGoesBack frees every second frame first, so that pages lose their frames one by one.
+// TestMemoryGoesBack checks that free frames return their memory to the system, and that their
+// addresses are reused. It frees every second frame first, so that the two frames of a page are
+// released separately.
 func TestMemoryGoesBack(t *testing.T) {
 	sweepAll := func() {
-		for range 3 { // the timer may be in the middle of one
+		// Two sweeps release all free frames. The third allows for a concurrent sweep by the timer.
+		for range 3 {
 			sweep()
 		}
 	}
@@ -125,6 +133,7 @@ func TestMemoryGoesBack(t *testing.T) {
 	}
 }
 
+// TestClientLeaves checks that writes to a closed connection leak no pipes.
 func TestClientLeaves(t *testing.T) {
 	f := Alloc()
 	defer Free(f)

@@ -10,10 +10,12 @@ import (
 )
 
 const (
-	pageBytes = 2 * Size // of a huge page
-	// arenaFrames is for how many frames addresses are mapped at a time.
+	pageBytes = 2 * Size // the size of a huge page
+	// arenaFrames is the number of frames in an arena, which is a range of addresses that is mapped
+	// in one call.
 	arenaFrames = 256
-	// sweepEvery is how long a free frame keeps its memory at least, and half of the longest time.
+	// sweepEvery is the interval between sweeps. A free frame keeps its memory for one to two such
+	// intervals.
 	sweepEvery = 5 * time.Second
 
 	readWrite = unix.PROT_READ | unix.PROT_WRITE
@@ -24,28 +26,29 @@ const (
 type state uint8
 
 const (
-	empty  state = iota // has no memory; it is used again together with the other frame of its page
-	warm                // is free, and has memory that nobody else refers to
-	used                // belongs to a caller
-	frozen              // is used, and does not change
-	lent                // is used or frozen, and the kernel may refer to it
-	stuck               // is losing its memory, or could not
+	empty  state = iota // The frame has no memory. It is reused once the other frame of its page is empty too.
+	warm                // The frame is free, and has memory that nobody else refers to.
+	used                // The frame belongs to a caller.
+	frozen              // The frame belongs to a caller, who has promised not to change it.
+	lent                // The frame belongs to a caller, and the kernel may refer to its pages.
+	stuck               // The frame's memory is being returned to the kernel, or that has failed.
 )
 
-// slot describes a frame.
+// slot is the bookkeeping for one frame.
 type slot struct {
 	frame *Frame
-	other *slot // in the same page
+	other *slot // the other frame in the same huge page
 	state state
 }
 
+// pool manages all frames of the process.
 var pool struct {
 	sync.Mutex
 	arenas []*[arenaFrames]slot // never unmapped
-	pages  []*slot              // the first ones of pages whose frames are both empty
-	warm   []*slot              // the last one was freed last
-	unused int                  // so many at the start of warm were not needed since the last sweep
-	filled int64                // frames that have memory
+	pages  []*slot              // the first frame of each page whose frames are both empty
+	warm   []*slot              // the free frames that have memory, most recently freed last
+	unused int                  // how many frames at the start of warm were not needed since the last sweep
+	filled int64                // the number of frames that have memory
 	sweeps bool                 // a timer will call sweep
 }
 
@@ -63,10 +66,13 @@ func Alloc() *Frame {
 		return nil
 	}
 	s := pop(&pool.pages)
-	s.state, s.other.state = used, used
+	s.state = used
+	s.other.state = used
 	pool.filled += 2
 	pool.Unlock()
-	s.frame[0] = 0 // if two threads touched the page at once, the kernel would clear one for each
+	// Touch the page before another thread can get its second frame. If two threads touched it at
+	// once, the kernel would clear a huge page for each of them.
+	s.frame[0] = 0
 	pool.Lock()
 	s.other.keepWarm()
 	return s.frame
@@ -74,17 +80,20 @@ func Alloc() *Frame {
 
 func pop(slots *[]*slot) (s *slot) {
 	last := len(*slots) - 1
-	s, *slots = (*slots)[last], (*slots)[:last]
+	s = (*slots)[last]
+	*slots = (*slots)[:last]
 	return s
 }
 
+// addArena maps the addresses for arenaFrames more frames, and reports whether it could.
 func addArena() bool {
 	b, err := unix.Mmap(-1, 0, arenaFrames*Size+pageBytes, readWrite, private)
 	if err != nil {
 		return false
 	}
-	b = b[-address(b)%pageBytes:][:arenaFrames*Size]
-	_ = unix.Madvise(b, unix.MADV_HUGEPAGE) // they are cheaper to fill and to send, but optional
+	padding := -address(b) % pageBytes // the distance to the next boundary of a huge page
+	b = b[padding:][:arenaFrames*Size]
+	_ = unix.Madvise(b, unix.MADV_HUGEPAGE) // huge pages are cheaper to fill and to send, but optional
 	arena := new([arenaFrames]slot)
 	for i := arenaFrames - 1; i >= 0; i-- {
 		arena[i] = slot{frame: (*Frame)(b[i*Size:]), other: &arena[i^1]}
@@ -106,13 +115,16 @@ func Freeze(f *Frame) {
 	}
 }
 
-// lend reports whether the kernel may keep references to p. For that, the frame of p must be in the
-// given state, or be lent already.
+// lend marks the frame that contains p as lent, so that the kernel may keep references to p. It
+// returns false if p is in no frame, or if the frame is neither in the state from nor lent already.
 func lend(p []byte, from state) bool {
 	pool.Lock()
 	defer pool.Unlock()
 	s := slotOf(p)
-	if s == nil || s.state != from && s.state != lent {
+	if s == nil {
+		return false
+	}
+	if s.state != from && s.state != lent {
 		return false
 	}
 	s.state = lent
@@ -136,7 +148,8 @@ func Regain(f *Frame) {
 	}
 }
 
-// Free ends the use of a frame. Sockets that still have to send it keep its bytes.
+// Free ends the use of a frame. If a socket still has to send the frame, it sends the right bytes
+// nevertheless.
 func Free(f *Frame) {
 	pool.Lock()
 	defer pool.Unlock()
@@ -150,15 +163,18 @@ func Free(f *Frame) {
 	}
 }
 
+// keepWarm makes a frame free for reuse with its memory, and schedules a sweep.
 func (s *slot) keepWarm() {
-	s.state, pool.warm = warm, append(pool.warm, s)
+	s.state = warm
+	pool.warm = append(pool.warm, s)
 	if !pool.sweeps {
 		pool.sweeps = true
 		time.AfterFunc(sweepEvery, sweep)
 	}
 }
 
-// sweep releases the frames that were not needed since its last call. It runs until none is warm.
+// sweep releases the memory of the free frames that were not needed since the last sweep. It
+// schedules itself again as long as a free frame has memory.
 func sweep() {
 	pool.Lock()
 	defer pool.Unlock()
@@ -181,7 +197,7 @@ func (s *slot) release() {
 	err := unix.Madvise(s.frame[:], unix.MADV_DONTNEED)
 	pool.Lock()
 	if err != nil {
-		return // the address still has the old pages, so nobody may get it again
+		return // the frame stays stuck: the kernel may still send its pages, so it must never be reused
 	}
 	s.state = empty
 	pool.filled--
@@ -191,7 +207,8 @@ func (s *slot) release() {
 	if address(s.frame[:])%pageBytes != 0 {
 		s = s.other
 	}
-	// The old mapping keeps a table of small pages, and would never get a huge one again.
+	// Both frames of the page are empty, so map the page afresh. The old mapping keeps a table of
+	// small pages, and would never get a huge page again.
 	page := unsafe.Slice(&s.frame[0], pageBytes)
 	_, err = unix.MmapPtr(-1, 0, unsafe.Pointer(s.frame), pageBytes, readWrite, private|unix.MAP_FIXED)
 	if err == nil {
@@ -200,7 +217,7 @@ func (s *slot) release() {
 	}
 }
 
-// Bytes returns how much memory all frames have, also the free ones.
+// Bytes returns the memory of all frames, including the free ones.
 func Bytes() int64 {
 	pool.Lock()
 	defer pool.Unlock()
@@ -210,6 +227,8 @@ func Bytes() int64 {
 // slotOf returns the slot of the frame in which p begins, or nil.
 func slotOf(p []byte) *slot {
 	for _, arena := range pool.arenas {
+		// The subtraction is unsigned, so an address below the arena also gives an index that is
+		// too large.
 		if i := (address(p) - address(arena[0].frame[:])) / Size; i < arenaFrames {
 			return &arena[i]
 		}

@@ -42,17 +42,17 @@ func Lend(c *net.UnixConn, header, p []byte) (err error) {
 	return err
 }
 
-// Unread returns how many bytes the peer of c has not read yet, or more.
+// Unread returns an upper bound on the bytes that the peer of c has not read yet.
 func Unread(c *net.UnixConn) (n int, err error) {
 	socket, err := c.SyscallConn()
 	if err != nil {
 		return 0, err
 	}
-	ended := socket.Control(func(fd uintptr) { n, err = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) })
-	return n, cmp.Or(ended, err)
+	controlErr := socket.Control(func(fd uintptr) { n, err = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) })
+	return n, cmp.Or(controlErr, err)
 }
 
-// splicer is a connection of the kernel.
+// splicer is a connection with a file descriptor, into which pages can be spliced.
 type splicer interface {
 	io.Writer
 	syscall.Conn
@@ -64,18 +64,21 @@ func splice(c splicer, header, p []byte) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	through, ok := takePipe()
+	conduit, ok := takePipe()
 	if !ok {
 		return writeCopies(c, header, p)
 	}
-	n, err := through.send(socket, through.fill(header, p))
+	piped := conduit.fill(header, p)
+	n, err := conduit.send(socket, piped)
 	complete := n == len(header)+len(p)
-	through.release(complete)
+	conduit.release(complete)
 	if err != nil || complete {
 		return n, err
 	}
-	ofHeader := min(n, len(header))
-	rest, err := writeCopies(c, header[ofHeader:], p[n-ofHeader:])
+
+	// Copy the bytes that could not be spliced.
+	headerSent := min(n, len(header))
+	rest, err := writeCopies(c, header[headerSent:], p[n-headerSent:])
 	return n + rest, err
 }
 
@@ -85,14 +88,17 @@ type pipe struct{ out, in int }
 var pipes struct {
 	sync.Mutex
 	open int
-	idle []pipe // all empty
+	idle []pipe // only empty pipes are kept
 }
 
+// takePipe returns an idle pipe, or opens a new one that can hold a whole frame. ok is false if
+// there is none to be had.
 func takePipe() (p pipe, ok bool) {
 	pipes.Lock()
 	defer pipes.Unlock()
 	if last := len(pipes.idle) - 1; last >= 0 {
-		p, pipes.idle = pipes.idle[last], pipes.idle[:last]
+		p = pipes.idle[last]
+		pipes.idle = pipes.idle[:last]
 		return p, true
 	}
 	var ends [2]int
@@ -108,7 +114,8 @@ func takePipe() (p pipe, ok bool) {
 	return p, true
 }
 
-// release keeps an empty pipe for later. Any other pipe may have bytes of the last client.
+// release keeps an empty pipe for reuse. It closes any other pipe, which may still contain bytes
+// that were meant for the last client.
 func (p pipe) release(empty bool) {
 	pipes.Lock()
 	defer pipes.Unlock()
@@ -143,8 +150,8 @@ func (p pipe) fill(header, b []byte) int {
 	return len(header) + n
 }
 
-// send returns how many of the piped bytes the socket has taken. Without an error, the caller can
-// write the rest in the usual way.
+// send moves the piped bytes from the pipe to the socket, and returns how many the socket has
+// taken. If it took fewer and there is no error, the caller can write the rest in the usual way.
 func (p pipe) send(socket syscall.RawConn, piped int) (sent int, err error) {
 	var failed error
 	err = socket.Write(func(fd uintptr) (done bool) {
@@ -168,6 +175,8 @@ func (p pipe) send(socket syscall.RawConn, piped int) (sent int, err error) {
 	return sent, cmp.Or(err, failed)
 }
 
+// noteRefusal reports whether err means that the system does not allow splicing. If so, it turns
+// splicing off for good.
 func noteRefusal(err error) bool {
 	if err != unix.EPERM && err != unix.ENOSYS && err != unix.EINVAL {
 		return false

@@ -6,16 +6,16 @@ import (
 	"runtime/metrics"
 )
 
-// How much garbage the heap may hold, in percent of what is in use. This is GOGC.
+// The bounds of GOGC, which is how much garbage the heap may hold, in percent of the live heap.
 const mostGarbage, leastGarbage = 200, 50
 
-// garbageShare lowers GOGC while much of the heap is in use. A large store fills all caches and
-// memtables, and mostGarbage would triple them. Unlike a memory limit, it never makes the collector
-// run all the time.
+// garbageShare lowers GOGC while the live heap is large. A large store fills all caches and
+// memtables, and the highest GOGC would triple their memory. Unlike a memory limit, a lower GOGC
+// never makes the collector run all the time.
 type garbageShare struct {
-	goal    int64 // bytes of the whole heap; 0 = the operator has chosen how much memory to use
-	used    int64 // the recent peak, because memtables fill and empty
-	percent int
+	goal    int64 // the target size of the heap in bytes; 0 if the operator has chosen how much memory to use
+	used    int64 // the recent peak of the live heap, which rises and falls with the memtables
+	percent int   // the current GOGC
 }
 
 func newGarbageShare(o Options) *garbageShare {
@@ -38,8 +38,11 @@ func (g *garbageShare) tune() {
 	}
 }
 
-// next returns the percentage in steps of ten, because each change stops all goroutines.
+// next takes the current size of the live heap, and returns the GOGC that keeps the whole heap at
+// its goal. The result moves in steps of ten, because each change of GOGC stops all goroutines.
 func (g *garbageShare) next(live int64) int {
-	g.used = max(live, g.used-g.used/64, 1)
-	return int(min(max(10*(g.goal-g.used)/g.used*10, leastGarbage), mostGarbage))
+	decayedPeak := g.used - g.used/64
+	g.used = max(live, decayedPeak, 1)
+	tenths := 10 * (g.goal - g.used) / g.used
+	return int(min(max(tenths*10, leastGarbage), mostGarbage))
 }

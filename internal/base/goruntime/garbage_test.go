@@ -5,11 +5,11 @@ import "testing"
 func TestGarbageShareFollowsThePeak(t *testing.T) {
 	t.Parallel()
 	g := garbageShare{goal: 256 << 20}
-	for _, step := range []struct{ liveMiB, looks, want int }{
+	for _, step := range []struct{ liveMiB, calls, want int }{
 		{0, 1, 200}, {80, 1, 200}, {128, 1, 100}, {40, 1, 100}, {1000, 1, 50}, {40, 200, 200},
 	} {
 		got := 0
-		for range step.looks {
+		for range step.calls {
 			got = g.next(int64(step.liveMiB) << 20)
 		}
 		if got != step.want {

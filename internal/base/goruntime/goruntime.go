@@ -20,10 +20,10 @@ import (
 
 // Options describe the process that [Tune] adjusts.
 type Options struct {
-	Memory    int64         // the bytes that the operator has chosen; 0 = none
+	Memory    int64         // the memory limit in bytes that the operator has chosen, or 0
 	Caches    int64         // the bytes that the caches and memtables of a server may have
 	ReadNanos *atomic.Int64 // how long all threads together have waited for reads
-	Started   chan struct{} // gets a value when a service has started, and has left garbage
+	Started   chan struct{} // receives a value after the start of a service, which leaves garbage behind
 }
 
 // Tune adjusts the runtime with two jobs in a group, until stop is called.
@@ -33,13 +33,13 @@ func Tune(group *worker.Group, o Options) (stop func()) {
 	t := threads{readNanos: o.ReadNanos}
 	garbage := newGarbageShare(o)
 	begun := time.Now()
-	var cached int64
+	var frameBytes int64
 	stopJob := group.Start(context.Background(), worker.Job{Name: "thread-tuning", First: idleLook,
 		Run: func(context.Context) (time.Duration, error) {
 			// Frames count against the limit, but are not part of the heap.
-			if n := frames.Bytes(); n != cached && os.Getenv("GOMEMLIMIT") == "" {
-				cached = n
-				debug.SetMemoryLimit(max(limit-cached, limit/4))
+			if n := frames.Bytes(); n != frameBytes && os.Getenv("GOMEMLIMIT") == "" {
+				frameBytes = n
+				debug.SetMemoryLimit(max(limit-frameBytes, limit/4))
 			}
 			garbage.tune()
 			busy := os.Getenv("GOMAXPROCS") == "" && t.tune(time.Since(begun))
@@ -90,33 +90,37 @@ func MemoryLimit(chosen int64) int64 {
 // LeastMemory is the lowest limit that [MemoryLimit] chooses by itself.
 const LeastMemory = 200 << 20
 
-// How often a process looks at its reads. Even a timer costs an idle process something.
+// How often a process checks the time that it spends on reads. An idle process checks less often,
+// because even a timer costs it some CPU.
 const (
 	busyLook = time.Second
-	idleLook = 5 * time.Second // after a time with hardly any reads
+	idleLook = 5 * time.Second // used after an interval with hardly any reads
 )
 
 // threads adapts the number of threads that run Go code to the mount.
 //
-// Normally it is the number of processors. A thread that waits for the mount counts until the
-// runtime notices that it waits. This takes 20 µs to 10 ms. So on a mount whose reads take
-// milliseconds, processors are idle although there is work. Twice as many threads help: with reads
-// of 5 ms there were 1.4 times as many PUTs. On a fast mount they would cost some percent more CPU.
+// Normally that number is the number of processors. A thread that waits for the mount keeps its
+// processor until the runtime notices the wait, which takes 20 µs to 10 ms. So on a mount whose
+// reads take milliseconds, processors are idle although there is work. Twice as many threads help:
+// with reads of 5 ms there were 1.4 times as many PUTs. On a fast mount they would cost some
+// percent more CPU.
 type threads struct {
 	readNanos *atomic.Int64
 	read      int64 // readNanos at the last call of tune
-	more      bool  // there are twice as many threads
+	more      bool  // the number of threads is doubled
 }
 
-// tune looks at the reads since its last call, which was elapsed ago. It returns false when there
-// were hardly any: an idle service reads a few small files.
+// tune doubles or restores the number of threads, according to the time spent on reads since its
+// last call, which was elapsed ago. It returns false if there were hardly any reads. Even an idle
+// service reads a few small files.
 func (t *threads) tune(elapsed time.Duration) (busy bool) {
 	total := t.readNanos.Load()
-	reading := float64(total-t.read) / float64(elapsed) // threads that were reading, on average
+	reading := float64(total-t.read) / float64(elapsed) // the average number of threads that were reading
 	t.read = total
 	n := runtime.GOMAXPROCS(0)
 	switch {
-	case !t.more && reading >= float64(n): // more than could copy bytes all the time
+	case !t.more && reading >= float64(n):
+		// So many threads cannot all be copying bytes, so they are waiting for the mount.
 		runtime.GOMAXPROCS(2 * n)
 		t.more = true
 	case t.more && reading < float64(n)/4:
@@ -125,6 +129,7 @@ func (t *threads) tune(elapsed time.Duration) (busy bool) {
 	return reading > 0.1
 }
 
+// normal restores the default number of threads.
 func (t *threads) normal() {
 	if t.more {
 		runtime.SetDefaultGOMAXPROCS()

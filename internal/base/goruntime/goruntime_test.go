@@ -10,7 +10,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
-// TestThreads has twice as many threads while most of them wait for reads.
+// TestThreads checks that the number of threads is doubled while most of them wait for reads.
 func TestThreads(t *testing.T) { // not parallel: it changes the runtime
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
 	runtime.SetDefaultGOMAXPROCS() // go test -cpu and GOMAXPROCS may have set another number
@@ -18,11 +18,11 @@ func TestThreads(t *testing.T) { // not parallel: it changes the runtime
 	readNanos := new(atomic.Int64)
 	th := threads{readNanos: readNanos}
 	for i, step := range []struct {
-		waiting float64 // reads at the same time
+		waiting float64 // the average number of concurrent reads
 		want    int
 	}{
 		{0, n},
-		{float64(n) * 0.9, n}, // these may be busy copying bytes
+		{float64(n) * 0.9, n}, // so few readers may just be copying bytes
 		{float64(n) * 3, 2 * n},
 		{float64(n), 2 * n},
 		{float64(n) * 0.1, n},
@@ -40,7 +40,8 @@ func TestThreads(t *testing.T) { // not parallel: it changes the runtime
 	}
 }
 
-// TestMemoryLimit: the limit of the heap follows the machine, unless it is set.
+// TestMemoryLimit checks that the heap's limit depends on the machine's memory, unless --memory or
+// GOMEMLIMIT sets it.
 func TestMemoryLimit(t *testing.T) { // not parallel: it changes the environment
 	if got := MemoryLimit(300 << 20); got != 300<<20 {
 		t.Errorf("--memory 300 gives %d bytes", got)

@@ -18,9 +18,10 @@ func trimJob(started chan struct{}) worker.Job {
 	return worker.Job{Name: "memory-trim", First: idleLook, Wake: started,
 		Run: func(context.Context) (time.Duration, error) {
 			if t.isDue(time.Now(), processorTime(), heapBytes()) {
-				runtime.GC() // a sync.Pool keeps its content for one collection
+				runtime.GC() // a sync.Pool only drops its content at the second collection
 				debug.FreeOSMemory()
-				t.kept, t.used = heapBytes(), processorTime() // a trim is no load
+				t.kept = heapBytes()
+				t.used = processorTime() // the work of the trim must not count as load
 			}
 			return idleLook, nil
 		}}
@@ -28,34 +29,43 @@ func trimJob(started chan struct{}) worker.Job {
 
 // trimmer decides when to trim the heap.
 type trimmer struct {
-	looked time.Time
-	used   time.Duration // processor time until then
-	kept   uint64        // by the heap after the last trim
-	loaded bool          // the process was busy before the last look
+	looked time.Time     // when isDue was last called
+	used   time.Duration // the processor time that the process had used at that call
+	kept   uint64        // the size of the heap after the last trim, in bytes
+	loaded bool          // the process was busy in the interval before that call
 }
 
+// isDue reports whether to trim the heap now. used is the processor time of the process so far, and
+// heap is the current size of its heap.
 func (t *trimmer) isDue(now time.Time, used time.Duration, heap uint64) bool {
 	elapsed := now.Sub(t.looked)
 	worked := used - t.used
-	woken := elapsed < idleLook || t.looked.IsZero()
+	afterStart := elapsed < idleLook || t.looked.IsZero() // the start of a service wakes the job early
 	grown := heap > t.kept+max(8<<20, t.kept/8)
 	wasLoaded := t.loaded
+
 	t.looked = now
 	t.used = used
 	t.loaded = worked >= elapsed/20
-	if woken {
+
+	if afterStart {
 		return grown
 	}
-	return !t.loaded && (grown || wasLoaded) // a trim as the load began has kept its buffers
+	if t.loaded {
+		return false
+	}
+	// Trim at the end of a load even if the heap has not grown. The last trim may have run as the
+	// load began, and then t.kept includes the load's buffers.
+	return grown || wasLoaded
 }
 
 func processorTime() time.Duration {
 	var u syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // fails only for other arguments
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // cannot fail with these arguments
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// heapBytes returns how much memory of the system the runtime has.
+// heapBytes returns how much memory the runtime has taken from the system and not given back.
 func heapBytes() uint64 {
 	s := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
 	metrics.Read(s)

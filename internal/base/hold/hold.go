@@ -1,9 +1,9 @@
 // Package hold lets the request of a client wait while a service moves or pauses.
 //
-// The gateway puts a [Request] into the context of a request, and decides how many may wait.
-// Package discovery finds it there when a call gets no answer, and decides for how long. Calls with
-// other contexts fail after a few seconds. A background job that must not repeat a change uses
-// [LongWait] or [Settling].
+// The gateway puts a [Request] into the context of a request, and decides how many requests may
+// wait. When a call gets no answer, package discovery finds the Request in the context, and decides
+// how long the call waits. Calls without a Request fail after a few seconds. A background job that
+// must not repeat a change uses [LongWait] or [Settling].
 package hold
 
 import (
@@ -15,43 +15,46 @@ import (
 // Request is a request whose calls can wait. Its methods may be called from any goroutine, also
 // after the request has ended. They do not block.
 type Request interface {
-	// Begin says that a call waits for a service. So the request needs no place among the running
-	// ones. Begin returns false if the request must not wait, because too many do or because it
-	// has ended. Several calls of a request can wait at the same time.
+	// Begin reports that a call starts to wait for a service, so the request need not count as
+	// running. Begin returns false if the request must not wait, because too many requests are
+	// waiting or because it has ended. Several calls of a request can wait at the same time.
 	Begin(service uint64) bool
-	// End follows each Begin that has returned true.
+	// End reports that the wait is over. It must follow each Begin that has returned true.
 	End(service uint64)
 
 	// Limit returns how long the request may wait.
 	Limit() time.Duration
 	// Waited returns how long the request has waited, for a call that began at since and has
-	// failed. Earlier failed calls count too, but no time before the last bytes went to the client
-	// or came from it.
+	// failed. Earlier failed calls count too, but only from the moment at which the last bytes went
+	// to the client or came from it.
 	Waited(since time.Time) time.Duration
-	// Gone is closed when the client has left, or the gateway stops. The context of a change does
-	// not say that, because it outlasts its client.
+	// Gone is closed when the client has left, or the gateway stops. A request that makes a change
+	// cannot learn that from its context, which is not cancelled when the client leaves.
 	Gone() <-chan struct{}
 }
 
-// StallFactor is by how much a request may exceed its limit when the file system stands still on
-// all hosts, or the gateway pauses. Nobody could serve it sooner.
+// StallFactor is the factor by which a request may exceed its limit when the file system hangs on
+// all hosts, or the gateway's process pauses. No other gateway could serve it sooner.
 const StallFactor = 3
 
-// MaxLimit is the highest [Request.Limit]. Name servers do not remember a change for ever.
+// MaxLimit is the highest [Request.Limit]. It exists because name servers remember the outcome of a
+// change only for a limited time.
 const MaxLimit = 10 * time.Minute
 
-// ErrAgain is in the error of an upload that its object server has not answered, if its request
-// may go on. The caller should choose a server again, and send the bytes with a new id.
+// ErrAgain is wrapped in the error of an upload whose object server has not answered, if the
+// request may still go on. The caller should choose a server again, and send the bytes with a new
+// id.
 var ErrAgain = errors.New("the bytes can be sent again")
 
-// Key is the key of the Request in a context. A context that has other values too can answer it
-// itself, which saves an allocation.
+// Key is the context key of the Request. It is exported so that a custom context with several
+// values can return the Request from its own Value method, which saves an allocation.
 type Key struct{}
 
-// With returns ctx for the calls of r.
+// With returns a context whose calls wait as part of r.
 func With(ctx context.Context, r Request) context.Context { return context.WithValue(ctx, Key{}, r) }
 
-// Without returns ctx for calls that are not worth a wait, because the request can do without them.
+// Without returns a context whose calls do not wait. It is for calls that the request can do
+// without.
 func Without(ctx context.Context) context.Context {
 	if Of(ctx) == nil {
 		return ctx

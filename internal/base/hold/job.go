@@ -5,22 +5,23 @@ import (
 	"time"
 )
 
-// job is the Request of a background job. Its workers are bounded, so any number of calls may wait.
+// job is the Request of a background job. It lets any number of calls wait, because a job has a
+// limited number of workers.
 type job struct {
 	limit time.Duration
 	gone  <-chan struct{}
 }
 
-// briefly is about as long as a call without a Request waits.
+// briefWait is about as long as a call without a Request waits.
 const briefly = 3 * time.Second
 
 // LongWait returns the Request of a job whose calls wait for [MaxLimit], or until ctx ends. It is
 // for calls whose failure would lose or repeat work that is done.
 func LongWait(ctx context.Context) Request { return job{MaxLimit, ctx.Done()} }
 
-// Settling returns the Request of a job that tries a change again if it has failed. Its calls wait
-// only briefly for a service that is away. But a change that was sent waits for its outcome: see
-// [SettleLimit]. Otherwise the job would make it twice.
+// Settling returns the Request of a job that retries a change if it has failed. Its calls wait only
+// briefly for an unreachable service. But once a change was sent, the call waits for the outcome:
+// see [SettleLimit]. Otherwise the job's retry could make the change twice.
 func Settling(ctx context.Context) Request { return job{briefly, ctx.Done()} }
 
 // SettleLimit returns how long r may wait to learn whether a change without an answer was made.

@@ -17,17 +17,18 @@ const MaxBytes = 1 << 62
 
 // Disk describes a file system.
 type Disk struct {
-	// Size is in bytes. It is 0 if the file system does not say. Then nothing suggests that a write
-	// would fail, so Free is MaxBytes, unless the file system is in memory.
+	// Size is in bytes. It is 0 if the file system reports no size. Nothing then suggests that a
+	// write would fail, so Free is MaxBytes, unless the file system is in memory.
 	Size        int64
 	Free        int64  // bytes that any user can still write
-	FreeForRoot int64  // includes the blocks that the file system keeps for root
+	FreeForRoot int64  // like Free, but includes the blocks that the file system keeps for root
 	FreeFiles   uint64 // inodes; math.MaxUint64 if the file system has no such limit
 	IsMemory    bool
 	Overwrites  Overwrites
 }
 
-// Overwrites says where a file system of this kernel puts new bytes that replace old ones.
+// Overwrites says whether a file system overwrites bytes in place, or writes the new bytes
+// elsewhere.
 type Overwrites uint8
 
 const (
@@ -54,7 +55,8 @@ func OfDescriptor(fd int) (Disk, error) {
 	return disk, os.NewSyscallError("fstatfs", err)
 }
 
-// read repeats statfs while signals interrupt it, as they can on FUSE and NFS.
+// read calls statfs and describes its result. It retries when a signal interrupts the call, which
+// can happen on FUSE and NFS.
 func read(statfs func(*unix.Statfs_t) error) (Disk, error) {
 	var st unix.Statfs_t
 	err := statfs(&st)
@@ -68,7 +70,8 @@ func read(statfs func(*unix.Statfs_t) error) (Disk, error) {
 }
 
 // describe interprets the fields of statfs. They are unsigned, but file systems put -1 into a field
-// that they do not define, and BSD servers report less than nothing once root's blocks are in use.
+// that they do not define, and BSD servers report negative free space once root's blocks are in
+// use.
 func describe(st *unix.Statfs_t) Disk {
 	disk := Disk{FreeFiles: st.Ffree, IsMemory: isMemory(st), Overwrites: overwrites(st)}
 	if int64(st.Files) <= 0 || int64(st.Ffree) < 0 {
@@ -92,7 +95,7 @@ func describe(st *unix.Statfs_t) Disk {
 // units of 512 bytes on every file system. st_blksize is only a hint for the size of writes.
 func Allocated(blocks int64) int64 { return bytesOf(blocks, 512) }
 
-// bytesOf multiplies without overflow. A negative figure counts as 0.
+// bytesOf returns blocks times unit, but at most MaxBytes. A negative argument counts as 0.
 func bytesOf(blocks, unit int64) int64 {
 	if blocks <= 0 || unit <= 0 {
 		return 0

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// CreateUnnamed creates a file in a directory that disappears when it is closed.
+// CreateUnnamed creates a file without a name in dir. The file disappears when it is closed.
 func CreateUnnamed(dir string) (*os.File, error) {
 	if f, err := os.OpenFile(dir, os.O_RDWR|os.O_EXCL|unix.O_TMPFILE, 0o600); err == nil {
 		return f, nil
@@ -20,7 +20,8 @@ func isMemory(st *unix.Statfs_t) bool {
 }
 
 // blockBytes returns the unit of the block counts, which is f_frsize. f_bsize is the best size for
-// transfers, and is 256 times as large on virtiofs. It is the unit only if f_frsize is not set.
+// transfers, and is 256 times as large on virtiofs. f_bsize is the unit only if f_frsize is not
+// set.
 func blockBytes(st *unix.Statfs_t) int64 {
 	if st.Frsize > 0 {
 		return int64(st.Frsize) //nolint:unconvert // other processors have another type

@@ -18,7 +18,7 @@ const (
 	noLimit  = math.MaxUint64
 )
 
-// figures has what file systems answer to statfs, and what that means.
+// figures lists answers that file systems give to statfs, each with the Disk that it should yield.
 var figures = map[string]struct {
 	says fuse.StatfsOut
 	want Disk
@@ -73,7 +73,7 @@ func TestTypes(t *testing.T) {
 		unix.BTRFS_SUPER_MAGIC: {Overwrites: CopyOnWrite, Free: MaxBytes},
 		zfsMagic:               {Overwrites: CopyOnWrite, Free: MaxBytes},
 		unix.NFS_SUPER_MAGIC:   {Free: MaxBytes},
-		unix.RAMFS_MAGIC:       {IsMemory: true}, // it has no size, but memory is no room without limit
+		unix.RAMFS_MAGIC:       {IsMemory: true}, // ramfs reports no size, but memory must not count as unlimited
 	} {
 		var st unix.Statfs_t
 		assign(&st.Type, magic)
@@ -94,7 +94,7 @@ func TestAllocated(t *testing.T) {
 	}
 }
 
-// fixedFigures is an empty FUSE file system.
+// fixedFigures is an empty FUSE file system that gives a fixed answer to statfs.
 type fixedFigures struct {
 	fs.Inode
 	says fuse.StatfsOut
@@ -105,7 +105,8 @@ func (f *fixedFigures) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Er
 	return 0
 }
 
-// TestFiguresOfMounts sends the figures through the kernel.
+// TestFiguresOfMounts checks the cases of TestFigures on real FUSE mounts, so that the answers pass
+// through the kernel.
 func TestFiguresOfMounts(t *testing.T) {
 	longtest.Only(t, "it mounts file systems")
 	for name, tc := range figures {

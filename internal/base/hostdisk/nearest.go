@@ -7,7 +7,8 @@ import (
 	"path/filepath"
 )
 
-// NearestExisting returns an absolute path if it exists, and otherwise its first parent that does.
+// NearestExisting returns path if it exists, and otherwise its nearest ancestor that exists. path
+// must be absolute.
 func NearestExisting(path string) string {
 	for path != "/" {
 		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {

@@ -17,18 +17,20 @@ import (
 // Host is the host of the requests. Every gateway answers to this name.
 const Host = "localhost"
 
-// maxReply bounds a reply in memory. The largest are listings of 1,000 keys.
+// maxReply limits the size of a reply that is kept in memory. The largest replies are listings of
+// 1,000 keys.
 const maxReply = 16 << 20
 
-// Transport is an http.RoundTripper.
+// Transport is an http.RoundTripper that calls Handler directly.
 type Transport struct {
 	Handler http.Handler
 	// RemoteAddr, LocalAddr and TLS are what the handler sees of its client's connection.
 	RemoteAddr string
 	LocalAddr  net.Addr // may be nil
 	TLS        *tls.ConnectionState
-	// Stream answers each GET on a goroutine, which ends when the body of the reply is closed.
-	// Other replies are kept in memory.
+	// Stream makes the handler of each GET run on its own goroutine, and pipes its reply to the
+	// caller. Closing the body of the reply waits for that goroutine. All other replies are kept in
+	// memory.
 	Stream bool
 }
 
@@ -51,7 +53,8 @@ func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return t.stream(r, in), nil
 	}
 	w := &Reply{}
-	switch err := t.serve(r.Context(), w, in); {
+	err = t.serve(r.Context(), w, in)
+	switch {
 	case body.err != nil:
 		return nil, body.err
 	case err != nil:
@@ -62,8 +65,10 @@ func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.response(r, io.NopCloser(&w.Body), int64(w.Body.Len())), nil
 }
 
+// serve runs the handler, and cancels its context when the caller's context ends.
 func (t Transport) serve(caller context.Context, w *Reply, r *http.Request) (err error) {
-	// A context of its own, because the handler would find the caller's connection in the other.
+	// Do not derive the context from the caller's. The handler would find the values of the
+	// caller's own connection in it.
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	defer context.AfterFunc(caller, cancel)()
@@ -77,13 +82,13 @@ func (t Transport) serve(caller context.Context, w *Reply, r *http.Request) (err
 			}
 			err = io.ErrUnexpectedEOF // the handler ended a reply that it could not complete
 		}
-		w.WriteHeader(http.StatusOK) // unless there was another status
+		w.WriteHeader(http.StatusOK) // does nothing if the handler has set a status
 	}()
 	t.Handler.ServeHTTP(w, r.WithContext(ctx))
 	return nil
 }
 
-// stream returns the reply as soon as it has a status.
+// stream runs the handler on a goroutine, and returns the reply as soon as it has a status.
 func (t Transport) stream(r, in *http.Request) *http.Response {
 	from, to := io.Pipe()
 	w := &Reply{pipe: to, begun: make(chan struct{})}
@@ -100,6 +105,7 @@ func (t Transport) stream(r, in *http.Request) *http.Response {
 	return w.response(r, pipeBody{from, ended}, size)
 }
 
+// pipeBody is the body of a streamed reply. Its Close waits until the handler has returned.
 type pipeBody struct {
 	*io.PipeReader
 	ended chan struct{}
@@ -111,7 +117,7 @@ func (b pipeBody) Close() error {
 	return err
 }
 
-// watchedBody remembers why a body has failed.
+// watchedBody is a request body that remembers its read error.
 type watchedBody struct {
 	io.ReadCloser
 	err error
@@ -127,16 +133,18 @@ func (b *watchedBody) Read(p []byte) (int, error) {
 
 // Reply is an http.ResponseWriter that keeps a reply in memory.
 type Reply struct {
-	Status int // 0 = none yet
-	// Sent has the headers as a client reads them. The gateway writes some names in its own way.
-	// The values are copies: the gateway shares some among all its replies, and SDKs write to them.
+	Status int // 0 until the status is written
+
+	// Sent has the headers as a client would read them, with canonical names. The gateway spells
+	// some names in its own way. The values are copies, because the gateway shares some values
+	// among all its replies, and SDKs modify them.
 	Sent http.Header
 	Body bytes.Buffer
 
 	header   http.Header
 	tooLarge bool
-	pipe     io.Writer     // gets the body in place of Body; may be nil
-	begun    chan struct{} // closed when there is a status; may be nil
+	pipe     io.Writer     // if not nil, receives the body instead of Body
+	begun    chan struct{} // if not nil, is closed when the status is written
 }
 
 // Header implements http.ResponseWriter.
@@ -149,7 +157,7 @@ func (w *Reply) Header() http.Header {
 
 // WriteHeader implements http.ResponseWriter.
 func (w *Reply) WriteHeader(status int) {
-	if w.Status != 0 || status < http.StatusOK { // 1xx come before the reply
+	if w.Status != 0 || status < http.StatusOK { // a 1xx status is not the final one
 		return
 	}
 	w.Status = status

@@ -13,7 +13,8 @@ import (
 	"syscall"
 )
 
-// linkVariable has the descriptor of a child's end of its link.
+// linkVariable is the environment variable that tells a child the descriptor of its end of the
+// link.
 const linkVariable = "_OSTOR_LINK"
 
 // Limits of the message with which a child returns its sockets.
@@ -29,7 +30,7 @@ type Link struct{ conn *net.UnixConn }
 // LinkTo returns the parent's end of a link to a command. cmd.Env must be set. Call done when the
 // command has started or failed to start.
 func LinkTo(cmd *exec.Cmd) (l *Link, done func(), err error) {
-	syscall.ForkLock.RLock() // another child must not inherit the pair
+	syscall.ForkLock.RLock() // no other child may inherit the pair before it is marked close-on-exec
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err == nil {
 		syscall.CloseOnExec(pair[0])
@@ -76,16 +77,16 @@ func newLink(fd int) (*Link, error) {
 // Close ends the link.
 func (l *Link) Close() { _ = l.conn.Close() }
 
-// Ask asks the child for its sockets, and adds them to a set with a prefix before their names. The
-// link is closed if ctx ends first.
+// Ask asks the child for its sockets, and adds them to a set, with prefix before their names. Ask
+// closes the link if ctx ends before the child has replied.
 func (l *Link) Ask(ctx context.Context, into *Set, prefix string) error {
 	defer context.AfterFunc(ctx, l.Close)()
 	if _, err := l.conn.Write([]byte{0}); err != nil {
 		return err
 	}
-	const bytesOfDescriptor = 4
+	const descriptorBytes = 4
 	text := make([]byte, maxNamesBytes)
-	rights := make([]byte, syscall.CmsgSpace(maxSockets*bytesOfDescriptor))
+	rights := make([]byte, syscall.CmsgSpace(maxSockets*descriptorBytes))
 	n, rightsBytes, _, _, err := l.conn.ReadMsgUnix(text, rights)
 	if err != nil {
 		return err
@@ -114,8 +115,8 @@ func (l *Link) Ask(ctx context.Context, into *Set, prefix string) error {
 	return nil
 }
 
-// AwaitRequest reports whether the parent asks for the sockets before ctx ends. A nil link waits
-// for nothing.
+// AwaitRequest waits until the parent asks for the sockets or ctx ends, and reports whether the
+// parent has asked. On a nil link it returns false at once.
 func (l *Link) AwaitRequest(ctx context.Context) bool {
 	if l == nil {
 		return false

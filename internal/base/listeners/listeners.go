@@ -2,8 +2,8 @@
 // such a socket open, the kernel queues new connections, so clients wait and get no error.
 //
 // A socket travels in four ways: to a child ([Set.Give]), back to the parent ([Link]), through exec
-// ([Set.Exec]), and through systemd ([Set.Store]). The receiver of all but the second finds it in
-// [Inherited].
+// ([Set.Exec]), and through systemd ([Set.Store]). Except for the parent, the receiving process
+// finds the socket in [Inherited].
 //
 // The package uses plain descriptors, because os.File.Fd can make a socket blocking for all
 // processes that share it. It runs no goroutines. A [Set] has one lock, and a [Link] has none.
@@ -27,7 +27,8 @@ import (
 	"ostor/internal/base/systemd"
 )
 
-// variable has the names and descriptors of inherited sockets, in the form of a URL's query.
+// variable is the environment variable with the names and descriptors of inherited sockets. Its
+// value has the form of a URL's query.
 const variable = "_OSTOR_SOCKETS"
 
 // Set owns the descriptors of sockets, by name. The zero value is empty.
@@ -36,12 +37,12 @@ type Set struct {
 	fds map[string]int
 }
 
-// Inherited returns the sockets that this process has got at its start. Call it once, before the
+// Inherited returns the sockets that this process received at its start. Call it once, before the
 // process starts children.
 func Inherited() *Set {
 	s := &Set{}
 	for escaped, fd := range systemd.TakeStored() {
-		name, _ := url.QueryUnescape(escaped) // nobody asks for a socket with a broken name
+		name, _ := url.QueryUnescape(escaped) // a malformed name is harmless: nobody asks for that socket
 		s.add(name, fd)
 	}
 	passed, _ := url.ParseQuery(os.Getenv(variable))
@@ -79,9 +80,9 @@ func (s *Set) take(matches func(name string) bool) map[string]int {
 
 func all(string) bool { return true }
 
-// Listen returns the socket with a name as a listener, and removes it from the set. If the set has
-// no such socket, Listen closes the sockets whose names begin with kind, because one of them may
-// block the port. Then it listens on the address.
+// Listen takes the socket with the name kind+address out of the set, and returns it as a listener.
+// If the set has no such socket, Listen opens a new one on the address. In both cases it first
+// closes the other sockets whose names begin with kind, because one of them may block the port.
 func (s *Set) Listen(config net.ListenConfig, kind, address string) (net.Listener, error) {
 	var kept *os.File
 	for name, fd := range s.take(func(name string) bool { return strings.HasPrefix(name, kind) }) {
@@ -98,7 +99,7 @@ func (s *Set) Listen(config net.ListenConfig, kind, address string) (net.Listene
 	return net.FileListener(kept)
 }
 
-// Has reports whether the name of a socket begins with prefix.
+// Has reports whether the set has a socket whose name begins with prefix.
 func (s *Set) Has(prefix string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,11 +136,12 @@ func (s *Set) Give(cmd *exec.Cmd, prefix string) (done func()) {
 	}
 }
 
-// addFile passes a file to a command, and returns the descriptor that it has there.
+// addFile passes a file to a command, and returns the descriptor that the file will have in the
+// child.
 func addFile(cmd *exec.Cmd, file *os.File) string {
-	const streams = 3
+	const standardStreams = 3
 	cmd.ExtraFiles = append(cmd.ExtraFiles, file)
-	return strconv.Itoa(streams + len(cmd.ExtraFiles) - 1)
+	return strconv.Itoa(standardStreams + len(cmd.ExtraFiles) - 1)
 }
 
 // Exec replaces this process by a program that inherits the sockets. It returns only on failure.

@@ -8,7 +8,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// returned listens as a child does, sends the socket to a parent, and closes the child's listener.
+// returned plays a child that listens, sends its socket to its parent, and closes its own listener.
+// It returns the parent's set with that socket, and the socket's address.
 func returned(t *testing.T) (kept *Set, address string) {
 	t.Helper()
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
@@ -52,8 +53,8 @@ func TestClientWaitsForTheNextListener(t *testing.T) {
 	}
 }
 
-// TestOtherAddressFreesThePort changes the spelling of the address, so the kept socket is in the
-// way.
+// TestOtherAddressFreesThePort listens on the port of a kept socket, but spells the address
+// differently. Listen must close the kept socket, which would block the port.
 func TestOtherAddressFreesThePort(t *testing.T) {
 	t.Parallel()
 	kept, address := returned(t)

@@ -20,12 +20,13 @@ type Mount struct {
 	Point      string   // where it is mounted
 	Type       string   // such as ext4 or fuse.sshfs
 	Source     string   // a device, a server, or whatever the file system shows there
-	Options    []string // the options of the file system, without those of this one mount
+	Options    []string // the options of the file system, without the per-mount options
 }
 
 // Parse returns the mounts of a table. It skips lines that it does not understand.
 func Parse(table string) (all []Mount) {
 	for line := range strings.Lines(table) {
+		// A line looks like this:
 		// 36 35 98:0 /root /mnt/point rw,noatime master:1 - ext4 /dev/sda1 rw,nobarrier
 		f := strings.Fields(line)
 		dash := slices.Index(f, "-")
@@ -41,7 +42,7 @@ func Parse(table string) (all []Mount) {
 			m.Source = Unescape(rest[0])
 		}
 		if m.Type == "fuse" && strings.HasPrefix(m.Source, "mfs#") {
-			m.Type = "fuse.mfs" // MooseFS 3 gives no type
+			m.Type = "fuse.mfs" // MooseFS 3 reports no subtype
 		}
 		all = append(all, m)
 	}
@@ -53,7 +54,8 @@ var escapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\043
 // Unescape replaces the octal escapes that mount tables and /etc/fstab use.
 func Unescape(s string) string { return escapes.Replace(s) }
 
-// Of returns the mount that has a path. The result is empty if the path can't be opened, or if the
+// Of returns the mount that contains a path. The result is empty if the path can't be opened, or if
+// the
 // system has no such table.
 func Of(path string) Mount {
 	f, err := os.Open(path)
@@ -73,14 +75,14 @@ func OfDescriptor(fd int) Mount {
 	return ByID(idIn(string(info)))
 }
 
-// idIn returns the id of the mount in the description of a descriptor.
+// idIn returns the mount id from the content of a file in /proc/self/fdinfo.
 func idIn(fdinfo string) string {
 	_, id, _ := strings.Cut(fdinfo, "mnt_id:")
 	id, _, _ = strings.Cut(strings.TrimSpace(id), "\n")
 	return id
 }
 
-// ByID returns a mount of this process. The result is empty if there is none with that id.
+// ByID returns the mount with the given id. The result is empty if this process sees no such mount.
 func ByID(id string) Mount {
 	table, err := os.ReadFile(File)
 	if err != nil {
@@ -98,7 +100,7 @@ func find(table, id string) Mount {
 	return Mount{}
 }
 
-// Has reports whether the file system has one of some options. An option with a value is written
+// Has reports whether the file system has any of the options. An option with a value is written
 // NAME=VALUE.
 func (m Mount) Has(options ...string) bool {
 	return slices.ContainsFunc(options, func(option string) bool { return slices.Contains(m.Options, option) })

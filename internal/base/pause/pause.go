@@ -1,4 +1,5 @@
-// Package pause waits, wakes, and does things again and again.
+// Package pause has helpers to sleep with a context, to wake a goroutine, and to call a function
+// periodically.
 package pause
 
 import (
@@ -18,7 +19,8 @@ func For(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Wake wakes the goroutine that waits for c, now or later. The capacity of c is 1.
+// Wake wakes the goroutine that receives from c, and does not block. c must have capacity 1, so
+// that a goroutine that is not waiting yet gets the signal later.
 func Wake(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -26,7 +28,7 @@ func Wake(c chan struct{}) {
 	}
 }
 
-// Every calls f after each d, by another goroutine. stop waits until that has ended.
+// Every calls f every d on a new goroutine. stop ends that goroutine, and waits for it.
 func Every(d time.Duration, f func()) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})

@@ -31,7 +31,7 @@ func TestEvery(t *testing.T) {
 		stop := Every(time.Second, func() { calls++ })
 		time.Sleep(3500 * time.Millisecond)
 		stop()
-		stop() // has no effect
+		stop() // a second call has no effect
 		time.Sleep(time.Minute)
 		if calls != 3 {
 			t.Errorf("%d calls in 3.5 s, want 3", calls)

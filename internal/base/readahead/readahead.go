@@ -1,8 +1,8 @@
 // Package readahead decides how far a download reads ahead of its client.
 //
-// A client never waits if the reads that are under way cover what it takes during one read. So the
-// window grows with the latency of the source and the speed of the client. It is zero for a fast
-// source, and next to nothing for a slow client.
+// A client never waits if the reads in flight cover as many bytes as it consumes during one read.
+// So the window grows with the latency of the source and the speed of the client. It is zero for a
+// fast source, and next to nothing for a slow client.
 package readahead
 
 import (
@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// Slow is the time from which a read has probably waited for a disk or a network. Faster reads
-	// cost less one after the other than in other goroutines.
+	// Slow is the duration from which a read has probably waited for a disk or a network. Faster
+	// reads are cheaper to do one after the other than concurrently.
 	Slow = 2 * time.Millisecond
 
 	// Start is the window for a slow source and a client whose speed is not known yet.
@@ -25,18 +25,23 @@ const (
 type Window int64
 
 // Observe adapts the window after n bytes were sent. read is the latency of the source, and write
-// the time that the client took.
+// is how long the client took to accept the bytes.
 //
-// Beyond Start, the window changes by at most three times n. So it grows fourfold with each round
-// trip, what a client can waste is bounded by what it took, and a client that slows down causes no
-// further reads.
+// Above Start, one call changes the window by at most three times n. This has three effects. The
+// window grows fourfold with each round trip. A client can waste only a few times the bytes that it
+// has received. And a client that slows down causes no further reads.
 func (w *Window) Observe(n int, read, write time.Duration) {
-	step := 3 * Window(n)
 	want := Window(0)
 	if read >= Slow {
-		want = Window(min(2*float64(n)*float64(read)/float64(max(write, 1)), float64(Max)))
+		// Aim at twice the bytes that the client consumes during one read.
+		bytes := 2 * float64(n) * float64(read) / float64(max(write, 1))
+		want = Window(min(bytes, float64(Max)))
 	}
-	*w = min(max(want, *w-step), max(*w+step, Start))
+
+	step := 3 * Window(n)
+	lowest := *w - step
+	highest := max(*w+step, Start)
+	*w = min(max(want, lowest), highest)
 }
 
 type windowKey struct{}

@@ -1,6 +1,6 @@
 // Package sendbuffer bounds how much the kernel keeps for a client that reads slowly. Without a
-// bound, it takes up to 4 MiB for each TCP connection. Then a few hundred slow readers keep the
-// servers busy for seconds, and a gigabyte of memory waits with them.
+// bound, the kernel buffers up to 4 MiB for each TCP connection. A few hundred slow readers then
+// keep the servers busy for seconds, and tie up a gigabyte of memory.
 package sendbuffer
 
 import (
@@ -10,11 +10,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// most is how many bytes the kernel takes that it has not sent yet. Connections over long distances
-// stay fast: bytes on their way to the client don't count.
+// maxUnsent is how many unsent bytes the kernel may buffer for a connection. Bytes that are on
+// their way to the client do not count, so connections over long distances stay fast.
 const most = 256 << 10
 
-// Bound sets the bound of a TCP connection, which may be below TLS. It does nothing to others.
+// Bound limits the unsent bytes of a TCP connection, which may be wrapped in TLS. It does nothing
+// to other connections.
 func Bound(c net.Conn) { set(c, most) }
 
 // Free removes the bound. A fast client costs less without it, because the server writes more at a
@@ -27,7 +28,8 @@ func set(c net.Conn, bytes int) {
 		return
 	}
 	if raw, err := socket.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { // it fails for a unix socket, which takes little anyway
+		_ = raw.Control(func(fd uintptr) {
+			// This fails for a unix socket, which buffers little anyway.
 			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes)
 		})
 	}

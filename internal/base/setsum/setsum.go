@@ -21,10 +21,10 @@ import (
 type Sums struct {
 	position, value maphash.Seed
 	cells           []atomic.Uint64
-	added           atomic.Int64 // elements of the first set
+	added           atomic.Int64 // the number of calls of Add
 }
 
-// New returns sums in n cells. Each one uses 8 bytes.
+// New returns empty sums with n cells. Each cell uses 8 bytes.
 func New(n int) *Sums {
 	return &Sums{position: maphash.MakeSeed(), value: maphash.MakeSeed(), cells: make([]atomic.Uint64, n)}
 }
@@ -39,8 +39,9 @@ func (s *Sums) Add(key []byte, detail uint64) {
 // Remove counts an element of the second set.
 func (s *Sums) Remove(key []byte, detail uint64) { s.cells[s.Cell(key)].Add(-s.hash(key, detail)) }
 
-// AddTimes counts an element of the first set n times. If n is negative, it counts elements of the
-// second set. So two sets of numbers can be compared that are divided into different parts.
+// AddTimes counts an element of the first set n times. If n is negative, it counts the element -n
+// times for the second set. With it, callers can compare totals that the two sides divide into
+// different parts.
 func (s *Sums) AddTimes(key []byte, detail uint64, n int64) {
 	s.cells[s.Cell(key)].Add(s.hash(key, detail) * uint64(n))
 }
@@ -69,12 +70,14 @@ func (s *Sums) Cells() int { return len(s.cells) }
 // Added returns the number of elements of the first set.
 func (s *Sums) Added() int64 { return s.added.Load() }
 
-// Suspects returns cells that differ, from number first on, and the number to continue with. If all
-// is set, it returns other cells, too. The elements of the first set in these cells are about limit
-// at most, so the caller can collect them in memory. There are no cells when all were returned.
+// Suspects returns the next batch of cells in which the sets differ. It starts at the cell first,
+// and next is the first of the following call. If all is set, it includes the cells that do not
+// differ. A batch covers roughly limit elements of the first set at most, so the caller can collect
+// them in memory. An empty batch means that there are no more.
 func (s *Sums) Suspects(first, limit int, all bool) (cells map[int]bool, next int) {
 	cells = map[int]bool{}
-	most := max(1, limit/int(s.added.Load()/int64(len(s.cells))+1))
+	elementsPerCell := int(s.added.Load()/int64(len(s.cells)) + 1)
+	most := max(1, limit/elementsPerCell)
 	for next = first; next < len(s.cells) && len(cells) < most; next++ {
 		if all || s.Differs(next) {
 			cells[next] = true

@@ -14,7 +14,7 @@ func TestSums(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		change func(s *Sums)
-		keys   []int // whose cells must differ
+		keys   []int // the keys whose cells must differ
 	}{
 		{"equal", func(*Sums) {}, nil},
 		{"missing", func(s *Sums) { s.Remove(key(n), 5) }, []int{n}},
@@ -49,7 +49,8 @@ func TestSums(t *testing.T) {
 	}
 }
 
-// TestSuspects checks that the elements of the cells fit into the limit, and that each cell is
+// TestSuspects checks that the elements of each batch of cells fit into the limit, and that each
+// cell is
 // returned once.
 func TestSuspects(t *testing.T) {
 	t.Parallel()
@@ -74,8 +75,11 @@ func TestSuspects(t *testing.T) {
 				t.Errorf("%d elements, the limit is %d", elements, limit)
 			}
 			for cell := range cells {
-				if seen[cell] || !all && !s.Differs(cell) {
-					t.Errorf("cell %d is returned twice, or does not differ", cell)
+				if seen[cell] {
+					t.Errorf("cell %d is returned twice", cell)
+				}
+				if !all && !s.Differs(cell) {
+					t.Errorf("cell %d is returned, but does not differ", cell)
 				}
 				seen[cell] = true
 			}

@@ -2,21 +2,23 @@ package socket
 
 import "sync"
 
-// gatherBytes holds eight full records of TLS, and a short one.
+// gatherBytes is the size of the buffer that joins writes. It holds eight full TLS records, and a
+// short one.
 const gatherBytes = 132 << 10
 
 var gatherBuffers = sync.Pool{New: func() any { return new([gatherBytes]byte) }}
 
-// Expect promises that writes of at least n bytes follow at once. The connection joins them, and
-// has sent them all when the write of the last promised byte returns. This is for TLS, which writes
-// each 16 KiB on its own.
+// Expect promises that writes of at least n bytes in total follow at once. The connection joins
+// them into fewer system calls. When the write of the last promised byte returns, all bytes have
+// been sent. This is for TLS, which writes each 16 KiB on its own.
 func (s *Conn) Expect(n int) {
 	s.out.mu.Lock()
 	defer s.out.mu.Unlock()
 	s.expected = n
 }
 
-// gatherLocked writes p, or keeps it while more is expected.
+// gatherLocked appends p to the buffer. It sends the buffer when that is full, or when all bytes
+// promised to Expect have arrived.
 func (s *Conn) gatherLocked(p []byte) (int, error) {
 	if s.gathered == nil {
 		s.gathered = gatherBuffers.Get().(*[gatherBytes]byte)[:0]

@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// TestExpect reads all bytes without a further call of the writer.
+// TestExpect checks that the peer receives all bytes after the last promised write, without a
+// further call by the writer.
 func TestExpect(t *testing.T) {
 	t.Parallel()
 	all := make([]byte, 3*gatherBytes)

@@ -18,6 +18,7 @@ func send(fd uintptr, p []byte, more bool) (int, syscall.Errno) {
 	return raw(unix.SYS_WRITE, fd, p, 0)
 }
 
+// raw makes a system call on p without notifying the Go runtime, and retries it after EINTR.
 func raw(number, fd uintptr, p []byte, flags uintptr) (int, syscall.Errno) {
 	for {
 		n, _, errno := unix.RawSyscall6(number, fd, uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)), flags, 0, 0)

@@ -9,20 +9,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestReadSendsTheRest: a reply that ends with WriteMore does not wait for the timer of the kernel.
+// TestReadSendsTheRest checks that a Read flushes the bytes of WriteMore, so that a reply does not
+// wait for the kernel's timer.
 func TestReadSendsTheRest(t *testing.T) {
 	t.Parallel()
 	c, _ := connect(t, "tcp")
 	unsent := func() (n int) {
 		var err error
-		closed := c.raw.Control(func(fd uintptr) { n, err = unix.IoctlGetInt(int(fd), unix.SIOCOUTQNSD) })
-		if closed != nil || err != nil {
-			t.Fatal(closed, err)
+		controlErr := c.raw.Control(func(fd uintptr) { n, err = unix.IoctlGetInt(int(fd), unix.SIOCOUTQNSD) })
+		if controlErr != nil || err != nil {
+			t.Fatal(controlErr, err)
 		}
 		return n
 	}
 	_ = c.SetReadDeadline(time.Unix(1, 0))
-	for range 100 { // the timer may come first
+	// Try many times, because the kernel's timer may send the bytes before the test sees them.
+	for range 100 {
 		if _, err := c.WriteMore([]byte("reply")); err != nil {
 			t.Fatal(err)
 		}

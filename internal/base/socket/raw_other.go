@@ -7,7 +7,8 @@ import (
 	"syscall"
 )
 
-// These are ordinary calls. The race detector learns from them that a read follows a write.
+// These functions make ordinary system calls. The race detector needs those, because they tell it
+// that a read happens after the matching write.
 
 func receive(fd uintptr, p []byte) (int, syscall.Errno) { return ordinary(syscall.Read, fd, p) }
 

@@ -1,11 +1,12 @@
 // Package socket sends and receives small messages with few wake-ups.
 //
-// Each system call that Go makes wakes the monitor thread of its runtime, which then looks at the
-// process every 20 µs until that is idle again. A server that is idle between two messages spends a
-// tenth of its time on this. But a call on a socket never blocks, so the runtime need not know.
+// Each ordinary system call in Go wakes the runtime's monitor thread, which then polls the process
+// every 20 µs until it is idle again. A server that is idle between two messages spends a tenth of
+// its time on this. A call on a socket never blocks, so the runtime need not know about it, and
+// this package makes raw calls instead.
 //
-// Now and then a connection makes an ordinary call. A large transfer can keep a processor busy, and
-// only the monitor gives others a turn.
+// Now and then a connection still makes an ordinary call. A large transfer can keep a processor
+// busy, and only the monitor thread preempts it so that other goroutines can run.
 //
 // The package runs no goroutines.
 package socket
@@ -19,24 +20,26 @@ import (
 	"syscall"
 )
 
-// quietBytes is how much a connection reads, or writes, between two ordinary calls.
+// quietBytes is how many bytes a connection reads, or writes, with raw system calls before it makes
+// an ordinary one.
 const quietBytes = 512 << 10
 
-// Conn is a connection whose small reads and writes do not wake the runtime. Like others, it is
-// safe for concurrent use.
+// Conn is a connection whose small reads and writes do not wake the runtime. Like any net.Conn, it
+// is safe for concurrent use.
 type Conn struct {
 	net.Conn
-	raw     syscall.RawConn // nil = not a socket
-	tcp     *net.TCPConn    // nil = another kind
+	raw     syscall.RawConn // nil unless this is a TCP or unix connection
+	tcp     *net.TCPConn    // nil unless this is a TCP connection
 	in, out call
-	waiting atomic.Bool // the kernel keeps bytes back: see WriteMore
+	waiting atomic.Bool // the kernel may be holding back bytes of WriteMore
 
-	// See Expect. out.mu guards these.
-	expected int
-	gathered []byte
+	// out.mu guards these fields.
+	expected int    // how many of the bytes promised to Expect are still to come
+	gathered []byte // bytes that were written, but not sent yet
 }
 
-// call has the arguments and results of a system call. So it needs no allocation.
+// call has the arguments and results of a system call. A Conn reuses one for each direction, so
+// that reads and writes do not allocate.
 type call struct {
 	mu    sync.Mutex
 	run   func(fd uintptr) (done bool)
@@ -52,7 +55,7 @@ func Wrap(c net.Conn) *Conn {
 	s := &Conn{Conn: c}
 	switch t := c.(type) {
 	case *net.TCPConn:
-		s.raw, _ = t.SyscallConn() // fails only for nil
+		s.raw, _ = t.SyscallConn() // fails only for a nil connection
 		s.tcp = t
 	case *net.UnixConn:
 		s.raw, _ = t.SyscallConn()
@@ -62,21 +65,25 @@ func Wrap(c net.Conn) *Conn {
 		return s.in.errno != syscall.EAGAIN
 	}
 	s.out.run = func(fd uintptr) bool {
-		var n int
-		for s.out.errno = 0; s.out.n < len(s.out.p) && s.out.errno == 0; s.out.n += n {
+		s.out.errno = 0
+		for s.out.n < len(s.out.p) && s.out.errno == 0 {
+			var n int
 			n, s.out.errno = send(fd, s.out.p[s.out.n:], s.out.more)
+			s.out.n += n
 		}
 		return s.out.errno != syscall.EAGAIN
 	}
 	return s
 }
 
-// NetConn lets others find the socket.
+// NetConn returns the wrapped connection, so that callers can reach its socket.
 func (s *Conn) NetConn() net.Conn { return s.Conn }
 
 func (s *Conn) Read(p []byte) (int, error) {
 	if s.waiting.Load() && s.waiting.Swap(false) {
-		_ = s.tcp.SetNoDelay(true) // as it is already, but this sends the bytes. The read tells of a failure.
+		// Flush the bytes that WriteMore has left in the kernel. TCP_NODELAY is set already, but
+		// setting it again sends them. If that fails, the read below reports the error.
+		_ = s.tcp.SetNoDelay(true)
 	}
 	if s.raw == nil {
 		return s.Conn.Read(p)
@@ -98,9 +105,9 @@ func (s *Conn) Read(p []byte) (int, error) {
 
 func (s *Conn) Write(p []byte) (int, error) { return s.write(p, false) }
 
-// WriteMore is Write for bytes that others will probably follow at once. The kernel sends them in
-// one packet with those, so the peer wakes up only once. Otherwise it sends them with the next Read
-// or Close, or after 200 ms.
+// WriteMore is like Write, for bytes that more bytes will probably follow at once. The kernel holds
+// them back and sends them in one packet with the next write, so the peer wakes up only once. If no
+// write follows, they are sent at the next Read or Close, or after 200 ms.
 func (s *Conn) WriteMore(p []byte) (int, error) {
 	n, err := s.write(p, s.tcp != nil)
 	s.waiting.Store(s.tcp != nil)
@@ -132,6 +139,8 @@ func (s *Conn) writeLocked(p []byte, more bool) (int, error) {
 	return c.n, err
 }
 
+// needsOrdinary reports whether p must go through an ordinary system call, because it is empty or
+// would exceed quietBytes. If so, the count of quiet bytes starts again.
 func (c *call) needsOrdinary(p []byte) bool {
 	if len(p) > 0 && c.quiet+len(p) <= quietBytes {
 		return false
@@ -140,12 +149,13 @@ func (c *call) needsOrdinary(p []byte) bool {
 	return true
 }
 
-// result ends a call, and returns its error as package net would. err is the error of its wait.
+// result finishes a call, and returns its error in the form that package net would use. err is the
+// error of waiting for the socket to become ready.
 func (s *Conn) result(op string, c *call, err error) error {
 	c.p = nil
 	c.quiet += c.n
-	if waiting, ok := err.(*net.OpError); ok { //nolint:errorlint // package net returns it unwrapped
-		waiting.Op = op
+	if opErr, ok := err.(*net.OpError); ok { //nolint:errorlint // package net returns it unwrapped
+		opErr.Op = op
 	}
 	if err != nil || c.errno == 0 {
 		return err

@@ -42,7 +42,8 @@ func connect(t *testing.T, network string) (*Conn, net.Conn) {
 	return Wrap(c), peer
 }
 
-// TestEcho sends more than the kernel holds, in pieces of all sizes.
+// TestEcho sends more bytes than the kernel can buffer, in pieces of all sizes, and checks that the
+// peer's echo is the same.
 func TestEcho(t *testing.T) {
 	t.Parallel()
 	want := make([]byte, 16<<20)
@@ -75,7 +76,8 @@ func TestEcho(t *testing.T) {
 	}
 }
 
-// TestErrors: callers such as net/http look at the type and the operation of an error.
+// TestErrors checks that errors have the same type and operation as those of package net, because
+// callers such as net/http inspect them.
 func TestErrors(t *testing.T) {
 	t.Parallel()
 	want := func(op string, cause, err error) {

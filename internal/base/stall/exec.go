@@ -10,11 +10,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A child process gets copies of all descriptors, and closes them when it begins its program. On
-// NFS and FUSE, each close waits for the file system. So one open file that hangs would keep a
-// process from starting any other.
+// A child process gets copies of all descriptors, and closes them when it execs its program. On NFS
+// and FUSE, each close waits for the file system. So one open file on a file system that hangs
+// would keep this process from starting any child.
 
-// openFile is a file during WithFile.
+// openFile is a file that a running call of WithFile uses.
 type openFile struct {
 	f       *os.File
 	done    chan struct{}
@@ -23,8 +23,9 @@ type openFile struct {
 
 var open = map[*openFile]bool{} // guarded by mu
 
-// WithFile calls a function that reads or writes an open file, and waits for any time. It returns
-// ErrNoAnswer if BeforeExec has taken the file away meanwhile. The caller closes f in any case.
+// WithFile calls use, which reads or writes the open file f, and waits for it without a timeout. It
+// returns ErrNoAnswer if BeforeExec has taken the file away meanwhile. The caller closes f in any
+// case.
 func WithFile(f *os.File, use func() error) error {
 	o := &openFile{f: f, done: make(chan struct{})}
 	mu.Lock()
@@ -41,8 +42,9 @@ func WithFile(f *os.File, use func() error) error {
 	return err
 }
 
-// BeforeExec waits a while for the running calls of WithFile, and takes their files away from those
-// that do not end. Call it before the start of a child process.
+// BeforeExec waits a while for the running calls of WithFile to return. If a call hangs, BeforeExec
+// takes its file away, so that a child does not inherit it. Call it before starting a child
+// process.
 func BeforeExec() {
 	mu.Lock()
 	files := slices.Collect(maps.Keys(open))
@@ -64,8 +66,10 @@ func BeforeExec() {
 	}
 }
 
-// evict lets the descriptor refer to /dev/null. The kernel does that first, and then waits for the
-// close of the file. The descriptor loses FD_CLOEXEC at the same moment.
+// evict makes the file's descriptor refer to /dev/null, with dup2. The kernel first replaces the
+// descriptor, and then closes the old file, which may hang. So evict does not wait for dup2 to
+// return, but polls FD_CLOEXEC: the descriptor loses that flag at the moment at which it is
+// replaced.
 func (o *openFile) evict() {
 	conn, err := o.f.SyscallConn()
 	if err != nil {

@@ -7,8 +7,9 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// Optional returns the error of a check of a file that serving does not need. If the file system of
-// that file hangs, Optional only warns. setting is the name of the setting that names the file.
+// Optional filters the error from checking a file that the server can do without. If the error says
+// that the file's file system hangs, Optional logs a warning and returns nil. It returns any other
+// error unchanged. setting is the name of the setting that names the file.
 func Optional(log *slog.Logger, setting string, err error) error {
 	if !errors.Is(err, ErrNoAnswer) {
 		return err

@@ -3,8 +3,8 @@
 // caller gives up after a while.
 //
 // Nothing waits for that goroutine. It ends when the file system answers, or with the process.
-// [Call] starts no more of them for a path while one is overdue. The package has one lock, which is
-// held during no call.
+// While a call for a path is overdue, [Call] starts no more goroutines for that path. The package
+// has one lock, which is never held during a call.
 package stall
 
 import (
@@ -15,11 +15,11 @@ import (
 	"ostor/internal/fault"
 )
 
-// ErrNoAnswer is the cause of the error of a call that was given up.
+// ErrNoAnswer is wrapped in the error of a call that has timed out.
 var ErrNoAnswer = fault.New(fault.Unavailable, "its file system does not answer")
 
-// A caller waits for 2 s. It counts ticks, so that a pause of the whole process does not use up its
-// patience.
+// A caller waits for 2 s. It counts ticks instead of reading the clock, so that a pause of the
+// whole process does not use up the timeout.
 const (
 	tick  = 100 * time.Millisecond
 	ticks = 20
@@ -27,11 +27,11 @@ const (
 
 var (
 	mu      sync.Mutex
-	overdue = map[string]int{} // calls that were given up and have not ended, by path
+	overdue = map[string]int{} // by path, the number of calls that have timed out and still run
 )
 
-// Call returns the result of a function that uses a path, or ErrNoAnswer. It returns ErrNoAnswer at
-// once while an earlier call for that path still hangs.
+// Call runs use, which accesses path, and returns its result, or ErrNoAnswer after a timeout. It
+// returns ErrNoAnswer at once while an earlier call for that path still hangs.
 func Call[T any](path string, use func() (T, error)) (none T, _ error) {
 	mu.Lock()
 	hangs := overdue[path] > 0
@@ -48,17 +48,19 @@ func Do(path string, use func() error) error {
 	return err
 }
 
-// Pending is a call whose result matters also if it comes late.
+// Pending is a running call whose result the caller can still collect after the timeout.
 type Pending[T any] struct {
 	path  string
 	done  chan struct{}
 	value T
 	err   error
 
-	late, ended bool // guarded by mu
+	// mu guards these fields.
+	late  bool // Wait has timed out, so the call counts in overdue
+	ended bool // the function has returned
 }
 
-// Begin starts a function that uses a path.
+// Begin starts use, which accesses path, on a new goroutine.
 func Begin[T any](path string, use func() (T, error)) *Pending[T] {
 	p := &Pending[T]{path: path, done: make(chan struct{})}
 	go func() {
@@ -77,7 +79,7 @@ func Begin[T any](path string, use func() (T, error)) *Pending[T] {
 	return p
 }
 
-// Wait returns the result, or ErrNoAnswer after a while.
+// Wait returns the result of the call, or ErrNoAnswer after a timeout.
 func (p *Pending[T]) Wait() (none T, _ error) {
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
@@ -110,7 +112,7 @@ func (p *Pending[T]) Succeeded() bool {
 	return p.ended && p.err == nil
 }
 
-// Result waits for the result for any time.
+// Result waits for the result of the call without a timeout.
 func (p *Pending[T]) Result() (T, error) {
 	<-p.done
 	return p.value, p.err

@@ -61,8 +61,10 @@ func TestChildGetsNoFileThatHangs(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err, hangs := <-result, lasts == time.Hour; info.Mode().IsRegular() == hangs ||
-				errors.Is(err, ErrNoAnswer) != hangs {
+			err = <-result
+			hangs := lasts == time.Hour
+			evicted := !info.Mode().IsRegular()
+			if evicted != hangs || errors.Is(err, ErrNoAnswer) != hangs {
 				t.Errorf("a call of %v returns %v, and its descriptor has the mode %v", lasts, err, info.Mode())
 			}
 		}

@@ -18,10 +18,10 @@ import (
 func Listens() bool { return os.Getenv("NOTIFY_SOCKET") != "" }
 
 // Ready tells systemd that a service of Type=notify has started.
-func Ready() { _ = notify("READY=1") } // after an error, systemd reports a timeout
+func Ready() { _ = notify("READY=1") } // if this fails, systemd reports a timeout
 
 // Status sets the line that systemctl status shows.
-func Status(text string) { _ = notify("STATUS=" + escape.Line(text)) } // the log has the same facts
+func Status(text string) { _ = notify("STATUS=" + escape.Line(text)) } // on failure, the log has it too
 
 // HasStore reports whether systemd keeps file descriptors for the next process of this service.
 // systemd sets FDSTORE from version 254 on. For older versions, the unit must set it.
@@ -34,10 +34,11 @@ func HasStore() bool {
 func Store(name string, fd int) error { return notify("FDSTORE=1\nFDNAME="+name, fd) }
 
 // TakeStored returns the descriptors that systemd has passed to this process, by name. It tells
-// systemd to close its copies, so that the descriptors end with this process.
+// systemd to close its copies, so that the sockets close when this process exits.
 func TakeStored() map[string]int {
-	const first = 3 // after the standard streams
-	pid, names := os.Getenv("LISTEN_PID"), os.Getenv("LISTEN_FDNAMES")
+	const first = 3 // the first descriptor after the standard streams
+	pid := os.Getenv("LISTEN_PID")
+	names := os.Getenv("LISTEN_FDNAMES")
 	if pid != strconv.Itoa(os.Getpid()) || names == "" {
 		return nil
 	}
@@ -47,7 +48,8 @@ func TakeStored() map[string]int {
 	stored := map[string]int{}
 	for i, name := range strings.Split(names, ":") {
 		stored[name] = first + i
-		_ = notify("FDSTOREREMOVE=1\nFDNAME=" + name) // otherwise systemd closes it when the service stops
+		// If this fails, systemd closes its copy when the service stops.
+		_ = notify("FDSTOREREMOVE=1\nFDNAME=" + name)
 	}
 	return stored
 }

@@ -1,6 +1,6 @@
 // Package timeslice runs long work only during the time slices that a remote caller gives it. So
-// the caller sets the pace, may come back after an interruption, and leaves nothing behind if it
-// never does.
+// the caller sets the pace, and can continue the work after an interruption. If the caller never
+// comes back, the work leaves nothing behind.
 //
 // Each piece of work has a goroutine. It ends with the work, or when the work has had no time slice
 // for [Life]. Work must also end by itself when its server closes, and the server must wait for it.
@@ -20,10 +20,10 @@ const (
 	// Life is how long work waits for its next time slice, and how long its result is kept.
 	Life = 2 * time.Minute
 
-	maxRunning = 8
+	maxRunning = 8 // the limit on pieces of work that a Table has at the same time
 )
 
-// Table has the work of one server. The zero value is ready for use.
+// Table keeps the pieces of work of one server, by key. The zero value is ready for use.
 type Table[Key comparable, Result any] struct {
 	mu      sync.Mutex
 	work    map[Key]*work[Result]
@@ -32,7 +32,7 @@ type Table[Key comparable, Result any] struct {
 
 type work[Result any] struct {
 	gate
-	life   *time.Timer
+	life   *time.Timer   // cancels and removes the work when it has had no time slice for Life
 	ended  chan struct{} // closed when result and err are set
 	result Result
 	err    error
@@ -41,14 +41,14 @@ type work[Result any] struct {
 // gate lets the goroutines of one piece of work pass during a time slice.
 type gate struct {
 	pass chan struct{} // Table.Give sends on it for the length of a time slice
-	done atomic.Int64
+	done atomic.Int64  // the units of work that were reported to Wait
 }
 
 type gateKey struct{}
 
-// Give lets the work of key run for d. If there is no such work, it starts fn. It returns the sum
-// of what the work has told [Wait], and its result once it has ended. Work that has failed starts
-// anew in its next time slice.
+// Give lets the work with the given key run for d. If there is no such work, it starts fn. done is
+// the total of the units that the work has reported to [Wait]. result is nil until the work has
+// finished. Work that has failed starts anew in its next time slice.
 func (t *Table[Key, Result]) Give(ctx context.Context, key Key, d time.Duration,
 	fn func(context.Context) (Result, error)) (done int64, result *Result, err error) {
 	w, err := t.find(key, fn)
@@ -72,6 +72,7 @@ func (t *Table[Key, Result]) Give(ctx context.Context, key Key, d time.Duration,
 	}
 }
 
+// find returns the work with the given key and extends its life, or starts fn as new work.
 func (t *Table[Key, Result]) find(key Key, fn func(context.Context) (Result, error)) (*work[Result], error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -110,16 +111,22 @@ func (t *Table[Key, Result]) remove(key Key, w *work[Result]) {
 	}
 }
 
-// stride is how much work may be done between two looks at the gate.
+// stride is how many units of work may be done between two waits at the gate.
 const stride = 1024
 
 // Wait counts n units of work, and returns when the work may go on. The caller must hold no lock
-// that others need. Outside of a [Table] it only returns the error of ctx.
+// that others need. If the work was not started by a [Table], Wait only returns the error of ctx.
 func Wait(ctx context.Context, n int) error {
-	if g, ok := ctx.Value(gateKey{}).(*gate); ok && g.done.Add(int64(n))%stride < int64(n) {
+	g, ok := ctx.Value(gateKey{}).(*gate)
+	if !ok {
+		return ctx.Err()
+	}
+	done := g.done.Add(int64(n))
+	crossedStride := done%stride < int64(n)
+	if crossedStride {
 		select {
 		case <-g.pass:
-			runtime.Gosched() // requests would otherwise wait for up to 10 ms
+			runtime.Gosched() // without this, requests would wait up to 10 ms for the processor
 		case <-ctx.Done():
 		}
 	}

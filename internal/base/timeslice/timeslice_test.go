@@ -27,11 +27,17 @@ func TestWorkWaitsForItsSlices(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var table Table[int, time.Time]
 		begun := time.Now()
-		for slice := range 5 { // the last one repeats the result
+		// Each slice lets three steps begin, so the work ends in the fourth. The fifth must return
+		// the same result again.
+		for slice := range 5 {
 			done, result, err := table.Give(t.Context(), 1, 2500*time.Millisecond, tenSeconds)
-			if err != nil || done != int64(min(3*slice+3, 10))*stride || (result != nil) != (slice >= 3) ||
-				result != nil && !result.Equal(begun) {
-				t.Fatalf("turn %d: %d done, %v, %v", slice, done, result, err)
+			wantDone := int64(min(3*slice+3, 10)) * stride
+			wantResult := slice >= 3
+			if err != nil || done != wantDone || (result != nil) != wantResult {
+				t.Fatalf("slice %d: %d done, %v, %v", slice, done, result, err)
+			}
+			if result != nil && !result.Equal(begun) {
+				t.Fatalf("slice %d: the work began at %v, want %v", slice, result, begun)
 			}
 			time.Sleep(Life / 2)
 		}

@@ -16,7 +16,7 @@ func Do(steps ...func() error) error {
 	return Each(len(steps), len(steps), func(i int) error { return steps[i]() })
 }
 
-// Each calls step with each number below n, at most atOnce calls at the same time.
+// Each calls step with each number from 0 to n-1. At most atOnce calls run at the same time.
 func Each(n, atOnce int, step func(i int) error) error {
 	if n == 1 {
 		return step(0)

@@ -6,11 +6,11 @@ import (
 	"ostor/internal/base/checksum"
 )
 
-// Patch collects verified pieces of a range. The gaps between them are zeros, which only Padded
-// gives out.
+// Patch collects verified pieces of a range of bytes. The gaps between the pieces are zeros, and
+// only Padded ever returns them.
 type Patch struct {
 	b     []byte
-	spans []span // none touches another
+	spans []span // the verified ranges of b; no two of them overlap or touch
 }
 
 type span struct{ from, to int }
@@ -24,7 +24,7 @@ func PatchOf(v Bytes) *Patch { return &Patch{v.b, []span{{0, len(v.b)}}} }
 // Len returns the length of the range.
 func (p *Patch) Len() int { return len(p.b) }
 
-// Put copies a piece to an offset.
+// Put copies a verified piece into the patch at offset.
 func (p *Patch) Put(offset int, v Bytes) {
 	copy(p.b[offset:][:len(v.b)], v.b)
 	joined := span{offset, offset + len(v.b)}
@@ -38,7 +38,7 @@ func (p *Patch) Put(offset int, v Bytes) {
 	p.spans = append(p.spans, joined)
 }
 
-// Range returns n bytes from an offset on. ok is false if they have a gap, or are none.
+// Range returns the n bytes at offset. ok is false if they include a gap, or if n is not positive.
 func (p *Patch) Range(offset, n int) (v Bytes, ok bool) {
 	covers := func(s span) bool { return s.from <= offset && offset+n <= s.to }
 	if n <= 0 || !slices.ContainsFunc(p.spans, covers) {
@@ -47,7 +47,7 @@ func (p *Patch) Range(offset, n int) (v Bytes, ok bool) {
 	return Bytes{p.b[offset : offset+n]}, true
 }
 
-// Padded returns the whole range with zeros in its gaps, and new checksums for its chunks. Unless
-// these are the old checksums, whoever stores them must also store that the bytes are not the
-// original.
+// Padded returns the whole range with zeros in its gaps, and new checksums for its chunks. If the
+// new checksums differ from the old ones, whoever stores them must also record that the bytes are
+// not the original ones.
 func (p *Patch) Padded() (data, sums []byte) { return p.b, checksum.AppendChunks(nil, p.b) }

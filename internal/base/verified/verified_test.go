@@ -53,8 +53,12 @@ func TestPatchGivesOnlyWhatWasPut(t *testing.T) {
 			for from := range size {
 				for to := from + 1; to <= size; to++ {
 					v, ok := p.Range(from, to-from)
-					if ok == slices.Contains(want[from:to], 0) || ok && !bytes.Equal(v.Data(), data[from:to]) {
-						t.Fatalf("%v gives %v, %v from %d to %d", want, v.Data(), ok, from, to)
+					hasGap := slices.Contains(want[from:to], 0)
+					if ok == hasGap {
+						t.Fatalf("%v gives ok = %v from %d to %d", want, ok, from, to)
+					}
+					if ok && !bytes.Equal(v.Data(), data[from:to]) {
+						t.Fatalf("%v gives %v from %d to %d", want, v.Data(), from, to)
 					}
 				}
 			}

@@ -2,8 +2,9 @@ package worker
 
 import "time"
 
-// Backoff spaces attempts that fail: it waits First after one failure, and twice as long after each
-// further one, up to Max. A copy counts its own failures. It is not safe for concurrent use.
+// Backoff computes the pauses between retries: First after one failure, and twice as long after
+// each further failure, up to Max. A copy counts its own failures. It is not safe for concurrent
+// use.
 type Backoff struct {
 	First, Max time.Duration
 
@@ -19,8 +20,8 @@ func (b *Backoff) Next() time.Duration {
 // Reset forgets the failures, after a success.
 func (b *Backoff) Reset() { b.failures = 0 }
 
-// After returns the pause after a number of failures in a row, for callers that count them. The
-// pause is First at least.
+// After returns the pause after a number of failures in a row, for callers that count the failures
+// themselves. Zero failures count as one.
 func (b Backoff) After(failures int) time.Duration {
 	doublings := max(failures-1, 0)
 	if b.First > b.Max>>doublings {

@@ -7,15 +7,15 @@ import (
 	"ostor/internal/fault"
 )
 
-// Cause says whose fault the failure of a job is. Its text never changes, because processes of
-// different versions exchange it. "" means that the error is all that is known.
+// Cause says who is responsible for the failure of a job. Its values never change, because
+// processes of different versions exchange them. "" means that nothing is known besides the error.
 type Cause string
 
-// The causes.
+// The causes of a job's failure.
 const (
-	CauseDestination Cause = "destination" // a server outside of the store does not take what it is sent
+	CauseDestination Cause = "destination" // a server outside of the store does not accept what it is sent
 	CauseCustomer    Cause = "customer"    // a customer's settings, such as a policy or a quota
-	CauseUnavailable Cause = "unavailable" // something has not answered; any fault.Unavailable has it
+	CauseUnavailable Cause = "unavailable" // something has not answered, as with any fault.Unavailable
 )
 
 // Because gives the error of a job a cause, and leaves its text as it is. It returns nil for nil.

@@ -22,10 +22,10 @@
 //
 // # What is not a job
 //
-// Requests wait for the loops of the engine and of ownership, or safety depends on their timing:
-// group commit, checkpoints, lease renewal, Raft, RPC connections, and the heartbeats, probes and
-// view of the topology that decide where a service runs. These loops keep their own goroutines. So
-// does work that a command does in the foreground, such as a migration or the removal of a server.
+// Some loops keep their own goroutines, because requests wait for them or safety depends on their
+// timing: group commit, checkpoints, lease renewal, Raft, RPC connections, and the heartbeats,
+// probes and view of the topology that decide where a service runs. Work that a command does in the
+// foreground is no job either, such as a migration or the removal of a server.
 //
 // # Goroutines and locks
 //

@@ -10,12 +10,12 @@ type Group struct {
 	running sync.WaitGroup
 
 	mu      sync.Mutex
-	jobs    []*runner // is only appended to
+	jobs    []*runner // append-only, so a copy of the slice can be read without the lock
 	stopped bool
 }
 
-// Start runs a job until ctx ends or the group is stopped. After Stop it does nothing. stop ends
-// only this job, and waits for it.
+// Start runs a job until ctx ends or the group is stopped. After [Group.Stop], Start does nothing.
+// The returned function stops only this job, and waits for it.
 func (g *Group) Start(ctx context.Context, j Job) (stop func()) {
 	r := &runner{Job: j, status: Status{Name: j.Name}}
 	r.noteWait(j.First)

@@ -18,20 +18,22 @@ type Job struct {
 	Run func(ctx context.Context) (wait time.Duration, err error)
 	// First is the time until the first round, or Idle.
 	First time.Duration
-	// Wake starts a round early. It has capacity 1, and pause.Wake writes to it.
+	// A value on Wake starts a round early. The channel has capacity 1, and pause.Wake writes to
+	// it.
 	Wake <-chan struct{}
 	// Retry, if set, replaces the wait after a failed round. Wake does not shorten a back-off.
 	Retry Backoff
-	// Report tells what the rounds do not. It is called concurrently with Run, and must not block.
+	// Report, if set, returns the job's progress and any lasting trouble, for its status. It is
+	// called concurrently with Run, and must not block.
 	Report func() Report
 
-	// Log gets Warning with the error of each failed round. A job without a Log does its own
-	// logging.
+	// After each failed round, the message Warning and the error are logged to Log. A job without a
+	// Log does its own logging.
 	Log     *slog.Logger
 	Warning string
 }
 
-// Special waits.
+// Special values for the time until a job's next round.
 const (
 	Idle time.Duration = math.MaxInt64     // no round until the job is woken
 	Done time.Duration = math.MaxInt64 - 1 // the job ends
@@ -40,7 +42,7 @@ const (
 // Report is what a job says about itself.
 type Report struct {
 	Progress
-	Busy    bool  // goroutines of the job work between its rounds
+	Busy    bool  // the job has goroutines that are working, even if no round is running
 	Trouble error // a problem that outlasts a round, such as a target that does not answer
 }
 
@@ -67,7 +69,9 @@ func (r *runner) loop(ctx context.Context) {
 	defer r.noteWait(Done)
 	timer := time.NewTimer(Idle)
 	defer timer.Stop()
-	for wait, wake := r.First, r.Wake; wait != Done; {
+	wait := r.First
+	wake := r.Wake
+	for wait != Done {
 		if wait == Idle {
 			timer.Stop()
 		} else {
@@ -81,12 +85,14 @@ func (r *runner) loop(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
+
 		r.noteBegin()
 		var err error
 		wait, err = r.Run(ctx)
 		if ctx.Err() != nil {
 			return
 		}
+
 		wake = r.Wake
 		if err == nil {
 			r.Retry.Reset()

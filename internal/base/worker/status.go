@@ -13,15 +13,15 @@ type State string
 
 // The states of a job.
 const (
-	StateIdle    State = "idle"    // it has nothing to do until something wakes it
-	StateWaiting State = "waiting" // for the time of its next round
+	StateIdle    State = "idle"    // the job has nothing to do until something wakes it
+	StateWaiting State = "waiting" // the job waits for the time of its next round
 	StateRunning State = "running"
-	StateFailing State = "failing" // its last round failed, or it reports trouble; it keeps trying
+	StateFailing State = "failing" // the job's last round failed, or it reports trouble; it keeps trying
 	StateStopped State = "stopped"
 )
 
-// Status describes a job at one moment. Counts are since its start. Processes of different versions
-// exchange it as JSON, so fields can only be added.
+// Status describes a job at one moment. Its counters begin at the start of the job. Processes of
+// different versions exchange it as JSON, so fields can only be added.
 type Status struct {
 	Name     string   `json:"name"`
 	State    State    `json:"state"`
@@ -30,18 +30,20 @@ type Status struct {
 	Failures int64    `json:"failures"` // rounds that failed
 
 	LastSuccess time.Time `json:"last_success,omitzero"` // end of the last round without an error
-	Next        time.Time `json:"next,omitzero"`         // of the next round, if it has a time
+	Next        time.Time `json:"next,omitzero"`         // start of the next round, if it is scheduled
 	// LastError stays after the job has recovered. It is one line that is safe to print.
 	LastError   string    `json:"last_error,omitempty"`
 	LastErrorAt time.Time `json:"last_error_at,omitzero"`
-	// Cause is of the present failure, and FailuresInARow counts its rounds.
+	// Cause is the cause of the current failure. FailuresInARow counts the failed rounds since the
+	// last success.
 	Cause          Cause `json:"cause,omitempty"`
 	FailuresInARow int64 `json:"failures_in_a_row,omitempty"`
 
-	failed bool // the last round
+	failed bool // the last round has failed
 }
 
-// Progress says how much a job has done: since its start, or of the current Total.
+// Progress says how much a job has done. Done counts the work since the job's start or, if Total is
+// set, the finished part of that total.
 type Progress struct {
 	Done  int64  `json:"done"`
 	Total int64  `json:"total,omitempty"` // 0 = the work has no known end
@@ -123,6 +125,7 @@ func (r *runner) noteWait(wait time.Duration) {
 	r.status.await(time.Now(), wait)
 }
 
+// await sets the state, and the time of the next round, for a job that begins to wait.
 func (s *Status) await(now time.Time, wait time.Duration) {
 	switch wait {
 	case Idle:
@@ -140,6 +143,7 @@ func (s *Status) await(now time.Time, wait time.Duration) {
 // maxErrorBytes bounds the text of an error, which may quote another server.
 const maxErrorBytes = 500
 
+// errorText returns the text of an error as one line that is safe to print and not too long.
 func errorText(err error) string {
 	if err == nil {
 		return ""

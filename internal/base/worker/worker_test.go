@@ -36,7 +36,8 @@ func after(g *Group, d time.Duration) Status {
 	return g.Status()[0]
 }
 
-// TestFailureAndRecovery follows a job through a back-off that a wake-up does not shorten.
+// TestFailureAndRecovery checks the status, the log and the back-off of a job that fails three
+// times and then recovers. A wake-up must not shorten the back-off.
 func TestFailureAndRecovery(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -95,7 +96,8 @@ func TestIdleAndDone(t *testing.T) {
 	})
 }
 
-// TestStop stops a job in the middle of a round, which is no failure.
+// TestStop checks that stopping a job in the middle of a round waits for that round, and does not
+// count as a failure.
 func TestStop(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

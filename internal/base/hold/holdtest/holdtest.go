@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// Request is a request that may wait for For.
+// Request is a hold.Request whose limit and behaviour a test sets.
 type Request struct {
-	For   time.Duration
-	Full  bool          // too many requests wait
+	For   time.Duration // how long the request may wait
+	Full  bool          // makes Begin fail, as if too many requests were waiting
 	Left  chan struct{} // close it to let the client leave
-	Calls atomic.Int64  // that wait now
+	Calls atomic.Int64  // the number of calls that are waiting
 }
 
 // Begin implements hold.Request.
@@ -28,7 +28,8 @@ func (r *Request) End(uint64) { r.Calls.Add(-1) }
 // Limit implements hold.Request.
 func (r *Request) Limit() time.Duration { return r.For }
 
-// Waited implements hold.Request. Each call has the whole time.
+// Waited implements hold.Request. Earlier calls do not count, so each call may wait for the whole
+// limit.
 func (r *Request) Waited(since time.Time) time.Duration { return time.Since(since) }
 
 // Gone implements hold.Request.
