@@ -7,19 +7,20 @@
 //
 //     Why: operators feed these lines to their own programs.
 //
-//  2. A [File] with a size is written, rotated and pruned only under its file lock.
+//  2. A [File] with a size limit is written, rotated and pruned only under its file lock.
 //
-//     Why: the gateways of a host share one log, and its bound holds for all of them together.
+//     Why: the gateways of a host share one log, and its limit holds for all of them together.
 //
 //  3. A full disk loses new lines, and never old ones.
 //
-//     Why: objects would take the room of deleted lines, until nothing of the log is left.
+//     Why: if old lines were deleted, objects would take their room, until nothing of the log is
+//     left.
 //
-//  4. One call of [Search] reads a bounded number of bytes, and returns where to go on. The place
-//     is a position in a file, and not a time.
+//  4. One call of [Search] reads a bounded number of bytes, and returns a cursor for the next call.
+//     The cursor is a position in a file, and not a time.
 //
-//     Why: customers can search too. And the lines of several gateways are not exactly in the order
-//     of time.
+//     Why: customers can search too, so the work must be bounded. And the lines of several gateways
+//     are not exactly in the order of time.
 //
 //  5. A search says how far back the log reaches, and how many lines it has lost.
 //

@@ -8,18 +8,18 @@ import (
 	"ostor/internal/observe/requests"
 )
 
-// Entry is a line of the log. Of its request it has neither the address of the account, nor the
-// explanation of a failure, nor the parts of the time.
+// Entry is a line of the log. The line leaves out three things of the embedded Request: the
+// account's email address, the explanation of a failure, and the breakdown of the duration.
 type Entry struct {
 	requests.Request
 	Signer  string // the id of the user, "anonymous", or a service; "" if the signature was not valid
-	TraceID string // of OpenTelemetry
-	Lists   bool   // Key is the prefix of a listing
-	Refused int    // keys of a DeleteObjects that were refused
-	Watches bool   // it asked for events or requests, so it may have lasted for hours
+	TraceID string // the id of the OpenTelemetry trace
+	Lists   bool   // the request is a listing, and Key is its prefix
+	Refused int    // the number of keys of a DeleteObjects that were refused
+	Watches bool   // the request streams events or requests, so it may have lasted for hours
 }
 
-// The messages of lines.
+// The messages of the two kinds of lines: one for a request, and one that reports lost lines.
 const (
 	RequestMessage = "request"
 	lostMessage    = "the access log has lost lines"
@@ -42,10 +42,10 @@ const (
 	firstByteField   = "first_byte"
 )
 
-// These bound the text that a client can write into the log.
+// These limits, in bytes, bound the text that a client can write into the log.
 const (
 	MaxAgent  = 256
-	MaxName   = 1024 // of a bucket or a key
+	MaxName   = 1024 // for the name of a bucket or a key
 	maxMethod = 16
 	maxWord   = 128
 )
@@ -104,11 +104,12 @@ func (e *Entry) encode(to *encoder) {
 	to.duration(firstByteField, e.FirstByte)
 }
 
-// chosen returns a text of the client without secrets, and with at most so many bytes.
-func chosen(text string, most int) string {
+// clientText prepares a text that a client has chosen for the log. It removes secrets, and cuts the
+// text to at most maxBytes.
+func chosen(text string, maxBytes int) string {
 	if text == "" {
 		return ""
 	}
 	text = redact.Text(text)
-	return text[:min(len(text), most)]
+	return text[:min(len(text), maxBytes)]
 }

@@ -13,12 +13,13 @@ import (
 	"syscall"
 )
 
-// MinSize is the smallest size of a log. The longest line fits into each of its parts.
+// MinSize is the smallest size limit of a log. With it, the longest line still fits into one of the
+// log's files.
 const MinSize = 1 << 20
 
 const (
-	parts        = 16 // a rotation drops one of so many parts of the log
-	numberDigits = 9  // of the name of a rotated part
+	parts        = 16 // the number of files into which a log is divided; a rotation drops the oldest
+	numberDigits = 9  // the digits of the number at the end of a rotated file's name
 )
 
 // File appends lines to a log. Somebody may rename or remove the file at any time, and the next
@@ -26,13 +27,14 @@ const (
 // the same log.
 type File struct {
 	path string
-	size int64    // of all parts together; 0 = somebody else rotates the file
-	f    *os.File // nil = it could not be opened yet
+	size int64    // the limit for all parts together; 0 if somebody else rotates the file
+	f    *os.File // nil as long as the file could not be opened
 	torn bool     // the last write may have left a part of a line
 }
 
-// Open opens a log. With a size, the log rotates itself, and creates its directory. Open returns a
-// File also with an error, and each write then tries again.
+// Open opens a log. If size is not 0, the log creates its directory, and rotates itself to stay
+// within that size. Open returns a File even with an error, and each write then tries to open the
+// file again.
 func Open(path string, size int64) (*File, error) {
 	l := &File{path: path, size: size}
 	return l, l.open()
@@ -50,12 +52,13 @@ func (l *File) open() error {
 	if err != nil {
 		return err
 	}
-	_ = l.Close() // nothing is buffered
+	_ = l.Close() // an error does not matter, because nothing is buffered
 	l.f = f
 	return nil
 }
 
-// current returns the state of the open file, or nil unless the name of the log leads to it.
+// current returns the FileInfo of the open file. It returns nil if no file is open, or if the log's
+// path does not lead to that file any more.
 func (l *File) current() fs.FileInfo {
 	if l.f == nil {
 		return nil
@@ -91,7 +94,8 @@ func (l *File) Write(lines []byte) (written int, err error) {
 	return written, nil
 }
 
-// writeUnbounded appends to the old file while no new one can be created.
+// writeUnbounded appends to a log that somebody else rotates. If the file was renamed and no new
+// one can be created, it goes on writing to the old file.
 func (l *File) writeUnbounded(lines []byte) (int, error) {
 	if l.current() == nil {
 		if err := l.open(); err != nil && l.f == nil {
@@ -121,6 +125,8 @@ func (l *File) writeLocked(lines []byte) (int, error) {
 	if !info.Mode().IsRegular() { // such as /dev/stdout, which must not be renamed
 		return l.f.Write(lines)
 	}
+	// Find the whole lines that fit into this part. One byte is kept for the newline that endLine
+	// may add.
 	room := min(max(l.size/parts-info.Size()-1, 0), int64(len(lines)))
 	fitting := bytes.LastIndexByte(lines[:room], '\n') + 1
 	if fitting == 0 && info.Size() > 0 {
@@ -135,7 +141,8 @@ func (l *File) writeLocked(lines []byte) (int, error) {
 	return l.f.Write(lines[:fitting])
 }
 
-// endLine ends the part of a line that a full disk or a crash has left, so that it spoils no other.
+// endLine appends a newline if a full disk or a crash has left half a line, so that the next line
+// is not spoiled too.
 func (l *File) endLine(size int64) error {
 	if size == 0 {
 		return nil
@@ -148,8 +155,8 @@ func (l *File) endLine(size int64) error {
 	return err
 }
 
-// rotate gives the file the next number. It then removes the oldest parts, until the next file has
-// room to fill up.
+// rotate renames the current file to the next numbered part. It then removes the oldest parts,
+// until a new file can fill up without exceeding the log's size.
 func (l *File) rotate() error {
 	numbers, err := l.numbers()
 	if err != nil {
@@ -162,7 +169,7 @@ func (l *File) rotate() error {
 	if err := os.Rename(l.path, l.partName(next)); err != nil {
 		return err
 	}
-	total := l.size / parts
+	total := l.size / parts // starts with the room for the new file
 	for _, number := range slices.Backward(append(numbers, next)) {
 		info, err := os.Stat(l.partName(number))
 		if err == nil {

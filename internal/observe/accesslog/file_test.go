@@ -33,7 +33,8 @@ func wantContent(t *testing.T, path, want string) {
 	}
 }
 
-// TestRotationByOthers moves the file away and removes it. The next line is in a new file.
+// TestRotationByOthers renames the log's file, and later removes it. Each time, the next line must
+// go to a new file.
 func TestRotationByOthers(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int64{0, MinSize} {
@@ -50,7 +51,8 @@ func TestRotationByOthers(t *testing.T) {
 	}
 }
 
-// TestSizeIsBounded lets several gateways share a log, and restarts them all the time.
+// TestSizeIsBounded lets several writers share a log, and reopen it for each batch, as restarting
+// gateways would. The log must stay within its size, and lose only its oldest lines.
 func TestSizeIsBounded(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "missing")
@@ -84,7 +86,10 @@ func TestSizeIsBounded(t *testing.T) {
 			var w, n int
 			var rest string
 			_, err := fmt.Sscan(text, &w, &n, &rest)
-			if before, seen := last[w]; err != nil || len(rest) != 1000 || seen && n != before+1 {
+			before, seen := last[w]
+			isWhole := err == nil && len(rest) == 1000
+			isNext := !seen || n == before+1
+			if !isWhole || !isNext {
 				t.Fatalf("%s has %.20q after line %d", name, text, before)
 			}
 			last[w] = n

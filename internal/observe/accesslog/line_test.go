@@ -20,7 +20,8 @@ const volume = 0x0100000000000001
 
 var noon = time.Date(2026, 12, 31, 12, 0, 0, 0, time.UTC)
 
-// fullEntry has every field.
+// fullEntry returns an entry in which every field of a line is set. text is its key and its user
+// agent.
 func fullEntry(text string) *Entry {
 	return &Entry{TraceID: "0af7", Refused: 2, Watches: true, Request: requests.Request{ID: "8000000000000001c3a5",
 		Time: noon.Add(-1500 * time.Microsecond), Duration: 1500 * time.Microsecond, FirstByte: time.Millisecond,
@@ -30,7 +31,8 @@ func fullEntry(text string) *Entry {
 			ParentKey: "parent", Fingerprint: "f1"}}}
 }
 
-// FuzzLine checks that the lines are those of package slog, and that they are read back.
+// FuzzLine checks that Writer produces the same lines as package slog, and that they can be read
+// back.
 func FuzzLine(f *testing.F) {
 	for _, text := range []string{"plain", "", "a b", "a=b", `a"b`, `a\b`, `a\ b`, "ü/日本", "a\nb", "\x1b[2J", "\xff",
 		"\u202e", "\u00a0", "\u2028", "<&>", `","msg":"x`, "x msg=request", "k?Signature=1"} {
@@ -48,7 +50,8 @@ func FuzzLine(f *testing.F) {
 			r := slog.NewRecord(noon, slog.LevelInfo, RequestMessage, 0)
 			r.AddAttrs(append(e.Fields(), slog.String("volume", "0100000000000001"))...)
 			must.Succeed(t, h.Handle(t.Context(), r))
-			if got.String() != want.String() && !strings.Contains(text, "\x7f") { // slog does not quote that one
+			// The byte 0x7f is an exception, because slog does not quote it.
+			if got.String() != want.String() && !strings.Contains(text, "\x7f") {
 				t.Errorf("got  %swant %s", &got, &want)
 			}
 			var l line
@@ -63,7 +66,7 @@ func FuzzLine(f *testing.F) {
 	})
 }
 
-// TestGoldenLines reads lines as releases write them.
+// TestGoldenLines checks that the lines that releases have written can be read.
 func TestGoldenLines(t *testing.T) {
 	t.Parallel()
 	golden, err := os.ReadFile("testdata/golden/v1/lines")
@@ -71,13 +74,18 @@ func TestGoldenLines(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(string(golden)), "\n")
 	for i, want := range []kind{keylessLine, keylessLine, requestLine, requestLine, lostLine, lostLine} {
 		var l line
-		if got := l.read(lines[i]); got != want || want == requestLine && l.Entry != *fullEntry("a b") {
+		if got := l.read(lines[i]); got != want {
 			t.Errorf("line %d is of kind %d: %+v", i+1, got, l)
+		}
+		if want == requestLine && l.Entry != *fullEntry("a b") {
+			t.Errorf("line %d is read as %+v", i+1, l.Entry)
 		}
 	}
 }
 
-// TestTornLineIsNotRead: otherwise one customer could get fields of another one's line.
+// TestTornLineIsNotRead checks that a line that was cut off is rejected, also when the next line
+// follows it without a break. Otherwise one customer could see fields of another customer's
+// request.
 func TestTornLineIsNotRead(t *testing.T) {
 	t.Parallel()
 	for _, asJSON := range []bool{false, true} {
@@ -86,8 +94,12 @@ func TestTornLineIsNotRead(t *testing.T) {
 		whole := strings.TrimSuffix(b.String(), "\n")
 		for n := strings.Index(whole, "request_id"); n < len(whole); n++ {
 			var l line
-			if l.read(whole[:n]+whole) == requestLine || l.read(whole[:n]) == requestLine && l.volume == volume {
-				t.Errorf("a line that ends after %q is read", whole[:n])
+			torn := whole[:n]
+			if l.read(torn+whole) == requestLine {
+				t.Errorf("a line that ends after %q is read together with the next", torn)
+			}
+			if l.read(torn) == requestLine && l.volume == volume {
+				t.Errorf("a line that ends after %q is read", torn)
 			}
 		}
 	}

@@ -24,17 +24,18 @@ type Options struct {
 	Size   int64  // the bytes of all files of the log together; 0 = no bound
 	JSON   bool
 	Volume uint64
-	Logger *slog.Logger // for the trouble of the access log
+	Logger *slog.Logger // gets the errors of the access log itself
 }
 
 // Log is the access log of a running gateway. Close it after the last request.
 type Log struct {
-	Lines *Writer // nil = there is none
-	queue *queue  // nil unless it is a file
+	Lines *Writer // nil if there is no access log
+	queue *queue  // nil unless the log is a file
 }
 
-// Start opens an access log. It fails only for a log without a size, because a log with a size is
-// on by default. That log loses lines until its file can be opened.
+// Start opens an access log. It can fail only for a log without a size limit, which the operator
+// has asked for. A log with a size limit is on by default, and must not keep a gateway from
+// starting. It loses lines until its file can be opened.
 func Start(o Options) (Log, error) {
 	switch o.Path {
 	case "":
@@ -45,7 +46,8 @@ func Start(o Options) (Log, error) {
 	opening := stall.Begin(o.Path, func() (*File, error) { return Open(o.Path, o.Size) })
 	_, err := opening.Wait()
 	isFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-	if stall.Optional(o.Logger, "access-log", err) != nil && o.Size == 0 && !isFull {
+	failed := stall.Optional(o.Logger, "access-log", err) != nil // a file system that hangs only gives a warning
+	if failed && o.Size == 0 && !isFull {
 		return Log{}, err
 	}
 	open := func() io.WriteCloser {
@@ -56,7 +58,9 @@ func Start(o Options) (Log, error) {
 		return f
 	}
 	var lostLine func(int64) []byte
-	if o.Size > 0 { // programs may read the other logs, and expect a request in each line
+	// Only a log with a size limit reports lost lines in a line of its own. Other programs may read
+	// the logs without a limit, and expect a request in each line.
+	if o.Size > 0 {
 		lostLine = func(count int64) []byte { return LostLine(o.JSON, time.Now(), count) }
 	}
 	q := newQueue(o.Path, open, lostLine, o.Logger)
@@ -66,7 +70,7 @@ func Start(o Options) (Log, error) {
 // IsFile reports whether the lines go to a file, in which [Search] can find them.
 func (l Log) IsFile() bool { return l.queue != nil }
 
-// Flush returns when the lines that wait are in the file, or says why they are not.
+// Flush returns when all queued lines are in the file, or with an error that says why they are not.
 func (l Log) Flush() error {
 	if l.queue == nil {
 		return nil
@@ -82,7 +86,7 @@ func (l Log) Trouble() error {
 	return l.queue.trouble()
 }
 
-// Close writes the lines that wait.
+// Close writes the queued lines, and closes the file.
 func (l Log) Close() error {
 	if l.queue == nil {
 		return nil

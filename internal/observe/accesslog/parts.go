@@ -15,20 +15,21 @@ import (
 	"time"
 )
 
-// part is an open file of a log that has a line. A rotation does not disturb its reader.
+// part is an open file of a log, with at least one line. A rotation does not disturb its reader.
 type part struct {
 	*os.File
-	id    uint64 // the hash of its first line, which it keeps under any name
+	id    uint64 // the hash of the first line, which identifies the file even after a rename
 	size  int64
-	begin time.Time // of its first line; zero if that is not known
+	begin time.Time // the time of the first line, or zero if that is not known
 }
 
-// rotated fits what ostor and logrotate add to the name of a file, unless they compress it.
+// rotated matches the suffixes that ostor and logrotate add to the name of a rotated file. It does
+// not match compressed files.
 var rotated = regexp.MustCompile(`^[.-]\d[\d-]*$`)
 
 const (
-	maxParts = 128      // bounds the work for a log that somebody else rotates
-	maxLine  = 32 << 10 // also if a client has chosen bytes that all need escapes
+	maxParts = 128      // limits the work of searching a log that somebody else rotates
+	maxLine  = 32 << 10 // the longest line, even if every byte that the client has chosen needs an escape
 )
 
 // openParts returns the files of a log, the newest first. The caller closes them, also after an
@@ -39,7 +40,8 @@ func openParts(path string, buffer []byte) (all []part, _ error) {
 		if p.File == nil {
 			return err
 		}
-		if slices.ContainsFunc(all, func(q part) bool { return q.id == p.id }) { // it was just rotated
+		// A file that was rotated just now is found twice, under its old and its new name.
+		if slices.ContainsFunc(all, func(q part) bool { return q.id == p.id }) {
 			return p.Close()
 		}
 		all = append(all, p)
@@ -77,7 +79,7 @@ func rotatedFiles(path string) (files []fs.FileInfo, _ error) {
 		if !isOurs || !rotated.MatchString(suffix) {
 			continue
 		}
-		if info, err := e.Info(); err == nil { // otherwise it was just removed
+		if info, err := e.Info(); err == nil { // an error means that the file was just removed
 			files = append(files, info)
 		}
 	}
@@ -89,7 +91,8 @@ func rotatedFiles(path string) (files []fs.FileInfo, _ error) {
 
 var errNoFile = errors.New("it is no regular file")
 
-// openPart returns a part without a file if the file has no line.
+// openPart opens one file of a log. If the file has no complete line yet, the File of the result is
+// nil.
 func openPart(name string, buffer []byte) (part, error) {
 	info, err := os.Stat(name)
 	if err == nil && !info.Mode().IsRegular() { // reading a pipe would take lines from its reader

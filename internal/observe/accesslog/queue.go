@@ -17,44 +17,49 @@ import (
 // queue collects the lines of the access log, and writes them in a goroutine of its own. So a
 // request makes no system call for its line, and a file system that hangs stops no request.
 //
-// A slow file system holds up requests when the queue is full, and loses nothing. If the queue
-// stays full for fullTimeout, lines are dropped until it moves again.
+// If the file system is slow, requests wait while the queue is full, and no line is lost. If the
+// queue stays full for fullTimeout, new lines are dropped until a write ends.
 type queue struct {
-	path     string
-	log      *slog.Logger
-	lostLine func(count int64) []byte // nil = the file does not say that lines are lost
+	path string
+	log  *slog.Logger
+
+	// lostLine returns the line that reports lost lines in the file. If it is nil, the file gets no
+	// such line.
+	lostLine func(count int64) []byte
 	writer   *stall.Pending[struct{}]
 
-	begun   chan struct{} // the queue has got its first line
-	urgent  chan struct{} // the lines must not wait for more
+	begun   chan struct{} // wakes the writer when the empty queue gets a line
+	urgent  chan struct{} // tells the writer to write at once, without waiting for more lines
 	closing chan struct{}
 
 	mu        sync.Mutex
-	waiting   []byte
+	waiting   []byte        // the queued lines
 	written   chan struct{} // closed and replaced when the writer has ended a round
-	rounds    int64         // that the writer has ended
-	busySince time.Time     // of the open or write that runs; zero = none does
-	dropping  bool          // until the writer ends a round
-	lost      int64         // lines since the last write that has succeeded
-	failure   error         // of the last write
+	rounds    int64         // the number of rounds that the writer has ended
+	busySince time.Time     // when the running open or write began, or zero if none is running
+	dropping  bool          // new lines are dropped until the writer ends a round
+	lost      int64         // the number of lines lost since the last successful write
+	failure   error         // the error of the last write
 }
 
 const (
-	queueBytes  = 4 << 20
-	batchBytes  = 1 << 20 // are written without delay
+	queueBytes  = 4 << 20 // the capacity of the queue
+	batchBytes  = 1 << 20 // once this many bytes are queued, they are written without delay
 	fullTimeout = time.Second
-	hangsAfter  = 5 * time.Second // a write that takes so long counts as trouble
+	hangsAfter  = 5 * time.Second // a write that takes this long is reported as trouble
 )
 
-// Lines wait for more lines, and a killed gateway loses those that wait. A write wakes threads and
-// costs as much as several requests, so a gateway with many lines waits longer.
+// The writer delays each write to collect more lines. A gateway that is killed loses the lines of
+// that delay. A write wakes threads and costs as much as several requests, so a busy gateway uses a
+// longer delay.
 const (
 	writeDelay     = 50 * time.Millisecond
 	busyWriteDelay = 500 * time.Millisecond
-	busyBytes      = 8 << 10 // of the last write
+	busyBytes      = 8 << 10 // the gateway counts as busy if its last write was this large
 )
 
-// newQueue writes to the result of open, which may take any time.
+// newQueue returns a queue that writes to the file that open returns. open runs on the writer's
+// goroutine, and may block for any time.
 func newQueue(path string, open func() io.WriteCloser, lostLine func(int64) []byte, log *slog.Logger) *queue {
 	q := &queue{path: path, log: log, lostLine: lostLine, busySince: time.Now(), written: make(chan struct{}),
 		begun: make(chan struct{}, 1), urgent: make(chan struct{}, 1), closing: make(chan struct{})}
@@ -86,8 +91,8 @@ func (q *queue) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// awaitRound reports whether the writer ends a round within fullTimeout. The caller holds mu, which
-// is released meanwhile.
+// awaitRound wakes the writer, and reports whether it ends a round within fullTimeout. The caller
+// holds mu, which is released during the wait.
 func (q *queue) awaitRound() bool {
 	written := q.written
 	pause.Wake(q.begun)
@@ -102,10 +107,11 @@ func (q *queue) awaitRound() bool {
 	}
 }
 
-// flush returns when the lines that wait are in the file, or says why they are not.
+// flush returns when all queued lines are in the file, or with an error that says why they are not.
 func (q *queue) flush() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	// Wait for the round that is running, and for one more if lines are queued behind it.
 	goal := q.rounds
 	if !q.busySince.IsZero() {
 		goal++
@@ -131,6 +137,8 @@ func (q *queue) trouble() error {
 	return q.failure
 }
 
+// drain is the writer's loop. It writes the queued lines in rounds until the queue is closed, and
+// then closes the file.
 func (q *queue) drain(file io.WriteCloser) error {
 	var spare []byte
 	for {
@@ -153,7 +161,8 @@ func (q *queue) drain(file io.WriteCloser) error {
 	}
 }
 
-// writeRound writes the lines that wait. It gives the queue a spare buffer, and returns the lines.
+// writeRound writes the queued lines. The queue goes on with the buffer spare. writeRound returns
+// the buffer that it has written, which is the spare for the next round.
 func (q *queue) writeRound(file io.Writer, spare []byte) []byte {
 	q.mu.Lock()
 	lines := q.waiting
@@ -178,8 +187,8 @@ func (q *queue) writeRound(file io.Writer, spare []byte) []byte {
 	return lines
 }
 
-// write writes lines, and reports those that were lost before them. It returns how many lost lines
-// are not reported yet.
+// write writes lines to the file, and then reports the given number of earlier lost lines. It
+// returns how many lost lines remain to be reported.
 func (q *queue) write(file io.Writer, lines []byte, lost int64) (int64, error) {
 	n, err := file.Write(lines)
 	if err == nil && lost > 0 && q.lostLine != nil {
@@ -195,7 +204,7 @@ func (q *queue) write(file io.Writer, lines []byte, lost int64) (int64, error) {
 	return 0, nil
 }
 
-// Close writes the queued lines. It gives up when a wait sees no write end.
+// Close writes the queued lines. It gives up if no write ends within the timeout of package stall.
 func (q *queue) Close() error {
 	select {
 	case <-q.closing:

@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// slowFile keeps what it gets, unless the call before each write returns an error.
+// slowFile is a file in memory. It calls before at the start of each write, which can delay the
+// write or make it fail.
 type slowFile struct {
 	before  func() error
 	content bytes.Buffer
@@ -76,7 +77,8 @@ func TestLogQueue(t *testing.T) {
 	})
 }
 
-// TestLogQueueWritesSoon: lines share a write, and a kill loses only those of the last moment.
+// TestLogQueueWritesSoon checks that lines are batched into one write, which happens after
+// writeDelay, or at once on a flush.
 func TestLogQueueWritesSoon(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

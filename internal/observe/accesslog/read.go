@@ -15,23 +15,24 @@ import (
 type kind int
 
 const (
-	otherLine   kind = iota // damaged, or of another log
-	requestLine             // of a request
-	keylessLine             // of a request, from a release that did not log access keys
-	lostLine                // says that lines are missing
+	otherLine   kind = iota // a damaged line, or a line of another log
+	requestLine             // the line of a request
+	keylessLine             // the line of a request, from a release that did not log access keys
+	lostLine                // a line that says that lines are missing
 )
 
-// line is what was read from a line. Its texts are parts of that line.
+// line is a parsed line of the log. Its strings are slices of the line's text.
 type line struct {
 	Entry
-	end     time.Time
+	end     time.Time // the time of the line, at which its request ended
 	message string
 	volume  requests.ID
 	lost    int64
 	hasKey  bool
 }
 
-// read replaces l by the content of a line without its line feed, in either form.
+// read parses a line, as text or JSON and without its line feed, into l. It returns the line's
+// kind.
 func (l *line) read(text string) kind {
 	*l = line{}
 	next := nextTextField
@@ -58,21 +59,23 @@ func (l *line) read(text string) kind {
 		return otherLine
 	case !l.hasKey:
 		return keylessLine
-	case l.volume == 0 || l.Status < http.StatusContinue: // the volume is the last field
+		// The volume is the last field, so a line without it was cut off.
+	case l.volume == 0 || l.Status < http.StatusContinue:
 		return otherLine
 	}
 	l.complete()
 	return requestLine
 }
 
-// set reports whether the field can be right. It ignores the fields of later releases.
+// set stores one field in l, and returns false if the value shows that the line is damaged. It
+// ignores unknown fields, which later releases may add.
 func (l *line) set(name, value string) bool {
 	var err error
 	switch name {
 	case "time":
 		l.end, err = time.Parse(time.RFC3339Nano, value)
 	case "msg":
-		if l.message != "" { // a line was cut off, and the next one has joined it
+		if l.message != "" { // a second message: a line was cut off, and the next one follows without a break
 			return false
 		}
 		l.message = value
@@ -114,7 +117,8 @@ func (l *line) set(name, value string) bool {
 	return err == nil
 }
 
-// textOf returns the place for a field that is plain text, or nil.
+// textOf returns a pointer to the string of l that stores the named field, or nil if the field is
+// unknown or is not plain text.
 func (l *line) textOf(name string) *string {
 	switch name {
 	case logkey.Trace:
@@ -151,11 +155,14 @@ func (l *line) textOf(name string) *string {
 	return nil
 }
 
-// complete makes the request look as it does in the memory of its gateway.
+// complete derives the fields that the line does not store, so that the request looks as it did in
+// its gateway's memory.
 func (l *line) complete() {
 	l.Time = l.end.Add(-l.Duration)
 	if l.AccountID != 0 && l.Signer != "" {
-		l.UserID, _ = requests.ParseID(l.Signer) // without an id, only the account sees the request
+		// If the signer is not a user's id, UserID stays 0. Then only the account sees the request,
+		// and none of its users.
+		l.UserID, _ = requests.ParseID(l.Signer)
 	}
 	switch {
 	case l.Status == http.StatusNotModified:
@@ -165,7 +172,8 @@ func (l *line) complete() {
 	}
 }
 
-// readDuration reads the nanoseconds of JSON, and the number with a unit of a line of text.
+// readDuration parses a duration in either form: nanoseconds, as in a JSON line, or a number with a
+// unit, as in a text line.
 func readDuration(text string) (time.Duration, error) {
 	if strings.HasSuffix(text, "s") {
 		return time.ParseDuration(text)
@@ -174,6 +182,7 @@ func readDuration(text string) (time.Duration, error) {
 	return time.Duration(n), err
 }
 
+// nextTextField splits the first name=value pair off a text line.
 func nextTextField(text string) (name, value, rest string, ok bool) {
 	name, text, ok = strings.Cut(text, "=")
 	if !ok {
@@ -183,8 +192,9 @@ func nextTextField(text string) (name, value, rest string, ok bool) {
 	return name, value, rest, ok
 }
 
-// nextJSONField reads a flat object without spaces, as slog writes it. That takes a fraction of the
-// time of package json, and lets both forms share the rest of the reader.
+// nextJSONField splits the first member off the inside of a flat JSON object without spaces, as
+// slog writes it. That takes a fraction of the time of package json, and lets text and JSON lines
+// share the rest of the reader.
 func nextJSONField(text string) (name, value, rest string, ok bool) {
 	name, text, ok = strings.Cut(strings.TrimPrefix(text, `"`), `":`)
 	if !ok {
@@ -200,7 +210,8 @@ func unquoteJSON(quoted string) (string, error) {
 	return text, err
 }
 
-// nextValue returns the value with which text begins, and what follows its separator.
+// nextValue returns the value at the start of text, without its quotes, and the text after the
+// value's separator.
 func nextValue(text, separator string, unquote func(string) (string, error)) (value, rest string, ok bool) {
 	if !strings.HasPrefix(text, `"`) {
 		value, rest, _ = strings.Cut(text, separator)

@@ -12,11 +12,12 @@ import (
 	"ostor/internal/observe/requests"
 )
 
-// budget is what one page may cost on one host, in bytes of lines. A page also ends after pageTime.
+// budget limits the work for one page of a search on one host, in bytes. A page also ends after
+// pageTime.
 type budget struct {
-	read   int // from the files
-	parsed int // lines that have the words of the query
-	found  int // lines that fit; all hosts share this part
+	read   int // bytes read from the files
+	parsed int // bytes of the lines that are parsed, because they contain the words of the query
+	found  int // bytes of the lines that match; this limit is divided among all hosts
 }
 
 var (
@@ -27,11 +28,12 @@ var (
 const (
 	pageTime  = 500 * time.Millisecond
 	blockSize = 4 * maxLine
-	// disorder is how much later than a line an older one may be written, by another gateway.
+	// disorder is how far the lines of a log may be out of order. Another gateway may write an
+	// older line up to this long after a newer one.
 	disorder = 5 * time.Second
 )
 
-// Search returns the next page of the requests in a log that fit a question. It goes from the
+// Search returns the next page of the requests in a log that match a question. It reads from the
 // newest line to the oldest, and begins at the cursor of the query.
 func Search(ctx context.Context, log requests.LogFile, q *requests.Question) (requests.Answer, error) {
 	from, isOpen := q.Query.Cursor.In(log.Name)
@@ -44,7 +46,7 @@ func Search(ctx context.Context, log requests.LogFile, q *requests.Question) (re
 	parts, err := openParts(log.Path, s.block)
 	defer func() {
 		for _, p := range parts {
-			_ = p.Close() // it was only read
+			_ = p.Close() // the file was only read, so an error does not matter
 		}
 	}()
 	if err != nil {
@@ -55,25 +57,26 @@ func Search(ctx context.Context, log requests.LogFile, q *requests.Question) (re
 		return requests.Answer{}, err
 	}
 	slices.Reverse(s.found)
+	reach := requests.LogReach{Name: log.Name, Host: log.Host, Since: s.reach(parts).UTC(), Lost: s.lost}
 	return requests.Answer{Requests: s.found, Cursor: requests.CursorOf(log.Name, next),
-		Logs: []requests.LogReach{{Name: log.Name, Host: log.Host, Since: s.reach(parts).UTC(), Lost: s.lost}}}, nil
+		Logs: []requests.LogReach{reach}}, nil
 }
 
-// search is the work on one page.
+// search is the state of the search for one page.
 type search struct {
 	*requests.Selector
 	question *requests.Question
 	host     string
-	words    [][][]byte // a line that fits has one word of each list
-	left     budget
+	words    [][][]byte // a matching line contains at least one word from each of these lists
+	left     budget     // what remains of the page's budget
 	block    []byte
 	line     line
 
 	found      []requests.Request // the newest first
 	lost       int64
 	oldest     time.Time // the earliest time in the lines that were read
-	sawKeyless bool      // older lines name no access keys
-	isDone     bool      // no older line can fit
+	sawKeyless bool      // the search has reached the lines of a release that did not log access keys
+	isDone     bool      // no older line can match
 }
 
 func newSearch(log requests.LogFile, q *requests.Question) *search {
@@ -85,7 +88,7 @@ func newSearch(log requests.LogFile, q *requests.Question) *search {
 	s.left.found /= max(q.Hosts, 1)
 	for _, list := range s.Words() {
 		if slices.ContainsFunc(list, func(word string) bool { return demandsOf(word)&needsEscape != 0 }) {
-			continue // the file has another spelling
+			continue // the log has the word with escapes, so a plain search for it would miss it
 		}
 		var words [][]byte
 		for _, word := range list {
@@ -101,7 +104,7 @@ func newSearch(log requests.LogFile, q *requests.Question) *search {
 func (s *search) walk(ctx context.Context, parts []part, from requests.Position) (none requests.Position, _ error) {
 	if from != none {
 		i := slices.IndexFunc(parts, func(p part) bool { return p.id == from.File })
-		if i < 0 { // that part was removed, and so were all older ones
+		if i < 0 { // a rotation has removed the cursor's file, and all older ones with it
 			return none, nil
 		}
 		parts = slices.Clone(parts[i:])
@@ -126,8 +129,8 @@ func (s *search) isFull() bool {
 	return s.left.parsed <= 0 || s.left.found <= 0 || len(s.found) >= s.question.Query.Most()
 }
 
-// readBlock looks at the whole lines in the block that ends at an offset. It returns the offset
-// before which it has not looked.
+// readBlock searches the whole lines in the block that ends at the offset end, newest first. It
+// returns the offset at which the part of the file that is not searched yet ends.
 func (s *search) readBlock(p part, end int64) (int64, error) {
 	begin := max(end-blockSize, 0)
 	n, err := p.ReadAt(s.block[:end-begin], begin)
@@ -135,10 +138,13 @@ func (s *search) readBlock(p part, end int64) (int64, error) {
 		return 0, err
 	}
 	s.left.read -= blockSize
+
+	// Keep only whole lines: drop the incomplete line at the end, and the line that may have begun
+	// before the block.
 	lines := s.block[:bytes.LastIndexByte(s.block[:n], '\n')+1]
 	if begin > 0 {
 		cut := bytes.IndexByte(lines, '\n') + 1
-		if cut == len(lines) { // it has no whole line, so this is damage
+		if cut == len(lines) { // the block has no whole line, so the file is damaged here
 			return min(begin+int64(cut), end-maxLine), nil
 		}
 		lines = lines[cut:]
@@ -147,6 +153,7 @@ func (s *search) readBlock(p part, end int64) (int64, error) {
 	if len(lines) == 0 {
 		return 0, nil
 	}
+
 	isOld, isUsual := s.survey(lines)
 	if isUsual && !s.hasWords(lines) {
 		lines = nil
@@ -154,17 +161,22 @@ func (s *search) readBlock(p part, end int64) (int64, error) {
 	for len(lines) > 0 && !s.isFull() && !s.isDone {
 		at := bytes.LastIndexByte(lines[:len(lines)-1], '\n') + 1
 		text := lines[at : len(lines)-1]
-		if s.hasWords(text) || !isUsual && isUnusual(text) {
+		// Unusual lines are needed even without the words, because they tell how complete the log
+		// is.
+		if s.hasWords(text) || (!isUsual && isUnusual(text)) {
 			s.take(text)
 		}
 		lines = lines[:at]
 	}
-	s.isDone = s.isDone || isOld && len(lines) == 0
+	if isOld && len(lines) == 0 {
+		s.isDone = true
+	}
 	return begin + int64(len(lines)), nil
 }
 
-// survey reads the first and the last line of a block. isOld says that both are older than the
-// query. isUsual says that the block seems to have only requests with access keys.
+// survey parses the first and the last line of a block. isOld reports that both are older than the
+// time range of the query. isUsual reports that the block seems to have only ordinary lines:
+// requests with access keys.
 func (s *search) survey(lines []byte) (isOld, isUsual bool) {
 	first := lines[:bytes.IndexByte(lines, '\n')]
 	last := lines[bytes.LastIndexByte(lines[:len(lines)-1], '\n')+1 : len(lines)-1]
@@ -185,11 +197,13 @@ func (s *search) survey(lines []byte) (isOld, isUsual bool) {
 
 var lostPattern, keyPattern = []byte(lostMessage), []byte(accessKeyField)
 
+// isUnusual reports whether a line may report lost lines, or has no access key.
 func isUnusual(text []byte) bool {
 	return bytes.Contains(text, lostPattern) || !bytes.Contains(text, keyPattern)
 }
 
-// hasWords is a quick test that lets the search pass over most lines, and over most blocks.
+// hasWords reports whether text contains the words that a match requires. This quick test lets the
+// search skip most lines, and most blocks, without parsing them.
 func (s *search) hasWords(text []byte) bool {
 	for _, list := range s.words {
 		if !slices.ContainsFunc(list, func(word []byte) bool { return bytes.Contains(text, word) }) {
@@ -199,7 +213,8 @@ func (s *search) hasWords(text []byte) bool {
 	return true
 }
 
-// take adds a line to the page if it fits the question.
+// take parses a line, and adds it to the page if it matches the question. It also notes lines that
+// report lost lines, or that have no access key.
 func (s *search) take(text []byte) {
 	s.left.parsed -= len(text)
 	l := &s.line
@@ -220,21 +235,24 @@ func (s *search) take(text []byte) {
 		}
 		s.found = append(s.found, l.Request)
 		s.left.found -= len(text)
+		// A search for one request id is over once that request is found.
 		s.isDone = strings.EqualFold(l.ID, s.question.Query.ID)
 	}
 }
 
-// isNoise reports whether a line is of a watcher, and the query does not ask for that. The trace
-// would otherwise be full of its own requests, and every long watch would look slow.
+// isNoise reports whether a line is of a request that streams events or requests, and the query
+// does not ask for it explicitly. Such lines are left out. Otherwise ostor trace would show mostly
+// its own requests, and every long stream would look slow.
 func (s *search) isNoise(l *line) bool { return l.Watches && !s.IsAskedFor(&l.Request) }
 
+// notice records t as the oldest time seen, if it is.
 func (s *search) notice(t time.Time) {
 	if t.Before(s.oldest) {
 		s.oldest = t
 	}
 }
 
-// reach returns the time since which the log has the requests, as far as this page can tell.
+// reach returns how far back the log goes, as far as this page can tell.
 func (s *search) reach(parts []part) time.Time {
 	if s.sawKeyless {
 		return s.oldest

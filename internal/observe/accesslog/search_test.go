@@ -16,7 +16,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// site is a log in which request n ends n seconds after noon.
+// site is an access log for tests. Its request number n ends n seconds after noon.
 type site struct {
 	t       *testing.T
 	path    string
@@ -25,7 +25,7 @@ type site struct {
 	n       int
 	scope   requests.Scope
 	pages   int
-	between func() // is called before each page
+	between func() // is called before each page is searched
 }
 
 func newSite(t *testing.T, size int64) *site {
@@ -35,7 +35,7 @@ func newSite(t *testing.T, size int64) *site {
 
 func at(n int) time.Time { return noon.Add(time.Duration(n) * time.Second) }
 
-// add appends requests of account 1, which change may alter.
+// add appends count requests of account 1. If change is not nil, it may alter each request first.
 func (s *site) add(count int, change func(n int, e *Entry)) {
 	var b bytes.Buffer
 	w := NewWriter(&b, s.asJSON, volume)
@@ -169,17 +169,24 @@ func TestFilters(t *testing.T) {
 			if got := keysOf(found); got != tc.want {
 				t.Errorf("%+v finds with %+v the requests %q, want %q", tc.scope, tc.filter, got, tc.want)
 			}
-			tells := slices.ContainsFunc(found, func(r requests.Request) bool {
-				return r.Host != "" || r.ParentKey != "" && r.ParentKey != tc.filter.AccessKey
+			if tc.scope.Operator {
+				continue
+			}
+			// Customers must learn neither host names, nor parent keys that they have not asked
+			// for.
+			revealsTooMuch := slices.ContainsFunc(found, func(r requests.Request) bool {
+				hasOtherParentKey := r.ParentKey != "" && r.ParentKey != tc.filter.AccessKey
+				return r.Host != "" || hasOtherParentKey
 			})
-			if !tc.scope.Operator && (tells || strings.Contains(caveats, "one")) {
+			if revealsTooMuch || strings.Contains(caveats, "one") {
 				t.Errorf("%+v learns too much: %+v %s", tc.scope, found, caveats)
 			}
 		}
 	}
 }
 
-// TestPagesDuringRotation: each request appears once, although the files change between pages.
+// TestPagesDuringRotation checks that a search returns each request exactly once, although the log
+// is rotated between its pages.
 func TestPagesDuringRotation(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 8*MinSize)
@@ -211,7 +218,8 @@ func TestReach(t *testing.T) {
 	}
 }
 
-// TestLogOfEarlierRelease has lines without keys, damage, both forms, and a rotation by logrotate.
+// TestLogOfEarlierRelease searches a log that has lines without access keys, damaged lines, both
+// text and JSON, and files that logrotate has rotated.
 func TestLogOfEarlierRelease(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 0)
@@ -232,7 +240,8 @@ func TestLogOfEarlierRelease(t *testing.T) {
 	}
 }
 
-// TestPageOfCustomerIsCheap holds a page to the limits of docs/reference/security.md.
+// TestPageOfCustomerIsCheap checks that one page of a customer's search stays within the limits of
+// docs/reference/security.md.
 func TestPageOfCustomerIsCheap(t *testing.T) {
 	s := newSite(t, 0)
 	long := strings.Repeat("k", MaxName)
@@ -252,8 +261,9 @@ func TestPageOfCustomerIsCheap(t *testing.T) {
 		info, err := os.Stat(s.path)
 		must.Succeed(t, err)
 		next, isOpen := a.Cursor.In("log")
-		if used := after.TotalAlloc - before.TotalAlloc; used > 750<<10 || !isOpen ||
-			info.Size()-next.Offset > int64(customerBudget.read) {
+		used := after.TotalAlloc - before.TotalAlloc
+		bytesRead := info.Size() - next.Offset
+		if used > 750<<10 || !isOpen || bytesRead > int64(customerBudget.read) {
 			t.Errorf("%+v: %d bytes of memory, and the page ends at %+v of %d", tc, used, next, info.Size())
 		}
 	}
@@ -263,7 +273,8 @@ func TestPageOfCustomerIsCheap(t *testing.T) {
 	}
 }
 
-// TestSearchEndsAtItsTime: a search for the last minute does not read the whole log.
+// TestSearchEndsAtItsTime checks that a search for the last few seconds does not read the whole
+// log.
 func TestSearchEndsAtItsTime(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 0)

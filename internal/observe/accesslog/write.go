@@ -27,7 +27,8 @@ type Writer struct {
 	volume string
 }
 
-// NewWriter returns the writer for a gateway of a volume. Each line is one write.
+// NewWriter returns a Writer for a gateway of the given volume. It writes each line with one call
+// of to.Write.
 func NewWriter(to io.Writer, isJSON bool, volume uint64) *Writer {
 	return &Writer{to: to, form: formOf(isJSON), volume: requests.ID(volume).String()}
 }
@@ -42,7 +43,7 @@ func (w *Writer) Add(e *Entry) {
 	to.word(slog.MessageKey, RequestMessage)
 	e.encode(to)
 	to.word(logkey.Volume, w.volume)
-	_, _ = w.to.Write(to.end()) // a request does not fail because of its line
+	_, _ = w.to.Write(to.end()) // a request must not fail because its line cannot be logged
 	encoders.Put(to)
 }
 
@@ -56,7 +57,7 @@ func LostLine(isJSON bool, now time.Time, count int64) []byte {
 	return to.end()
 }
 
-// form is what an encoder makes of fields.
+// form is the output format of an encoder.
 type form int
 
 const (
@@ -79,12 +80,16 @@ type encoder struct {
 	attrs []slog.Attr
 }
 
+// begin starts a new line with its time.
 func (e *encoder) begin(f form, at time.Time) {
 	e.form = f
 	if f == asJSON {
-		e.line = append(at.AppendFormat(append(e.line[:0], `{"time":"`...), time.RFC3339Nano), '"')
+		e.line = append(e.line[:0], `{"time":"`...)
+		e.line = at.AppendFormat(e.line, time.RFC3339Nano)
+		e.line = append(e.line, '"')
 	} else {
-		e.line = appendMillis(append(e.line[:0], "time="...), at)
+		e.line = append(e.line[:0], "time="...)
+		e.line = appendMillis(e.line, at)
 	}
 }
 
@@ -96,7 +101,7 @@ func (e *encoder) end() []byte {
 	return e.line
 }
 
-// named returns the line up to the value of a new field.
+// named returns the line with the name of a new field appended. The caller appends the value.
 func (e *encoder) named(name string) []byte {
 	if e.form == asJSON {
 		return append(append(append(e.line, ',', '"'), name...), '"', ':')
@@ -115,7 +120,7 @@ func (e *encoder) text(name, value string) {
 	}
 }
 
-// optional leaves an empty field out.
+// optional adds a text field unless its value is empty.
 func (e *encoder) optional(name, value string) {
 	if value != "" {
 		e.text(name, value)
@@ -171,21 +176,23 @@ func (e *encoder) flag(name string) {
 	}
 }
 
-// appendMillis appends a time with exactly three decimals. Package time is quick only for the
-// layouts of RFC 3339, which drop trailing zeros. So a fourth decimal is added, and removed again.
+// appendMillis appends a time with exactly three decimals. Package time is fast only for the
+// layouts of RFC 3339, which drop trailing zeros. So appendMillis formats the time with a fourth
+// decimal that is not zero, and then removes that digit.
 func appendMillis(b []byte, t time.Time) []byte {
 	fourth := len(b) + len("2006-01-02T15:04:05.000")
 	b = t.Truncate(time.Millisecond).Add(time.Millisecond/10).AppendFormat(b, time.RFC3339Nano)
 	return append(b[:fourth], b[fourth+1:]...)
 }
 
-// What a byte demands of the text that has it.
+// These flags say how a text must be written if it contains a certain byte.
 const (
 	needsQuotes = 1 << iota
 	needsEscape
 	notASCII
 )
 
+// demands has the flags of each byte.
 var demands = func() (of [256]uint8) {
 	for c := range of {
 		switch {
@@ -202,7 +209,8 @@ var demands = func() (of [256]uint8) {
 	return of
 }()
 
-// demandsOf returns what a text demands. Printable characters of any script demand nothing.
+// demandsOf returns the flags that say whether a text needs quotes or escapes. Printable characters
+// outside of ASCII need neither.
 func demandsOf(s string) (all uint8) {
 	for i := range len(s) {
 		all |= demands[s[i]]
@@ -214,6 +222,7 @@ func demandsOf(s string) (all uint8) {
 	return all
 }
 
+// appendWord appends s as the value of a text line, with quotes and escapes only if it needs them.
 func appendWord(b []byte, s string) []byte {
 	switch d := demandsOf(s); {
 	case d&needsQuotes == 0 && s != "":

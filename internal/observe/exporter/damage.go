@@ -23,8 +23,8 @@ func Losses(lossDir loss.Dir, servers loss.Servers) *metrics.Slow {
 	}}
 }
 
-// Repairs exports where the damage of a volume was. The labels are bounded, because the
-// lists of discovery.Repairs are.
+// Repairs exports in which files, and on which hosts, a volume had damage. The number of label
+// values is bounded, because the lists in discovery.Repairs are bounded.
 func Repairs(fsys fsbackend.FS, volume cluster.ServiceID) *metrics.Slow {
 	return &metrics.Slow{Read: func() ([]metrics.Sample, error) {
 		r, err := discovery.ReadRepairs(fsys, volume, time.Now())
@@ -48,7 +48,8 @@ func RepairSamples(r discovery.Repairs) (all []metrics.Sample) {
 	unrepaired := map[location]int64{}
 	for _, f := range r.Files {
 		p := location{f.HostName(), f.File}
-		repaired[p], last[p] = repaired[p]+f.Objects, max(last[p], f.Time.Unix())
+		repaired[p] += f.Objects
+		last[p] = max(last[p], f.Time.Unix())
 	}
 	for _, o := range r.Unrepaired {
 		unrepaired[location{o.HostName(), o.File}]++

@@ -13,22 +13,23 @@ import (
 	"ostor/objserver"
 )
 
-// timedBytes is the size up to which creating and reading an object is measured. Larger ones take
-// as long as the client.
+// timedBytes is the largest object or range for which the time of a write or read is measured. The
+// time of a larger transfer depends on the client's speed.
 const timedBytes = 128 << 10
 
-// requestBuckets are upper bounds in milliseconds.
+// requestBuckets are the upper bounds of the latency histograms' buckets, in milliseconds.
 var requestBuckets = []float64{0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000}
 
-// timed is one kind of request of a service.
+// timed measures and traces one kind of request of a service.
 type timed struct {
 	took prometheus.Observer
-	name string // in traces
+	name string // the name of the request's span in traces
 	id   cluster.ServiceID
 }
 
-// newLatencies returns a histogram of the requests of a service, and a function that returns the
-// part of one kind of request. op is its name in package wire.
+// newLatencies returns a histogram of the request latencies of a service, and a function that
+// returns the timed for one kind of request. That function takes the request's label in the
+// histogram, and its name in package wire.
 func newLatencies(name, help string, s Server) (*prometheus.HistogramVec, func(request, op string) timed) {
 	v := prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: name, Help: help, Buckets: requestBuckets,
 		ConstLabels: s.Labels()}, []string{"request"})
@@ -39,7 +40,7 @@ func newLatencies(name, help string, s Server) (*prometheus.HistogramVec, func(r
 type running struct {
 	kind  *timed
 	begin time.Time
-	span  *trace.Span // nil: package rpc traces it, or nobody
+	span  *trace.Span // nil if package rpc traces the request, or if it is not traced
 }
 
 // start begins a request. The caller must call end.
@@ -51,8 +52,8 @@ func (t *timed) start(ctx context.Context) (context.Context, running) {
 	return ctx, running{t, time.Now(), span}
 }
 
-// end counts the request and ends its span. size is an object's size: see timedBytes. err is the
-// result.
+// end records the request's latency and ends its span with *err. size is the number of bytes
+// transferred; above timedBytes, the latency is not recorded.
 func (r running) end(size int64, err *error) {
 	if size <= timedBytes {
 		r.kind.took.Observe(float64(time.Since(r.begin)) / float64(time.Millisecond))
@@ -60,8 +61,9 @@ func (r running) end(size int64, err *error) {
 	r.span.End(*err)
 }
 
-// timedNames measures and traces the calls of a name server that S3 requests wait for. It does so
-// here, and not for each message, because a gateway in the same process sends none.
+// timedNames measures and traces the calls of a name server that S3 requests wait for. It wraps the
+// server's methods and not its RPC messages, because a gateway in the same process sends no
+// messages.
 type timedNames struct {
 	*nameserver.Server
 	bucket, lookup, read, list, guard, create, embed, remove, part, complete timed
@@ -70,12 +72,19 @@ type timedNames struct {
 // TimeNames returns a name server that measures its calls, and the collector of their times.
 func (s Server) TimeNames(srv *nameserver.Server) (cluster.NameServer, prometheus.Collector) {
 	times, of := newLatencies("ostor_ns_req_latency_ms", "Milliseconds that a name server needed for a request.", s)
-	return &timedNames{Server: srv,
-		bucket: of("GetBucket", "GET_BUCKET_SINCE"), lookup: of("Lookup", "LOOKUP"),
-		read: of("ReadEntry", "READ_ENTRY"), list: of("List", "LIST"), guard: of("Guard", "GUARD"),
-		create: of("CreateEntry", "CREATE"), embed: of("CreateEmbedded", "CREATE_EMBEDDED"),
-		remove: of("DeleteEntry", "DELETE"), part: of("PutPart", "PUT_PART"),
-		complete: of("CompleteUpload", "COMPLETE_UPLOAD")}, times
+	return &timedNames{
+		Server:   srv,
+		bucket:   of("GetBucket", "GET_BUCKET_SINCE"),
+		lookup:   of("Lookup", "LOOKUP"),
+		read:     of("ReadEntry", "READ_ENTRY"),
+		list:     of("List", "LIST"),
+		guard:    of("Guard", "GUARD"),
+		create:   of("CreateEntry", "CREATE"),
+		embed:    of("CreateEmbedded", "CREATE_EMBEDDED"),
+		remove:   of("DeleteEntry", "DELETE"),
+		part:     of("PutPart", "PUT_PART"),
+		complete: of("CompleteUpload", "COMPLETE_UPLOAD"),
+	}, times
 }
 
 func (t *timedNames) GetBucketSince(ctx context.Context, name string, id cluster.BucketID, epoch cluster.Epoch) (
@@ -151,8 +160,13 @@ type timedObjects struct {
 func (s Server) TimeObjects(srv *objserver.Server) (cluster.ObjectServer, prometheus.Collector) {
 	times, of := newLatencies("ostor_os_req_latency_ms",
 		"Milliseconds that an object server needed for a request; only objects and ranges up to 128 KiB count.", s)
-	return &timedObjects{Server: srv, create: of("CreateObject", "CREATE_OBJECT"),
-		clone: of("CloneObject", "CLONE_OBJECT"), read: of("ReadObject", "READ"), locate: of("Locate", "LOCATE")}, times
+	return &timedObjects{
+		Server: srv,
+		create: of("CreateObject", "CREATE_OBJECT"),
+		clone:  of("CloneObject", "CLONE_OBJECT"),
+		read:   of("ReadObject", "READ"),
+		locate: of("Locate", "LOCATE"),
+	}, times
 }
 
 func (t *timedObjects) CreateObject(ctx context.Context, id cluster.ObjectID, size int64, body io.Reader) (

@@ -11,19 +11,21 @@ import (
 	"ostor/pools"
 )
 
-// oldMetric is a name that 0.1.0 exported and that today's tables do not have. Like in 0.1.0, it is
-// untyped and has only the label service. Its value is computed when somebody asks for metrics.
+// oldMetric is a metric name that ostor 0.1.0 exported and that the current tables do not have. As
+// in 0.1.0, the metric is untyped and has only the label service. Its value is computed when
+// somebody asks for metrics.
 type oldMetric struct {
 	name string // * stands for both ns and os
 
-	today []string // the metrics whose sum it is
+	today []string // the current metrics whose sum gives the value
 
-	// A figure that has no name of today.
+	// help and get are set instead of today if no current metric has the value.
 	help string
 	get  func(internals) float64
 }
 
-// internals are the statistics from which old metrics take the figures that have no name of today.
+// internals are the statistics from which an old metric takes its value if no current metric has
+// it.
 type internals struct {
 	*store.Stats
 	pools *pools.Stats // nil for a name server
@@ -35,8 +37,8 @@ func onlyOld(name, help string, get func(internals) float64) oldMetric {
 	return oldMetric{name: name, help: help, get: get}
 }
 
-// oldMetrics has all old names. Server.OldNames turns them on. A test compares the table
-// with docs/reference/metrics.md.
+// oldMetrics lists all metric names of 0.1.0 that have changed or gone. Server.OldNames turns them
+// on. A test compares the table with docs/reference/metrics.md.
 var oldMetrics = []oldMetric{
 	renamed("ostor_ns_guards_expired", "ostor_ns_guards_expired_total"),
 	renamed("ostor_ns_queued", "ostor_ns_garbage_queued_total"),
@@ -46,7 +48,7 @@ var oldMetrics = []oldMetric{
 
 	renamed("ostor_os_allocated", "ostor_os_allocated_bytes"),
 	renamed("ostor_os_pinned", "ostor_os_pinned_objects"),
-	renamed("ostor_os_creates", "ostor_os_creates_total", "ostor_os_clones_total"), // it counts copies too
+	renamed("ostor_os_creates", "ostor_os_creates_total", "ostor_os_clones_total"), // includes copies
 	renamed("ostor_os_reads", "ostor_os_reads_total"),
 	renamed("ostor_os_deletes", "ostor_os_deletes_total"),
 	renamed("ostor_os_created_bytes", "ostor_os_created_bytes_total"),
@@ -129,8 +131,8 @@ var oldMetrics = []oldMetric{
 		func(s internals) float64 { return number(s.Tree.Snapshots) }),
 }
 
-// oldSamples returns the old metrics of a server. server is ns or os, and today are its other
-// metrics, from the same statistics as stats.
+// oldSamples returns the old metrics of a server. server is "ns" or "os". today has the server's
+// current metrics, which must come from the same statistics as stats.
 func oldSamples(server string, today []metrics.Sample, stats internals) (all []metrics.Sample) {
 	ofServer := strings.NewReplacer("*", server)
 	for _, m := range oldMetrics {
@@ -145,7 +147,8 @@ func oldSamples(server string, today []metrics.Sample, stats internals) (all []m
 		}
 		for _, name := range m.today {
 			name = ofServer.Replace(name)
-			x.Value += today[slices.IndexFunc(today, func(y metrics.Sample) bool { return y.Name == name })].Value
+			i := slices.IndexFunc(today, func(y metrics.Sample) bool { return y.Name == name })
+			x.Value += today[i].Value
 		}
 		all = append(all, x)
 	}

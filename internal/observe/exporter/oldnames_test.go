@@ -35,7 +35,7 @@ func TestOldMetricValues(t *testing.T) {
 			Server{ID: 1, OldNames: oldNames}.CollectName(ch, &names, 0)
 			Server{ID: 2, OldNames: oldNames}.CollectObject(ch, &objects)
 		}))
-		families, err := reg.Gather() // it refuses a series that is sent twice
+		families, err := reg.Gather() // Gather fails if a series is sent twice
 		must.Succeed(t, err)
 		byName := map[string]*dto.MetricFamily{}
 		for _, f := range families {
@@ -43,7 +43,8 @@ func TestOldMetricValues(t *testing.T) {
 		}
 		return byName
 	}
-	with, without := exported(true), exported(false)
+	with := exported(true)
+	without := exported(false)
 	for _, m := range oldMetrics {
 		for _, server := range []string{"ns", "os"} {
 			name := strings.Replace(m.name, "*", server, 1)
@@ -58,7 +59,7 @@ func TestOldMetricValues(t *testing.T) {
 	}
 }
 
-// TestManualOldMetrics checks the table of the metric names of 0.1.0.
+// TestManualOldMetrics checks the manual's table of the metric names of 0.1.0 against oldMetrics.
 func TestManualOldMetrics(t *testing.T) {
 	t.Parallel()
 	rows := [][]string{{"name in 0.1.0", "name today"}}
@@ -80,8 +81,8 @@ func TestManualOldMetrics(t *testing.T) {
 
 var wordBreak = regexp.MustCompile(`([a-z])([A-Z])`)
 
-// numberFields gives each integer in v another value, and adds it to values under the name that
-// 0.1.0 would give to the field.
+// numberFields gives each integer field in v a distinct value. It records that value in values,
+// under the metric name that 0.1.0 would give to the field.
 func numberFields(v reflect.Value, name string, values map[string]float64) {
 	n := 1000 + len(values)
 	switch {

@@ -24,7 +24,8 @@ func (s Server) Labels() prometheus.Labels {
 	return prometheus.Labels{metrics.ServiceLabel: s.ID.String(), metrics.VolumeLabel: s.Volume.String()}
 }
 
-// CollectName sends the metrics of a name server, which has finished some name backups.
+// CollectName sends the metrics of a name server. backups is the number of name backups that the
+// server has finished.
 func (s Server) CollectName(ch chan<- prometheus.Metric, stats *nameserver.Stats, backups uint64) {
 	all := append(samples("ostor_ns_", nameTable, stats), samples("ostor_ns_store_", storeTable, &stats.Store)...)
 	all = append(all, metrics.Sample{Name: "ostor_ns_backups_total", Kind: counter, Value: number(backups),
@@ -38,8 +39,8 @@ func (s Server) CollectObject(ch chan<- prometheus.Metric, stats *objserver.Stat
 	s.collect(ch, "os", all, internals{&stats.Store, &stats.Pools})
 }
 
-// collect sends the samples of a server whose kind is ns or os, and what both kinds derive from
-// them.
+// collect sends the samples of a server, its commit latency and, if OldNames is set, its old
+// metrics. kind is "ns" or "os".
 func (s Server) collect(ch chan<- prometheus.Metric, kind string, all []metrics.Sample, stats internals) {
 	metrics.Collect(ch, s.Labels(), all...)
 	ch <- commitLatency(&stats.Log, s.Labels())
@@ -48,7 +49,8 @@ func (s Server) collect(ch chan<- prometheus.Metric, kind string, all []metrics.
 	}
 }
 
-// commitLatency is the time that the redo log of a store needs to make a group of writes durable.
+// commitLatency returns a histogram of the time that the redo log needs to make a group of writes
+// durable.
 func commitLatency(log *redolog.Stats, labels prometheus.Labels) prometheus.Metric {
 	desc := prometheus.NewDesc("ostor_commit_latency_us",
 		"microseconds of a group commit: a write to the redo log, and its fdatasync", nil, labels)

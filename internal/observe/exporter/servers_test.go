@@ -10,12 +10,14 @@ import (
 	"ostor/fsbackend/store"
 )
 
-// TestCommitLatency checks the histogram of commits: its buckets add up, and its last one has the
-// commits without a limit.
+// TestCommitLatency checks that the buckets of the histogram of commits are cumulative. The slowest
+// class of commits has no upper bound, so it must appear only in the total count.
 func TestCommitLatency(t *testing.T) {
 	t.Parallel()
 	s := store.Stats{}
-	s.Log.CommitTimes[0], s.Log.CommitTimes[3], s.Log.CommitTimes[redolog.CommitClasses-1] = 5, 2, 1
+	s.Log.CommitTimes[0] = 5
+	s.Log.CommitTimes[3] = 2
+	s.Log.CommitTimes[redolog.CommitClasses-1] = 1
 	s.Log.CommitTime = time.Second
 	var out dto.Metric
 	if err := commitLatency(&s.Log, nil).Write(&out); err != nil {

@@ -8,7 +8,7 @@ import (
 	"ostor/discovery"
 )
 
-// Settings exports the settings of the cluster that are numbers, as a gateway uses them.
+// Settings exports the numeric settings of the cluster, with the values that a gateway uses.
 type Settings func() discovery.Settings
 
 var configValue = prometheus.NewDesc("ostor_config_value",

@@ -6,7 +6,7 @@ import (
 	"ostor/internal/observe/metrics"
 )
 
-// metric is a row of a table: one figure of the statistics S.
+// metric is a row in a table of metrics. It takes one value from statistics of the type S.
 type metric[S any] struct {
 	name string
 	kind prometheus.ValueType
@@ -19,7 +19,7 @@ const (
 	gauge   = metrics.Gauge
 )
 
-// samples returns the figures of a table. Their names begin with prefix.
+// samples returns the values of a table's metrics, taken from s. Their names begin with prefix.
 func samples[S any](prefix string, table []metric[S], s *S) []metrics.Sample {
 	all := make([]metrics.Sample, len(table))
 	for i, m := range table {

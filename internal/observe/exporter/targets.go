@@ -20,11 +20,11 @@ type targetGroup struct {
 }
 
 // Targets tells Prometheus where the hosts of a cluster serve their metrics. Hosts that are down
-// stay in the list, so that an alert fires for them. If the mount fails, so does the request, and
+// stay in the list, so that an alert fires for them. If the mount fails, the request fails too, and
 // Prometheus keeps its last list.
 type Targets struct {
-	FS      fsbackend.FS // the store of the cluster; nil = this process is the only target
-	Path    string       // of FS
+	FS      fsbackend.FS // the store of the cluster; if nil, this process is the only target
+	Path    string       // the path of the store
 	Metrics string       // the address on which this host serves metrics
 	Log     *slog.Logger
 }
@@ -44,11 +44,13 @@ func (t Targets) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(targetsOf(members, t.Metrics, r.Host)) // Prometheus asks again
+	// If the reply cannot be written, Prometheus asks again.
+	_ = json.NewEncoder(w).Encode(targetsOf(members, t.Metrics, r.Host))
 }
 
-// targetsOf returns the targets of some hosts. own is the setting metrics of this host, and asked
-// is the address at which Prometheus has reached it. Without hosts, that is the only target.
+// targetsOf returns a target for each host. own is the address on which this host serves metrics,
+// and asked is the address at which Prometheus has reached this host. If there are no hosts, asked
+// is the only target.
 func targetsOf(members []discovery.Member, own, asked string) []targetGroup {
 	if len(members) == 0 {
 		return []targetGroup{{Targets: []string{asked}}}
@@ -59,14 +61,16 @@ func targetsOf(members []discovery.Member, own, asked string) []targetGroup {
 	}
 	var groups []targetGroup
 	for _, m := range members {
-		// A host that has published no address is expected on the same port as this one.
+		// If a host has published no metrics address, assume that it uses the same port as this
+		// host.
 		host, port, err := net.SplitHostPort(m.Metrics)
 		if err != nil {
 			_, port, _ = net.SplitHostPort(own)
 		}
+		listensEverywhere := host == "" || net.ParseIP(host).IsUnspecified()
 		// The loopback addresses of several machines would all be the same target.
-		isLocal := net.ParseIP(host).IsLoopback() && len(members) > 1
-		if host == "" || net.ParseIP(host).IsUnspecified() || isLocal && m.Address != "" {
+		replaceLoopback := net.ParseIP(host).IsLoopback() && len(members) > 1 && m.Address != ""
+		if listensEverywhere || replaceLoopback {
 			host = cmp.Or(m.Address, askedHost)
 		}
 		groups = append(groups, targetGroup{

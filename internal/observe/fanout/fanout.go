@@ -7,8 +7,9 @@
 //
 // # Goroutines
 //
-// A question waits for its goroutines. [Host.Share] runs one until it is stopped. [HostCache] reads
-// the mount in at most one, for which nothing waits, because a mount can hang.
+// A question waits for the goroutines that it starts. [Host.Share] runs one goroutine until it is
+// stopped. [HostCache] reads the mount in at most one goroutine. Nothing waits for that one,
+// because a mount can hang.
 package fanout
 
 import (
@@ -55,16 +56,17 @@ type Host struct {
 	Name  func() string               // returns the name of the host, for messages
 	Run   string                      // the run directory, in which the gateways have their sockets
 	Store string                      // the path of the store
-	TLS   func() (*tls.Config, error) // for calls to other hosts
+	TLS   func() (*tls.Config, error) // returns the configuration for calls to other hosts
 
-	// Own has the gateway of this process, after Share. It is nil in a process that runs none.
+	// Own points to the gateway of this process, once Share was called. Own is nil in a process
+	// that runs no gateway.
 	Own *atomic.Pointer[Gateway]
 
 	// Logs are access logs that are searched even if their gateway does not run at the moment.
 	Logs []requests.LogFile
 }
 
-// AskAll returns the answers of all gateways of some hosts, and of this host.
+// AskAll asks all gateways on the given hosts and on this host, and merges their answers.
 func (h Host) AskAll(ctx context.Context, hosts Hosts, q *requests.Question) requests.Answer {
 	q.Hosts = len(hosts.running)
 	a := askEach(hosts.running, func(peers []peer) requests.Answer { return h.askHost(ctx, peers, q) })
@@ -73,7 +75,8 @@ func (h Host) AskAll(ctx context.Context, hosts Hosts, q *requests.Question) req
 			a.Unlogged = append(a.Unlogged, name+": it does not run, so its access log is not searched")
 		}
 	}
-	own := h.askThisHost(ctx, q, a.Gateways) // this host may run nothing but a gateway
+	// Ask this host too. If it runs nothing but a gateway, it is not in the list of hosts.
+	own := h.askThisHost(ctx, q, a.Gateways)
 	a.Merge(&own)
 	return a
 }
@@ -83,7 +86,7 @@ func (h Host) Reply(ctx context.Context, c *rpc.Call) error {
 	return replyRequests(c, func(q *requests.Question) requests.Answer { return h.askThisHost(ctx, q, nil) })
 }
 
-// askEach asks all at the same time, and merges their answers.
+// askEach calls ask concurrently for each element of all, and merges the answers.
 func askEach[T any](all []T, ask func(T) requests.Answer) (merged requests.Answer) {
 	answers := make([]requests.Answer, len(all))
 	var wg sync.WaitGroup
@@ -99,11 +102,11 @@ func askEach[T any](all []T, ask func(T) requests.Answer) (merged requests.Answe
 
 // peer is a process that passes a question on to the gateways of its host.
 type peer struct {
-	name string // of the host
+	name string // the name of the process's host
 	rpc.ClientOptions
 }
 
-// askHost returns the answer of the first process of a host that has one.
+// askHost tries the processes of one host in order, and returns the first answer that it gets.
 func (h Host) askHost(ctx context.Context, peers []peer, q *requests.Question) requests.Answer {
 	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
@@ -122,6 +125,7 @@ func (h Host) askHost(ctx context.Context, peers []peer, q *requests.Question) r
 	return silent(peers[0].name, err)
 }
 
+// silent returns an answer that only says why the named host or gateway could not be asked.
 func silent(name string, err error) requests.Answer {
 	switch {
 	case errors.Is(err, fault.NotSupported):
@@ -160,17 +164,19 @@ func replyRequests(c *rpc.Call, answer func(*requests.Question) requests.Answer)
 	return json.NewEncoder(c).Encode(answer(&q))
 }
 
-// SocketPrefix returns how the sockets of this store's gateways begin. A run directory may have
-// those of several stores.
+// SocketPrefix returns the prefix of the socket names of this store's gateways. A run directory may
+// contain the sockets of several stores.
 func (h Host) SocketPrefix() string { return "gw-" + StoreTag(h.Store) + "-" }
 
-// StoreTag tells the stores of a host apart in the names of files.
+// StoreTag returns a short hash of a store's path. File names contain it, to keep several stores on
+// one host apart.
 func StoreTag(dir string) string {
-	path, _ := filepath.Abs(dir) // it does not resolve links, because the mount may hang
+	path, _ := filepath.Abs(dir) // do not resolve symbolic links, because the mount may hang
 	return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(path)))
 }
 
-// askThisHost returns what this host knows, except for the gateways that have answered.
+// askThisHost returns the answers of this host's gateways and, if the query asks for it, a page of
+// their access logs. It skips the gateways that have answered already.
 func (h Host) askThisHost(ctx context.Context, q *requests.Question, answered []requests.Gateway) requests.Answer {
 	a := h.askGateways(ctx, q, answered)
 	if q.Query.Log {
@@ -180,7 +186,8 @@ func (h Host) askThisHost(ctx context.Context, q *requests.Question, answered []
 	return a
 }
 
-// askGateways returns the answers of this host's gateways, except of those that have answered.
+// askGateways returns the answers of this host's gateways. It skips the gateways that have answered
+// already.
 func (h Host) askGateways(ctx context.Context, q *requests.Question, answered []requests.Gateway) requests.Answer {
 	ctx, cancel := context.WithTimeout(ctx, gatewayTimeout)
 	defer cancel()
@@ -192,14 +199,16 @@ func (h Host) askGateways(ctx context.Context, q *requests.Question, answered []
 	if own != nil {
 		names = append(names, own.Name())
 	}
-	files, _ := os.ReadDir(h.Run) // without it, no other gateway runs here
+	files, _ := os.ReadDir(h.Run) // without a run directory, no other gateway runs here
 	prefix := h.SocketPrefix()
 	for _, f := range files {
 		if name, ok := strings.CutPrefix(strings.TrimSuffix(f.Name(), ".sock"), prefix); ok {
 			names = append(names, name)
 		}
 	}
-	names = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(names))), func(name string) bool {
+	slices.Sort(names)
+	names = slices.Compact(names)
+	names = slices.DeleteFunc(names, func(name string) bool {
 		return slices.ContainsFunc(answered, func(g requests.Gateway) bool { return g.Name == name })
 	})
 	return askEach(names, func(name string) requests.Answer {
@@ -210,13 +219,15 @@ func (h Host) askGateways(ctx context.Context, q *requests.Question, answered []
 	})
 }
 
-// askGateway also removes the socket of a gateway that was killed.
+// askGateway asks the gateway at a socket. If nobody listens there, the gateway was killed, and
+// askGateway removes its socket.
 func (h Host) askGateway(ctx context.Context, socket string, q *requests.Question) requests.Answer {
 	p := peer{"a gateway on " + h.Name(),
 		rpc.ClientOptions{Address: "unix:" + socket, Service: gatewayService, Generation: gatewayService}}
 	a, err := askRequests(ctx, p, q)
 	if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, os.ErrNotExist) {
-		if info, err := os.Lstat(socket); err == nil && time.Since(info.ModTime()) > time.Minute { // or it starts
+		// Spare a new socket, because its gateway may be just starting.
+		if info, err := os.Lstat(socket); err == nil && time.Since(info.ModTime()) > time.Minute {
 			_ = os.Remove(socket)
 		}
 	} else if err != nil {
@@ -225,8 +236,8 @@ func (h Host) askGateway(ctx context.Context, socket string, q *requests.Questio
 	return a
 }
 
-// Share lets the other processes of this host ask the gateway of this process, until stop
-// returns. The gateway also serves without its socket.
+// Share opens a socket at which the other processes of this host can ask the gateway of this
+// process, until stop is called. If the socket cannot be opened, Share only logs a warning.
 func (h Host) Share(g *Gateway, log *slog.Logger) (stop func()) {
 	if h.Own != nil {
 		h.Own.Store(g)
@@ -236,7 +247,7 @@ func (h Host) Share(g *Gateway, log *slog.Logger) (stop func()) {
 	err := server.Register(rpc.Service{ID: gatewayService, Generation: gatewayService,
 		Handler: func(_ context.Context, c *rpc.Call) error { return replyRequests(c, g.answer) }})
 	if err != nil {
-		panic(err) // the server is new
+		panic(err) // cannot happen: a new server has no service with this id
 	}
 	l, err := rpc.Listen(context.Background(), "unix:"+socket)
 	if err != nil {
@@ -244,13 +255,13 @@ func (h Host) Share(g *Gateway, log *slog.Logger) (stop func()) {
 		return func() {}
 	}
 	var serving sync.WaitGroup
-	serving.Go(func() { _ = server.Serve(l) }) // until Close
+	serving.Go(func() { _ = server.Serve(l) }) // Serve returns after Close
 	return func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		_ = server.Close(ctx) // a question that is cut off is asked again
+		_ = server.Close(ctx) // if a question is cut off, its asker repeats it
 		serving.Wait()
-		_ = os.Remove(socket) // whoever finds it dead removes it too
+		_ = os.Remove(socket) // if this fails, askGateway removes the dead socket later
 	}
 }
 

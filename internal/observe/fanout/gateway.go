@@ -11,11 +11,12 @@ import (
 type Gateway struct {
 	*requests.Log
 	Access accesslog.Log
-	File   requests.LogFile // of Access
+	File   requests.LogFile // the file to which Access writes
 }
 
-// answer returns the requests in memory. For a search of the logs, it writes the lines that wait,
-// and names its file.
+// answer returns the matching requests that the gateway has in memory. If the query searches the
+// access logs, answer also flushes the gateway's log, and returns the log's file for the caller to
+// search.
 func (g *Gateway) answer(q *requests.Question) requests.Answer {
 	a := g.Answer(q)
 	a.KnowsLogs = true

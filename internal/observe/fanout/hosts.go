@@ -15,20 +15,20 @@ import (
 	"ostor/internal/rpc"
 )
 
-// Hosts has the hosts of a store.
+// Hosts lists the hosts of a store.
 type Hosts struct {
-	running [][]peer // the peers of each
-	stopped []string // the names of those whose agent has stopped or is silent
+	running [][]peer // for each running host, the processes that can be asked
+	stopped []string // the names of the hosts whose agent has stopped or is silent
 }
 
-// HostCache has the list of hosts. While the mount hangs it keeps the last one, because that is
-// when people ask.
+// HostCache caches the list of hosts. While the mount hangs it keeps the last list, because that is
+// when operators need ostor trace most.
 type HostCache struct {
 	mu      sync.Mutex
 	hosts   Hosts
 	err     error
 	begun   time.Time
-	reading *stall.Pending[Hosts] // nil = none
+	reading *stall.Pending[Hosts] // the running read of the list, or nil
 }
 
 // Get returns the hosts of a store. It calls find if its list is older than a few seconds.
@@ -55,8 +55,8 @@ func (k *HostCache) Get(store string, find func() (Hosts, error)) (Hosts, error)
 	return k.hosts, k.err
 }
 
-// FindHosts reads the hosts of a store from the mount. arePods says that they are pods of
-// Kubernetes.
+// FindHosts reads the hosts of a store from the mount. arePods says that the hosts are Kubernetes
+// pods.
 func FindHosts(fsys fsbackend.FS, arePods bool) (hosts Hosts, _ error) {
 	beats, err := agent.Living(fsys, time.Now())
 	if err != nil {
@@ -66,6 +66,7 @@ func FindHosts(fsys fsbackend.FS, arePods bool) (hosts Hosts, _ error) {
 		hosts.running = append(hosts.running, []peer{{cmp.Or(b.Hostname, b.Host.String()),
 			rpc.ClientOptions{Address: b.Addresses[0], Service: uint64(b.Host), Generation: live.AgentGeneration}}})
 	}
+	// A host without an agent is reached through the servers that run on it.
 	owners, err := live.OwnersWithoutAgent(fsys, beats)
 	others := map[cluster.HostID][]peer{}
 	for _, o := range owners {
@@ -80,7 +81,8 @@ func FindHosts(fsys fsbackend.FS, arePods bool) (hosts Hosts, _ error) {
 	}
 	absent, err := agent.Absent(fsys, beats)
 	for _, b := range absent {
-		// A pod that is made again has its old name and its old log, but is a new host.
+		// A pod that is recreated has its old name and its old log, but a new host id. So its old
+		// id does not count as a stopped host.
 		isBack := arePods &&
 			slices.ContainsFunc(beats, func(l discovery.Heartbeat) bool { return l.Hostname == b.Hostname })
 		if others[b.Host] == nil && !isBack {

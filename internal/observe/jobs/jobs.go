@@ -1,8 +1,8 @@
 // Package jobs shows the background jobs (package worker) of a cluster.
 //
-// Jobs leave their process in one way: with its metrics. Prometheus gets the numbers. Package live
-// also gets [Details], from which ostor jobs and the console read the whole status. So agents
-// pass on the jobs of their services without more code.
+// The state of a job leaves its process only as metrics. Prometheus gets the numbers. Package live
+// also gets the metric [Details], from which ostor jobs and the console read the whole status.
+// Agents pass on the metrics of their services anyway, so they need no code for jobs.
 package jobs
 
 import (
@@ -24,7 +24,8 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// Failing lets work that has no rounds appear among the jobs while it has trouble.
+// Failing returns the status of a failing job with the given name, or nil if trouble is nil. With
+// it, work that is not a worker.Job appears among the jobs while it has trouble.
 func Failing(name string, trouble error) []worker.Status {
 	if trouble == nil {
 		return nil
@@ -51,14 +52,14 @@ func samplesOf(s *worker.Status) []metrics.Sample {
 	}
 }
 
-// The label statusLabel of Details has the worker.Status of a job as JSON. It changes all the
-// time, so the endpoint for Prometheus leaves this metric out.
+// Details is a metric whose label statusLabel contains the worker.Status of a job as JSON. That
+// label changes all the time, so the endpoint for Prometheus leaves this metric out.
 const (
 	Details     = "ostor_job_details"
 	statusLabel = "status"
 )
 
-// Collector exports the jobs that a function describes.
+// Collector exports the metrics of the jobs that Jobs returns.
 type Collector struct {
 	Jobs   func() []worker.Status
 	Labels prometheus.Labels
@@ -71,14 +72,14 @@ func (Collector) Describe(chan<- *prometheus.Desc) {}
 func (c Collector) Collect(ch chan<- prometheus.Metric) {
 	seen := map[string]bool{}
 	for _, s := range slices.Backward(c.Jobs()) {
-		if seen[s.Name] { // the job was started again
+		if seen[s.Name] { // the job was restarted, and only its newest status counts
 			continue
 		}
 		seen[s.Name] = true
 		labels := prometheus.Labels{"name": s.Name}
 		maps.Copy(labels, c.Labels)
 		metrics.Collect(ch, labels, samplesOf(&s)...)
-		if status, err := json.Marshal(s); err == nil { // only a time after the year 9999 fails
+		if status, err := json.Marshal(s); err == nil { // fails only for a time after the year 9999
 			labels[statusLabel] = string(status)
 			metrics.Collect(ch, labels,
 				metrics.Sample{Name: Details, Kind: metrics.Gauge, Value: 1, Help: "the status of a background job"})
@@ -106,7 +107,7 @@ type List struct {
 type Job struct {
 	Host     cluster.HostID    `json:"host"`
 	HostName string            `json:"host_name,omitempty"`
-	Service  cluster.ServiceID `json:"service,omitzero"` // zero: the job belongs to the whole process
+	Service  cluster.ServiceID `json:"service,omitzero"` // zero if the job belongs to the whole process
 	worker.Status
 }
 
@@ -116,7 +117,8 @@ func Ask(ctx context.Context, c live.Cluster) (List, error) {
 	list := List{Jobs: []Job{}, Silent: []string{}}
 	for _, h := range hosts {
 		name := cmp.Or(h.Name, h.Host.String())
-		switch jobs := Of(h); {
+		jobs := Of(h)
+		switch {
 		case h.Err != nil:
 			list.Silent = append(list.Silent, name+": "+h.Err.Error())
 		case len(jobs) == 0:

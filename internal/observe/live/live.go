@@ -1,5 +1,5 @@
-// Package live asks the processes of a cluster for their metrics over RPC, so it needs neither
-// Prometheus nor the setting metrics. ostor top, ostor status and the console use it.
+// Package live asks the processes of a cluster for their metrics over RPC. So it works without
+// Prometheus, and without the setting "metrics". ostor top, ostor status and the console use it.
 //
 // Each call waits for its goroutines.
 package live
@@ -40,26 +40,26 @@ const (
 	replyTimeout = 5 * time.Second
 )
 
-// Cluster is where the processes are found, and how they are called.
+// Cluster says where the processes of a cluster are found, and how they are called.
 type Cluster struct {
 	FS   fsbackend.FS
-	TLS  func() (*tls.Config, error) // it returns nil if the processes need none
-	Self cluster.HostID              // of the caller; zero for a tool
+	TLS  func() (*tls.Config, error) // returns a nil configuration if the processes use no TLS
+	Self cluster.HostID              // the caller's host; zero if the caller is a command-line tool
 }
 
 // Host has the metrics of an agent with its services, or of a process without an agent.
 type Host struct {
 	Host     cluster.HostID
-	Name     string // for people
+	Name     string // the host's name, for display
 	At       time.Time
 	Families map[string]*dto.MetricFamily
-	Err      error // it did not answer
+	Err      error // why the host has not answered
 }
 
-// Metrics asks the agents of all hosts for some metrics, and the services that have no agent.
-// It needs no configuration of metrics. A gateway without an agent is not found, unless it runs in
-// one process with the servers. Processes that do not answer delay it only once, however many they
-// are.
+// Metrics returns the named metrics of the agents of all hosts, and of the services that have no
+// agent. It needs no configuration of metrics. A gateway without an agent is not found, unless it
+// runs in one process with the servers. Processes that do not answer time out together, so their
+// number does not add to the delay.
 func (c Cluster) Metrics(ctx context.Context, names []string) ([]Host, error) {
 	beats, err := agent.Living(c.FS, time.Now())
 	if err != nil {
@@ -72,7 +72,8 @@ func (c Cluster) Metrics(ctx context.Context, names []string) ([]Host, error) {
 	return c.Ask(ctx, beats, owners, names), nil
 }
 
-// Ask returns the metrics of some agents, and of the processes of some owners.
+// Ask returns the named metrics of the agents that have sent beats, and of the processes of the
+// given owners of services.
 func (c Cluster) Ask(ctx context.Context, beats []discovery.Heartbeat, owners []discovery.Owner,
 	names []string) []Host {
 	all := make([]Host, len(beats))
@@ -88,7 +89,8 @@ func (c Cluster) Ask(ctx context.Context, beats []discovery.Heartbeat, owners []
 	return append(all, others...)
 }
 
-// OwnersWithoutAgent returns the owners of services on hosts that are not among the living ones.
+// OwnersWithoutAgent returns the owners of the services that run on hosts without a living agent.
+// living has the heartbeats of the living agents.
 func OwnersWithoutAgent(fsys fsbackend.FS, living []discovery.Heartbeat) (owners []discovery.Owner, err error) {
 	hosts := map[cluster.HostID]bool{}
 	managed := map[cluster.ServiceID]bool{}
@@ -111,8 +113,10 @@ func OwnersWithoutAgent(fsys fsbackend.FS, living []discovery.Heartbeat) (owners
 			if managed[s] {
 				continue
 			}
-			// Otherwise it does not run, or its agent has just started it.
-			if o, err := discovery.ReadOwner(fsys, discovery.ServiceDir(s)); err == nil && !hosts[o.Host] {
+			// Skip a service without an owner, which does not run. Also skip an owner on a host
+			// with an agent, which has just started that service.
+			o, err := discovery.ReadOwner(fsys, discovery.ServiceDir(s))
+			if err == nil && !hosts[o.Host] {
 				owners = append(owners, o)
 			}
 		}
@@ -120,31 +124,37 @@ func OwnersWithoutAgent(fsys fsbackend.FS, living []discovery.Heartbeat) (owners
 	return owners, nil
 }
 
-// askOwners returns the metrics of each process that answers for one of the owners.
+// askOwners returns the metrics of the owners' processes. It leaves out the processes that do not
+// answer.
 func (c Cluster) askOwners(ctx context.Context, owners []discovery.Owner, names []string) (all []Host) {
 	security, err := c.TLS()
 	if err != nil {
 		return nil
 	}
-	answers := make([]bool, len(owners))
+
+	// First find out concurrently which owners are reachable, so that their timeouts overlap.
+	reachable := make([]bool, len(owners))
 	var wg sync.WaitGroup
 	for i, o := range owners {
 		wg.Go(func() {
 			client, err := rpc.Dial(ctx, rpc.ClientOptions{Address: o.Addresses[0], Service: uint64(o.Service),
 				Generation: uint64(o.Generation), TLS: security, DialTimeout: dialTimeout, ReplyTimeout: dialTimeout})
 			if err == nil {
-				answers[i] = true
+				reachable[i] = true
 				_ = client.Close()
 			}
 		})
 	}
 	wg.Wait()
+
+	// Then ask them one by one. A process may run several services, and is asked only once.
 	for i, o := range owners {
-		if !answers[i] || slices.ContainsFunc(all, func(m Host) bool { return m.has(o.Service) }) {
+		if !reachable[i] || slices.ContainsFunc(all, func(m Host) bool { return m.has(o.Service) }) {
 			continue
 		}
 		m := Host{Host: o.Host}
-		if c.Self != 0 && o.Host == c.Self || strings.HasPrefix(o.Addresses[0], "unix:") {
+		isOwnHost := c.Self != 0 && o.Host == c.Self
+		if isOwnHost || strings.HasPrefix(o.Addresses[0], "unix:") {
 			m.Name, _ = os.Hostname()
 		}
 		m.ask(ctx, c.TLS, o.Addresses[0], uint64(o.Service), uint64(o.Generation), names)
@@ -155,20 +165,27 @@ func (c Cluster) askOwners(ctx context.Context, owners []discovery.Owner, names 
 	return all
 }
 
-// Local asks the gateways of this host for some metrics, without the mount. It finds those
-// of the agent and of ostor serve, whatever their store is, by their sockets in the run directory.
+// Local returns the named metrics of the gateways on this host, without using the mount. It finds
+// the gateways of the agent and of ostor serve by their sockets in the run directory, whichever
+// store they belong to.
 func Local(ctx context.Context, run string, names []string) (all []Host) {
-	sockets, _ := os.ReadDir(run) // without it, nothing runs here
-	asked := map[int]bool{}       // by process
+	sockets, _ := os.ReadDir(run) // without a run directory, nothing runs here
+	asked := map[int]bool{}       // by process id
 	for _, s := range sockets {
 		var id, generation uint64
 		var pid int
 		path := filepath.Join(run, s.Name())
+
+		// A child of the agent has a socket for its metrics.
 		if _, err := fmt.Sscanf(s.Name(), "metrics-%x.sock", &id); err == nil {
 			if cluster.ServiceID(id).Type() == cluster.TypeGateway {
 				all = append(all, Host{Families: metrics.Scrape(ctx, path)})
 			}
-		} else if _, err := fmt.Sscanf(s.Name(), "%x-%d-%d.sock", &id, &generation, &pid); err == nil && !asked[pid] {
+			continue
+		}
+
+		// Any other process is asked over RPC, at the socket of one of its services.
+		if _, err := fmt.Sscanf(s.Name(), "%x-%d-%d.sock", &id, &generation, &pid); err == nil && !asked[pid] {
 			var m Host
 			m.ask(ctx, noTLS, "unix:"+path, id, generation, names)
 			all = append(all, m)
@@ -215,8 +232,8 @@ func (m *Host) has(id cluster.ServiceID) bool {
 	return false
 }
 
-// Write answers the call METRICS. It writes the metrics with some names, separated by spaces, in
-// the text format of Prometheus.
+// Write answers the call METRICS. It writes the requested metrics in the text format of Prometheus.
+// names has their names, separated by spaces.
 func Write(w io.Writer, from prometheus.Gatherer, names string) error {
 	families, err := from.Gather()
 	if err != nil {

@@ -2,7 +2,7 @@
 // thing, so that their logs can be searched together.
 package logkey
 
-// The names.
+// The names of log attributes.
 const (
 	Bucket     = "bucket"
 	Key        = "key"
@@ -28,5 +28,5 @@ const (
 	Code       = "code"
 	Agent      = "user_agent"
 	Trace      = "trace_id"
-	Process    = "process" // who wrote the line: all processes of a host can write to one log
+	Process    = "process" // the process that wrote the line; all processes of a host can share a log
 )

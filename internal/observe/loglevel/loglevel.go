@@ -1,8 +1,8 @@
 // Package loglevel changes the log level of a running process and of the processes that it starts.
 //
-// A child gets each new level as a line on its standard input. A signal would not do: it kills a
-// child that is still starting or is of an older release, and the child cannot know its parent's
-// flags and files.
+// A child gets each new level as a line on its standard input. A signal would not work: it would
+// kill a child that is still starting or is of an older release. Nor could the child look up the
+// new level, because it does not know its parent's flags and files.
 //
 // The package starts no goroutine. Any goroutine may use a [Level].
 package loglevel
@@ -19,8 +19,8 @@ import (
 	"time"
 )
 
-// childVariable is set for a child whose standard input has levels. It is no setting, so it lacks
-// their prefix.
+// childVariable is the environment variable that tells a child that its standard input carries log
+// levels. It is not a setting, so its name does not begin like the variables of settings.
 const childVariable = "_OSTOR_CHILD"
 
 // ChildEnv is the entry in the environment of a process for which [IsChild] is true.
@@ -33,14 +33,14 @@ func IsChild() bool { return os.Getenv(childVariable) != "" }
 type Level struct {
 	level slog.LevelVar
 
-	mu       sync.Mutex        // orders changes
-	children map[*os.File]bool // the pipes to them
+	mu       sync.Mutex        // serializes changes of the level, and guards children
+	children map[*os.File]bool // the pipes to the child processes
 }
 
 // Level implements slog.Leveler.
 func (l *Level) Level() slog.Level { return l.level.Level() }
 
-// Set changes the level to one such as "debug", here and in all children.
+// Set changes the level of this process and of all its children. name is a level such as "debug".
 func (l *Level) Set(name string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -53,20 +53,22 @@ func (l *Level) Set(name string) error {
 	return nil
 }
 
-// send ignores errors: the child has ended, or has left thousands of levels unread.
+// send writes the current level to a child. It ignores errors, which mean that the child has
+// exited, or has left thousands of levels unread.
 func (l *Level) send(pipe *os.File) {
 	_ = pipe.SetWriteDeadline(time.Now().Add(time.Second))
 	_, _ = fmt.Fprintln(pipe, l.Level())
 }
 
-// Share prepares a command that has not started to get this level and all later ones. Call release
-// when the command has ended, or has failed to start.
+// Share sets up cmd so that its process gets the current level and all later ones. Call it before
+// cmd starts. Call release when the command has ended, or has failed to start.
 func (l *Level) Share(cmd *exec.Cmd) (release func(), err error) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		return nil, fmt.Errorf("share the log level: %w", err)
 	}
-	cmd.Stdin, cmd.Env = r, append(cmd.Environ(), ChildEnv)
+	cmd.Stdin = r
+	cmd.Env = append(cmd.Environ(), ChildEnv)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.children == nil {
@@ -78,18 +80,21 @@ func (l *Level) Share(cmd *exec.Cmd) (release func(), err error) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		delete(l.children, w)
-		_, _ = r.Close(), w.Close() // nothing is left to deliver
+		// Errors do not matter, because the child is gone.
+		_ = r.Close()
+		_ = w.Close()
 	}, nil
 }
 
-// Follow takes the levels that the parent sends, until the input ends.
+// Follow applies each level that the parent sends, until the input ends.
 func (l *Level) Follow(input io.Reader) {
 	for lines := bufio.NewScanner(input); lines.Scan(); {
-		_ = l.Set(lines.Text()) // a parent of a later release may send more than levels
+		// Ignore lines that are not levels. A parent of a later release may send other things too.
+		_ = l.Set(lines.Text())
 	}
 }
 
-// Filter returns a logger like log that has this level instead of its own.
+// Filter returns a logger that writes like log, but filters by l instead of log's own level.
 func (l *Level) Filter(log *slog.Logger) *slog.Logger { return slog.New(filter{log.Handler(), l}) }
 
 type filter struct {

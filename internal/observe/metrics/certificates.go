@@ -10,10 +10,10 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Certificates exports when the certificates of a process end. It reads their files each
-// time, because people and tools replace them.
+// Certificates exports when the certificates of a process expire. It reads their files for each
+// scrape, because people and tools replace them.
 type Certificates struct {
-	S3, Host string // the names of the files; "" = none
+	S3, Host string // the paths of the certificate files; "" if there is no such certificate
 }
 
 var certificateEnd = prometheus.NewDesc("ostor_certificate_end_seconds",

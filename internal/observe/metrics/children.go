@@ -22,7 +22,7 @@ const scrapeTimeout = 2 * time.Second
 
 // Children gathers the metrics of an agent's services, which they export on unix sockets. So a
 // host has one address to scrape. Each metric gets the label service unless it has one.
-type Children struct {
+type Children struct { // the directory of the sockets
 	dir string // of the sockets
 
 	mu       sync.Mutex
@@ -34,7 +34,7 @@ func NewChildren(dir string) *Children {
 	return &Children{dir: dir, children: map[cluster.ServiceID]string{}}
 }
 
-// Address returns the --metrics of a service.
+// Address registers a service as a child, and returns the value for its --metrics flag.
 func (c *Children) Address(id cluster.ServiceID) string {
 	path := filepath.Join(c.dir, "metrics-"+id.String()+".sock")
 	c.mu.Lock()
@@ -43,12 +43,12 @@ func (c *Children) Address(id cluster.ServiceID) string {
 	return "unix:" + path
 }
 
-// Gather implements prometheus.Gatherer. It leaves out services that do not answer: they are
-// missing from ostor_agent_services, too.
+// Gather implements prometheus.Gatherer. It leaves out services that do not answer. The metric
+// ostor_agent_services does not count them either.
 func (c *Children) Gather() ([]*dto.MetricFamily, error) { return c.gather(agentParameter) }
 
-// Brief is Gather for only what ostor status needs, which costs the services much less. Services
-// before 0.6.0 send all their metrics.
+// Brief is like Gather, but asks only for the metrics that ostor status needs, which costs the
+// services much less. Services older than 0.6.0 send all their metrics nevertheless.
 func (c *Children) Brief() ([]*dto.MetricFamily, error) {
 	return c.gather(agentParameter + "&" + briefParameter)
 }
@@ -84,14 +84,16 @@ func (c *Children) gather(query string) ([]*dto.MetricFamily, error) {
 	return list, nil
 }
 
-// agentParameter marks the requests of an agent, which also get the details of jobs.
+// agentParameter is the query parameter that marks an agent's requests. Their replies include the
+// details of jobs.
 const agentParameter = "agent"
 
-// briefParameter marks the requests of Children.Brief.
+// briefParameter is the query parameter that marks the requests of Children.Brief.
 const briefParameter = "brief"
 
-// ForAgent returns a handler that passes the requests of an agent to all or to brief, and the rest
-// to others.
+// ForAgent returns a handler that routes requests for metrics. It passes the requests of
+// [Children.Gather] to all, the requests of [Children.Brief] to brief, and any other request to
+// others.
 func ForAgent(all, brief, others http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch query := r.URL.Query(); {
@@ -136,7 +138,8 @@ func scrape(ctx context.Context, path, query string) map[string]*dto.MetricFamil
 // label adds the label service to the metrics of a family that lack it. The labels stay sorted, as
 // a Gatherer requires.
 func label(f *dto.MetricFamily, id cluster.ServiceID) {
-	name, value := ServiceLabel, id.String()
+	name := ServiceLabel
+	value := id.String()
 	for _, m := range f.Metric {
 		if slices.ContainsFunc(m.Label, func(l *dto.LabelPair) bool { return l.GetName() == ServiceLabel }) {
 			continue

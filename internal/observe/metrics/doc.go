@@ -1,6 +1,6 @@
 // Package metrics has the parts from which a process builds its endpoint for Prometheus: samples,
-// collectors that outlast a mount that hangs, the metrics of an agent's children, and the token. It
-// knows no server. Package exporter has the metrics of the servers.
+// collectors that keep answering while the mount hangs, the metrics of an agent's children, and the
+// check of the token. It knows no server. Package exporter has the metrics of the servers.
 //
 // # Goroutines
 //

@@ -23,10 +23,11 @@ type Sample struct {
 	Name, Help string
 	Kind       prometheus.ValueType
 	Value      float64
-	Labels     prometheus.Labels // nil = none
+	Labels     prometheus.Labels // may be nil
 }
 
-// Collect sends samples. Each gets the labels in common, which may be nil, beside its own.
+// Collect sends samples to ch. Each sample gets the common labels, which may be nil, besides its
+// own.
 func Collect(ch chan<- prometheus.Metric, common prometheus.Labels, all ...Sample) {
 	for _, s := range all {
 		labels := prometheus.Labels{}
@@ -36,7 +37,7 @@ func Collect(ch chan<- prometheus.Metric, common prometheus.Labels, all ...Sampl
 	}
 }
 
-// Flag returns the value of a gauge that says yes or no.
+// Flag returns 1 for true and 0 for false, as the value of a gauge.
 func Flag(on bool) float64 {
 	if on {
 		return 1
@@ -44,8 +45,8 @@ func Flag(on bool) float64 {
 	return 0
 }
 
-// Func is a collector that describes no metric in advance. So it may export other metrics each
-// time, and those of services that start later.
+// Func is a collector that describes no metric in advance. So it may export different metrics each
+// time, such as the metrics of services that start later.
 type Func func(chan<- prometheus.Metric)
 
 // Describe implements prometheus.Collector.

@@ -7,18 +7,19 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// slowEvery is how long a Slow uses a reading before it reads the mount again.
+// slowEvery is how long a Slow caches a reading before it reads the mount again.
 const slowEvery = 5 * time.Second
 
-// Slow exports metrics that come from files on the mount. As in Space, one
-// goroutine at a time reads the mount, and requests for metrics wait only for a moment.
+// Slow exports metrics that come from files on the mount, which may hang. So only one goroutine at
+// a time calls Read. A request for metrics waits briefly for it, and otherwise gets the last
+// reading.
 type Slow struct {
 	Read func() ([]Sample, error)
 
 	mu    sync.Mutex
 	done  chan struct{} // closed when the last reading has ended; nil before the first
-	ended time.Time     // of the last reading; zero while one runs
-	last  []Sample      // of the last reading that succeeded
+	ended time.Time     // when the last reading ended; zero while a reading runs
+	last  []Sample      // the result of the last reading that succeeded
 }
 
 // Describe implements prometheus.Collector. It describes nothing, like Func.
@@ -32,7 +33,7 @@ func (c *Slow) Collect(ch chan<- prometheus.Metric) {
 	Collect(ch, nil, c.last...)
 }
 
-// Await is Refresh, and waits a moment for the reading.
+// Await calls Refresh, and waits briefly for the reading to end.
 func (c *Slow) Await() {
 	select {
 	case <-c.Refresh():
@@ -40,13 +41,16 @@ func (c *Slow) Await() {
 	}
 }
 
-// Refresh lets a goroutine read the mount, unless one does or has just done. The channel is
-// closed when the reading has ended.
+// Refresh starts a new reading on a goroutine, unless a reading is running or the last one is
+// recent. The channel is closed when the reading has ended.
 func (c *Slow) Refresh() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.done != nil && (c.ended.IsZero() || time.Since(c.ended) < slowEvery) {
-		return c.done
+	if c.done != nil {
+		isRunning := c.ended.IsZero()
+		if isRunning || time.Since(c.ended) < slowEvery {
+			return c.done
+		}
 	}
 	done := make(chan struct{})
 	c.done = done

@@ -14,7 +14,7 @@ const mountWait = 500 * time.Millisecond
 //
 //	ostor_mount_free_bytes       as df shows it, or as it was before the mount hung
 //	ostor_mount_size_bytes
-//	ostor_mount_silent_seconds   how long a look at them has lasted; 0 = it has ended
+//	ostor_mount_silent_seconds   how long the current call of Read has hung; 0 if none is running
 //
 // The mount may hang for ever. So one goroutine at a time asks it, and requests for metrics wait
 // only for a moment. That goroutine ends when the mount answers, or with the process.
@@ -22,8 +22,8 @@ type Space struct {
 	Read func() (free, size uint64, err error)
 
 	mu         sync.Mutex
-	asked      time.Time     // when the running call began; zero = none runs
-	done       chan struct{} // closed at its end
+	asked      time.Time     // when the running call of Read began; zero if none is running
+	done       chan struct{} // closed when that call has ended
 	free, size uint64
 	known      bool // free and size are set
 }
@@ -55,8 +55,8 @@ func (c *Space) Collect(ch chan<- prometheus.Metric) {
 	Collect(ch, nil, all...)
 }
 
-// ask lets a goroutine read the free space, unless one does already. The channel is closed when it
-// has.
+// ask starts reading the free space on a goroutine, unless a reading is running already. The
+// channel is closed when the reading has ended.
 func (c *Space) ask() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()

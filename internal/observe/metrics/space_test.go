@@ -6,8 +6,8 @@ import (
 	"ostor/internal/testkit/metricstest"
 )
 
-// TestHangingMount checks that metrics answer while the mount hangs, and tell of it. Only one
-// goroutine may wait for the mount.
+// TestHangingMount checks that requests for metrics are answered while the mount hangs, and that
+// the metrics show the hang. Only one goroutine may wait for the mount.
 func TestHangingMount(t *testing.T) {
 	t.Parallel()
 	calls := make(chan struct{}, 10)

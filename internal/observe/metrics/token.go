@@ -16,9 +16,9 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Protect lets only requests with the token in a file reach the handler, which listens on addr.
-// Without a file, it only warns when other hosts can read the metrics. The file is read for each
-// request, so that it can be replaced.
+// Protect returns a handler that lets only requests with the token from file reach h. The file is
+// read for each request, so that it can be replaced. If file is "", Protect returns h itself, and
+// logs a warning if other hosts can reach addr, the address on which h listens.
 func Protect(h http.Handler, file, addr string, log *slog.Logger) (http.Handler, error) {
 	if file == "" {
 		if !isLoopback(addr) {
@@ -40,8 +40,10 @@ func Protect(h http.Handler, file, addr string, log *slog.Logger) (http.Handler,
 		}
 		scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 		given = parse.Trim(given) // a client that reads the same file may send its byte order mark
-		// Hashes have the same length, so that the time of the comparison says nothing.
-		want, got := sha256.Sum256(token), sha256.Sum256([]byte(given))
+		// Compare hashes, which have the same length, so that the time of the comparison reveals
+		// nothing about the token.
+		want := sha256.Sum256(token)
+		got := sha256.Sum256([]byte(given))
 		if !strings.EqualFold(scheme, "Bearer") || subtle.ConstantTimeCompare(want[:], got[:]) != 1 {
 			w.Header().Set("WWW-Authenticate", "Bearer")
 			http.Error(w, "metrics need the token of --metrics-token", http.StatusUnauthorized)
@@ -51,8 +53,9 @@ func Protect(h http.Handler, file, addr string, log *slog.Logger) (http.Handler,
 	}), nil
 }
 
-// readToken reads the token in a file that others cannot read. The group may: systemd shows its
-// credentials with the mode 0440 and lets only the user of the service read them.
+// readToken reads the token from a file, and refuses a file that all users can read. The file's
+// group may read it, because systemd shows its credentials with the mode 0440, although it lets
+// only the user of the service read them.
 func readToken(file string) ([]byte, error) {
 	info, err := os.Stat(file)
 	if err != nil {
@@ -71,6 +74,9 @@ func isLoopback(addr string) bool {
 	if err != nil {
 		return false
 	}
+	if host == "localhost" {
+		return true
+	}
 	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && ip.IsLoopback()
+	return err == nil && ip.IsLoopback()
 }

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestOpenMetricsWarn: without a token everybody gets metrics, and the log says so if other hosts
-// can ask.
+// TestOpenMetricsWarn checks that Protect without a token warns exactly if other hosts can reach
+// the address.
 func TestOpenMetricsWarn(t *testing.T) {
 	t.Parallel()
 	for addr, warns := range map[string]bool{"127.0.0.1:9100": false, "[::1]:9100": false, "localhost:9100": false,

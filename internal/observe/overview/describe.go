@@ -20,10 +20,12 @@ import (
 )
 
 const (
-	askEvery    = time.Minute     // services are asked for their sizes and their work
-	askTimeout  = 2 * time.Second // for all answers together
+	askEvery    = time.Minute     // how often services are asked for their sizes and their work
+	askTimeout  = 2 * time.Second // the timeout for all of their answers together
 	askedAtOnce = 16
-	spaceRest   = 50 // an account of the space lasts so many times as long as it took
+	// spaceCacheRatio says how long a count of the used space is cached: this many times as long as
+	// the count took, but at most askEvery.
+	spaceRest = 50
 )
 
 // typeNames are the types of services as the management API names them.
@@ -33,12 +35,15 @@ var typeNames = map[cluster.ServiceType]string{
 
 // Describe implements admin.Options.Cluster. Its calls must not overlap each other.
 func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
+	// Count the used space in the background, if the cached count is stale.
 	var space sync.WaitGroup
 	spaceIsDue := time.Now().After(d.spaceDue)
 	if spaceIsDue {
 		space.Go(func() { d.renewSpace(ctx) })
 	}
 	defer space.Wait()
+
+	// Get the state of the cluster, as ostor status does.
 	d.recheckLosses(ctx)
 	now := time.Now()
 	o, err := d.o.Processes.Inquiry(d.o.HeartbeatWait, nil).Overview(ctx, d.o.FS, now)
@@ -53,12 +58,14 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	if time.Since(d.asked) > askEvery || len(d.work.SlotMoves) > 0 {
 		d.ask(ctx, o.Services)
 	}
+
+	// Translate it into the types of the management API.
 	c = admin.Cluster{Time: now.UTC().Truncate(time.Millisecond), State: o.State(), Problems: []admin.Problem{},
 		Hosts: []admin.Host{}, Services: []admin.Service{}, Work: d.work, Version: cli.Version()}
 	c.Problems = append(c.Problems, admin.ProblemsOf(o.Problems)...)
 	c.Notes = admin.NotesOf(o.Notes)
 	details := o.Health
-	details.Problems = []agent.Problem{} // the description has them already
+	details.Problems = []agent.Problem{} // c.Problems has them already
 	c.Health, err = json.Marshal(details)
 	if err != nil {
 		return c, err
@@ -87,20 +94,23 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	for i := range o.Services {
 		c.Services = append(c.Services, d.service(&o.Services[i], volume.IsLeaving(o.Services[i].Service)))
 	}
-	if len(o.HostRows) == 0 { // no agent reports the gateway
+	if len(o.HostRows) == 0 { // without agents, nobody else reports this process's gateway
 		d.addOwnGateway(&c)
 	}
 	d.addManualHosts(&c)
+
 	space.Wait()
-	// An earlier count may say that a server does not answer, although that server is back.
-	if !spaceIsDue && d.space.Total == nil && len(c.Problems) == 0 && len(c.Notes) == 0 {
+	// A cached count has no total if a server did not answer then. If the cluster is healthy again,
+	// count anew.
+	isHealthy := len(c.Problems) == 0 && len(c.Notes) == 0
+	if !spaceIsDue && d.space.Total == nil && isHealthy {
 		d.renewSpace(ctx)
 	}
 	c.Space = d.space
 	return c, nil
 }
 
-// renewSpace asks where the space is. The longer that takes, the later it is due again.
+// renewSpace counts the used space again. The longer that takes, the longer the result is cached.
 func (d *Describer) renewSpace(ctx context.Context) {
 	begun := time.Now()
 	s := d.o.Processes.UsedSpace(ctx)
@@ -122,12 +132,13 @@ func describeRepairs(r *discovery.Repairs) *admin.Repairs {
 	return all
 }
 
-// recheckLosses ends the marks of objects that were repaired. Others stay, and count as problems.
+// recheckLosses removes the loss records of objects that were repaired. The other records stay, and
+// count as problems.
 func (d *Describer) recheckLosses(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	own := d.o.Topology.Volume().ID
-	volumes, _ := discovery.Volumes(d.o.FS) // ReadOverview reports the error
+	volumes, _ := discovery.Volumes(d.o.FS) // the caller's Overview meets the same error, and reports it
 	for _, id := range volumes {
 		if id == own {
 			_, _ = loss.In(d.o.FS, discovery.VolumeDir(id)).Recheck(ctx, d.o.Topology)
@@ -154,6 +165,7 @@ func (d *Describer) service(r *agent.Row, leaving bool) admin.Service {
 	return s
 }
 
+// addOwnGateway adds the gateway of this process, if there is one, as the first service.
 func (d *Describer) addOwnGateway(c *admin.Cluster) {
 	g := d.gateway.Load()
 	if g == nil {
@@ -165,7 +177,7 @@ func (d *Describer) addOwnGateway(c *admin.Cluster) {
 }
 
 // addManualHosts adds hosts without an agent that run services, such as the host of ostor serve.
-// Only the name of this host is known.
+// Their names stay empty, except for this host's.
 func (d *Describer) addManualHosts(c *admin.Cluster) {
 	for i := range c.Services {
 		s := &c.Services[i]
@@ -181,8 +193,8 @@ func (d *Describer) addManualHosts(c *admin.Cluster) {
 	}
 }
 
-// ask asks the services that work how much they have, and what moves. Services that don't answer
-// are left out.
+// ask asks the running servers for their sizes and their background work, and stores the answers in
+// d. Servers that don't answer are left out.
 func (d *Describer) ask(ctx context.Context, rows []agent.Row) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -219,10 +231,10 @@ func (d *Describer) askNames(ctx context.Context, id cluster.ServiceID) func() {
 	if err != nil {
 		return func() {}
 	}
-	does, _ := d.o.Topology.NameWork(ctx, id) // a server that has just stopped does no work
-	names, unknown := d.o.Topology.CountNames(ctx, id)
+	does, _ := d.o.Topology.NameWork(ctx, id) // on an error the server has just stopped, and does no work
+	names, countErr := d.o.Topology.CountNames(ctx, id)
 	return func() {
-		if unknown == nil {
+		if countErr == nil {
 			d.sizes[id] = names
 		}
 		w := &d.work
@@ -247,7 +259,8 @@ type askedObjects interface {
 	cluster.ObjectWorker
 }
 
-// askObjects is askNames for an object server, which may run in this process.
+// askObjects asks an object server, which may run in this process, and returns a function that adds
+// the answer to d.
 func (d *Describer) askObjects(ctx context.Context, id cluster.ServiceID) func() {
 	var server askedObjects
 	if s, err := d.o.Topology.ObjectServer(id); err == nil {
@@ -265,7 +278,7 @@ func (d *Describer) askObjects(ctx context.Context, id cluster.ServiceID) func()
 	if err != nil {
 		return func() {}
 	}
-	does, _ := server.ObjectWork(ctx) // a server that has just stopped does no work
+	does, _ := server.ObjectWork(ctx) // on an error the server has just stopped, and does no work
 	return func() {
 		d.sizes[id] = size
 		d.work.Scrubs += does.Scrubs

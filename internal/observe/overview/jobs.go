@@ -10,7 +10,8 @@ import (
 	"ostor/internal/observe/jobs"
 )
 
-// jobsTimeout is how long the management API waits for hosts. It gives up on the mount after 10 s.
+// jobsTimeout is how long Jobs waits for the hosts. It is below the 10 s after which the management
+// API gives up on the mount.
 const jobsTimeout = 8 * time.Second
 
 // Jobs implements admin.Options.Jobs. Its calls may overlap.
@@ -33,8 +34,8 @@ func (d *Describer) Jobs(ctx context.Context) (admin.JobList, error) {
 	return all, err
 }
 
-// withOwnJobs adds the jobs of the gateway of this process, if no agent has reported a gateway
-// here.
+// withOwnJobs adds the jobs of this process's gateway to a list, unless the list has jobs of a
+// gateway on this host already.
 func (d *Describer) withOwnJobs(others []jobs.Job) []jobs.Job {
 	g := d.gateway.Load()
 	if g == nil {

@@ -22,8 +22,8 @@ func (d *Describer) Load(ctx context.Context) (admin.ClusterLoad, error) {
 	if err != nil {
 		return admin.ClusterLoad{}, err
 	}
-	// A gateway counts bytes when a request ends. So a host without requests has only the traffic
-	// of the management API.
+	// Show no traffic for a host without requests. A gateway counts bytes when a request ends, so
+	// the bytes of such a host all come from the management API.
 	for i := range report.Hosts {
 		if h := &report.Hosts[i]; h.Requests == 0 {
 			report.Total.In = max(report.Total.In-h.In, 0)
@@ -46,7 +46,8 @@ func describeLoad(l *rates.Load) admin.Load {
 		Processors: l.CPU, Memory: l.Memory}
 }
 
-// sample is a rates.Sampler.
+// sample returns the current metrics of all hosts, without the requests of the management API. It
+// is a rates.Sampler.
 func (d *Describer) sample(ctx context.Context) ([]live.Host, error) {
 	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
@@ -63,8 +64,9 @@ func (d *Describer) sample(ctx context.Context) ([]live.Host, error) {
 	return hosts, nil
 }
 
-// isManagement reports whether a metric counts requests of the management API. In an idle store,
-// the questions about the load would otherwise be its whole load, and decide its latency.
+// isManagement reports whether a metric counts requests of the management API. They are left out of
+// the load. Otherwise the requests that ask for the load would be the whole load of an idle store,
+// and decide its latency.
 func isManagement(m *dto.Metric) bool {
 	return slices.ContainsFunc(m.Label, func(l *dto.LabelPair) bool {
 		return l.GetName() == "operation" && l.GetValue() == "Management"
@@ -80,8 +82,11 @@ func (d *Describer) withOwnMetrics(hosts []live.Host) []live.Host {
 	}
 	own := live.Host{Host: d.o.Host, At: time.Now(), Families: map[string]*dto.MetricFamily{}}
 	isFound := func(m live.Host) bool {
+		if m.Host != own.Host {
+			return false
+		}
 		hasGateway := m.Families["ostor_s3gw_in_bytes_total"] != nil // even an idle gateway exports it
-		return m.Host == own.Host && (hasGateway || m.Err != nil)
+		return hasGateway || m.Err != nil
 	}
 	if slices.ContainsFunc(hosts, isFound) {
 		return hosts

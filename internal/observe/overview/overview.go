@@ -39,22 +39,22 @@ type Processes interface {
 // Options say which cluster a Describer describes, and on which host it runs.
 type Options struct {
 	FS        fsbackend.FS
-	Path      string // of the store
+	Path      string // the path of the store
 	Topology  *discovery.Topology
 	Processes Processes
 	// HeartbeatWait is how long a host that seems to be silent may take for its next heartbeat.
 	HeartbeatWait time.Duration
-	// RecheckLosses ends the marks of repaired objects in another volume than that of Topology.
+	// RecheckLosses removes the loss records of repaired objects in a volume other than Topology's.
 	RecheckLosses func(ctx context.Context, volume cluster.ServiceID) error
 
-	Host     cluster.HostID // 0 for a command
+	Host     cluster.HostID // the host of this process; 0 if the caller is a command-line tool
 	HostName func() string
 	Fanout   func() fanout.Host
 }
 
-// Gateway is the gateway of this process. If it has no agent, no other process reports it. It has
-// two ids, because programs may rely on either: one is stored with its traffic, and the other is a
-// label of its metrics.
+// Gateway describes the gateway of this process, which no other process reports if it has no agent.
+// The gateway has two ids, and programs may rely on either: one is stored with its traffic, and the
+// other is a label of its metrics.
 type Gateway struct {
 	ID      cluster.ServiceID // as ostor status shows it
 	JobsID  cluster.ServiceID // as ostor jobs shows it
@@ -66,15 +66,15 @@ type Gateway struct {
 // Describer describes a cluster for the management API.
 type Describer struct {
 	o       Options
-	gateway atomic.Pointer[Gateway] // nil = this process has none
+	gateway atomic.Pointer[Gateway] // nil if this process has no gateway
 	begun   time.Time
 
-	// These belong to Describe.
-	asked    time.Time // when the services were asked last
+	// Only Describe uses these fields, as its cache.
+	asked    time.Time // when the services were last asked for sizes and work
 	sizes    map[cluster.ServiceID]int64
 	work     admin.Work
 	space    *admin.Space
-	spaceDue time.Time // when space is too old
+	spaceDue time.Time // when space becomes stale
 
 	hosts fanout.HostCache // for Requests
 	meter rates.Meter      // for Load

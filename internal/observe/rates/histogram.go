@@ -7,10 +7,10 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// histogram has the requests by their time.
+// histogram counts requests by their latency.
 type histogram struct {
 	count, sum float64
-	upTo       map[float64]float64 // requests by the upper limit of their time in ms
+	upTo       map[float64]float64 // cumulative: for each limit in ms, the requests that took no longer
 }
 
 func (h *histogram) add(o histogram) {
@@ -24,27 +24,31 @@ func (h *histogram) add(o histogram) {
 	}
 }
 
-// quantile returns the time that a share of the requests did not exceed. Between two limits it
-// assumes that times are spread evenly, as Prometheus does.
+// quantile returns the latency that the given share of the requests did not exceed. Within a bucket
+// it interpolates linearly, as Prometheus does.
 func (h *histogram) quantile(share float64) float64 {
 	limits := make([]float64, 0, len(h.upTo))
 	for l := range h.upTo {
 		limits = append(limits, l)
 	}
 	slices.Sort(limits)
-	before := 0.0
-	low := 0.0
-	for _, l := range limits {
-		if n := h.upTo[l]; n >= share*h.count && n > before {
-			return low + (l-low)*(share*h.count-before)/(n-before)
+
+	rank := share * h.count
+	lowerCount := 0.0
+	lowerLimit := 0.0
+	for _, limit := range limits {
+		count := h.upTo[limit]
+		if count >= rank && count > lowerCount {
+			return lowerLimit + (limit-lowerLimit)*(rank-lowerCount)/(count-lowerCount)
 		}
-		before = h.upTo[l]
-		low = l
+		lowerCount = count
+		lowerLimit = limit
 	}
-	return low
+	return lowerLimit
 }
 
-// difference returns what was added to a metric in a second. After a restart it begins at 0 again.
+// difference returns the increase of a counter or histogram per second. If the metric has
+// decreased, its process was restarted, and the increase counts from 0.
 func difference(old, now *dto.Metric, seconds float64) (d histogram) {
 	if h := now.GetHistogram(); h != nil {
 		o := old.GetHistogram()

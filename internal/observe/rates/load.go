@@ -7,23 +7,23 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Load is what a service, a host, a bucket or a user does, in one second.
+// Load is the activity of a service, a host, a bucket or a user, per second.
 type Load struct {
-	Type     string  `json:"type,omitempty"` // of a service: S3GW, NS or OS
+	Type     string  `json:"type,omitempty"` // for a service: S3GW, NS or OS
 	Name     string  `json:"name"`
-	Host     string  `json:"host,omitempty"`    // of a service
-	Account  string  `json:"account,omitempty"` // the address, if Name is the id of an account or user
-	User     string  `json:"user,omitempty"`    // the name, if Name is the id of a user
+	Host     string  `json:"host,omitempty"`    // for a service: the host on which it runs
+	Account  string  `json:"account,omitempty"` // the account's email address, if Name is the id of an account or user
+	User     string  `json:"user,omitempty"`    // the user's name, if Name is the id of a user
 	Requests float64 `json:"requests_per_second"`
 	Errors   float64 `json:"errors_per_second"` // replies with a 5xx status
 	In       float64 `json:"in_bytes_per_second"`
 	Out      float64 `json:"out_bytes_per_second"`
-	Latency  float64 `json:"latency_ms"`    // mean; 0 = no requests
+	Latency  float64 `json:"latency_ms"`    // the mean; 0 if there were no requests
 	Slow     float64 `json:"latency_95_ms"` // 95 % of the requests were faster
-	CPU      float64 `json:"processors"`    // that were busy; 0 also if it is not known
+	CPU      float64 `json:"processors"`    // the number of busy processors; 0 also if it is not known
 
-	HostID cluster.HostID `json:"-"` // of a host
-	Memory int64          `json:"-"` // of a host: the resident bytes of ostor's processes
+	HostID cluster.HostID `json:"-"` // set only in the load of a host
+	Memory int64          `json:"-"` // for a host: the resident bytes of ostor's processes
 
 	times histogram
 }
@@ -39,7 +39,7 @@ func (l *Load) add(host *Load) {
 	l.times.add(host.times)
 }
 
-// count adds the change of a metric to the figure that it belongs to.
+// count adds the increase of a metric to the field of l that the metric belongs to.
 func (l *Load) count(s series, d histogram) {
 	switch s.name {
 	case "ostor_s3gw_req_total", "ostor_s3gw_bucket_req_total", "ostor_s3gw_user_req_total",
@@ -67,14 +67,15 @@ func (l *Load) count(s series, d histogram) {
 	}
 }
 
-// finish computes the latencies.
+// finish computes Latency and Slow from the histogram of l.
 func (l *Load) finish() {
 	if l.times.count > 0 {
-		l.Latency, l.Slow = l.times.sum/l.times.count, l.times.quantile(0.95)
+		l.Latency = l.times.sum / l.times.count
+		l.Slow = l.times.quantile(0.95)
 	}
 }
 
-// Sort sorts by a column, the largest first.
+// Sort sorts loads by the named column, the largest first. The default column is the requests.
 func Sort(list []Load, by string) {
 	key := func(l *Load) float64 {
 		switch by {

@@ -8,8 +8,8 @@ import (
 	"ostor/internal/observe/live"
 )
 
-// A measurement begins where the last one ended, if that was at most longest ago. Otherwise it
-// takes two samples, with shortest between them.
+// A measurement starts from the last sample of the previous one, unless that is older than
+// maxSampleAge. Then it takes two new samples, with sampleGap between them.
 const (
 	longest  = 30 * time.Second
 	shortest = 500 * time.Millisecond
@@ -19,7 +19,7 @@ const (
 // ready. Its calls must not overlap.
 type Meter struct {
 	last []live.Host
-	at   time.Time // of last
+	at   time.Time // when last was taken
 }
 
 // Sampler returns the present metrics of all hosts.

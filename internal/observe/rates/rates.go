@@ -23,7 +23,7 @@ const (
 var HostMetrics = []string{"ostor_s3gw_req_total", "ostor_req_server_err_total", "ostor_s3gw_in_bytes_total",
 	"ostor_s3gw_out_bytes_total", "ostor_s3gw_req_latency_ms", cpuMetric, memoryMetric}
 
-// AllMetrics adds the metrics for the load of services, buckets and users.
+// AllMetrics are the [HostMetrics], and the metrics for the load of services, buckets and users.
 var AllMetrics = slices.Concat(HostMetrics, []string{
 	"ostor_ns_req_latency_ms", "ostor_os_req_latency_ms", "ostor_os_creates_total", "ostor_os_reads_total",
 	"ostor_os_deletes_total", "ostor_os_created_bytes_total", "ostor_os_read_bytes_total",
@@ -33,8 +33,8 @@ var AllMetrics = slices.Concat(HostMetrics, []string{
 
 // Report is the load of a whole cluster between two samples. Its lists begin with the busiest.
 type Report struct {
-	Seconds  float64  `json:"seconds"` // between the two samples
-	Total    Load     `json:"total"`   // of the gateways
+	Seconds  float64  `json:"seconds"` // the time between the two samples
+	Total    Load     `json:"total"`   // the load of all gateways together
 	Services []Load   `json:"services"`
 	Hosts    []Load   `json:"hosts"`
 	Buckets  []Load   `json:"buckets"`
@@ -43,9 +43,10 @@ type Report struct {
 	Silent   []string `json:"silent"`  // hosts that did not answer, and why
 }
 
-// Between compares two samples of each process of a cluster. A process that lacks the first sample
-// counts as idle.
+// Between computes the load of a cluster from two samples of each of its processes. A process that
+// is missing in before counts as idle.
 func Between(before, after []live.Host) Report {
+	// Index the first samples by series.
 	old := map[series]*dto.Metric{}
 	times := map[process]time.Time{}
 	for i, from := range processesOf(before) {
@@ -56,6 +57,8 @@ func Between(before, after []live.Host) Report {
 			}
 		}
 	}
+
+	// Add the increase of each series to the loads that it belongs to.
 	c := Report{Silent: []string{}, Total: Load{Name: "total"}}
 	hosts := map[cluster.HostID]*Load{}
 	parts := tables{services: loads{}, buckets: loads{}, users: loads{}, senders: loads{}}
@@ -87,6 +90,7 @@ func Between(before, after []live.Host) Report {
 			}
 		}
 	}
+
 	c.Hosts = list(hosts)
 	c.Services = list(parts.services)
 	c.Buckets = list(parts.buckets)
@@ -99,7 +103,8 @@ func Between(before, after []live.Host) Report {
 	return c
 }
 
-// process tells the samples of a host apart. A host without an agent has one for each process.
+// process identifies one process among the samples. A host without an agent has a sample for each
+// of its processes, and number counts them.
 type process struct {
 	host   cluster.HostID
 	number int
@@ -136,14 +141,14 @@ func seriesOf(from process, name string, m *dto.Metric) series {
 			s.sender = v
 		case "direction":
 			s.dir = v
-		default: // tells two series apart
+		default: // other labels only serve to keep series apart
 			s.other += v + "\x00"
 		}
 	}
 	return s
 }
 
-// tables has the loads of a report, except for those of hosts.
+// tables has the loads of a report's services, buckets, users and senders.
 type tables struct{ services, buckets, users, senders loads }
 
 // count adds the change of a metric to each load that it belongs to.
@@ -161,7 +166,8 @@ func (t tables) count(host *Load, s series, change histogram) {
 			service.Host = host.Name
 			service.count(s, change)
 		}
-		// The requests of a host are those of its gateways. Its servers only do a part of them.
+		// A host's load counts only the requests of its gateways. The requests to its servers are
+		// just steps of S3 requests.
 		if s.name == cpuMetric || strings.Contains(s.name, "s3gw") || s.name == "ostor_req_server_err_total" {
 			host.count(s, change)
 		}

@@ -26,7 +26,8 @@ func sampleOf(t *testing.T, host cluster.HostID, second int64, cpuSeconds, memor
 	return live.Host{Host: host, Name: "node", At: time.Unix(second, 0), Families: families}
 }
 
-// TestProcessesOfOneHost adds up two processes without an agent. Their metrics have equal labels.
+// TestProcessesOfOneHost checks that the loads of two processes without an agent are added up,
+// although their metrics have equal labels.
 func TestProcessesOfOneHost(t *testing.T) {
 	t.Parallel()
 	got := Between([]live.Host{sampleOf(t, 1, 10, 900, 1), sampleOf(t, 1, 10, 5, 1)},
@@ -36,8 +37,9 @@ func TestProcessesOfOneHost(t *testing.T) {
 	}
 }
 
-// TestHostsWithOneName keeps two hosts apart. The second one has only just appeared, so the time
-// that it has used since its start must not count.
+// TestHostsWithOneName checks that two hosts with the same name stay apart. The second host is
+// missing in the first sample, so the processor time that it has used since its start must not
+// count.
 func TestHostsWithOneName(t *testing.T) {
 	t.Parallel()
 	got := Between([]live.Host{sampleOf(t, 1, 10, 100, 1)},

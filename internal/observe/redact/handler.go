@@ -6,8 +6,8 @@ import (
 	"log/slog"
 )
 
-// Handler returns a handler that passes each message and attribute through [Text]. Errors quote the
-// keys of objects in too many places to treat each of them.
+// Handler returns a log handler that passes each message and attribute through [Text]. An object's
+// key can contain a secret, and errors quote keys in too many places to redact each of them.
 func Handler(next slog.Handler) slog.Handler { return handler{next} }
 
 type handler struct{ next slog.Handler }
@@ -39,7 +39,7 @@ func attrs(list []slog.Attr) []slog.Attr {
 	return clean
 }
 
-// attr returns an attribute without a secret. A value that has none keeps its type.
+// attr returns the attribute with any secret removed. A value without a secret keeps its type.
 func attr(a slog.Attr) slog.Attr {
 	a.Value = a.Value.Resolve()
 	switch a.Value.Kind() {

@@ -19,8 +19,8 @@ import (
 // Placeholder stands for what was removed.
 const Placeholder = "..."
 
-// secretNames are the ends of the names of parameters that have a secret, or an access key that may
-// be one.
+// secretNames are suffixes of the names of secret parameters. Parameters with an access key are
+// among them, because the access key may really be a secret key.
 var secretNames = []string{"signature", "security-token", "x-amz-credential", "awsaccesskeyid", "customer-key",
 	"webidentitytoken", "sessiontoken", "secretkey", "secretaccesskey"}
 
@@ -32,9 +32,9 @@ func hasSuffixFold(s, end string) bool {
 	return len(s) >= len(end) && strings.EqualFold(s[len(s)-len(end):], end)
 }
 
-// Text returns a text that a client has chosen, or that may quote one. It cuts the text after the
-// first name of a secret parameter, because nothing tells where the value of a misplaced parameter
-// ends. A text without a secret costs no allocation.
+// Text removes secrets from a text that a client has chosen, or that may quote such a text. It
+// drops everything after the first name of a secret parameter, because nothing tells where the
+// value of a misplaced parameter ends. A text without a secret costs no allocation.
 func Text(s string) string {
 	if strings.IndexByte(s, '=') < 0 && strings.IndexByte(s, '%') < 0 {
 		return s
@@ -47,8 +47,8 @@ func Text(s string) string {
 	return s
 }
 
-// equalsSign returns the length of the equals sign with which s begins, or 0. The sign may have
-// been escaped any number of times.
+// equalsSign returns the length of the equals sign at the start of s, or 0 if there is none. The
+// sign may have been percent-encoded any number of times, as in %3D or %253D.
 func equalsSign(s string) int {
 	if s[0] == '=' {
 		return 1
@@ -66,7 +66,8 @@ func equalsSign(s string) int {
 	return len(s) - len(rest) + 2
 }
 
-// UnknownKey returns the beginning and the length of an access key that may be a secret key.
+// UnknownKey shortens an access key that ostor does not know to its first characters and its
+// length, because it may be a secret key.
 func UnknownKey(key string) string {
 	return fmt.Sprintf("%.4s%s (%d characters)", key, Placeholder, len(key))
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Answer is what some gateways know about a query.
+// Answer is the reply of one or more gateways to a query.
 type Answer struct {
 	Requests []Request `json:"requests" doc:"In the order in which they have ended."`
 	Omitted  int64     `json:"omitted,omitempty" doc:"Older ones that fit, but are beyond the limit or came too fast."`
@@ -20,11 +20,12 @@ type Answer struct {
 	Unlogged []string   `json:"unlogged,omitempty" doc:"Whose access log is missing or incomplete, with the reason."`
 	Cursor   Cursor     `json:"cursor,omitempty" doc:"Gets the next page of the logs. Missing after the last one."`
 
-	// Only gateways and hosts get these. KnowsLogs is missing in an answer of 0.5.0.
+	// Only gateways and hosts exchange these fields, and clients never get them. KnowsLogs is false
+	// in an answer from ostor 0.5.0, which cannot search access logs.
 	Files     []LogFile `json:"files,omitempty" hidden:"true"`
 	KnowsLogs bool      `json:"knowsLogs,omitempty" hidden:"true"`
 
-	// Full says that a gateway has no place for the watch. Clients get [ErrTooManyWatchers].
+	// Full says that a gateway has no room for the watch. Clients get [ErrTooManyWatchers].
 	Full bool `json:"full,omitempty" hidden:"true"`
 }
 
@@ -64,7 +65,8 @@ func (a *Answer) Merge(b *Answer) {
 	l.Failed += more.Failed
 	l.Received += more.Received
 	l.Sent += more.Sent
-	l.Senders, l.Durations = sum(l.Senders, more.Senders), sum(l.Durations, more.Durations)
+	l.Senders = sum(l.Senders, more.Senders)
+	l.Durations = sum(l.Durations, more.Durations)
 }
 
 func sum[K comparable, V int64 | float64](a, b map[K]V) map[K]V {
@@ -77,10 +79,13 @@ func sum[K comparable, V int64 | float64](a, b map[K]V) map[K]V {
 	return a
 }
 
-// Finish completes a merged answer. It keeps the newest requests, or all of a page of the logs.
+// Finish prepares a merged answer for the client. It sorts the requests, and keeps only the newest
+// within the query's limit. A page of a search in the access logs keeps all its requests.
 func (a *Answer) Finish(q *Question) {
 	a.Requests = withoutRepeats(a.Requests)
-	if q.Query.Log { // the cursor has passed all of these requests
+	// A page of the logs must not be cut, because the cursor has already passed all of its
+	// requests.
+	if q.Query.Log {
 		SortAsLogged(a.Requests)
 		a.finishLogs(q)
 	} else {
@@ -90,17 +95,22 @@ func (a *Answer) Finish(q *Question) {
 	a.Operator = q.Scope.Operator
 	a.Files = nil
 	a.KnowsLogs = false
-	a.Load.Median, a.Load.P95 = a.Load.percentile(50), a.Load.percentile(95)
+	a.Load.Median = a.Load.percentile(50)
+	a.Load.P95 = a.Load.percentile(95)
 	slices.Sort(a.Silent)
 	if len(a.Silent) > 0 && !q.Scope.Operator {
 		a.Silent = []string{"some gateways do not answer"}
 	}
 	a.Silent = slices.Compact(a.Silent)
-	a.Requests, a.Gateways = append([]Request{}, a.Requests...), append([]Gateway{}, a.Gateways...) // not null
+
+	// Make sure that the JSON has [] and not null.
+	a.Requests = append([]Request{}, a.Requests...)
+	a.Gateways = append([]Gateway{}, a.Gateways...)
 }
 
-// withoutRepeats keeps each request once. A gateway can be reached twice, and a request can be in
-// memory and in a log. The copy from memory wins, because it has the reason and the times.
+// withoutRepeats removes duplicate requests. They occur because a gateway can be reached twice, and
+// because a request can be both in memory and in an access log. The copy from memory wins, because
+// only it has Why and Spent.
 func withoutRepeats(list []Request) []Request {
 	indexes := make(map[string]int, len(list))
 	kept := list[:0]
@@ -118,8 +128,8 @@ func withoutRepeats(list []Request) []Request {
 	return kept
 }
 
-// SortAsLogged sorts requests by their end. Those of one millisecond keep their order, because a
-// log has no finer times.
+// SortAsLogged sorts requests by their end. Requests that end in the same millisecond keep their
+// order, because an access log has no finer times.
 func SortAsLogged(list []Request) {
 	slices.SortStableFunc(list, func(x, y Request) int {
 		return x.end().Truncate(logPrecision).Compare(y.end().Truncate(logPrecision))
@@ -128,14 +138,16 @@ func SortAsLogged(list []Request) {
 
 func (r *Request) end() time.Time { return r.Time.Add(r.Duration) }
 
-// newest returns the last items within the limit of a query, and counts the others.
+// newest returns the last items of list that fit into the query's limit, and adds the number of the
+// others to *omitted.
 func newest[T any](list []T, q *Query, omitted *int64) []T {
 	over := max(len(list)-q.Most(), 0)
 	*omitted += int64(over)
 	return list[over:]
 }
 
-// step rounds a duration up to four significant bits of microseconds, which is less than 13 % more.
+// durationBucket returns the key of a duration in Load.Durations: its microseconds, rounded up to
+// four significant bits. The rounding adds less than 13 %.
 func step(d time.Duration) int {
 	us := uint(d.Microseconds())
 	shift := max(bits.Len(us)-4, 0)

@@ -1,6 +1,6 @@
 // Package requests shows what a gateway has answered, for ostor trace and the console. Each gateway
 // has a [Log] in memory. It keeps recent failed and slow requests, and collects all requests that
-// somebody watches. Package daemon asks the logs of all gateways, and merges their answers.
+// somebody watches. Package fanout asks the logs of all gateways, and merges their answers.
 // A [Search] also gets the requests in the access logs of the hosts.
 //
 // # Rules
@@ -13,7 +13,8 @@
 //
 //     Why: even the number of missed requests would tell an account about the others.
 //
-//  3. When memory is short, the account and kind of request with the most records loses its oldest.
+//  3. When memory is short, the group with the most records loses its oldest. A group has the
+//     requests of one account with one status.
 //
 //     Why: one client that asks for a missing key all day must not displace yesterday's only 500.
 //
@@ -21,9 +22,10 @@
 //
 //     Why: these have signatures and tokens, which are as good as a password until they expire.
 //
-//  5. A watcher beyond the limits is refused. No watch gives way to it.
+//  5. A new watcher is refused once the limits on watches are reached. No running watch is ended to
+//     make room for it.
 //
-//     Why: pollers would displace each other in turn, and all of them would miss requests.
+//     Why: the watchers would keep displacing each other, and all of them would miss requests.
 //
 // The package has no goroutines. Log.mu is held only while records are moved or compared.
 package requests

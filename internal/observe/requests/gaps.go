@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// Gaps finds out from the answers to one watcher which requests they lack. Its zero value is ready
-// for use.
+// Gaps tracks the answers to one watcher, and reports when requests are missing from them. Its zero
+// value is ready for use.
 type Gaps struct {
-	watchedSince map[string]time.Time // by the name of a gateway
-	silent       []string             // of the last answer
+	watchedSince map[string]time.Time // when each gateway, by name, began the watch
+	silent       []string             // the field Silent of the last answer
 }
 
 // Gateways returns how many gateways have answered so far.
 func (g *Gaps) Gateways() int { return len(g.watchedSince) }
 
-// In returns a sentence for each new gap that the next answer of a watch shows.
+// In takes the next answer of a watch, and returns a sentence for each new gap that it shows.
 func (g *Gaps) In(a *Answer) []string {
 	notes := g.Silent(a.Silent)
 	if g.watchedSince == nil {
@@ -25,7 +25,10 @@ func (g *Gaps) In(a *Answer) []string {
 	lost := false
 	for _, gateway := range a.Gateways {
 		since, known := g.watchedSince[gateway.Name]
-		lost = lost || known && !since.Equal(gateway.Since)
+		// If the start of the watch has changed, the gateway has dropped the watch in between.
+		if known && !since.Equal(gateway.Since) {
+			lost = true
+		}
 		g.watchedSince[gateway.Name] = gateway.Since
 	}
 	if lost {
@@ -40,8 +43,8 @@ func (g *Gaps) In(a *Answer) []string {
 	return notes
 }
 
-// Silent returns a sentence for each reason why gateways do not answer. It reports each reason
-// once, until that reason ends.
+// Silent returns a sentence for each reason why gateways do not answer. It leaves out the reasons
+// that the previous call had too.
 func (g *Gaps) Silent(reasons []string) (notes []string) {
 	for _, reason := range reasons {
 		if !slices.Contains(g.silent, reason) {

@@ -12,16 +12,16 @@ import (
 	"time"
 )
 
-// keptBytes bounds the records of a gateway's failed and slow requests: about 10,000 usual ones.
-// Their buffers can be twice as large.
+// keptBytes limits the memory for the records of a gateway's failed and slow requests. It is enough
+// for about 10,000 usual requests. The buffers that hold the records can be twice as large.
 const keptBytes = 3 << 20
 
-// Log has the requests of one gateway. It is safe for concurrent use.
+// Log keeps recent requests of one gateway in memory. It is safe for concurrent use.
 type Log struct {
 	name, host string
 	volume     uint64
 	begun      time.Time
-	watched    atomic.Bool // watches is not empty
+	watched    atomic.Bool // true while watches is not empty; readable without mu
 
 	mu      sync.Mutex
 	shares  map[shareKey]*queue // the failed and slow requests
@@ -29,22 +29,25 @@ type Log struct {
 	watches []*watch
 }
 
-// shareKey divides the memory for failed and slow requests (rule 3).
+// shareKey identifies a group of failed or slow requests. When memory is short, the largest groups
+// lose records first (rule 3 in doc.go).
 type shareKey struct {
 	account ID
 	status  int
 }
 
-// NewLog returns the log of a gateway of a volume. host is for people.
+// NewLog returns an empty log for a gateway of the given volume. host is the name of its host, for
+// display.
 func NewLog(host string, volume uint64) *Log {
 	return &Log{name: strings.ToLower(rand.Text()[:8]), host: host, volume: volume, begun: time.Now(),
 		shares: map[shareKey]*queue{}}
 }
 
-// Name returns the name that answers have for this gateway.
+// Name returns the random name that identifies this gateway in answers.
 func (l *Log) Name() string { return l.name }
 
-// IsWatched reports whether the log also wants quick requests that have succeeded.
+// IsWatched reports whether anybody watches. Only then does the log need requests that are neither
+// slow nor failed.
 func (l *Log) IsWatched() bool { return l.watched.Load() }
 
 // Add records a request that has just ended. It does not keep r.
@@ -72,10 +75,13 @@ func (l *Log) Add(r *Request) {
 	}
 }
 
-// shrink frees an eighth of the memory, so that it is rarely needed. It cuts all shares to one
-// size. If the shares are so many that each has only one record, the oldest of these go.
+// shrink frees an eighth of the memory at once, so that it rarely has to run. It cuts the largest
+// shares down to a common size. If there are so many shares that one record in each is still too
+// much, it deletes the oldest shares.
 func (l *Log) shrink() {
 	const goal = keptBytes - keptBytes/8
+
+	// Find the common size. Small shares stay whole, and the others divide the rest of the room.
 	sizes := make([]int, 0, len(l.shares))
 	for _, share := range l.shares {
 		sizes = append(sizes, len(share.records))
@@ -86,6 +92,7 @@ func (l *Log) shrink() {
 		room -= sizes[0]
 		sizes = sizes[1:]
 	}
+
 	l.kept = 0
 	for _, share := range l.shares {
 		share.cut(room / len(sizes))
@@ -94,6 +101,7 @@ func (l *Log) shrink() {
 	if l.kept <= goal {
 		return
 	}
+
 	keys := slices.SortedFunc(maps.Keys(l.shares), func(a, b shareKey) int {
 		return cmp.Compare(recordTime(l.shares[a].records), recordTime(l.shares[b].records))
 	})
@@ -103,7 +111,8 @@ func (l *Log) shrink() {
 	}
 }
 
-// Answer returns what this gateway knows. A gateway of another volume knows nothing.
+// Answer returns the requests of this gateway that match a question. The answer is empty if the
+// question is for another volume.
 func (l *Log) Answer(q *Question) (a Answer) {
 	if q.Volume != l.volume {
 		return a
@@ -112,7 +121,8 @@ func (l *Log) Answer(q *Question) (a Answer) {
 		l.endWatch(q)
 		return Answer{Gateways: []Gateway{{Name: l.name, Since: l.begun.UTC()}}}
 	}
-	if q.Query.Cursor != "" { // the first page had what is in memory
+	// A later page of a search gets nothing, because the first page had all that is in memory.
+	if q.Query.Cursor != "" {
 		return Answer{Gateways: []Gateway{{Name: l.name, Since: l.begun.UTC()}}}
 	}
 	var queues [][]byte
@@ -137,8 +147,8 @@ func (l *Log) Answer(q *Question) (a Answer) {
 	return a
 }
 
-// newestMatches returns the newest records that fit a question, and counts the other ones that fit.
-// It never keeps more than twice as many as it returns.
+// newestMatches returns the newest records that match a question, up to its limit, and adds the
+// number of older matches to *omitted. It never holds more than twice the limit in memory.
 func newestMatches(queues [][]byte, q *Question, omitted *int64) []*Request {
 	var found []*Request
 	keepNewest := func() {
@@ -172,19 +182,19 @@ func (l *Log) sharesOf(s *Scope) (queues [][]byte) {
 	return queues
 }
 
-// queue has records, the oldest first. It never changes the bytes of a record, so an answer can
-// read them without a lock and without a copy.
+// queue is a sequence of encoded records, the oldest first. It never changes the bytes of a record,
+// so an answer can read them without a lock and without a copy.
 type queue struct{ records []byte }
 
-// push returns the size of the new record.
+// push appends the record of a request, and returns the record's size.
 func (q *queue) push(r *Request) int {
 	before := len(q.records)
 	q.records = appendRecord(q.records, r)
 	return len(q.records) - before
 }
 
-// cut drops the oldest records until the rest fits into a size, and returns their number. The
-// newest stays.
+// cut drops the oldest records until the rest fits into size bytes, and returns how many it has
+// dropped. It always keeps the newest record.
 func (q *queue) cut(size int) (dropped int64) {
 	rest := q.records
 	for ; len(rest) > size && recordSize(rest) < len(rest); dropped++ {

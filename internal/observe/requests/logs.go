@@ -13,15 +13,16 @@ import (
 // With Query.Log, the hosts also search their access logs, one page for each query. Package
 // accesslog reads the files, and [Search] asks for the pages.
 
-// LogFile is the access log of a gateway. A gateway names it to the process that answers for its
-// host, so that a file which several gateways share is searched once.
+// LogFile identifies the access log of a gateway. The gateway does not search the file itself, but
+// reports it to the process that answers for its host. So a file that several gateways share is
+// searched only once.
 type LogFile struct {
-	Name string `json:"name"` // the same for all who share it, and for no other log
-	Host string `json:"host"` // for people
+	Name string `json:"name"` // identifies the log; all gateways that share the log use the same name
+	Host string `json:"host"` // the name of the host, for display
 	Path string `json:"path"`
 }
 
-// LogReach says what an access log can know.
+// LogReach says how far back an access log goes, and how many lines it has lost.
 type LogReach struct {
 	Name  string    `json:"name" doc:"Differs for each log."`
 	Host  string    `json:"host,omitempty" doc:"Only operators get it."`
@@ -29,13 +30,15 @@ type LogReach struct {
 	Lost  int64     `json:"lost,omitempty" doc:"Lines that could not be written, in the time of this page."`
 }
 
-// Cursor has a position for each log that has more pages. The empty cursor stands for the first
-// page in a query, and for the end in an answer.
+// Cursor says where a search continues. It has a position for each access log that has more pages.
+// In a query, the empty cursor asks for the first page. In an answer, it means that there are no
+// more pages.
 type Cursor string
 
-// Position is the place in a log before which a search goes on. Its zero value is the newest line.
+// Position is an offset in one file of an access log. A search continues backwards from there. The
+// zero value stands for the newest line.
 type Position struct {
-	File   uint64 // identifies a file under any name
+	File   uint64 // identifies the file, even after a rotation has renamed it
 	Offset int64
 }
 
@@ -47,7 +50,8 @@ func CursorOf(log string, p Position) Cursor {
 	return Cursor(fmt.Sprintf("%s:%x:%x", log, p.File, p.Offset))
 }
 
-// In returns the position in a log. isOpen is false if the search of that log has ended.
+// In returns the cursor's position in the named log. isOpen is false if the search of that log has
+// ended.
 func (c Cursor) In(log string) (_ Position, isOpen bool) {
 	for name, p := range c.all {
 		if name == log {
@@ -57,7 +61,7 @@ func (c Cursor) In(log string) (_ Position, isOpen bool) {
 	return Position{}, c == ""
 }
 
-// all yields the positions. A damaged one is zero.
+// all yields the name of each log in the cursor with its position. A malformed position is zero.
 func (c Cursor) all(yield func(log string, p Position) bool) {
 	if c == "" {
 		return
@@ -90,7 +94,7 @@ func (c Cursor) with(more Cursor) Cursor {
 	return c + "," + more
 }
 
-// Check returns fault.Invalid for a query that cannot be meant.
+// Check returns fault.Invalid for a query that is malformed or contradicts itself.
 func (q *Query) Check() error {
 	switch {
 	case q.Log && q.Watch != "":
@@ -106,8 +110,9 @@ func (q *Query) Check() error {
 	return q.Filter.Check()
 }
 
-// finishLogs completes what an answer says about the logs. Customers learn neither the names of
-// hosts, nor how many lines were lost. The cursor still tells them how fast a log grows.
+// finishLogs completes what an answer says about the access logs, and hides details from customers.
+// Customers learn neither the names of hosts, nor how many lines were lost. The cursor still tells
+// them how fast a log grows.
 func (a *Answer) finishLogs(q *Question) {
 	for name := range q.Query.Cursor.all {
 		if !slices.ContainsFunc(a.Logs, func(l LogReach) bool { return l.Name == name }) {
@@ -123,11 +128,12 @@ func (a *Answer) finishLogs(q *Question) {
 		a.Unlogged = []string{"some gateways have no access log that can be searched"}
 	}
 	for i := range a.Logs {
-		a.Logs[i].Host, a.Logs[i].Lost = "", min(a.Logs[i].Lost, 1)
+		a.Logs[i].Host = ""
+		a.Logs[i].Lost = min(a.Logs[i].Lost, 1)
 	}
 }
 
-// Selector applies a question to the requests in a log.
+// Selector decides which requests in an access log belong to the answer to a question.
 type Selector struct {
 	matcher
 	question *Question
@@ -149,15 +155,20 @@ func (s *Selector) Select(r *Request, host string) bool {
 	return true
 }
 
-// logPrecision is how exact the times in a log of text are.
+// logPrecision is the precision of the times in an access log in text format.
 const logPrecision = time.Millisecond
 
-// IsAskedFor reports whether the query names the id or the key of a request.
+// IsAskedFor reports whether the query asks for a request id or an access key. If it has the key in
+// its field User, that key must be r's.
 func (s *Selector) IsAskedFor(r *Request) bool {
-	return s.ID != "" || s.AccessKey != "" || s.User != "" && s.hasKey(&r.Sender, s.User)
+	if s.ID != "" || s.AccessKey != "" {
+		return true
+	}
+	return s.User != "" && s.hasKey(&r.Sender, s.User)
 }
 
-// Words returns lists of texts. The line of a request that fits has one text of each list.
+// Words returns lists of strings for a quick filter on unparsed lines. The line of a matching
+// request contains at least one string from each list.
 func (s *Selector) Words() (lists [][]string) {
 	if s.ID != "" {
 		lists = append(lists, []string{strings.ToLower(s.ID)})

@@ -11,13 +11,14 @@ import (
 	"ostor/internal/fault"
 )
 
-// How many requests an answer has at most.
+// The default and the highest limit on the number of requests in an answer.
 const (
 	DefaultLimit = 1000
 	MaxLimit     = 10000
 )
 
-// Query asks for requests. Without Watch it looks back at the failed and slow ones.
+// Query asks for requests. With Watch it asks for new requests, and otherwise for past ones that
+// were failed or slow.
 type Query struct {
 	Filter
 	Since time.Time `json:"since,omitzero" required:"false" doc:"Only requests that have ended since then."`
@@ -31,10 +32,10 @@ type Query struct {
 	End   bool   `json:"end,omitempty" doc:"Only ends this watch, so that its place is free at once."`
 }
 
-// Most returns the limit in effect.
+// Most returns the largest number of requests that an answer to the query may have.
 func (q *Query) Most() int { return min(cmp.Or(q.Limit, DefaultLimit), MaxLimit) }
 
-// Filter selects the requests that fit all of its fields.
+// Filter selects the requests that match all of its fields.
 type Filter struct {
 	ID        string        `json:"id,omitempty" maxLength:"64" doc:"The header x-amz-request-id of a reply."`
 	User      string        `json:"user,omitempty" maxLength:"512" doc:"Address, name, ACCOUNT/NAME, access key or id."`
@@ -48,7 +49,8 @@ type Filter struct {
 	AtLeast   time.Duration `json:"atLeast,omitempty" minimum:"0" doc:"Nanoseconds of the duration."`
 }
 
-// Key returns the text of the filter that may be an access key.
+// Key returns the access key that the filter may ask for: AccessKey, or else User, which can be an
+// access key too.
 func (f *Filter) Key() string { return cmp.Or(f.AccessKey, f.User) }
 
 var (
@@ -56,7 +58,7 @@ var (
 	idPattern     = regexp.MustCompile(`^[0-9a-fA-F]{32}$`)
 )
 
-// Check returns fault.Invalid for a filter that cannot be meant.
+// Check returns fault.Invalid for a filter with a malformed id or status.
 func (f *Filter) Check() error {
 	if f.ID != "" && !idPattern.MatchString(f.ID) {
 		return fault.New(fault.Invalid, "%q is not the id of a request: want the 32 hexadecimal digits of "+
@@ -70,7 +72,8 @@ func (f *Filter) Check() error {
 	return nil
 }
 
-// OperationOf returns the name of an operation in lower case, without the prefix of policies or mc.
+// OperationOf returns the name of an operation in lower case, without the prefix "s3:" of policies
+// or "s3." of mc.
 func OperationOf(text string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(strings.ToLower(text), "s3:"), "s3.")
 }
@@ -82,49 +85,64 @@ func (f *Filter) SetAddress(address string) {
 
 // Scope says whose requests somebody may see. The zero value sees none.
 type Scope struct {
-	Operator  bool   // all
-	Account   ID     // only of this account; for an operator, whose watches these are
-	User      ID     // and only of this user, unless it is 0
-	AccessKey string // and only with this key, unless it is empty
+	Operator  bool   // may see all requests
+	Account   ID     // may see this account's requests; for an operator, it only says who owns a watch
+	User      ID     // if not 0, limits the account's requests to this user's
+	AccessKey string // if not empty, limits them further to the requests with this key
 }
 
+// isAccount reports whether the scope covers a whole account, and not just one user or key.
 func (s *Scope) isAccount() bool { return s.User == 0 && s.AccessKey == "" }
 
+// sees reports whether a request is within the scope.
 func (s *Scope) sees(r *Request) bool {
-	return s.Operator || s.Account != 0 && r.AccountID == s.Account && (s.User == 0 || r.UserID == s.User) &&
-		(s.AccessKey == "" || r.AccessKey == s.AccessKey)
+	if s.Operator {
+		return true
+	}
+	if s.Account == 0 || r.AccountID != s.Account {
+		return false
+	}
+	if s.User != 0 && r.UserID != s.User {
+		return false
+	}
+	return s.AccessKey == "" || r.AccessKey == s.AccessKey
 }
 
 // Question is a query as a gateway gets it.
 type Question struct {
 	Query  Query
 	Scope  Scope
-	Volume uint64 // a store can have several, each with its own gateways and operators
+	Volume uint64 // the asker's volume; a store can have several, each with its own gateways and operators
 
-	Fingerprints []string `json:",omitempty"` // of Query.Key, which find its requests after its deletion
-	Named        Sender   `json:",omitzero"`  // the account that Query.User may name; logs have only its id
-	Hosts        int      `json:",omitempty"` // how many share the size of a page
+	// Fingerprints are the fingerprints of the access key in Query.Key. They find the requests that
+	// named the key after it was deleted, which have only a shortened key.
+	Fingerprints []string `json:",omitempty"`
+	// Named is the account that Query.User may name. Access logs have only the id of an account.
+	Named Sender `json:",omitzero"`
+	// Hosts is the number of hosts among which the size of a page is divided.
+	Hosts int `json:",omitempty"`
 }
 
 // matcher decides whether a request belongs to the answer to a question.
 type matcher struct {
 	Filter
 	scope  Scope
-	userID ID // 0 unless User is one
+	userID ID // the id in Filter.User, or 0 if that is not an id
 
-	fingerprints []string // of Key
+	fingerprints []string // the fingerprints of the access key in Filter.Key
 }
 
 func newMatcher(q *Question) matcher {
 	m := matcher{Filter: q.Query.Filter, scope: q.Scope, fingerprints: q.Fingerprints}
 	m.Operation = OperationOf(m.Operation)
 	if len(m.User) == 16 {
-		_ = m.userID.UnmarshalText([]byte(m.User)) // otherwise it is a name
+		_ = m.userID.UnmarshalText([]byte(m.User)) // if this fails, User is a name
 	}
 	return m
 }
 
 func (m *matcher) matches(r *Request) bool {
+	// Each line is one reason to reject the request.
 	switch {
 	case !m.scope.sees(r),
 		r.Duration < m.AtLeast,
@@ -141,9 +159,11 @@ func (m *matcher) matches(r *Request) bool {
 	return len(m.Statuses) == 0 || slices.ContainsFunc(m.Statuses, r.hasStatus)
 }
 
-// isSender is true for an account's users, too.
+// isSender reports whether Filter.User names the sender of a request. If it names an account, all
+// users of that account match.
 func (m *matcher) isSender(s *Sender) bool {
-	if m.userID != 0 && (s.AccountID == m.userID || s.UserID == m.userID) {
+	hasID := s.AccountID == m.userID || s.UserID == m.userID
+	if m.userID != 0 && hasID {
 		return true
 	}
 	return m.hasKey(s, m.User) || strings.EqualFold(m.User, s.Account) || strings.EqualFold(m.User, s.User) ||
@@ -152,7 +172,11 @@ func (m *matcher) isSender(s *Sender) bool {
 
 // hasKey reports whether a request has named an access key, or a temporary key that stems from it.
 func (m *matcher) hasKey(s *Sender, key string) bool {
-	return key == s.AccessKey || key == s.ParentKey || key == m.Key() && slices.Contains(m.fingerprints, s.Fingerprint)
+	if key == s.AccessKey || key == s.ParentKey {
+		return true
+	}
+	// A request with an unknown key has only that key's fingerprint.
+	return key == m.Key() && slices.Contains(m.fingerprints, s.Fingerprint)
 }
 
 func (r *Request) hasStatus(want string) bool {

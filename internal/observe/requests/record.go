@@ -5,13 +5,16 @@ import (
 	"time"
 )
 
-// A log keeps requests as bytes. Thousands of structures with pointers would make each garbage
-// collection longer, and so cost all requests about 3 % more. The bytes never leave the process.
+// A log keeps each request as a record of bytes. Thousands of structures with pointers would make
+// each garbage collection longer, and so make all requests about 3 % more expensive. The records
+// never leave the process, so their format can change.
 
-// maxText bounds each text of a record. The longest resource fits.
+// maxText is the length to which each string in a record is cut. The longest name of a resource
+// still fits.
 const maxText = 1400
 
-// header begins a record. It has the size of the whole record, and the time of the request.
+// header is the size of a record's header, which has the size of the whole record and the time of
+// the request.
 const header = 4 + 8
 
 // Flags of a record.
@@ -20,7 +23,7 @@ const (
 	isPrivate
 )
 
-// texts returns the texts of a record.
+// texts returns pointers to the strings that a record stores, in their order in the record.
 func (r *Request) texts(w *Why) [21]*string {
 	return [...]*string{&r.ID, &r.Method, &r.Operation, &r.Bucket, &r.Key, &r.Account, &r.User, &r.AccessKey,
 		&r.Client, &r.Agent, &r.Code, &r.Message, &r.Spent.LimitOf, &r.Spent.HeldFor, &w.Action, &w.Resource, &w.Reason,
@@ -64,11 +67,11 @@ func appendRecord(b []byte, r *Request) []byte {
 	return b
 }
 
-// recordSize and recordTime describe the record with which b begins.
+// recordSize and recordTime return the size and the time of the first record in b.
 func recordSize(b []byte) int   { return int(binary.LittleEndian.Uint32(b)) }
 func recordTime(b []byte) int64 { return int64(binary.LittleEndian.Uint64(b[4:])) }
 
-// readRecord returns the request with whose record b begins. It keeps no part of b.
+// readRecord decodes the first record in b. The result keeps no reference to b.
 func readRecord(b []byte) *Request {
 	b = b[:recordSize(b)]
 	r := &Request{Time: time.Unix(0, recordTime(b))}
@@ -82,14 +85,17 @@ func readRecord(b []byte) *Request {
 		return n
 	}
 	flags := next()
-	r.Status, r.Received, r.Sent = int(next()), int64(next()), int64(next())
+	r.Status = int(next())
+	r.Received = int64(next())
+	r.Sent = int64(next())
 	for _, d := range r.durations() {
 		*d = time.Duration(next())
 	}
 	why := Why{Private: flags&isPrivate != 0}
 	for _, t := range r.texts(&why) {
 		n := int(next())
-		*t, at = all[at:at+n], at+n
+		*t = all[at : at+n]
+		at += n
 	}
 	if flags&hasWhy != 0 {
 		r.Why = new(why)

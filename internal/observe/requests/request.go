@@ -14,7 +14,8 @@ import (
 	"ostor/internal/observe/redact"
 )
 
-// Slow is the duration from which a gateway keeps a request that has succeeded.
+// Slow is the duration from which a request counts as slow. A gateway keeps slow requests even if
+// they have succeeded.
 const Slow = time.Second
 
 // Request is a finished request. Clients choose most of its texts, so escape them for a terminal.
@@ -46,7 +47,8 @@ type Request struct {
 	Spent   Spent  `json:"spent" doc:"Where the time went, in nanoseconds."`
 }
 
-// Sender says whose key a request has named. The signature may have been wrong.
+// Sender says who owns the access key that a request has named. The request's signature may have
+// been wrong.
 type Sender struct {
 	Account   string `json:"account,omitempty" doc:"E-mail address of the account."`
 	User      string `json:"user,omitempty" doc:"Name of the user or role. Missing for the account's root user."`
@@ -55,10 +57,10 @@ type Sender struct {
 	AccessKey string `json:"accessKey,omitempty" doc:"Shortened if it is unknown, because it may be a secret."`
 	ParentKey string `json:"parentKey,omitempty" doc:"The access key from which a temporary key stems."`
 
-	Fingerprint string `json:"-"` // of an access key that is shortened
+	Fingerprint string `json:"-"` // identifies the whole access key if AccessKey is shortened
 }
 
-// String names the sender for people.
+// String returns the name of the sender, for display.
 func (s Sender) String() string {
 	if s.Account == "" && s.AccountID != 0 { // the account is deleted
 		s.Account = s.AccountID.String()
@@ -98,7 +100,7 @@ func (id *ID) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// Why explains a failure beyond the client's error.
+// Why explains a failure in more detail than the error that the client got.
 type Why struct {
 	Action   string `json:"action,omitempty" doc:"As policies name it, such as s3:GetObject."`
 	Resource string `json:"resource,omitempty"`
@@ -123,7 +125,8 @@ type Spent struct {
 // Failed reports whether the client got an error, also one within a reply with the status 200.
 func (r *Request) Failed() bool { return r.Status >= http.StatusBadRequest || r.Code != "" }
 
-// SetRefusedKeys makes a DeleteObjects with the status 200 count as failed.
+// SetRefusedKeys records that a DeleteObjects has refused n keys. The request then counts as
+// failed, although its status is 200.
 func (r *Request) SetRefusedKeys(n int) {
 	r.Code = "AccessDenied"
 	r.Message = fmt.Sprintf("Refused keys: %d.", n)
@@ -163,7 +166,8 @@ func (r *Request) Failure() string {
 	return r.Code + ": " + text
 }
 
-// Times says where at least a twentieth of the time went, the largest part first.
+// Times describes where the time of a request went, the largest part first. It leaves out parts
+// below a twentieth of the duration.
 func (r *Request) Times() string {
 	type part struct {
 		what string
@@ -201,17 +205,20 @@ func FormatTime(d time.Duration) string {
 	return fmt.Sprintf("%.0f s", d.Seconds())
 }
 
-// showTo removes what the asker of a question may not see.
+// showTo prepares a request for the answer to q. It removes secrets, and whatever the asker may not
+// see. host is the name of the gateway's host.
 func (r *Request) showTo(q *Question, host string) {
 	s := &q.Scope
 	why := cmp.Or(r.Why, new(Why))
-	if !s.Operator && (why.Private || !s.isAccount()) { // a user may not read the account's policies
+	// The reason may quote the account's policies, which a single user or key may not read.
+	accountSeesReason := !why.Private && s.isAccount()
+	if !s.Operator && !accountSeesReason {
 		why.Reason = ""
 	}
 	for _, t := range r.texts(why) {
 		*t = redact.Text(*t)
 	}
-	if !s.Operator && r.ParentKey != q.Query.Key() { // it may belong to another account
+	if !s.Operator && r.ParentKey != q.Query.Key() { // the parent key may belong to another account
 		r.ParentKey = ""
 	}
 	r.Host = host

@@ -38,6 +38,8 @@ func ids(a Answer) string {
 	return strings.Join(all, " ")
 }
 
+// fill adds seven requests of different senders and outcomes. Only number 6 is neither slow nor
+// failed.
 func fill(l *Log) {
 	add(l, Request{ID: "1", Sender: ann, Operation: "GetObject", Bucket: "a", Key: "x/1", Status: 404,
 		Code: "NoSuchKey"})
@@ -47,10 +49,12 @@ func fill(l *Log) {
 	add(l, Request{ID: "4", Sender: bob, Bucket: "a", Status: 503, Code: "SlowDown", Duration: 5 * time.Second})
 	add(l, Request{ID: "5", Bucket: "a", Status: 403, Code: "AccessDenied"})
 	add(l, Request{ID: "6", Sender: ann, Bucket: "a", Status: 200})
-	add(l, Request{ID: "7", Sender: bob, Bucket: "b", Status: 200, Code: "AccessDenied"}) // some keys of a deletion
+	// A deletion of several keys, of which some were refused.
+	add(l, Request{ID: "7", Sender: bob, Bucket: "b", Status: 200, Code: "AccessDenied"})
 }
 
-// TestSelection checks that a watch and a look back select alike, except for the quick success.
+// TestSelection checks that scopes and filters select the same requests in a watch as in a query
+// for past requests. The exception is request 6, a quick success, which only a watch gets.
 func TestSelection(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -182,9 +186,10 @@ func TestWatcherThatDoesNotRead(t *testing.T) {
 	if a.Omitted == 0 || int(a.Omitted)+len(a.Requests) != n || !a.Gateways[0].Since.Equal(begun) {
 		t.Errorf("got %d requests, and %d are missing", len(a.Requests), a.Omitted)
 	}
-	if load := a.Load; load.Median.Milliseconds() < 49 || load.Median.Milliseconds() > 56 ||
-		load.P95.Milliseconds() < 94 || load.P95.Milliseconds() > 107 ||
-		load.Senders["bob@example.com"] != load.Requests {
+	load := a.Load
+	medianFits := 49 <= load.Median.Milliseconds() && load.Median.Milliseconds() <= 56
+	p95Fits := 94 <= load.P95.Milliseconds() && load.P95.Milliseconds() <= 107
+	if !medianFits || !p95Fits || load.Senders["bob@example.com"] != load.Requests {
 		t.Errorf("the load is %+v", load)
 	}
 	if a := ask(l, own, q); a.Omitted != 0 || a.Load.Requests != 0 {
@@ -231,7 +236,7 @@ func TestFurtherWatchersBlindNobody(t *testing.T) {
 		}
 		ask(l, scope, Query{Watch: "0", End: true})
 		if ask(l, scope, Query{Watch: "late"}).Full {
-			t.Errorf("the place of a watch of %+v is not free after its end", scope)
+			t.Errorf("the end of a watch of %+v makes no room for another", scope)
 		}
 	}
 }
@@ -288,7 +293,8 @@ func TestGaps(t *testing.T) {
 	}
 }
 
-// TestRecord gives each field its own value, so a new field fails until records have it.
+// TestRecord checks that a request survives encoding as a record. It gives each field a distinct
+// value by reflection, so the test fails for a new field until records store it.
 func TestRecord(t *testing.T) {
 	t.Parallel()
 	want := &Request{Why: &Why{Private: true}}
@@ -314,7 +320,7 @@ func TestRecord(t *testing.T) {
 		}
 	}
 	fill(reflect.ValueOf(want))
-	want.Host = "" // the log knows it
+	want.Host = "" // a record has no host, because the Log adds it to each answer
 	b := appendRecord(appendRecord(nil, &Request{}), want)
 	if got := readRecord(b[recordSize(b):]); !reflect.DeepEqual(got, want) || readRecord(b).Why != nil {
 		t.Errorf("got %+v\nwant %+v", got, want)

@@ -27,31 +27,33 @@ type Ask func(context.Context, *Query) (Answer, error)
 //		...
 //	}
 //
-// Each request appears once. Each log is read from its newest line to its oldest, so a page has
-// older requests than the last one only for the same host. Afterwards, show [Search.Caveats].
+// Each request appears once. Each log is read from its newest line to its oldest. So for one host,
+// a page has older requests than the page before it, but across hosts it need not. After the last
+// page, show [Search.Caveats].
 type Search struct {
-	Query Query // Since may be raised between pages, to end sooner
+	Query Query // the caller may raise Since between pages, to end the search sooner
 
-	// What the pages have said so far.
-	Gateways []Gateway // that have answered for their memory
-	Omitted  int64     // requests in that memory beyond the limit
+	// These fields collect what the pages have reported so far.
+	Gateways []Gateway // the gateways that have answered from their memory
+	Omitted  int64     // the number of matching requests in their memory that were beyond the limit
 	Silent   []string  // who has not answered
 	Unlogged []string  // whose log was not searched
 
 	ask        Ask
-	since      time.Time // as it was asked for
+	since      time.Time // Query.Since at the start of the search
 	logs       map[string]LogReach
-	remembered map[string]bool // ids that may have come from memory, and that a log has too
+	remembered map[string]bool // the ids on the first page, which may come from memory and recur in a log
 	begun      bool
 }
 
-// NewSearch returns a search that has not asked yet. The limit of the query is that of a page.
+// NewSearch returns a search that has not asked for a page yet. The query's limit applies to each
+// page.
 func NewSearch(ask Ask, q Query) *Search {
 	q.Log = true
 	return &Search{Query: q, ask: ask, since: q.Since, logs: map[string]LogReach{}, remembered: map[string]bool{}}
 }
 
-// More reports whether there is another page. It may be empty.
+// More reports whether there is another page. That page may be empty.
 func (s *Search) More() bool { return !s.begun || s.Query.Cursor != "" }
 
 // Next returns the requests of the next page, the oldest first.
@@ -70,7 +72,8 @@ func (s *Search) Next(ctx context.Context) ([]Request, error) {
 	}
 	s.begun = true
 	s.Query.Cursor = a.Cursor
-	s.Silent, s.Unlogged = union(s.Silent, a.Silent), union(s.Unlogged, a.Unlogged)
+	s.Silent = union(s.Silent, a.Silent)
+	s.Unlogged = union(s.Unlogged, a.Unlogged)
 	for _, l := range a.Logs {
 		l.Lost += s.logs[l.Name].Lost
 		s.logs[l.Name] = l
@@ -89,10 +92,11 @@ func (s *Search) HasLogs() bool { return len(s.logs) > 0 }
 // and whose log is missing. They do not repeat Silent.
 func (s *Search) Caveats() []string { return s.notes(true) }
 
-// Gaps is Caveats without the sentences that say that the logs reach far enough.
+// Gaps is like Caveats, but leaves out the sentences that say that the logs reach far enough.
 func (s *Search) Gaps() []string { return s.notes(false) }
 
 func (s *Search) notes(withReach bool) (notes []string) {
+	// The log that reaches back least comes first, so all logs reach at least as far as it does.
 	logs := slices.SortedFunc(maps.Values(s.logs), func(a, b LogReach) int {
 		return cmp.Or(b.Since.Compare(a.Since), strings.Compare(a.Host, b.Host))
 	})
@@ -125,13 +129,15 @@ func (s *Search) notes(withReach bool) (notes []string) {
 	return slices.Compact(notes)
 }
 
-// WithOlderEndpoints returns an Ask that also works with an endpoint of 0.5.0, which refuses the
-// fields Log and AccessKey. That endpoint answers from the memory of the gateways. Calls of the
-// result must not overlap.
+// WithOlderEndpoints returns an Ask that also works with an endpoint of ostor 0.5.0, which refuses
+// the fields Log and AccessKey. Such an endpoint is asked again without these fields, and answers
+// only from the memory of the gateways. Calls of the returned function must not overlap.
 func WithOlderEndpoints(ask Ask) Ask {
 	isOlder := false
 	return func(ctx context.Context, q *Query) (Answer, error) {
-		if q.Cursor != "" || !q.Log && q.AccessKey == "" {
+		// A cursor can only have come from a newer endpoint.
+		hasNewFields := q.Log || q.AccessKey != ""
+		if q.Cursor != "" || !hasNewFields {
 			return ask(ctx, q)
 		}
 		var refusal error
@@ -142,27 +148,34 @@ func WithOlderEndpoints(ask Ask) Ask {
 			}
 			refusal = err
 		}
+
 		older := *q
-		older.Log, older.AccessKey, older.User = false, "", cmp.Or(q.User, q.AccessKey)
+		older.Log = false
+		older.AccessKey = ""
+		older.User = cmp.Or(q.User, q.AccessKey)
 		a, err := ask(ctx, &older)
-		if err != nil { // so the version was not the cause of the refusal
+		if err != nil { // the endpoint's version was not the cause of the refusal
 			return a, cmp.Or(refusal, err)
 		}
 		isOlder = true
 		a.FromOlderVersion("the endpoint", q)
-		a.Requests = slices.DeleteFunc(a.Requests, func(r Request) bool { // the endpoint remembers its refusals
+		// Hide the refused query itself, which the endpoint has recorded as a failed request.
+		a.Requests = slices.DeleteFunc(a.Requests, func(r Request) bool {
 			return r.Operation == "Management" && r.Status == http.StatusUnprocessableEntity
 		})
 		return a, nil
 	}
 }
 
-// FromOlderVersion corrects the answer of somebody who has ignored Log, Cursor and AccessKey.
+// FromOlderVersion corrects an answer from an older version of ostor, which has ignored the query's
+// fields Log, Cursor and AccessKey. who names that host or endpoint.
 func (a *Answer) FromOlderVersion(who string, q *Query) {
 	if q.Log && len(a.Gateways) > 0 {
 		a.Unlogged = append(a.Unlogged, who+": its version of ostor does not search the access log")
 	}
 	a.Requests = slices.DeleteFunc(a.Requests, func(r Request) bool {
-		return q.Cursor != "" || q.AccessKey != "" && r.AccessKey != q.AccessKey
+		isRepeat := q.Cursor != "" // the first page had all requests from memory
+		hasOtherKey := q.AccessKey != "" && r.AccessKey != q.AccessKey
+		return isRepeat || hasOtherKey
 	})
 }

@@ -10,7 +10,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// collect returns the ids of all pages, with a star for those that have a reason.
+// collect runs a search to its end, and returns the ids of the requests. A star follows each
+// request that has a Why.
 func collect(t *testing.T, s *Search) (ids string) {
 	t.Helper()
 	for s.More() {
@@ -26,7 +27,8 @@ func collect(t *testing.T, s *Search) (ids string) {
 	return ids
 }
 
-// TestSearchOfSeveralHosts has requests both in memory and in a log, and a host that goes away.
+// TestSearchOfSeveralHosts checks a search in which some requests are both in memory and in an
+// access log, and one host stops answering after the first page.
 func TestSearchOfSeveralHosts(t *testing.T) {
 	t.Parallel()
 	logged := func(id string, second int64) Request { return Request{ID: id, Time: time.Unix(second, 0)} }
@@ -49,9 +51,13 @@ func TestSearchOfSeveralHosts(t *testing.T) {
 		}, Query{Limit: 1})
 		got := collect(t, s)
 		caveats := strings.Join(s.Caveats(), " ")
-		if got != "a*c*db" || len(s.Silent) != 1 || !strings.Contains(caveats, "may be missing") ||
-			strings.Contains(caveats, "three") != scope.Operator || strings.Contains(caveats, "one") != scope.Operator {
+		if got != "a*c*db" || len(s.Silent) != 1 || !strings.Contains(caveats, "may be missing") {
 			t.Errorf("%+v gets %s, %q and %s", scope, got, s.Silent, caveats)
+		}
+		for _, host := range []string{"one", "three"} {
+			if strings.Contains(caveats, host) != scope.Operator {
+				t.Errorf("%+v gets %q, but only operators must learn of host %s", scope, caveats, host)
+			}
 		}
 	}
 }

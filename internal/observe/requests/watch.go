@@ -8,37 +8,40 @@ import (
 	"ostor/internal/fault"
 )
 
-// How often a watcher should ask, and after which time without a query its watch ends.
+// PollEvery is how often a watcher should poll. A watch expires if its watcher has not polled for
+// WatchFor.
 const (
 	PollEvery = 250 * time.Millisecond
 	WatchFor  = 15 * time.Second
 )
 
-// Bounds of what one watch keeps between two queries.
+// These limit what one watch keeps between two polls: the bytes of records for an operator and for
+// an account, and the number of senders that are counted.
 const (
 	operatorBytes = 1 << 20
 	accountBytes  = 128 << 10
 	maxSenders    = 1000
 )
 
-// Bounds of the watches of one gateway. Operators and customers are counted apart, so customers
-// cannot take the places of operators.
+// These limit the number of watches on one gateway. Operators and customers are counted separately,
+// so customers cannot crowd out operators.
 const (
-	watchesOfOne = 8 // of one party
+	watchesOfOne = 8 // the limit for one party
 
-	// Beyond the shared places, only a party without a watch gets one. So those who use up their
-	// watches lock out nobody else.
+	// Once the number of watches reaches sharedBy..., only a party that has no watch yet gets one,
+	// up to the total of ofAll.... So parties with many watches cannot lock out the others.
 	sharedByOperators, ofAllOperators = 16, 48
 	sharedByCustomers, ofAllCustomers = 64, 256
 )
 
-// ErrTooManyWatchers refuses a watch for which a gateway has no place.
+// ErrTooManyWatchers is the error for a new watch when a gateway has reached its limit of watches.
 var ErrTooManyWatchers = fault.New(fault.Busy, "too many are watching the requests: one account may have %d "+
 	"watchers, or fewer while many accounts watch. End another ostor trace, mc admin trace or page Requests, and "+
 	"try again", watchesOfOne)
 
-// party is who shares watchesOfOne places. The users of an account who see only their own requests
-// are a party apart, so they cannot lock out the account's administrators.
+// party is a group of watchers that share one limit on their watches. The users of an account who
+// see only their own requests form a separate party, so they cannot lock out the account's
+// administrators.
 type party struct {
 	operator, wholeAccount bool
 	account                ID
@@ -65,17 +68,19 @@ type tally struct {
 	durations map[int]int64
 }
 
+// add queues and counts a request if it matches the watch. If the queue is full, its oldest quarter
+// is dropped.
 func (w *watch) add(r *Request) {
 	if !w.matches(r) {
 		return
 	}
-	most := accountBytes
+	maxBytes := accountBytes
 	if w.scope.Operator {
-		most = operatorBytes
+		maxBytes = operatorBytes
 	}
 	w.waiting.push(r)
-	if len(w.waiting.records) > most {
-		w.missed += w.waiting.cut(most - most/4)
+	if len(w.waiting.records) > maxBytes {
+		w.missed += w.waiting.cut(maxBytes - maxBytes/4)
 	}
 	t := &w.tally
 	t.requests++
@@ -90,8 +95,9 @@ func (w *watch) add(r *Request) {
 	}
 }
 
-// poll returns the records of a watch and the time of its beginning, and fills the counts of a. It
-// begins a watch that it does not know. Without room for that, the time is zero.
+// poll returns the queued records of a question's watch, and the time at which that watch began. It
+// also sets a.Omitted and a.Load. If the watch is unknown, poll starts it. If there is no room for
+// a new watch, the returned time is zero.
 func (l *Log) poll(q *Question, a *Answer) ([]byte, time.Time) {
 	now := time.Now()
 	l.mu.Lock()
@@ -102,7 +108,8 @@ func (l *Log) poll(q *Question, a *Answer) ([]byte, time.Time) {
 		return nil, time.Time{}
 	}
 	found := w.waiting.records
-	a.Omitted, a.Load = w.missed, w.tally.load(now.Sub(w.asked))
+	a.Omitted = w.missed
+	a.Load = w.tally.load(now.Sub(w.asked))
 	if !q.Query.Keep {
 		w.waiting = queue{}
 		w.missed = 0
@@ -113,8 +120,8 @@ func (l *Log) poll(q *Question, a *Answer) ([]byte, time.Time) {
 	return found, w.begun
 }
 
-// findWatch returns the watch of a question, or a new one. It returns nil if there is no place for
-// a new one, because no watch ever gives way to another.
+// findWatch returns the watch of a question, and creates it if necessary. It returns nil if there
+// is no room for a new watch. It never ends another watch to make room.
 func (l *Log) findWatch(q *Question, now time.Time) *watch {
 	if i := slices.IndexFunc(l.watches, q.isFor); i >= 0 {
 		return l.watches[i]
@@ -130,6 +137,7 @@ func (l *Log) findWatch(q *Question, now time.Time) *watch {
 
 func (q *Question) isFor(w *watch) bool { return w.name == q.Query.Watch && w.scope == q.Scope }
 
+// hasRoomFor reports whether a party may start another watch.
 func (l *Log) hasRoomFor(p party) bool {
 	own := 0
 	all := 0
@@ -153,7 +161,7 @@ func (l *Log) hasRoomFor(p party) bool {
 	return own < watchesOfOne && all < shared
 }
 
-// endWatch frees the place of a question's watch.
+// endWatch removes the watch of a question.
 func (l *Log) endWatch(q *Question) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -181,13 +189,13 @@ func (t *tally) load(in time.Duration) Load {
 	return l
 }
 
-// endTimeout is how long a watcher that leaves waits for the gateways.
+// endTimeout is how long EndWatch waits for the gateways.
 const endTimeout = time.Second
 
-// EndWatch frees the places of a watch, also after ctx has ended. A gateway that does not hear of
-// it frees its place after [WatchFor].
+// EndWatch tells the gateways to end the named watch, even if ctx is cancelled already. A gateway
+// that does not get the message drops the watch after [WatchFor].
 func EndWatch(ctx context.Context, name string, ask func(context.Context, *Query) (Answer, error)) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTimeout)
 	defer cancel()
-	_, _ = ask(ctx, &Query{Watch: name, End: true}) // an older version refuses the field
+	_, _ = ask(ctx, &Query{Watch: name, End: true}) // an older version refuses End, and lets the watch expire
 }

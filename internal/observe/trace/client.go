@@ -27,10 +27,12 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// defaultCollector is where OpenTelemetry expects a collector if it is only switched on.
+// defaultCollector is the collector's standard address. It applies if the environment turns on
+// OTLP, but names no endpoint.
 const defaultCollector = "http://localhost:4318"
 
-// endpoint returns the URL to which spans are sent, "" for none.
+// endpoint returns the URL to which spans are sent, or "" if tracing is off. setting is the
+// collector from ostor's own settings, which wins over the endpoints in the environment.
 func endpoint(setting string, env func(string) string) string {
 	exporter := env("OTEL_TRACES_EXPORTER")
 	if strings.EqualFold(env("OTEL_SDK_DISABLED"), "true") || exporter == "none" {
@@ -55,18 +57,20 @@ func CheckCollector(text string) error {
 		return nil
 	}
 	u, err := url.Parse(text)
-	switch {
-	case err == nil && u.User != nil: // the agent passes the URL to its services as an argument
+	// The agent passes the URL to its services as an argument, where others could see a password.
+	if err == nil && u.User != nil {
 		return fault.New(fault.Invalid, "the URL of the collector must have no password, because logs and lists of "+
 			"processes show it: use OTEL_EXPORTER_OTLP_HEADERS=Authorization=Basic%%20... instead")
-	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
+	}
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Host == "" {
 		return fault.New(fault.Invalid, "the collector is %q: want a URL such as %s", text, defaultCollector)
 	}
 	return nil
 }
 
-// client sends spans with OTLP/HTTP. The client of OpenTelemetry would add 7 MB of gRPC to our
-// programs, which it never calls.
+// client sends spans with OTLP/HTTP. It replaces OpenTelemetry's own client, which would add 7 MB
+// of unused gRPC code to our programs.
 type client struct {
 	url     string
 	header  http.Header
@@ -75,14 +79,15 @@ type client struct {
 	http    *http.Client
 	log     *slog.Logger
 
-	ctx    context.Context // ends when nothing may be sent any more
+	ctx    context.Context // cancelled when the tracer closes, which aborts any upload
 	cancel context.CancelFunc
-	lost   atomic.Int64 // spans since the collector has failed; 0 = it works
+	lost   atomic.Int64 // the spans lost since the collector began to fail; 0 while it works
 }
 
 var _ otlptrace.Client = (*client)(nil)
 
-// newClient reads the variables of OTLP.
+// newClient returns a client for the collector at the URL to. It takes its options from the
+// environment variables OTEL_EXPORTER_OTLP_*.
 func newClient(to string, env func(string) string, log *slog.Logger) (*client, error) {
 	setting := func(name string) string {
 		return cmp.Or(env("OTEL_EXPORTER_OTLP_TRACES_"+name), env("OTEL_EXPORTER_OTLP_"+name))
@@ -156,8 +161,8 @@ func (c *client) Stop(context.Context) error {
 	return nil
 }
 
-// UploadTraces implements otlptrace.Client. It logs only the first error in a row, and returns
-// none, because the SDK would log each. It drops the spans that it cannot send.
+// UploadTraces implements otlptrace.Client. It drops the spans that it cannot send. It logs only
+// the first of a series of errors, and always returns nil, because the SDK would log every error.
 func (c *client) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpans) error {
 	err := c.send(ctx, spans)
 	if err == nil {
@@ -172,7 +177,8 @@ func (c *client) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpan
 			n += int64(len(s.Spans))
 		}
 	}
-	if c.lost.Add(n) == n {
+	isFirstFailure := c.lost.Add(n) == n
+	if isFirstFailure {
 		c.log.Warn("cannot send traces to the collector; they are lost until it answers", logkey.Error, err)
 	}
 	return nil
@@ -182,7 +188,8 @@ func (c *client) send(ctx context.Context, spans []*tracepb.ResourceSpans) error
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
-	// TracesData has the bytes of an ExportTraceServiceRequest, whose package imports gRPC.
+	// The collector expects an ExportTraceServiceRequest, but that type's package imports gRPC.
+	// TracesData has the same encoding.
 	body, err := proto.Marshal(&tracepb.TracesData{ResourceSpans: spans})
 	if err != nil {
 		return err
@@ -211,7 +218,7 @@ func (c *client) send(ctx context.Context, spans []*tracepb.ResourceSpans) error
 	if err != nil {
 		return err
 	}
-	_, err = io.CopyN(io.Discard, answer.Body, 64<<10) // so that the connection can be used again
+	_, err = io.CopyN(io.Discard, answer.Body, 64<<10) // drain the body, so that the connection can be reused
 	_ = answer.Body.Close()
 	if answer.StatusCode/100 != 2 {
 		return fmt.Errorf("%s answers %s", c.url, answer.Status)

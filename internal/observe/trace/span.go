@@ -18,14 +18,14 @@ import (
 // that is not traced. It is safe for concurrent use.
 type Span struct {
 	t      *Tracer
-	own    context.Context // has nothing but this span, for the SDK
+	own    context.Context // a context with only this span, which the SDK needs as the parent of new spans
 	span   otel.Span
 	left   *atomic.Int32 // how many more steps the request may have in this process
-	served bool          // it stands for a whole call at a server
+	served bool          // the span comes from Tracer.Serve, and covers a whole call from another process
 }
 
-// maxSteps is how many steps of a request each process records. A deletion of 1000 objects would
-// have thousands.
+// maxSteps limits the steps that each process records for one request. Without it, a deletion of
+// 1000 objects would have thousands of spans.
 const maxSteps = 100
 
 // running is the number of tracers in this process. While it is zero, no context has a span.
@@ -33,7 +33,7 @@ var running atomic.Int32
 
 type spanKey struct{}
 
-// spanContext is cheaper than context.WithValue.
+// spanContext is a context that carries a span. It is cheaper than context.WithValue.
 type spanContext struct {
 	context.Context
 	span *Span
@@ -61,13 +61,13 @@ func Start(ctx context.Context, name string) (context.Context, *Span) {
 	return Of(ctx).start(ctx, name, otel.SpanKindInternal)
 }
 
-// StartCall begins a call to another process.
+// StartCall is like [Start], for a call to another process.
 func StartCall(ctx context.Context, name string) (context.Context, *Span) {
 	return Of(ctx).start(ctx, name, otel.SpanKindClient)
 }
 
-// StartLocal begins a call to a server. It returns nil if Tracer.Serve has already done so, because
-// the caller is in another process.
+// StartLocal is like [Start], for a call to a server in this process. If the call came from another
+// process, Tracer.Serve has begun its span already, and StartLocal returns a nil span.
 func StartLocal(ctx context.Context, name string) (context.Context, *Span) {
 	s := Of(ctx)
 	if s != nil && s.served {
@@ -81,7 +81,8 @@ func (s *Span) start(ctx context.Context, name string, kind otel.SpanKind) (cont
 		return ctx, nil
 	}
 	child := s.child(name, otel.WithSpanKind(kind))
-	return spanContext{ctx, child}, child // without a child, nothing below it is recorded either
+	// If child is nil, it hides the span in ctx, so no step below it is recorded either.
+	return spanContext{ctx, child}, child
 }
 
 // child returns a new step, or nil if there are too many.
@@ -92,7 +93,7 @@ func (s *Span) child(name string, o ...otel.SpanStartOption) *Span {
 	return s.t.span(s.own, s.left, name, o...)
 }
 
-// Dropped returns how many steps of the request were not recorded here.
+// Dropped returns how many steps of the request this process has not recorded, because of maxSteps.
 func (s *Span) Dropped() int64 {
 	if s == nil {
 		return 0
@@ -100,7 +101,8 @@ func (s *Span) Dropped() int64 {
 	return int64(max(0, -s.left.Load()))
 }
 
-// Now returns the time, and the zero time if s is nil. It is for Past.
+// Now returns the current time, to be passed to Past later. If s is nil, it saves reading the
+// clock, and returns the zero time.
 func (s *Span) Now() time.Time {
 	if s == nil {
 		return time.Time{}
@@ -108,8 +110,8 @@ func (s *Span) Now() time.Time {
 	return time.Now()
 }
 
-// Past adds a step below s that has ended already. It returns the step, so that attributes can be
-// added before Ended.
+// Past adds a step below s that began at an earlier time. The caller may add attributes to the
+// step, and must end it with End or Ended.
 func (s *Span) Past(name string, begin time.Time) *Span {
 	if s == nil {
 		return nil
@@ -117,7 +119,7 @@ func (s *Span) Past(name string, begin time.Time) *Span {
 	return s.child(name, otel.WithTimestamp(begin))
 }
 
-// Rename changes the name.
+// Rename changes the name of the span.
 func (s *Span) Rename(name string) {
 	if s != nil {
 		s.span.SetName(name)
@@ -145,8 +147,8 @@ func (s *Span) Fail() {
 	}
 }
 
-// End ends the step. err is its result. Only the kind is recorded, because the text of an error can
-// have the names of objects. An answer such as "not found" does not mark the step as failed.
+// End ends the step with the result err. Only the kind of the error is recorded, because its text
+// can contain the names of objects. An answer such as "not found" does not mark the step as failed.
 func (s *Span) End(err error) {
 	if s == nil {
 		return
@@ -162,7 +164,7 @@ func (s *Span) End(err error) {
 	s.span.End()
 }
 
-// Ended ends a step of Past at a time.
+// Ended ends a step from Past, with the given time as its end.
 func (s *Span) Ended(at time.Time) {
 	if s != nil {
 		s.span.End(otel.WithTimestamp(at))
@@ -189,7 +191,8 @@ func (s *Span) Parent() (p Parent) {
 		c := s.span.SpanContext()
 		trace := c.TraceID()
 		span := c.SpanID()
-		copy(p[copy(p[:], trace[:]):], span[:])
+		n := copy(p[:], trace[:])
+		copy(p[n:], span[:])
 	}
 	return p
 }
@@ -207,7 +210,7 @@ type IO struct {
 	bytes       int64
 }
 
-// IO begins a sum. It returns nil if s is nil.
+// IO returns a new [IO] that sums up reads or writes below s. It returns nil if s is nil.
 func (s *Span) IO(name string) *IO {
 	if s == nil {
 		return nil
@@ -215,7 +218,7 @@ func (s *Span) IO(name string) *IO {
 	return &IO{span: s, name: name}
 }
 
-// Now returns the time, and the zero time if io is nil.
+// Now returns the current time, to be passed to Add later. If io is nil, it returns the zero time.
 func (io *IO) Now() time.Time {
 	if io == nil {
 		return time.Time{}
@@ -240,8 +243,9 @@ func (io *IO) Add(begin time.Time, n int) {
 	io.bytes += int64(n)
 }
 
-// End adds a step to the span if there was any read or write. It lasts from the first to the last
-// one. Its attributes say how many there were, and how long they took together.
+// End adds one step to the span for all reads or writes, if there were any. The step lasts from the
+// first of them to the last. Its attributes say how many there were, and how long they took
+// together.
 func (io *IO) End() {
 	if io == nil {
 		return

@@ -16,7 +16,7 @@ import (
 	"ostor/internal/observe/trace/tracetest"
 )
 
-// steps does what servers do for each request.
+// steps makes the tracing calls that gateway and servers make for one request.
 func steps(ctx context.Context, t *trace.Tracer, header http.Header) {
 	ctx, request := t.Request(ctx, header)
 	ctx, call := trace.StartCall(ctx, "call")
@@ -33,7 +33,7 @@ func steps(ctx context.Context, t *trace.Tracer, header http.Header) {
 	request.End(nil)
 }
 
-// TestOffCostsNothing checks that requests need no memory when traces are off.
+// TestOffCostsNothing checks that requests allocate nothing when tracing is off.
 func TestOffCostsNothing(t *testing.T) {
 	for _, name := range []string{"OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT",
 		"OTEL_TRACES_EXPORTER"} {
@@ -55,7 +55,7 @@ func TestOffCostsNothing(t *testing.T) {
 func client(n int) string { return fmt.Sprintf("00-%032x-%016x-01", n, n) }
 
 // TestSampling checks which requests are traced, and which of them continue the trace of the
-// client. Strangers can send any traceparent. They must not make us trace much more.
+// client. Any client can send a traceparent, and that must not make ostor trace many more requests.
 func TestSampling(t *testing.T) {
 	const requests = 2000
 	for _, tc := range []struct {
@@ -94,7 +94,9 @@ func TestSampling(t *testing.T) {
 					s.End(nil)
 				}
 			}
-			if traced < tc.least || traced > tc.most || joined > tc.joined || tc.joined > 0 && joined == 0 {
+			tracedFits := tc.least <= traced && traced <= tc.most
+			noneJoined := tc.joined > 0 && joined == 0
+			if !tracedFits || joined > tc.joined || noneJoined {
 				t.Errorf("%d of %d requests are traced, %d of them join the client's trace; want %d to %d, at most %d",
 					traced, requests, joined, tc.least, tc.most, tc.joined)
 			}
@@ -125,7 +127,8 @@ func TestManySteps(t *testing.T) {
 	}
 }
 
-// TestLostCollector sends thousands of requests while the collector hangs, refuses, or is away.
+// TestLostCollector sends thousands of spans while the collector hangs, refuses them, or is
+// unreachable.
 // Requests must not wait, and the log must have one line.
 func TestLostCollector(t *testing.T) {
 	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "1")
@@ -146,7 +149,7 @@ func TestLostCollector(t *testing.T) {
 			tracer := trace.New(trace.Options{Collector: url, Service: "test",
 				Logger: slog.New(slog.NewTextHandler(&log, nil))})
 			begin := time.Now()
-			for range 1000 { // 7000 spans: the queue has room for 2048
+			for range 1000 { // far more spans than the 2048 that fit into the queue
 				steps(t.Context(), tracer, nil)
 			}
 			tracer.Close()
@@ -160,7 +163,8 @@ func TestLostCollector(t *testing.T) {
 	}
 }
 
-// TestSettings checks the variables of OpenTelemetry. Wrong ones are logged.
+// TestSettings checks that the environment variables of OpenTelemetry take effect, and that wrong
+// values are logged.
 func TestSettings(t *testing.T) {
 	collector := tracetest.New(t)
 	for _, tc := range []struct {
@@ -190,9 +194,15 @@ func TestSettings(t *testing.T) {
 				Logger: slog.New(slog.NewTextHandler(&log, nil))})
 			steps(t.Context(), tracer, nil)
 			tracer.Close()
-			if n := len(collector.Spans()) - before; n > 0 != tc.sent || log.Len() > 0 != (tc.log != "") ||
-				!strings.Contains(log.String(), tc.log) || strings.Contains(log.String(), "secret") {
+			if n := len(collector.Spans()) - before; (n > 0) != tc.sent {
 				t.Errorf("%d spans, log: %s", n, log.String())
+			}
+			logged := log.String()
+			if (logged != "") != (tc.log != "") || !strings.Contains(logged, tc.log) {
+				t.Errorf("the log has %q, want %q", logged, tc.log)
+			}
+			if strings.Contains(logged, "secret") {
+				t.Errorf("the log has the password: %s", logged)
 			}
 		})
 	}

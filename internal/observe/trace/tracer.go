@@ -29,13 +29,13 @@ const (
 
 // Options are the options of New.
 type Options struct {
-	Collector string // URL of an OTLP/HTTP receiver; "" = OTEL_EXPORTER_OTLP_ENDPOINT
-	Service   string // name of the program; OTEL_SERVICE_NAME wins
-	Instance  string // which one of these programs
+	Collector string // the URL of an OTLP/HTTP receiver; if empty, OTEL_EXPORTER_OTLP_ENDPOINT applies
+	Service   string // the name of the program; OTEL_SERVICE_NAME overrides it
+	Instance  string // identifies this process among others with the same Service
 	Version   string
 	Logger    *slog.Logger
 
-	FlushTime time.Duration // how long Close sends the last spans; 0 = one second
+	FlushTime time.Duration // how long Close may take to send the last spans; 0 means one second
 }
 
 // Tracer makes the spans of a process and sends them to a collector. A nil Tracer traces nothing.
@@ -46,16 +46,16 @@ type Tracer struct {
 
 	flushTime time.Duration
 
-	ratio   float64 // of the requests that are traced
-	joins   bool    // requests are also traced because their clients are
-	second  atomic.Int64
-	joined  atomic.Int64 // requests of that second that continue the traces of their clients
+	ratio   float64      // the share of requests that are sampled
+	joins   bool         // a request is also traced if its client traces it
+	second  atomic.Int64 // the current Unix second, for the limit joinsPerSecond
+	joined  atomic.Int64 // the requests in that second that wanted to continue their clients' traces
 	stopped atomic.Bool
 }
 
 // New returns a Tracer, or nil if neither the options nor the environment name a collector. It
-// knows the variables of OpenTelemetry. Like other programs, it ignores those with a wrong value
-// and says so.
+// reads the standard environment variables of OpenTelemetry. Like other programs, it logs a warning
+// for a variable with a wrong value, and does not fail.
 func New(o Options) *Tracer {
 	endpoint := endpoint(o.Collector, os.Getenv)
 	if endpoint == "" {
@@ -72,11 +72,11 @@ func New(o Options) *Tracer {
 		resource.WithAttributes(attribute.String("service.name", o.Service),
 			attribute.String("service.instance.id", o.Instance), attribute.String("service.version", o.Version)),
 		resource.WithFromEnv())
-	if err != nil { // it still has all other attributes
+	if err != nil { // the result still has all other attributes
 		o.Logger.Warn("traces lack some attributes", "error", err)
 	}
-	// The decision about a request is made before the SDK is called. So a request without a trace
-	// costs nothing there, and other processes never decide again.
+	// The SDK samples everything, because Tracer.Request has decided before the SDK is called. So a
+	// request without a trace costs nothing in the SDK, and other processes never decide again.
 	t.provider = sdk.NewTracerProvider(sdk.WithSampler(sdk.AlwaysSample()), sdk.WithResource(about),
 		sdk.WithBatcher(otlptrace.NewUnstarted(client)))
 	t.tracer = t.provider.Tracer("ostor")
@@ -84,7 +84,8 @@ func New(o Options) *Tracer {
 	return t
 }
 
-// Close sends the spans that wait, but not for long. It returns when the goroutine has ended.
+// Close sends the queued spans, for at most Options.FlushTime. It returns when the tracer's
+// goroutine has ended.
 func (t *Tracer) Close() {
 	if t == nil || t.stopped.Swap(true) {
 		return
@@ -96,8 +97,9 @@ func (t *Tracer) Close() {
 	t.client.cancel()
 }
 
-// sampler reads which requests are traced. With the samplers that OpenTelemetry calls parent-based,
-// that also depends on the client: see Request.
+// sampler reads from the environment which requests are traced. ratio is the share of requests to
+// sample. joins is true for the samplers that OpenTelemetry calls parent-based, which also follow
+// the client's decision: see Request.
 func sampler(env func(string) string, log *slog.Logger) (ratio float64, joins bool) {
 	name := cmp.Or(env("OTEL_TRACES_SAMPLER"), "parentbased_always_on")
 	kind, joins := strings.CutPrefix(name, "parentbased_")
@@ -119,9 +121,9 @@ func sampler(env func(string) string, log *slog.Logger) (ratio float64, joins bo
 	return 1, true
 }
 
-// Request decides whether a request is traced, and begins its span if so. header may have the trace
-// of the client (traceparent). The client is a stranger, so that counts for few requests: see
-// docs/design/gateway.md.
+// Request decides whether a request is traced, and begins its span if so. The header traceparent
+// may name a trace of the client. Clients are not trusted, so only a few requests a second may
+// continue such a trace: see docs/design/gateway.md.
 func (t *Tracer) Request(ctx context.Context, header http.Header) (context.Context, *Span) {
 	if t == nil {
 		return ctx, nil
@@ -129,11 +131,12 @@ func (t *Tracer) Request(ctx context.Context, header http.Header) (context.Conte
 	traced := rand.Float64() < t.ratio
 	parent := context.Background()
 	var links []otel.Link
-	if len(header["Traceparent"]) > 0 && (traced || t.joins) {
+	hasClientTrace := len(header["Traceparent"]) > 0
+	if hasClientTrace && (traced || t.joins) {
 		c := otel.SpanContextFromContext(propagation.TraceContext{}.Extract(parent, propagation.HeaderCarrier(header)))
-		c = c.WithTraceState(otel.TraceState{}) // a client could write anything there
+		c = c.WithTraceState(otel.TraceState{}) // drop the tracestate, into which a client can write anything
 		switch {
-		case !c.IsSampled(): // the client records nothing
+		case !c.IsSampled(): // the client does not record this trace, so ignore it
 		case t.mayJoin():
 			traced = true
 			parent = otel.ContextWithRemoteSpanContext(parent, c)
@@ -148,7 +151,8 @@ func (t *Tracer) Request(ctx context.Context, header http.Header) (context.Conte
 	return spanContext{ctx, s}, s
 }
 
-// mayJoin counts a request that wants to continue the trace of its client.
+// mayJoin reports whether one more request may continue the trace of its client in this second, and
+// counts that request.
 func (t *Tracer) mayJoin() bool {
 	if now := time.Now().Unix(); t.second.Swap(now) != now {
 		t.joined.Store(0)

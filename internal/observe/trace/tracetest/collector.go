@@ -65,7 +65,8 @@ func New(t testing.TB) *Collector {
 	return c
 }
 
-// Tracer returns a tracer that sends its spans to c. All of them are there after its Close.
+// Tracer returns a tracer that sends its spans to c. When the tracer's Close returns, c has all of
+// its spans.
 func (c *Collector) Tracer(service string) *trace.Tracer {
 	return trace.New(trace.Options{Collector: c.URL, Service: service, Logger: slog.New(slog.DiscardHandler),
 		FlushTime: time.Minute})
