@@ -21,14 +21,14 @@ import (
 	source "ostor/internal/version"
 )
 
-// Exit codes of all commands. An error with a method ExitCode chooses another one.
+// The exit codes that all commands share. An error can choose another code, with a method ExitCode.
 const (
 	ExitOK     = 0
 	ExitFailed = 1 // the message explains the error
 	ExitUsage  = 2 // wrong flags or arguments
 )
 
-// ExitCodes is the text for --help.
+// ExitCodes explains the exit codes, for the --help of a command.
 const ExitCodes = `Exit codes: 0 done, or stopped by a signal; 1 failed, the message says why; 2 wrong usage;
 3 another process took over a service, its storage failed, or the file system was mounted again.
 After exit code 3, start the program again. No acknowledged write is lost.`
@@ -53,11 +53,11 @@ func Main(root *cobra.Command) {
 	MainOf(root, func() []*cobra.Command { return []*cobra.Command{root} })
 }
 
-// MainOf is Main for one of several programs. family returns all of them, for the message about an
-// unknown command.
+// MainOf is like [Main], for a program that is one of several. family returns the root commands of
+// all these programs, so that the message about an unknown command can suggest theirs too.
 func MainOf(root *cobra.Command, family func() []*cobra.Command) {
 	self.started = startedLine[0]
-	self.file, _ = os.Executable() // without it, hints stay as they are written
+	self.file, _ = os.Executable() // without the path, hints keep commands as they are written
 	typeFlags(root)
 	showSwitchesPlainly(root)
 	useLinkInHelp(root)
@@ -68,17 +68,20 @@ func MainOf(root *cobra.Command, family func() []*cobra.Command) {
 		}
 		return
 	}
+
 	codePipe := takeCodePipe()
 	if codePipe == nil {
 		if code, ran := runDetached(root); ran {
 			os.Exit(code)
 		}
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, parse.StopWaiting)
-	// The kernel gives a signal to the main thread, even if that waits for a file system that
-	// hangs. The signal would then never arrive. So this goroutine keeps that thread idle.
+	// Run the command on another goroutine, and keep the main thread idle. The kernel delivers a
+	// signal to the main thread, even if that thread waits for a file system that hangs. The signal
+	// would then never arrive.
 	runtime.LockOSThread()
 	result := make(chan int)
 	go func() { result <- execute(ctx, root, family) }()
@@ -98,12 +101,15 @@ func execute(ctx context.Context, root *cobra.Command, family func() []*cobra.Co
 	root.SilenceErrors = true
 	root.Version = Version()
 	root.SetFlagErrorFunc(flagError)
+
+	// Find out whether the command gets as far as running, and whether the user has typed a word
+	// that is no command.
 	began := false
 	noteBegin(root, &began)
 	unknown := ""
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
-		// For an unknown command of a group, cobra prints the help and reports success.
+		// For an unknown command of a group, cobra would print the help and report success.
 		if !cmd.Runnable() && cmd.Flags().NArg() > 0 {
 			unknown = cmd.Flags().Arg(0)
 			return
@@ -112,11 +118,13 @@ func execute(ctx context.Context, root *cobra.Command, family func() []*cobra.Co
 		fmt.Fprint(cmd.OutOrStdout(), self.manualForHelp(cmd))
 	})
 	noteUnknownTopic(root, &unknown)
+
 	cmd, err := root.ExecuteContextC(ctx)
 	if unknown != "" && cmd.Name() == "help" {
 		cmd = root
 	}
-	if err != nil && !began && cmd.HasSubCommands() && !cmd.Runnable() {
+	isGroup := cmd.HasSubCommands() && !cmd.Runnable()
+	if err != nil && !began && isGroup {
 		//nolint:gocritic // cobra has no type for this error
 		_, _ = fmt.Sscanf(err.Error(), "unknown command %q", &unknown)
 	}
@@ -126,17 +134,21 @@ func execute(ctx context.Context, root *cobra.Command, family func() []*cobra.Co
 	if err == nil {
 		return ExitOK
 	}
-	if !began { // the value of a switch may be the argument that is too many
+
+	// Explain the error. In "--flag false", cobra takes "false" for a surplus argument, and
+	// checkSwitches has a better message for that.
+	if !began {
 		err = cmp.Or(checkSwitches(cmd, os.Args), err)
 	}
 	fmt.Fprintf(root.ErrOrStderr(), "%s: %v\n", root.Name(), err)
 	if unknown == "" {
 		fmt.Fprint(root.ErrOrStderr(), self.explain(err.Error()), self.pagesIn(err.Error()))
 	}
+
 	code := ExitFailed
 	var coded interface{ ExitCode() int }
 	switch {
-	case errors.Is(err, parse.ErrStopped): // the input may have been right
+	case errors.Is(err, parse.ErrStopped): // a signal has interrupted the input, so the usage may be right
 	case !began:
 		code = ExitUsage
 	case errors.As(err, &coded):
@@ -148,7 +160,7 @@ func execute(ctx context.Context, root *cobra.Command, family func() []*cobra.Co
 	return code
 }
 
-// noteUnknownTopic lets the command help set unknown to a word that is no command.
+// noteUnknownTopic makes "help WORD" store WORD in *unknown if it is no command.
 func noteUnknownTopic(root *cobra.Command, unknown *string) {
 	root.InitDefaultHelpCmd()
 	for _, c := range root.Commands() {
@@ -164,8 +176,8 @@ func noteUnknownTopic(root *cobra.Command, unknown *string) {
 	}
 }
 
-// noteBegin lets each command set began when it starts to run. Until then an error means wrong
-// flags or arguments.
+// noteBegin makes cmd and all commands below it set *began when they start to run. An error before
+// that point means wrong flags or arguments.
 func noteBegin(cmd *cobra.Command, began *bool) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -181,7 +193,8 @@ func noteBegin(cmd *cobra.Command, began *bool) {
 	}
 }
 
-// Group adds a section to the help of root. names are its commands, with spaces between them.
+// Group adds a section with a title to the help of root. names lists the section's commands,
+// separated by spaces.
 func Group(root *cobra.Command, title, names string) {
 	root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
 	for _, c := range root.Commands() {
@@ -194,8 +207,9 @@ func Group(root *cobra.Command, title, names string) {
 // foldedAnnotation marks a command of [Fold].
 const foldedAnnotation = "folded"
 
-// Fold reduces some commands of root to one line at the end of its help. People seldom type them,
-// so the shell does not offer them either. They keep their own help and their manual pages.
+// Fold reduces the named commands to one line at the end of root's help. It is for commands that
+// people seldom type, so shell completion does not offer them either. They keep their own help and
+// their manual pages.
 func Fold(root *cobra.Command, title, names string) {
 	for _, c := range root.Commands() {
 		if slices.Contains(strings.Fields(names), c.Name()) {
@@ -210,7 +224,7 @@ func Fold(root *cobra.Command, title, names string) {
 	root.SetUsageTemplate(root.UsageTemplate() + "{{if not .HasParent}}" + line + "\n{{end}}")
 }
 
-// usageError is wrong usage that shows only after the command began to run.
+// usageError is an error about wrong usage that is found only after the command has begun to run.
 type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }

@@ -8,7 +8,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// TestExitCodes runs a command with right and wrong arguments.
+// TestExitCodes checks the exit code and the error message of a command, with right and wrong
+// arguments.
 func TestExitCodes(t *testing.T) {
 	t.Setenv("OSTOR_MOUNT", "")
 	for _, tc := range []struct {
@@ -55,8 +56,9 @@ func TestExitCodes(t *testing.T) {
 		root.SetOut(&out)
 		root.SetErr(&says)
 		root.SetArgs(strings.Fields(tc.args))
-		if code := execute(t.Context(), root, root.Commands); code != tc.code ||
-			!strings.Contains(says.String(), tc.says) || (tc.code == ExitOK) != (says.Len() == 0) {
+		code := execute(t.Context(), root, root.Commands)
+		isSilent := says.Len() == 0
+		if code != tc.code || !strings.Contains(says.String(), tc.says) || isSilent != (tc.code == ExitOK) {
 			t.Errorf("tool %s: exit code %d, want %d and %q; it prints %q", tc.args, code, tc.code, tc.says,
 				says.String())
 		}
@@ -66,7 +68,8 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-// TestOutputIsPlain checks that no text in the output or in an error can steer a terminal.
+// TestOutputIsPlain checks that escape sequences in the output or in an error do not reach the
+// terminal.
 func TestOutputIsPlain(t *testing.T) {
 	t.Parallel()
 	root := &cobra.Command{Use: "tool", RunE: func(cmd *cobra.Command, _ []string) error {

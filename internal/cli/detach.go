@@ -17,7 +17,7 @@ import (
 
 // A thread that waits for a file system that hangs may be immune to every signal. Its process can
 // then call exit, but does not end: its parent goes on waiting, and its pipes stay open. So a
-// command that must end does its work in a child process, which may stay behind.
+// command that must end does its work in a child process, which it can leave behind if it hangs.
 //
 //  1. The parent touches no file system, apart from starting its own executable.
 //
@@ -25,16 +25,18 @@ import (
 //
 //     Why: a child that stays behind would keep the pipe of `ostor status | mail` open.
 //
-//  3. The child sends its exit code through another pipe, and then closes all that it has
-//     inherited. The parent does not depend on the end of the child.
+//  3. The child sends its exit code through another pipe, and then closes all descriptors that it
+//     has inherited. So the parent can exit even if the child never does.
 
 const (
 	limitAnnotation = "ostor-detach-limit"
 	codeAnnotation  = "ostor-detach-code"
 
-	// codePipeVariable tells the child which descriptor takes its exit code.
+	// codePipeVariable is the environment variable that tells the child to which descriptor it
+	// writes its exit code.
 	codePipeVariable = "_OSTOR_EXIT_CODE_FD"
-	// childGrace is how long the parent waits for a child that has finished, or has got a signal.
+	// childGrace is how long the parent waits for a child that has finished, or has received a
+	// signal.
 	childGrace = 2 * time.Second
 	// maxInherited is the highest descriptor that a shell passes on.
 	maxInherited = 255
@@ -70,7 +72,9 @@ func runDetached(root *cobra.Command) (code int, ran bool) {
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	defer signal.Stop(signals)
 	c, err := startChild()
-	if err != nil { // A host that is out of processes should still get its result.
+	// If the host cannot start another process, run the command in this one, so that it still gives
+	// a result.
+	if err != nil {
 		return 0, false
 	}
 	code, err = c.await(limit, signals)
@@ -85,7 +89,8 @@ func runDetached(root *cobra.Command) (code int, ran bool) {
 	return code, true
 }
 
-// child is the process that runs a detached command. Its goroutines end with the parent process.
+// child is the process that runs a detached command. The goroutines that serve it are never
+// stopped; they end when the parent exits.
 type child struct {
 	process *os.Process
 	code    chan int      // gets the exit code; closed if the child has sent none
@@ -108,7 +113,7 @@ func startChild() (*child, error) {
 		return nil, err
 	}
 	defer stdout.Close()
-	stderr := stdout // One pipe keeps the order of the lines.
+	stderr := stdout // a single pipe for both keeps their lines in order
 	if !isSameFile(os.Stdout, os.Stderr) {
 		stderr, err = c.collect(os.Stderr)
 		if err != nil {
@@ -121,8 +126,9 @@ func startChild() (*child, error) {
 		return nil, err
 	}
 	defer codeWriter.Close()
-	// The pipe keeps its number. With ExtraFiles it could replace a descriptor that the command
-	// line names, as in --config /dev/fd/3.
+	// Let the child inherit the pipe under its current descriptor number, by clearing FD_CLOEXEC.
+	// ExtraFiles would renumber it, and could replace a descriptor that the command line names, as
+	// in --config /dev/fd/3.
 	if _, err := unix.FcntlInt(codeWriter.Fd(), unix.F_SETFD, 0); err != nil {
 		return nil, err
 	}
@@ -146,7 +152,8 @@ func startChild() (*child, error) {
 	return c, nil
 }
 
-// collect returns a pipe for the child. passOutputOn writes what arrives there to a file.
+// collect returns the write end of a new pipe for the child's output. passOutputOn later copies
+// what has arrived in that pipe to the file to.
 func (c *child) collect(to *os.File) (*os.File, error) {
 	reader, writer, err := os.Pipe()
 	if err != nil {
@@ -155,7 +162,7 @@ func (c *child) collect(to *os.File) (*os.File, error) {
 	o := &output{to: to, pipe: reader, text: make(chan []byte, 1)}
 	c.outputs = append(c.outputs, o)
 	go func() {
-		text, _ := io.ReadAll(reader) // After a deadline, what has arrived is still of use.
+		text, _ := io.ReadAll(reader) // if the read times out, keep what has arrived
 		o.text <- text
 	}()
 	return writer, nil
@@ -192,8 +199,9 @@ func (c *child) await(limit time.Duration, signals <-chan os.Signal) (int, error
 	}
 }
 
-// passOutputOn writes the output of the child, and reports whether that has worked. It waits a
-// moment for the end of the child, because the first process of a container may reap no orphans.
+// passOutputOn writes the output of the child, and reports whether that has worked. It first waits
+// briefly for the child to exit. Otherwise the child would become an orphan, and the first process
+// of a container may never reap it.
 func (c *child) passOutputOn() bool {
 	select {
 	case <-c.reaped:
@@ -227,11 +235,13 @@ func takeCodePipe() *os.File {
 	return os.NewFile(uintptr(fd), "exit code")
 }
 
-// reportAndExit ends the child of a detached command (rule 3).
+// reportAndExit ends the child of a detached command. It sends the exit code, and closes all
+// inherited descriptors, so that nobody waits for them if the exit hangs.
 func reportAndExit(codePipe *os.File, code int) {
 	_, _ = codePipe.Write([]byte{byte(code)}) // If the parent is gone, nobody needs the code.
 	for fd := range maxInherited + 1 {
-		// Go opens all its own descriptors with FD_CLOEXEC.
+		// Go opens all its own descriptors with FD_CLOEXEC, so a descriptor without it is
+		// inherited.
 		if flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0); err == nil && flags&unix.FD_CLOEXEC == 0 {
 			_ = unix.Close(fd)
 		}

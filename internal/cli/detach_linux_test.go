@@ -14,7 +14,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// asDetached makes the test program a detached command. Its value says what the command does.
+// asDetached is the environment variable that makes the test program run as a detached command. Its
+// value says what the command does.
 const asDetached = "CLI_TEST_DETACHED"
 
 const detachedHangCode = 7
@@ -65,7 +66,7 @@ func TestDetach(t *testing.T) {
 	}
 	for what, want := range map[string]struct {
 		code int
-		end  string // of the output
+		end  string // how the output must end
 	}{
 		"works":              {ExitOK, "first\nsecond\n"},
 		"fails":              {5, "first\nsecond\ndetached: failed\n"},

@@ -11,13 +11,13 @@ import (
 // Help and messages name a page of the manual by its path in the source, such as docs/backup.md.
 // This file says where that page is installed.
 
-// docDir has the manual, below the prefix of an installation.
+// docDir is the directory of the manual, relative to the prefix of an installation.
 const docDir = "share/doc/ostor"
 
 var manualPath = regexp.MustCompile(`\bdocs/[a-z0-9/-]+\.md\b`)
 
-// installed returns the path of a file of the manual, or "" if this host lacks it. The program is
-// in the directory bin of the same prefix.
+// installed returns the path of a file of the manual, or "" if this host lacks it. It assumes that
+// the program is in the directory bin of the installation's prefix.
 func (p process) installed(name string) string {
 	path := filepath.Join(filepath.Dir(p.file), "..", docDir, name)
 	if p.file == "" || !exists(path) {
@@ -28,7 +28,9 @@ func (p process) installed(name string) string {
 
 // pagesIn returns a line with the installed file for each page of the manual that a text names.
 func (p process) pagesIn(text string) (lines string) {
-	for _, page := range slices.Compact(slices.Sorted(slices.Values(manualPath.FindAllString(text, -1)))) {
+	pages := manualPath.FindAllString(text, -1)
+	slices.Sort(pages)
+	for _, page := range slices.Compact(pages) {
 		if path := p.installed(page); path != "" {
 			lines += "In the manual: " + path + "\n"
 		}
@@ -36,8 +38,8 @@ func (p process) pagesIn(text string) (lines string) {
 	return lines
 }
 
-// manualForHelp returns the end of a command's help. The first help also has the start of the
-// manual.
+// manualForHelp returns the last lines of a command's help, which say where the pages that the help
+// mentions are installed. The help of the root command also names the manual's start page.
 func (p process) manualForHelp(cmd *cobra.Command) string {
 	lines := p.pagesIn(cmd.Long)
 	if start := p.installed("html/index.html"); start != "" && !cmd.HasParent() {

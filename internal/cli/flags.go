@@ -13,8 +13,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// typeFlags lets package parse read the numbers, booleans and durations in the flags of a command
-// and of all commands below it.
+// typeFlags makes the flags of a command, and of all commands below it, parse their numbers,
+// booleans and durations with package parse.
 func typeFlags(cmd *cobra.Command) {
 	parse.Flags(cmd.Flags())
 	parse.Flags(cmd.PersistentFlags())
@@ -23,7 +23,8 @@ func typeFlags(cmd *cobra.Command) {
 	}
 }
 
-// flagError words the error about the value of a flag like those about variables and files.
+// flagError rewords pflag's error about a wrong value of a flag, so that it reads like the errors
+// about wrong values in environment variables and files.
 func flagError(_ *cobra.Command, err error) error {
 	var invalid *pflag.InvalidValueError
 	if !errors.As(err, &invalid) {
@@ -31,7 +32,8 @@ func flagError(_ *cobra.Command, err error) error {
 	}
 	flag := invalid.GetFlag()
 	cause := invalid.Unwrap()
-	if flag.Value.Type() == "bool" && !parse.IsFlag(flag) { // cobra adds --help and --version late
+	// cobra adds --help and --version after typeFlags has run, so package parse does not read them.
+	if flag.Value.Type() == "bool" && !parse.IsFlag(flag) {
 		return fault.New(fault.Invalid, "--%s takes no value", flag.Name)
 	}
 	if !errors.Is(cause, fault.Invalid) {
@@ -40,8 +42,9 @@ func flagError(_ *cobra.Command, err error) error {
 	return fault.Wrap(fault.Invalid, cause, "--%s", flag.Name)
 }
 
-// RefuseEmptyFlags makes a flag with an empty value wrong usage. It comes from a script's unset
-// variable, and would turn off a setting such as the key of backups. It returns cmd.
+// RefuseEmptyFlags makes cmd refuse any flag with an empty value, and returns cmd. An empty value
+// usually comes from a script's unset variable, and would silently turn off a setting such as the
+// key of backups.
 func RefuseEmptyFlags(cmd *cobra.Command) *cobra.Command {
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
@@ -58,11 +61,13 @@ func RefuseEmptyFlags(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// checkSwitches refuses a command line such as "serve --new false". A switch takes its value only
-// after "=", so this one would be on, and the store would be in a new directory named false.
+// checkSwitches refuses a command line such as "serve --new false". A switch, that is a boolean
+// flag, takes its value only after "=". So --new would be on, and the store would be created in a
+// directory named "false".
 func checkSwitches(cmd *cobra.Command, line []string) error {
 	for i := 1; i < len(line) && line[i-1] != "--"; i++ {
-		name, word := line[i-1], line[i]
+		name := line[i-1]
+		word := line[i]
 		if !slices.Contains([]string{"true", "false", "yes", "no", "on", "off"}, strings.ToLower(word)) {
 			continue
 		}
@@ -75,6 +80,7 @@ func checkSwitches(cmd *cobra.Command, line []string) error {
 		if flag == nil || flag.Value.Type() != "bool" {
 			continue
 		}
+		// If a file with that name exists, the word may really be meant as an argument.
 		if _, err := os.Lstat(word); err != nil {
 			return fault.New(fault.Invalid, "%s %s: a switch takes its value only after =; write %[1]s=%[2]s, or put "+
 				"the argument %[2]s before the flag", name, word)

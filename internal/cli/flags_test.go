@@ -31,11 +31,15 @@ func TestFlagValues(t *testing.T) {
 		root.SetErr(&says)
 		root.SetArgs(strings.Fields("work " + args))
 		typeFlags(root)
-		switch code := execute(t.Context(), root, root.Commands); {
-		case want == "" && (code != ExitOK || *count != 100 || *wait != 168*time.Hour || !*force):
+		code := execute(t.Context(), root, root.Commands)
+		if want != "" {
+			if code != ExitUsage || !strings.HasPrefix(says.String(), want) {
+				t.Errorf("%s: exit code %d; it prints %q, want %q", args, code, says.String(), want)
+			}
+			continue
+		}
+		if code != ExitOK || *count != 100 || *wait != 168*time.Hour || !*force {
 			t.Errorf("%s: got %d, %v, %v; it prints %q", args, *count, *wait, *force, says.String())
-		case want != "" && (code != ExitUsage || !strings.HasPrefix(says.String(), want)):
-			t.Errorf("%s: exit code %d; it prints %q, want %q", args, code, says.String(), want)
 		}
 	}
 }
@@ -58,8 +62,8 @@ func TestWordAfterSwitch(t *testing.T) {
 	}
 }
 
-// TestNoFlagEscapes checks that package parse reads the flags of all programs: each starts in Main,
-// and none has a kind of flag that parse.Flags leaves to pflag.
+// TestNoFlagEscapes checks that package parse reads the flags of all programs. Each program must
+// start through Main, and none may have a kind of flag that parse.Flags leaves to pflag.
 func TestNoFlagEscapes(t *testing.T) {
 	t.Parallel()
 	escapes := regexp.MustCompile(`(?m)\.((Bool|Duration|Float\d+|U?[Ii]nt\d*)Slice|StringToInt\d*)(Var)?P?\(|` +
@@ -87,7 +91,8 @@ func TestNoFlagEscapes(t *testing.T) {
 	}
 }
 
-// TestDayBeginsInZoneOfCaller checks that scripts for 0.2.0 keep their local days.
+// TestDayBeginsInZoneOfCaller checks that a date without a time means midnight in the caller's time
+// zone, as scripts written for 0.2.0 expect.
 func TestDayBeginsInZoneOfCaller(t *testing.T) {
 	t.Parallel()
 	for zone, hour := range map[*time.Location]int{time.UTC: 0, time.FixedZone("", -5*3600): 5} {

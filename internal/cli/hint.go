@@ -15,16 +15,17 @@ import (
 )
 
 // Messages, logs and help name commands as the manual does: "ostor ctl trash". That works wherever
-// ostor is on the PATH, with or without its links. This file is for the other cases.
+// ostor is on the PATH, with or without its links. This file spells the commands for hosts where it
+// is not.
 
-// links has the name of its own for each command that has one.
+// links maps a command to the name of the symbolic link that starts it directly.
 var links = map[string]string{
 	"ostor ctl": "ostor-ctl", "ostor admin": "ostor-s3-admin", "ostor configure-nginx": "ostor-configure-nginx",
 	"ostor agentd": "ostor-agentd", "ostor cfgd": "ostor-cfgd", "ostor ns": "ostor-ns", "ostor os": "ostor-os",
 	"ostor s3gw": "ostor-s3gw",
 }
 
-// hinted matches the first two words of a command in a text.
+// hinted matches the first two words of an ostor command in a text, such as "ostor ctl".
 var hinted = regexp.MustCompile(`\b(` + strings.Join(slices.Sorted(maps.Keys(links)), "|") +
 	`|ostor (account|user|key|bucket|trace|cluster|fsck|audit|top|jobs)` +
 	`|ostor (serve|server|init|migrate|config|health|status|apply|backup|restore))\b`)
@@ -36,25 +37,27 @@ type process struct {
 }
 
 var (
-	self        process                 // Main sets it
-	startedLine = slices.Clone(os.Args) // a program may change os.Args before it calls Main
+	self        process                 // this process; Main sets it
+	startedLine = slices.Clone(os.Args) // a copy, because a program may change os.Args before it calls Main
 )
 
-// hintedOrForeign matches a command with the character before it, so that the end of a path does
-// not count. Otherwise it matches a word that [Quote] or %q has quoted, in order to skip it.
+// hintedOrForeign matches either an ostor command, as its first group, or a word that [Quote] or %q
+// has quoted, so that hint can skip that word. The match must follow a space, "(" or "=", or begin
+// the text. So the end of a path such as /mnt/ostor is not taken for a command.
 var hintedOrForeign = regexp.MustCompile(`(?:^|[\s(=])(?:` +
 	`\$'(?:\\.|[^'\\])*'|'[^']*'(?:\\'|'[^']*')*|"(?:\\.|[^"\\])*"|(` + hinted.String() + `))`)
 
-// Hint returns a text with its commands spelt so that a shell of this host finds them. It changes
-// nothing that is quoted, and no path. So other people's text must be quoted, or be added only to
-// the result.
+// Hint returns a text with its ostor commands spelt so that a shell on this host finds them. It
+// changes nothing that is quoted, and no path. Text from users could look like a command, so
+// callers must quote it, or add it only to the result.
 func Hint(text string) string { return self.hint(text) }
 
 func (p process) hint(text string) string {
 	var b strings.Builder
 	done := 0
 	for _, match := range hintedOrForeign.FindAllStringSubmatchIndex(text, -1) {
-		if begin, end := match[2], match[3]; begin >= 0 {
+		begin, end := match[2], match[3] // the first group; -1 if the match is a quoted word
+		if begin >= 0 {
 			b.WriteString(text[done:begin] + p.spell(text[begin:end]))
 			done = end
 		}
@@ -62,8 +65,9 @@ func (p process) hint(text string) string {
 	return b.String() + text[done:]
 }
 
-// spell returns how a shell calls a command such as "ostor ctl". Who has started a link gets the
-// name of that link, which scripts may expect.
+// spell returns what to type in a shell for a command such as "ostor ctl". If this process was
+// started through the link for that command, spell returns the link's name, which scripts may
+// expect.
 func (p process) spell(command string) string {
 	name := filepath.Base(p.started)
 	file := p.file
@@ -72,7 +76,8 @@ func (p process) spell(command string) string {
 		return command
 	case links[command] == name && p.canStart():
 		return p.startedAs()
-	case slices.Contains(slices.Collect(maps.Values(links)), filepath.Base(file)): // it has only that command
+	case slices.Contains(slices.Collect(maps.Values(links)), filepath.Base(file)):
+		// The executable is a program for just one command. Look for the whole ostor beside it.
 		file = filepath.Join(filepath.Dir(file), "ostor")
 		if !exists(file) {
 			return command
@@ -81,7 +86,7 @@ func (p process) spell(command string) string {
 	return shortest("ostor", file) + strings.TrimPrefix(command, "ostor")
 }
 
-// path returns how a shell calls cmd.
+// path returns what to type in a shell to run cmd.
 func (p process) path(cmd *cobra.Command) string {
 	program := cmd.Root().DisplayName()
 	rest := strings.TrimPrefix(cmd.CommandPath(), program)
@@ -99,23 +104,24 @@ func (p process) path(cmd *cobra.Command) string {
 	return p.startedAs() + rest
 }
 
-// canStart reports whether the first word of the command line leads to a file. An agent gives its
-// children the names of links that may not be installed.
+// canStart reports whether the first word of the command line is an executable that exists. It need
+// not be, because an agent gives its children the names of links that may not be installed.
 func (p process) canStart() bool {
 	_, err := exec.LookPath(p.started)
 	return err == nil
 }
 
-// startedAs returns how a shell calls the link or the file that was started.
+// startedAs returns what to type in a shell for the link or file through which this process was
+// started.
 func (p process) startedAs() string {
 	if name := filepath.Base(p.started); name != p.started {
 		return shortest(name, p.started)
 	}
-	return Quote(p.started) // the PATH has it
+	return Quote(p.started) // a bare name, which was found on the PATH
 }
 
-// shortest returns name if the PATH leads from it to file, and otherwise the whole path. Another
-// file of that name may be another version.
+// shortest returns name if looking it up on the PATH finds file, and otherwise the absolute path of
+// file. A different file with that name may be another version of ostor.
 func shortest(name, file string) string {
 	if found, err := exec.LookPath(name); err == nil && parse.SamePath(found, file) {
 		return name
@@ -126,8 +132,8 @@ func shortest(name, file string) string {
 	return Quote(file)
 }
 
-// explain returns a line for each command in a message that a shell would not find. The message
-// itself stays as it is, because it may quote keys and file names.
+// explain returns a line "For ..., type: ..." for each command in a message that a shell would not
+// find. The message itself is not rewritten, because it may quote keys and file names.
 func (p process) explain(message string) (lines string) {
 	if found, err := exec.LookPath("ostor"); err == nil && parse.SamePath(found, p.file) {
 		return ""
@@ -142,7 +148,8 @@ func (p process) explain(message string) (lines string) {
 	return lines
 }
 
-// useLinkInHelp lets the help of a program that was started as a link speak of that link.
+// useLinkInHelp rewrites the help of a program that was started through a link, so that it says
+// "ostor-ctl" for "ostor ctl", for example.
 func useLinkInHelp(cmd *cobra.Command) {
 	spell := func(command string) string {
 		if links[command] == cmd.Root().DisplayName() {

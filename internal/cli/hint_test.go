@@ -29,7 +29,8 @@ func install(t *testing.T, program string, links ...string) string {
 	return dir
 }
 
-// TestHintsRun pastes hints into a shell in another directory.
+// TestHintsRun checks that a hinted command starts the right program when it is pasted into a shell
+// in another directory.
 func TestHintsRun(t *testing.T) {
 	whole := install(t, "ostor", "ostor-ctl")
 	other := install(t, "ostor", "ostor-ctl")
@@ -59,8 +60,9 @@ func TestHintsRun(t *testing.T) {
 		line := tc.spell(tc.command)
 		shell := exec.CommandContext(t.Context(), "/bin/sh", "-c", line)
 		shell.Dir = "/"
-		if got, err := shell.CombinedOutput(); err != nil || string(got) != tc.runs+"\n" ||
-			strings.Contains(line, "/") == tc.short {
+		got, err := shell.CombinedOutput()
+		isShort := !strings.Contains(line, "/")
+		if err != nil || string(got) != tc.runs+"\n" || isShort != tc.short {
 			t.Errorf("%+v: %s prints %q, %v", tc, line, got, err)
 		}
 	}
@@ -101,7 +103,8 @@ func TestHelpOfALink(t *testing.T) {
 	}
 }
 
-// TestHintKeepsForeignText: names and paths that look like commands stay as people wrote them.
+// TestHintKeepsForeignText checks that hint does not change quoted names and paths that look like
+// commands.
 func TestHintKeepsForeignText(t *testing.T) {
 	t.Parallel()
 	p := process{started: "/opt/ostor", file: "/opt/ostor"}

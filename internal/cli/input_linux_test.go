@@ -14,7 +14,7 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// TestSignalWhileReading stops a command that waits for a pipe whose writer stays silent.
+// TestSignalWhileReading checks that a signal stops a command that is blocked reading a pipe.
 func TestSignalWhileReading(t *testing.T) {
 	t.Parallel()
 	if pipe := os.Getenv("OSTOR_TEST_PIPE"); pipe != "" {
@@ -37,7 +37,7 @@ func TestSignalWhileReading(t *testing.T) {
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
-		writer, err := os.OpenFile(pipe, os.O_WRONLY, 0) // returns when the command reads
+		writer, err := os.OpenFile(pipe, os.O_WRONLY, 0) // blocks until the command opens the pipe
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -6,22 +6,23 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
 
-// manualFlag makes a program write its manual pages into a directory, instead of anything else. It
-// must be the first argument. `make man` uses it.
+// manualFlag makes a program only write its manual pages into a directory, and exit. It must be the
+// first argument. `make man` uses it.
 const manualFlag = "--write-manual-pages"
 
-// ManualAnnotation marks a command that only stands for another one. Its value is the name of that
-// command's manual page.
+// ManualAnnotation marks a command that is an alias of another command. Its value is the name of
+// that command's manual page.
 const ManualAnnotation = "manual-page"
 
-// WriteManual writes a manual page for a command and for each command below it, from the same texts
-// as --help. Section 1. Cobra's generator would take these texts for Markdown and break their
+// WriteManual writes a man page in section 1 for a command and for each command below it, from the
+// same texts as --help. Cobra's own generator would take these texts for Markdown, and break their
 // tables.
 func WriteManual(cmd *cobra.Command, dir string) error {
 	if cmd.Annotations[ManualAnnotation] != "" {
@@ -104,7 +105,8 @@ func paragraphs(text string) []string { return strings.Split(strings.TrimSpace(t
 // laidOut matches paragraphs whose line breaks have a meaning: tables, lists and examples.
 var laidOut = regexp.MustCompile(`(?m)^(  |- )|\S   +\S`)
 
-// writeParagraph writes a paragraph of --help. Plain text is wrapped at the width of the terminal.
+// writeParagraph writes a paragraph of --help as troff. man wraps plain text at the width of the
+// terminal, but tables, lists and examples keep their lines.
 func writeParagraph(b *strings.Builder, p string) {
 	b.WriteString(".PP\n")
 	if laidOut.MatchString(p) {
@@ -128,8 +130,8 @@ func writeOption(b *strings.Builder, f *pflag.Flag) {
 		name = "\\fB\\-" + f.Shorthand + "\\fP, " + name
 	}
 	fmt.Fprintf(b, ".TP\n%s %s\n%s", name, escapeRoff(value), escapeRoff(usage))
-	if f.DefValue != "" && f.DefValue != "false" && f.DefValue != "0" && f.DefValue != "[]" &&
-		!strings.Contains(usage, "(default") {
+	hasDefault := !slices.Contains([]string{"", "false", "0", "[]"}, f.DefValue)
+	if hasDefault && !strings.Contains(usage, "(default") {
 		fmt.Fprintf(b, " (default %s)", escapeRoff(f.DefValue))
 	}
 	b.WriteString("\n")

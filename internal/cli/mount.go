@@ -12,16 +12,18 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// MountFlag is the flag that stands for the argument DIR.
+// MountFlag is the name of the flag that can be given instead of the argument DIR.
 const MountFlag = "mount"
 
 // ErrNoDir is the error of DirArg when nothing names a directory.
 var ErrNoDir = fault.New(fault.Invalid, "which cluster? name its directory, or set OSTOR_MOUNT")
 
-// DriveStore is the directory of the store in a drive of MinIO. No bucket can have this name.
+// DriveStore is the name of the store's directory inside a drive of MinIO. No bucket can have this
+// name.
 const DriveStore = ".ostor.sys"
 
-// StoreIn returns the directory of the store that users mean by dir.
+// StoreIn returns the directory of the store that users mean by dir: its subdirectory [DriveStore]
+// if that exists, and otherwise dir itself.
 func StoreIn(dir string) string {
 	if _, err := os.Lstat(filepath.Join(dir, DriveStore)); err == nil && dir != "" {
 		return filepath.Join(dir, DriveStore)
@@ -43,8 +45,8 @@ func DirArg(args []string) (string, error) {
 // beginsWithDir matches the usage of a command whose first argument is the directory of a store.
 var beginsWithDir = regexp.MustCompile(`^\S+ \[?(DIR|PATH)\b`)
 
-// TakeMount gives the flag --mount to cmd and to the commands below it, if their usage begins with
-// DIR or PATH. They see its value as their first argument. It returns cmd.
+// TakeMount adds the flag --mount to cmd and to the commands below it, if their usage begins with
+// DIR or PATH. The commands get the flag's value as their first argument. TakeMount returns cmd.
 func TakeMount(cmd *cobra.Command) *cobra.Command {
 	for _, c := range cmd.Commands() {
 		TakeMount(c)
@@ -54,13 +56,14 @@ func TakeMount(cmd *cobra.Command) *cobra.Command {
 	}
 	cmd.Flags().String(MountFlag, "", "the store's `DIR`, in place of the argument")
 	if err := cmd.MarkFlagDirname(MountFlag); err != nil {
-		panic(err) // the flag is one line above
+		panic(err) // cannot happen: the flag was just defined
 	}
 	validate := cmd.Args
 	if validate == nil {
 		validate = cobra.ArbitraryArgs
 	}
-	cmd.Args, cmd.RunE = withMount(validate, validate), withMount(validate, cmd.RunE)
+	cmd.Args = withMount(validate, validate)
+	cmd.RunE = withMount(validate, cmd.RunE)
 	return cmd
 }
 
@@ -73,16 +76,25 @@ func withMount(validate, next func(*cobra.Command, []string) error) func(*cobra.
 	return func(cmd *cobra.Command, args []string) error {
 		flag := cmd.Flag(MountFlag)
 		mount := flag.Value.String()
-		switch {
-		case !flag.Changed, mount == "" && cmd.Annotations[EmptyMountAnnotation] != "":
-			return next(cmd, args)
-		case mount == "":
-			return Usage(fault.New(fault.Invalid, "--mount is empty: name the directory of the store"))
-		case len(args) > 0 && parse.SamePath(args[0], mount):
+		if !flag.Changed {
 			return next(cmd, args)
 		}
+		if mount == "" {
+			if cmd.Annotations[EmptyMountAnnotation] != "" {
+				return next(cmd, args)
+			}
+			return Usage(fault.New(fault.Invalid, "--mount is empty: name the directory of the store"))
+		}
+		if len(args) > 0 && parse.SamePath(args[0], mount) {
+			return next(cmd, args)
+		}
+
+		// If the arguments are complete without --mount, the first one may name a second store.
+		// Assume so if the command takes no further argument, or if that path exists.
 		all := slices.Insert(slices.Clone(args), 0, mount)
-		if len(args) > 0 && validate(cmd, args) == nil && (validate(cmd, all) != nil || exists(args[0])) {
+		isComplete := len(args) > 0 && validate(cmd, args) == nil
+		namesStore := isComplete && (validate(cmd, all) != nil || exists(args[0]))
+		if namesStore {
 			return Usage(fault.New(fault.Invalid, "the argument %s and --mount %s differ: name the store once",
 				Quote(args[0]), Quote(mount)))
 		}
@@ -90,7 +102,8 @@ func withMount(validate, next func(*cobra.Command, []string) error) func(*cobra.
 	}
 }
 
-// OnlyDir accepts at most the argument DIR. other is the usage of the command that takes two.
+// OnlyDir accepts at most one argument, DIR. For more arguments, its error suggests other, which is
+// the usage of a similar command that takes two.
 func OnlyDir(other string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		if len(args) > 1 {
@@ -100,8 +113,8 @@ func OnlyDir(other string) cobra.PositionalArgs {
 	}
 }
 
-// Swapped returns the error about two arguments in the wrong order. It offers no command to paste,
-// which would lack flags such as --dry-run.
+// Swapped returns the error about two arguments in the wrong order. It deliberately offers no
+// command to paste, because that command would lack the user's flags, such as --dry-run.
 func Swapped(first, second string) error {
 	return Usage(fault.New(fault.Invalid, "the arguments are swapped: put %s before %s", Quote(second), Quote(first)))
 }

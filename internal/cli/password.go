@@ -9,8 +9,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// ReadPassword reads a line from a terminal without showing it. A signal ends the wait, and the
-// terminal then shows its input again.
+// ReadPassword reads a line from a terminal without echoing it. A signal ends the wait. In any case
+// the terminal echoes its input again afterwards.
 func ReadPassword(terminal *os.File) ([]byte, error) {
 	fd := int(terminal.Fd())
 	before, err := term.GetState(fd)

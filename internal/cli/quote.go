@@ -2,5 +2,5 @@ package cli
 
 import "ostor/internal/text/escape"
 
-// Quote returns a word as a shell needs it, for commands that people paste.
+// Quote quotes a word for a shell if necessary. It is for commands that people paste.
 func Quote(word string) string { return escape.Word(word) }

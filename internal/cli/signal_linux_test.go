@@ -11,7 +11,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// asCommand makes the test program a command that occupies many threads.
+// asCommand is the environment variable that makes the test program run as a command that occupies
+// many threads.
 const asCommand = "CLI_TEST_THREADS"
 
 func init() {

@@ -11,10 +11,11 @@ import (
 	"testing"
 )
 
-const signals = 20 // that TestSecondSignal sends
+// signals is how many times TestSecondSignal sends its second signal.
+const signals = 20
 
-// TestSecondSignal sends signals to a process that is stopping: SIGTERM lets it finish, SIGINT ends
-// it at once.
+// TestSecondSignal sends signals to a process that is stopping. After SIGTERM the process must
+// finish its stop, and SIGINT must end it at once.
 func TestSecondSignal(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -51,12 +52,16 @@ func TestSecondSignal(t *testing.T) {
 		await("ready")
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		await("stopping")
-		for range signals { // one could be handled too late to show
+		// Send many signals, because a single one could be handled too late to have a visible
+		// effect.
+		for range signals {
 			_ = cmd.Process.Signal(tc.signal)
 			if tc.signal == syscall.SIGINT {
-				break // it is dying: under the race detector a second one can make that a segmentation fault
+				// The process is dying. Under the race detector, another signal can turn that into
+				// a segmentation fault.
+				break
 			}
-			_, _ = fmt.Fprintln(in, "go on") // it may be gone
+			_, _ = fmt.Fprintln(in, "go on") // fails if the process is gone, which await reports
 			await("going on")
 		}
 		for lines.Scan() {
@@ -68,7 +73,7 @@ func TestSecondSignal(t *testing.T) {
 	}
 }
 
-// TestSecondSignalChild is the process of TestSecondSignal.
+// TestSecondSignalChild is the child process that TestSecondSignal starts.
 func TestSecondSignalChild(t *testing.T) {
 	if os.Getenv("OSTOR_TEST_STOP") == "" {
 		return // not started by TestSecondSignal
@@ -89,5 +94,7 @@ func TestSecondSignalChild(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	os.Exit(7) // before cancel: the last signal may still be on its way
+	// Exit before the deferred cancel removes the signal handler, because the last signal may still
+	// be on its way.
+	os.Exit(7)
 }

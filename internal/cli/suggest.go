@@ -23,8 +23,9 @@ func unknownCommand(parent *cobra.Command, word string, family []*cobra.Command)
 	return fault.New(fault.Invalid, "unknown command %q for %q%s", word, parent.CommandPath(), meant)
 }
 
-// suggest returns the commands whose names are closest to a word, and then the commands of parent
-// that begin with it. A command elsewhere counts only if it is closer than all of parent.
+// suggest returns the commands that the user may have meant by a word: first those with the closest
+// names, and then the subcommands of parent that begin with the word. A command elsewhere in family
+// is suggested only if it is closer than every subcommand of parent.
 func suggest(parent *cobra.Command, word string, family []*cobra.Command) []*cobra.Command {
 	meant, distance := closest(word, documented(parent))
 	if elsewhere, d := closest(word, below(family)); d < distance {
@@ -38,17 +39,25 @@ func suggest(parent *cobra.Command, word string, family []*cobra.Command) []*cob
 	return meant
 }
 
-// closest returns the commands that a word names with the fewest typing errors, and that number.
+// maxTypos is the largest number of typing errors for which a command is still suggested.
+const maxTypos = 2
+
+// closest returns the commands whose names differ from a word by the fewest typing errors, and that
+// number.
 func closest(word string, commands []*cobra.Command) (best []*cobra.Command, distance int) {
-	distance = 3
+	distance = maxTypos + 1
 	for _, c := range commands {
 		d := parse.Distance(word, c.Name())
-		if link := c.Annotations[ManualAnnotation]; link != "" && strings.TrimPrefix(word, "ostor-") ==
-			strings.TrimPrefix(link, "ostor-") {
-			d = 0
+		link := c.Annotations[ManualAnnotation]
+		if link != "" && strings.TrimPrefix(word, "ostor-") == strings.TrimPrefix(link, "ostor-") {
+			d = 0 // the word is the name of the command's link, such as ostor-s3-admin
+		}
+		// Two characters of the name must be right. Otherwise any short word would be close to
+		// "ns".
+		if d > maxTypos || d >= len(c.Name())-1 {
+			continue
 		}
 		switch {
-		case d > 2 || d >= len(c.Name())-1: // any short word is close to ns
 		case d < distance:
 			best = []*cobra.Command{c}
 			distance = d
@@ -59,7 +68,7 @@ func closest(word string, commands []*cobra.Command) (best []*cobra.Command, dis
 	return best, distance
 }
 
-// below returns all commands below some commands, those with the fewest words first.
+// below returns all descendants of the given commands, level by level.
 func below(commands []*cobra.Command) (all []*cobra.Command) {
 	for _, c := range commands {
 		all = append(all, documented(c)...)

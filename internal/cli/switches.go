@@ -29,5 +29,5 @@ func flagUsages(flags *pflag.FlagSet) string {
 	return shown.FlagUsages()
 }
 
-// plainValue hides the method IsBoolFlag of a value.
+// plainValue hides the method IsBoolFlag of a value, so that pflag's help omits [=true|false].
 type plainValue struct{ pflag.Value }

@@ -1,4 +1,5 @@
-// Package progress shows on a terminal how far long work is, and when it will probably end. It
+// Package progress shows on a terminal how far a long task has got, and when it will probably end.
+// It
 // writes nothing into a pipe, a file or the log of a service.
 //
 //	bar := progress.Start(os.Stderr, "copying", progress.Bytes)
@@ -26,7 +27,7 @@ import (
 // Unit is what a bar counts.
 type Unit bool
 
-// The units.
+// The units that a bar can count.
 const (
 	Items Unit = false
 	Bytes Unit = true // shown as KiB, MiB and so on
@@ -41,9 +42,9 @@ const (
 
 // Bar is a line that shows the progress of one piece of work.
 type Bar struct {
-	bar    *pb.ProgressBar // nil: not on a terminal
+	bar    *pb.ProgressBar // nil if the output is not a terminal
 	screen *screen
-	stop   func() // ends Follow; nil = none
+	stop   func() // stops the goroutine of Follow; nil without Follow
 }
 
 // screen is the terminal, which the bar and the lines above it share.
@@ -53,7 +54,7 @@ type screen struct {
 	halfLine bool // the command has printed the beginning of a line, so the bar must wait
 }
 
-// Write is called by the bar.
+// Write draws the bar, unless the command is in the middle of a line.
 func (s *screen) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,7 +64,7 @@ func (s *screen) Write(p []byte) (int, error) {
 	return s.w.Write(p)
 }
 
-// Start shows a bar when w is a terminal.
+// Start returns a new bar. It is shown only if w is a terminal; otherwise its methods do nothing.
 func Start(w io.Writer, title string, unit Unit) *Bar {
 	if !IsTerminal(w) || os.Getenv("TERM") == "dumb" {
 		return &Bar{}
@@ -71,7 +72,7 @@ func Start(w io.Writer, title string, unit Unit) *Bar {
 	return start(escape.Raw(w), title, unit)
 }
 
-// IsTerminal reports whether w, or the writer that it escapes for, is a terminal.
+// IsTerminal reports whether w is a terminal, or an escape.Writer around one.
 func IsTerminal(w io.Writer) bool {
 	f, ok := escape.Raw(w).(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
@@ -83,12 +84,12 @@ func start(w io.Writer, title string, unit Unit) *Bar {
 	return &Bar{bar: b.Set("title", escape.Line(title)).Start(), screen: s}
 }
 
-// Shown reports whether there is a terminal. Work that only helps to estimate the end can be left
-// out without one.
+// Shown reports whether the bar is visible. If not, the caller can skip work that only serves to
+// estimate the end.
 func (b *Bar) Shown() bool { return b.bar != nil }
 
-// SetTotal sets how much there is to do. Without final, it is only what is known so far, and the
-// bar shows no estimate. 0 is unknown.
+// SetTotal sets how much there is to do, or 0 if that is unknown. If final is false, n is only a
+// lower bound, and the bar does not estimate the end.
 func (b *Bar) SetTotal(n int64, final bool) {
 	if b.bar == nil {
 		return
@@ -101,14 +102,15 @@ func (b *Bar) SetTotal(n int64, final bool) {
 	}
 }
 
-// Add says that more was done.
+// Add adds n to the amount that is done.
 func (b *Bar) Add(n int64) {
 	if b.bar != nil {
 		b.bar.Add64(n)
 	}
 }
 
-// Follow shows what done returns, until Finish. Call it once, instead of Add.
+// Follow makes the bar poll done for the amount that is done, until Finish. Call it once, instead
+// of Add.
 func (b *Bar) Follow(done func() int64) {
 	if b.bar == nil {
 		return
@@ -129,7 +131,7 @@ func (b *Bar) Title(text string) {
 	}
 }
 
-// Above returns a writer for what the command prints while the bar is there. On a terminal, these
+// Above returns a writer for what the command prints while the bar is shown. On a terminal, these
 // lines appear above the bar.
 func (b *Bar) Above(w io.Writer) io.Writer {
 	if b.bar == nil || !IsTerminal(w) {
@@ -150,7 +152,8 @@ func (a *above) Write(p []byte) (int, error) {
 		return 0, nil
 	}
 	if !a.halfLine {
-		if _, err := io.WriteString(a.w, "\r\x1b[K"); err != nil { // remove the bar, which draws itself again
+		// Erase the bar's line. The bar draws itself again at its next update.
+		if _, err := io.WriteString(a.w, "\r\x1b[K"); err != nil {
 			return 0, err
 		}
 	}

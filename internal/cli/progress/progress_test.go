@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// TestQuietInAFile writes progress to a file, where it would only disturb.
+// TestQuietInAFile checks that a bar writes nothing into a file.
 func TestQuietInAFile(t *testing.T) {
 	t.Parallel()
 	f, err := os.Create(filepath.Join(t.TempDir(), "log"))
@@ -29,7 +29,7 @@ func TestQuietInAFile(t *testing.T) {
 	}
 }
 
-// paper keeps what is written.
+// paper is a buffer that is safe for concurrent use.
 type paper struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -47,7 +47,7 @@ func (p *paper) String() string {
 	return p.text.String()
 }
 
-// TestBar looks at the line before and after the total is known.
+// TestBar checks the text of the bar before and after the total is known.
 func TestBar(t *testing.T) {
 	t.Parallel()
 	var p paper
@@ -68,7 +68,7 @@ func TestBar(t *testing.T) {
 	}
 }
 
-// TestFollow shows a counter that passes its estimate.
+// TestFollow checks that the total grows when the amount done exceeds its estimate.
 func TestFollow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -84,7 +84,8 @@ func TestFollow(t *testing.T) {
 	})
 }
 
-// TestAbove prints lines while there is a bar. Each must stay whole and on a line of its own.
+// TestAbove prints lines while a bar is shown. Each line must stay whole, and must not share its
+// row with the bar.
 func TestAbove(t *testing.T) {
 	t.Parallel()
 	var p paper
