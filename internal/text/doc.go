@@ -1,5 +1,5 @@
-// Package text groups what handles text from people. It belongs here if it depends on how text is
-// written, and not on what the text is for.
+// Package text groups the packages that handle text from people. A package belongs here if it
+// depends on how text is written, and not on what the text is for.
 //
 //   - parse reads values and files as people type and save them, within limits.
 //   - yamldoc reads YAML files into values, with the line of each mistake.

@@ -9,10 +9,12 @@ import (
 	"unicode/utf8"
 )
 
-// capitals spells words as Amazon does. The text of a word never has a question mark.
+// capitals writes the Q or B of an encoded word as a capital, as Amazon does. It cannot match
+// inside a word's text, which never has a question mark.
 var capitals = strings.NewReplacer("=?UTF-8?q?", "=?UTF-8?Q?", "=?UTF-8?b?", "=?UTF-8?B?")
 
-// Encode returns the value of a header for a text. Printable ASCII stays as it is. A text that is
+// Encode returns the header value that carries a text. Printable ASCII stays as it is. A text that
+// is
 // not UTF-8 is read as Latin-1, in which many HTTP libraries send headers.
 func Encode(text string) string {
 	if !strings.ContainsFunc(text, needsEncoding) {
@@ -25,7 +27,9 @@ func Encode(text string) string {
 		}
 		text = string(runes)
 	}
-	plain := 0 // how many more characters need no encoding than need it
+
+	// Use the Q encoding if most characters need no encoding, and otherwise Base64.
+	plain := 0
 	for _, r := range text {
 		if needsEncoding(r) {
 			plain--
@@ -40,18 +44,26 @@ func Encode(text string) string {
 	return capitals.Replace(encoding.Encode("UTF-8", text))
 }
 
-// Decode returns the text in the value of a header. It returns the value itself when a word is
-// malformed or has an unknown character set, and when [Encode] could not carry the text: ASCII with
-// a space at one end, or with another word. So a copy of a copy has the same text.
+// Decode returns the text that a header value carries. It returns the value unchanged if an encoded
+// word is malformed or has an unknown character set.
+//
+// It also does so if the text would not survive [Encode] and another Decode. That is the case for
+// ASCII that begins or ends with a space, or that itself looks like an encoded word. So a copy of a
+// copy has the same text.
 func Decode(value string) string {
 	text, err := new(mime.WordDecoder).DecodeHeader(value)
-	if err != nil || text == value || !utf8.ValidString(text) || Encode(text) == text && !IsLiteral(text) {
+	if err != nil || text == value || !utf8.ValidString(text) {
+		return value
+	}
+	staysUnencoded := Encode(text) == text
+	if staysUnencoded && !IsLiteral(text) {
 		return value
 	}
 	return text
 }
 
-// IsLiteral reports whether a text arrives unchanged when its own bytes are the value of a header.
+// IsLiteral reports whether a text arrives unchanged if it is sent as a header value without
+// encoding.
 func IsLiteral(text string) bool {
 	if strings.ContainsFunc(text, isControl) || strings.Trim(text, " \t") != text {
 		return false
@@ -62,4 +74,4 @@ func IsLiteral(text string) bool {
 
 func needsEncoding(r rune) bool { return r >= utf8.RuneSelf || isControl(r) }
 
-func isControl(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }
+func isControl(r rune) bool { return (r < ' ' && r != '\t') || r == 0x7f }

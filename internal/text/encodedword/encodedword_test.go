@@ -42,7 +42,8 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-// FuzzCopy sends a reply's header in the next request, as a copy between two servers does.
+// FuzzCopy checks that a value is stable when a reply's header is sent in the next request, as in a
+// copy between two servers.
 func FuzzCopy(f *testing.F) {
 	f.Add(strings.Repeat("😀 é", 100))
 	f.Add(strings.Repeat("mostly ASCII é", 100))

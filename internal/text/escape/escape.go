@@ -1,5 +1,5 @@
-// Package escape keeps text that somebody else chose from being run by the program that shows it: a
-// terminal or a shell.
+// Package escape makes untrusted text safe to show, so that a terminal or a shell does not
+// interpret it.
 //
 // Characters that a terminal obeys, or that hide or reorder text, become escapes such as \n, \x1b
 // and \u202e. So do bytes that are not UTF-8. Ordinary text in any script stays as it is, and so
@@ -21,19 +21,20 @@ import (
 // as another line or another column.
 func Line(s string) string { return escape(s, "") }
 
-// Text is like Line, but keeps line feeds and tabs. It is for text with a layout of our own, whose
-// foreign parts went through Line. JSON from encoding/json keeps its meaning.
+// Text is like Line, but keeps line feeds and tabs. It is for text that ostor has laid out itself,
+// and whose untrusted parts have gone through Line. JSON from encoding/json keeps its meaning.
 func Text(s string) string { return escape(s, "\n\t") }
 
-// Printf is like fmt.Fprintf, but each argument goes through Line. Only format has line breaks and
-// tabs.
+// Printf is like fmt.Fprintf, but each argument goes through Line. So only format can add line
+// breaks and tabs.
 func Printf(w io.Writer, format string, args ...any) { fmt.Fprint(w, Sprintf(format, args...)) }
 
 // Sprintf is like Printf, but returns the text.
 func Sprintf(format string, args ...any) string {
 	wrapped := make([]any, len(args))
 	for i, a := range args {
-		if _, width := a.(int); width { // fmt wants an int for the star in %*s
+		// Do not wrap an int, because fmt needs a plain int as the width in %*s.
+		if _, width := a.(int); width {
 			wrapped[i] = a
 		} else {
 			wrapped[i] = argument{a}
@@ -49,12 +50,13 @@ func (a argument) Format(f fmt.State, verb rune) {
 	fmt.Fprint(f, Line(fmt.Sprintf(fmt.FormatString(f, verb), a.value)))
 }
 
-// Writer returns a writer that passes everything through Text, in one write for each write. It
-// holds the first bytes of a character back until the rest follows. Any goroutine may use it.
+// Writer returns a writer that passes everything through Text. Each of its writes makes one write
+// to w. If a write ends in the middle of a UTF-8 character, those bytes wait for the next write.
+// Any goroutine may use it.
 func Writer(w io.Writer) io.Writer { return &writer{to: Raw(w)} }
 
-// Raw undoes Writer, for output that is no text, or that controls the terminal on purpose. It
-// returns other writers as they are.
+// Raw returns the writer that a [Writer] wraps, for output that is not text, or that controls the
+// terminal on purpose. It returns other writers as they are.
 func Raw(w io.Writer) io.Writer {
 	if w, ok := w.(*writer); ok {
 		return w.to
@@ -65,16 +67,17 @@ func Raw(w io.Writer) io.Writer {
 type writer struct {
 	mu      sync.Mutex
 	to      io.Writer
-	partial string // the beginning of a character
+	partial string // the first bytes of an incomplete character from the last write
 }
 
 func (w *writer) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.partial == "" && isPlainASCII(p) { // nearly all lines of an access log
+	if w.partial == "" && isPlainASCII(p) { // the fast path, for nearly all lines of an access log
 		return w.to.Write(p)
 	}
 	s := w.partial + string(p)
+	// Keep an incomplete character at the end for the next write.
 	end := len(s)
 	for i := max(end-utf8.UTFMax+1, 0); i < end; i++ {
 		if !utf8.FullRuneInString(s[i:]) {
@@ -90,7 +93,8 @@ func (w *writer) Write(p []byte) (int, error) {
 
 func isPlainASCII(p []byte) bool {
 	for _, c := range p {
-		if (c < ' ' || c > '~') && c != '\n' {
+		isPrintable := ' ' <= c && c <= '~'
+		if !isPrintable && c != '\n' {
 			return false
 		}
 	}
@@ -109,7 +113,8 @@ func Word(s string) string {
 	}
 	var b strings.Builder
 	for _, c := range []byte(s) {
-		// A shell without $'...' must still see one quoted word, so quotes are escaped by number.
+		// Write a quote as an octal escape, so that a shell without $'...' still sees one quoted
+		// word.
 		if c < ' ' || c > '~' || c == '\'' || c == '\\' {
 			fmt.Fprintf(&b, `\%03o`, c)
 		} else {
@@ -136,7 +141,11 @@ func escape(s, keep string) string {
 	for i, r := range s {
 		_, size := utf8.DecodeRuneInString(s[i:])
 		invalid := r == utf8.RuneError && size == 1
-		if r >= ' ' && r <= '~' || !invalid && (!Hidden(r) || strings.ContainsRune(keep, r)) {
+		if ' ' <= r && r <= '~' {
+			continue // printable ASCII
+		}
+		needsEscape := invalid || (Hidden(r) && !strings.ContainsRune(keep, r))
+		if !needsEscape {
 			continue
 		}
 		b.WriteString(s[copied:i])
@@ -150,7 +159,9 @@ func escape(s, keep string) string {
 			b.WriteString(`\t`)
 		case invalid || r < ' ':
 			fmt.Fprintf(&b, `\x%02x`, s[i])
-		default: // as in JSON, whose strings may hold these characters
+		default:
+			// Use the escapes of JSON, so that a JSON string with such a character keeps its
+			// meaning.
 			for _, unit := range utf16.AppendRune(nil, r) {
 				fmt.Fprintf(&b, `\u%04x`, unit)
 			}
@@ -162,8 +173,8 @@ func escape(s, keep string) string {
 	return b.String() + s[copied:]
 }
 
-// ASCII returns a text with a question mark for each character that is not printable ASCII, as
-// headers and heartbeats need it.
+// ASCII replaces each character that is not printable ASCII with a question mark. HTTP headers and
+// heartbeats need such text.
 func ASCII(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' || r > '~' {

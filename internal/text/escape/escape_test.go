@@ -57,8 +57,8 @@ func TestShellReadsWords(t *testing.T) {
 	script := "printf '%s|'"
 	want := ""
 	for in := range lines {
-		script = script + " " + Word(in)
-		want = want + in + "|"
+		script += " " + Word(in)
+		want += in + "|"
 	}
 	got, err := exec.Command("bash", "-c", script).Output()
 	if err != nil || string(got) != want || Line(script) != script {

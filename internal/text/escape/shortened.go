@@ -2,13 +2,13 @@ package escape
 
 import "strings"
 
-// Shortened returns a text of at most so many bytes. It leaves out the middle of a longer text,
-// which is where an error quotes its input.
-func Shortened(text string, most int) string {
+// Shortened cuts a text to at most maxBytes. It leaves out the middle, because that is where an
+// error message quotes its input.
+func Shortened(text string, maxBytes int) string {
 	const gap = "..."
-	if len(text) <= most {
+	if len(text) <= maxBytes {
 		return text
 	}
-	half := max(most-len(gap), 0) / 2
+	half := max(maxBytes-len(gap), 0) / 2
 	return strings.ToValidUTF8(text[:half]+gap+text[len(text)-half:], "")
 }

@@ -1,7 +1,7 @@
 // Package mediatype guesses the media type of a file from its name. Unlike package mime, it reads
 // no file of the host, so a name has the same type everywhere.
 //
-// The types are those that MinIO and mc answer, also where another one is registered, as for
+// The types are the ones that MinIO and mc use, even where another type is registered, as for
 // text/yaml. The table leaves out rare formats of single vendors, and rare dialects of XML.
 package mediatype
 
@@ -16,14 +16,14 @@ import (
 // Unknown is the type of a name whose extension is not in the table.
 const Unknown = "application/octet-stream"
 
-// ByName returns the type for the last extension of a name, in any letter case. It has no
-// parameters.
+// ByName returns the media type for the last extension of a name, in any letter case. The type has
+// no parameters such as charset.
 func ByName(name string) string {
 	return cmp.Or(byExtension()[strings.ToLower(strings.TrimPrefix(path.Ext(name), "."))], Unknown)
 }
 
-// table has words of three forms. "image/" is the type of the subtypes after it. "jpeg=jpe,jpg" is
-// a subtype with its extensions, and "png" is short for "png=png".
+// table lists the media types as words of three forms. "image/" sets the type for the subtypes
+// after it. "jpeg=jpe,jpg" is a subtype with its extensions, and "png" is short for "png=png".
 //
 //go:embed types.txt
 var table string

@@ -7,21 +7,22 @@ import (
 	"time"
 )
 
-// ErrStopped is the cause of the error of a read that Await has given up.
+// ErrStopped is wrapped in the error of a read that Await has abandoned after a signal.
 var ErrStopped = errors.New("stopped by a signal")
 
 var stopping = make(chan struct{})
 
-// StopWaiting tells Await that the process is asked to end. Whoever catches SIGTERM or SIGINT calls
-// it: a caught signal interrupts no read, and a pipe or a terminal can block for ever.
+// StopWaiting tells Await that the process is asked to exit. Whoever catches SIGTERM or SIGINT must
+// call it, because a caught signal interrupts no read, and a pipe or a terminal can block for ever.
 var StopWaiting = sync.OnceFunc(func() { close(stopping) })
 
 // gracePeriod is how long a read may take after StopWaiting. A server that stops cleanly still
 // reads its key files for the last requests.
 const gracePeriod = time.Second
 
-// Await returns the result of a function that reads or parses the named input. After StopWaiting it
-// gives up with ErrStopped. The goroutine of read then ends with the process.
+// Await runs read on a goroutine and returns its result. name names the input in the error. Shortly
+// after StopWaiting, Await gives up with ErrStopped, and the goroutine stays until the process
+// exits.
 func Await[T any](name string, read func() (T, error)) (none T, _ error) {
 	var value T
 	done := make(chan error, 1)

@@ -12,12 +12,14 @@
 //
 // Errors about secrets never contain the secret. Nothing depends on the locale or the time zone.
 //
-// Each file has a [Limit]. A read runs in a goroutine, so that a signal can end the wait: [Await].
+// Each kind of file has a [Limit] on its size. A read runs in a goroutine, so that a signal can end
+// the wait: see [Await].
 package parse
 
 import "ostor/internal/fault"
 
-// refuse returns the error about a text. The format continues a sentence whose subject is the text.
+// refuse returns a fault.Invalid that quotes text, followed by the formatted message, as in `"3600"
+// has no unit`.
 func refuse(text, format string, args ...any) error {
 	return fault.New(fault.Invalid, "%.80q "+format, append([]any{text}, args...)...)
 }

@@ -21,7 +21,7 @@ var timeUnits = map[string]time.Duration{
 	"w": 7 * Day, "week": 7 * Day, "weeks": 7 * Day,
 }
 
-// durationPart is a number and its unit at the start of a text.
+// durationPart matches a number and its unit at the start of a text.
 var durationPart = regexp.MustCompile(`^(` + fraction + `)[\s\p{Zs}]*(\pL*)[\s\p{Zs}]*`)
 
 // Duration reads a length of time such as 90s, 1h30m, 7d or "2 weeks". Only 0 needs no unit. A
@@ -33,7 +33,8 @@ func Duration(text string) (time.Duration, error) {
 	return DurationIn(text, time.Second)
 }
 
-// DurationIn is like Duration for a value whose name has a unit: a bare number counts in that unit.
+// DurationIn is like Duration, but accepts a number without a unit, which counts in the unit bare.
+// It is for values whose name states a unit.
 func DurationIn(text string, bare time.Duration) (time.Duration, error) {
 	total, isBare := number(text)
 	if isBare {
@@ -67,7 +68,8 @@ func sumOfParts(text string) (*big.Rat, error) {
 	total := new(big.Rat)
 	for {
 		part := durationPart.FindStringSubmatch(rest)
-		if part == nil || len(rest) > maxNumberBytes || part[2] == "" && len(part[0]) < len(rest) {
+		missesUnitInside := part != nil && part[2] == "" && len(part[0]) < len(rest)
+		if part == nil || missesUnitInside || len(rest) > maxNumberBytes {
 			return nil, refuse(text, "is not a duration; write one such as 90s, 1h30m or 7d")
 		}
 		unit, known := timeUnits[strings.ToLower(part[2])]

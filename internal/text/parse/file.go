@@ -11,10 +11,11 @@ import (
 // /dev/zero, and these must not fill the memory.
 type Limit struct {
 	Bytes int64
-	of    string // the kind, for errors
+	of    string // describes the kind of file, for error messages
 }
 
-// The limits, which docs/reference/configuration.md lists. Each is far more than a real file needs.
+// The size limits for each kind of file, which docs/reference/configuration.md lists. Each is far
+// more than a real file needs.
 var (
 	BackupKeyLimit    = Limit{64 << 10, "a passphrase or key of backups"}
 	SecretLimit       = Limit{1 << 20, "a file with one secret"}
@@ -44,7 +45,7 @@ func ReadFile(name string, limit Limit) ([]byte, error) {
 	})
 }
 
-// TextFile returns the Text of ReadFile.
+// TextFile is like [ReadFile], but passes the content through [Text].
 func TextFile(name string, limit Limit) ([]byte, error) {
 	b, err := ReadFile(name, limit)
 	return Text(b), err

@@ -9,14 +9,14 @@ import (
 )
 
 // Flags makes the flags of a set read numbers, booleans, durations and lists as this package does.
-// Their variables, types and defaults stay. Calling it again changes nothing. Package cli calls
-// it for all flags of each program.
+// The flags keep their variables, types and defaults. Calling it again changes nothing. Package cli
+// calls it for all flags of each program.
 func Flags(set *pflag.FlagSet) {
 	set.VisitAll(func(f *pflag.Flag) {
 		if list, ok := f.Value.(listValue); ok && f.Value.Type() == "stringSlice" && !IsFlag(f) {
-			f.Value = (oneLine{list})
+			f.Value = oneLine{list}
 			if f.DefValue == "[]" {
-				f.DefValue = "" // which the help leaves out
+				f.DefValue = "" // so that the help shows no default
 			}
 		}
 		respell, known := spellings[f.Value.Type()]
@@ -26,7 +26,7 @@ func Flags(set *pflag.FlagSet) {
 		if d, err := time.ParseDuration(f.DefValue); err == nil && f.Value.Type() == "duration" {
 			f.DefValue = FormatDuration(d)
 			if d == 0 {
-				f.DefValue = "0" // which the help leaves out
+				f.DefValue = "0" // so that the help shows no default
 			}
 		}
 		f.Value = respelled{f.Value, respell}
@@ -42,7 +42,8 @@ func IsFlag(f *pflag.Flag) bool {
 	return false
 }
 
-// spellings turn a text into one that pflag reads with the same meaning, by the type of the flag.
+// spellings has a function for each type of flag. It parses a text as this package does, and
+// returns the same value in a spelling that pflag reads.
 var spellings = map[string]func(string) (string, error){
 	"bool": via(Bool), "duration": via(Duration), "float64": via(Decimal), "float32": via(Decimal),
 	"int": via(Whole[int]), "int8": via(Whole[int8]), "int16": via(Whole[int16]), "int32": via(Whole[int32]),
@@ -50,6 +51,7 @@ var spellings = map[string]func(string) (string, error){
 	"uint32": via(Whole[uint32]), "uint64": via(Whole[uint64]),
 }
 
+// via turns a parser into a function for spellings.
 func via[T any](read func(string) (T, error)) func(string) (string, error) {
 	return func(text string) (string, error) {
 		v, err := read(text)
@@ -57,7 +59,7 @@ func via[T any](read func(string) (T, error)) func(string) (string, error) {
 	}
 }
 
-// respelled is a value of pflag behind one of the spellings.
+// respelled wraps the value of a flag, and passes each text through respell before pflag parses it.
 type respelled struct {
 	pflag.Value
 	respell func(string) (string, error)
@@ -76,7 +78,8 @@ type listValue interface {
 	pflag.SliceValue
 }
 
-// oneLine is a list of pflag, which would drop all lines of a text but the first.
+// oneLine wraps the value of a list flag, and refuses a text with several lines. pflag would
+// silently drop all lines but the first.
 type oneLine struct{ listValue }
 
 func (v oneLine) Set(text string) error {

@@ -12,16 +12,16 @@ import (
 	"ostor/internal/fault"
 )
 
-// JSON is a value of a JSON document, with its place.
+// JSON is a value of a JSON document, with its position in the document.
 type JSON struct {
-	Name       string // of a member of an object
+	Name       string // the value's name, if it is a member of an object
 	Start, End int    // offsets of the value in the document
-	Items      []JSON // of an object or an array
+	Items      []JSON // the members or elements, if the value is an object or an array
 }
 
-// ParseJSON checks a document. It refuses what package json would accept and change: a name that an
-// object has twice, and bytes that are not UTF-8. Its errors have a line and a column, and quote no
-// value, because that may be a secret.
+// ParseJSON checks a document, and returns its structure. It refuses two things that package json
+// would silently accept and change: a name that occurs twice in an object, and bytes that are not
+// UTF-8. Its errors have a line and a column, and quote no value, because that may be a secret.
 func ParseJSON(doc []byte) (JSON, error) {
 	if len(bytes.TrimSpace(doc)) == 0 {
 		return JSON{}, fault.New(fault.Invalid, "this is empty; write a JSON document")
@@ -72,9 +72,11 @@ func CheckJSONSize(doc []byte, maxValues int) error {
 	return nil
 }
 
-// jsonValue reads the next value of a document whose syntax is right.
+// jsonValue reads the next value from d. The syntax of the document must be valid.
 func jsonValue(doc []byte, d *json.Decoder) (JSON, error) {
-	v := JSON{Start: len(doc) - len(bytes.TrimLeft(doc[d.InputOffset():], " \t\r\n,:"))}
+	// The value starts after any space, comma or colon that the decoder has not consumed yet.
+	rest := bytes.TrimLeft(doc[d.InputOffset():], " \t\r\n,:")
+	v := JSON{Start: len(doc) - len(rest)}
 	first, err := d.Token()
 	if _, nested := first.(json.Delim); nested {
 		seen := map[string]bool{}
@@ -104,8 +106,8 @@ func jsonValue(doc []byte, d *json.Decoder) (JSON, error) {
 	return v, err
 }
 
-// JSONMistake finds the first error in the syntax of a document. cause is empty unless it is a
-// mistake that people often make.
+// JSONMistake finds the first error in the syntax of a document. If it is a mistake that people
+// often make, cause says how to mend it, and otherwise cause is empty.
 func JSONMistake(doc []byte) (offset int, cause string, found bool) {
 	if !utf8.Valid(doc) {
 		for offset < len(doc) {
@@ -128,13 +130,19 @@ func JSONMistake(doc []byte) (offset int, cause string, found bool) {
 	if strings.Contains(e.Error(), "unexpected end") {
 		return len(bytes.TrimRight(doc, " \t\r\n")), "it ends before its last bracket or quote", true
 	}
+
+	// Find the start of the character at which the decoder has stopped, and guess the cause from
+	// it.
 	offset = min(max(int(e.Offset)-1, 0), len(doc)-1)
 	for offset > 0 && !utf8.RuneStart(doc[offset]) {
 		offset--
 	}
 	before := bytes.TrimRight(doc[:offset], " \t\r\n")
-	switch r, _ := utf8.DecodeRune(doc[offset:]); {
-	case (r == '}' || r == ']') && bytes.HasSuffix(before, []byte(",")):
+	r, _ := utf8.DecodeRune(doc[offset:])
+	isClosing := r == '}' || r == ']'
+	isInvisible := unicode.IsSpace(r) || unicode.Is(unicode.Cf, r)
+	switch {
+	case isClosing && bytes.HasSuffix(before, []byte(",")):
 		return len(before) - 1, "remove the comma after the last item", true
 	case r == '/' || r == '#':
 		cause = "remove the comment"
@@ -144,7 +152,7 @@ func JSONMistake(doc []byte) (offset int, cause string, found bool) {
 		cause = "remove the lines with ``` around it"
 	case r == byteOrderMark:
 		cause = "remove the byte order mark"
-	case r > unicode.MaxASCII && (unicode.IsSpace(r) || unicode.Is(unicode.Cf, r)):
+	case r > unicode.MaxASCII && isInvisible:
 		cause = fmt.Sprintf("remove the invisible character %U", r)
 	//nolint:gocritic // package json has one type for all mistakes of syntax
 	case strings.Contains(e.Error(), "after object key:value pair"), strings.Contains(e.Error(), "after array element"):

@@ -12,8 +12,8 @@ type Integer interface {
 	~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64
 }
 
-// Whole reads a whole number that fits into T. Zeros in front mean nothing: 0512 is 512. It also
-// takes 1_000, 1e6, 2.0 and 0x10.
+// Whole reads a whole number that fits into T. Leading zeros do not mean octal: 0512 is 512. It
+// also takes 1_000, 1e6, 2.0 and 0x10.
 func Whole[T Integer](text string) (T, error) {
 	n, ok := number(text)
 	switch {
@@ -22,8 +22,12 @@ func Whole[T Integer](text string) (T, error) {
 	case !n.IsInt() || thousands.MatchString(Trim(text)):
 		return 0, refuse(text, "is not a whole number; write one without a point, such as 2 or 1000")
 	}
-	switch i := n.Num(); {
-	case i.Sign() < 0 && ^T(0) > 0:
+
+	// A number fits into T if the conversion to T and back does not change it.
+	i := n.Num()
+	isUnsigned := ^T(0) > 0
+	switch {
+	case i.Sign() < 0 && isUnsigned:
 		return 0, refuse(text, "is negative; write 0 or more")
 	case i.Sign() < 0 && i.IsInt64() && int64(T(i.Int64())) == i.Int64():
 		return T(i.Int64()), nil
@@ -36,7 +40,9 @@ func Whole[T Integer](text string) (T, error) {
 // Between reads a whole number from low to high.
 func Between[T Integer](text string, low, high T) (T, error) {
 	n, err := Whole[T](text)
-	if _, isNumber := number(text); isNumber && (err != nil || n < low || n > high) {
+	_, isNumber := number(text)
+	isAllowed := err == nil && low <= n && n <= high
+	if isNumber && !isAllowed {
 		return 0, refuse(text, "is not allowed; write a whole number from %d to %d", low, high)
 	}
 	return n, err
@@ -49,7 +55,8 @@ func Decimal(text string) (float64, error) {
 		return 0, refuse(text, "is not a number; write digits with at most one point, such as 1000 or 0.5")
 	}
 	f, _ := n.Float64()
-	if math.IsInf(f, 0) || f == 0 && n.Sign() != 0 {
+	underflows := f == 0 && n.Sign() != 0
+	if math.IsInf(f, 0) || underflows {
 		return 0, refuse(text, "is out of range; write a number with fewer digits, such as 1000 or 0.5")
 	}
 	return f, nil
@@ -66,8 +73,8 @@ func Bool(text string) (bool, error) {
 	return false, refuse(text, "is neither true nor false; write true or false, yes or no, on or off")
 }
 
-// maxNumberBytes bounds the work of exact arithmetic, together with the three digits of an
-// exponent.
+// maxNumberBytes is the longest text of a number. Together with the limit of three digits in an
+// exponent, it bounds the work of exact arithmetic.
 const maxNumberBytes = 100
 
 const (
@@ -78,11 +85,12 @@ const (
 var (
 	decimalNumber = regexp.MustCompile(`^[+-]?` + fraction + `(?:[eE][+-]?[0-9]{1,3})?$`)
 	otherBase     = regexp.MustCompile(`^[+-]?0[xXoObB][0-9a-fA-F_]+$`)
-	// thousands is one for some people and a thousand for others.
+	// thousands matches an ambiguous number such as 1.000, which means one to some people and a
+	// thousand to others.
 	thousands = regexp.MustCompile(`^[+-]?[1-9][0-9]{0,2}\.000$`)
 )
 
-// number reads a number exactly.
+// number parses a number without rounding, and reports whether the text is one.
 func number(text string) (*big.Rat, bool) {
 	text = Trim(text)
 	switch {
@@ -97,7 +105,8 @@ func number(text string) (*big.Rat, bool) {
 	return nil, false
 }
 
-// nearest rounds a number that is not negative. It reports whether the result fits.
+// nearest rounds a number that is not negative to the nearest integer. It reports whether the
+// result fits into an int64.
 func nearest(n *big.Rat) (int64, bool) {
 	up := new(big.Rat).Add(n, big.NewRat(1, 2))
 	i := new(big.Int).Quo(up.Num(), up.Denom())

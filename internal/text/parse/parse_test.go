@@ -17,17 +17,21 @@ import (
 	"ostor/internal/fault"
 )
 
-// check compares what read makes of each text with a value, or with a part of its error after "!".
+// check calls read for each key of cases, and compares the printed result with the key's value. A
+// value that begins with "!" demands an error that contains the rest of the value.
 func check[T any](t *testing.T, read func(string) (T, error), cases map[string]string) {
 	t.Helper()
 	for text, want := range cases {
 		got, err := read(text)
 		cause, refused := strings.CutPrefix(want, "!")
-		switch {
-		case !refused && (err != nil || fmt.Sprint(got) != want):
-			t.Errorf("%q: got %v, %v; want %s", text, got, err, want)
-		case refused && (!errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), cause) ||
-			!strings.Contains(err.Error(), "; ")):
+		if !refused {
+			if err != nil || fmt.Sprint(got) != want {
+				t.Errorf("%q: got %v, %v; want %s", text, got, err, want)
+			}
+			continue
+		}
+		hasCause := errors.Is(err, fault.Invalid) && strings.Contains(err.Error(), cause)
+		if !hasCause || !strings.Contains(err.Error(), "; ") {
 			t.Errorf("%q: got %v, %v; want an error with %q and advice", text, got, err, cause)
 		}
 	}
@@ -103,7 +107,7 @@ func TestTimes(t *testing.T) {
 		"30d": "2027-01-25 12:00:00 +0000 UTC"})
 }
 
-// encodings returns a text as editors and shells save it.
+// encodings returns a text in each encoding in which editors and shells save files.
 func encodings(text string) map[string][]byte {
 	wide := func(order binary.ByteOrder, units any) []byte {
 		b, _ := binary.Append(nil, order, units)
@@ -119,7 +123,8 @@ func encodings(text string) map[string][]byte {
 
 func TestSecrets(t *testing.T) {
 	t.Parallel()
-	const secret = "gr\u00fcn \u010a\u0a01 \U0001F40E" // UTF-16 has bytes of a line feed in it
+	// In UTF-16, this secret contains the byte of a line feed.
+	const secret = "gr\u00fcn \u010a\u0a01 \U0001F40E"
 	file := filepath.Join(t.TempDir(), "secret")
 	for name, b := range encodings(secret + "\r\n") {
 		os.WriteFile(file, b, 0o600)
@@ -165,9 +170,10 @@ func TestFlags(t *testing.T) {
 	if err != nil || *n != 100 || !*b || *off || *d != Day {
 		t.Errorf("got %v %v %v %v, %v", *n, *b, *off, *d, err)
 	}
-	if first, second := set.Set("list", "a,b\r"), set.Set("list", "c\nd"); first != nil ||
-		!errors.Is(second, fault.Invalid) || fmt.Sprint(*list) != "[a b]" {
-		t.Errorf("the list is %q: %v, %v", *list, first, second)
+	oneLineErr := set.Set("list", "a,b\r")
+	twoLinesErr := set.Set("list", "c\nd")
+	if oneLineErr != nil || !errors.Is(twoLinesErr, fault.Invalid) || fmt.Sprint(*list) != "[a b]" {
+		t.Errorf("the list is %q: %v, %v", *list, oneLineErr, twoLinesErr)
 	}
 	if !strings.Contains(help, "(default 7d)") || strings.Count(help, "default") != 2 {
 		t.Errorf("the help is\n%s", help)

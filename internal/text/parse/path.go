@@ -8,12 +8,14 @@ import (
 	"strings"
 )
 
-// Path reads the name of a file or directory that no shell has seen, such as one in a variable. It
-// is the Line in the text, with ~/ for the home directory. If something has exactly the name in the
-// text, the text stays as it is: a store or a key may be there.
+// Path reads the name of a file or directory that no shell has expanded, such as one in an
+// environment variable. It cleans the text with [Line], and expands ~/ to the home directory. But
+// if a file has exactly the name in the text, Path returns the text unchanged, because a store or a
+// key may be there.
 func Path(text string) (string, error) {
 	clean, err := CleanPath(text)
-	if err == nil && clean == text { // so a file system that hangs does not matter
+	// In the usual case, return without touching the file system, which may hang.
+	if err == nil && clean == text {
 		return text, nil
 	}
 	if _, err := os.Lstat(text); err == nil {
@@ -22,7 +24,7 @@ func Path(text string) (string, error) {
 	return clean, err
 }
 
-// CleanPath is Path without a look at the file system.
+// CleanPath is like [Path], but does not check the file system, so it always cleans the text.
 func CleanPath(text string) (string, error) {
 	below, inHome := strings.CutPrefix(Line(text), "~/")
 	if !inHome {
@@ -49,7 +51,7 @@ func RealPath(path string) (string, error) {
 	return filepath.Join(parent, filepath.Base(path)), err
 }
 
-// IsBelow reports whether a directory is another one or lies in it, whatever links lead to them.
+// IsBelow reports whether dir is parent or lies inside it, after resolving symbolic links.
 func IsBelow(dir, parent string) bool {
 	dir, err := RealPath(dir)
 	parent, perr := RealPath(parent)

@@ -5,8 +5,9 @@ import (
 	"crypto/tls"
 )
 
-// KeyPair is tls.LoadX509KeyPair for PEM files in the encodings of Text. Package pem skips a block
-// that follows a byte order mark without a word, and that block is the server's own certificate.
+// KeyPair is like tls.LoadX509KeyPair, but accepts PEM files in all encodings that [Text] reads.
+// Package pem silently skips a block that follows a byte order mark, and that block would be the
+// server's own certificate.
 func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	cert, err := PEMFile(certFile)
 	if err != nil {

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// Rate returns bytes a second, 0 for auto, and -1 for no limit. A bare number is in MiB.
+// Rate reads a rate such as 100MB/s, and returns it in bytes a second. It returns 0 for "auto" or
+// an empty text, and -1 for no limit. A bare number is in MiB a second.
 func Rate(text string) (int64, error) {
 	switch word := strings.ToLower(Trim(text)); {
 	case word == "" || word == "auto":

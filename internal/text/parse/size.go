@@ -48,12 +48,13 @@ func (u Unit) String() string {
 	return "bytes"
 }
 
-// ErrNoSize is in the error for a text that does not begin with a number.
+// ErrNoSize is wrapped in the error for a text that does not begin with a number.
 var ErrNoSize = errors.New("not a size")
 
-// Size reads a size such as 10GB, 10 GiB or 1.5T, and returns it in bytes. A bare number counts in
-// the unit bare. A single letter counts as bare does: 1G is 1 GiB where bare is MiB, and 1 GB where
-// bare is GB or Byte. A size is not negative, and only a zero gives 0, which often means no limit.
+// Size reads a size such as 10GB, 10 GiB or 1.5T, and returns it in bytes. A number without a unit
+// counts in the unit bare. A unit of a single letter is binary if bare is binary: 1G is 1 GiB if
+// bare is MiB, and 1 GB if bare is GB or Byte. A size cannot be negative. A tiny size is refused
+// and not rounded to 0, because 0 often means no limit.
 func Size(text string, bare Unit) (int64, error) {
 	bytes, _, err := size(text, bare)
 	if err != nil {
@@ -71,14 +72,16 @@ func SizeIn(text string, unit Unit) (int64, error) {
 		return 0, err
 	}
 	if isBare {
-		if _, err := Whole[int64](text); err != nil && bytes.Cmp(big.NewRat(1<<62, 1)) < 0 {
+		_, err := Whole[int64](text)
+		isHuge := bytes.Cmp(big.NewRat(1<<62, 1)) >= 0 // left to inUnits, which reports a size that is too large
+		if err != nil && !isHuge {
 			return 0, refuse(text, "is not a whole number of %s; write one such as 512, or a size such as 1.5GiB", unit)
 		}
 	}
 	return inUnits(text, bytes, unit)
 }
 
-// size returns the exact bytes of a text, and whether it is a bare number.
+// size parses a text as an exact number of bytes. isBare reports that the text has no unit.
 func size(text string, bare Unit) (bytes *big.Rat, isBare bool, err error) {
 	unit := bare
 	n, isBare := number(text)
@@ -124,7 +127,8 @@ func unitOf(symbol string, bare Unit) (Unit, bool) {
 	return 0, false
 }
 
-// inUnits rounds bytes to a number of units.
+// inUnits rounds bytes to a whole number of units. It refuses a size that is too large, or above 0
+// but below one unit. text is the input, for the error.
 func inUnits(text string, bytes *big.Rat, unit Unit) (int64, error) {
 	one := big.NewRat(int64(unit), 1)
 	if _, fits := nearest(bytes); !fits {

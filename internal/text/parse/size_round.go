@@ -2,11 +2,12 @@ package parse
 
 import "fmt"
 
-// Rounding is a way to show sizes to people. FormatSize has the exact text, which Size reads again.
+// Rounding is a style of showing rounded sizes to people. For an exact text that Size reads again,
+// use FormatSize.
 type Rounding struct {
 	base   float64
 	units  []string
-	column bool // always one decimal, and no unit below the second
+	column bool // for tables: always show one decimal, and never the unit B
 }
 
 var binaryUnits = []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"}
@@ -27,7 +28,7 @@ func (r Rounding) Format(bytes int64) string {
 	}
 	v := float64(bytes) / r.base
 	unit := 1
-	limit := 999.5
+	limit := 999.5 // a larger value would be rounded to four digits
 	if r.column {
 		limit = 1000
 	}
@@ -44,7 +45,7 @@ func (r Rounding) Format(bytes int64) string {
 // Format returns a size in this unit, with one decimal.
 func (u Unit) Format(bytes int64) string { return fmt.Sprintf("%.1f %s", float64(bytes)/float64(u), u) }
 
-// FormatTotal returns the size of many objects in MiB, and from 10 GiB on in GiB.
+// FormatTotal formats the total size of many objects: in MiB, or from 10 GiB on in GiB.
 func FormatTotal(bytes int64) string {
 	if bytes >= 10<<30 {
 		return GiB.Format(bytes)

@@ -13,11 +13,12 @@ import (
 	"ostor/internal/fault"
 )
 
-// byteOrderMark is invisible. Editors and shells of Windows put it at the start of a file.
+// byteOrderMark is the invisible character that editors and shells of Windows put at the start of a
+// file.
 const byteOrderMark = '\ufeff'
 
 // Text returns the content of a text file in UTF-8, without a byte order mark. It converts UTF-16
-// and UTF-32. All other bytes stay as they are, also the ends of lines and invalid UTF-8.
+// and UTF-32. All other bytes stay as they are, including line ends and invalid UTF-8.
 func Text(b []byte) []byte {
 	for _, width := range []int{4, 2} {
 		for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
@@ -32,8 +33,9 @@ func Text(b []byte) []byte {
 	return b
 }
 
-// fromWide converts a text whose code units have this width in bytes. It reports false unless b is
-// valid, has no zero character, and either begins with a byte order mark or is all Latin-1.
+// fromWide converts UTF-16 or UTF-32 to UTF-8. width is the size of a code unit in bytes. ok is
+// false unless b is valid, has no zero character, and either begins with a byte order mark or is
+// all Latin-1.
 func fromWide(b []byte, width int, order binary.ByteOrder) (text []byte, ok bool) {
 	if len(b) == 0 || len(b)%width != 0 {
 		return nil, false
@@ -47,16 +49,22 @@ func fromWide(b []byte, width int, order binary.ByteOrder) (text []byte, ok bool
 		b = b[width:]
 		return r
 	}
-	for marked := false; len(b) > 0; {
+	hasMark := false
+	for len(b) > 0 {
 		r := next()
-		marked = marked || len(text) == 0 && r == byteOrderMark
+		if len(text) == 0 && r == byteOrderMark {
+			hasMark = true
+		}
 		if width == 2 && utf16.IsSurrogate(r) && len(b) > 0 {
 			r = utf16.DecodeRune(r, next())
 			if r == unicode.ReplacementChar {
 				return nil, false
 			}
 		}
-		if r == 0 || !utf8.ValidRune(r) || !marked && r > unicode.MaxLatin1 {
+		if r == 0 || !utf8.ValidRune(r) {
+			return nil, false
+		}
+		if !hasMark && r > unicode.MaxLatin1 {
 			return nil, false
 		}
 		text = utf8.AppendRune(text, r)
@@ -64,15 +72,16 @@ func fromWide(b []byte, width int, order binary.ByteOrder) (text []byte, ok bool
 	return text, true
 }
 
-// Line returns a text without a byte order mark at its start and a line end at its end. A file of
-// variables from Windows leaves both in their values. Spaces stay: they can be a part of a
-// password.
+// Line removes a byte order mark from the start of a text, and line ends from its end. An
+// environment file that was saved on Windows leaves both in the values of its variables. Spaces
+// stay, because they can be a part of a password.
 func Line(text string) string {
 	return strings.TrimRight(strings.TrimPrefix(text, string(byteOrderMark)), "\r\n")
 }
 
-// Secret returns the password, key or token in the content of a file: its Text without the white
-// space around it. It is empty if the file has nothing else.
+// Secret returns the password, key or token in the content of a file. It decodes the content with
+// [Text], and removes the white space around it. The result is empty if the file has only white
+// space.
 func Secret(b []byte) string { return Trim(string(Text(b))) }
 
 // SecretFile reads the Secret in a file. An empty secret is an error.
@@ -88,13 +97,15 @@ func SecretFile(name string) (string, error) {
 	return secret, nil
 }
 
-// Unexpanded reports whether a secret has the name of a variable, a command or a placeholder, which
-// nothing has replaced by its value. Everybody can guess such a secret.
+// Unexpanded reports whether a secret is, or contains, a variable, command or placeholder that was
+// never replaced by its value, such as ${APP_SECRET}. Everybody can guess such a secret.
 func Unexpanded(secret string) bool {
 	return onlyPlaceholder.MatchString(strings.Trim(secret, `"'`)) || hasPlaceholder.MatchString(secret)
 }
 
-// Random secrets have these signs too. So a placeholder amid other text must look like a real name.
+// onlyPlaceholder matches a secret that is nothing but a placeholder, and hasPlaceholder matches
+// one amid other text. Random secrets contain $, { and < too, so hasPlaceholder demands a realistic
+// name.
 var (
 	onlyPlaceholder = regexp.MustCompile(`^(\$([A-Z_][A-Z0-9_]*|[a-z]+_[a-z0-9_]+)|\$\{[A-Za-z_].*\}|` +
 		`\$\(.+\)|\$?\{\{.+\}\}|%[A-Z_][A-Z0-9_]*%|\$env:\w+|<[A-Za-z][A-Za-z0-9]*([ _-][A-Za-z0-9]+)*>)$`)
@@ -102,33 +113,41 @@ var (
 		`\$[A-Z]{2,}(_[A-Z0-9]{3,})+\b|\$\([A-Z][A-Z0-9_]{3,}\)|\{\{( .+ |[\w.]{3,})\}\}`)
 )
 
-// Lines reads secrets from the standard input, one in each line, in the encodings of Text. It never
-// reads beyond the end of a line, so it does not wait for a writer that keeps the pipe open.
+// Lines reads secrets from the standard input, one on each line, in the encodings that [Text]
+// accepts. It never reads beyond the end of a line, so it does not wait for a writer that keeps the
+// pipe open.
 type Lines struct {
 	r       io.Reader
-	newline []byte // in the encoding of the input; nil until the first line shows it
+	newline []byte // the line feed in the input's encoding; nil until the first bytes reveal the encoding
 }
 
-// NewLines returns the lines of r.
+// NewLines returns a [Lines] that reads from r.
 func NewLines(r io.Reader) *Lines { return &Lines{r: r} }
 
-// Next returns the next line without its end, LF or CRLF, and without a byte order mark. Other
-// white space stays. The last line needs no end. After it, Next returns io.EOF.
+// Next returns the next line without its LF or CRLF, and without a byte order mark. Other white
+// space stays. The last line needs no line end. After the last line, Next returns io.EOF.
 func (l *Lines) Next() (string, error) { return Await(Stdin, l.next) }
 
 func (l *Lines) next() (string, error) {
 	var line []byte
-	for b := make([]byte, 1); !l.complete(line); line = append(line, b[0]) {
+	b := make([]byte, 1)
+	for !l.complete(line) {
 		if int64(len(line)) > SecretLimit.Bytes {
 			return "", fault.New(fault.Invalid, "the line is longer than 1 MiB; give only the secret")
 		}
-		if _, err := io.ReadFull(l.r, b); err == io.EOF && len(line) > 0 {
+		_, err := io.ReadFull(l.r, b)
+		if err == io.EOF && len(line) > 0 {
 			break
-		} else if err != nil {
+		}
+		if err != nil {
 			return "", err
 		}
+		line = append(line, b[0])
 	}
-	if len(l.newline) == 2 { // only the first line has the mark that Text needs for more than Latin-1
+
+	// Give each UTF-16 line a byte order mark. Text needs one to decode more than Latin-1, and the
+	// input has one only on its first line.
+	if len(l.newline) == 2 {
 		bom := []byte{0xfe, 0xff}
 		if l.newline[0] == '\n' {
 			bom = []byte{0xff, 0xfe}
@@ -138,16 +157,17 @@ func (l *Lines) next() (string, error) {
 	return strings.TrimRight(string(Text(line)), "\r\n"), nil
 }
 
-// complete reports whether line has its end.
+// complete reports whether line ends with a line feed. It detects the input's encoding from the
+// first two bytes: UTF-16 has a byte order mark there, or one zero byte.
 func (l *Lines) complete(line []byte) bool {
 	if l.newline == nil {
 		switch {
 		case len(line) < 2:
 			return len(line) == 1 && line[0] == '\n'
 		case line[0] == 0xff && line[1] == 0xfe, line[0] != 0 && line[1] == 0:
-			l.newline = []byte{'\n', 0}
+			l.newline = []byte{'\n', 0} // UTF-16, little endian
 		case line[0] == 0xfe && line[1] == 0xff, line[0] == 0 && line[1] != 0:
-			l.newline = []byte{0, '\n'}
+			l.newline = []byte{0, '\n'} // UTF-16, big endian
 		default:
 			l.newline = []byte{'\n'}
 		}
@@ -155,8 +175,8 @@ func (l *Lines) complete(line []byte) bool {
 	return len(line)%len(l.newline) == 0 && bytes.HasSuffix(line, l.newline)
 }
 
-// SecretLine reads the first of the Lines of r, without the white space around it. It is empty if r
-// has nothing.
+// SecretLine reads the first line of r as [Lines] does, and removes the white space around it. The
+// result is empty if r is empty.
 func SecretLine(r io.Reader) (string, error) {
 	line, err := NewLines(r).Next()
 	if err == io.EOF {
@@ -165,7 +185,7 @@ func SecretLine(r io.Reader) (string, error) {
 	return Trim(line), err
 }
 
-// Trim removes what cannot be seen from both ends of a text.
+// Trim removes white space and byte order marks from both ends of a text.
 func Trim(text string) string {
 	return strings.TrimFunc(text, func(r rune) bool { return unicode.IsSpace(r) || r == byteOrderMark })
 }

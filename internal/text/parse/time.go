@@ -8,7 +8,8 @@ import (
 
 const timeExamples = "a day such as 2026-12-31, or a time such as 2026-12-31T08:00:00Z"
 
-// moment is a day, then perhaps a time of day, then perhaps its zone. Letters are capitals.
+// moment matches a date, optionally followed by a time of day and its zone. It expects capital
+// letters.
 var moment = regexp.MustCompile(
 	`^(\d{4}-\d\d-\d\d)(?:[T ](\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)? ?(Z|UTC|[+-]\d\d(?::?\d\d)?)?)?$`)
 
@@ -20,7 +21,10 @@ func Time(text string) (time.Time, error) {
 	if m == nil {
 		return time.Time{}, refuse(text, "is not a time; write "+timeExamples)
 	}
-	day, clock, seconds, zone := m[1], m[2], m[3], m[4]
+	day := m[1]
+	clock := m[2]
+	seconds := m[3]
+	zone := m[4]
 	switch {
 	case clock == "":
 		clock = "00:00"
@@ -31,6 +35,7 @@ func Time(text string) (time.Time, error) {
 	case zone == "UTC":
 		zone = "Z"
 	case zone != "Z":
+		// Write an offset such as +01 or +01:00 as +0100.
 		zone = (strings.ReplaceAll(zone, ":", "") + "00")[:len("+0100")]
 	}
 	if seconds == "" {
@@ -43,10 +48,12 @@ func Time(text string) (time.Time, error) {
 	return t.UTC(), nil
 }
 
-// namedMonth is a day with the name of its month, at the start of a text.
+// namedMonth matches a date with the name of its month, such as 31 DEC 2026, at the start of a
+// text.
 var namedMonth = regexp.MustCompile(`^(\d\d? [A-Z]{3,9} \d{4}),?`)
 
-// inDigits returns a text in capitals. It writes a day such as 31 Dec 2026 as 2026-12-31.
+// inDigits prepares a text for the pattern moment. It converts the text to capitals, and rewrites a
+// date such as 31 Dec 2026 as 2026-12-31.
 func inDigits(text string) string {
 	text = strings.ToUpper(Trim(text))
 	m := namedMonth.FindStringSubmatch(text)
@@ -61,7 +68,7 @@ func inDigits(text string) string {
 	return text
 }
 
-// Past reads what Time reads, or how long before now, such as 24h, 7d or "3 hours ago".
+// Past reads a time as [Time] does, or a duration before now, such as 24h, 7d or "3 hours ago".
 func Past(text string, now time.Time) (time.Time, error) {
 	if word := strings.ToLower(Trim(text)); word == "now" || word == "just now" {
 		return now.UTC(), nil
@@ -69,18 +76,21 @@ func Past(text string, now time.Time) (time.Time, error) {
 	return relative(strings.TrimSuffix(text, " ago"), now, -1)
 }
 
-// Future reads what Time reads, or how long after now, such as 24h or 30d.
+// Future reads a time as [Time] does, or a duration after now, such as 24h or 30d.
 func Future(text string, now time.Time) (time.Time, error) { return relative(text, now, 1) }
 
-// likeDuration tells a duration, even a wrong one, from a day.
+// likeDuration matches a text that seems to be meant as a duration, even a malformed one, and not
+// as a date.
 var likeDuration = regexp.MustCompile(`^[+-]?` + fraction + `[\s\p{Zs}]*(\pL|$)`)
 
+// relative reads a time, or a duration from now. direction is 1 for the future and -1 for the past.
 func relative(text string, now time.Time, direction time.Duration) (time.Time, error) {
 	if moment.MatchString(inDigits(text)) {
 		return Time(text)
 	}
 	n, isBare := number(text)
-	if !likeDuration.MatchString(Trim(text)) || isBare && n.Sign() != 0 {
+	lacksUnit := isBare && n.Sign() != 0
+	if !likeDuration.MatchString(Trim(text)) || lacksUnit {
 		return time.Time{}, refuse(text,
 			"is not a time; write a duration with its unit such as 24h or 7d, "+timeExamples)
 	}

@@ -13,22 +13,25 @@ import (
 )
 
 // Reader turns the nodes of [Parse] into values, and collects the mistakes. It refuses unknown
-// fields and missing values, and quotes no misplaced value, which may be a secret.
+// fields and missing values. Its errors never quote a misplaced value, which may be a secret.
 type Reader struct {
-	Key  func(string) string          // gives a key the spelling of its field; nil = it must have it
-	Text func(string) (string, error) // changes or refuses the text of each value; may be nil
+	// Key, if not nil, normalizes each key before its field is looked up.
+	Key func(string) string
+	// Text, if not nil, can change or refuse the text of each value.
+	Text func(string) (string, error)
 
-	mistakes []error // the first ones
-	count    int
+	mistakes []error // the first maxMistakes mistakes
+	count    int     // the number of all mistakes
 }
 
 // maxMistakes is how many mistakes an error lists.
 const maxMistakes = 20
 
-// Fields has the function that reads each field of an object. It gets no alias.
+// Fields maps the name of each field of an object to the function that reads its value. Aliases are
+// resolved before that function is called.
 type Fields map[string]func(*yaml.Node)
 
-// Object reads a mapping whose fields are in one of the parts.
+// Object reads a mapping. Each of its keys must be a field in one of the parts.
 func (r *Reader) Object(n *yaml.Node, parts ...Fields) {
 	known := Fields{}
 	for _, part := range parts {
@@ -45,13 +48,16 @@ func (r *Reader) Object(n *yaml.Node, parts ...Fields) {
 		if r.Key != nil {
 			key = r.Key(key)
 		}
-		switch name, _, glued := strings.Cut(pair[0].Value, ":"); { // a secret may follow
+		// In "key:value" without a space, YAML takes the value for a part of the key. It may be a
+		// secret, so errors quote only the text before the colon.
+		name, _, lacksSpace := strings.Cut(pair[0].Value, ":")
+		switch {
 		case slices.Contains(seen, key):
 			r.Fail(line, "%s is there twice; remove one", key)
 		case known[key] != nil:
 			seen = append(seen, key)
 			known[key](Target(pair[1]))
-		case glued:
+		case lacksSpace:
 			r.Fail(line, "write a space after the colon of %.40q", name)
 		default:
 			r.Fail(line, "unknown field %.40q; the fields here are %s", name, known)
@@ -62,11 +68,12 @@ func (r *Reader) Object(n *yaml.Node, parts ...Fields) {
 // String lists the names of the fields.
 func (f Fields) String() string { return strings.Join(slices.Sorted(maps.Keys(f)), ", ") }
 
-// List reads a list, or one value as a list of one.
+// List returns a function for [Fields] that reads a list into *to, with item for each element. A
+// single value counts as a list of one.
 func List[T any](r *Reader, to *[]T, item func(*yaml.Node) T) func(*yaml.Node) {
 	return func(n *yaml.Node) {
 		*to = nil
-		if IsNull(n) { // as at the end of a file that was cut off
+		if IsNull(n) { // this happens at the end of a file that was cut off
 			r.Fail(n.Line, "the list is missing; write [] for an empty one")
 			return
 		}
@@ -76,7 +83,8 @@ func List[T any](r *Reader, to *[]T, item func(*yaml.Node) T) func(*yaml.Node) {
 	}
 }
 
-// Value reads a scalar from its text, so that the names 007 and no stay what they are.
+// Value returns a function for [Fields] that parses the text of a scalar with read, into *to.
+// YAML's own types play no part, so names such as 007 and no stay strings.
 func Value[T any](r *Reader, to *T, read func(string) (T, error)) func(*yaml.Node) {
 	return func(n *yaml.Node) {
 		text, err := r.text(n)
@@ -104,7 +112,7 @@ func (r *Reader) text(n *yaml.Node) (string, error) {
 	}
 }
 
-// Fail notes a mistake in a line.
+// Fail records a mistake in the given line.
 func (r *Reader) Fail(line int, format string, args ...any) {
 	r.count++
 	if r.count <= maxMistakes {
@@ -112,7 +120,7 @@ func (r *Reader) Fail(line int, format string, args ...any) {
 	}
 }
 
-// Note is Fail for mistakes that name their line, or have none.
+// Note is like Fail, for errors that already name their line, or that belong to no line.
 func (r *Reader) Note(mistakes ...error) {
 	r.count += len(mistakes)
 	r.mistakes = append(r.mistakes, mistakes[:min(len(mistakes), maxMistakes-len(r.mistakes))]...)
@@ -121,7 +129,8 @@ func (r *Reader) Note(mistakes ...error) {
 // Mistakes returns how many mistakes there are so far.
 func (r *Reader) Mistakes() int { return r.count }
 
-// Err returns nil, or a fault.Invalid with a line for each of the first mistakes in a file.
+// Err returns nil if there were no mistakes. Otherwise it returns a fault.Invalid that lists the
+// first mistakes, one on each line, after the name of the file.
 func (r *Reader) Err(file string) error {
 	var all []error
 	for _, err := range r.mistakes {

@@ -1,9 +1,10 @@
 // Package yamldoc reads the YAML files that people write: settings, files to apply and the sign-on
 // file. [Parse] checks a document, and a [Reader] turns its nodes into values.
 //
-// It uses only the parser of package yaml. The decoder would make a number of the name 0123, forget
-// lines, quote misplaced secrets, and compare each key with all others. Here time and memory grow
-// in proportion to the text. Errors name the line. The package has no goroutines or locks.
+// It uses only the parser of package yaml, and not its decoder. The decoder would turn the name
+// 0123 into a number, lose line numbers, quote misplaced secrets, and compare each key with all
+// others. In this package, time and memory grow in proportion to the text, and errors name the
+// line. The package has no goroutines or locks.
 package yamldoc
 
 import (
@@ -22,14 +23,14 @@ import (
 )
 
 const (
-	maxValues     = 2_000_000 // the parser needs some hundred bytes for each
-	maxAliasBytes = 64 << 20  // of all that aliases repeat
-	nodeBytes     = 32        // what a node counts there, without its text
+	maxValues     = 2_000_000 // limits memory: the parser needs some hundred bytes for each value
+	maxAliasBytes = 64 << 20  // the limit on the total size of what aliases repeat
+	nodeBytes     = 32        // what each node adds to that size, besides its text
 )
 
 // Parse returns the only document in a text of YAML or JSON, or nil if there is none. Empty
-// documents do not count. The keys of each mapping are scalars and differ, and they include those
-// that << brings in. Values may be aliases: see [Target].
+// documents do not count. In the result, the keys of each mapping are distinct scalars, and the
+// merge key << is replaced by the keys that it brings in. Values may be aliases: see [Target].
 func Parse(text []byte) (root *yaml.Node, err error) {
 	if countSigns(text) > maxValues {
 		return nil, fmt.Errorf("it has more than %d keys, items and comments, the limit for YAML", maxValues)
@@ -38,34 +39,42 @@ func Parse(text []byte) (root *yaml.Node, err error) {
 		text = jsonToken.ReplaceAllFunc(text, respell)
 	}
 	c := checker{sizes: map[*yaml.Node]int{}}
-	for d := yaml.NewDecoder(bytes.NewReader(text)); ; {
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	for {
 		var document yaml.Node
-		if err := d.Decode(&document); err == io.EOF {
+		err := decoder.Decode(&document)
+		if err == io.EOF {
 			return root, nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, explainSyntax(string(text), err.Error())
 		}
 		n := document.Content[0]
-		switch _, err := c.check(n); {
-		case err != nil:
+		if _, err := c.check(n); err != nil {
 			return nil, err
-		case IsNull(n), n.Kind == yaml.MappingNode && len(n.Content) == 0:
-		case root != nil:
-			return nil, mistake(document.Line, "a second YAML document begins; remove the ---")
-		default:
-			root = n
 		}
+		isEmptyMapping := n.Kind == yaml.MappingNode && len(n.Content) == 0
+		if IsNull(n) || isEmptyMapping {
+			continue
+		}
+		if root != nil {
+			return nil, mistake(document.Line, "a second YAML document begins; remove the ---")
+		}
+		root = n
 	}
 }
 
-// countSigns counts the signs that can begin a key, an item or a comment. The parser builds nothing
-// without one, and all of a document before anybody can look at it.
+// countSigns counts the characters that can begin a key, an item or a comment. The count limits the
+// parser's memory in advance: the parser builds no node without such a character, but it builds a
+// whole document before the caller can check its size.
 func countSigns(text []byte) (signs int) {
 	for i, b := range text {
 		switch b {
 		case ',', '[', '{', '#':
 			signs++
-		case '-', '?', ':': // only before a blank, and Unicode has more line ends than CR and LF
+		case '-', '?', ':':
+			// These count only before white space. Any byte outside of ASCII may begin a line end
+			// of Unicode, so it counts as white space.
 			if i+1 == len(text) || text[i+1] <= ' ' || text[i+1] >= utf8.RuneSelf {
 				signs++
 			}
@@ -76,7 +85,8 @@ func countSigns(text []byte) (signs int) {
 
 var jsonToken = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\t`)
 
-// respell replaces what JSON allows and package yaml refuses: some escapes in strings, and tabs.
+// respell rewrites a token of jsonToken so that package yaml accepts it. That package refuses tabs,
+// and some of the escapes that JSON allows in strings.
 func respell(token []byte) []byte {
 	var s string
 	if json.Unmarshal(token, &s) != nil {
@@ -87,7 +97,8 @@ func respell(token []byte) []byte {
 
 var bareVariable = regexp.MustCompile(`[\[{,]\s*([\w-]+:\s+)?[\w./-]*\$\{`)
 
-// ErrNoBreakSpace is the cause of a mistake that comes from a web page, and that no editor shows.
+// ErrNoBreakSpace is wrapped in the error about a no-break space. Such a space comes with text that
+// is copied from a web page, and editors do not show it.
 var ErrNoBreakSpace = errors.New("a no-break space (U+00A0); write a plain one")
 
 // explainSyntax names the likely cause of an error of package yaml.
@@ -96,7 +107,8 @@ func explainSyntax(text, message string) error {
 	number := 0
 	for line := range strings.Lines(text) {
 		number++
-		switch code, _, _ := strings.Cut(strings.TrimLeft(line, " \t"), "#"); {
+		code, _, _ := strings.Cut(strings.TrimLeft(line, " \t"), "#")
+		switch {
 		case !utf8.ValidString(line):
 			return fmt.Errorf("line %d is not UTF-8; save the file in that encoding", number)
 		case strings.HasPrefix(code, "```"), strings.HasPrefix(code, "//"):
@@ -105,7 +117,9 @@ func explainSyntax(text, message string) error {
 			return fmt.Errorf("line %d has %w", number, ErrNoBreakSpace)
 		case strings.Contains(message, "expected ','") && bareVariable.MatchString(code):
 			return mistake(number, `between { } or [ ], put a value with a variable in quotes, as in "${NAME}"`)
-		case unknown && strings.Contains(line, "*"+alias): // the message has the word, which may be a secret
+		case unknown && strings.Contains(line, "*"+alias):
+			// Do not pass on the parser's message. It quotes the alias, which may really be a
+			// secret.
 			return mistake(number, "this alias has no anchor; put a value that begins with * in quotes")
 		}
 	}
@@ -113,14 +127,16 @@ func explainSyntax(text, message string) error {
 		strings.TrimPrefix(message, "yaml: "))
 }
 
-// checker visits each node once, in the order of the text.
+// checker enforces the limits on aliases and merge keys. It visits each node once, in the order of
+// the text.
 type checker struct {
-	sizes    map[*yaml.Node]int // of the anchors that have ended
-	repeated int                // by all aliases so far
-	merged   int                // keys that all << have brought in so far
+	sizes    map[*yaml.Node]int // the expanded size of each node with an anchor, once it is completely visited
+	repeated int                // the total size that aliases have repeated so far
+	merged   int                // the number of keys that << has brought in so far
 }
 
-// check returns the size that a node has with its aliases written out.
+// check checks a node and its children, and returns the size that the node would have with its
+// aliases expanded.
 func (c *checker) check(n *yaml.Node) (size int, err error) {
 	if n.Kind == yaml.AliasNode {
 		size, ended := c.sizes[n.Alias]
@@ -150,15 +166,16 @@ func (c *checker) check(n *yaml.Node) (size int, err error) {
 	return size, nil
 }
 
-// flatten checks the keys of a mapping, and replaces << by what it brings in. The first value of a
-// key wins, and the mapping's own keys come first.
+// flatten checks the keys of a mapping, and replaces the merge key << by the keys that it brings
+// in. The mapping's own keys win over merged ones, and earlier merged keys win over later ones.
 func (c *checker) flatten(n *yaml.Node) error {
 	var content, merged []*yaml.Node
 	lines := map[string]int{}
 	for pair := range slices.Chunk(n.Content, 2) {
 		key := Target(pair[0])
 		line := pair[0].Line
-		switch first, twice := lines[key.Value]; {
+		first, twice := lines[key.Value]
+		switch {
 		case key.Kind != yaml.ScalarNode:
 			return mistake(line, "a key must be a word; is this a template with {{ }} that nothing has filled in?")
 		case twice:
@@ -175,7 +192,7 @@ func (c *checker) flatten(n *yaml.Node) error {
 			return mistake(lines["<<"], "<< wants keys with their values, as in <<: *name")
 		}
 		c.merged += len(from.Content) / 2
-		if c.merged > maxValues { // each level of << copies them again
+		if c.merged > maxValues { // nested merges copy the same keys again at each level
 			return mistake(lines["<<"], "<< brings in more than %d keys, the limit for YAML", maxValues)
 		}
 		for pair := range slices.Chunk(from.Content, 2) {
@@ -197,7 +214,8 @@ func Target(n *yaml.Node) *yaml.Node {
 	return n
 }
 
-// Items returns the targets of the items of a list. Any other value is a list of one.
+// Items returns the items of a list, with aliases resolved. Any other value counts as a list of
+// one.
 func Items(n *yaml.Node) (all []*yaml.Node) {
 	if n.Kind != yaml.SequenceNode {
 		return []*yaml.Node{n}
@@ -211,7 +229,8 @@ func Items(n *yaml.Node) (all []*yaml.Node) {
 // IsNull reports whether a value is missing, or is ~ or null.
 func IsNull(n *yaml.Node) bool { return n.ShortTag() == "!!null" }
 
-// HasTag reports whether YAML has taken a first word with ! for a tag, and so dropped it.
+// HasTag reports whether a value begins with !, so that YAML has taken its first word for a tag and
+// removed it from the value.
 func HasTag(n *yaml.Node) bool { return !strings.HasPrefix(n.ShortTag(), "!!") }
 
 func mistake(line int, format string, args ...any) error {

@@ -24,7 +24,7 @@ func spell(n *yaml.Node) string {
 	return "(" + strings.Join(parts, " ") + ")"
 }
 
-// lines returns a format once for each number from 1, which it gets with the number before.
+// lines returns count lines. Line i, counted from 1, is format with the arguments i and i-1.
 func lines(format string, count int) string {
 	var b strings.Builder
 	for i := range count {
@@ -75,7 +75,8 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// TestManyKeys would take minutes if keys were compared in pairs.
+// TestManyKeys reads a mapping with 200,000 keys, which would take minutes if each key were
+// compared with all others.
 func TestManyKeys(t *testing.T) {
 	t.Parallel()
 	root, err := Parse([]byte("<<:\n" + lines("  key%d: %d", 200_000)))
