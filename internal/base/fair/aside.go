@@ -14,7 +14,7 @@ const (
 	// asideRatio limits one tenant's share of the memory for requests that are set aside. The
 	// tenant may have this many times as much as remains free, so it can take at most seven
 	// eighths.
-	asideTimes = 7
+	asideRatio = 7
 	// surgeTimeout replaces queueTimeout during a surge, that is, while requests that were set
 	// aside wake up and finish. Those requests bypass the queue, so a long wait is then no sign
 	// that the queued requests are too many.
@@ -147,8 +147,8 @@ func (q *Queue) bringBack(p *Permit, more int64) bool {
 	}
 
 	bytes := p.bytes + more
-	own := p.part.above.bytes + bytes
-	left := q.bytes - q.all.bytes - bytes
+	own := p.part.parent.bytes + bytes
+	left := q.maxBytes - q.all.bytes - bytes
 	// A tenant may have as much as is left. If it doubles its memory, it has 2*own, and left-own
 	// remains.
 	couldDouble := 3*own <= left
@@ -167,8 +167,8 @@ func (q *Queue) fitsAside(tenant Sender, bytes int64) bool {
 	if t := q.aside.tenants[tenant]; t != nil {
 		own += t.bytes
 	}
-	left := q.bytes - q.aside.bytes - bytes
-	return own/asideTimes <= left && q.fitsBoth(bytes)
+	left := q.maxBytes - q.aside.bytes - bytes
+	return own/asideRatio <= left && q.fitsBoth(bytes)
 }
 
 // fitsBoth reports whether the main allowance and the one for requests that are set aside together
@@ -176,7 +176,7 @@ func (q *Queue) fitsAside(tenant Sender, bytes int64) bool {
 // one and a half times the main allowance.
 func (q *Queue) fitsBoth(bytes int64) bool {
 	total := q.all.bytes + q.aside.bytes + bytes
-	return total-q.bytes <= q.bytes/2 // a sum on the right would overflow for NewFixed
+	return total-q.maxBytes <= q.maxBytes/2 // a sum on the right would overflow for NewFixed
 }
 
 // overdue reports whether a request has waited in the queue for too long. If the whole process was

@@ -45,12 +45,12 @@ const (
 	queueTimeout = 3 * time.Second
 	// resumeTimeout is how long a transfer waits for its turn after a pause. Then it goes on
 	// without a turn, because other requests may need the resources that it holds.
-	polite = 20 * time.Millisecond
+	resumeTimeout = 20 * time.Millisecond
 	// tickEvery is how often the queue checks for free processors while requests wait.
 	tickEvery = 2 * time.Millisecond
 	// minPerTenant is how many requests each tenant may run even when the processors are busy,
 	// unless very many requests run in total. See mayRun.
-	atOnce = 2
+	minPerTenant = 2
 
 	maxIdle      = 8192     // how many parts without requests a queue remembers
 	requestBytes = 64 << 10 // the memory of a request, with its connection and headers
@@ -100,16 +100,16 @@ func (s *Sender) tenant() Sender {
 
 // Queue has the requests that run or wait. It is safe for concurrent use.
 type Queue struct {
-	most  int        // the limit on requests that run at the same time
-	bytes int64      // the limit on the memory of all requests, including waiting and paused ones
-	least [kinds]int // this many requests of each kind may run even when the processors are busy
+	maxRunning int        // the limit on requests that run at the same time
+	maxBytes   int64      // the limit on the memory of all requests, including waiting and paused ones
+	minRunning [kinds]int // this many requests of each kind may run even when the processors are busy
 
 	// busy reports whether goroutines are waiting for a processor. If it is nil, only maxRunning
 	// limits the running requests.
 	busy func() bool
 	// pollNetwork makes the Go runtime poll the network, and call networkPolled afterwards. It is
 	// nil unless WatchNetwork was called.
-	look func()
+	pollNetwork func()
 
 	mu       sync.Mutex
 	all      share
@@ -121,8 +121,8 @@ type Queue struct {
 	sequence uint64      // a counter that orders shares with equally many running requests
 	timer    *time.Timer // calls tick while requests wait
 	ticking  bool
-	looking  bool      // no waiting request is admitted until the runtime has polled the network
-	seen     time.Time // when the runtime last polled the network for this queue
+	polling  bool      // no waiting request is admitted until the runtime has polled the network
+	polledAt time.Time // when the runtime last polled the network for this queue
 	expired  time.Time // when expire was last called
 	awake    time.Time // when the process last ran while requests waited
 	resumed  time.Time // when the process last resumed after a pause of more than a second
@@ -134,12 +134,12 @@ func New(maxRunning int, maxBytes int64) *Queue {
 	runnable := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
 	threads := runtime.GOMAXPROCS(0)
 	return &Queue{
-		most:    maxRunning,
-		bytes:   maxBytes,
-		least:   [kinds]int{Reads: 4 * threads, Writes: 128 * threads},
-		sweepAt: maxIdle,
-		tenants: map[Sender]*share{},
-		parts:   map[Sender]*share{},
+		maxRunning: maxRunning,
+		maxBytes:   maxBytes,
+		minRunning: [kinds]int{Reads: 4 * threads, Writes: 128 * threads},
+		sweepAt:    maxIdle,
+		tenants:    map[Sender]*share{},
+		parts:      map[Sender]*share{},
 		busy: func() bool {
 			metrics.Read(runnable) // takes 0.1 µs
 			return runnable[0].Value.Uint64() >= uint64(threads)
@@ -150,19 +150,19 @@ func New(maxRunning int, maxBytes int64) *Queue {
 // WaitsForServers tells the queue that reads spend most of their time in other processes. Then more
 // of them run on busy processors, because the more calls are sent together, the less each costs.
 // Call it before the first request.
-func (q *Queue) WaitsForServers() { q.least[Reads] *= 4 }
+func (q *Queue) WaitsForServers() { q.minRunning[Reads] *= 4 }
 
 // NewFixed returns a queue that shares out a fixed number n of some resource, such as connections.
 // Requests wait for as long as their contexts allow.
 func NewFixed(n int) *Queue {
-	return &Queue{most: n, bytes: math.MaxInt64, sweepAt: maxIdle, tenants: map[Sender]*share{},
+	return &Queue{maxRunning: n, maxBytes: math.MaxInt64, sweepAt: maxIdle, tenants: map[Sender]*share{},
 		parts: map[Sender]*share{}}
 }
 
 // WatchNetwork makes the queue poll the network regularly while requests wait, so that the process
 // notices new requests of other clients: see [network]. Call it before the first request arrives
 // over a network.
-func (q *Queue) WatchNetwork() { q.look = (&network{seen: q.looked}).look }
+func (q *Queue) WatchNetwork() { q.pollNetwork = (&network{polled: q.networkPolled}).poll }
 
 // Permit is the admission of one request to a queue. The zero value has not entered any queue. Only
 // one goroutine at a time may use a Permit.
@@ -209,9 +209,9 @@ func (p *Permit) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	p.bytes = requestBytes
 
 	// Start at once if there is room, and no waiting tenant has a better claim.
-	tenant := part.above
+	tenant := part.parent
 	isNext := q.all.waiting == 0 || tenant.running < q.all.line[0].running
-	if isNext && q.free(tenant, k) {
+	if isNext && q.mayRun(tenant, k) {
 		q.begin(part, k)
 		p.runs = true
 		q.mu.Unlock()
@@ -239,7 +239,7 @@ func (p *Permit) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 
 // waitIsHopeless reports whether a new request of a part should be refused rather than queued.
 func (q *Queue) waitIsHopeless(part *share) bool {
-	if q.most == 0 {
+	if q.maxRunning == 0 {
 		return true
 	}
 	hasTimeout := q.busy != nil // a queue from NewFixed has none
@@ -290,15 +290,15 @@ func (p *Permit) Resume() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if p.aside != nil {
-		ampleRoom := q.all.waiting == 0 && q.all.running < q.most/2
+		ampleRoom := q.all.waiting == 0 && q.all.running < q.maxRunning/2
 		if !ampleRoom || !q.bringBack(p, 0) {
 			return
 		}
 	}
-	if q.all.waiting > 0 && q.running[p.kind] >= q.least[p.kind] {
+	if q.all.waiting > 0 && q.running[p.kind] >= q.minRunning[p.kind] {
 		w := q.join(p.part, p.kind)
 		q.mu.Unlock()
-		itsTurn := await(q, w, time.After(polite))
+		itsTurn := await(q, w, time.After(resumeTimeout))
 		p.waited += time.Since(w.since)
 		q.mu.Lock()
 		if itsTurn {
@@ -370,8 +370,8 @@ func (q *Queue) Waiting() int {
 // reserve reserves memory for the tenant of a part, and reports whether it could. A tenant may have
 // as much as remains free afterwards.
 func (q *Queue) reserve(part *share, bytes int64) bool {
-	own := part.above.bytes + bytes
-	left := q.bytes - q.all.bytes - bytes
+	own := part.parent.bytes + bytes
+	left := q.maxBytes - q.all.bytes - bytes
 	if own > left || !q.fitsBoth(bytes) {
 		return false
 	}
@@ -381,7 +381,7 @@ func (q *Queue) reserve(part *share, bytes int64) bool {
 
 // count adds bytes to the memory in use by the part's tenant, and to the queue's total.
 func (q *Queue) count(part *share, bytes int64) {
-	part.above.bytes += bytes
+	part.parent.bytes += bytes
 	q.all.bytes += bytes
 }
 
@@ -417,8 +417,8 @@ func (q *Queue) forget(p *Permit) {
 }
 
 // mayRun reports whether one more request of a tenant may run.
-func (q *Queue) free(tenant *share, k Kind) bool {
-	if q.all.running >= q.most {
+func (q *Queue) mayRun(tenant *share, k Kind) bool {
+	if q.all.running >= q.maxRunning {
 		return false
 	}
 	if q.busy == nil {
@@ -428,11 +428,11 @@ func (q *Queue) free(tenant *share, k Kind) bool {
 	// Some requests run even on busy processors: a minimum of each kind, and beyond that a few for
 	// each tenant.
 	running := q.running[k]
-	minimum := q.least[k]
+	minimum := q.minRunning[k]
 	if running < minimum {
 		return true
 	}
-	if tenant.running < atOnce && running < 4*minimum {
+	if tenant.running < minPerTenant && running < 4*minimum {
 		return true
 	}
 	return !q.busy()
@@ -440,19 +440,19 @@ func (q *Queue) free(tenant *share, k Kind) bool {
 
 // admit lets waiting requests run while there is room.
 func (q *Queue) admit() {
-	if q.all.waiting == 0 || q.looking {
+	if q.all.waiting == 0 || q.polling {
 		return
 	}
-	if q.look != nil && time.Since(q.seen) > lookEvery {
-		q.looking = true
-		q.look()
+	if q.pollNetwork != nil && time.Since(q.polledAt) > pollEvery {
+		q.polling = true
+		q.pollNetwork()
 		return
 	}
 	for q.all.waiting > 0 {
 		tenant := q.all.line[0]
 		part := tenant.line[0]
 		w := part.first
-		if !q.free(tenant, w.kind) {
+		if !q.mayRun(tenant, w.kind) {
 			return
 		}
 		q.unlink(w)
@@ -463,11 +463,11 @@ func (q *Queue) admit() {
 
 // networkPolled is called when the runtime has polled the network. It admits waiting requests
 // again.
-func (q *Queue) looked() {
+func (q *Queue) networkPolled() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.looking = false
-	q.seen = time.Now()
+	q.polling = false
+	q.polledAt = time.Now()
 	q.admit()
 }
 
@@ -477,7 +477,7 @@ func (q *Queue) join(part *share, k Kind) *waiter {
 	w := &waiter{part: part, kind: k, since: time.Now(), admitted: make(chan bool, 1)}
 	part.push(w)
 	q.sequence++
-	for s := part; s != nil; s = s.above {
+	for s := part; s != nil; s = s.parent {
 		if s.waiting == 0 {
 			// A share that starts to wait goes behind the others. Otherwise a client that keeps
 			// changing its address would always be first.
@@ -558,7 +558,7 @@ func (q *Queue) expire(now time.Time) {
 func (q *Queue) unlink(w *waiter) {
 	part := w.part
 	part.remove(w)
-	for s := part; s != nil; s = s.above {
+	for s := part; s != nil; s = s.parent {
 		s.waiting--
 		s.sort()
 	}
@@ -569,7 +569,7 @@ func (q *Queue) unlink(w *waiter) {
 func (q *Queue) begin(part *share, k Kind) {
 	q.sequence++
 	q.running[k]++
-	for s := part; s != nil; s = s.above {
+	for s := part; s != nil; s = s.parent {
 		s.running++
 		s.sequence = q.sequence
 		s.sort()
@@ -579,7 +579,7 @@ func (q *Queue) begin(part *share, k Kind) {
 // end stops counting a request as running.
 func (q *Queue) end(part *share, k Kind) {
 	q.running[k]--
-	for s := part; s != nil; s = s.above {
+	for s := part; s != nil; s = s.parent {
 		s.running--
 		s.sort()
 	}
@@ -596,10 +596,10 @@ func (q *Queue) find(s *Sender) *share {
 		of := s.tenant()
 		tenant := q.tenants[of]
 		if tenant == nil {
-			tenant = &share{above: &q.all, at: -1}
+			tenant = &share{parent: &q.all, index: -1}
 			q.tenants[of] = tenant
 		}
-		part = &share{above: tenant, at: -1}
+		part = &share{parent: tenant, index: -1}
 		q.parts[*s] = part
 	}
 	part.permits++
@@ -613,7 +613,7 @@ func (q *Queue) sweep() {
 		if part.permits == 0 {
 			delete(q.parts, key)
 		} else {
-			used[part.above] = true
+			used[part.parent] = true
 		}
 	}
 	for key, tenant := range q.tenants {

@@ -19,7 +19,7 @@ import (
 // newQueue returns a queue on busy processors: n requests run, and the others wait.
 func newQueue(n int) *Queue {
 	q := New(100, 1<<30)
-	q.least = [kinds]int{n, 2 * n}
+	q.minRunning = [kinds]int{n, 2 * n}
 	q.busy = func() bool { return true }
 	return q
 }
@@ -291,8 +291,8 @@ func TestPause(t *testing.T) {
 		go func() { _ = new(Permit).Enter(t.Context(), q, Sender{User: 2}, Reads) }()
 		synctest.Wait()
 		slow[0].Resume()
-		if waited := time.Since(begun); waited != polite {
-			t.Errorf("went on after %v, want %v", waited, polite)
+		if waited := time.Since(begun); waited != resumeTimeout {
+			t.Errorf("went on after %v, want %v", waited, resumeTimeout)
 		}
 		for i := range slow {
 			slow[i].Leave()
@@ -312,7 +312,7 @@ func TestYield(t *testing.T) {
 	for long, wantRefusals := range map[int]bool{20: false, 2000: true} {
 		synctest.Test(t, func(t *testing.T) {
 			q := New(long, 1<<30)
-			q.least = [kinds]int{2, 2}
+			q.minRunning = [kinds]int{2, 2}
 			var busy, refused atomic.Bool
 			q.busy = busy.Load
 			ctx, stop := context.WithCancel(t.Context())
@@ -450,9 +450,9 @@ func checkEmpty(t *testing.T, q *Queue) {
 func TestNetwork(t *testing.T) {
 	t.Parallel()
 	polled := make(chan bool, 1)
-	n := network{seen: func() { polled <- true }}
+	n := network{polled: func() { polled <- true }}
 	for range 100 {
-		n.look()
+		n.poll()
 		select {
 		case <-polled:
 		case <-time.After(10 * time.Second):

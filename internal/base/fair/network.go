@@ -7,7 +7,7 @@ import (
 )
 
 // pollEvery is how often the runtime is made to poll the network while requests wait.
-const lookEvery = time.Millisecond
+const pollEvery = time.Millisecond
 
 // network makes the Go runtime poll the network.
 //
@@ -19,7 +19,7 @@ const lookEvery = time.Millisecond
 //
 // The trick is a pipe: its reader only wakes up when the runtime polls the network.
 type network struct {
-	seen func() // called after each poll
+	polled func() // called after each poll
 
 	mu sync.Mutex
 	w  *os.File // the write end of the pipe; nil while no goroutine reads from it
@@ -29,20 +29,20 @@ type network struct {
 const idleReader = time.Second
 
 // poll asks for a call of n.polled after the runtime's next poll of the network. It does not block.
-func (n *network) look() {
+func (n *network) poll() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.w == nil {
 		r, w, err := os.Pipe()
 		if err != nil { // no file descriptors are left
-			go n.seen()
+			go n.polled()
 			return
 		}
 		n.w = w
 		go n.read(r)
 	}
 	if _, err := n.w.Write([]byte{0}); err != nil {
-		go n.seen()
+		go n.polled()
 	}
 }
 
@@ -54,7 +54,7 @@ func (n *network) read(r *os.File) {
 	for {
 		_ = r.SetReadDeadline(time.Now().Add(idleReader)) // cannot fail: pipes support deadlines
 		if _, err := r.Read(b); err == nil {
-			n.seen()
+			n.polled()
 			continue
 		}
 		n.mu.Lock()
@@ -69,6 +69,6 @@ func (n *network) read(r *os.File) {
 		if err != nil {
 			return
 		}
-		n.seen()
+		n.polled()
 	}
 }

@@ -8,12 +8,12 @@ import (
 // share counts the requests of one part, of one tenant, or of the whole queue. Shares form a tree
 // with these three levels.
 type share struct {
-	above    *share // nil for the share of the whole queue
+	parent   *share // nil for the share of the whole queue
 	running  int
 	waiting  int
 	sequence uint64 // when the last request began, or the first one joined an empty queue
 	line     line   // the child shares that have waiting requests
-	at       int    // the position in the parent's line, or -1 if the share is not in it
+	index    int    // the position in the parent's line, or -1 if the share is not in it
 
 	bytes int64 // the reserved memory; always 0 in the share of a part
 
@@ -60,13 +60,13 @@ func (s *share) remove(w *waiter) {
 // sort adds the share to its parent's line, removes it, or moves it, after its counts have changed.
 func (s *share) sort() {
 	switch {
-	case s.above == nil:
-	case s.waiting == 0 && s.at >= 0:
-		heap.Remove(&s.above.line, s.at)
-	case s.waiting > 0 && s.at < 0:
-		heap.Push(&s.above.line, s)
-	case s.at >= 0:
-		heap.Fix(&s.above.line, s.at)
+	case s.parent == nil:
+	case s.waiting == 0 && s.index >= 0:
+		heap.Remove(&s.parent.line, s.index)
+	case s.waiting > 0 && s.index < 0:
+		heap.Push(&s.parent.line, s)
+	case s.index >= 0:
+		heap.Fix(&s.parent.line, s.index)
 	}
 }
 
@@ -85,13 +85,13 @@ func (l line) Less(i, j int) bool {
 
 func (l line) Swap(i, j int) {
 	l[i], l[j] = l[j], l[i]
-	l[i].at = i
-	l[j].at = j
+	l[i].index = i
+	l[j].index = j
 }
 
 func (l *line) Push(x any) {
 	s := x.(*share)
-	s.at = len(*l)
+	s.index = len(*l)
 	*l = append(*l, s)
 }
 
@@ -100,6 +100,6 @@ func (l *line) Pop() any {
 	s := old[len(old)-1]
 	old[len(old)-1] = nil
 	*l = old[:len(old)-1]
-	s.at = -1
+	s.index = -1
 	return s
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // The bounds of GOGC, which is how much garbage the heap may hold, in percent of the live heap.
-const mostGarbage, leastGarbage = 200, 50
+const maxGCPercent, minGCPercent = 200, 50
 
 // garbageShare lowers GOGC while the live heap is large. A large store fills all caches and
 // memtables, and the highest GOGC would triple their memory. Unlike a memory limit, a lower GOGC
@@ -19,7 +19,7 @@ type garbageShare struct {
 }
 
 func newGarbageShare(o Options) *garbageShare {
-	g := &garbageShare{percent: mostGarbage}
+	g := &garbageShare{percent: maxGCPercent}
 	if o.Memory == 0 && os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
 		g.goal = max(256<<20, 4*o.Caches)
 	}
@@ -44,5 +44,5 @@ func (g *garbageShare) next(live int64) int {
 	decayedPeak := g.used - g.used/64
 	g.used = max(live, decayedPeak, 1)
 	tenths := 10 * (g.goal - g.used) / g.used
-	return int(min(max(tenths*10, leastGarbage), mostGarbage))
+	return int(min(max(tenths*10, minGCPercent), maxGCPercent))
 }

@@ -34,7 +34,7 @@ func Tune(group *worker.Group, o Options) (stop func()) {
 	garbage := newGarbageShare(o)
 	begun := time.Now()
 	var frameBytes int64
-	stopJob := group.Start(context.Background(), worker.Job{Name: "thread-tuning", First: idleLook,
+	stopJob := group.Start(context.Background(), worker.Job{Name: "thread-tuning", First: idleInterval,
 		Run: func(context.Context) (time.Duration, error) {
 			// Frames count against the limit, but are not part of the heap.
 			if n := frames.Bytes(); n != frameBytes && os.Getenv("GOMEMLIMIT") == "" {
@@ -45,9 +45,9 @@ func Tune(group *worker.Group, o Options) (stop func()) {
 			busy := os.Getenv("GOMAXPROCS") == "" && t.tune(time.Since(begun))
 			begun = time.Now()
 			if busy {
-				return busyLook, nil
+				return busyInterval, nil
 			}
-			return idleLook, nil
+			return idleInterval, nil
 		}})
 	stopTrims := group.Start(context.Background(), trimJob(o.Started))
 	return func() {
@@ -65,7 +65,7 @@ func tuneHeap(limit int64) {
 		debug.SetMemoryLimit(limit)
 	}
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(mostGarbage)
+		debug.SetGCPercent(maxGCPercent)
 	}
 }
 
@@ -93,8 +93,8 @@ const LeastMemory = 200 << 20
 // How often a process checks the time that it spends on reads. An idle process checks less often,
 // because even a timer costs it some CPU.
 const (
-	busyLook = time.Second
-	idleLook = 5 * time.Second // used after an interval with hardly any reads
+	busyInterval = time.Second
+	idleInterval = 5 * time.Second // used after an interval with hardly any reads
 )
 
 // threads adapts the number of threads that run Go code to the mount.
@@ -107,7 +107,7 @@ const (
 type threads struct {
 	readNanos *atomic.Int64
 	read      int64 // readNanos at the last call of tune
-	more      bool  // the number of threads is doubled
+	doubled   bool  // the number of threads is doubled
 }
 
 // tune doubles or restores the number of threads, according to the time spent on reads since its
@@ -119,11 +119,11 @@ func (t *threads) tune(elapsed time.Duration) (busy bool) {
 	t.read = total
 	n := runtime.GOMAXPROCS(0)
 	switch {
-	case !t.more && reading >= float64(n):
+	case !t.doubled && reading >= float64(n):
 		// So many threads cannot all be copying bytes, so they are waiting for the mount.
 		runtime.GOMAXPROCS(2 * n)
-		t.more = true
-	case t.more && reading < float64(n)/4:
+		t.doubled = true
+	case t.doubled && reading < float64(n)/4:
 		t.normal()
 	}
 	return reading > 0.1
@@ -131,8 +131,8 @@ func (t *threads) tune(elapsed time.Duration) (busy bool) {
 
 // normal restores the default number of threads.
 func (t *threads) normal() {
-	if t.more {
+	if t.doubled {
 		runtime.SetDefaultGOMAXPROCS()
-		t.more = false
+		t.doubled = false
 	}
 }

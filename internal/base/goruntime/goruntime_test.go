@@ -72,12 +72,12 @@ func TestTrimmer(t *testing.T) {
 		heap           uint64
 		want           bool
 	}{
-		{"the start", idleLook, idleLook, 60 << 20, true},
-		{"a load", idleLook, idleLook / 2, 200 << 20, false},
-		{"its end", idleLook, 0, 200 << 20, true},
-		{"rest", idleLook, 0, 21 << 20, false},
-		{"a load that needs no more", idleLook, idleLook / 2, 21 << 20, false},
-		{"its end", idleLook, 0, 21 << 20, true},
+		{"the start", idleInterval, idleInterval, 60 << 20, true},
+		{"a load", idleInterval, idleInterval / 2, 200 << 20, false},
+		{"its end", idleInterval, 0, 200 << 20, true},
+		{"rest", idleInterval, 0, 21 << 20, false},
+		{"a load that needs no more", idleInterval, idleInterval / 2, 21 << 20, false},
+		{"its end", idleInterval, 0, 21 << 20, true},
 		{"a service has started", time.Second, time.Second, 60 << 20, true},
 	} {
 		now = now.Add(step.after)

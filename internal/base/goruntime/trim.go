@@ -15,7 +15,7 @@ import (
 // service has read its log. The runtime would keep it for minutes.
 func trimJob(started chan struct{}) worker.Job {
 	var t trimmer
-	return worker.Job{Name: "memory-trim", First: idleLook, Wake: started,
+	return worker.Job{Name: "memory-trim", First: idleInterval, Wake: started,
 		Run: func(context.Context) (time.Duration, error) {
 			if t.isDue(time.Now(), processorTime(), heapBytes()) {
 				runtime.GC() // a sync.Pool only drops its content at the second collection
@@ -23,28 +23,28 @@ func trimJob(started chan struct{}) worker.Job {
 				t.kept = heapBytes()
 				t.used = processorTime() // the work of the trim must not count as load
 			}
-			return idleLook, nil
+			return idleInterval, nil
 		}}
 }
 
 // trimmer decides when to trim the heap.
 type trimmer struct {
-	looked time.Time     // when isDue was last called
-	used   time.Duration // the processor time that the process had used at that call
-	kept   uint64        // the size of the heap after the last trim, in bytes
-	loaded bool          // the process was busy in the interval before that call
+	checkedAt time.Time     // when isDue was last called
+	used      time.Duration // the processor time that the process had used at that call
+	kept      uint64        // the size of the heap after the last trim, in bytes
+	loaded    bool          // the process was busy in the interval before that call
 }
 
 // isDue reports whether to trim the heap now. used is the processor time of the process so far, and
 // heap is the current size of its heap.
 func (t *trimmer) isDue(now time.Time, used time.Duration, heap uint64) bool {
-	elapsed := now.Sub(t.looked)
+	elapsed := now.Sub(t.checkedAt)
 	worked := used - t.used
-	afterStart := elapsed < idleLook || t.looked.IsZero() // the start of a service wakes the job early
+	afterStart := elapsed < idleInterval || t.checkedAt.IsZero() // the start of a service wakes the job early
 	grown := heap > t.kept+max(8<<20, t.kept/8)
 	wasLoaded := t.loaded
 
-	t.looked = now
+	t.checkedAt = now
 	t.used = used
 	t.loaded = worked >= elapsed/20
 

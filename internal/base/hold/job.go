@@ -13,7 +13,7 @@ type job struct {
 }
 
 // briefWait is about as long as a call without a Request waits.
-const briefly = 3 * time.Second
+const briefWait = 3 * time.Second
 
 // LongWait returns the Request of a job whose calls wait for [MaxLimit], or until ctx ends. It is
 // for calls whose failure would lose or repeat work that is done.
@@ -22,7 +22,7 @@ func LongWait(ctx context.Context) Request { return job{MaxLimit, ctx.Done()} }
 // Settling returns the Request of a job that retries a change if it has failed. Its calls wait only
 // briefly for an unreachable service. But once a change was sent, the call waits for the outcome:
 // see [SettleLimit]. Otherwise the job's retry could make the change twice.
-func Settling(ctx context.Context) Request { return job{briefly, ctx.Done()} }
+func Settling(ctx context.Context) Request { return job{briefWait, ctx.Done()} }
 
 // SettleLimit returns how long r may wait to learn whether a change without an answer was made.
 func SettleLimit(r Request) time.Duration {

@@ -8,9 +8,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// returned plays a child that listens, sends its socket to its parent, and closes its own listener.
-// It returns the parent's set with that socket, and the socket's address.
-func returned(t *testing.T) (kept *Set, address string) {
+// socketFromChild plays a child that listens, sends its socket to its parent, and closes its own
+// listener. It returns the parent's set with that socket, and the socket's address.
+func socketFromChild(t *testing.T) (kept *Set, address string) {
 	t.Helper()
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	must.Succeed(t, err)
@@ -38,7 +38,7 @@ func returned(t *testing.T) (kept *Set, address string) {
 
 func TestClientWaitsForTheNextListener(t *testing.T) {
 	t.Parallel()
-	kept, address := returned(t)
+	kept, address := socketFromChild(t)
 	client, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
 	must.Succeed(t, err)
 	defer client.Close()
@@ -57,7 +57,7 @@ func TestClientWaitsForTheNextListener(t *testing.T) {
 // differently. Listen must close the kept socket, which would block the port.
 func TestOtherAddressFreesThePort(t *testing.T) {
 	t.Parallel()
-	kept, address := returned(t)
+	kept, address := socketFromChild(t)
 	next, err := kept.Listen(net.ListenConfig{}, "s3 ", address)
 	must.Succeed(t, err)
 	defer next.Close()

@@ -12,11 +12,11 @@ import (
 
 // maxUnsent is how many unsent bytes the kernel may buffer for a connection. Bytes that are on
 // their way to the client do not count, so connections over long distances stay fast.
-const most = 256 << 10
+const maxUnsent = 256 << 10
 
 // Bound limits the unsent bytes of a TCP connection, which may be wrapped in TLS. It does nothing
 // to other connections.
-func Bound(c net.Conn) { set(c, most) }
+func Bound(c net.Conn) { set(c, maxUnsent) }
 
 // Free removes the bound. A fast client costs less without it, because the server writes more at a
 // time.

@@ -29,19 +29,19 @@ func TestQuietInAFile(t *testing.T) {
 	}
 }
 
-// paper is a buffer that is safe for concurrent use.
-type paper struct {
+// syncBuffer is a buffer that is safe for concurrent use.
+type syncBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (p *paper) Write(b []byte) (int, error) {
+func (p *syncBuffer) Write(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.text.Write(b)
 }
 
-func (p *paper) String() string {
+func (p *syncBuffer) String() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.text.String()
@@ -50,7 +50,7 @@ func (p *paper) String() string {
 // TestBar checks the text of the bar before and after the total is known.
 func TestBar(t *testing.T) {
 	t.Parallel()
-	var p paper
+	var p syncBuffer
 	b := start(&p, "copying", Bytes)
 	b.Add(1 << 20)
 	b.bar.Write()
@@ -72,7 +72,7 @@ func TestBar(t *testing.T) {
 func TestFollow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var p paper
+		var p syncBuffer
 		b := start(&p, "reading", Items)
 		b.SetTotal(10, true)
 		b.Follow(func() int64 { return 12 })
@@ -88,7 +88,7 @@ func TestFollow(t *testing.T) {
 // row with the bar.
 func TestAbove(t *testing.T) {
 	t.Parallel()
-	var p paper
+	var p syncBuffer
 	b := start(&p, "copying", Items)
 	b.bar.Write()
 	out := &above{b.screen, &p}

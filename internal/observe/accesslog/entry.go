@@ -70,15 +70,15 @@ func (e *Entry) encode(to *encoder) {
 	to.text(logkey.Addr, e.Client)
 	to.word(logkey.User, e.Signer)
 	to.word(logkey.Operation, e.Operation)
-	to.text(logkey.Method, chosen(e.Method, maxMethod))
-	to.text(logkey.Bucket, chosen(e.Bucket, MaxName))
-	to.text(logkey.Key, chosen(key, MaxName))
+	to.text(logkey.Method, clientText(e.Method, maxMethod))
+	to.text(logkey.Bucket, clientText(e.Bucket, MaxName))
+	to.text(logkey.Key, clientText(key, MaxName))
 	to.number(logkey.Status, int64(e.Status))
 	to.text(logkey.Code, e.Code)
 	to.number(logkey.Bytes, e.Sent)
 	to.number(logkey.Received, e.Received)
 	to.duration(logkey.Duration, e.Duration)
-	to.text(logkey.Agent, chosen(e.Agent, MaxAgent))
+	to.text(logkey.Agent, clientText(e.Agent, MaxAgent))
 	to.text(accessKeyField, e.AccessKey)
 	to.optional(parentKeyField, e.ParentKey)
 	to.optional(fingerprintField, e.Fingerprint)
@@ -89,9 +89,9 @@ func (e *Entry) encode(to *encoder) {
 		to.id(keyUserField, e.UserID)
 	}
 	to.optional(userNameField, e.User)
-	to.optional(callField, chosen(e.Call, maxWord))
-	to.optional(prefixField, chosen(prefix, MaxName))
-	to.optional(sourceField, chosen(e.Source, MaxName+maxWord))
+	to.optional(callField, clientText(e.Call, maxWord))
+	to.optional(prefixField, clientText(prefix, MaxName))
+	to.optional(sourceField, clientText(e.Source, MaxName+maxWord))
 	if e.Refused > 0 {
 		to.number(refusedField, int64(e.Refused))
 	}
@@ -106,7 +106,7 @@ func (e *Entry) encode(to *encoder) {
 
 // clientText prepares a text that a client has chosen for the log. It removes secrets, and cuts the
 // text to at most maxBytes.
-func chosen(text string, maxBytes int) string {
+func clientText(text string, maxBytes int) string {
 	if text == "" {
 		return ""
 	}

@@ -189,7 +189,7 @@ func (s *search) survey(lines []byte) (isOld, isUsual bool) {
 			isUsual = false
 			continue
 		}
-		s.notice(s.line.end)
+		s.noteOldest(s.line.end)
 		isOld = isOld && s.line.end.Add(disorder).Before(s.question.Query.Since)
 	}
 	return isOld, isUsual
@@ -229,7 +229,7 @@ func (s *search) take(text []byte) {
 			s.lost += l.lost
 		}
 	case requestLine:
-		s.notice(l.end)
+		s.noteOldest(l.end)
 		if uint64(l.volume) != s.question.Volume || s.isNoise(l) || !s.Select(&l.Request, s.host) {
 			return
 		}
@@ -245,8 +245,8 @@ func (s *search) take(text []byte) {
 // its own requests, and every long stream would look slow.
 func (s *search) isNoise(l *line) bool { return l.Watches && !s.IsAskedFor(&l.Request) }
 
-// notice records t as the oldest time seen, if it is.
-func (s *search) notice(t time.Time) {
+// noteOldest lowers s.oldest to t, if t is earlier.
+func (s *search) noteOldest(t time.Time) {
 	if t.Before(s.oldest) {
 		s.oldest = t
 	}
@@ -259,7 +259,7 @@ func (s *search) reach(parts []part) time.Time {
 	}
 	for _, p := range slices.Backward(parts) {
 		if !p.begin.IsZero() {
-			s.notice(p.begin)
+			s.noteOldest(p.begin)
 			break
 		}
 	}

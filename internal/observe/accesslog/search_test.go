@@ -16,8 +16,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// site is an access log for tests. Its request number n ends n seconds after noon.
-type site struct {
+// testLog is an access log for tests. Its request number n ends n seconds after noon.
+type testLog struct {
 	t       *testing.T
 	path    string
 	file    *File
@@ -28,15 +28,16 @@ type site struct {
 	between func() // is called before each page is searched
 }
 
-func newSite(t *testing.T, size int64) *site {
+func newTestLog(t *testing.T, size int64) *testLog {
 	path := filepath.Join(t.TempDir(), "access.log")
-	return &site{t: t, path: path, file: open(t, path, size), scope: requests.Scope{Operator: true}, between: func() {}}
+	return &testLog{t: t, path: path, file: open(t, path, size), scope: requests.Scope{Operator: true},
+		between: func() {}}
 }
 
 func at(n int) time.Time { return noon.Add(time.Duration(n) * time.Second) }
 
 // add appends count requests of account 1. If change is not nil, it may alter each request first.
-func (s *site) add(count int, change func(n int, e *Entry)) {
+func (s *testLog) add(count int, change func(n int, e *Entry)) {
 	var b bytes.Buffer
 	w := NewWriter(&b, s.asJSON, volume)
 	for range count {
@@ -52,7 +53,7 @@ func (s *site) add(count int, change func(n int, e *Entry)) {
 	write(s.t, s.file, b.String())
 }
 
-func (s *site) ask(ctx context.Context, query *requests.Query) (requests.Answer, error) {
+func (s *testLog) ask(ctx context.Context, query *requests.Query) (requests.Answer, error) {
 	s.between()
 	s.pages++
 	q := &requests.Question{Query: *query, Scope: s.scope, Volume: volume, Fingerprints: []string{"old", "f1"},
@@ -63,7 +64,7 @@ func (s *site) ask(ctx context.Context, query *requests.Query) (requests.Answer,
 }
 
 // search returns the requests of all pages, the oldest first, and the caveats.
-func (s *site) search(q requests.Query) (all []requests.Request, caveats string) {
+func (s *testLog) search(q requests.Query) (all []requests.Request, caveats string) {
 	s.t.Helper()
 	s.pages = 0
 	search := requests.NewSearch(s.ask, q)
@@ -88,7 +89,7 @@ func local(t time.Time) string { return t.Local().Format(time.DateTime) }
 func TestFilters(t *testing.T) {
 	t.Parallel()
 	for _, asJSON := range []bool{false, true} {
-		s := newSite(t, 0)
+		s := newTestLog(t, 0)
 		s.asJSON = asJSON
 		changes := []func(*Entry){
 			0: func(*Entry) {},
@@ -189,7 +190,7 @@ func TestFilters(t *testing.T) {
 // is rotated between its pages.
 func TestPagesDuringRotation(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, 8*MinSize)
+	s := newTestLog(t, 8*MinSize)
 	s.add(6000, nil)
 	s.between = func() { s.add(300, func(_ int, e *Entry) { e.Bucket = "later" }) }
 	found, caveats := s.search(requests.Query{Bucket: "box", Since: at(100), Limit: 700})
@@ -205,7 +206,7 @@ func TestPagesDuringRotation(t *testing.T) {
 
 func TestReach(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, MinSize)
+	s := newTestLog(t, MinSize)
 	s.add(6000, nil)
 	write(t, s.file, string(LostLine(false, at(s.n), 7)))
 	s.add(10, nil)
@@ -222,7 +223,7 @@ func TestReach(t *testing.T) {
 // text and JSON, and files that logrotate has rotated.
 func TestLogOfEarlierRelease(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, 0)
+	s := newTestLog(t, 0)
 	old := "time=" + at(-9).Format(time.RFC3339) + " level=INFO msg=request status=200\n"
 	write(t, s.file, strings.Repeat(old, 10))
 	s.add(2, nil)
@@ -243,7 +244,7 @@ func TestLogOfEarlierRelease(t *testing.T) {
 // TestPageOfCustomerIsCheap checks that one page of a customer's search stays within the limits of
 // docs/reference/security.md.
 func TestPageOfCustomerIsCheap(t *testing.T) {
-	s := newSite(t, 0)
+	s := newTestLog(t, 0)
 	long := strings.Repeat("k", MaxName)
 	s.add(1, func(_ int, e *Entry) { e.AccountID = 0xb0b })
 	s.add(2*customerBudget.read/MaxName, func(_ int, e *Entry) { e.Key = long })
@@ -277,7 +278,7 @@ func TestPageOfCustomerIsCheap(t *testing.T) {
 // log.
 func TestSearchEndsAtItsTime(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, 0)
+	s := newTestLog(t, 0)
 	s.add(10000, nil)
 	s.scope = requests.Scope{Account: 1}
 	if found, _ := s.search(requests.Query{Since: at(9990)}); len(found) != 10 || s.pages > 3 {

@@ -25,7 +25,7 @@ const (
 	askedAtOnce = 16
 	// spaceCacheRatio says how long a count of the used space is cached: this many times as long as
 	// the count took, but at most askEvery.
-	spaceRest = 50
+	spaceCacheRatio = 50
 )
 
 // typeNames are the types of services as the management API names them.
@@ -115,7 +115,7 @@ func (d *Describer) renewSpace(ctx context.Context) {
 	begun := time.Now()
 	s := d.o.Processes.UsedSpace(ctx)
 	d.space = &s
-	d.spaceDue = begun.Add(min(spaceRest*time.Since(begun), askEvery))
+	d.spaceDue = begun.Add(min(spaceCacheRatio*time.Since(begun), askEvery))
 }
 
 func describeRepairs(r *discovery.Repairs) *admin.Repairs {

@@ -11,8 +11,8 @@ import (
 // A measurement starts from the last sample of the previous one, unless that is older than
 // maxSampleAge. Then it takes two new samples, with sampleGap between them.
 const (
-	longest  = 30 * time.Second
-	shortest = 500 * time.Millisecond
+	maxSampleAge = 30 * time.Second
+	sampleGap    = 500 * time.Millisecond
 )
 
 // Meter measures the load whenever somebody asks, and costs nothing in between. Its zero value is
@@ -27,11 +27,11 @@ type Sampler func(context.Context) ([]live.Host, error)
 
 // Measure returns the load of the last seconds.
 func (m *Meter) Measure(ctx context.Context, sample Sampler) (Report, error) {
-	if time.Since(m.at) > longest {
+	if time.Since(m.at) > maxSampleAge {
 		if err := m.renew(ctx, sample); err != nil {
 			return Report{}, err
 		}
-		if err := pause.For(ctx, shortest); err != nil {
+		if err := pause.For(ctx, sampleGap); err != nil {
 			return Report{}, err
 		}
 	}

@@ -148,7 +148,7 @@ func newest[T any](list []T, q *Query, omitted *int64) []T {
 
 // durationBucket returns the key of a duration in Load.Durations: its microseconds, rounded up to
 // four significant bits. The rounding adds less than 13 %.
-func step(d time.Duration) int {
+func durationBucket(d time.Duration) int {
 	us := uint(d.Microseconds())
 	shift := max(bits.Len(us)-4, 0)
 	return int((us>>shift + 1) << shift)

@@ -13,9 +13,9 @@ import (
 // still fits.
 const maxText = 1400
 
-// header is the size of a record's header, which has the size of the whole record and the time of
-// the request.
-const header = 4 + 8
+// headerBytes is the size of a record's header, which has the size of the whole record and the time
+// of the request.
+const headerBytes = 4 + 8
 
 // Flags of a record.
 const (
@@ -75,9 +75,9 @@ func recordTime(b []byte) int64 { return int64(binary.LittleEndian.Uint64(b[4:])
 func readRecord(b []byte) *Request {
 	b = b[:recordSize(b)]
 	r := &Request{Time: time.Unix(0, recordTime(b))}
-	r.AccountID = ID(binary.LittleEndian.Uint64(b[header:]))
-	r.UserID = ID(binary.LittleEndian.Uint64(b[header+8:]))
-	at := header + 16
+	r.AccountID = ID(binary.LittleEndian.Uint64(b[headerBytes:]))
+	r.UserID = ID(binary.LittleEndian.Uint64(b[headerBytes+8:]))
+	at := headerBytes + 16
 	all := string(b)
 	next := func() uint64 {
 		n, size := binary.Uvarint(b[at:])

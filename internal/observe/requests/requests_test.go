@@ -218,14 +218,14 @@ func TestFurtherWatchersBlindNobody(t *testing.T) {
 	t.Parallel()
 	for _, scope := range []Scope{operator, {Account: 0xa}} {
 		l := NewLog("host", 0)
-		if n := takeWatches(l, scope, 100); n != watchesOfOne {
+		if n := takeWatches(l, scope, 100); n != watchesPerParty {
 			t.Errorf("%+v has %d watches", scope, n)
 		}
 		add(l, Request{ID: "1", Sender: ann, Status: 200})
 		if !ask(l, scope, Query{Watch: "late"}).Full {
 			t.Errorf("%+v has one watch too many", scope)
 		}
-		for i := range watchesOfOne {
+		for i := range watchesPerParty {
 			if got := ids(ask(l, scope, Query{Watch: fmt.Sprint(i)})); got != "1" {
 				t.Errorf("watcher %d of %+v gets %q", i, scope, got)
 			}
@@ -247,7 +247,7 @@ func TestWatchersLeaveRoomForOthers(t *testing.T) {
 	for i := range 100 {
 		takeWatches(l, Scope{Account: 1, AccessKey: fmt.Sprint(i)}, 10)
 	}
-	if n := takeWatches(l, Scope{Account: 1}, 10); n != watchesOfOne {
+	if n := takeWatches(l, Scope{Account: 1}, 10); n != watchesPerParty {
 		t.Errorf("an account's users leave its root user %d watches", n)
 	}
 	for i := range 100 {

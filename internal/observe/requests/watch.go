@@ -26,7 +26,7 @@ const (
 // These limit the number of watches on one gateway. Operators and customers are counted separately,
 // so customers cannot crowd out operators.
 const (
-	watchesOfOne = 8 // the limit for one party
+	watchesPerParty = 8 // the limit for one party
 
 	// Once the number of watches reaches sharedBy..., only a party that has no watch yet gets one,
 	// up to the total of ofAll.... So parties with many watches cannot lock out the others.
@@ -37,7 +37,7 @@ const (
 // ErrTooManyWatchers is the error for a new watch when a gateway has reached its limit of watches.
 var ErrTooManyWatchers = fault.New(fault.Busy, "too many are watching the requests: one account may have %d "+
 	"watchers, or fewer while many accounts watch. End another ostor trace, mc admin trace or page Requests, and "+
-	"try again", watchesOfOne)
+	"try again", watchesPerParty)
 
 // party is a group of watchers that share one limit on their watches. The users of an account who
 // see only their own requests form a separate party, so they cannot lock out the account's
@@ -89,7 +89,7 @@ func (w *watch) add(r *Request) {
 	if r.Failed() {
 		t.failed++
 	}
-	t.durations[step(r.Duration)]++
+	t.durations[durationBucket(r.Duration)]++
 	if who := (Sender{Account: r.Account, User: r.User}); len(t.senders) < maxSenders || t.senders[who] > 0 {
 		t.senders[who]++
 	}
@@ -158,7 +158,7 @@ func (l *Log) hasRoomFor(p party) bool {
 	if own == 0 {
 		return all < most
 	}
-	return own < watchesOfOne && all < shared
+	return own < watchesPerParty && all < shared
 }
 
 // endWatch removes the watch of a question.
