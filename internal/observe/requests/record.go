@@ -21,6 +21,7 @@ const headerBytes = 4 + 8
 const (
 	hasWhy = 1 << iota
 	isPrivate
+	isLasting
 )
 
 // texts returns pointers to the strings that a record stores, in their order in the record.
@@ -46,6 +47,9 @@ func appendRecord(b []byte, r *Request) []byte {
 		if why.Private {
 			flags |= isPrivate
 		}
+	}
+	if r.Lasting {
+		flags |= isLasting
 	}
 	b = binary.LittleEndian.AppendUint64(append(b, 0, 0, 0, 0), uint64(r.Time.UnixNano()))
 	b = binary.LittleEndian.AppendUint64(b, uint64(r.AccountID))
@@ -85,6 +89,7 @@ func readRecord(b []byte) *Request {
 		return n
 	}
 	flags := next()
+	r.Lasting = flags&isLasting != 0
 	r.Status = int(next())
 	r.Received = int64(next())
 	r.Sent = int64(next())

@@ -100,6 +100,21 @@ func TestSelection(t *testing.T) {
 	}
 }
 
+// TestWatchOfLastingRequests checks that a watch with the filter Lasting gets such a request, and
+// that the request still has the field.
+func TestWatchOfLastingRequests(t *testing.T) {
+	t.Parallel()
+	l := NewLog("host", 0)
+	q := Query{Lasting: true, Watch: "w"}
+	ask(l, operator, q)
+	add(l, Request{ID: "1", Sender: ann, Operation: "GetObject", Status: 200})
+	add(l, Request{ID: "2", Sender: ann, Operation: "CreateBucket", Status: 200, Lasting: true})
+	a := ask(l, operator, q)
+	if ids(a) != "2" || !a.Requests[0].Lasting {
+		t.Errorf("got %+v, want only request 2, as a lasting one", a.Requests)
+	}
+}
+
 func TestLookBack(t *testing.T) {
 	t.Parallel()
 	l := NewLog("host", 0)
@@ -297,7 +312,7 @@ func TestGaps(t *testing.T) {
 // value by reflection, so the test fails for a new field until records store it.
 func TestRecord(t *testing.T) {
 	t.Parallel()
-	want := &Request{Why: &Why{Private: true}}
+	want := &Request{Why: new(Why)}
 	n := 0
 	var fill func(v reflect.Value)
 	fill = func(v reflect.Value) {
@@ -313,6 +328,8 @@ func TestRecord(t *testing.T) {
 			}
 		case v.Kind() == reflect.String:
 			v.SetString(strings.Repeat("ü", 5*n))
+		case v.Kind() == reflect.Bool:
+			v.SetBool(true)
 		case v.CanInt():
 			v.SetInt(int64(n) << 20)
 		case v.CanUint():
