@@ -64,14 +64,14 @@ func splice(c splicer, header, p []byte) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	conduit, ok := takePipe()
+	kernelPipe, ok := takePipe()
 	if !ok {
 		return writeCopies(c, header, p)
 	}
-	piped := conduit.fill(header, p)
-	n, err := conduit.send(socket, piped)
+	piped := kernelPipe.fill(header, p)
+	n, err := kernelPipe.send(socket, piped)
 	complete := n == len(header)+len(p)
-	conduit.release(complete)
+	kernelPipe.release(complete)
 	if err != nil || complete {
 		return n, err
 	}

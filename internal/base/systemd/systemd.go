@@ -20,8 +20,9 @@ func Listens() bool { return os.Getenv("NOTIFY_SOCKET") != "" }
 // Ready tells systemd that a service of Type=notify has started.
 func Ready() { _ = notify("READY=1") } // if this fails, systemd reports a timeout
 
-// Status sets the line that systemctl status shows.
-func Status(text string) { _ = notify("STATUS=" + escape.Line(text)) } // on failure, the log has it too
+// Status sets the line that systemctl status shows. It ignores errors, because the log has the same
+// facts.
+func Status(text string) { _ = notify("STATUS=" + escape.Line(text)) }
 
 // HasStore reports whether systemd keeps file descriptors for the next process of this service.
 // systemd sets FDSTORE from version 254 on. For older versions, the unit must set it.
