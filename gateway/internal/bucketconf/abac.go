@@ -18,8 +18,8 @@ const (
 
 func (*ABAC) XMLRoot() string { return "AbacStatus" }
 
-// Encode checks the document, and returns the value of cluster.AttrABAC: version and status. With
-// Disabled there is no attribute.
+// Encode checks the document, and returns the value of cluster.AttrABAC: a byte for the version and
+// a byte for the status. For Disabled it returns nil, which stands for no attribute.
 func (a *ABAC) Encode() ([]byte, error) {
 	switch a.Status {
 	case abacEnabled:
@@ -30,7 +30,7 @@ func (a *ABAC) Encode() ([]byte, error) {
 	return nil, s3.ErrMalformedXML
 }
 
-// ABACOf returns the setting of a bucket.
+// ABACOf reports whether a bucket has ABAC enabled, as the document of GetBucketAbac.
 func ABACOf(b *cluster.Bucket) *ABAC {
 	if cluster.GetAttribute(b.Attrs, cluster.AttrABAC) != nil {
 		return &ABAC{abacEnabled}

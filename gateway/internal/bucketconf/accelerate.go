@@ -15,8 +15,8 @@ type Accelerate struct {
 
 const formatAccelerate = 1
 
-// accelerateStatuses are the values of Status. The second byte of cluster.AttrAccelerate is the
-// index.
+// accelerateStatuses are the valid values of Status. The second byte of cluster.AttrAccelerate is
+// an index into this array.
 var accelerateStatuses = [...]string{1: "Enabled", 2: "Suspended"}
 
 func (*Accelerate) XMLRoot() string { return "AccelerateConfiguration" }

@@ -7,15 +7,15 @@ import (
 	"ostor/internal/fault"
 )
 
-// Addressee is a grantee of an ACL whom an account has named by e-mail address.
+// Addressee records that the account NamedBy has named a grantee of an ACL by e-mail address.
 type Addressee struct{ Grantee, NamedBy cluster.UserID }
 
 const (
 	formatAddressees = 1
-	addresseeBytes   = 16
+	addresseeBytes   = 16 // two user ids of 8 bytes each
 )
 
-// EncodeAddressees returns the value of cluster.AttrAddressees, nil for none.
+// EncodeAddressees returns the value of cluster.AttrAddressees, or nil if there are no addressees.
 func EncodeAddressees(all []Addressee) []byte {
 	if len(all) == 0 {
 		return nil
@@ -38,7 +38,9 @@ func DecodeAddressees(b []byte) (all []Addressee, err error) {
 	}
 	for b = b[1:]; len(b) > 0; b = b[addresseeBytes:] {
 		all = append(all, Addressee{
-			cluster.UserID(binary.LittleEndian.Uint64(b)), cluster.UserID(binary.LittleEndian.Uint64(b[8:]))})
+			Grantee: cluster.UserID(binary.LittleEndian.Uint64(b)),
+			NamedBy: cluster.UserID(binary.LittleEndian.Uint64(b[8:])),
+		})
 	}
 	return all, nil
 }

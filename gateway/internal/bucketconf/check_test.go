@@ -2,7 +2,6 @@ package bucketconf
 
 import (
 	"errors"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -33,7 +32,7 @@ func decode(t *testing.T, doc s3.Document, content string) {
 	}
 }
 
-// withIA is a volume whose only other storage class is STANDARD_IA.
+// withIA is a volume that has one storage class besides STANDARD: STANDARD_IA.
 type withIA struct{ cluster.StorageClasses }
 
 func (withIA) HasClass(class uint8) bool { return s3.StorageClasses[class] == "STANDARD_IA" }
@@ -76,7 +75,7 @@ func TestParseNotification(t *testing.T) {
 	good := queue("arn:aws:sqs:eu:1:q")
 	for content, want := range map[string]string{
 		good:                          "",
-		good + good:                   "InvalidArgument", // they overlap
+		good + good:                   "InvalidArgument", // the two rules overlap
 		queue("arn:aws:sqs:us:1:q"):   "InvalidArgument",
 		queue("arn:aws:sns:eu:1:q"):   "InvalidArgument",
 		"<EventBridgeConfiguration/>": "NotImplemented",
@@ -108,12 +107,18 @@ func TestConfigurations(t *testing.T) {
 			t.Fatalf("configuration %d: %s", i, got)
 		}
 	}
-	got := []string{put("more"), put("1"), codeOf(t, Metrics.Delete(&b, "1")), codeOf(t, Metrics.Delete(&b, "1")),
-		codeOf(t, Analytics.Delete(&b, "2")), put("more")}
-	want := []string{"TooManyConfigurations", "", "", "NoSuchConfiguration", "NoSuchConfiguration", ""}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+	expect := func(step, got, want string) {
+		t.Helper()
+		if got != want {
+			t.Errorf("%s: got %q, want %q", step, got, want)
+		}
 	}
+	expect("add to a full bucket", put("more"), "TooManyConfigurations")
+	expect("replace", put("1"), "")
+	expect("delete", codeOf(t, Metrics.Delete(&b, "1")), "")
+	expect("delete again", codeOf(t, Metrics.Delete(&b, "1")), "NoSuchConfiguration")
+	expect("delete from another kind", codeOf(t, Analytics.Delete(&b, "2")), "NoSuchConfiguration")
+	expect("add after the deletion", put("more"), "")
 }
 
 func TestOwnTags(t *testing.T) {

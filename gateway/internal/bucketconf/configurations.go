@@ -22,14 +22,15 @@ import (
 type Kind struct {
 	attr     uint16
 	element  string // name of the XML element of one configuration
-	list     string // root element of the list
+	list     string // name of the root element in the reply that lists the configurations
 	document func() Document
 }
 
 // Document is the document of one configuration. encoding/xml reads and writes it.
 type Document interface {
 	s3.Document
-	// check returns an error when the document is not valid for the id in the URL.
+	// check returns an error if the document is invalid, or if its id differs from the id in the
+	// URL.
 	check(id string) error
 }
 
@@ -45,17 +46,18 @@ var (
 		func() Document { return new(InventoryConfiguration) }}
 )
 
-// Limits of one kind, as at Amazon.
+// These limits apply to each kind of configuration separately, as at Amazon.
 const (
-	maxConfigurations  = 1000
-	pageConfigurations = 100
+	maxConfigurations  = 1000 // in a bucket
+	pageConfigurations = 100  // in one page of a listing
 )
 
-// Attribute returns the id of the attribute that has the configurations. The other methods need a
-// bucket with the whole value of that attribute: see package overflow.
+// Attribute returns the id of the bucket attribute that stores the configurations of this kind. A
+// large value is stored outside of the bucket's record (see package overflow). The caller must load
+// the whole value into the bucket before it calls Put, Delete, Get or List.
 func (k *Kind) Attribute() uint16 { return k.attr }
 
-// CheckID checks the id in the URL of a change.
+// CheckID checks the configuration id in the URL of a request that changes a configuration.
 func CheckID(id string) error {
 	if id == "" {
 		return invalidConfiguration("InvalidConfigurationId", "The specified configuration id is invalid.")
@@ -66,7 +68,8 @@ func CheckID(id string) error {
 // NewDocument returns an empty document of this kind, to decode into.
 func (k *Kind) NewDocument() Document { return k.document() }
 
-// Check checks a document for the id in the URL, and returns its text for Put.
+// Check validates a document against the id in the request's URL. It returns the XML inside of the
+// document's root element, which is the text that Put stores.
 func (k *Kind) Check(id string, doc Document) (text string, err error) {
 	if err := doc.check(id); err != nil {
 		return "", err
@@ -75,7 +78,8 @@ func (k *Kind) Check(id string, doc Document) (text string, err error) {
 	if err := xml.NewEncoder(&b).EncodeElement(doc, xml.StartElement{Name: xml.Name{Local: k.element}}); err != nil {
 		return "", err
 	}
-	return strings.TrimSuffix(strings.TrimPrefix(b.String(), "<"+k.element+">"), "</"+k.element+">"), nil
+	inner := strings.TrimPrefix(b.String(), "<"+k.element+">")
+	return strings.TrimSuffix(inner, "</"+k.element+">"), nil
 }
 
 // Put adds a configuration to the record of a bucket, or replaces the one with this id.
@@ -119,6 +123,7 @@ func (k *Kind) List(b *cluster.Bucket, token string) (func(*s3.XML), error) {
 	if err != nil {
 		return nil, err
 	}
+	// A continuation token is the Id element of the last configuration on the previous page.
 	if token != "" {
 		last, err := base64.RawURLEncoding.DecodeString(token)
 		if err != nil || !strings.HasPrefix(string(last), "<Id>") || !strings.HasSuffix(string(last), "</Id>") {
@@ -146,7 +151,8 @@ func (k *Kind) List(b *cluster.Bucket, token string) (func(*s3.XML), error) {
 	}, nil
 }
 
-// idElement returns the element with which a configuration begins. A list is sorted by it.
+// idElement returns the Id element, with which the text of each configuration begins. Stored lists
+// of configurations are sorted by this element.
 func idElement(text string) string {
 	start, _, _ := strings.Cut(text, "</Id>")
 	return start + "</Id>"
@@ -168,6 +174,7 @@ func Inventories(b *cluster.Bucket) ([]*inventory.Configuration, error) {
 	return all, nil
 }
 
+// texts returns the XML text of each configuration of this kind that the bucket has.
 func (k *Kind) texts(b *cluster.Bucket) ([]string, error) {
 	return decodeConfigurations(cluster.GetAttribute(b.Attrs, k.attr))
 }
@@ -185,6 +192,8 @@ func (k *Kind) find(b *cluster.Bucket, id string) (list []string, i int, err err
 	return list, i, nil
 }
 
+// store sorts the configurations, checks their number and size, and writes them to the bucket's
+// record.
 func (k *Kind) store(b *cluster.Bucket, list []string) error {
 	slices.Sort(list)
 	value := encodeConfigurations(list)

@@ -10,13 +10,15 @@ import (
 	"ostor/gateway/s3"
 )
 
-// selection begins each configuration: its id, and the objects that it is about.
+// selection has the fields with which a configuration begins: its id, and the filter for the
+// objects that it applies to.
 type selection struct {
 	ID     string        `xml:"Id"`
 	Filter *objectFilter `xml:"Filter"` // nil: all objects
 }
 
-// objectFilter has one member.
+// objectFilter selects objects by prefix, by tag, or by several conditions under And. A document
+// sets only one of the three.
 type objectFilter struct {
 	Prefix *string  `xml:"Prefix"`
 	Tags   []s3.Tag `xml:"Tag"`
@@ -47,8 +49,9 @@ func (s *selection) check(id string) error {
 		prefix = f.And.Prefix
 		tags = f.And.Tags
 	}
+	hasTwoConditions := len(tags) >= 2 || (len(tags) == 1 && prefix != nil)
 	switch {
-	case f.And != nil && (len(tags) == 0 || len(tags) == 1 && prefix == nil):
+	case f.And != nil && !hasTwoConditions:
 		return invalidConfiguration("InvalidAnd", "Number of Prefixes and Tags combined cannot be less than 2. "+
 			"And cannot contain less than 2 elements.")
 	case len(tags) > s3.MaxObjectTags:
@@ -58,7 +61,8 @@ func (s *selection) check(id string) error {
 		return invalidConfiguration("InvalidPrefix",
 			"Filter Prefix should be set to a valid non-empty value or not set at all.")
 	}
-	for i := range tags { // one by one, because a key may be there twice
+	// Check each tag alone: a filter may have a key twice, which CheckTags refuses in a list.
+	for i := range tags {
 		if err := s3.CheckTags(tags[i:i+1], 1); err != nil {
 			return err
 		}
@@ -74,7 +78,8 @@ func (*MetricsConfiguration) XMLRoot() string { return "MetricsConfiguration" }
 func (m *MetricsConfiguration) check(id string) error {
 	err := m.selection.check(id)
 	if e, ok := errors.AsType[*s3.Error](err); ok && !errors.Is(err, s3.ErrMalformedXML) {
-		return s3.MalformedXML(e.Message) // Amazon has no other error here
+		// For metrics, Amazon reports every invalid document as MalformedXML.
+		return s3.MalformedXML(e.Message)
 	}
 	return err
 }
@@ -143,17 +148,19 @@ func (t *TieringConfiguration) check(id string) error {
 			keys[tag.Key] = true
 		}
 	}
+
+	// Each tier may appear once, and has a minimum number of days.
 	const archive, deep = "ARCHIVE_ACCESS", "DEEP_ARCHIVE_ACCESS"
-	least := map[string]int{archive: 90, deep: 180}
+	minDays := map[string]int{archive: 90, deep: 180}
 	days := map[string]int{}
 	for _, to := range t.Tierings {
 		switch {
 		case days[to.Tier] != 0:
 			return invalidTier("All Access Tiers in a configuration must be unique. Found duplicate entry for " +
 				to.Tier + ".")
-		case to.Days < least[to.Tier]:
+		case to.Days < minDays[to.Tier]:
 			return invalidTier("Days specified in " + to.Tier + " tier should not be less than " +
-				strconv.Itoa(least[to.Tier]) + ".")
+				strconv.Itoa(minDays[to.Tier]) + ".")
 		case to.Days > 730:
 			return invalidTier("Days specified in " + to.Tier + " tier should not be more than 730.")
 		}

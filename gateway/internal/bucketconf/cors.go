@@ -21,6 +21,7 @@ func EncodeCORS(conf *s3.CORSConfiguration) []byte {
 				b = appendString(b, v)
 			}
 		}
+		// Store MaxAge plus one, so that 0 can stand for a rule without MaxAge.
 		age := uint64(0)
 		if r.MaxAge != nil {
 			age = uint64(*r.MaxAge) + 1
@@ -58,6 +59,8 @@ func DecodeCORS(b []byte) (*s3.CORSConfiguration, error) {
 				*list = append(*list, v)
 			}
 		}
+
+		// The stored age is MaxAge plus one, or 0 for a rule without MaxAge.
 		age, size := binary.Uvarint(b)
 		if size <= 0 || age > 1<<63 {
 			return nil, errAttr

@@ -13,7 +13,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// TestTagsFormat checks the stored bytes. They must never change.
+// TestTagsFormat checks the bytes in which tags are stored. These bytes must never change.
 func TestTagsFormat(t *testing.T) {
 	t.Parallel()
 	tags := []s3.Tag{{Key: "color", Value: "blue"}, {Key: "é"}}
@@ -34,7 +34,8 @@ func TestTagsFormat(t *testing.T) {
 	}
 }
 
-// TestCORSFormat checks the stored bytes, and that shortened values are refused.
+// TestCORSFormat checks the bytes in which CORS rules are stored, and that a truncated value never
+// decodes to all rules.
 func TestCORSFormat(t *testing.T) {
 	t.Parallel()
 	age := int64(60)
@@ -59,7 +60,7 @@ func TestCORSFormat(t *testing.T) {
 	}
 }
 
-// TestWebsiteFormat checks the stored bytes.
+// TestWebsiteFormat checks the bytes in which a website configuration is stored.
 func TestWebsiteFormat(t *testing.T) {
 	t.Parallel()
 	text := "t"
@@ -93,7 +94,7 @@ func TestWebsiteFormat(t *testing.T) {
 	}
 }
 
-// TestBucketLockFormat checks the stored bytes.
+// TestBucketLockFormat checks the bytes in which the default retention of a bucket is stored.
 func TestBucketLockFormat(t *testing.T) {
 	t.Parallel()
 	n := int64(300)
@@ -114,7 +115,8 @@ func TestBucketLockFormat(t *testing.T) {
 	}
 }
 
-// TestConfigurationsFormat checks the stored bytes, and that shortened values are refused.
+// TestConfigurationsFormat checks the bytes in which a list of configurations is stored, and that a
+// truncated value never decodes to the whole list.
 func TestConfigurationsFormat(t *testing.T) {
 	t.Parallel()
 	texts := []string{"<Id>a</Id>", "<Id>b</Id>"}
@@ -132,7 +134,8 @@ func TestConfigurationsFormat(t *testing.T) {
 	}
 }
 
-// TestLogTargetFormat checks the stored bytes, and that shortened values are refused.
+// TestLogTargetFormat checks the bytes in which a log target is stored, and that truncated values
+// are refused.
 func TestLogTargetFormat(t *testing.T) {
 	t.Parallel()
 	grants := acl.ACL{{Grantee: acl.Grantee{Kind: acl.AllUsers}, Permission: acl.Read}}
@@ -151,7 +154,10 @@ func TestLogTargetFormat(t *testing.T) {
 			t.Errorf("%s: got %+v, %v", want, got, err)
 		}
 		for n := range b {
-			if got, err := DecodeLogTarget(b[:n]); err == nil && (l.Grants == nil || got.Grants != nil) {
+			got, err := DecodeLogTarget(b[:n])
+			// Grants are optional, so a value that is cut just before its grants is valid.
+			cutBeforeGrants := l.Grants != nil && got.Grants == nil
+			if err == nil && !cutBeforeGrants {
 				t.Errorf("%x decodes to %+v", b[:n], got)
 			}
 		}
@@ -162,6 +168,7 @@ func TestLogTargetFormat(t *testing.T) {
 func TestLogKeys(t *testing.T) {
 	t.Parallel()
 	source := &cluster.Bucket{Name: "box", Owner: 0xa11ce}
+	day := time.Date(2026, 2, 28, 0, 0, 0, 0, time.UTC)
 	now := time.Date(2026, 3, 1, 0, 5, 7, 0, time.UTC)
 	for format, want := range map[s3.LogKeyFormat]string{
 		s3.LogKeyDefault:        `^p/2026-03-01-00-05-07-[0-9A-F]{16}$`,
@@ -170,8 +177,8 @@ func TestLogKeys(t *testing.T) {
 		s3.LogKeyByDeliveryTime: `^p/00000000000a11ce/eu/box/2026/03/01/2026-03-01-00-05-07-[0-9A-F]{16}$`,
 	} {
 		l := LogTarget{Prefix: "p/", Format: format}
-		if got := l.NewKey(source, "eu", time.Date(2026, 2, 28, 0, 0, 0, 0, time.UTC), now); !regexp.MustCompile(
-			want).MatchString(got) {
+		got := l.NewKey(source, "eu", day, now)
+		if !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("format %d: %s", format, got)
 		}
 	}

@@ -10,10 +10,10 @@ import (
 
 // Encryption is the default encryption of a bucket: the value of cluster.AttrEncryption.
 type Encryption struct {
-	Method    sse.Method // of new objects; 0 = they are not encrypted
-	BucketKey bool       // with SSE-KMS: objects share an outer key
-	Blocked   bool       // requests with SSE-C are refused
-	KeyID     string     // with SSE-KMS; "" = the default key
+	Method    sse.Method // how new objects are encrypted; 0 = they are not encrypted
+	BucketKey bool       // whether objects with SSE-KMS share an outer key
+	Blocked   bool       // whether requests with SSE-C are refused
+	KeyID     string     // the KMS key for SSE-KMS; "" = the default key
 }
 
 // Types of encryption that a bucket can refuse.
@@ -22,9 +22,10 @@ const (
 	blockedCustomer = "SSE-C"
 )
 
-// NewEncryption checks the document of PutBucketEncryption. method is the one that it names, or 0.
+// NewEncryption checks the document of PutBucketEncryption, and returns the setting to store.
+// method is the encryption method that the document names, or 0 if it names none.
 func NewEncryption(doc *s3.BucketEncryption, method sse.Method) (Encryption, error) {
-	rule := &doc.Rules[0] // the schema has exactly one
+	rule := &doc.Rules[0] // the schema requires exactly one rule
 	if rule.Default == nil && rule.Blocked == nil {
 		return Encryption{}, s3.MalformedXML("Rule needs ApplyServerSideEncryptionByDefault or BlockedEncryptionTypes.")
 	}
@@ -61,13 +62,14 @@ func (e *Encryption) BlockedType() string {
 
 const formatBucketEncryption = 1
 
+// The flags in the third byte of cluster.AttrEncryption. A valid byte is less than encryptionEnd.
 const (
 	encryptionBucketKey = 1 << iota
 	encryptionBlocked
 	encryptionEnd
 )
 
-// Encode returns nil when the bucket has nothing special.
+// Encode returns the value of cluster.AttrEncryption, or nil if all fields have their zero values.
 func (e *Encryption) Encode() []byte {
 	if *e == (Encryption{}) {
 		return nil
@@ -87,7 +89,12 @@ func DecodeEncryption(b []byte) (e Encryption, err error) {
 	if len(b) < 3 || b[0] != formatBucketEncryption || b[2] >= encryptionEnd {
 		return e, fault.Undecodable("gateway: the encryption of the bucket", b, formatBucketEncryption)
 	}
-	e = Encryption{sse.Method(b[1]), b[2]&encryptionBucketKey != 0, b[2]&encryptionBlocked != 0, string(b[3:])}
+	e = Encryption{
+		Method:    sse.Method(b[1]),
+		BucketKey: b[2]&encryptionBucketKey != 0,
+		Blocked:   b[2]&encryptionBlocked != 0,
+		KeyID:     string(b[3:]),
+	}
 	switch e.Method {
 	case 0, sse.Managed, sse.KMS:
 		return e, nil

@@ -51,8 +51,9 @@ type lifecycleCheck struct {
 	anyClass bool
 }
 
-// class returns the storage class of the volume with a name, 0 if such objects stay where they are,
-// and false if the name is refused.
+// class returns the number of the named storage class, if the volume has that class. With anyClass
+// it also accepts a class of S3 that the volume lacks, and returns 0, which leaves objects where
+// they are. ok is false if the name is refused.
 func (l lifecycleCheck) class(name string) (class uint8, ok bool) {
 	if n := slices.Index(s3.StorageClasses[:], name); n > 0 && l.volume.HasClass(uint8(n)) {
 		return uint8(n), true
@@ -86,6 +87,7 @@ func (l lifecycleCheck) check(rules []lifecycle.Rule) error {
 	return checkRuleForms(rules)
 }
 
+// rule checks the filter and the actions of one rule.
 func (l lifecycleCheck) rule(r *lifecycle.Rule) error {
 	if r.Filter == nil && r.Prefix == nil {
 		return s3.MalformedXML("A Rule needs a Filter or a Prefix. An empty Filter selects all objects.")
@@ -98,8 +100,9 @@ func (l lifecycleCheck) rule(r *lifecycle.Rule) error {
 			return err
 		}
 	}
-	if r.Expiration == nil && r.NoncurrentExpiration == nil && r.AbortUploads == nil && len(r.Transitions) == 0 &&
-		len(r.NoncurrentTransitions) == 0 {
+	hasAction := r.Expiration != nil || r.NoncurrentExpiration != nil || r.AbortUploads != nil ||
+		len(r.Transitions) > 0 || len(r.NoncurrentTransitions) > 0
+	if !hasAction {
 		return invalidRequest("At least one action needs to be specified in a rule")
 	}
 	if err := checkExpiration(r); err != nil {
@@ -120,7 +123,8 @@ func (l lifecycleCheck) rule(r *lifecycle.Rule) error {
 	return refuseConditions(r, "AbortIncompleteMultipartUpload")
 }
 
-// checkFilter checks the conditions of a filter. A filter has at most one, or And with several.
+// checkFilter checks the conditions of a filter. A filter has at most one condition of its own, or
+// an And element with several conditions.
 func checkFilter(f *lifecycle.Filter) error {
 	if f == nil {
 		return nil
@@ -140,19 +144,20 @@ func checkFilter(f *lifecycle.Filter) error {
 			return err
 		}
 	}
-	least := conditions.GreaterThan
+	above := conditions.GreaterThan
 	below := conditions.LessThan
 	switch {
-	case least != nil && (*least < 0 || *least > maxFilterSize):
+	case above != nil && (*above < 0 || *above > maxFilterSize):
 		return invalidRequest(fmt.Sprintf("'ObjectSizeGreaterThan' should be between 0 and %d.", int64(maxFilterSize)))
 	case below != nil && (*below < 1 || *below > maxFilterSize):
 		return invalidRequest(fmt.Sprintf("'ObjectSizeLessThan' should be between 1 and %d.", int64(maxFilterSize)))
-	case least != nil && below != nil && *below <= *least:
+	case above != nil && below != nil && *below <= *above:
 		return invalidRequest("'ObjectSizeLessThan' has to be a value greater than 'ObjectSizeGreaterThan'.")
 	}
 	return nil
 }
 
+// conditionsOf returns the number of conditions in a filter. Each tag counts as one.
 func conditionsOf(f *lifecycle.Filter) int {
 	return len(f.Tags) + countTrue(f.Prefix != nil, f.GreaterThan != nil, f.LessThan != nil)
 }
@@ -166,8 +171,8 @@ func countTrue(values ...bool) (n int) {
 	return n
 }
 
-// refuseConditions returns an error when the filter of a rule has tags or sizes, which an action
-// does not allow.
+// refuseConditions returns an error if the rule filters by tags or by object size. The caller names
+// an action of the rule that does not allow such a filter.
 func refuseConditions(r *lifecycle.Rule, action string) error {
 	switch f := r.Conditions(); {
 	case len(f.Tags) > 0:
@@ -192,7 +197,8 @@ func checkExpiration(r *lifecycle.Rule) error {
 	return positive(*e.Days, "Days", "Expiration")
 }
 
-// positive checks a number of days that an action must have.
+// positive returns an error unless days is at least 1. name and action are the XML elements that
+// the message mentions.
 func positive(days int, name, action string) error {
 	if days < 1 {
 		return invalidArgument(fmt.Sprintf("'%s' for %s action must be a positive integer", name, action))
@@ -230,24 +236,26 @@ func (l lifecycleCheck) transitions(r *lifecycle.Rule) error {
 		return invalidRequest("Found mixed 'Date' and 'Days' based Expiration and Transition actions in lifecycle " +
 			"rule for " + described(r))
 	}
+
+	// The rule gives all of its times as days, or all as dates. Find its expiration in that unit.
 	field := "Days"
-	end := int64(0)
+	expiresAt := int64(0)
 	switch e := r.Expiration; {
 	case byDate:
 		field = "Date"
 		if e != nil && e.Date != nil {
-			end = e.Date.Unix()
+			expiresAt = e.Date.Unix()
 		}
 	case e != nil && e.Days != nil:
-		end = int64(*e.Days)
+		expiresAt = int64(*e.Days)
 	}
-	return l.order(r, steps, field, end, "Transition", "Expiration")
+	return l.order(r, steps, field, expiresAt, "Transition", "Expiration")
 }
 
 // noncurrent checks the actions for noncurrent versions.
 func (l lifecycleCheck) noncurrent(r *lifecycle.Rule) error {
 	steps := make([]transitionStep, len(r.NoncurrentTransitions))
-	end := int64(0)
+	expiresAt := int64(0)
 	for i := range r.NoncurrentTransitions {
 		t := &r.NoncurrentTransitions[i]
 		steps[i] = transitionStep{name: t.StorageClass, class: &t.Class, when: int64(*t.Days)}
@@ -262,11 +270,13 @@ func (l lifecycleCheck) noncurrent(r *lifecycle.Rule) error {
 		if err := checkNewer(r, e.Newer, "NoncurrentVersionExpiration"); err != nil {
 			return err
 		}
-		end = int64(*e.Days)
+		expiresAt = int64(*e.Days)
 	}
-	return l.order(r, steps, "NoncurrentDays", end, "NoncurrentVersionTransition", "NoncurrentVersionExpiration")
+	return l.order(r, steps, "NoncurrentDays", expiresAt, "NoncurrentVersionTransition", "NoncurrentVersionExpiration")
 }
 
+// checkNewer checks the element NewerNoncurrentVersions of an action. newer is nil if the element
+// is absent.
 func checkNewer(r *lifecycle.Rule, newer *int, action string) error {
 	switch {
 	case newer == nil:
@@ -280,16 +290,19 @@ func checkNewer(r *lifecycle.Rule, newer *int, action string) error {
 	return nil
 }
 
-// transitionStep is one transition of a rule. when is its number of days, or its date.
+// transitionStep is one transition of a lifecycle rule.
 type transitionStep struct {
-	name  string
-	class *uint8
-	when  int64
+	name  string // of the target storage class
+	class *uint8 // points into the rule, where the number of the storage class is to be stored
+	when  int64  // a number of days, or a date in Unix seconds
 }
 
-// order checks that a rule moves objects in the order of the storage classes, and that they expire
-// after that. field is the name of the time in the document. end is when objects expire, or 0.
-func (l lifecycleCheck) order(r *lifecycle.Rule, steps []transitionStep, field string, end int64,
+// order checks that a rule moves objects in the order of transitionClasses, and that objects expire
+// after the last transition. It also stores the number of each storage class in the rule.
+//
+// expiresAt is when objects expire, in the unit of the steps, or 0 if they do not. field, action
+// and expiration name XML elements for the messages: the time, the transition and the expiration.
+func (l lifecycleCheck) order(r *lifecycle.Rule, steps []transitionStep, field string, expiresAt int64,
 	action, expiration string) error {
 	for i, s := range steps {
 		class, ok := l.class(s.name)
@@ -318,7 +331,7 @@ func (l lifecycleCheck) order(r *lifecycle.Rule, steps []transitionStep, field s
 					later.name, described(r), earlier.name))
 			}
 		}
-		if end != 0 && end <= s.when {
+		if expiresAt != 0 && expiresAt <= s.when {
 			return invalidArgument(
 				fmt.Sprintf("'%s' in the %s action for %s must be greater than '%[1]s' in the %[4]s action",
 					field, expiration, described(r), action),
@@ -340,8 +353,9 @@ func described(r *lifecycle.Rule) string {
 	return "filter '(prefix=" + prefix + ")'"
 }
 
-// checkRuleForms checks that all rules have filters, or all have prefixes of their own. In the
-// second form, the prefixes of rules with the same action must not overlap.
+// checkRuleForms checks that the rules do not mix the two forms of a rule: either all have a Filter
+// element, or all have a Prefix element directly in the rule. In the second form, the prefixes of
+// rules with the same action must not overlap.
 func checkRuleForms(rules []lifecycle.Rule) error {
 	withFilters := rules[0].Filter != nil
 	for i := range rules {
@@ -358,13 +372,14 @@ func checkRuleForms(rules []lifecycle.Rule) error {
 			continue
 		}
 		for j := range rules[:i] {
-			a, b := &rules[j], r
-			if !strings.HasPrefix(*a.Prefix, *b.Prefix) && !strings.HasPrefix(*b.Prefix, *a.Prefix) {
+			earlier := &rules[j]
+			overlap := strings.HasPrefix(*earlier.Prefix, *r.Prefix) || strings.HasPrefix(*r.Prefix, *earlier.Prefix)
+			if !overlap {
 				continue
 			}
-			if action := sharedAction(a, b); action != "" {
+			if action := sharedAction(earlier, r); action != "" {
 				return invalidRequest(fmt.Sprintf("Found overlapping prefixes '%s' and '%s' for same action type '%s'",
-					*a.Prefix, *b.Prefix, action))
+					*earlier.Prefix, *r.Prefix, action))
 			}
 		}
 	}

@@ -74,7 +74,8 @@ func writeNewer(x *s3.XML, newer *int) {
 	}
 }
 
-// writeFilter writes a filter or its And.
+// writeFilter writes the conditions of a lifecycle rule as the element name, which is Filter or
+// And.
 func writeFilter(x *s3.XML, name string, f *lifecycle.Filter) {
 	x.Open(name)
 	if f.And != nil {

@@ -7,9 +7,18 @@ import (
 	"ostor/internal/fault"
 )
 
+// The value of cluster.AttrLock has a byte for the format, a byte for the mode, a byte for the unit
+// of the retention period, and the period as a uint32.
 const (
 	formatBucketLock = 1
-	bucketLockBytes  = 7 // format, mode (0 none, 1 governance, 2 compliance), unit (0 days, 1 years), uint32 count
+	bucketLockBytes  = 7
+
+	lockModeNone       = 0
+	lockModeGovernance = 1
+	lockModeCompliance = 2
+
+	lockUnitDays  = 0
+	lockUnitYears = 1
 )
 
 // EncodeLock returns the value of cluster.AttrLock.
@@ -19,13 +28,13 @@ func EncodeLock(d *s3.DefaultRetention) []byte {
 	if d == nil {
 		return b
 	}
-	b[1] = 1
+	b[1] = lockModeGovernance
 	if d.Mode == s3.Compliance {
-		b[1] = 2
+		b[1] = lockModeCompliance
 	}
 	n := d.Days
 	if n == nil {
-		b[2] = 1
+		b[2] = lockUnitYears
 		n = d.Years
 	}
 	binary.LittleEndian.PutUint32(b[3:], uint32(*n))
@@ -35,15 +44,15 @@ func EncodeLock(d *s3.DefaultRetention) []byte {
 // DecodeLock decodes the value of cluster.AttrLock. It returns nil for a lock without a
 // default retention.
 func DecodeLock(b []byte) (*s3.DefaultRetention, error) {
-	if len(b) != bucketLockBytes || b[0] != formatBucketLock || b[1] > 2 || b[2] > 1 {
+	if len(b) != bucketLockBytes || b[0] != formatBucketLock || b[1] > lockModeCompliance || b[2] > lockUnitYears {
 		return nil, fault.Undecodable("gateway: the object lock of the bucket", b, formatBucketLock)
 	}
-	if b[1] == 0 {
+	if b[1] == lockModeNone {
 		return nil, nil
 	}
-	d := &s3.DefaultRetention{Mode: RetentionMode(b[1] == 2)}
+	d := &s3.DefaultRetention{Mode: RetentionMode(b[1] == lockModeCompliance)}
 	n := int64(binary.LittleEndian.Uint32(b[3:]))
-	if b[2] == 0 {
+	if b[2] == lockUnitDays {
 		d.Days = &n
 	} else {
 		d.Years = &n

@@ -15,14 +15,16 @@ import (
 type LogTarget struct {
 	Bucket, Prefix string
 	Format         s3.LogKeyFormat
-	Grants         acl.ACL // of each log object, for others than the owner
+	Grants         acl.ACL // what others than the owner may do with each log object
 }
 
 const formatLogging = 1
 
 // Encode returns the value of cluster.AttrLogging.
 func (t *LogTarget) Encode() []byte {
-	b := appendString(appendString([]byte{formatLogging, byte(t.Format)}, t.Bucket), t.Prefix)
+	b := []byte{formatLogging, byte(t.Format)}
+	b = appendString(b, t.Bucket)
+	b = appendString(b, t.Prefix)
 	if len(t.Grants) > 0 {
 		b = append(b, t.Grants.Encode()...)
 	}
@@ -52,7 +54,8 @@ func DecodeLogTarget(b []byte) (t LogTarget, err error) {
 	return t, nil
 }
 
-// NewKey returns the key of a new log object with the requests of a day.
+// NewKey returns the key for a new log object, which has requests to the bucket source that were
+// made on day. The key contains day if logs are partitioned by event time, and otherwise now.
 func (t *LogTarget) NewKey(source *cluster.Bucket, region string, day, now time.Time) string {
 	partition := ""
 	if t.Format == s3.LogKeyByEventTime {

@@ -39,12 +39,14 @@ const (
 	maxFilterValue       = 1024
 )
 
-// arnForms are the elements that name the target, and the services in its ARN.
+// arnForms gives, for each kind of target, the XML element that contains the target's ARN, and the
+// service that this ARN must name.
 var arnForms = map[notify.Kind]struct{ element, service string }{
 	notify.Topic: {"Topic", "sns"}, notify.Queue: {"Queue", "sqs"}, notify.Function: {"CloudFunction", "lambda"},
 }
 
-// Parse checks the document. acceptsRegion reports whether an ARN may name a region.
+// Parse checks the document, and returns its rules. acceptsRegion reports whether the ARN of a
+// target may name the given region.
 func (d *Notification) Parse(acceptsRegion func(string) bool) (*notify.Configuration, error) {
 	if d.EventBridge != nil {
 		return nil, s3.ErrNotImplemented.With("EventBridgeConfiguration is not implemented.")
@@ -66,7 +68,10 @@ func (d *Notification) Parse(acceptsRegion func(string) bool) (*notify.Configura
 		return nil, invalidArgument("A bucket can have " + strconv.Itoa(maxNotificationRules) +
 			" event notification configurations.")
 	}
-	// Each event is compared with the events of all other rules, so its repetitions are left out.
+
+	// No two rules may have the same id, or match the same event. Overlaps compares every event
+	// name of one rule with every name of the other, so drop repeated names first, in a copy of the
+	// rules.
 	rules := slices.Clone(conf.Rules)
 	for i := range rules {
 		r := &rules[i]
@@ -94,7 +99,9 @@ func (d *notificationRuleXML) parse(kind notify.Kind, acceptsRegion func(string)
 		return r, s3.ErrMalformedXML
 	}
 	form := arnForms[kind]
-	// arn:aws:sns:REGION:ACCOUNT:NAME. A function's ARN has "function:" before the name.
+
+	// An ARN has the form arn:aws:sns:REGION:ACCOUNT:NAME. A function's ARN has "function:" before
+	// the name.
 	parts := strings.Split(r.ARN, ":")
 	if kind == notify.Function && len(parts) == 7 && parts[5] == "function" {
 		parts = slices.Delete(parts, 5, 6)
@@ -111,6 +118,8 @@ func (d *notificationRuleXML) parse(kind notify.Kind, acceptsRegion func(string)
 			return r, s3.BadArgument("Event", e, "The event is not supported for notifications")
 		}
 	}
+
+	// The filter may have one prefix and one suffix.
 	given := map[string]bool{}
 	for _, f := range d.Filter {
 		name := strings.ToLower(f.Name)

@@ -50,11 +50,12 @@ func DecodeTags(b []byte) (tags []s3.Tag, err error) {
 // (docs/reference/s3.md, "Random ETags").
 const ownTags = "ostor:"
 
-// randomETagTag saves the MD5 of each body. See s3.Body.RandomETag.
+// randomETagTag makes a bucket give random ETags to its objects, so that the gateway need not
+// compute the MD5 of each body. See s3.Body.RandomETag.
 var randomETagTag = s3.Tag{Key: ownTags + "etag", Value: "random"}
 
-// RandomETags reports whether the encoded tags of a bucket have randomETagTag. Every upload asks,
-// so it decodes the tags only when they contain the key.
+// RandomETags reports whether the encoded tags of a bucket have randomETagTag. It runs for every
+// upload, so it decodes the tags only if their bytes contain that tag's key.
 func RandomETags(encoded []byte) bool {
 	if !bytes.Contains(encoded, []byte(randomETagTag.Key)) {
 		return false
@@ -71,8 +72,8 @@ func CheckTags(tags []s3.Tag) error {
 	return CheckOwnTags(tags)
 }
 
-// CheckOwnTags returns InvalidTag for a setting that does not exist, so that a misspelled one has
-// no silent effect.
+// CheckOwnTags returns InvalidTag for a tag that begins with "ostor:" but is no known setting.
+// Otherwise a misspelled setting would be ignored silently.
 func CheckOwnTags(tags []s3.Tag) error {
 	for _, t := range tags {
 		if strings.HasPrefix(t.Key, ownTags) && t != randomETagTag {
