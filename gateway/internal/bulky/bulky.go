@@ -12,29 +12,30 @@ import (
 )
 
 const (
-	// Bytes is the size above which a document must wait for its turn. The list of an upload's
-	// 10,000 parts is not larger.
+	// Bytes is the size above which a request's document is bulky, and must pass the Limiter. The
+	// list of an upload's 10,000 parts fits into this size.
 	Bytes = 4 << 20
 
-	// waitTimeout is how long a request waits. It ends before the deadline for the request's body.
+	// waitTimeout is the longest time that Acquire waits. It is shorter than the deadline for
+	// reading the request's body.
 	waitTimeout = 10 * time.Second
 )
 
-// Limiter lets each tenant read one document at a time. The zero value is ready for use. The
-// requests that wait are bounded by the fair queue, in which each of them has a permit.
+// Limiter lets each tenant read one document at a time. The zero value is ready for use. It needs
+// no bound on waiting requests: each of them has a permit of the fair queue, which bounds them.
 type Limiter struct {
 	mu    sync.Mutex
 	lanes map[uint64]*lane
 }
 
-// lane belongs to a tenant for as long as a request of that tenant waits or has its turn.
+// lane is the queue of one tenant. It exists while a request of that tenant waits or reads.
 type lane struct {
-	semaphore chan struct{} // full while a request has its turn
-	requests  int
+	semaphore chan struct{} // full while a request reads its document
+	requests  int           // how many requests wait or read
 }
 
-// Acquire waits for the turn of a tenant's request, and returns the function that ends this turn.
-// It returns fair.ErrBusy if the turn does not come soon.
+// Acquire waits until no other request of the tenant reads a bulky document. The caller must call
+// end to let the tenant's next request in. Acquire returns fair.ErrBusy after waitTimeout.
 func (lim *Limiter) Acquire(ctx context.Context, tenant uint64) (end func(), err error) {
 	l := lim.join(tenant)
 	select {
@@ -52,6 +53,7 @@ func (lim *Limiter) Acquire(ctx context.Context, tenant uint64) (end func(), err
 	return nil, err
 }
 
+// join counts a request in the tenant's lane, and creates the lane if there is none.
 func (lim *Limiter) join(tenant uint64) *lane {
 	lim.mu.Lock()
 	defer lim.mu.Unlock()
@@ -67,6 +69,7 @@ func (lim *Limiter) join(tenant uint64) *lane {
 	return l
 }
 
+// leave undoes join. The last request to leave removes the lane.
 func (lim *Limiter) leave(tenant uint64, l *lane) {
 	lim.mu.Lock()
 	defer lim.mu.Unlock()

@@ -25,16 +25,21 @@ func TestLimiter(t *testing.T) {
 			return end
 		}
 
+		// While Alice reads a document, Bob need not wait, and her second request times out.
 		endFirst := take(t.Context(), alice, 0, nil)
-		take(t.Context(), bob, 0, nil)()
+		endBob := take(t.Context(), bob, 0, nil)
+		endBob()
 		take(t.Context(), alice, waitTimeout, fair.ErrBusy)
 
+		// A request stops waiting when its context ends.
 		brief, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		take(brief, alice, time.Second, context.DeadlineExceeded)
 
+		// Alice's next request goes on as soon as her first one has ended.
 		time.AfterFunc(time.Second, endFirst)
-		take(t.Context(), alice, time.Second, nil)()
+		endNext := take(t.Context(), alice, time.Second, nil)
+		endNext()
 		if len(limiter.lanes) > 0 {
 			t.Errorf("%d lanes are left without a request", len(limiter.lanes))
 		}
