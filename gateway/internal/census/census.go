@@ -1,5 +1,6 @@
 // Package census adds up what all buckets of a volume use, and finds the largest buckets and
-// accounts. Its memory grows with the accounts only. It has no goroutines and no locks.
+// accounts. Its memory grows with the number of accounts, but not of buckets. It has no goroutines
+// and no locks.
 package census
 
 import (
@@ -13,15 +14,17 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Top is the number of buckets in a Census, and of accounts in a recorded one.
+// Top is how many of the largest buckets a Census lists. The recorded daily Census also lists this
+// many accounts.
 const Top = 20
 
-// Census is the result of a count. gateway/history/FORMAT.md describes its JSON.
+// Census says what a volume uses, and which accounts and buckets use most.
+// gateway/history/FORMAT.md describes its JSON.
 type Census struct {
 	Time     time.Time  `json:"time"`
 	Total    Consumer   `json:"total"`
 	Accounts []Consumer `json:"accounts"` // the largest first
-	Buckets  []Consumer `json:"buckets"`  // likewise
+	Buckets  []Consumer `json:"buckets"`  // the largest first
 }
 
 // Consumer is a bucket, an account or the volume, with what it uses.
@@ -32,7 +35,7 @@ type Consumer struct {
 	Usage
 }
 
-// Usage is [cluster.ClassUsage] as it is stored.
+// Usage has the fields of [cluster.ClassUsage], with the JSON names under which a Census is stored.
 type Usage struct {
 	Objects       int64 `json:"objects"`
 	Bytes         int64 `json:"bytes"`
@@ -46,6 +49,7 @@ type Usage struct {
 // TotalBytes returns the bytes of all versions and parts.
 func (u *Usage) TotalBytes() int64 { return (*cluster.ClassUsage)(u).TotalBytes() }
 
+// with returns a copy of c to which the usage of one more bucket is added.
 func (c Consumer) with(bucket *cluster.ClassUsage) Consumer {
 	c.Buckets++
 	(*cluster.ClassUsage)(&c.Usage).Add(bucket)
@@ -69,23 +73,33 @@ func (c *Counter) Add(b *cluster.Bucket, used *cluster.ClassUsage) {
 	if c.accounts == nil {
 		c.accounts = map[cluster.UserID]Consumer{}
 	}
+	c.total = c.total.with(used)
+
 	account := c.accounts[b.Owner].with(used)
 	account.Owner = b.Owner
-	c.total = c.total.with(used)
 	c.accounts[b.Owner] = account
+
+	// Keep only the largest buckets, in order.
 	bucket := Consumer{Bucket: b.Name, Owner: b.Owner}.with(used)
 	at, _ := slices.BinarySearchFunc(c.buckets, bucket, largestFirst)
 	c.buckets = slices.Insert(c.buckets, at, bucket)
 	c.buckets = c.buckets[:min(len(c.buckets), Top)]
 }
 
-// Result returns the Census, with at most so many accounts.
-func (c *Counter) Result(now time.Time, accounts int) *Census {
+// Result returns the Census of the buckets that were added. It lists the largest accounts, up to
+// maxAccounts.
+func (c *Counter) Result(now time.Time, maxAccounts int) *Census {
 	all := slices.SortedFunc(maps.Values(c.accounts), largestFirst)
-	return &Census{now.UTC().Truncate(time.Second), c.total, all[:min(len(all), accounts)], c.buckets}
+	return &Census{
+		Time:     now.UTC().Truncate(time.Second),
+		Total:    c.total,
+		Accounts: all[:min(len(all), maxAccounts)],
+		Buckets:  c.buckets,
+	}
 }
 
-// AddAll counts all buckets of a volume. read returns what some of them use.
+// AddAll counts all buckets of a volume, page by page. It calls read to get the usage of the
+// buckets of each page.
 func (c *Counter) AddAll(ctx context.Context, t cluster.Topology,
 	read func([]cluster.BucketID) ([]cluster.Usage, error)) error {
 	walk, err := cluster.WalkBuckets(t, cluster.ListBucketsRequest{}, cluster.AllBuckets)
@@ -107,8 +121,9 @@ func (c *Counter) AddAll(ctx context.Context, t cluster.Topology,
 	}
 }
 
-// NextPage returns as many buckets of a walk as one request for usage may have. A shorter page is
-// the last one.
+// NextPage calls next for as many buckets as fit into one request for usage
+// (cluster.MaxUsageBuckets), and returns them with their ids. A page with fewer buckets is the last
+// one.
 func NextPage(ctx context.Context, next func(context.Context) (*cluster.Bucket, error)) (
 	page []*cluster.Bucket, ids []cluster.BucketID, _ error) {
 	for len(page) < cluster.MaxUsageBuckets {
@@ -125,7 +140,8 @@ func NextPage(ctx context.Context, next func(context.Context) (*cluster.Bucket, 
 	return page, ids, nil
 }
 
-// RecordName is the record in which package history keeps its state. That state has a [Record].
+// RecordName names the record on the name servers in which package history keeps its state.
+// [Record] is the part of that state which this package reads.
 const RecordName = "/history/state"
 
 // Record has the daily Census of a volume with many buckets.
