@@ -22,8 +22,8 @@ import (
 // Claim is what one gateway knows of a record. The zero value expects that there is no record. It
 // is not safe for concurrent use.
 type Claim struct {
-	epoch   cluster.Epoch // of the record when it was last read or written
-	since   time.Time     // since when this gateway knows that epoch
+	epoch   cluster.Epoch // the record's epoch when this gateway last read or wrote it
+	since   time.Time     // when this gateway first saw that epoch
 	written time.Time     // when this gateway last wrote the record
 }
 
@@ -53,11 +53,14 @@ func (c *Claim) Write(ctx context.Context, t cluster.Topology, record string, va
 // Written returns when this gateway last wrote the record, or the zero time.
 func (c *Claim) Written() time.Time { return c.written }
 
-// Remove removes the record of finished work. It fails as Write does.
+// Remove removes the record when the work is finished. It returns fault.Precondition if another
+// gateway has changed the record since it was observed or written.
 func (c *Claim) Remove(ctx context.Context, t cluster.Topology, record string) error {
 	return c.apply(ctx, t, record, nil)
 }
 
+// apply writes the record, or removes it if value is nil, provided that the record still has the
+// epoch that this gateway knows.
 func (c *Claim) apply(ctx context.Context, t cluster.Topology, record string, value []byte) error {
 	ns, err := t.NameServerOfRecord(record)
 	if err != nil {

@@ -23,7 +23,7 @@ func TestTakeOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := second.Write(ctx, servers, name, []byte("2"), clock); !errors.Is(err, fault.Precondition) {
-		t.Fatalf("a claim without a look at the record: %v", err)
+		t.Fatalf("a claim without reading the record first: %v", err)
 	}
 	r, err := servers.GetRecord(ctx, name)
 	if err != nil {
