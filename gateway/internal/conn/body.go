@@ -11,28 +11,29 @@ import (
 	"ostor/internal/base/fair"
 )
 
-// A slow client may stall, or move a few bytes at a time, for stallTimeout. Each ProgressBytes give
-// it the same time again. So a client with 2 KiB a second may read an object for days, and one with
-// a byte a second is cut off. An upload must also end before its guard expires.
+// A slow client may stall, or move a few bytes at a time, for stallTimeout. Whenever it has moved
+// ProgressBytes, that time starts again. So a client that reads 2 KiB a second may read an object
+// for days, and a client that reads a byte a second is cut off. An upload must also end before its
+// guard expires.
 const (
 	stallTimeout  = 60 * time.Second
 	ProgressBytes = 64 << 10
 )
 
-// RefusalTimeout is the time for the reply to a client that was cut off, and for a body that no
-// handler wants.
+// RefusalTimeout limits how long the gateway tries to send its reply to a client that was cut off,
+// and how long it waits for a request body that no handler wants.
 const RefusalTimeout = 10 * time.Second
 
-// readerLimits apply to all replies. The connection keeps them, so handlers set no deadlines for
-// writing.
+// readerLimits say how slowly a client may read a reply. The connection enforces them for all
+// replies, so handlers set no write deadlines.
 var readerLimits = slowreader.Limits{Bytes: ProgressBytes, Time: stallTimeout, Most: 3 * stallTimeout}
 
 // Progress extends the deadline for reading from one connection while data arrives. Only one
 // goroutine at a time may use it.
 type Progress struct {
 	rc    *http.ResponseController
-	moved int64     // since the deadline was set
-	last  time.Time // when it was set
+	moved int64     // bytes that have arrived since the deadline was set
+	last  time.Time // when the deadline was set
 }
 
 // Begin sets the first deadline of a transfer.
@@ -44,12 +45,13 @@ func (p *Progress) Begin(w http.ResponseWriter) {
 func (p *Progress) extend(now time.Time) {
 	p.moved = 0
 	p.last = now
-	// Writers without a connection, in tests, return an error. They need no deadline.
+	// This fails only for the ResponseWriters of tests, which have no connection and need no
+	// deadline.
 	_ = p.rc.SetReadDeadline(now.Add(stallTimeout))
 }
 
-// Add counts n bytes. It sets deadlines at most once a second, because setting one takes a lock in
-// the runtime.
+// Add counts n bytes that have arrived, and extends the read deadline after each ProgressBytes. It
+// does so at most once a second, because setting a deadline takes a lock in the runtime.
 func (p *Progress) Add(n int) {
 	if p.rc == nil {
 		return
@@ -63,7 +65,7 @@ func (p *Progress) Add(n int) {
 	}
 }
 
-// Received ends the deadline for reading when the body is complete. net/http sets the deadline for
+// Received clears the read deadline when the body is complete. net/http sets the deadline for
 // the next request.
 func (p *Progress) Received() {
 	if p.rc == nil {
@@ -72,9 +74,9 @@ func (p *Progress) Received() {
 	_ = p.rc.SetReadDeadline(time.Time{})
 }
 
-// failed is called when the body broke off. It keeps the deadline for reading: net/http reads up to
-// 256 KiB more before the next request, and would otherwise wait forever for a client that was cut
-// off because it was slow.
+// failed sets a deadline for the reply after the body has broken off. It leaves the read deadline
+// in place: net/http reads up to 256 KiB more before the next request, and would otherwise wait
+// forever for a client that was cut off because it was slow.
 func (p *Progress) failed() {
 	if p.rc == nil {
 		return
@@ -82,36 +84,45 @@ func (p *Progress) failed() {
 	_ = p.rc.SetWriteDeadline(time.Now().Add(RefusalTimeout))
 }
 
-// Body is the body of a request as the client sends it. It extends the deadlines while bytes
-// arrive, and counts them. Other requests run while it waits for the client.
+// Body wraps the body of a request. It counts the bytes that arrive, and extends the read deadline
+// while they do. While it waits for the client, it pauses its permit, so that other requests can
+// run.
 type Body struct {
 	io.ReadCloser
 	Progress Progress
-	Paces    throttle.Paces // limits of bandwidth
-	Bytes    int64          // that were read
-	End      time.Time      // when the body ended or broke off; zero before
-	Waited   time.Duration  // for the client
-	Guard    Guard          // nil = none
+	Paces    throttle.Paces // the bandwidth limits that apply to the request
+	Bytes    int64          // how many bytes were read
+	End      time.Time      // when the body ended or broke off; zero until then
+	Waited   time.Duration  // the total time spent waiting for the client
+	Guard    Guard          // nil if nothing may abort the transfer
 
-	permit  *fair.Permit
-	held    *held.Request
-	chunked bool // net/http returns from a read only when the buffer is full or a chunk ends
+	permit *fair.Permit
+	held   *held.Request
+
+	// chunked is set for a body in chunked encoding. net/http returns from reading such a body only
+	// when the buffer is full or a chunk ends.
+	chunked bool
 }
 
-// Guard can end a transfer. It is asked after each read, so it must be cheap.
+// Guard can abort a transfer by returning an error. Body calls Check after each read, so it must be
+// cheap.
 type Guard interface{ Check() error }
 
-// NewBody returns the body of a request that has a place in the queue.
+// NewBody returns the body of a request that the fair queue has admitted with permit.
 func NewBody(r *http.Request, permit *fair.Permit, h *held.Request) Body {
 	return Body{ReadCloser: r.Body, permit: permit, held: h, chunked: len(r.TransferEncoding) > 0}
 }
 
+// Read reads from the client, within the bandwidth limits and the deadline.
 func (b *Body) Read(p []byte) (int, error) {
 	b.permit.Pause()
 	defer b.permit.Resume()
 	if b.held.KeptWaiting() {
 		b.Excuse()
 	}
+
+	// Keep the read small if the bandwidth is limited, or if a large read would hide the progress
+	// of a slow client.
 	if len(b.Paces) > 0 {
 		p = p[:min(len(p), b.Paces.Piece())]
 	}
@@ -127,6 +138,8 @@ func (b *Body) Read(p []byte) (int, error) {
 			err = refused
 		}
 	}
+
+	// Account for the bytes that have arrived.
 	if len(b.Paces) > 0 {
 		b.Paces.Moved(n)
 	}
@@ -148,11 +161,12 @@ func (b *Body) Read(p []byte) (int, error) {
 
 var started = time.Now()
 
-// Elapsed returns a time for measuring waits. It reads one clock, and time.Now reads two.
+// Elapsed returns the time since the process started, for measuring waits. It is cheaper than
+// time.Now, which reads the wall clock as well as the monotonic clock.
 func Elapsed() time.Duration { return time.Since(started) }
 
-// Excuse gives the client its time anew, because the gateway has kept it waiting. It implements
-// [throttle.Client].
+// Excuse restarts the read deadline, because the delay was the gateway's and not the client's. It
+// implements [throttle.Client].
 func (b *Body) Excuse() {
 	if b.Progress.rc != nil && b.End.IsZero() {
 		b.Progress.extend(time.Now())

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// deadlines is a reply that records the deadlines of its connection.
+// deadlines is a ResponseWriter that records the deadlines that are set on it.
 type deadlines struct {
 	http.ResponseWriter
 	read, write time.Time
@@ -43,7 +43,7 @@ func TestProgressExtendsDeadlines(t *testing.T) {
 		if !d.read.Equal(start.Add(stallTimeout)) {
 			t.Errorf("a trickle moved the deadline to %v", d.read.Sub(start))
 		}
-		// 2 KiB per second extend it for an hour.
+		// 2 KiB per second keep extending the deadline, here for an hour.
 		for range 3600 {
 			time.Sleep(time.Second)
 			p.Add(2 << 10)

@@ -18,54 +18,75 @@ import (
 )
 
 const (
-	// idleBytes is the memory of a connection without a request, with TLS: 28 KiB were seen.
+	// idleBytes is the memory that an idle connection needs. With TLS, 28 KiB were measured.
 	idleBytes = 32 << 10
-	// compared is how many connections are compared before one is closed.
+	// compared is how many of the longest idle connections closeOne chooses from.
 	compared = 16
 )
 
 // connections bounds the number of connections. Each needs memory and an open file, and without
-// open files no service of the process can work. When there are too many, an idle one is closed:
-// among the oldest, one of the address that holds most connections. A client opens a new one when
-// needed. The gateway's queue bounds the connections with requests.
+// open files no service of the process can work. When there are too many, an idle one is closed.
+// Among the connections that have been idle longest, it is the one whose client address has most
+// connections. A client opens a new connection when needed. The gateway's fair queue bounds the
+// connections that have a request.
 type connections struct {
-	most int        // besides those of held requests
-	held func() int // Options.Held
+	most int        // the limit on connections, not counting those of held requests
+	held func() int // returns the number of held requests; may be nil
 
 	draining atomic.Bool // see Server.Drain
 
 	mu      sync.Mutex
 	all     map[net.Conn]*connection
 	from    map[netip.Addr]int // how many connections an address has
-	waiting list.List          // of *connection, the one that waits for longest first
-	stopped bool               // the server shuts down
+	waiting list.List          // the idle connections (*connection), the longest idle first
+	stopped bool               // set when the server shuts down
 }
 
 type connection struct {
 	net.Conn
-	from    netip.Addr    // zero before the first request, because a proxy may have to tell it
-	waiting *list.Element // nil while a request runs
-	lingers bool          // it has sent its last reply
 
-	keptAlive bool // its last request began before the server drained
+	// from is the client's address. It is zero before the first request, because behind a proxy the
+	// address is known only once data has arrived.
+	from netip.Addr
+
+	waiting *list.Element // its element in the list of idle connections; nil while a request runs
+	lingers bool          // it has sent its last reply, and discards the rest of a request body
+
+	// keptAlive is set if the connection's last request began before the server started to drain.
+	// The client of that request was not told that the connection will close.
+	keptAlive bool
 
 	// These times are set only while the server drains.
-	accepted  time.Time // zero from its first request on
+	accepted  time.Time // reset to zero when the first request begins
 	busySince time.Time
 	idleSince time.Time
 }
 
-// newConnections returns the bounds for a gateway whose requests may need so many bytes: half as
-// much for connections, and half of the files that the process may open.
+// newConnections returns an empty set of connections for a gateway whose requests may use the given
+// number of bytes of memory.
 func newConnections(bytes int64) *connections {
 	return &connections{most: mostConnections(bytes), all: map[net.Conn]*connection{}, from: map[netip.Addr]int{}}
 }
 
-func mostConnections(bytes int64) int { return int(max(min(bytes/2/idleBytes, openFiles()/2), 16)) }
+// minConnections is the lowest value of the limits on connections.
+const minConnections = 16
 
-// MostHeld returns how many more connections such a gateway can have for held requests. An eighth
-// of the files stays for the mount and for calls.
-func MostHeld(bytes int64) int { return max(int(openFiles()/8*7)-mostConnections(bytes), 16) }
+// mostConnections returns the limit on connections for a gateway whose requests may use the given
+// number of bytes. Connections get half as much memory, and half of the files that the process may
+// open.
+func mostConnections(bytes int64) int {
+	byMemory := bytes / 2 / idleBytes
+	byFiles := openFiles() / 2
+	return int(max(min(byMemory, byFiles), minConnections))
+}
+
+// MostHeld returns how many connections of held requests a gateway may have on top of its usual
+// limit. bytes is the memory for requests, as in [Options]. An eighth of the open files stays free
+// for the mount and for calls to other servers.
+func MostHeld(bytes int64) int {
+	filesForConnections := int(openFiles() / 8 * 7)
+	return max(filesForConnections-mostConnections(bytes), minConnections)
+}
 
 // openFiles returns how many files the process may open.
 func openFiles() int64 {
@@ -90,13 +111,15 @@ func (cs *connections) noteState(c net.Conn, state http.ConnState) {
 		cs.all[c] = k
 		cs.from[k.from]++
 		k.waiting = cs.waiting.PushBack(k)
-		if over := len(cs.all) - cs.most; over > 0 && (cs.held == nil || over > cs.held()) {
+		if cs.tooMany() {
 			cs.closeOne()
 		}
 	case http.StateIdle:
 		beginHead(c)
 		k := cs.all[c]
-		cs.stopWaiting(k) // net/http answers OPTIONS * itself, without begin
+		// net/http answers "OPTIONS *" without calling the handler. Then begin has not run, and the
+		// connection is still in the list.
+		cs.stopWaiting(k)
 		if cs.draining.Load() {
 			k.idleSince = time.Now()
 		}
@@ -106,11 +129,25 @@ func (cs *connections) noteState(c net.Conn, state http.ConnState) {
 		cs.stopWaiting(k)
 		delete(cs.all, c)
 		cs.leave(k.from)
-	case http.StateActive: // begins with the first byte of a request. See begin
+	case http.StateActive:
+		// This state starts with the first byte of a request. The connection counts as idle until
+		// all headers have arrived, and begin is called.
 	}
 }
 
-// closeOne closes a connection that waits. There is one, because the new one does.
+// tooMany reports whether there are more connections than the limit allows. Each held request
+// raises the limit by one.
+func (cs *connections) tooMany() bool {
+	excess := len(cs.all) - cs.most
+	if excess <= 0 {
+		return false
+	}
+	return cs.held == nil || excess > cs.held()
+}
+
+// closeOne closes an idle connection. Among those that have been idle longest, it picks the one
+// whose address has most connections. The list is never empty, because the caller has just added a
+// new connection to it.
 func (cs *connections) closeOne() {
 	e := cs.waiting.Front()
 	worst := e.Value.(*connection)
@@ -142,6 +179,7 @@ func (cs *connections) stopWaiting(k *connection) {
 	}
 }
 
+// leave counts one connection less for an address.
 func (cs *connections) leave(from netip.Addr) {
 	cs.from[from]--
 	if cs.from[from] == 0 {
@@ -171,16 +209,20 @@ func (cs *connections) begin(c net.Conn, remote string) {
 // connKey is the key of the connection in the context of a request.
 type connKey struct{}
 
-// cancelKey is the key of the function that ends the contexts of a connection's requests.
+// cancelKey is the context key of the function that cancels the contexts of all requests on a
+// connection.
 type cancelKey struct{}
 
 // connContext is the ConnContext hook of the server.
 func connContext(ctx context.Context, c net.Conn) context.Context {
-	ctx, cancel := context.WithCancel(ctx) // its parent never ends, and so keeps nothing of it
+	// Usually nobody calls cancel. That leaks nothing: the parent context can never be cancelled,
+	// so it keeps no reference to its children.
+	ctx, cancel := context.WithCancel(ctx)
 	return context.WithValue(context.WithValue(ctx, cancelKey{}, cancel), connKey{}, c)
 }
 
-// handler calls begin before next, and linger after it.
+// handler wraps next, so that the connection counts as busy during a request (see begin), and can
+// linger after it.
 func (cs *connections) handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := r.Context().Value(connKey{}).(net.Conn)
@@ -194,15 +236,16 @@ func (cs *connections) handler(next http.Handler) http.Handler {
 	})
 }
 
-// FewReplies is how many replies have no bound on unsent bytes. Without it, the server writes more
-// at a time, which costs less.
+// FewReplies is the number of running requests up to which large replies get no bound on their
+// unsent bytes. Without the bound, the server writes more at a time, which costs less.
 const FewReplies = 32
 
-// BoundUnsent sets or lifts the bound on what the kernel takes of a large reply.
+// BoundUnsent sets or lifts the bound on how many unsent bytes of a reply the kernel buffers for
+// the connection of r.
 func BoundUnsent(r *http.Request, bound bool) {
 	conn, ok := r.Context().Value(connKey{}).(net.Conn)
 	switch {
-	case !ok: // in tests
+	case !ok: // only requests in tests have no connection
 	case bound:
 		sendbuffer.Bound(conn)
 	default:

@@ -37,6 +37,7 @@ func (p pipes) dial() (net.Conn, <-chan struct{}) {
 	return ours, closed
 }
 
+// closing is a connection that calls note when it is closed.
 type closing struct {
 	net.Conn
 	note func()
@@ -59,7 +60,8 @@ func serve() (pipes, *Server) {
 	return l, s
 }
 
-// askOver sends the rest of a request, and returns the status of the reply.
+// askOver sends text, which is a whole request or its rest, over c. It returns the status of the
+// reply.
 func askOver(t *testing.T, c net.Conn, text string) int {
 	t.Helper()
 	if _, err := io.WriteString(c, text); err != nil {
@@ -80,12 +82,16 @@ func TestTooManyConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, server := serve()
 		server.connections.most = most
+
+		// Begin an upload, and send half of its body.
 		upload, _ := l.dial()
 		put := "PUT /box/k HTTP/1.1\r\nHost: h\r\nContent-Length: 10\r\n\r\nstart"
 		if _, err := io.WriteString(upload, put); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
+
+		// Open connections that send nothing, and then connections that send one request.
 		conns := []net.Conn{upload}
 		var closed []<-chan struct{}
 		for i := range silent + used {
@@ -99,8 +105,13 @@ func TestTooManyConnections(t *testing.T) {
 			}
 			synctest.Wait()
 		}
+
+		// The upload has one of the allowed connections. The newest idle ones have the rest.
+		firstKept := len(closed) - (most - 1)
 		for i, end := range closed {
-			if got, want := len(end) > 0, i < len(closed)-(most-1); got != want {
+			got := len(end) > 0
+			want := i < firstKept
+			if got != want {
 				t.Errorf("connection %d of %d: closed %v, want %v", i, len(closed), got, want)
 			}
 		}
@@ -128,7 +139,8 @@ func (c *closable) Close() error {
 	return nil
 }
 
-// TestManyConnectionsOfOneAddress: a client that opens too many connections loses its own.
+// TestManyConnectionsOfOneAddress checks that a client that opens too many connections loses its
+// own, and not the older connection of another client.
 func TestManyConnectionsOfOneAddress(t *testing.T) {
 	t.Parallel()
 	cs := newConnections(0)
@@ -167,8 +179,8 @@ func TestManyConnectionsOfOneAddress(t *testing.T) {
 	}
 }
 
-// TestRequestsForTheServer sends requests that net/http answers without the handler. The connection
-// must wait only once after them.
+// TestRequestsForTheServer sends "OPTIONS *", which net/http answers without the handler.
+// Afterwards the connection must be in the list of idle connections only once.
 func TestRequestsForTheServer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

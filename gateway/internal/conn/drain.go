@@ -10,10 +10,12 @@ import (
 // A server that closes an idle connection races with the client's next request, which then fails.
 // So a server that drains announces the end of each connection in a reply.
 
-// reuseTime is how long after a reply a busy client sends its next request.
+// reuseTime is the time within which a busy client is expected to send its next request after a
+// reply.
 const reuseTime = time.Second
 
-// Drain lets each further request be the last one of its connection. The listeners stay open.
+// Drain makes the server close each connection after its next request, and say so in the reply. The
+// listeners stay open.
 func (s *Server) Drain() { s.connections.draining.Store(true) }
 
 // AwaitQuiet waits after Drain for a good moment to shut down: busy clients have learnt of the
@@ -57,10 +59,19 @@ func (cs *connections) has(matches func(*connection) bool) bool {
 	return false
 }
 
+// mayBeReused reports whether the client may be about to send another request, because it has not
+// learnt of the drain, and its last request still runs or has just ended.
 func (k *connection) mayBeReused() bool {
-	return k.keptAlive && (k.waiting == nil || time.Since(k.idleSince) < reuseTime)
+	if !k.keptAlive {
+		return false
+	}
+	busy := k.waiting == nil
+	return busy || time.Since(k.idleSince) < reuseTime
 }
 
+// runsLong reports whether the connection has a request that has run for reuseTime or longer.
 func (k *connection) runsLong() bool { return k.waiting == nil && time.Since(k.busySince) >= reuseTime }
 
+// isNew reports whether the connection was accepted a moment ago, during the drain, and has not
+// sent a request yet.
 func (k *connection) isNew() bool { return time.Since(k.accepted) < reuseTime }

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// TestDrainAwaitsEarlierRequests has a long download that began before the drain. Its client gets
-// time for another request.
+// TestDrainAwaitsEarlierRequests checks that Shutdown waits for a long download that began before
+// the drain, and then gives its client time for another request.
 func TestDrainAwaitsEarlierRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -26,7 +26,8 @@ func TestDrainAwaitsEarlierRequests(t *testing.T) {
 	})
 }
 
-// TestDrainAwaitsFirstRequest has a client that connects just before the listener closes.
+// TestDrainAwaitsFirstRequest checks that Shutdown waits for the first request of a client that
+// connects just before the listener closes.
 func TestDrainAwaitsFirstRequest(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -42,7 +43,8 @@ func TestDrainAwaitsFirstRequest(t *testing.T) {
 	})
 }
 
-// TestQuietAwaitsLongRequests has an upload that begins during the drain.
+// TestQuietAwaitsLongRequests checks that AwaitQuiet waits for a long upload that begins during the
+// drain.
 func TestQuietAwaitsLongRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -33,10 +33,10 @@ func (l expectListener) Accept() (net.Conn, error) {
 type expectConn struct {
 	net.Conn
 	head atomic.Bool
-	text bool // the current line is not empty; used only by Read while head is set
+	text bool // whether the current line has any text; only Read uses it, while head is set
 }
 
-// NetConn lets others find the socket.
+// NetConn returns the wrapped connection, so that other packages can reach the socket.
 func (c *expectConn) NetConn() net.Conn { return c.Conn }
 
 // beginHead notes that the next bytes of a connection begin a request.
@@ -69,7 +69,9 @@ func (c *expectConn) Read(p []byte) (int, error) {
 func (c *expectConn) endOfHead(b []byte) int {
 	for at := 0; ; {
 		line, _, ended := bytes.Cut(b[at:], []byte("\n"))
-		c.text = c.text || len(line) > 0 && string(line) != "\r"
+		if len(line) > 0 && string(line) != "\r" {
+			c.text = true
+		}
 		if !ended {
 			return len(b)
 		}
@@ -91,10 +93,12 @@ func (c *expectConn) CloseWrite() error {
 	return nil
 }
 
-// hiddenExpect replaces Expect. It has the same length, and is in canonical form.
+// hiddenExpect is the name under which an unknown Expect header is hidden from net/http. It is as
+// long as "Expect", and is in canonical form.
 const hiddenExpect = "X-Pect"
 
-// restoreExpectation renames the header back, because it may be signed.
+// restoreExpectation gives a hidden Expect header its name back, because the request's signature
+// may cover it.
 func restoreExpectation(h http.Header) {
 	if v, ok := h[hiddenExpect]; ok {
 		delete(h, hiddenExpect)

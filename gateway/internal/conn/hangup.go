@@ -9,9 +9,11 @@ import (
 	"ostor/internal/base/sendbuffer"
 )
 
-// HungUp reports whether the client of the request with this context has closed its connection,
-// also if bytes before that end are unread. It costs a system call. If so, it ends the context, as
-// net/http does once it has read the body. That also ends the calls that are under way.
+// HungUp reports whether the client has closed the connection of the request with this context,
+// even if some of its bytes are still unread. It costs a system call.
+//
+// If the client has hung up, HungUp cancels the context, and with it the calls to other servers
+// that are under way. net/http would do so only after the whole body has been read.
 func HungUp(ctx context.Context) bool {
 	c, _ := ctx.Value(connKey{}).(net.Conn)
 	socket := sendbuffer.Socket(c)
@@ -22,7 +24,9 @@ func HungUp(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
-	hungUp := true // Control fails if this side has closed it
+	// If the server has closed the socket itself, Control fails without calling the function, and
+	// the result stays true.
+	hungUp := true
 	_ = raw.Control(func(fd uintptr) {
 		poll := []unix.PollFd{{Fd: int32(fd), Events: pollPeerClosed}}
 		n, err := unix.Poll(poll, 0)

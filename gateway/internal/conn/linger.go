@@ -12,22 +12,35 @@ import (
 // lingers (RFC 9112, 9.6): the server ends its own direction, and discards what still arrives.
 const (
 	lingerTimeout = 30 * time.Second
-	lingerStall   = 5 * time.Second // for each ProgressBytes
+	lingerStall   = 5 * time.Second // the time within which each further ProgressBytes must arrive
 )
 
-// linger discards the rest of a body after a reply that ends its connection. The request has left
-// the queue, and the connection counts as one that waits: it closes when others need the room.
+// linger discards the rest of a request body after a reply that closes the connection. The request
+// has left the fair queue, and the connection counts as idle, so it is closed if there are too many
+// connections.
 func (cs *connections) linger(c net.Conn, w http.ResponseWriter, r *http.Request) {
-	if r.ContentLength >= 0 && r.ContentLength <= ProgressBytes { // net/http has read it
+	if r.ContentLength >= 0 && r.ContentLength <= ProgressBytes { // net/http has read so small a body
 		return
 	}
 	// Only a reply with a length is complete before the handler returns.
 	if h := w.Header(); h.Get("Connection") != "close" || h["Content-Length"] == nil {
 		return
 	}
+
+	// Send the reply, and close the server's direction of the connection.
 	half, ok := c.(interface{ CloseWrite() error })
+	if !ok {
+		return
+	}
 	rc := http.NewResponseController(w)
-	if !ok || rc.Flush() != nil || half.CloseWrite() != nil || !cs.beginLingering(c) {
+	if err := rc.Flush(); err != nil {
+		return
+	}
+	if err := half.CloseWrite(); err != nil {
+		return
+	}
+
+	if !cs.beginLingering(c) {
 		return
 	}
 	for end := time.Now().Add(lingerTimeout); time.Now().Before(end); {
@@ -48,7 +61,8 @@ func (cs *connections) beginLingering(c net.Conn) bool {
 		return false
 	}
 	k := cs.all[c]
-	k.lingers, k.waiting = true, cs.waiting.PushBack(k)
+	k.lingers = true
+	k.waiting = cs.waiting.PushBack(k)
 	return true
 }
 

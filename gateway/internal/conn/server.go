@@ -19,11 +19,16 @@ import (
 
 // Options configure a [Server].
 type Options struct {
-	Memory  int64             // that all requests together may need, in bytes; idle connections get half as much
+	// Memory is how many bytes all requests together may use. Idle connections get half as much.
+	Memory int64
+
 	TLS     *tls.Config       // nil = plain HTTP and FastCGI
 	Readers slowreader.Limits // how slowly a client may read a reply; zero = readerLimits
 	Logger  *slog.Logger      // required
-	Held    func() int        // how many requests are held; they have a bound of their own. nil = none
+
+	// Held returns how many requests are held. Their connections do not count against the limit,
+	// because held requests have a limit of their own. Held may be nil.
+	Held func() int
 }
 
 // Server answers HTTP requests on several listeners, which share one bound on connections.
@@ -66,7 +71,8 @@ func (s *Server) Serve(l net.Listener, h http.Handler) {
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
-		ErrorLog:          slog.NewLogLogger(s.opts.Logger.Handler(), slog.LevelDebug), // caused by clients
+		// net/http logs errors that clients cause, so they are only of interest for debugging.
+		ErrorLog: slog.NewLogLogger(s.opts.Logger.Handler(), slog.LevelDebug),
 	}
 	s.http = append(s.http, server)
 	s.listeners = append(s.listeners, l)
