@@ -9,20 +9,31 @@ import (
 )
 
 const (
-	cleanupTimeout = 10 * time.Second       // for one call; what it leaves expires, or is found as an orphan
-	cleanupWait    = 100 * time.Millisecond // how long a request that can be held waits for one
-	maxCleanups    = 4096                   // that run in the background
+	// cleanupTimeout limits one call that cleans up after a write. If the call fails, the guard
+	// expires by itself, or the object is later found as an orphan.
+	cleanupTimeout = 10 * time.Second
+
+	// cleanupWait is how long a request that can be held waits for a cleanup.
+	cleanupWait = 100 * time.Millisecond
+
+	// maxCleanups is how many cleanups may run in the background.
+	maxCleanups = 4096
 )
 
-// cleanup owns the goroutines that free what writes have left.
+// cleanup owns the goroutines that free the guards, objects and spool files that writes leave
+// behind.
 type cleanup struct {
 	mu      sync.Mutex
 	running int
 	idle    chan struct{} // closed when running becomes 0
 }
 
-// run calls f, which is never held. A request that can be held leaves a slow f behind: it cleans up
-// because a server has failed, and must go on to the next one or to its reply.
+// run calls the cleanup f, with a context that the client cannot cancel and whose calls are never
+// held.
+//
+// A request that can be held waits only for cleanupWait, and then lets f finish in the background.
+// Such a request cleans up because a server has failed, and must go on to the next server or to its
+// reply.
 func (c *cleanup) run(ctx context.Context, f func(context.Context)) {
 	within := func(ctx context.Context, d time.Duration) {
 		ctx, cancel := context.WithTimeout(ctx, d)
@@ -33,14 +44,14 @@ func (c *cleanup) run(ctx context.Context, f func(context.Context)) {
 		within(context.WithoutCancel(ctx), cleanupTimeout)
 		return
 	}
-	apart := logkey.WithRequestID(context.Background(), logkey.RequestIDOf(ctx))
+	detached := logkey.WithRequestID(context.Background(), logkey.RequestIDOf(ctx))
 	done := make(chan struct{})
 	started := c.start(func() {
 		defer close(done)
-		within(apart, cleanupTimeout)
+		within(detached, cleanupTimeout)
 	})
 	if !started {
-		within(apart, cleanupWait)
+		within(detached, cleanupWait)
 		return
 	}
 	select {
@@ -49,7 +60,8 @@ func (c *cleanup) run(ctx context.Context, f func(context.Context)) {
 	}
 }
 
-// start calls f in a goroutine. It returns false if there are too many.
+// start calls f in a goroutine. It returns false, and does not call f, if maxCleanups goroutines
+// run already.
 func (c *cleanup) start(f func()) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -72,7 +84,7 @@ func (c *cleanup) start(f func()) bool {
 	return true
 }
 
-// Wait waits until what writes have left is freed, or until ctx ends.
+// Wait waits until all background cleanups have finished, or until ctx ends.
 func (s *Store) Wait(ctx context.Context) {
 	c := &s.cleanup
 	c.mu.Lock()

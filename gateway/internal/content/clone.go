@@ -21,14 +21,15 @@ type objectRange struct {
 	offset, length int64
 }
 
-// canClone reports whether a copy can share the space of its source. An encrypted object has a key
-// of its own, so its stored bytes are others.
+// canClone reports whether a copy can share the space of its source. It cannot if either side is
+// encrypted: an encrypted object has a key of its own, so the stored bytes of the two differ.
 func canClone(e *cluster.Entry, to Target) bool {
 	return !e.Encrypted && to.Cipher == nil && to.Class == e.StorageClass
 }
 
-// cloneParts gives copies the clones of the objects of parts. It leaves out parts with an object
-// that its server does not clone.
+// cloneParts clones the objects of each part, and stores the clones in the matching element of
+// copies. If an object server refuses to clone any object of a part, that part's copy stays without
+// objects.
 func (s *Store) cloneParts(ctx context.Context, parts, copies []cluster.Part, to Target) error {
 	var objects []objectRange
 	for i := range parts {
@@ -41,18 +42,19 @@ func (s *Store) cloneParts(ctx context.Context, parts, copies []cluster.Part, to
 		return err
 	}
 	for i := range parts {
-		n := 0
+		count := 0
 		for range parts[i].Objects {
-			n++
+			count++
 		}
-		copies[i].SetObjects(s.allCloned(ctx, clones[:n], to))
-		clones = clones[n:]
+		copies[i].SetObjects(s.allCloned(ctx, clones[:count], to))
+		clones = clones[count:]
 	}
 	return nil
 }
 
-// cloneObjects makes a clone of each range. A clone has no content when the bytes must be copied.
-// It returns fault.NotFound when an object is gone.
+// cloneObjects makes a clone of each range. For a range that cannot be cloned, the result has a
+// zero Content, and the caller must copy the bytes. It returns fault.NotFound when an object is
+// gone.
 func (s *Store) cloneObjects(ctx context.Context, from []objectRange, to Target) ([]cluster.Piece, error) {
 	clones := make([]cluster.Piece, len(from))
 	cloning, ctx := errgroup.WithContext(ctx)
@@ -81,7 +83,9 @@ func (s *Store) cloneObject(ctx context.Context, from objectRange, to Target) (c
 			return err
 		})
 	if fault.KindOf(err) == fault.NotFound {
-		s.recordLoss(from.link, err) // the status ignores it if the source has just lost its name
+		// The source may just have been deleted. The status ignores a loss record for an object
+		// that no name refers to.
+		s.recordLoss(from.link, err)
 		return link, err
 	}
 	if err == nil || ctx.Err() != nil {
@@ -94,7 +98,8 @@ func (s *Store) cloneObject(ctx context.Context, from objectRange, to Target) (c
 	return cluster.Link{}, nil
 }
 
-// allCloned returns the clones if all have content. Otherwise it drops them.
+// allCloned returns the clones if each of them was made. Otherwise it drops the guards of the
+// clones that were made, and returns nil.
 func (s *Store) allCloned(ctx context.Context, clones []cluster.Piece, to Target) []cluster.Piece {
 	if slices.ContainsFunc(clones, func(p cluster.Piece) bool { return p.Content.IsZero() }) {
 		s.dropPieces(ctx, to, clones)

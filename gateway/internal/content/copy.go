@@ -17,10 +17,11 @@ type Copy struct {
 	Progress Progress
 }
 
-// Progress is told while the bytes of a copy pass through this process, which can take long.
+// Progress is notified while the bytes of a copy pass through this process, which can take long.
 type Progress interface {
 	Begin()
-	// Add counts bytes. again says that an attempt that has failed got as far.
+	// Add counts bytes that were read. again is true if an earlier, failed attempt had already read
+	// them.
 	Add(bytes int, again bool)
 	End()
 }
@@ -32,40 +33,58 @@ type Copied struct {
 	Checksum cluster.Checksum
 }
 
-// Copy stores a range of an entry's content as a new object or part, with an ETag and a
-// checksum. If it can, it lets the object servers make clones, which share the space of the bytes.
-// An object can only be one clone, a part can have several pieces. If the ETag and the checksum of
-// the bytes are known, too, Copy does not even read them. The object servers have checksums
-// of their own. So without an algorithm, the copy keeps the checksum of its source. For a part, it
-// must be one that CompleteMultipartUpload can combine.
+// Copy stores a range of an entry's content as a new object or part, with an ETag and a checksum.
+//
+// If it can, it lets the object servers make clones, which share the space of the bytes. A new
+// object must be a single clone, while a new part may consist of several. If the source's ETag and
+// checksum also apply to the copy, Copy does not even read the bytes: the object servers protect
+// them with checksums of their own.
+//
+// If a is s3.ChecksumNone, the copy keeps the checksum algorithm of its source. A new part keeps it
+// only if CompleteMultipartUpload can combine such checksums.
 //
 // It returns fault.NotFound when the content is gone.
 func (s *Store) Copy(ctx context.Context, c Copy, r s3.Range, a s3.ChecksumAlgorithm) (Copied, error) {
 	e := c.From.Entry
 	to := c.To
-	defer s.downloads.End(s.downloads.Begin(c.From.Bucket, e)) // clones need the source too
+	// Register the copy as a download, so that the source is not freed before it is read or cloned.
+	defer s.downloads.End(s.downloads.Begin(c.From.Bucket, e))
+
 	if a == s3.ChecksumNone {
 		a = s3.ChecksumAlgorithm(e.Checksum.Algorithm)
-		if a == s3.ChecksumNone || to.Part != 0 && !a.FullObject() {
+		cannotCombine := to.Part != 0 && !a.FullObject()
+		if a == s3.ChecksumNone || cannotCombine {
 			a = DefaultChecksum
 		}
 	}
+
 	from, err := s.findOriginal(ctx, c.From.Bucket, e, r)
 	if err != nil {
 		return Copied{}, err
 	}
-	if n := len(from.objects); !canClone(e, to) || n > cluster.MaxPieces || n > 1 && (to.Part == 0 || to.Joined) {
+	// Each object of the source becomes one clone. Copy the bytes instead if the target cannot
+	// consist of that many.
+	maxObjects := cluster.MaxPieces
+	if to.Part == 0 || to.Joined {
+		maxObjects = 1
+	}
+	if !canClone(e, to) || len(from.objects) > maxObjects {
 		from.objects = nil
 	}
-	// A random ETag is replaced by an MD5 when the target bucket has MD5s.
-	sameETag := from.etag != "" && (s3.IsMD5(from.etag) || to.ETag != ETagMD5)
-	if sameETag && from.checksum.Algorithm == cluster.ChecksumAlgorithm(a) {
+
+	// Reuse the source's ETag and checksum if both suit the target. A random ETag does not suit a
+	// target whose ETag must be an MD5.
+	needsMD5 := to.ETag == ETagMD5
+	keepsETag := from.etag != "" && (!needsMD5 || s3.IsMD5(from.etag))
+	if keepsETag && from.checksum.Algorithm == cluster.ChecksumAlgorithm(a) {
 		kept, err := s.copyBytes(ctx, c, r, from, nil)
 		if to.ETag == ETagSecret {
 			from.etag = s3.RandomETag()
 		}
 		return Copied{kept, from.etag, from.checksum}, err
 	}
+
+	// Otherwise read the bytes, to compute a new ETag and checksum.
 	var body *s3.Body
 	kept, err := s.copyBytes(ctx, c, r, from, func(src io.Reader) io.Reader {
 		body = s3.NewBody(src, s3.BodyOptions{Size: r.Length, Checksum: s3.Checksum{Algorithm: a}})
@@ -80,9 +99,10 @@ func (s *Store) Copy(ctx context.Context, c Copy, r s3.Range, a s3.ChecksumAlgor
 
 // original says where the bytes of a copy are.
 type original struct {
-	objects []objectRange // that have the bytes; nil if a name server has them
+	objects []objectRange // the ranges that have the bytes; nil if a name server has them
 
-	// Of the bytes. They are only set if the bytes are a whole object, or a whole part of one.
+	// The ETag and the checksum are known only if the bytes are a whole object, or a whole part of
+	// one. Otherwise both are empty.
 	etag     string
 	checksum cluster.Checksum
 }
@@ -104,9 +124,13 @@ func (s *Store) findOriginal(ctx context.Context, bucket cluster.BucketID, e *cl
 	if err != nil {
 		return o, err
 	}
-	for at, end := r.Offset, r.Offset+r.Length; ; {
+	at := r.Offset
+	end := r.Offset + r.Length
+	for {
 		parts, err := ns.Parts(ctx, bucket, e.Key, e.Table, at, partsPage(end-at))
-		if err != nil || len(parts) == 0 { // reading the bytes says what is wrong
+		if err != nil || len(parts) == 0 {
+			// Missing parts are no error here. The caller then reads the bytes, and that read
+			// reports what is wrong.
 			return original{}, err
 		}
 		if p := &parts[0]; p.Offset == r.Offset && p.Size == r.Length {
@@ -116,8 +140,11 @@ func (s *Store) findOriginal(ctx context.Context, bucket cluster.BucketID, e *cl
 		for i := range parts {
 			begin := parts[i].Offset
 			for l, size := range parts[i].Objects {
-				if from, to := max(begin, at), min(begin+size, end); from < to {
-					o.objects = append(o.objects, objectRange{l, from - begin, to - from})
+				// Take the overlap of this object with the rest of the range.
+				from := max(begin, at)
+				to := min(begin+size, end)
+				if from < to {
+					o.objects = append(o.objects, objectRange{link: l, offset: from - begin, length: to - from})
 				}
 				begin += size
 			}
@@ -140,6 +167,8 @@ func (s *Store) copyBytes(
 	if !mustRead {
 		wrap = unwrapped
 	}
+
+	// Empty and embedded content needs no object server.
 	if r.Length == 0 {
 		_, err := io.Copy(io.Discard, wrap(strings.NewReader("")))
 		return Stored{}, err
@@ -152,6 +181,8 @@ func (s *Store) copyBytes(
 		data, err := io.ReadAll(wrap(&small))
 		return Stored{embed: data}, err
 	}
+
+	// Try to clone the source.
 	var kept Stored
 	if from.objects != nil {
 		clones, err := s.cloneObjects(ctx, from.objects, to)
@@ -169,6 +200,8 @@ func (s *Store) copyBytes(
 	if cloned && !mustRead {
 		return kept, nil
 	}
+
+	// Read the bytes: to store them, or after cloning only to pass them through wrap.
 	read := func(ctx context.Context, w io.Writer) error { return s.Read(ctx, c.From, r.Offset, r.Length, w) }
 	watched := &progressReader{progress: c.Progress}
 	watch := func(body io.Reader) io.Reader {
@@ -191,11 +224,12 @@ func (s *Store) copyBytes(
 	return kept, nil
 }
 
-// drain reads a body and forgets it.
+// drain reads a body to its end, and discards the bytes.
 func drain(body io.Reader) error {
 	buf, release := Buffer(SmallBytes)
 	defer release()
-	_, err := io.CopyBuffer(struct{ io.Writer }{io.Discard}, body, buf) // io.Discard itself reads 8 KiB at a time
+	// Hide the ReadFrom method of io.Discard, which would ignore buf and read only 8 KiB at a time.
+	_, err := io.CopyBuffer(struct{ io.Writer }{io.Discard}, body, buf)
 	return err
 }
 
@@ -203,8 +237,8 @@ func drain(body io.Reader) error {
 type progressReader struct {
 	io.Reader
 	progress Progress
-	read     int64 // in this attempt
-	furthest int64 // of all attempts
+	read     int64 // bytes read in this attempt
+	furthest int64 // the most bytes that any attempt has read
 }
 
 func (r *progressReader) Read(p []byte) (int, error) {

@@ -9,14 +9,15 @@ import (
 	"ostor/internal/fault"
 )
 
-// CopyParts copies an object that has several parts, each as a part of the new one. Amazon joins
-// them, and computes an MD5 of all bytes. But then somebody must read them.
+// CopyParts copies a multipart object part by part, so that the copy has the same parts. Amazon
+// joins the parts and computes an MD5 of all bytes, but for that every byte would have to be read.
 //
 // It returns fault.NotFound when a part is gone.
 func (s *Store) CopyParts(ctx context.Context, c Copy) (Copied, error) {
 	e := c.From.Entry
 	to := c.To
-	// The whole copy counts as one download. The read of a single part is too short to be reported.
+	// Register the whole copy as one download. Only long downloads are reported to the name
+	// servers, and the read of a single part would be too short for that.
 	defer s.downloads.End(s.downloads.Begin(c.From.Bucket, e))
 	parts, err := s.allParts(ctx, c.From.Bucket, e)
 	if err != nil {
@@ -29,24 +30,28 @@ func (s *Store) CopyParts(ctx context.Context, c Copy) (Copied, error) {
 	if canClone(e, to) {
 		err = s.cloneParts(ctx, parts, copies, to)
 	}
-	same := true // the ETags of the parts
+
+	// Copy the bytes of the parts that were not cloned.
+	sameETags := true
 	for i := 0; i < len(copies) && err == nil; i++ {
 		p := &copies[i]
-		if p.Size == 0 || !p.Content.IsZero() || p.Pieces != nil {
+		cloned := !p.Content.IsZero() || p.Pieces != nil
+		if p.Size == 0 || cloned {
 			continue
 		}
 		c.To.Part = p.Number
 		var done Copied
 		r := s3.Range{Offset: p.Offset, Length: p.Size}
 		done, err = s.Copy(ctx, c, r, s3.ChecksumAlgorithm(p.Checksum.Algorithm))
-		same = same && done.ETag == p.ETag
+		sameETags = sameETags && done.ETag == p.ETag
 		p.Content = done.link
 		p.Pieces = done.pieces
 		p.ETag = done.ETag
 		p.Checksum = done.Checksum
 	}
+
 	etag := e.ETag
-	if err == nil && !same {
+	if err == nil && !sameETags {
 		etag, err = multipartETag(copies)
 	}
 	if err != nil {
@@ -68,7 +73,8 @@ func (s *Store) allParts(ctx context.Context, bucket cluster.BucketID, e *cluste
 		if err != nil {
 			return nil, err
 		}
-		// Each page begins with the last part of the one before. So an empty last part is found.
+		// Ask for each page at the offset of the last known part, and not behind it. Otherwise an
+		// empty last part would be missed. So a page repeats that part, and replaces it here.
 		before := max(1, len(parts))
 		parts = append(parts[:before-1], page...)
 		if len(parts) == int(e.PartCount) {

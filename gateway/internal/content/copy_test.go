@@ -18,10 +18,12 @@ import (
 type slowSource struct {
 	*fakeCluster
 	parts  []cluster.Part
-	listed atomic.Bool // the name server has been told of a download
+	listed atomic.Bool // whether the name server's latest list has a download
 }
 
-const partTime = 100 * time.Millisecond // less than a download needs to be reported
+// partTime is how long the read of one part takes. A download that is this short is not reported to
+// the name server.
+const partTime = 100 * time.Millisecond
 
 func (s *slowSource) KeeperOf(cluster.BucketID, string) cluster.ServiceID { return 1 }
 

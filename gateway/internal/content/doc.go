@@ -2,15 +2,15 @@
 // servers, and nothing of HTTP requests, users or bucket settings.
 //
 // A write has two steps. [Store.Put], [Store.Stream], [Store.StreamUnsized], [Store.Copy] or
-// [Store.CopyParts] stores the bytes under a guard. Then [Store.Create] or [Store.PutPart] names
-// them, which is the point of no return. [Store.Read] reads them.
+// [Store.CopyParts] stores the bytes under a guard. Then [Store.Create] or [Store.PutPart] commits
+// them to a name server, which is the point of no return. [Store.Read] reads them.
 //
 // # Guarantees
 //
-//   - Bytes are durable before they get a name. Bytes that the name server keeps beside the name
-//     (embedded objects) become durable together with it.
-//   - Bytes without a name always have a guard, so garbage collection frees what a failed write
-//     left. A method that fails drops the guards that it made or was given.
+//   - Bytes are durable before a name refers to them. Bytes that the name server keeps beside the
+//     name (embedded objects) become durable together with it.
+//   - Bytes that no name refers to always have a guard, so garbage collection frees what a failed
+//     write left. A method that fails drops the guards that it made or was given.
 //   - Bytes are encrypted before they leave the process when the [Target] has a cipher key.
 //   - A read follows bytes that move to another object server meanwhile. It waits while its server
 //     fetches damaged bytes from a backup. It goes on when its version is replaced or deleted

@@ -14,8 +14,8 @@ func newStore(t cluster.Topology) *Store {
 	return New(Options{Topology: t, Clock: time.Now, Logger: slog.New(slog.DiscardHandler), EmbedBytes: -1})
 }
 
-// fakeCluster accepts guards and bytes, and keeps nothing. The tests of package gateway and
-// integration/s3 run this package against servers that do.
+// fakeCluster accepts guards and bytes, and stores nothing. The tests of package gateway and of
+// integration/s3 run this package against servers that really store them.
 type fakeCluster struct {
 	cluster.Topology // methods that the tests do not use panic
 	onGuard          func() error

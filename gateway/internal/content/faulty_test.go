@@ -26,28 +26,36 @@ type client struct {
 func (c client) Gone() <-chan struct{} { return c.gone }
 func (client) Begin(uint64) bool       { return true }
 
+// held returns the context of a request that can be held.
 func held(t *testing.T) context.Context { return hold.With(t.Context(), client{}) }
 
 var errAgain = fault.Wrap(fault.Unavailable, hold.ErrAgain, "the server has ended")
 
-// faulty is a name server and a remote object server that keep what they get, and fail as told.
+// faulty is a fake name server and remote object server in one. It stores what it gets, and fails
+// as its fields say.
 type faulty struct {
 	cluster.Topology // methods that the tests do not use panic
 	cluster.Keys
 	store   *Store
 	advance advance
 
-	// These are set before the first call. on is called at the beginning of a call, without mu.
-	on       func(ctx context.Context, call string) error
-	breaks   []int64 // the next uploads fail after so many bytes; beyond their size, when they are durable
-	forget   int     // the guards are lost before so many changes
-	noClones bool
+	// The test sets the following fields before the first call.
+
+	// on is called at the beginning of each call, without mu, and can make the call fail.
+	on func(ctx context.Context, call string) error
+
+	// breaks makes the next uploads fail, each after the given number of bytes. With a number
+	// beyond the upload's size, the upload fails after it has become durable.
+	breaks []int64
+
+	forget   int  // how many of the next commits find that a guard was lost
+	noClones bool // CloneObject is refused
 
 	mu      sync.Mutex
 	objects map[cluster.ObjectID][]byte
-	guards  map[cluster.Link]bool // true = it lasts; false = it has ended
-	named   []cluster.Link
-	bodies  []io.Reader
+	guards  map[cluster.Link]bool // true while the guard is active, false once it has ended
+	named   []cluster.Link        // the objects that were committed
+	bodies  []io.Reader           // the body of each call of CreateObject
 }
 
 func newFaulty(t *testing.T) *faulty {
@@ -65,7 +73,8 @@ func randomBytes(size int) []byte {
 	return b
 }
 
-// expectOnly fails unless the named objects have these bytes, and nothing else is left.
+// expectOnly checks that the committed objects have the bytes want, and that no other object and no
+// guard is left.
 func (f *faulty) expectOnly(t *testing.T, to Target, want []byte) {
 	t.Helper()
 	f.store.Wait(t.Context())
@@ -80,7 +89,7 @@ func (f *faulty) expectOnly(t *testing.T, to Target, want []byte) {
 		}
 	}
 	if !bytes.Equal(got.Bytes(), want) {
-		t.Errorf("%d bytes have a name, which are not the %d that were sent", got.Len(), len(want))
+		t.Errorf("%d bytes are committed, which are not the %d that were sent", got.Len(), len(want))
 	}
 	if len(f.objects) != len(f.named) {
 		t.Errorf("%d objects are left, and %d have a name", len(f.objects), len(f.named))
@@ -99,7 +108,7 @@ func (f *faulty) ObjectServer(cluster.ServiceID) (cluster.ObjectServer, error) {
 func (*faulty) RetryMoved(context.Context, int, error) bool                    { return true }
 func (*faulty) IsRemote()                                                      {}
 
-// do runs a call under mu, unless on fails.
+// do calls f.on, and if that succeeds, calls run under mu.
 func (f *faulty) do(ctx context.Context, call string, run func() error) error {
 	if err := f.on(ctx, call); err != nil {
 		return err
@@ -119,7 +128,7 @@ func (f *faulty) Guard(ctx context.Context, g cluster.Guard) error {
 	})
 }
 
-// DropGuard collects the garbage at once.
+// DropGuard ends the guards, and deletes their objects at once, as garbage collection would later.
 func (f *faulty) DropGuard(ctx context.Context, links []cluster.Link) error {
 	return f.do(ctx, "DropGuard", func() error {
 		for _, l := range links {
@@ -132,6 +141,8 @@ func (f *faulty) DropGuard(ctx context.Context, links []cluster.Link) error {
 	})
 }
 
+// name commits the objects of parts. It fails with fault.GuardGone unless all their guards are
+// active.
 func (f *faulty) name(ctx context.Context, parts ...cluster.Part) error {
 	return f.do(ctx, "name", func() error {
 		links := linksOf(parts...)
@@ -173,7 +184,8 @@ func (f *faulty) CreateObject(ctx context.Context, id cluster.ObjectID, size int
 		f.bodies = append(f.bodies, body)
 		fails = len(f.breaks) > 0
 		if fails {
-			limit, f.breaks = f.breaks[0], f.breaks[1:]
+			limit = f.breaks[0]
+			f.breaks = f.breaks[1:]
 		}
 		return nil
 	})

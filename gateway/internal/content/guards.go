@@ -9,14 +9,15 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// guardError is the error of a call of Guard.
+// guardError wraps an error of the name server's Guard call, to tell it from errors of the object
+// server.
 type guardError struct{ error }
 
 func (e guardError) Error() string { return "gateway: guard: " + e.error.Error() }
 func (e guardError) Unwrap() error { return e.error }
 
-// dropGuard tells the name server that links will not be named. This only frees the space sooner: a
-// guard that is not dropped expires.
+// dropGuard tells the name server that no name will ever refer to links. This only frees the space
+// sooner, because a guard that is not dropped expires.
 func (s *Store) dropGuard(ctx context.Context, to Target, links ...cluster.Link) {
 	links = slices.DeleteFunc(links, cluster.Link.IsZero)
 	if len(links) == 0 {
@@ -31,12 +32,13 @@ func (s *Store) dropGuard(ctx context.Context, to Target, links ...cluster.Link)
 	})
 }
 
+// dropPieces drops the guards of pieces.
 func (s *Store) dropPieces(ctx context.Context, to Target, pieces []cluster.Piece) {
 	s.dropGuard(ctx, to, linksOf(cluster.Part{Pieces: pieces})...)
 }
 
-// discard drops guards and deletes their bytes. It is for bytes that the name server may not know
-// of: then no garbage queue has their links.
+// discard drops the guards of links, and also deletes their objects. Use it when the name server
+// may not have the guards, because then no garbage queue would ever get the links.
 func (s *Store) discard(ctx context.Context, to Target, links ...cluster.Link) {
 	links = slices.DeleteFunc(links, cluster.Link.IsZero)
 	s.dropGuard(ctx, to, links...)
@@ -58,7 +60,7 @@ func (s *Store) discard(ctx context.Context, to Target, links ...cluster.Link) {
 	}
 }
 
-// linksOf returns the objects of parts.
+// linksOf returns the links to all objects of the parts.
 func linksOf(parts ...cluster.Part) (links []cluster.Link) {
 	for i := range parts {
 		for l := range parts[i].Objects {

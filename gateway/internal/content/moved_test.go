@@ -13,7 +13,7 @@ import (
 // shrinking is a cluster whose object servers are removed one after the other.
 type shrinking struct{ *fakeCluster }
 
-// leavingServer has 100 bytes, and stops in the middle of a read.
+// leavingServer is an object server with one object. It stops when a read reaches the offset until.
 type leavingServer struct {
 	cluster.ObjectServer
 	bytes []byte
@@ -33,6 +33,8 @@ func (s *leavingServer) ReadObject(_ context.Context, _ cluster.ObjectID, offset
 	return nil
 }
 
+// ObjectServer returns a server with the bytes 0 to 99. Server 1 stops after 30 of them, server 2
+// after 60, and server 3 serves all.
 func (shrinking) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer, error) {
 	all := make([]byte, 100)
 	for i := range all {
@@ -48,14 +50,18 @@ func TestMovedWhileRead(t *testing.T) {
 	link := func(n uint64) cluster.Link {
 		return cluster.Link{Server: cluster.NewServiceID(cluster.TypeObject, n), Object: cluster.ObjectID{byte(n)}}
 	}
-	for last, want := range map[uint64]int{3: 90, 2: 50} { // the object is complete on server 3 only
+	// The read wants 90 bytes from offset 10. It gets them all only if the object moves on to
+	// server 3.
+	for last, want := range map[uint64]int{3: 90, 2: 50} {
 		at := uint64(1)
 		var got bytes.Buffer
 		err := store.readLink(t.Context(), link(1), 10, 90, &got, func() (cluster.Link, error) {
 			at = min(at+1, last)
 			return link(at), nil
 		})
-		if (err == nil) != (last == 3) || got.Len() != want {
+		succeeded := err == nil
+		wantSuccess := last == 3
+		if succeeded != wantSuccess || got.Len() != want {
 			t.Errorf("moved to %d: %d bytes, %v", last, got.Len(), err)
 		}
 		for i, b := range got.Bytes() {
@@ -94,7 +100,8 @@ func TestPieceMovedWhileRead(t *testing.T) {
 	}
 }
 
-// TestRefusedGuard stores bytes while name servers refuse guards for an object server.
+// TestRefusedGuard checks that a write succeeds on another object server if the name server refuses
+// its guard, because the first server is being removed.
 func TestRefusedGuard(t *testing.T) {
 	t.Parallel()
 	c := new(fakeCluster)
@@ -122,8 +129,8 @@ func (s *removing) RetryMoved(context.Context, int, error) bool {
 	return true
 }
 
-// TestDiscardsTogether gives up a part with many pieces whose guards have expired. An object server
-// may be away then, so it must be asked only once.
+// TestDiscardsTogether discards a part with many pieces whose guards have expired. Each object
+// server must be asked only once, because it may be unreachable.
 func TestDiscardsTogether(t *testing.T) {
 	t.Parallel()
 	c := &frozen{new(fakeCluster), map[cluster.ServiceID]int{}}
@@ -138,7 +145,8 @@ func TestDiscardsTogether(t *testing.T) {
 	}
 }
 
-// frozen is a cluster that counts how often each object server was asked.
+// frozen is a cluster whose object servers do not answer. It counts how often each of them was
+// asked.
 type frozen struct {
 	*fakeCluster
 	asked map[cluster.ServiceID]int

@@ -17,17 +17,17 @@ type placer struct {
 	clock    func() time.Time
 	seed     uint64 // makes gateways choose different servers
 
-	// The groups for servers of this host, and for others. The second one is small, so that it does
-	// not crowd the network of one host.
+	// here groups the uploads to servers of this host, and elsewhere the uploads to other hosts.
+	// elsewhere has lower limits, so that uploads do not crowd the network of one host.
 	here, elsewhere group
 }
 
-// group has the running uploads that should share a server.
+// group counts the running uploads that are small enough to share a server.
 type group struct {
-	largest   int64 // size of a member
-	perServer int64 // bytes of the members that go to one server
-	running   atomic.Int64
-	outsiders atomic.Uint64 // counts the larger uploads
+	largest   int64         // the size of the largest upload that may join the group
+	perServer int64         // how many bytes of running uploads go to one server before the next is chosen
+	running   atomic.Int64  // the total size of the group's running uploads
+	outsiders atomic.Uint64 // counts the uploads that were too large to join
 }
 
 func newPlacer(topology cluster.Topology, clock func() time.Time) *placer {
@@ -56,11 +56,13 @@ func (p *placer) end(size int64) {
 	p.elsewhere.leave(size)
 }
 
-// seedsPerSecond is a prime, so that it leads through any number of servers.
+// seedsPerSecond is how far the seed advances each second. It is a prime, so that the seeds reach
+// every server, however many servers there are.
 const seedsPerSecond = 65537
 
-// join returns the seed that chooses the server of an upload. The members of a group get the next
-// one each second, and other uploads each time. So the servers of a host take turns, and fill more
+// join adds an upload to a group if it is small enough, and returns the seed that chooses its
+// server. Small uploads share a seed, which changes each second and after each perServer bytes.
+// Each large upload gets a new seed. So the servers of a host are chosen round-robin, and fill more
 // evenly than by chance.
 func (p *placer) join(g *group, size int64) uint64 {
 	if size > g.largest {

@@ -11,7 +11,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// seeds is a cluster that counts the seeds of PlaceObject.
+// seeds is a cluster that records the seeds with which PlaceObject is called.
 type seeds struct {
 	*fakeCluster
 	mu   sync.Mutex
@@ -25,7 +25,8 @@ func (s *seeds) PlaceObject(class uint8, seed uint64) (cluster.ServiceID, error)
 	return s.fakeCluster.PlaceObject(class, seed)
 }
 
-// waiting is a body of zeros that waits until all others were sent too.
+// waiting is a body whose reads block until the WaitGroup is done, so that many uploads run at the
+// same time.
 type waiting struct {
 	io.Reader
 	all *sync.WaitGroup
@@ -85,22 +86,24 @@ func TestSmallTogether(t *testing.T) {
 	}
 }
 
-// neighbours is a cluster whose gateway has two object servers on its host, but only of class 0.
+// neighbours is a cluster whose gateway has two object servers on its own host, with the ids 100
+// and 101. Both are of the standard storage class.
 type neighbours struct{ *fakeCluster }
 
 func (neighbours) PlaceNear(class uint8, seed uint64) (cluster.ServiceID, bool) {
 	return cluster.ServiceID(100 + seed%2), class == cluster.StandardClass
 }
 
-// TestUploadsStayOnTheirHost begins uploads at the same time, and again a second later.
+// TestUploadsStayOnTheirHost begins 16 uploads at the same time, and 16 more a second later. It
+// checks how many servers of the gateway's host get them.
 func TestUploadsStayOnTheirHost(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		name      string
 		class     uint8
 		size      int64
-		perSecond int // servers of this host that get the uploads of one second
-		overall   int
+		perSecond int // how many servers of this host get the uploads of one second
+		overall   int // how many get the uploads of both seconds
 	}{
 		{"small ones share a sync", 0, 64 << 10, 1, 2},
 		{"so do those of 1 MiB", 0, 1 << 20, 1, 2},

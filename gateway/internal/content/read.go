@@ -14,7 +14,7 @@ import (
 type Source struct {
 	Bucket cluster.BucketID
 	Entry  *cluster.Entry
-	Cipher *sse.Key // of an encrypted entry, otherwise nil
+	Cipher *sse.Key // the key of an encrypted entry, otherwise nil
 }
 
 // Lookup returns an entry. With withData it also returns the bytes of an embedded object.
@@ -39,8 +39,9 @@ func (s *Store) LookupAgain(ctx context.Context, bucket cluster.BucketID, e *clu
 		return cluster.Entry{}, err
 	}
 	now, err := ns.Lookup(ctx, cluster.LookupRequest{Bucket: bucket, Key: e.Key, Version: e.Version})
-	if fault.KindOf(err) == fault.NoBucket ||
-		err == nil && (now.Version != e.Version || now.ETag != e.ETag || now.Size != e.Size) {
+	bucketGone := fault.KindOf(err) == fault.NoBucket
+	differs := now.Version != e.Version || now.ETag != e.ETag || now.Size != e.Size
+	if bucketGone || (err == nil && differs) {
 		err = fault.New(fault.NotFound, "gateway: version %s of %q was replaced", e.Version, e.Key)
 	}
 	return now, err
@@ -54,6 +55,8 @@ func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w i
 	e := from.Entry
 	key := from.Cipher
 	defer s.downloads.End(s.downloads.Begin(bucket, e))
+
+	// The version is a single object on an object server.
 	if e.PartCount == 0 && !e.Content.Embedded() {
 		if key != nil {
 			offset, length, w = decrypt(sse.Content{Key: *key, Size: e.Size}, offset, length, w)
@@ -67,6 +70,8 @@ func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w i
 	if err != nil {
 		return err
 	}
+
+	// The version is embedded, so the name server has its bytes.
 	if e.PartCount == 0 {
 		r := cluster.LookupRequest{Bucket: bucket, Key: e.Key, Version: e.Version}
 		_, data, err := Lookup(ctx, ns, &r, true)
@@ -75,6 +80,8 @@ func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w i
 		}
 		return ReadEmbedded(from, data, offset, length, w)
 	}
+
+	// The version has parts. Fetch their list page by page, and read what each adds to the range.
 	for length > 0 {
 		parts, err := ns.Parts(ctx, bucket, e.Key, e.Table, offset, partsPage(length))
 		if err != nil {
@@ -105,7 +112,8 @@ func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w i
 					return ns.Parts(ctx, bucket, e.Key, e.Table, p.Offset+skip, 1)
 				})
 			}})
-			offset, length = offset+n, length-n
+			offset += n
+			length -= n
 		}
 		if err := s.readStretches(ctx, stretches, w); err != nil {
 			return err
@@ -114,7 +122,8 @@ func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w i
 	return nil
 }
 
-// readPart writes a range of the stored bytes of a part to w. newest returns the part as it is now.
+// readPart writes a range of the stored bytes of a part to w. After a failed read it calls newest,
+// which fetches the part from the name server again.
 func (s *Store) readPart(
 	ctx context.Context, p *cluster.Part, offset, length int64, w io.Writer, newest func() ([]cluster.Part, error),
 ) error {
@@ -133,21 +142,23 @@ func (s *Store) readPart(
 	if len(p.Pieces) == 0 {
 		return read(p.Content, 0, offset, length)
 	}
+	// offset is relative to the start of the current piece.
 	for i := range p.Pieces {
 		size := p.Pieces[i].Size
 		if n := min(size-offset, length); n > 0 {
 			if err := read(p.Pieces[i].Content, i, offset, n); err != nil {
 				return err
 			}
-			offset, length = offset+n, length-n
+			offset += n
+			length -= n
 		}
 		offset -= size
 	}
 	return nil
 }
 
-// decrypt returns which stored bytes have a range of the content, and the writer that takes these
-// bytes and writes the content to w.
+// decrypt translates a range of the plain text into the range of stored bytes that must be read for
+// it. The writer that it returns takes these stored bytes, and writes the plain text to w.
 func decrypt(c sse.Content, offset, length int64, w io.Writer) (from, size int64, to io.Writer) {
 	from, size = c.Stored(offset, length)
 	return from, size, c.Decrypt(w, offset, length)
@@ -170,13 +181,14 @@ func partsPage(length int64) int {
 }
 
 // readLink writes a range of an object or part to w. The bytes can move to another object server
-// meanwhile. So after an error it calls newest, which returns the present link. If that is another
-// one, it continues there.
+// meanwhile. So after an error it calls newest to get the current link, and continues with that
+// link if it has changed.
 func (s *Store) readLink(
 	ctx context.Context, l cluster.Link, offset, length int64, w io.Writer, newest func() (cluster.Link, error),
 ) error {
 	out := cluster.ClientWriter{W: w}
-	for repair := (repairWaiter{}); ; {
+	var repair repairWaiter
+	for {
 		err := s.readFrom(ctx, l, offset+out.N, length-out.N, &out)
 		if err == nil || out.Err != nil || ctx.Err() != nil {
 			return err
@@ -184,18 +196,26 @@ func (s *Store) readLink(
 		if repair.wait(ctx, l.Server, out.N, err) {
 			continue
 		}
-		now, nerr := newest()
-		if nerr == nil && now == l {
-			s.recordLoss(l, err)
+
+		// Find out whether the bytes have moved.
+		now, lookupErr := newest()
+		if lookupErr != nil {
+			return err
 		}
-		if nerr != nil || now == l || now.Server.Type() != cluster.TypeObject || out.N == length {
+		if now == l {
+			s.recordLoss(l, err)
+			return err
+		}
+		onObjectServer := now.Server.Type() == cluster.TypeObject
+		if !onObjectServer || out.N == length {
 			return err
 		}
 		l = now
 	}
 }
 
-// recordLoss lets the status of the volume show that an object with a name cannot be read.
+// recordLoss records that an object cannot be read although a name refers to it, so that the status
+// of the volume shows the loss.
 func (s *Store) recordLoss(l cluster.Link, cause error) {
 	if r, ok := s.topology.(cluster.LossRecorder); ok {
 		r.RecordLoss(l, cause)

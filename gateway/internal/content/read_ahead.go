@@ -11,11 +11,12 @@ import (
 	"ostor/internal/base/readahead"
 )
 
-// maxEarlyReads bounds the reads of a Store that run before their turn. Each may hold a connection
-// to an object server.
+// maxEarlyReads bounds how many reads of a Store run early, that is, while the client still gets
+// the bytes of earlier parts. Each of them may occupy a connection to an object server.
 const maxEarlyReads = 32
 
-// stretch is what one part contributes to a range.
+// stretch is the portion of a requested range that lies in one part, with the function that reads
+// it.
 type stretch struct {
 	size int64
 	read func(context.Context, io.Writer) error
@@ -25,33 +26,36 @@ type stretch struct {
 // starts the next reads early. Such a read waits in its first write until its turn comes. So the
 // bytes stay in the buffers of the object server, and the gateway neither keeps nor copies them.
 //
-// The fields belong to the read whose turn it is.
+// A relay needs no lock: only the read whose turn it is uses its fields.
 type relay struct {
 	ctx     context.Context
 	client  io.Writer
-	early   *atomic.Int32 // Store.earlyReads
+	early   *atomic.Int32 // points to Store.earlyReads
 	running sync.WaitGroup
 
-	waiting []stretch // not started
-	started []*leg    // before their turn
+	waiting []stretch // the stretches whose reads have not started
+	started []*leg    // the early reads that wait for their turn
 	ahead   int64     // bytes of started reads that the client has not taken
 	window  readahead.Window
 }
 
-// leg is the read of one stretch, and the writer for it.
+// leg is the read of one stretch. It is also the writer to which that read sends its bytes.
 type leg struct {
 	stretch
 	relay   *relay
 	begun   time.Time
-	latency time.Duration // until the first bytes came
-	writing bool
-	ready   chan struct{} // closed when the turn of an early read has come; nil for others
-	done    chan error    // of an early read; capacity 1
-	early   earlyRequest  // of an early read whose request can be held
+	latency time.Duration // how long the first bytes took to arrive
+	writing bool          // the read has begun to write to the client
+
+	// These fields are set only for an early read.
+	ready chan struct{} // closed when the read's turn has come
+	done  chan error    // receives the read's result; capacity 1
+	early earlyRequest  // set if the client's request can be held
 }
 
-// earlyRequest keeps a read from being held before its turn, because the client still gets the
-// bytes of others. The read fails instead, and is repeated in its turn.
+// earlyRequest wraps the client's request for an early read. It refuses to be held before the
+// read's turn, because the client is still getting the bytes of earlier parts. The early read fails
+// instead, and is repeated when its turn comes.
 type earlyRequest struct {
 	hold.Request
 	ready <-chan struct{}
@@ -66,6 +70,7 @@ func (r *earlyRequest) Begin(service uint64) bool {
 	}
 }
 
+// readStretches writes the stretches to w, in order.
 func (s *Store) readStretches(ctx context.Context, stretches []stretch, w io.Writer) error {
 	if len(stretches) == 1 {
 		return stretches[0].read(ctx, w)
@@ -82,6 +87,7 @@ func (s *Store) readStretches(ctx context.Context, stretches []stretch, w io.Wri
 	return err
 }
 
+// releaseNext lets the next stretch write to the client, and waits until it is done.
 func (r *relay) releaseNext() error {
 	if len(r.started) == 0 {
 		return r.readNow(r.take())
@@ -93,13 +99,16 @@ func (r *relay) releaseNext() error {
 	if err := <-l.done; err == nil || l.writing {
 		return err
 	}
-	return r.readNow(l.stretch) // its server may have come back meanwhile
+	// The early read failed before it wrote anything. Retry it, because its server may be back.
+	return r.readNow(l.stretch)
 }
 
+// readNow reads a stretch in the calling goroutine.
 func (r *relay) readNow(s stretch) error {
 	return s.read(readahead.With(r.ctx, r.window), &leg{stretch: s, relay: r, begun: time.Now()})
 }
 
+// take removes the next stretch from the waiting ones, and counts its bytes as started.
 func (r *relay) take() stretch {
 	next := r.waiting[0]
 	r.waiting = r.waiting[1:]
@@ -107,7 +116,7 @@ func (r *relay) take() stretch {
 	return next
 }
 
-// startEarly starts the reads that begin within the window.
+// startEarly starts the reads of the stretches that begin within the read-ahead window.
 func (r *relay) startEarly() {
 	for len(r.waiting) > 0 && r.window > readahead.Start && r.ahead < int64(r.window) {
 		if r.early.Add(1) > maxEarlyReads {
@@ -126,6 +135,7 @@ func (r *relay) startEarly() {
 	}
 }
 
+// Write passes bytes to the client. The first write of an early read waits for the read's turn.
 func (l *leg) Write(p []byte) (int, error) {
 	r := l.relay
 	if !l.writing {

@@ -17,15 +17,21 @@ type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
-// TestPartsAhead reads 20 parts of 5 MiB.
+// TestPartsAhead reads 20 parts of 5 MiB. Reads must overlap only if the servers are slower than
+// the client, and the client must get the parts in order, up to the first failure.
 func TestPartsAhead(t *testing.T) {
 	t.Parallel()
-	const parts, pieces, never, ms = 20, 5, 20, time.Millisecond
+	const (
+		parts  = 20
+		pieces = 5     // writes of 1 MiB in each part
+		never  = parts // a part number that no part has
+		ms     = time.Millisecond
+	)
 	broken := errors.New("broken")
 	for name, c := range map[string]struct {
-		server, client           time.Duration
-		serverFails, clientFails int // at this part
-		overlap                  bool
+		server, client           time.Duration // the delay of a read, and of a write to the client
+		serverFails, clientFails int           // the part at which that side fails
+		overlap                  bool          // whether reads must run at the same time
 	}{
 		"fast server":   {0, ms, never, never, false},
 		"slow server":   {20 * ms, ms, never, never, true},
@@ -35,7 +41,7 @@ func TestPartsAhead(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var running atomic.Int32
-			var overlap, wasAway atomic.Bool
+			var overlap, failedOnce atomic.Bool
 			var all []stretch
 			for i := range parts {
 				all = append(all, stretch{pieces << 20, func(_ context.Context, w io.Writer) (err error) {
@@ -45,8 +51,8 @@ func TestPartsAhead(t *testing.T) {
 					if i == c.serverFails {
 						return broken
 					}
-					if c.overlap && i == 5 && !wasAway.Swap(true) {
-						return errors.New("the server is away before the turn of this part")
+					if c.overlap && i == 5 && !failedOnce.Swap(true) {
+						return errors.New("the server is unreachable before the turn of this part")
 					}
 					b := make([]byte, 1<<20)
 					b[0] = byte(i)
@@ -66,32 +72,40 @@ func TestPartsAhead(t *testing.T) {
 				got = append(got, p[0])
 				return len(p), nil
 			}))
-			whole := min(c.serverFails, c.clientFails)
-			if errors.Is(err, broken) != (whole < parts) || len(got) != whole*pieces || !slices.IsSorted(got) {
-				t.Errorf("%s: got pieces of the parts %v, and %v", name, got, err)
+
+			wholeParts := min(c.serverFails, c.clientFails)
+			if wantBroken := wholeParts < parts; errors.Is(err, broken) != wantBroken {
+				t.Errorf("%s: got the error %v", name, err)
 			}
-			if overlap.Load() != c.overlap || running.Load() != 0 || s.earlyReads.Load() != 0 {
-				t.Errorf("%s: overlap is %t, %d reads run, and %d count as early", name, overlap.Load(),
-					running.Load(), s.earlyReads.Load())
+			if len(got) != wholeParts*pieces || !slices.IsSorted(got) {
+				t.Errorf("%s: got pieces of the parts %v", name, got)
+			}
+			if overlap.Load() != c.overlap {
+				t.Errorf("%s: overlap is %t", name, overlap.Load())
+			}
+			if running.Load() != 0 || s.earlyReads.Load() != 0 {
+				t.Errorf("%s: %d reads still run, and %d count as early", name, running.Load(), s.earlyReads.Load())
 			}
 		})
 	}
 }
 
-// TestEarlyReadIsNotHeld reads parts, of which one is at a server that is away.
+// TestEarlyReadIsNotHeld reads parts, of which one is on an unreachable server. The request may be
+// held for that part only after the client has got all earlier parts.
 func TestEarlyReadIsNotHeld(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const parts, away = 10, 7
+		const parts = 10
+		const unreachable = 7 // the index of the part whose server is unreachable
 		var written, refused atomic.Int32
 		var all []stretch
 		for i := range parts {
 			all = append(all, stretch{1 << 20, func(ctx context.Context, w io.Writer) error {
-				if i == away && !hold.Of(ctx).Begin(1) {
+				if i == unreachable && !hold.Of(ctx).Begin(1) {
 					refused.Add(1)
-					return errors.New("the server is away")
+					return errors.New("the server is unreachable")
 				}
-				if i == away && written.Load() != away {
+				if i == unreachable && written.Load() != unreachable {
 					t.Errorf("held after %d parts", written.Load())
 				}
 				time.Sleep(20 * time.Millisecond)

@@ -16,21 +16,27 @@ const repairWait = 30 * time.Second
 // repairWaiter paces a read whose object server has answered fault.Repairing.
 type repairWaiter struct {
 	pauses worker.Backoff
-	since  time.Time // of the first such answer after the last bytes
-	done   int64     // bytes then
+	since  time.Time // when the server first answered fault.Repairing after the read's last progress
+	done   int64     // how many bytes the read had at that time
 }
 
-// wait returns false if the read should not ask again. done is how many bytes it has. A request is
-// held meanwhile, so it leaves its place to others.
+// wait pauses and returns true if err is fault.Repairing and the read should be retried. done is
+// how many bytes the read has got so far. If the request can be held, it is held during the pause,
+// so that other requests can run.
 func (r *repairWaiter) wait(ctx context.Context, server cluster.ServiceID, done int64, err error) bool {
 	if fault.KindOf(err) != fault.Repairing {
 		return false
 	}
 	if r.since.IsZero() || done > r.done {
-		*r = repairWaiter{worker.Backoff{First: 5 * time.Millisecond, Max: 250 * time.Millisecond}, time.Now(), done}
+		// Start the timeout and the backoff again, because the repair makes progress.
+		*r = repairWaiter{
+			pauses: worker.Backoff{First: 5 * time.Millisecond, Max: 250 * time.Millisecond},
+			since:  time.Now(),
+			done:   done,
+		}
 	}
 	limit := repairWait
-	gone := (<-chan struct{})(nil)
+	var gone <-chan struct{}
 	if request := hold.Of(ctx); request != nil {
 		if !request.Begin(uint64(server)) {
 			return false

@@ -14,19 +14,23 @@ import (
 )
 
 // A guard is not durable at once, and is not sent again if it gets no answer. So the name server
-// may not have it. It then refuses to name the bytes with fault.GuardGone, and a request that can
-// be held gets new guards.
+// may not have it. The name server then refuses the commit with fault.GuardGone, and a request that
+// can be held gets new guards.
 //
-// The old objects are never guarded again. The gateway cannot tell a guard that was lost from one
-// that has ended, and then a deletion may be under way which neither a later guard stops nor a look
-// at the object shows. So each object is cloned or copied to a new id. That is a write like any
-// other: nobody has decided to delete the new object, and a deletion of the old one comes either
-// before the clone, which fails, or after it, which does no harm.
+// The old objects are never guarded again, because the gateway cannot tell a guard that was lost
+// from one that has ended. If the guard has ended, the object's deletion may be under way. A later
+// guard would not stop that deletion, and a check of the object would not show it.
+//
+// So each object is cloned or copied to a new id. That is a write like any other: nobody has
+// decided to delete the new object. A deletion of the old object comes either before the clone,
+// which then fails, or after it, which does no harm.
 
-// nameTries bounds the attempts to name bytes. Each further one needs another lost guard.
+// nameTries bounds the attempts to commit stored bytes. A commit is retried only after a guard was
+// lost.
 const nameTries = 4
 
-// name calls commit, which gives kept its name. When it fails, it drops the guards of the bytes.
+// name calls commit, which makes a name refer to the content kept. If a guard was lost, name stores
+// the content again under new guards, and retries. When it fails, it drops the guards of the bytes.
 func (s *Store) name(ctx context.Context, to Target, kept Stored, commit func(context.Context, Stored) error) error {
 	for try := 1; ; try++ {
 		if err := ctx.Err(); err != nil { // the client left before the point of no return
@@ -48,10 +52,12 @@ func (s *Store) name(ctx context.Context, to Target, kept Stored, commit func(co
 			s.discard(ctx, to, old...)
 			return err
 		}
+
+		// Replace the objects by duplicates with new guards, and try again.
 		fresh, renewErr := s.duplicateAll(ctx, to, old)
 		s.discard(ctx, to, old...)
 		if fault.KindOf(renewErr) == fault.NotFound {
-			return err // the bytes were collected
+			return err // garbage collection has already freed the bytes
 		}
 		if renewErr != nil {
 			return fmt.Errorf("gateway: replace a lost guard: %w", renewErr)
@@ -68,15 +74,21 @@ func (k *Stored) links() []cluster.Link {
 	return linksOf(cluster.Part{Content: k.link, Pieces: k.pieces})
 }
 
-// withLinks returns the content in other objects, which are in the order of [Stored.links].
+// withLinks returns a copy of k in which the given links replace k's objects. The links must be in
+// the order of [Stored.links].
 func (k *Stored) withLinks(links []cluster.Link) Stored {
+	nextLink := func() cluster.Link {
+		link := links[0]
+		links = links[1:]
+		return link
+	}
 	replace := func(p cluster.Part) cluster.Part {
 		p.Pieces = slices.Clone(p.Pieces)
 		if len(p.Pieces) == 0 && !p.Content.IsZero() {
-			p.Content, links = links[0], links[1:]
+			p.Content = nextLink()
 		}
 		for i := range p.Pieces {
-			p.Pieces[i].Content, links = links[0], links[1:]
+			p.Pieces[i].Content = nextLink()
 		}
 		return p
 	}
@@ -117,11 +129,13 @@ func (s *Store) duplicate(ctx context.Context, to Target, l cluster.Link) (clust
 	if err != nil {
 		return cluster.Link{}, err
 	}
-	if info.Size <= cluster.MaxPutBytes { // the limit of a clone, which encryption can exceed
+	// A clone can have at most MaxPutBytes. An encrypted object can be larger, and is then copied.
+	if info.Size <= cluster.MaxPutBytes {
 		if link, err := s.cloneObject(ctx, objectRange{l, 0, info.Size}, to); err != nil || !link.IsZero() {
 			return link, err
 		}
 	}
 	read := func(ctx context.Context, w io.Writer) error { return s.readFrom(ctx, l, 0, info.Size, w) }
-	return s.storePiped(ctx, to, info.Size, true, read, unwrapped)
+	const canResend = true
+	return s.storePiped(ctx, to, info.Size, canResend, read, unwrapped)
 }

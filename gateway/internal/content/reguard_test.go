@@ -13,7 +13,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestLostGuardOfParts loses one guard of content that is in several objects.
+// TestLostGuardOfParts checks that content in several objects is committed although the guard of
+// one object is lost.
 func TestLostGuardOfParts(t *testing.T) {
 	t.Parallel()
 	data := randomBytes(30)
@@ -43,8 +44,8 @@ func TestLostGuardOfParts(t *testing.T) {
 	}
 }
 
-// TestEndedGuard lets the collector delete the bytes of a guard that has ended, at each moment of
-// the repair. The write may fail, but a name must have its bytes.
+// TestEndedGuard lets garbage collection delete an object whose guard has ended, at each step of
+// replacing that guard. The write may fail, but it must never commit a name without bytes.
 func TestEndedGuard(t *testing.T) {
 	t.Parallel()
 	for deleteAt, succeeds := range map[string]bool{"StatObject": false, "CloneObject": false, "DropGuard": true} {
@@ -63,8 +64,11 @@ func TestEndedGuard(t *testing.T) {
 			return f.DeleteObjects(ctx, []cluster.ObjectID{kept.link.Object})
 		}
 		_, err = f.store.Create(held(t), to, cluster.CreateEntryRequest{}, kept)
-		if succeeds && err != nil || !succeeds && !errors.Is(err, fault.GuardGone) {
+		if succeeds && err != nil {
 			t.Errorf("deleted at %s: %v", deleteAt, err)
+		}
+		if !succeeds && !errors.Is(err, fault.GuardGone) {
+			t.Errorf("deleted at %s: got %v, want %v", deleteAt, err, fault.GuardGone)
 		}
 		if !succeeds {
 			data = nil
@@ -73,6 +77,8 @@ func TestEndedGuard(t *testing.T) {
 	}
 }
 
+// TestGuardIsNotReplaced checks that a write fails and leaves nothing if it loses a guard and
+// cannot be held, or if it loses a guard at every attempt.
 func TestGuardIsNotReplaced(t *testing.T) {
 	t.Parallel()
 	for lost, ctx := range map[int]context.Context{1: t.Context(), nameTries: held(t)} {
@@ -90,7 +96,8 @@ func TestGuardIsNotReplaced(t *testing.T) {
 	}
 }
 
-// TestNewGuardKeepsBeginning checks the time that decides who owns an object of a bucket that was
+// TestNewGuardKeepsBeginning checks that an entry keeps the time at which its upload began,
+// although a lost guard is replaced. That time decides who owns an object in a bucket that was
 // given away.
 func TestNewGuardKeepsBeginning(t *testing.T) {
 	t.Parallel()
@@ -112,12 +119,15 @@ func TestNewGuardKeepsBeginning(t *testing.T) {
 	})
 }
 
+// TestCommitting checks when the context of a commit ends: after CommitTimeout, or later while the
+// client of a request that can be held is still waiting.
 func TestCommitting(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		canHold     bool
-		watched     bool // the request is held, so the gateway sees that its client leaves
-		leaves, end time.Duration
+		canHold bool
+		watched bool          // the request is held, so the gateway sees that its client leaves
+		leaves  time.Duration // when the client leaves
+		end     time.Duration // when the context must end
 	}{
 		"not held":      {false, false, time.Hour, CommitTimeout},
 		"client leaves": {true, true, time.Second, CommitTimeout},

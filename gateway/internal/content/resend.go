@@ -14,8 +14,8 @@ import (
 // This file sends bytes again after their object server has failed. Each attempt has a new id and
 // a new guard, so nothing that an earlier one has left can be taken for the object.
 
-// placeTries bounds the attempts to find an object server, apart from those that hold.ErrAgain
-// allows.
+// placeTries bounds the attempts to store an object on some object server. An attempt that ends
+// with hold.ErrAgain does not count.
 const placeTries = 3
 
 // retryOnOtherServer calls store again while its object server is unavailable or leaving the
@@ -41,7 +41,8 @@ func (s *Store) retryOnOtherServer(
 // otherServerHelps reports whether a write that has failed with err may succeed on another server.
 func (s *Store) otherServerHelps(ctx context.Context, try int, err error) bool {
 	if errors.Is(err, fault.GuardGone) {
-		// The server may be leaving the volume. With the newest descriptor another one is chosen.
+		// The object server may be leaving the volume. Fetch the volume's newest descriptor, so
+		// that the next attempt chooses another server.
 		return s.topology.RetryMoved(ctx, try, fault.Elsewhere)
 	}
 	if _, ok := errors.AsType[guardError](err); ok && canHold(ctx) {
@@ -53,15 +54,17 @@ func (s *Store) otherServerHelps(ctx context.Context, try int, err error) bool {
 // canHold reports whether the request of ctx can be held.
 func canHold(ctx context.Context) bool { return hold.Of(ctx) != nil }
 
-// storeOnce stores a body that can be read only once. If the request can be held and the object
-// server can fail on its own, it keeps a copy to send again. The copy has the stored bytes, so no
-// plain text of an encrypted object reaches a local disk. Without a copy it tries another server
-// as long as unread returns true.
+// storeOnce stores a body that can be read only once.
+//
+// If the request can be held and the object server is in another process, storeOnce keeps a copy of
+// the body in the spool, so that it can send the body again. The copy has the stored bytes, so no
+// plain text of an encrypted object reaches a local disk. Without a copy, it tries another server
+// only while unread reports that nothing of the body was read.
 func (s *Store) storeOnce(
 	ctx context.Context, to Target, size int64, body io.Reader, unread func() bool,
 ) (cluster.Link, error) {
 	var kept *spool.Body
-	sent := false // and the copy was given up
+	sent := false // the body was sent and its copy is freed, so it cannot be sent again
 	release := func() {
 		if kept != nil {
 			s.closeCopy(kept)
@@ -88,9 +91,11 @@ func (s *Store) storeOnce(
 		}
 		_, err := os.CreateObject(ctx, id, stored, kept)
 		if err == nil {
-			release() // the guard may be held for long
+			// Free the copy at once, because the call for the guard may still be held for a long
+			// time.
+			release()
 		} else if kept.Err() != nil && errors.Is(err, hold.ErrAgain) {
-			return kept.Err() // the body has failed too, and would fail on each server
+			return kept.Err() // reading the body has failed too, so no other server would help
 		}
 		return err
 	}
@@ -99,16 +104,18 @@ func (s *Store) storeOnce(
 	})
 }
 
-// closeCopy frees a copy. The kernel needs some time for the pages of a large file, which the
-// client should not wait for.
+// closeCopy frees the spooled copy of a body. It closes a file in the background, because the
+// kernel needs some time to free the pages of a large file, and the client should not wait for
+// that.
 func (s *Store) closeCopy(b *spool.Body) {
 	if !b.HasFile() || !s.cleanup.start(b.Close) {
 		b.Close()
 	}
 }
 
-// storePiped stores the size bytes that read writes, and calls it again for each server that it
-// tries. The bytes pass through the reader that wrap returns.
+// storePiped stores the size bytes that the function read produces. They pass through the reader
+// that wrap returns. With canResend, it tries other servers after a failure, and calls read again
+// for each of them.
 func (s *Store) storePiped(ctx context.Context, to Target, size int64, canResend bool,
 	read func(context.Context, io.Writer) error, wrap func(io.Reader) io.Reader) (cluster.Link, error) {
 	return s.retryOnOtherServer(ctx, func() bool { return canResend }, func() (link cluster.Link, err error) {
@@ -120,10 +127,11 @@ func (s *Store) storePiped(ctx context.Context, to Target, size int64, canResend
 	})
 }
 
-// unwrapped is the wrap that changes nothing.
+// unwrapped returns r. It is the argument wrap for bytes that need not pass through another reader.
 func unwrapped(r io.Reader) io.Reader { return r }
 
-// pipe calls use with a reader of what read writes.
+// pipe connects two functions: read writes bytes into a pipe, in a goroutine of its own, and use
+// reads them from the pipe. pipe returns when both have ended.
 func pipe(ctx context.Context, read func(context.Context, io.Writer) error,
 	use func(context.Context, io.Reader) error) error {
 	ctx, cancel := context.WithCancel(ctx)
@@ -132,22 +140,24 @@ func pipe(ctx context.Context, read func(context.Context, io.Writer) error,
 	readErr := make(chan error, 1)
 	go func() {
 		err := read(ctx, pw)
-		readErr <- err             // before the pipe is closed, so that the reader of the pipe finds the reason
-		_ = pw.CloseWithError(err) // always nil
+		// Send the error before closing the pipe, so that it is available when use returns.
+		readErr <- err
+		_ = pw.CloseWithError(err) // never fails
 	}()
 	err := use(ctx, pr)
 	select {
-	// The error of the reading side is the cause. The writing side only saw a body that ended
-	// early, and would blame the client.
 	case rerr := <-readErr:
+		// If both have failed, the error of read is the cause. use only saw a body that ended
+		// early, and its error would blame the client.
 		if err != nil && rerr != nil {
 			err = rerr
 		}
 	default:
+		// read is still running, but nobody needs its bytes. Stop it, and wait for it.
 		if err != nil {
-			cancel() // the read may be held
+			cancel() // a read that is held does not notice the closed pipe
 		}
-		_ = pr.CloseWithError(io.ErrClosedPipe) // always nil; ends a read that is not needed any more
+		_ = pr.CloseWithError(io.ErrClosedPipe) // never fails
 		<-readErr                               //nolint:errcheck // err has the reason
 	}
 	return err

@@ -23,7 +23,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// advance counts the bytes of a copy that no earlier attempt has passed on.
+// advance is a Progress that counts the bytes of a copy, except for bytes that an earlier attempt
+// has already read.
 type advance int
 
 func (*advance) Begin() {}
@@ -38,6 +39,7 @@ func (a *advance) Add(n int, again bool) {
 // write stores data in one of the ways that requests do, and returns its ETag.
 type write func(ctx context.Context, f *faulty, to Target, data []byte) (Stored, string, error)
 
+// streamed writes data as the body of a PUT.
 func streamed(ctx context.Context, f *faulty, to Target, data []byte) (Stored, string, error) {
 	src := bytes.NewReader(data)
 	body := s3.NewBody(src, s3.BodyOptions{Size: src.Size()})
@@ -45,6 +47,8 @@ func streamed(ctx context.Context, f *faulty, to Target, data []byte) (Stored, s
 	return kept, body.ETag(), err
 }
 
+// form returns a write of the file in a POST form. likely turns the file's true size into the
+// guess.
 func form(likely func(size int) int) write {
 	return func(ctx context.Context, f *faulty, to Target, data []byte) (Stored, string, error) {
 		body := s3.NewBody(strings.NewReader(""), s3.BodyOptions{})
@@ -84,11 +88,12 @@ var writes = map[string]write{
 	"form without a size":  form(func(int) int { return -1 }),
 }
 
-// TestServersFail lets the object server fail at each moment of each kind of write, and then the
-// name server lose the guard.
+// TestServersFail checks that each kind of write survives failures of the object server at various
+// offsets. In the case with several failures, the name server also loses guards.
 func TestServersFail(t *testing.T) {
 	t.Parallel()
-	const size, durable = 600_000, 1 << 40
+	const size = 600_000
+	const durable = 1 << 40 // beyond any size, so the server fails after it has stored the object
 	data := randomBytes(size)
 	for name, write := range writes {
 		for _, key := range []*sse.Key{nil, {1}} {
@@ -114,17 +119,20 @@ func TestServersFail(t *testing.T) {
 	}
 }
 
-// TestRepeatedCopyDoesNotAdvance keeps a server that always fails from holding a copy for ever.
+// TestRepeatedCopyDoesNotAdvance checks that the bytes which a copy reads again after a failure do
+// not count as progress. Otherwise a server that always fails would keep the copy going for ever.
 func TestRepeatedCopyDoesNotAdvance(t *testing.T) {
 	t.Parallel()
 	f := newFaulty(t)
 	f.breaks = []int64{50, 50, 100, 100}
-	if _, _, err := copied(held(t), f, Target{Names: f}, randomBytes(100)); err != nil || f.advance > 150 ||
-		f.advance < 100 {
+	_, _, err := copied(held(t), f, Target{Names: f}, randomBytes(100))
+	if err != nil || f.advance < 100 || f.advance > 150 {
 		t.Errorf("advanced by %d bytes, %v", f.advance, err)
 	}
 }
 
+// TestJoinIsRepeated checks that the upload which joins the segments of a form is retried when its
+// server fails.
 func TestJoinIsRepeated(t *testing.T) {
 	t.Parallel()
 	f := newFaulty(t)
@@ -132,7 +140,7 @@ func TestJoinIsRepeated(t *testing.T) {
 	f.on = func(_ context.Context, call string) error {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		if call == "CreateObject" && len(f.bodies) == 2 { // the segments are stored
+		if call == "CreateObject" && len(f.bodies) == 2 { // both segments are stored, so this is the join
 			f.breaks = []int64{550_000}
 		}
 		return nil
@@ -156,6 +164,8 @@ func (l local) ObjectServer(cluster.ServiceID) (cluster.ObjectServer, error) {
 	return struct{ cluster.ObjectServer }{l.faulty}, nil
 }
 
+// TestCopyOnlyWhereItHelps checks that a body is not spooled if it will never be sent again, or if
+// it can be read again from its source.
 func TestCopyOnlyWhereItHelps(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -180,6 +190,8 @@ func TestCopyOnlyWhereItHelps(t *testing.T) {
 	}
 }
 
+// TestUploadsThatFail checks the error of an upload that no retry can save, and that such an upload
+// leaves nothing behind.
 func TestUploadsThatFail(t *testing.T) {
 	t.Parallel()
 	const size = 5 << 20
@@ -216,7 +228,8 @@ func hang(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// TestFailedWriteDoesNotWait fails an attempt while its other calls hang.
+// TestFailedWriteDoesNotWait lets the first attempt of a write fail while other calls of that
+// attempt hang. The next attempt must not wait for them.
 func TestFailedWriteDoesNotWait(t *testing.T) {
 	t.Parallel()
 	for _, hangs := range [][]string{{"DropGuard"}, {"Guard", "DropGuard", "DeleteObjects"}, {"ReadObject"}} {
@@ -224,13 +237,16 @@ func TestFailedWriteDoesNotWait(t *testing.T) {
 			f := newFaulty(t)
 			began := time.Now()
 			f.breaks = []int64{0}
-			var first atomic.Bool // the first attempt has ended
+			var first atomic.Bool // set when a call other than a cleanup has hung, which happens only once
 			f.on = func(ctx context.Context, call string) error {
 				cleans := call == "DropGuard" || call == "DeleteObjects"
 				if cleans && hold.Of(ctx) != nil {
 					t.Errorf("%s can be held", call)
 				}
-				if slices.Contains(hangs, call) && (cleans || first.CompareAndSwap(false, true)) {
+				if !slices.Contains(hangs, call) {
+					return nil
+				}
+				if cleans || first.CompareAndSwap(false, true) {
 					return hang(ctx)
 				}
 				return nil
@@ -249,6 +265,7 @@ func TestFailedWriteDoesNotWait(t *testing.T) {
 	}
 }
 
+// sleepsFirst returns a hook for faulty.on that delays the call named in by d, and then calls next.
 func sleepsFirst(in string, d time.Duration, next func(context.Context, string) error) func(
 	context.Context, string) error {
 	return func(ctx context.Context, call string) error {
@@ -259,7 +276,8 @@ func sleepsFirst(in string, d time.Duration, next func(context.Context, string) 
 	}
 }
 
-// TestOneCallIsHeld holds either the guard or the bytes, while the other call has finished.
+// TestOneCallIsHeld checks that a write succeeds if either its guard or its bytes are delayed for
+// long after the other call has finished.
 func TestOneCallIsHeld(t *testing.T) {
 	t.Parallel()
 	for _, call := range []string{"Guard", "CreateObject"} {
@@ -278,7 +296,8 @@ func TestOneCallIsHeld(t *testing.T) {
 	}
 }
 
-// TestGuardWaitsInVain must neither wait nor store the bytes a second time.
+// TestGuardWaitsInVain lets the call for the guard fail after a long wait. The write must then
+// fail, and must neither wait nor store the bytes a second time.
 func TestGuardWaitsInVain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -297,8 +316,8 @@ func TestGuardWaitsInVain(t *testing.T) {
 	})
 }
 
-// TestCollectedBeforeGuard pauses a gateway between its bytes and their guard, for so long that the
-// search for orphans deletes the bytes.
+// TestCollectedBeforeGuard pauses a gateway between storing an object and sending its guard, for so
+// long that the search for orphans deletes the object. The write must store the bytes again.
 func TestCollectedBeforeGuard(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -23,8 +23,13 @@ import (
 
 // Time limits for the steps of a write.
 const (
-	GuardTimeout  = 24 * time.Hour   // enough for 5 GiB at 60 KiB a second; a slower client must start over
-	CommitTimeout = 60 * time.Second // for naming an object whose bytes are durable, also when the client left
+	// GuardTimeout is how long a guard protects new bytes. It is enough for 5 GiB at 60 KiB a
+	// second. A slower client must start over.
+	GuardTimeout = 24 * time.Hour
+
+	// CommitTimeout is the time for committing durable bytes to a name server. The commit gets this
+	// time even if the client has left.
+	CommitTimeout = 60 * time.Second
 )
 
 // Options configure a [Store].
@@ -32,14 +37,22 @@ type Options struct {
 	Topology cluster.Topology // required
 	Clock    func() time.Time // required
 	Logger   *slog.Logger     // required
-	// EmbedBytes is the size up to which name servers keep the bytes of new objects. 0 =
-	// cluster.MaxEmbeddedBytes, which is also the maximum; negative = none.
+
+	// EmbedBytes is the size up to which name servers keep the bytes of new objects. 0 stands for
+	// cluster.MaxEmbeddedBytes, which is also the maximum. If it is negative, no object is
+	// embedded.
 	EmbedBytes int64
-	// HashBytes bounds the bytes of large bodies that wait for their MD5. 0 = none wait.
+
+	// HashBytes bounds the buffered bytes of large bodies that wait to be hashed with MD5. If it is
+	// 0, no bytes are buffered.
 	HashBytes int64
-	// Spool keeps the streamed bodies of requests that can be held. It is required for these.
+
+	// Spool keeps copies of streamed bodies, so that they can be sent again. It is required if
+	// requests can be held.
 	Spool *spool.Spool
-	// Downloads keeps the bytes that are being read. nil = only the garbage delay does.
+
+	// Downloads protects the bytes that are being read from garbage collection. If it is nil, only
+	// the garbage delay protects them.
 	Downloads *downloads.Table
 }
 
@@ -64,9 +77,16 @@ type Store struct {
 // New returns a Store.
 func New(o Options) *Store {
 	embed := min(cmp.Or(o.EmbedBytes, cluster.MaxEmbeddedBytes), cluster.MaxEmbeddedBytes)
-	return &Store{topology: o.Topology, clock: o.Clock, log: o.Logger, embedBytes: embed,
-		placer: newPlacer(o.Topology, o.Clock), md5: md5lanes.NewGroup(o.HashBytes), spool: o.Spool,
-		downloads: o.Downloads}
+	return &Store{
+		topology:   o.Topology,
+		clock:      o.Clock,
+		log:        o.Logger,
+		embedBytes: embed,
+		placer:     newPlacer(o.Topology, o.Clock),
+		md5:        md5lanes.NewGroup(o.HashBytes),
+		spool:      o.Spool,
+		downloads:  o.Downloads,
+	}
 }
 
 // Target says which object or part some bytes are for, and how they are stored.
@@ -81,7 +101,7 @@ type Target struct {
 	Cipher *sse.Key // nil = the bytes are not encrypted
 }
 
-// storedSize returns how many bytes are stored for size bytes.
+// storedSize returns how many bytes are stored for content of the given size. Encryption adds some.
 func (to Target) storedSize(size int64) int64 {
 	if to.Cipher == nil {
 		return size
@@ -89,7 +109,7 @@ func (to Target) storedSize(size int64) int64 {
 	return cluster.StoredBytes(size)
 }
 
-// format says how size bytes are encrypted.
+// format returns the parameters for encrypting content of the given size.
 func (to Target) format(size int64) sse.Content {
 	return sse.Content{Key: *to.Cipher, Part: to.Part, Size: size}
 }
@@ -112,7 +132,8 @@ const (
 	ETagSecret                 // always random, because the MD5 would reveal something about the content
 )
 
-// Prepare saves body the MD5 where the rule allows it. Call it before the first read.
+// Prepare tells body not to compute an MD5, if the rule allows a random ETag. Call it before the
+// first read.
 func (r ETagRule) Prepare(body *s3.Body) {
 	if r != ETagMD5 {
 		body.RandomETag()
@@ -127,11 +148,12 @@ func (r ETagRule) Of(body *s3.Body) string {
 	return body.ETag()
 }
 
-// hashApartBytes is the size from which package md5lanes saves more than its copy costs.
+// hashApartBytes is the smallest body that package md5lanes hashes. For smaller bodies, copying the
+// bytes to it costs more than it saves.
 const hashApartBytes = 256 << 10
 
 // HashApart lets other goroutines compute the MD5 of a body of about size bytes, if that is faster.
-// Call it before the first read, and end after the last.
+// Call HashApart before the first read of the body, and call end after the last read.
 func (s *Store) HashApart(body *s3.Body, size int64) (end func()) {
 	if size < hashApartBytes {
 		return func() {}
@@ -152,14 +174,14 @@ func ChecksumOf(c s3.Checksum) cluster.Checksum {
 	return cluster.Checksum{Algorithm: cluster.ChecksumAlgorithm(c.Algorithm), Composite: c.Composite, Value: c.Value}
 }
 
-// Stored is content without a name yet. It is durable under a guard, or in pieces or parts with a
-// guard each, or still in memory because the name server will keep it beside the name. The zero
-// value is empty content.
+// Stored is content that no name refers to yet. It has one of three forms: a durable object under a
+// guard, several durable pieces or parts with a guard each, or bytes in memory that the name server
+// will keep beside the name. The zero value is empty content.
 type Stored struct {
 	link   cluster.Link
-	pieces []cluster.Piece // of a part; nil = none
-	parts  []cluster.Part  // nil = none
-	embed  []byte          // not encrypted yet; nil = none
+	pieces []cluster.Piece // set for a part that consists of several objects
+	parts  []cluster.Part  // set for a multipart object
+	embed  []byte          // set for an embedded object; not encrypted yet
 }
 
 // Scattered reports whether the content is in pieces or parts. A name server may refuse too many
@@ -167,7 +189,7 @@ type Stored struct {
 func (k *Stored) Scattered() bool { return k.pieces != nil || k.parts != nil }
 
 // Put stores b durably, unless it is so small that the name server keeps it. b must not change
-// until the content is named. Put tries another object server when one is unavailable.
+// until Create or PutPart has returned. Put tries another object server when one is unavailable.
 func (s *Store) Put(ctx context.Context, to Target, b []byte) (Stored, error) {
 	switch size := int64(len(b)); {
 	case size == 0:
@@ -175,7 +197,8 @@ func (s *Store) Put(ctx context.Context, to Target, b []byte) (Stored, error) {
 	case s.embeds(to, size):
 		return Stored{embed: b}, nil
 	}
-	link, err := s.retryOnOtherServer(ctx, func() bool { return true }, func() (cluster.Link, error) {
+	canResend := func() bool { return true }
+	link, err := s.retryOnOtherServer(ctx, canResend, func() (cluster.Link, error) {
 		return s.storeStream(ctx, to, int64(len(b)), bytes.NewReader(b))
 	})
 	return Stored{link: link}, err
@@ -190,7 +213,8 @@ func (s *Store) Stream(ctx context.Context, to Target, size int64, body io.Reade
 	return Stored{link: link}, err
 }
 
-// Create names kept as the object r.Entry. When it fails, it drops the guards of its bytes.
+// Create commits the content kept as the object r.Entry. When it fails, it drops the guards of the
+// content.
 func (s *Store) Create(
 	ctx context.Context, to Target, r cluster.CreateEntryRequest, kept Stored,
 ) (e cluster.Entry, err error) {
@@ -205,6 +229,7 @@ func (s *Store) Create(
 		case kept.parts != nil:
 			e, err = to.Names.CreateFromParts(ctx, r, kept.parts)
 		default:
+			// The link differs if the content was stored again after its guard was lost.
 			if r.Entry.Content != kept.link {
 				r.Entry.MoveTo(kept.link)
 			}
@@ -218,12 +243,13 @@ func (s *Store) Create(
 	return e, nil
 }
 
-// Discard frees stored bytes that will get no name.
+// Discard frees stored content that will not be committed.
 func (s *Store) Discard(ctx context.Context, to Target, kept Stored) {
 	s.dropGuard(ctx, to, kept.links()...)
 }
 
-// PutPart names kept as the part p of an upload. When it fails, it drops the guards of its bytes.
+// PutPart commits the content kept as the part p of an upload. When it fails, it drops the guards
+// of the content.
 func (s *Store) PutPart(ctx context.Context, to Target, id cluster.UploadID, p cluster.Part, kept Stored) error {
 	return s.name(ctx, to, kept, func(ctx context.Context, kept Stored) error {
 		p.Content = kept.link
@@ -244,11 +270,15 @@ func Committing(ctx context.Context) (context.Context, context.CancelFunc) {
 		}
 		ctx = hold.With(ctx, request)
 	}
+
+	// After CommitTimeout, cancel the commit as soon as the client is gone.
 	commit, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	timer := time.AfterFunc(CommitTimeout, func() {
 		select {
 		case <-request.Gone():
-		case <-ctx.Done(): // nobody looks after the client of a request that waits for a local server
+		// request.Gone does not notice the client's departure while the request waits for a server
+		// in this process.
+		case <-ctx.Done():
 		case <-commit.Done():
 		}
 		cancel(context.DeadlineExceeded)
@@ -259,18 +289,22 @@ func Committing(ctx context.Context) (context.Context, context.CancelFunc) {
 	}
 }
 
+// commitsKey is the context key of the request that HoldOnlyCommits stores.
 type commitsKey struct{}
 
-// HoldOnlyCommits returns ctx for a request that is held as r in [Committing], and nowhere else. So
-// it needs no copy of its body.
+// HoldOnlyCommits returns a context in which the request r can be held only during its commit (see
+// [Committing]). Such a request never sends its body again, so it needs no copy of it.
 func HoldOnlyCommits(ctx context.Context, r hold.Request) context.Context {
 	return context.WithValue(hold.Without(ctx), commitsKey{}, r)
 }
 
-// embeds reports whether the name server keeps content of this size. It keeps none of a storage
-// class that has servers of its own.
+// embeds reports whether the name server keeps content of this size. It never keeps parts, or
+// objects of a storage class that has object servers of its own.
 func (s *Store) embeds(to Target, size int64) bool {
-	return to.Part == 0 && to.Class == cluster.StandardClass && size > 0 && to.storedSize(size) <= s.embedBytes
+	if to.Part != 0 || to.Class != cluster.StandardClass {
+		return false
+	}
+	return size > 0 && to.storedSize(size) <= s.embedBytes
 }
 
 // storeStream stores size bytes of body under a guard, and returns their link when they are
@@ -287,10 +321,11 @@ func (s *Store) storeStream(ctx context.Context, to Target, size int64, body io.
 	})
 }
 
-// createFunc makes the object id on a server.
+// createFunc creates the object with the given id on an object server.
 type createFunc func(ctx context.Context, os cluster.ObjectServer, id cluster.ObjectID) error
 
-// place is storeOn for the server that it chooses for size stored bytes.
+// place chooses an object server for an object of size stored bytes, and calls storeOn with that
+// server.
 func (s *Store) place(ctx context.Context, to Target, size int64, store createFunc) (cluster.Link, error) {
 	server, err := s.placer.begin(to.Class, size)
 	defer s.placer.end(size)
@@ -300,7 +335,9 @@ func (s *Store) place(ctx context.Context, to Target, size int64, store createFu
 	return s.storeOn(ctx, to, server, store)
 }
 
-// storeOn calls store under a guard. It fails like storeStream.
+// storeOn chooses a new object id, and calls store to create that object on the server. At the same
+// time it asks the name server for the object's guard. After an error it drops the guard, so that
+// garbage collection frees the bytes.
 func (s *Store) storeOn(ctx context.Context, to Target, server cluster.ServiceID,
 	store createFunc) (cluster.Link, error) {
 	os, err := s.topology.ObjectServer(server)
@@ -315,24 +352,29 @@ func (s *Store) storeOn(ctx context.Context, to Target, server cluster.ServiceID
 	go func() {
 		err := to.Names.Guard(ctx, cluster.Guard{Bucket: to.Bucket, Key: to.Key, Content: link, Timeout: GuardTimeout})
 		if err == nil && time.Since(link.Object.Made()) > GuardTimeout {
-			// During so long a pause, the bytes may have been deleted as an orphan.
+			// The guard arrived so late that the object may already have been deleted as an orphan.
 			err = fault.New(fault.GuardGone, "the guard of object %s came too late", link.Object)
 		}
 		if err != nil {
-			cancel() // stop sending bytes that cannot be named
+			cancel() // without a guard the bytes cannot be committed, so stop sending them
 		}
 		guarded <- err
 	}()
 	err = store(ctx, os, link.Object)
+
+	// Wait for the guard. If the object server failed first, the guard has nothing to protect. Then
+	// wait only briefly for a Guard call that may be held.
 	failedFirst := err != nil && ctx.Err() == nil
 	if failedFirst && canHold(ctx) {
-		defer time.AfterFunc(cleanupWait, cancel).Stop() // a guard that is held has nothing to protect
+		timer := time.AfterFunc(cleanupWait, cancel)
+		defer timer.Stop()
 	}
 	guardErr := <-guarded
 	s.guardResults.Put(guarded)
 	switch {
 	case guardErr != nil:
 		s.discard(ctx, to, link)
+		// Report the guard's error, unless it may only be the result of the cancellation above.
 		if !failedFirst || !canHold(ctx) {
 			return cluster.Link{}, guardError{guardErr}
 		}
@@ -356,7 +398,10 @@ func (s *Store) guardResult() chan error {
 const (
 	SmallBytes = 128 << 10 // larger bodies are streamed
 	tinyBytes  = 16 << 10
-	pageBytes  = 4 << 10 // thousands of held requests may keep one
+
+	// pageBytes is the smallest buffer. Its size matters because thousands of held requests may
+	// each keep one.
+	pageBytes = 4 << 10
 )
 
 var (
@@ -365,7 +410,7 @@ var (
 	smallBodies = sync.Pool{New: func() any { return new([SmallBytes]byte) }}
 )
 
-// BufferBytes returns the memory of a [Buffer].
+// BufferBytes returns how much memory the [Buffer] for a body of this size occupies.
 func BufferBytes(size int64) int64 {
 	switch {
 	case size <= pageBytes:

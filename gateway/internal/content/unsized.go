@@ -9,46 +9,57 @@ import (
 	"ostor/internal/cluster"
 )
 
-// An object server needs the size before the bytes, and so does encryption. But only a boundary
-// tells where the file of a form ends. So a large file is stored in segments whose sizes are
-// guessed, and a segment that the file does not fill is padded. The first guess comes from
-// Content-Length, and is right if the form ends as usual: then that segment is the object.
-// Otherwise the object is made from the segments, which become garbage.
+// An object server needs the size of an object before its bytes, and so does encryption. But the
+// size of the file in a POST form is known only when the boundary behind the file arrives. So a
+// large file is stored in segments whose sizes are guessed, and a segment that the file does not
+// fill is padded.
 //
-// Segments have guards and never get a name, so a form that is cut off leaves nothing.
+// The first guess comes from Content-Length, and is right if the form ends as usual. Then that
+// segment is the object. Otherwise the object is made from the segments, which become garbage.
+//
+// Segments that are joined have guards and are never committed, so a form that is cut off leaves
+// nothing behind.
 
-// maxSegmentBytes bounds the padding of a form without a length.
+// maxSegmentBytes is the largest size that is guessed for a segment without the help of
+// Content-Length. So it bounds the padding.
 const maxSegmentBytes = 16 << 20
 
 // segment is a stored piece of the file of a form.
 type segment struct {
 	link cluster.Link
-	size int64 // with the padding
-	used int64
+	size int64 // stored bytes, including the padding
+	used int64 // bytes of the file
 }
 
 // Unsized is a file whose size is only known at its end.
 type Unsized struct {
 	File   *bufio.Reader
-	Body   *s3.Body // empty; it is extended by File, verifies it, and has its size afterwards
-	Likely int64    // the size that the file probably has; negative = unknown
+	Likely int64 // the size that the file probably has; negative = unknown
 
-	// Admit returns an error when the file may not have so many bytes. It is called before each
-	// segment with the size that the file has at least, and at the end with its exact size.
+	// Body must be empty at first. File is read through it, so that it verifies the file, and
+	// afterwards knows the file's size.
+	Body *s3.Body
+
+	// Admit returns an error if the file may not have size bytes. It is called before each segment
+	// with a lower bound of the file's size, and at the end with the exact size.
 	Admit func(size int64, exact bool) error
 }
 
 // StreamUnsized stores a file durably.
 func (s *Store) StreamUnsized(ctx context.Context, to Target, f Unsized) (Stored, error) {
-	defer s.HashApart(f.Body, f.Likely)()
+	endHashing := s.HashApart(f.Body, f.Likely)
+	defer endHashing()
 	segments, err := s.storeSegments(ctx, to, f)
 	size := f.Body.Size()
 	if err == nil {
 		err = f.Admit(size, true)
 	}
 	if err == nil && len(segments) == 1 && segments[0].size == size {
+		// The first guess was right, so the only segment is the object.
 		return Stored{link: segments[0].link}, nil
 	}
+
+	// Join the segments, and free them whether or not that succeeds.
 	var kept Stored
 	if err == nil {
 		kept.link, err = s.joinSegments(ctx, to, segments, size)
@@ -61,13 +72,14 @@ func (s *Store) StreamUnsized(ctx context.Context, to Target, f Unsized) (Stored
 	return kept, err
 }
 
-// storeSegments reads the file to its end. Also with an error, it returns the segments that it has
-// stored.
+// storeSegments reads the file to its end, and stores it in segments. Even with an error it returns
+// the segments that it has stored, so that the caller can free them.
 func (s *Store) storeSegments(ctx context.Context, to Target, f Unsized) ([]segment, error) {
 	var segments []segment
 	body := f.Body
 	file := body.Extend(f.File)
 	for {
+		// Guess the size of the next segment.
 		ahead, err := f.File.Peek(f.File.Size())
 		before := body.Size()
 		size := int64(len(ahead))
@@ -75,18 +87,22 @@ func (s *Store) storeSegments(ctx context.Context, to Target, f Unsized) ([]segm
 		case err != nil && err != io.EOF:
 			return segments, err
 		case size == 0:
-			return segments, drain(file) // the checks run at its end
-		case err == io.EOF: // the rest is in the buffer
+			// The file has ended. Read its EOF through body, which verifies the file only then.
+			return segments, drain(file)
+		case err == io.EOF:
+			// The rest of the file is in the buffer, so size is exact.
 		case before == 0 && f.Likely >= size:
 			size = min(f.Likely, cluster.MaxPutBytes)
 		default:
+			// Let the segments grow quickly, so that a large file needs few of them.
 			size = min(8*max(before, size), maxSegmentBytes)
 		}
 		if err := f.Admit(before+int64(len(ahead)), false); err != nil {
 			return segments, err
 		}
 		unread := func() bool { return body.Size() == before }
-		link, err := s.storeOnce(ctx, to, size, io.LimitReader(io.MultiReader(file, padding{}), size), unread)
+		padded := io.LimitReader(io.MultiReader(file, padding{}), size)
+		link, err := s.storeOnce(ctx, to, size, padded, unread)
 		if err != nil {
 			return segments, err
 		}
@@ -102,7 +118,8 @@ func (padding) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// joinSegments stores the size bytes that the segments have without their padding as one object.
+// joinSegments stores the contents of the segments, without their padding, as one object of size
+// bytes.
 func (s *Store) joinSegments(ctx context.Context, to Target, segments []segment, size int64) (cluster.Link, error) {
 	if len(segments) == 1 && to.Cipher == nil {
 		link, err := s.cloneObject(ctx, objectRange{segments[0].link, 0, size}, to)
@@ -111,10 +128,11 @@ func (s *Store) joinSegments(ctx context.Context, to Target, segments []segment,
 		}
 	}
 	read := func(ctx context.Context, w io.Writer) error { return s.readSegments(ctx, to, segments, w) }
-	return s.storePiped(ctx, to, size, true, read, unwrapped)
+	const canResend = true
+	return s.storePiped(ctx, to, size, canResend, read, unwrapped)
 }
 
-// readSegments writes the file that the segments have to w.
+// readSegments writes the contents of the segments to w, decrypted and without their padding.
 func (s *Store) readSegments(ctx context.Context, to Target, segments []segment, w io.Writer) error {
 	for _, seg := range segments {
 		offset := int64(0)
