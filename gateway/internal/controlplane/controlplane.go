@@ -17,7 +17,7 @@ import (
 	"ostor/internal/iam/sts"
 )
 
-// APIs has what answers the requests. Without Manager, only STS works.
+// APIs bundles the services that answer the requests. If Manager is nil, only STS works.
 type APIs struct {
 	Manager *admin.Manager
 	MinIO   *minioapi.API
@@ -25,7 +25,7 @@ type APIs struct {
 	Region  string
 }
 
-// Request is a request that has passed the steps of the gateway.
+// Request is a request that the gateway has routed, queued and authenticated.
 type Request struct {
 	HTTP  *http.Request
 	Reply http.ResponseWriter
@@ -40,10 +40,12 @@ type Request struct {
 // IAM returns the service for customers' accounts, or nil.
 func (a *APIs) IAM() *iam.Service { return a.STS.IAM }
 
-// ErrNotSignedInHeader refuses other signatures for changes of an account.
+// ErrNotSignedInHeader refuses a request to change an account, unless it has a signature of version
+// 4 in its header.
 var ErrNotSignedInHeader = s3.ErrAccessDenied.With("Sign this request with signature version 4, in its header.")
 
-// Session returns the session of the request's signer. via is for the audit log.
+// Session returns an IAM session that acts as the request's signer. via names the API for the audit
+// log.
 func (a *APIs) Session(r *Request, via string) (*iam.Session, error) {
 	switch {
 	case a.IAM() == nil:
@@ -56,9 +58,9 @@ func (a *APIs) Session(r *Request, via string) (*iam.Session, error) {
 	return a.IAM().As(iam.Caller{Credential: &r.Sig.Credential, Condition: r.Condition, Entry: e, Admit: r.Admit}), nil
 }
 
-// AsAdministrator returns the context in which the manager asks the policies of the request's
-// signer. It refuses everybody but administrators. A presigned URL is refused, because it can be
-// passed on, and its parameters are in logs.
+// AsAdministrator returns a context with which the management API checks each action against the
+// policies of the request's signer. It refuses everybody but administrators. It also refuses a
+// presigned URL, because such a URL can be passed on, and its parameters appear in logs.
 func (r *Request) AsAdministrator() (context.Context, error) {
 	if r.Sig == nil || !adminpolicy.IsAdministrator(&r.Sig.Credential) || r.Sig.Presigned {
 		return nil, s3.ErrAccessDenied
@@ -66,7 +68,8 @@ func (r *Request) AsAdministrator() (context.Context, error) {
 	if err := RequireFresh(r.Sig); err != nil {
 		return nil, err
 	}
-	return admin.WithRights(admin.WithCaller(r.HTTP.Context(), r.AuditEntry()), r.caller()), nil
+	ctx := admin.WithCaller(r.HTTP.Context(), r.AuditEntry())
+	return admin.WithRights(ctx, r.caller()), nil
 }
 
 // Require refuses everybody but the administrators who may do an action.
@@ -84,7 +87,7 @@ func (r *Request) caller() adminpolicy.Caller {
 	return adminpolicy.Caller{Credential: &r.Sig.Credential, Condition: r.Condition}
 }
 
-// accessDenied returns the error of S3 for the refusal of an administrator.
+// accessDenied turns the reason why an administrator was refused into the S3 error AccessDenied.
 func accessDenied(refusal error) *s3.Error { return s3.ErrAccessDenied.With(admin.Text(refusal)) }
 
 // RequireFresh refuses callers whose key may have been revoked.
@@ -106,10 +109,15 @@ func (r *Request) AuditEntry() audit.Entry {
 	return e
 }
 
-// protectedBody returns a body that nobody on the way may have changed.
+// protectedBody reads the request's body. It refuses a body that somebody could have changed in
+// transit: one that the signature does not cover, and that came from another host without TLS.
 func (r *Request) protectedBody(maxBytes int64) ([]byte, error) {
 	body, err := r.Body(maxBytes)
-	if err == nil && r.Sig.Payload == s3.PayloadUnsigned && len(body) > 0 && r.HTTP.TLS == nil && !isLocal(r.HTTP) {
+	if err != nil {
+		return body, err
+	}
+	unsigned := r.Sig.Payload == s3.PayloadUnsigned && len(body) > 0
+	if unsigned && r.HTTP.TLS == nil && !isLocal(r.HTTP) {
 		err = s3.ErrAccessDenied.With("The signature must cover the body, because the connection is not encrypted.")
 	}
 	return body, err

@@ -1,6 +1,6 @@
-// Package controlplane answers the requests of the endpoint that are about accounts and the
-// cluster, and not about objects. It has their HTTP: who may send them, their bodies, and the form
-// of their replies and errors. Other packages do the work:
+// Package controlplane answers those requests to the S3 endpoint that are about accounts and the
+// cluster, and not about objects. It handles the HTTP side: who may send the requests, how their
+// bodies are read, and the format of their replies and errors. Other packages do the work:
 //
 //   - form.go: Amazon's IAM API (iam/awsapi) and the Security Token Service (iam/sts).
 //   - minio.go: MinIO's admin API (iam/minioapi).

@@ -18,8 +18,8 @@ import (
 // Form is a POST to / in Amazon's query protocol. It is signed for the service "sts" or "iam".
 type Form struct {
 	url.Values
-	Body []byte // as it was signed
-	IAM  bool   // it is for the IAM API; set by Parse
+	Body []byte // the bytes that the signature covers
+	IAM  bool   // whether the form is for the IAM API and not for STS; set by Parse
 }
 
 const maxForm = 64 << 10
@@ -28,7 +28,8 @@ const maxForm = 64 << 10
 var ErrNoSignature = &s3.Error{Code: "MissingAuthenticationToken", Status: http.StatusForbidden,
 	Message: "The request must have a valid access key and signature."}
 
-// Read reads the body. It may come from anybody, because the signature covers it.
+// Read reads the form's body, up to maxForm bytes. The sender is still unknown at this point,
+// because the signature covers the body and can be checked only afterwards.
 func (f *Form) Read(body io.Reader) (err error) {
 	f.Body, err = io.ReadAll(io.LimitReader(body, maxForm+1))
 	if err != nil {
@@ -40,8 +41,9 @@ func (f *Form) Read(body io.Reader) (err error) {
 	return nil
 }
 
-// Parse finds the fields in the body and in the query, where object_store and MinIO's SDKs have
-// them. authorization is the header of that name.
+// Parse collects the form's fields from the body and from the query q, and decides which API the
+// form is for. The library object_store and MinIO's SDKs send the fields in the query.
+// authorization is the value of the Authorization header.
 func (f *Form) Parse(q iter.Seq2[string, string], authorization string) (err error) {
 	f.Values, err = url.ParseQuery(strings.ReplaceAll(string(f.Body), ";", "%3B"))
 	if err != nil {
@@ -58,10 +60,10 @@ func (f *Form) Parse(q iter.Seq2[string, string], authorization string) (err err
 	return nil
 }
 
-// HasToken reports whether the form needs no signature.
+// HasToken reports whether the form's action authenticates with a token, and so needs no signature.
 func (f *Form) HasToken() bool { return sts.HasToken(f.Get("Action")) }
 
-// NeedsFreshKey reports whether the form is refused with a key that may have been revoked.
+// NeedsFreshKey reports whether the form must be refused if its access key may have been revoked.
 func (f *Form) NeedsFreshKey() bool { return f.IAM || sts.MakesKeys(f.Get("Action")) }
 
 // AnswerSTS answers a form for the Security Token Service. arn names its signer.
@@ -98,11 +100,14 @@ func (a *APIs) AnswerIAM(r *Request, f *Form) error {
 // reply sends the result of an action.
 func (f *Form) reply(r *Request, result any) error {
 	action := f.Get("Action")
-	r.Reply.Header().Set("Cache-Control", "no-store") // a proxy would keep the keys in the reply to a GET
+	// The reply may contain secret keys. If the request was a GET, a proxy would otherwise cache
+	// them.
+	r.Reply.Header().Set("Cache-Control", "no-store")
+	metadata := struct {
+		RequestId string //nolint:revive // name of the protocol
+	}{r.ID}
 	return f.send(r, http.StatusOK, action+"Response", element{action + "Result", result},
-		element{"ResponseMetadata", struct {
-			RequestId string //nolint:revive // name of the protocol
-		}{r.ID}})
+		element{"ResponseMetadata", metadata})
 }
 
 // Fail sends an error of the query protocol.
@@ -125,6 +130,7 @@ type element struct {
 	value any
 }
 
+// send sends an XML reply with the element root, in the namespace of the form's API.
 func (f *Form) send(r *Request, status int, root string, children ...element) error {
 	namespace := sts.Namespace
 	if f.IAM {

@@ -19,8 +19,9 @@ import (
 var ErrNoSigV2 = s3.ErrInvalidRequest.With(
 	"The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.")
 
-// Manage answers a request of the management API. Signature version 2 does not sign its parameters
-// and its body. If the reply is a refusal or has the status 5xx, note gets its cause.
+// Manage answers a request of the management API. It refuses signature version 2, which covers
+// neither the parameters nor the body. If the reply is a refusal or has a status of 5xx, Manage
+// calls note with the cause.
 func (a *APIs) Manage(r *Request, note func(error)) error {
 	ctx, err := r.managementContext()
 	if err != nil {
@@ -48,7 +49,8 @@ func (a *APIs) Manage(r *Request, note func(error)) error {
 	return nil
 }
 
-// managementContext admits administrators, and everybody who asks for their own requests.
+// managementContext returns the context for a request of the management API. It admits only
+// administrators, except that everybody may ask for the trace of their own requests.
 func (r *Request) managementContext() (context.Context, error) {
 	if !AsksForRequests(r.HTTP) {
 		return r.AsAdministrator()
@@ -57,11 +59,13 @@ func (r *Request) managementContext() (context.Context, error) {
 	if err != nil {
 		return nil, err
 	}
-	return admin.WithScope(admin.WithCaller(r.HTTP.Context(), r.AuditEntry()), scope), nil
+	ctx := admin.WithCaller(r.HTTP.Context(), r.AuditEntry())
+	return admin.WithScope(ctx, scope), nil
 }
 
-// AuditRefused stores that a request to the management API was refused. q is nil except for a
-// legacy request. If the signature is not valid, sender has its key as logs may show it.
+// AuditRefused writes a refused request of the management API to the audit log. q is the query of a
+// legacy request, and otherwise nil. If the request has no valid signature, the entry gets its
+// access key from sender, which has the key in a form that logs may show.
 func (a *APIs) AuditRefused(r *Request, q Query, sender requests.Sender) {
 	if a.Manager == nil || a.Manager.Audit == nil {
 		return
@@ -79,8 +83,9 @@ func (a *APIs) AuditRefused(r *Request, q Query, sender requests.Sender) {
 	a.Manager.Audit.Refuse(r.HTTP.Context(), e)
 }
 
-// shownPath shortens the access key in a path, because a secret key may stand in its place. Such a
-// secret can have slashes, so the rest of the path stays only after a key that ostor has made.
+// shownPath returns a path as logs may show it. It shortens the access key behind "/keys/", because
+// somebody may have put a secret key there by mistake. A secret key can contain slashes, so the
+// rest of the path is kept only behind an access key that ostor has made.
 func shownPath(path string) string {
 	before, key, hasKey := strings.Cut(path, "/keys/")
 	if !hasKey {
@@ -88,14 +93,19 @@ func shownPath(path string) string {
 	}
 	end := ""
 	if i := strings.LastIndexByte(key, '/'); i >= 0 && account.IsMadeByOstor(key[:i]) {
-		key, end = key[:i], key[i:]
+		end = key[i:]
+		key = key[:i]
 	}
 	return before + "/keys/" + account.ShownKey(key) + end
 }
 
-// FailManagement sends an error in the form of package admin.
+// FailManagement sends an S3 error in the JSON format in which package admin reports errors.
 func (r *Request) FailManagement(e *s3.Error) {
-	b, _ := json.Marshal(map[string]any{"status": e.Status, "title": http.StatusText(e.Status),
-		"detail": e.Code + ": " + e.Message}) // only texts and a number
+	// Marshal cannot fail for strings and a number.
+	b, _ := json.Marshal(map[string]any{
+		"status": e.Status,
+		"title":  http.StatusText(e.Status),
+		"detail": e.Code + ": " + e.Message,
+	})
 	_ = r.send(e.Status, "application/problem+json", b)
 }

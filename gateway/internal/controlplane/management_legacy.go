@@ -12,11 +12,12 @@ import (
 	"ostor/internal/fault"
 )
 
-// Legacy is a request of the management API with a parameter ?ostor-...
+// Legacy describes a request to the legacy form of the management API, which selects its resource
+// with a query parameter ?ostor-...
 type Legacy struct {
 	Query    Query
-	Unsigned bool              // the setting ostor.unsigned_management.enabled
-	Explain  func(text string) // gets the cause of an error, for a header of the reply
+	Unsigned bool              // the value of the setting ostor.unsigned_management.enabled
+	Explain  func(text string) // is called with the cause of an error, to put it into a header of the reply
 }
 
 // Query is a query whose parameters keep their order.
@@ -25,7 +26,7 @@ type Query interface {
 	Names() []string
 }
 
-// ManageLegacy answers such a request.
+// ManageLegacy answers a request to the legacy form of the management API.
 func (a *APIs) ManageLegacy(r *Request, l Legacy) error {
 	if a.Manager == nil {
 		return s3.ErrNotImplemented
@@ -35,13 +36,18 @@ func (a *APIs) ManageLegacy(r *Request, l Legacy) error {
 		return err
 	}
 	resource := LegacyResource(l.Query)
-	if r.Sig.Version == 2 && resource != l.Query.Names()[0] { // then it is not signed
-		return s3.ErrAccessDenied
-	}
-	if r.Sig.Version == 2 && (!l.Unsigned || r.HTTP.TLS == nil && !isLocal(r.HTTP)) {
-		return s3.ErrAccessDenied.With("Signature version 2 does not protect the parameters of this request. Use " +
-			"version 4. An administrator can allow version 2 here for TLS and loopback connections, with the setting " +
-			"ostor.unsigned_management.enabled.")
+	if r.Sig.Version == 2 {
+		// Signature version 2 covers the resource only if it is the first parameter. It does not
+		// cover the other parameters of this API at all.
+		if resource != l.Query.Names()[0] {
+			return s3.ErrAccessDenied
+		}
+		safeConnection := r.HTTP.TLS != nil || isLocal(r.HTTP)
+		if !l.Unsigned || !safeConnection {
+			return s3.ErrAccessDenied.With("Signature version 2 does not protect the parameters of this request. Use " +
+				"version 4. An administrator can allow version 2 here for TLS and loopback connections, with the " +
+				"setting ostor.unsigned_management.enabled.")
+		}
 	}
 	if _, err := r.Body(admin.MaxBodyBytes); err != nil {
 		return err
@@ -65,7 +71,8 @@ func (a *APIs) ManageLegacy(r *Request, l Legacy) error {
 	return &s3.Error{Code: code, Message: text, Status: status}
 }
 
-// LegacyResource returns the parameter that selects the resource.
+// LegacyResource returns the name of the parameter ?ostor-... that selects the resource. The query
+// must have one.
 func LegacyResource(q Query) string {
 	names := q.Names()
 	return names[slices.IndexFunc(names, admin.IsLegacy)]
@@ -78,7 +85,8 @@ var legacyCodes = map[int]string{
 	http.StatusPreconditionFailed: s3.ErrPreconditionFailed.Code, http.StatusForbidden: s3.ErrAccessDenied.Code,
 }
 
-// legacyReply begins the reply with the first bytes.
+// legacyReply is the writer for the reply to a legacy request. It sends the status and the headers
+// only with the first bytes, so that an earlier error can still get its own status.
 type legacyReply struct {
 	r     *Request
 	start time.Time

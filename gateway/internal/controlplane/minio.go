@@ -8,8 +8,8 @@ import (
 	"ostor/internal/iam/minioapi"
 )
 
-// AnswerMinIO answers a call of MinIO's admin API. call has Place and Usage, and gets the rest
-// here.
+// AnswerMinIO answers a call of MinIO's admin API. The caller sets call.Place and call.Usage, and
+// AnswerMinIO fills in the other fields.
 func (a *APIs) AnswerMinIO(r *Request, call minioapi.Request) error {
 	found, err := minioapi.Find(r.HTTP)
 	if err != nil {
@@ -37,7 +37,8 @@ func (a *APIs) AnswerMinIO(r *Request, call minioapi.Request) error {
 
 // FailMinIO sends an error in the form that mc prints.
 func (r *Request) FailMinIO(e *s3.Error) {
-	b, _ := json.Marshal(minioapi.ErrorReply{Code: e.Code, Message: e.Message, RequestID: r.ID}) // only texts
+	// Marshal cannot fail for strings.
+	b, _ := json.Marshal(minioapi.ErrorReply{Code: e.Code, Message: e.Message, RequestID: r.ID})
 	_ = r.sendMinIO(e.Status, b)
 }
 

@@ -11,13 +11,14 @@ import (
 	"ostor/internal/observe/requests"
 )
 
-// AsksForRequests reports whether a request of the management API is one of ostor trace.
+// AsksForRequests reports whether r asks the management API for recent requests, as "ostor trace"
+// does.
 func AsksForRequests(r *http.Request) bool {
 	return r.Method == http.MethodPost && r.URL.EscapedPath() == admin.Prefix+admin.RequestsPath
 }
 
-// Scope returns whose requests the signer may see. Requests show the keys of objects, so nobody
-// sees those of a caller with more rights unless a policy allows it.
+// Scope returns whose requests the signer may see in a trace. Requests show the keys of objects. So
+// the signer sees no requests of callers with more rights, unless a policy allows it.
 func (r *Request) Scope() (requests.Scope, error) {
 	if r.Sig == nil || r.Sig.Presigned {
 		return requests.Scope{}, s3.ErrAccessDenied
@@ -30,21 +31,34 @@ func (r *Request) Scope() (requests.Scope, error) {
 	if r.caller().May(adminpolicy.ServerTrace, adminpolicy.Target{}) {
 		return requests.Scope{Operator: true, Account: account}, nil
 	}
-	allowed := who.Member == 0
+
+	// The root user sees the whole account. An identity with policies needs an explicit Allow for
+	// that.
+	isRoot := who.Member == 0
+	seesAccount := isRoot
 	if who.Identity != nil {
 		d, why := who.Identity.Decide(&policy.Request{Action: miniopolicy.ServerTrace, Condition: r.Condition})
 		if d == policy.Deny && why.Policy != nil {
 			return requests.Scope{}, s3.ErrAccessDenied.With("A policy denies " + miniopolicy.ServerTrace + ".")
 		}
-		allowed = d == policy.Allow && why.Policy != nil
+		seesAccount = d == policy.Allow && why.Policy != nil
 	}
-	switch {
-	case allowed:
+	if seesAccount {
 		return requests.Scope{Account: account}, nil
-	case who.Member == 0, who.Restricted, who.Temporary && (!who.SignedIn || isRole(who)):
-		return requests.Scope{Account: account, AccessKey: who.AccessKey}, nil // other keys may be other people
+	}
+
+	// These callers see only the requests of their own access key, because other keys of the same
+	// user or role may belong to other people.
+	if isRoot || who.Restricted || isDelegated(who) {
+		return requests.Scope{Account: account, AccessKey: who.AccessKey}, nil
 	}
 	return requests.Scope{Account: account, User: requests.ID(who.Member)}, nil
+}
+
+// isDelegated reports whether c is a temporary key that may have been given to somebody else. That
+// is true of every temporary key except an IAM user's console session from single sign-on.
+func isDelegated(c *s3.Credential) bool {
+	return c.Temporary && (!c.SignedIn || isRole(c))
 }
 
 func isRole(c *s3.Credential) bool { return c.Profile != nil && c.Profile.Role }
