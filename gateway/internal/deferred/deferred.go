@@ -4,14 +4,15 @@
 // The rules of one bucket can take megabytes, so they have a cache of their own, and never push the
 // records of other buckets out of memory. Three rules keep one account from hurting the others:
 //
-//  1. When the cache is full, the account that has the most in it gives way.
+//  1. When the cache is full, it evicts a value of the account that has the most bytes in it.
 //  2. An account reads one value at a time. So requests that miss the same value share one read.
 //  3. Only a few values are read at a time, which bounds the memory that reads need.
 //
-// A request should use a value and drop it, so that a slow client keeps none alive.
+// A request should drop a value as soon as it has used it, so that a slow client does not keep an
+// evicted value in memory.
 //
-// The package runs no goroutines. A read takes the lock of its account first, and then one of
-// Cache.reads. Cache.mu comes last, and is not held during a read.
+// The package runs no goroutines. A read takes the lock of its account first, and then the
+// semaphore Cache.reads. Cache.mu comes last, and is not held during a read.
 package deferred
 
 import (
@@ -27,8 +28,9 @@ import (
 )
 
 const (
+	// maxReads is how many values are read from name servers at the same time.
 	maxReads = 2
-	// readTimeout includes the wait for a turn.
+	// readTimeout limits a read, including its wait for other reads.
 	readTimeout = 10 * time.Second
 )
 
@@ -38,8 +40,8 @@ type Cache struct {
 	limit    int
 
 	locks [64]chan struct{} // accounts with ids that are equal modulo 64 share a lock
-	reads chan struct{}
-	uses  atomic.Int64 // orders the uses of entries
+	reads chan struct{}     // a semaphore with capacity maxReads
+	uses  atomic.Int64      // a logical clock that advances with each use of an entry
 
 	mu      sync.RWMutex
 	entries map[key]*entry
@@ -54,8 +56,8 @@ type key struct {
 }
 
 type entry struct {
-	decoded any // not modified
-	used    atomic.Int64
+	decoded any          // shared by all requests, and never modified
+	used    atomic.Int64 // the value of Cache.uses at the last use
 }
 
 // New returns a cache that keeps about limit bytes, and at least one value.
@@ -77,6 +79,9 @@ func Get[T any](ctx context.Context, c *Cache, b *cluster.Bucket, id uint16,
 			return found, nil
 		}
 	}
+
+	// The value is not cached. Take the account's lock, so that requests for the same value share
+	// one read.
 	server, err := c.topology.NameServerOfBucket(b.Name)
 	if err != nil {
 		return nil, err
@@ -95,8 +100,11 @@ func Get[T any](ctx context.Context, c *Cache, b *cluster.Bucket, id uint16,
 		}
 		ref, ok := overflow.RefIn(a)
 		if !ok {
+			// The value is small enough to be in the bucket's record.
 			return decode(a.Value)
 		}
+
+		// Another request may have read the value while this one waited for the lock.
 		k := key{b.Owner, id, ref}
 		if found, ok := c.find(k).(*T); ok {
 			return found, nil
@@ -118,6 +126,7 @@ func Get[T any](ctx context.Context, c *Cache, b *cluster.Bucket, id uint16,
 	})
 }
 
+// enter acquires a semaphore. It returns fault.Unavailable if ctx ends first.
 func enter(ctx context.Context, semaphore chan<- struct{}) error {
 	select {
 	case semaphore <- struct{}{}:
@@ -127,7 +136,7 @@ func enter(ctx context.Context, semaphore chan<- struct{}) error {
 	}
 }
 
-// find returns nil if the cache does not have a value.
+// find returns the cached value for k and marks it as used. It returns nil if there is none.
 func (c *Cache) find(k key) any {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -139,7 +148,8 @@ func (c *Cache) find(k key) any {
 	return e.decoded
 }
 
-// add adds a value that the cache does not have. The caller has the turn of its account.
+// add adds a value that the cache does not have, and evicts others to make room. The caller holds
+// the lock of the value's account.
 func (c *Cache) add(k key, decoded any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -154,8 +164,9 @@ func (c *Cache) add(k key, decoded any) {
 	c.bytes += sizeOf(k)
 }
 
-// victim returns the least recently used value of the account that has the most. Values are large,
-// so there are only a few hundred to look at.
+// victim returns the key to evict: the least recently used one of the account that has the most
+// bytes in the cache. A linear search is fast enough, because values are large and the cache has
+// only a few hundred.
 func (c *Cache) victim() (victim key) {
 	shares := map[cluster.UserID]int{}
 	most := 0
@@ -165,7 +176,10 @@ func (c *Cache) victim() (victim key) {
 	}
 	var oldest *entry
 	for k, e := range c.entries {
-		if shares[k.owner] == most && (oldest == nil || e.used.Load() < oldest.used.Load()) {
+		if shares[k.owner] != most {
+			continue
+		}
+		if oldest == nil || e.used.Load() < oldest.used.Load() {
 			victim = k
 			oldest = e
 		}
@@ -174,7 +188,7 @@ func (c *Cache) victim() (victim key) {
 }
 
 // sizeOf estimates the memory of a decoded value. Short rules take several times the size of their
-// text. But a document has a limited number of elements, so long rules take little more than it.
+// text. But a document has a limited number of elements, so this overhead is limited too.
 func sizeOf(k key) int {
 	const mostOverhead = 4 << 20
 	return min(4*k.ref.Bytes, k.ref.Bytes+mostOverhead)

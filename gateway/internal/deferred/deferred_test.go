@@ -28,6 +28,8 @@ func newSite(t *testing.T) *site {
 	return &site{t: t, cache: New(topology, 3*4*valueBytes), server: must.Get(topology.NameServerOfBucket("any"))}
 }
 
+// rules returns attributes with a lifecycle value that is too large for a bucket's record, and
+// consists of the byte fill.
 func rules(fill byte) []cluster.Attribute {
 	return []cluster.Attribute{{ID: cluster.AttrLifecycle, Value: bytes.Repeat([]byte{fill}, valueBytes)}}
 }
@@ -62,6 +64,8 @@ func TestRequestsShareOneRead(t *testing.T) {
 	}
 }
 
+// TestLargestAccountGivesWay checks that an account with many values evicts its own, and not the
+// single value of another account.
 func TestLargestAccountGivesWay(t *testing.T) {
 	s := newSite(t)
 	modest := s.bucket(1, 'a')
@@ -79,6 +83,8 @@ func TestLargestAccountGivesWay(t *testing.T) {
 	}
 }
 
+// TestOldRecord checks that Get with a stale record of a bucket returns the current value, or nil
+// if the value was removed.
 func TestOldRecord(t *testing.T) {
 	s := newSite(t)
 	old := s.bucket(1, 'a')
