@@ -27,28 +27,34 @@ import (
 )
 
 const (
-	tick         = 250 * time.Millisecond
-	repeatAfter  = 2 * time.Second
-	sendTimeout  = 2 * time.Second
-	closeTimeout = 250 * time.Millisecond // a list that is not withdrawn expires
-	minLife      = 30 * time.Second
-	troubleAfter = 3 // failed calls in a row
+	// tick is how often the table checks which lists must be sent.
+	tick = 250 * time.Millisecond
+	// repeatAfter is how often a list that has not changed is sent again.
+	repeatAfter = 2 * time.Second
+	sendTimeout = 2 * time.Second
+	// closeTimeout limits the calls with which Close withdraws the lists. It can be short, because
+	// a list that is not withdrawn expires.
+	closeTimeout = 250 * time.Millisecond
+	// minLife is the least time for which a name server keeps a list.
+	minLife = 30 * time.Second
+	// troubleAfter is how many calls in a row must fail before Trouble reports it.
+	troubleAfter = 3
 )
 
 // Table has the running downloads of a gateway. It is safe for concurrent use. A nil Table does
 // nothing.
 type Table struct {
 	keepers cluster.DownloadKeepers
-	gateway uint64
-	life    time.Duration
+	gateway uint64        // a random id by which name servers tell the lists of gateways apart
+	life    time.Duration // how long a name server keeps a list that is not repeated
 
-	ctx     context.Context // ends with Close
+	ctx     context.Context // cancelled by Close
 	cancel  context.CancelFunc
 	sending sync.WaitGroup
 
 	mu      sync.Mutex
 	running []download
-	free    []Handle // places in running without a download
+	free    []Handle // the unused indexes of running
 	lists   map[cluster.ServiceID]*list
 	timer   *time.Timer // nil while there is nothing to do
 }
@@ -58,31 +64,38 @@ type Handle int
 
 type download struct {
 	cluster.Download
-	key   string // "" = this place is free
-	isOld bool   // a tick has seen it
+	key   string // "" if this element of Table.running is unused
+	isOld bool   // the download was already running at the last tick
 }
 
-// list is what a name server was told.
+// list is the list of downloads that was last sent to one name server, with the result of sending
+// it.
 type list struct {
 	downloads []cluster.Download
 	sent      time.Time // when the last call with downloads began
 	arrived   bool      // the last call was answered
 	isSending bool
-	failures  int   // calls in a row that were not answered
-	err       error // of the last call
+	failures  int   // how many calls in a row have failed
+	err       error // the error of the last call
 }
 
-// New returns a table for a gateway that holds requests for holdFor. Its lists outlast the longest
-// hold, in case the gateway cannot repeat them meanwhile. New returns nil if the topology has no
-// keepers.
+// New returns a table for a gateway that holds requests for holdFor. Name servers keep its lists
+// for longer than a request can be held, in case the gateway cannot repeat them meanwhile. New
+// returns nil if the topology does not implement cluster.DownloadKeepers.
 func New(t cluster.Topology, holdFor time.Duration) *Table {
 	keepers, ok := t.(cluster.DownloadKeepers)
 	if !ok {
 		return nil
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	return &Table{keepers: keepers, gateway: rand.Uint64(), ctx: ctx, cancel: cancel,
-		life: min(minLife+hold.StallFactor*holdFor, cluster.MaxDownloadLife), lists: map[cluster.ServiceID]*list{}}
+	return &Table{
+		keepers: keepers,
+		gateway: rand.Uint64(),
+		life:    min(minLife+hold.StallFactor*holdFor, cluster.MaxDownloadLife),
+		ctx:     ctx,
+		cancel:  cancel,
+		lists:   map[cluster.ServiceID]*list{},
+	}
 }
 
 // Begin adds a download of a version. The caller must call End.
@@ -93,7 +106,8 @@ func (t *Table) Begin(bucket cluster.BucketID, e *cluster.Entry) (h Handle) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if last := len(t.free) - 1; last >= 0 {
-		h, t.free = t.free[last], t.free[:last]
+		h = t.free[last]
+		t.free = t.free[:last]
 	} else {
 		h = Handle(len(t.running))
 		t.running = append(t.running, download{})
@@ -132,23 +146,29 @@ func (t *Table) tick() {
 	for server, l := range t.lists {
 		downloads := wanted[server]
 		age := time.Since(l.sent)
-		isKnown := l.arrived && slices.Equal(l.downloads, downloads)
+		upToDate := l.arrived && slices.Equal(l.downloads, downloads)
 		switch {
 		case l.isSending:
-		case len(downloads) == 0 && (isKnown || age > t.life):
+			// Only one call at a time goes to a server.
+		case len(downloads) == 0 && (upToDate || age > t.life):
+			// The server has no downloads of this gateway: it got the empty list, or the last list
+			// has expired.
 			delete(t.lists, server)
-		case !isKnown || age >= repeatAfter:
+		case !upToDate || age >= repeatAfter:
 			t.startSending(server, l, downloads)
 		}
 	}
-	if len(t.lists) == 0 && len(t.free) == len(t.running) {
+
+	noDownloads := len(t.free) == len(t.running)
+	if len(t.lists) == 0 && noDownloads {
 		t.timer = nil
 		return
 	}
 	t.timer.Reset(tick)
 }
 
-// oldDownloads returns the downloads that the last tick has seen too, by their name servers.
+// oldDownloads returns the downloads that were already running at the last tick, grouped by name
+// server. It marks the newer downloads as old for the next tick.
 func (t *Table) oldDownloads() map[cluster.ServiceID][]cluster.Download {
 	old := map[cluster.ServiceID][]cluster.Download{}
 	for i := range t.running {
@@ -164,6 +184,8 @@ func (t *Table) oldDownloads() map[cluster.ServiceID][]cluster.Download {
 	return old
 }
 
+// startSending sends downloads to a server in a new goroutine, and records the result in l. The
+// caller holds t.mu.
 func (t *Table) startSending(server cluster.ServiceID, l *list, downloads []cluster.Download) {
 	if len(downloads) > 0 {
 		l.sent = time.Now()
@@ -174,7 +196,9 @@ func (t *Table) startSending(server cluster.ServiceID, l *list, downloads []clus
 		err := t.send(t.ctx, sendTimeout, server, downloads)
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		l.isSending, l.arrived = false, err == nil || fault.KindOf(err) == fault.NotSupported // by 0.4.0 and before
+		l.isSending = false
+		// Name servers up to release 0.4.0 do not support the call. Their refusal is no failure.
+		l.arrived = err == nil || fault.KindOf(err) == fault.NotSupported
 		l.failures++
 		l.err = err
 		if l.arrived {
@@ -183,7 +207,8 @@ func (t *Table) startSending(server cluster.ServiceID, l *list, downloads []clus
 	})
 }
 
-// Trouble returns why the list of a name server keeps failing to arrive, or nil.
+// Trouble returns an error if the list for some name server has failed to arrive several times in a
+// row, and otherwise nil.
 func (t *Table) Trouble() error {
 	if t == nil {
 		return nil
@@ -204,7 +229,7 @@ func (t *Table) send(ctx context.Context, limit time.Duration, server cluster.Se
 	return t.keepers.KeepDownloads(ctx, server, cluster.DownloadList{Gateway: t.gateway, Life: t.life, Downloads: d})
 }
 
-// Close withdraws all lists. Later downloads are on none.
+// Close withdraws all lists from the name servers. Downloads that begin later are not reported.
 func (t *Table) Close(ctx context.Context) {
 	if t == nil {
 		return

@@ -17,10 +17,10 @@ import (
 type servers struct {
 	cluster.Topology
 	mu    sync.Mutex
-	moved cluster.ServiceID // if set, it has all keys
-	hangs cluster.ServiceID
-	isOld bool
-	lists map[cluster.ServiceID][]uint64 // sequence numbers of versions
+	moved cluster.ServiceID              // if set, it has all keys
+	hangs cluster.ServiceID              // calls to this server hang
+	isOld bool                           // the servers run a release that does not know the call
+	lists map[cluster.ServiceID][]uint64 // each server's list, as the sequence numbers of the versions
 	calls int
 }
 
@@ -60,7 +60,7 @@ func (s *servers) change(f func()) {
 
 type lists = map[cluster.ServiceID][]uint64
 
-// after lets time pass, and then compares the lists of the servers.
+// after sleeps for d, and then checks that the servers have the lists want.
 func (s *servers) after(t *testing.T, d time.Duration, want lists) {
 	t.Helper()
 	time.Sleep(d)
@@ -118,7 +118,7 @@ func TestListsFollowDownloads(t *testing.T) {
 		s.after(t, 2*tick, lists{'a': {1, 2}, 'b': {3}})
 		table.End(first)
 		s.after(t, tick, lists{'a': {2}, 'b': {3}})
-		s.change(func() { clear(s.lists) }) // they restart
+		s.change(func() { clear(s.lists) }) // the name servers restart
 		s.after(t, repeatAfter, lists{'a': {2}, 'b': {3}})
 		s.change(func() { s.moved = 'c' })
 		s.after(t, tick, lists{'c': {2, 3}})
@@ -129,6 +129,8 @@ func TestListsFollowDownloads(t *testing.T) {
 	})
 }
 
+// TestServerThatHangs checks that a name server that hangs delays no other, and gets its list when
+// it is back.
 func TestServerThatHangs(t *testing.T) {
 	run(t, func(t *testing.T, s *servers, table *Table) {
 		s.hangs = 'a'
@@ -141,11 +143,15 @@ func TestServerThatHangs(t *testing.T) {
 		s.change(func() { s.hangs = 'a' })
 		table.End(h)
 		table.End(other)
-		s.after(t, table.life+2*sendTimeout, lists{'a': {1}}) // a real one has dropped it by now
+		// The table gives up withdrawing the list when it has expired. A real name server would
+		// have dropped it by then.
+		s.after(t, table.life+2*sendTimeout, lists{'a': {1}})
 		wantIdle(t, table)
 	})
 }
 
+// TestOlderServerIsAskedRarely checks that a name server that does not know the call is asked once
+// in repeatAfter, and not at each tick.
 func TestOlderServerIsAskedRarely(t *testing.T) {
 	run(t, func(t *testing.T, s *servers, table *Table) {
 		s.isOld = true
