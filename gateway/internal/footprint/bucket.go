@@ -32,8 +32,8 @@ var bucketParts = map[uint16]string{
 	cluster.AttrWebsite:      "website",
 }
 
-// OfBucket returns the print of a bucket. An attribute without a name gets its number, so that no
-// setting is ever missed.
+// OfBucket returns the [Print] of a bucket. An attribute that bucketParts does not list is named by
+// its number, so that no setting is ever missed.
 func OfBucket(b *cluster.Bucket) Print {
 	t := Thing{Kind: Bucket, ID: b.ID.String(), Name: b.Name}
 	p := Of(t, true)
@@ -41,13 +41,17 @@ func OfBucket(b *cluster.Bucket) Print {
 	p.Add(Spot{Thing: t, Part: "versioning"}, int(b.Versioning))
 	for _, a := range b.Attrs {
 		part, named := bucketParts[a.ID]
-		var value any = overflow.Shown(a) // the same before and after it is stored
+		// Shown gives the same result for a large value before and after it is moved out of the
+		// bucket's record.
+		var value any = overflow.Shown(a)
 		switch {
-		case a.ID == cluster.AttrOwners, a.ID == cluster.AttrPrincipals: // they follow the owner and the policy
+		case a.ID == cluster.AttrOwners, a.ID == cluster.AttrPrincipals:
+			// These attributes change only together with the owner and the policy.
 			continue
 		case !named:
 			part = "attribute-" + strconv.Itoa(int(a.ID))
 		case len(a.Value) == 0:
+			// Add would ignore an empty value, but the mere presence of the attribute is a setting.
 			value = true
 		}
 		p.Add(Spot{Thing: t, Part: part}, value)

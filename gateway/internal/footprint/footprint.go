@@ -4,7 +4,7 @@
 // A [Thing] is a key, a user, a bucket or the like. It has parts, such as its policy. A [Print] has
 // a digest for each part of some things. The audit log stores the difference between the prints
 // before and after each change, as a list of [Effect]. Package leftover compares these effects with
-// the prints of today.
+// the prints of the store's current state.
 //
 // The names of kinds and parts, and the input of each digest, are stored in the audit log. So they
 // never change. The package does no I/O, and has no goroutines and no locks.
@@ -22,7 +22,7 @@ import (
 // Kind is the kind of a thing.
 type Kind string
 
-// The kinds.
+// The kinds of things.
 const (
 	Key              Kind = "key"
 	Account          Kind = "account"
@@ -40,26 +40,27 @@ const (
 	Unknown Kind = "unknown"
 )
 
-// Parts that other packages decide by. The part "" says that the thing exists.
+// The names of the parts that other packages treat specially. The part "" stands for the existence
+// of the thing.
 const (
-	Secret         = "secret"          // of a key
-	State          = "state"           // the key, user or group is disabled
-	Trust          = "trust"           // of a role
-	Trusts         = "trusts"          // the operator's, of a user
-	InlinePolicy   = "inline-policy"   // Item is its name
-	AttachedPolicy = "attached-policy" // Item is its id
-	Membership     = "membership"      // Item is the id of the group
+	Secret         = "secret"          // the secret of an access key
+	State          = "state"           // whether a key, user or group is disabled
+	Trust          = "trust"           // the trust policy of a role
+	Trusts         = "trusts"          // whom the operator allows to get temporary keys of a user
+	InlinePolicy   = "inline-policy"   // an inline policy; Spot.Item is its name
+	AttachedPolicy = "attached-policy" // an attached policy; Spot.Item is its id
+	Membership     = "membership"      // the membership in a group; Spot.Item is the group's id
 )
 
 // Thing identifies something in the store. If it has an ID, that alone identifies it within its
 // kind.
 type Thing struct {
 	Kind Kind `json:"kind"`
-	// Account has the thing, if it is a key or an entity of IAM.
+	// Account is the account that the thing belongs to. It is set for keys and for IAM entities.
 	Account string `json:"account,omitempty"`
-	// ID is the id of an entity or a bucket, or of the holder of a key.
+	// ID is the id of an entity or a bucket. For a key, it is the id of the key's owner.
 	ID string `json:"id,omitempty"`
-	// Name is missing for an entity, which can be renamed.
+	// Name is empty for an IAM entity, because an entity can be renamed.
 	Name string `json:"name,omitempty"`
 }
 
@@ -67,7 +68,7 @@ type Thing struct {
 type Spot struct {
 	Thing
 	Part string `json:"part,omitempty"`
-	Item string `json:"item,omitempty"` // if the part is a list
+	Item string `json:"item,omitempty"` // identifies one element, if the part is a list
 }
 
 // Whole returns the spot that says whether the thing exists.
@@ -79,28 +80,30 @@ func (s Spot) Compare(o Spot) int {
 		cmp.Compare(s.ID, o.ID), cmp.Compare(s.Part, o.Part), cmp.Compare(s.Item, o.Item))
 }
 
-// Effect is a change of a spot. A digest is "" for what does not exist.
+// Effect is a change of a spot. Was and Is are the digests before and after the change, or "" where
+// the spot does not exist.
 type Effect struct {
 	Spot
 	Was string `json:"was,omitempty"`
 	Is  string `json:"is,omitempty"`
 }
 
-// Print has the digests of the spots that exist.
+// Print is a fingerprint of some things: it has a digest for each of their spots that exists.
 type Print map[Spot]string
 
-// Add adds a spot with the JSON of its value. It leaves out a value that says nothing, such as
-// false or an empty list.
+// Add stores the digest of a value's JSON for a spot. It ignores an empty value, such as false or
+// an empty list, so that such a spot does not exist.
 func (p Print) Add(s Spot, value any) {
 	text, err := json.Marshal(value)
 	if err != nil {
-		text = []byte(err.Error()) // it exists, but is damaged
+		text = []byte(err.Error()) // a damaged value must still count as existing
 	}
 	if slices.Contains([]string{"null", "false", `""`, "[]", "{}"}, string(text)) {
 		return
 	}
 	sum := sha256.Sum256(text)
-	// With 16 bytes, nobody finds a second value for the digest of what was there before.
+	// 16 bytes of the hash are enough to keep anybody from finding another value with the same
+	// digest.
 	p[s] = hex.EncodeToString(sum[:16])
 }
 
@@ -118,8 +121,11 @@ func Effects(before, after Print) (effects []Effect) {
 	maps.Copy(all, before)
 	maps.Copy(all, after)
 	for _, s := range slices.SortedFunc(maps.Keys(all), Spot.Compare) {
-		stays := before[s.Whole()] != "" && after[s.Whole()] != ""
-		if before[s] != after[s] && (s.Part == "" || stays) {
+		if before[s] == after[s] {
+			continue
+		}
+		thingStays := before[s.Whole()] != "" && after[s.Whole()] != ""
+		if s.Part == "" || thingStays {
 			effects = append(effects, Effect{Spot: s, Was: before[s], Is: after[s]})
 		}
 	}
