@@ -17,13 +17,14 @@ import (
 
 const limit = 50 * time.Second
 
-// site is a room, and what it is told about clients and the mount.
+// site is a Room with switches for what its options report about clients and the mount.
 type site struct {
 	*Room
 	t                       *testing.T
 	hungUp, stalled, cutOff atomic.Bool
 }
 
+// run calls test with a room in which most requests can be held.
 func run(t *testing.T, most int, test func(*site)) {
 	synctest.Test(t, func(t *testing.T) {
 		const memory = 1 << 30
@@ -35,6 +36,7 @@ func run(t *testing.T, most int, test func(*site)) {
 	})
 }
 
+// request returns a new request of a user, which the queue has admitted.
 func (s *site) request(user uint64) *Request {
 	s.t.Helper()
 	r := new(Request)
@@ -47,7 +49,8 @@ func (s *site) request(user uint64) *Request {
 	return r
 }
 
-// wantCounted checks the outcomes that are not 0, and the sum of the waits.
+// wantCounted checks the room's metrics: the counters of outcomes that are not 0, and the sum of
+// all waits.
 func (s *site) wantCounted(outcomes map[string]float64, waited time.Duration) {
 	s.t.Helper()
 	reg := prometheus.NewPedanticRegistry()
@@ -77,7 +80,7 @@ func isGone(r *Request) bool {
 	}
 }
 
-// TestCounts: a request counts once for each service, however many of its calls wait.
+// TestCounts checks that a request counts once for each service, however many of its calls wait.
 func TestCounts(t *testing.T) {
 	t.Parallel()
 	run(t, 100, func(s *site) {
@@ -87,10 +90,18 @@ func TestCounts(t *testing.T) {
 				t.Errorf("%d requests wait for %v, want %d for %v", s.Asleep(), got, asleep, counts)
 			}
 		}
-		a, b := s.request(1), s.request(1)
-		if first := a.Begin(7); !first || !a.Begin(7) || !a.Begin(8) || !b.Begin(7) {
-			t.Fatal("refused")
+		mustBegin := func(r *Request, service uint64) {
+			t.Helper()
+			if !r.Begin(service) {
+				t.Fatalf("the wait for service %d is refused", service)
+			}
 		}
+		a := s.request(1)
+		b := s.request(1)
+		mustBegin(a, 7)
+		mustBegin(a, 7)
+		mustBegin(a, 8)
+		mustBegin(b, 7)
 		want(map[cluster.ServiceID]int{7: 2, 8: 1}, 2)
 		time.Sleep(3 * time.Second)
 		a.End(7)
@@ -99,7 +110,7 @@ func TestCounts(t *testing.T) {
 		want(map[cluster.ServiceID]int{7: 1}, 1)
 		b.Finish(false, false)
 		a.Finish(true, false)
-		a.End(7) // of a goroutine that outlasts it
+		a.End(7) // as if a call's goroutine had outlasted the request
 		want(nil, 0)
 		if a.Begin(7) || !isGone(a) {
 			t.Error("a request can wait after its end")
@@ -108,6 +119,8 @@ func TestCounts(t *testing.T) {
 	})
 }
 
+// TestBoundInNumber lets two tenants hold as many requests as they can, one after the other. The
+// first tenant must leave room for the second.
 func TestBoundInNumber(t *testing.T) {
 	t.Parallel()
 	run(t, 64, func(s *site) {
@@ -120,17 +133,23 @@ func TestBoundInNumber(t *testing.T) {
 			r.Finish(true, false)
 		}
 		if counts != [2]int{56, 7} {
-			t.Errorf("the tenants have %v of 64 places", counts)
+			t.Errorf("the tenants hold %v of 64 requests", counts)
 		}
 		s.wantCounted(map[string]float64{refused: 2}, 0)
-		if !s.Close() || s.request(3).Begin(7) {
-			t.Error("Close has ended no wait, or lets one begin")
+		if !s.Close() {
+			t.Error("Close has ended no wait")
 		}
+		if s.request(3).Begin(7) {
+			t.Error("a wait begins after Close")
+		}
+
+		// Let all clients leave, so that the room's timer stops.
 		s.hungUp.Store(true)
 		time.Sleep(time.Second)
 	})
 }
 
+// TestWaited checks that Waited counts from the first failure, and starts again when bytes move.
 func TestWaited(t *testing.T) {
 	t.Parallel()
 	run(t, 100, func(s *site) {
@@ -141,7 +160,7 @@ func TestWaited(t *testing.T) {
 				t.Errorf("it has waited for %v, want %v", got, d)
 			}
 		}
-		time.Sleep(time.Minute) // without a failure
+		time.Sleep(time.Minute) // the time before the first failure does not count
 		first := time.Now()
 		time.Sleep(20 * time.Second)
 		want(first, 20*time.Second)
@@ -194,6 +213,8 @@ func TestLend(t *testing.T) {
 	})
 }
 
+// TestForMount checks how long a request waits for the mount, and whether it counts as held
+// meanwhile.
 func TestForMount(t *testing.T) {
 	t.Parallel()
 	const usual = 5 * time.Second
@@ -218,7 +239,8 @@ func TestForMount(t *testing.T) {
 			ctx, cancel := ForMount(ctx, usual)
 			defer cancel()
 			time.Sleep(usual - time.Second)
-			if held := s.Waiting()[Mount] == 1; held != (c.want > usual) {
+			held := s.Waiting()[Mount] == 1
+			if wantHeld := c.want > usual; held != wantHeld {
 				t.Errorf("%s: held is %t", name, held)
 			}
 			<-ctx.Done()

@@ -7,14 +7,15 @@ import (
 	"ostor/internal/base/hold"
 )
 
-// Mount is the service for which a request waits when the gateway itself writes to the mount.
+// Mount stands in for a service id when a request waits for the gateway's own write to the mount.
 const Mount = 0
 
-// slowWrite is how long such a write takes before its request counts as held.
+// slowWrite is how long a write to the mount may take before its request counts as held.
 const slowWrite = time.Second
 
-// ForMount returns the context for a wait for the mount. It ends after d. For a request that can be
-// held it lasts longer, as a call to a service does.
+// ForMount returns the context in which a request waits for a write to the mount. The context ends
+// after d. If the request can be held, the context lasts for as long as the request may be held, as
+// it does for a call to a service.
 func ForMount(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	r, _ := hold.Of(ctx).(*Request)
 	if r == nil {
@@ -22,7 +23,9 @@ func ForMount(ctx context.Context, d time.Duration) (context.Context, context.Ca
 	}
 	since := time.Now()
 	ctx, cancel := context.WithCancel(ctx)
-	timer := time.AfterFunc(min(d, slowWrite), func() { // ends with ctx
+	// After slowWrite, hold the request. Cancel ctx when the request may be held no longer and d
+	// has passed, or when the client has left.
+	timer := time.AfterFunc(min(d, slowWrite), func() {
 		defer cancel()
 		r.awaitMount(ctx, since)
 		select {
@@ -37,13 +40,15 @@ func ForMount(ctx context.Context, d time.Duration) (context.Context, context.Ca
 	}
 }
 
-// awaitMount holds the request until ctx ends, or for as long as it may wait.
+// awaitMount holds the request until ctx ends, its client leaves, this host is cut off, or its time
+// limit is over. The limit is longer once the file system is seen to stall.
 func (r *Request) awaitMount(ctx context.Context, since time.Time) {
 	if !r.Begin(Mount) {
 		return
 	}
 	defer r.End(Mount)
-	for limit := r.Limit(); ; {
+	limit := r.Limit()
+	for {
 		stalled, cutOff := r.room.opts.Connectivity()
 		if stalled {
 			limit = hold.StallFactor * r.Limit()

@@ -12,25 +12,25 @@ import (
 	"ostor/internal/base/hold"
 )
 
-// Request is a hold.Request, and the context in which calls find it. The zero value is a request
-// that is never held.
+// Request implements hold.Request. It is also the context in which calls to services find it. The
+// zero value is a request that is never held.
 //
-// The methods of hold.Request may be called from any goroutine. The others follow the rule of its
-// fair.Permit: one goroutine at a time.
+// The methods of hold.Request may be called from any goroutine. The other methods may be used by
+// only one goroutine at a time, like the request's fair.Permit.
 type Request struct {
-	context.Context // of the client
+	context.Context // the context of the client's HTTP request
 
 	room   *Room
 	permit *fair.Permit
 	client netip.Addr
-	user   atomic.Uint64 // fair.Sender.Number; 0 = only the address is known
-	kept   atomic.Int64  // bytes that the place does not count
-	moved  atomic.Int64  // Room.now when bytes last went to the client or came from it
+	user   atomic.Uint64 // the sender's fair.Sender.Number, or 0 while only the address is known
+	kept   atomic.Int64  // bytes of memory that the permit does not count
+	moved  atomic.Int64  // the value of Room.now when bytes last went to the client or came from it
 	state  atomic.Int32
 
-	// Under Room.mu:
+	// Room.mu guards these fields.
 	wait *wait    // nil until a call has failed
-	lent []func() // see Lend
+	lent []func() // the functions to call when the request is held; see Lend
 }
 
 var _ hold.Request = (*Request)(nil)
@@ -38,22 +38,26 @@ var _ hold.Request = (*Request)(nil)
 // States of a request.
 const (
 	running  = iota
-	troubled // Begin was called
+	troubled // a call has failed, and has called Begin
 	ended
 )
 
 // wait is the state of a request with a failed call.
 type wait struct {
 	calls []uint64      // the service of each call that waits
-	since time.Duration // Room.now when calls was last empty
-	total time.Duration // in which calls was not empty, up to since
-	first time.Duration // Room.now from which Waited counts; negative = not yet
+	since time.Duration // the value of Room.now when the current hold began
+	total time.Duration // the length of all earlier holds
+	first time.Duration // the value of Room.now from which Waited counts; negative until it is called
 	last  uint64        // the service of the last call that began to wait
-	gone  chan struct{}
+	gone  chan struct{} // closed when the request must stop waiting
 
-	held, refused, left, over bool // over: gone is closed
+	held    bool // the request was held at least once
+	refused bool // the fair queue had no room to set the request aside
+	left    bool // the client was seen to leave
+	over    bool // gone is closed
 }
 
+// end tells all calls of the request to stop waiting.
 func (w *wait) end() {
 	if !w.over {
 		w.over = true
@@ -61,7 +65,9 @@ func (w *wait) end() {
 	}
 }
 
-// Admit prepares r for a request with a place in the queue, and returns the context for its calls.
+// Admit prepares r for a request that has the given permit of the fair queue. It returns the
+// context for the request's calls. tls says whether the connection uses TLS, which needs more
+// memory.
 func (m *Room) Admit(ctx context.Context, r *Request, permit *fair.Permit, tls bool) context.Context {
 	if m.opts.Limit == 0 {
 		return ctx
@@ -83,8 +89,9 @@ func (r *Request) Value(key any) any {
 	return r.Context.Value(key)
 }
 
-// Without is hold.Without for the context of the request, with no allocation. It also drops the
-// values that were added since Admit.
+// Without returns a context in which the request is not held, as hold.Without does, but with no
+// allocation. It returns the context that was passed to Admit, so values that were added later are
+// lost.
 func (r *Request) Without(ctx context.Context) context.Context {
 	if r.room == nil {
 		return ctx
@@ -92,14 +99,14 @@ func (r *Request) Without(ctx context.Context) context.Context {
 	return r.Context
 }
 
-// From says at which address the client is, and how much memory its headers take. Call it before
-// the request enters the queue.
+// From records the client's address, and how many bytes of memory the request's headers take. Call
+// it before the request enters the queue.
 func (r *Request) From(client netip.Addr, headers int64) {
 	r.client = client
 	r.kept.Add(headers)
 }
 
-// For says whose request it is: a fair.Sender.Number.
+// For records who has sent the request. user is a fair.Sender.Number.
 func (r *Request) For(user uint64) { r.user.Store(user) }
 
 // Begin implements hold.Request.
@@ -115,7 +122,8 @@ func (r *Request) Begin(service uint64) bool {
 		return false
 	}
 	if len(w.calls) == 0 {
-		// With a least size, the bound on bytes also bounds the number.
+		// This is the first call that waits, so set the request aside. Each request counts with at
+		// least Memory/Most bytes, so that the queue's bound on bytes also bounds their number.
 		bytes := max(requestBytes+r.kept.Load(), m.opts.Memory/int64(m.opts.Most))
 		if !m.opts.Queue.SetAside(r.permit, fair.Sender{User: r.user.Load(), Client: r.client}, bytes) {
 			w.refused = true
@@ -149,7 +157,7 @@ func (r *Request) endLocked(service uint64) {
 	m := r.room
 	w := r.wait
 	i := slices.Index(w.calls, service)
-	if i < 0 { // Finish has ended the call
+	if i < 0 { // Finish has already ended this call's wait
 		return
 	}
 	w.calls = slices.Delete(w.calls, i, i+1)
@@ -175,8 +183,11 @@ func (r *Request) Waited(since time.Time) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	w := r.waitLocked()
+
+	// Count from the earliest failure since bytes last moved.
 	moved := time.Duration(r.moved.Load())
-	if from := max(since.Sub(m.began), moved); w.first < moved || from < w.first {
+	from := max(since.Sub(m.began), moved)
+	if w.first < moved || from < w.first {
 		w.first = from
 	}
 	return m.now() - w.first
@@ -210,11 +221,16 @@ func (r *Request) Moved() {
 // KeptWaiting reports whether a call of the request has failed, and no bytes have moved for a
 // while. That time must not count against the client.
 func (r *Request) KeptWaiting() bool {
-	return r.state.Load() == troubled && r.room.now()-time.Duration(r.moved.Load()) >= time.Second
+	if r.state.Load() != troubled {
+		return false
+	}
+	idle := r.room.now() - time.Duration(r.moved.Load())
+	return idle >= time.Second
 }
 
-// Keep notes memory that the request is about to use, and that counts only while it is held. A
-// request that has woken waits for it. Keep returns fair.ErrBusy when that takes too long.
+// Keep records memory that the request is about to use. This memory counts against a limit only
+// while the request is aside. So a request that is aside waits until the memory is free, and Keep
+// returns fair.ErrBusy if that takes too long.
 func (r *Request) Keep(bytes int64) error {
 	if r.IsAside() {
 		return r.Await(bytes)
@@ -223,7 +239,8 @@ func (r *Request) Keep(bytes int64) error {
 	return nil
 }
 
-// IsAside reports whether the request is held, or has woken and is not among the others again.
+// IsAside reports whether the request is held, or was held and has not found room among the running
+// requests yet.
 func (r *Request) IsAside() bool {
 	return r.state.Load() == troubled && r.room.opts.Queue.IsAside(r.permit)
 }
@@ -235,8 +252,9 @@ func (r *Request) Await(bytes int64) error {
 	return r.permit.Await(ctx, bytes, r.Gone())
 }
 
-// Lend notes something for which other requests wait, such as a lock. The request loses it when it
-// is held. giveBack must not block, and is called once: then, or by the returned function.
+// Lend registers a resource that the request has and other requests wait for, such as a lock.
+// giveBack releases the resource, and must not block. It is called exactly once: when the request
+// is held, or when the caller calls the returned function, whichever comes first.
 func (r *Request) Lend(giveBack func()) func() {
 	if r.room == nil {
 		return giveBack
@@ -248,7 +266,7 @@ func (r *Request) Lend(giveBack func()) func() {
 	return once
 }
 
-// Total returns how long the request was held, and for which service last.
+// Total returns how long the request was held in all, and the last service that it waited for.
 func (r *Request) Total() (_ time.Duration, service uint64) {
 	if r.state.Load() != troubled {
 		return 0, 0
@@ -272,8 +290,9 @@ func (r *Request) Left() bool {
 	return r.wait.left
 }
 
-// Finish ends the request, before it leaves its place. unavailable says that it has failed with
-// 503, and left that its client has left.
+// Finish ends the request's waits, and counts its outcome in the metrics. Call it before the
+// request gives up its permit. unavailable says that the request has failed with 503, and left that
+// its client has left.
 func (r *Request) Finish(unavailable, left bool) {
 	if r.state.Swap(ended) != troubled {
 		return
@@ -287,11 +306,13 @@ func (r *Request) Finish(unavailable, left bool) {
 	}
 	w.end()
 	delete(m.requests, r)
+
 	outcome := served
+	couldNotWait := w.refused || !w.held
 	switch {
-	case unavailable && !left && (w.refused || !w.held):
+	case unavailable && !left && couldNotWait:
 		outcome = refused
-	case !w.held: // it got its answer without a wait
+	case !w.held: // a request that never waited is not counted
 		return
 	case left:
 		outcome = clientLeft

@@ -15,25 +15,31 @@ import (
 )
 
 const (
-	// requestBytes is the memory of a held request with its connection, headers and stacks, and
-	// tlsBytes what TLS adds. BenchmarkBoundHeld in integration/held compares it with the process.
+	// requestBytes is the memory of a held request with its connection, headers and stacks.
+	// tlsBytes is what TLS adds. BenchmarkBoundHeld in integration/held compares both with the real
+	// memory of the process.
 	requestBytes = 32 << 10
 	tlsBytes     = 16 << 10
 
-	// lookEvery is the time between two looks at the clients of held requests.
+	// lookEvery is how often the clients of held requests, and the state of the mount, are checked.
 	lookEvery = 500 * time.Millisecond
 )
 
 // Options configure a [Room].
 type Options struct {
-	Limit  time.Duration // how long a request may wait; 0 = none does
-	Queue  *fair.Queue   // in which the requests have their places
-	Memory int64         // of Queue
-	Most   int           // requests, because each needs an open file; at least 1
+	Limit  time.Duration // how long a request may wait; 0 = no request is held
+	Queue  *fair.Queue   // the queue that has admitted the requests
+	Memory int64         // the memory limit of Queue, in bytes
+
+	// Most is how many requests may be held, and must be at least 1. The limit exists because each
+	// request needs an open file.
+	Most int
+
 	// HungUp reports whether the client of the request with this context has closed its connection.
-	// It should end that context then, because calls that are under way do not look at Gone.
+	// If so, it should cancel that context, because calls that are under way do not watch Gone.
 	HungUp func(context.Context) bool
-	// Connectivity reports whether the file system stands still, and whether this host is cut off.
+
+	// Connectivity reports whether the file system hangs, and whether this host is cut off.
 	Connectivity func() (stalled, cutOff bool)
 }
 
@@ -43,12 +49,12 @@ type Room struct {
 	began    time.Time
 	outcomes *prometheus.CounterVec
 	waits    prometheus.Histogram
-	asleep   atomic.Int64
+	asleep   atomic.Int64 // how many requests wait for any service
 
 	mu       sync.Mutex
-	requests map[*Request]struct{} // that are set aside, or have just been
-	services map[uint64]int        // how many requests wait for each; never 0
-	looking  bool                  // the timer for look runs
+	requests map[*Request]struct{} // the requests that are aside, or were at the last check
+	services map[uint64]int        // how many requests wait for each service; no value is 0
+	looking  bool                  // a call of look is scheduled
 	closed   bool
 }
 
@@ -95,7 +101,8 @@ func (m *Room) Len() int {
 	return n
 }
 
-// Close ends the waits, and lets no request begin one. It reports whether there were any.
+// Close ends the waits of all held requests, and lets no further request wait. It reports whether
+// any request was held.
 func (m *Room) Close() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -106,7 +113,7 @@ func (m *Room) Close() bool {
 	return len(m.requests) > 0
 }
 
-// watch looks after the client of a request from now on. The caller has m.mu.
+// watch adds a request to those whose clients are checked periodically. The caller holds m.mu.
 func (m *Room) watch(r *Request) {
 	m.requests[r] = struct{}{}
 	if !m.looking {
@@ -115,8 +122,8 @@ func (m *Room) watch(r *Request) {
 	}
 }
 
-// look ends the waits of requests whose clients have left. net/http notices that only after it has
-// read the body.
+// look ends the waits of requests whose clients have left. It has to poll, because net/http notices
+// a closed connection only after it has read the request's body.
 func (m *Room) look() {
 	m.mu.Lock()
 	all := slices.Collect(maps.Keys(m.requests))
