@@ -11,8 +11,9 @@ func agentOf(request http.Header) string {
 	return request.Get("User-Agent") + request.Get("X-Amz-User-Agent")
 }
 
-// pace says when a client gets signs of life. A request that ends before the first sign has its
-// true status. That is safer, because some programs look at nothing else.
+// pace says when a client gets the first keep-alive bytes, and how often it gets more. The first
+// ones should come late: a request that ends before them is answered with its true status, and some
+// programs check nothing but the status.
 type pace struct{ first, between time.Duration }
 
 func paceFor(agent string) pace {
@@ -22,11 +23,12 @@ func paceFor(agent string) pace {
 	return pace{first: 10 * time.Second, between: 5 * time.Second}
 }
 
-// carelessClients take some errors in a reply with the status 200 for a success. A program that
-// moves an object would then delete its only copy.
+// carelessClients lists the clients that mistake some errors in a reply with the status 200 for a
+// success. A program that moves an object with such a client would delete its only copy after a
+// failed copy.
 var carelessClients = []struct {
-	agent string // a part of the user agent
-	sees  func(e lateError) bool
+	agent string                 // a part of the user agent
+	sees  func(e lateError) bool // reports whether the client notices this error
 }{
 	// minio-js, and minio-go in many releases, do not look at the name of the root element.
 	{"MinIO (", never},
@@ -40,10 +42,10 @@ var carelessClients = []struct {
 	{"aws-sdk-js/", func(e lateError) bool { return e.end <= 3000 }},
 }
 
-// lateError is an error document in a reply that has begun.
+// lateError is an error document that is sent after the reply has begun with the status 200.
 type lateError struct {
 	code       string
-	start, end int64 // offsets in the body
+	start, end int64 // the offsets of the document in the reply's body
 }
 
 func never(lateError) bool { return false }

@@ -14,7 +14,8 @@ import (
 	"time"
 )
 
-// sign is long enough for clients that want one byte a second.
+// sign is the white space that keeps the client waiting. It is long enough for clients that want
+// one byte a second.
 const sign = "  "
 
 // Declaration begins the reply. The document that follows must not repeat it.
@@ -23,31 +24,33 @@ const Declaration = `<?xml version="1.0" encoding="UTF-8"?>` + "\n"
 // Reply is the reply to a request that may take long.
 type Reply struct {
 	w     http.ResponseWriter
-	agent string // the client's name for itself
+	agent string // the client's user agent
 	pace  pace
 
 	mu    sync.Mutex
 	timer *time.Timer // nil unless During runs
-	due   time.Time   // of the next sign
+	due   time.Time   // when the next keep-alive bytes must be sent
 	sent  Sent
 }
 
 // Sent is what the client has got of a reply.
 type Sent struct {
-	Header http.Header // nil = the reply has not begun
+	Header http.Header // the headers that were sent; nil if the reply has not begun
 	At     time.Time   // when the reply began
-	Bytes  int64       // of the body
+	Bytes  int64       // how many bytes of the body were sent
 }
 
-// New returns the reply to a request with these headers. Its time runs from now.
+// New returns the reply to a request with these headers. The time until the first keep-alive bytes
+// counts from this call.
 func New(w http.ResponseWriter, request http.Header) *Reply {
 	agent := agentOf(request)
 	pace := paceFor(agent)
 	return &Reply{w: w, agent: agent, pace: pace, due: time.Now().Add(pace.first)}
 }
 
-// During calls step, and sends signs of life until it returns. The first sign sends the headers
-// that are set now. step must use neither the writer nor its headers.
+// During calls step, and sends keep-alive bytes until step returns. The first of them are preceded
+// by the status 200 and by the headers that are set now. step must use neither the ResponseWriter
+// nor its headers.
 func (r *Reply) During(step func()) {
 	r.mu.Lock()
 	r.timer = time.AfterFunc(time.Until(r.due), r.signal)
@@ -68,6 +71,7 @@ func (r *Reply) Sent() Sent {
 	return r.sent
 }
 
+// signal is the timer's function. It sends the next keep-alive bytes, and restarts the timer.
 func (r *Reply) signal() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -91,7 +95,7 @@ func (r *Reply) signal() {
 func (r *Reply) begin() {
 	h := r.w.Header()
 	h.Set("Content-Type", "application/xml")
-	h.Set("X-Accel-Buffering", "no") // by default, nginx would collect the signs
+	h.Set("X-Accel-Buffering", "no") // by default, nginx would buffer the keep-alive bytes
 	r.sent = Sent{Header: h.Clone(), At: time.Now()}
 	r.w.WriteHeader(http.StatusOK)
 }
@@ -100,8 +104,9 @@ func (r *Reply) begin() {
 const unattendedTime = 15 * time.Minute
 
 // Outlive returns the context for work that must be finished once the client has the status 200. A
-// client that looks only at the status leaves then, and believes that the work is done. If the
-// client leaves earlier, the context ends with it.
+// client that checks only the status leaves then, and believes that the work is done. So the
+// context lasts for unattendedTime more. If the client leaves before it has the status, the context
+// is cancelled at once.
 func (r *Reply) Outlive(client context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(client))
 	forget := context.AfterFunc(client, func() {

@@ -14,12 +14,13 @@ func from(agent string) http.Header { return http.Header{"User-Agent": {agent}} 
 
 func sleeping(d time.Duration) func() { return func() { time.Sleep(d) } }
 
+// TestSigns checks how many times keep-alive bytes are sent during steps of various lengths.
 func TestSigns(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		agent string
 		steps []time.Duration
-		signs int // with the declaration
+		signs int // the XML declaration counts as the first one
 	}{
 		{"Boto3/1.43", []time.Duration{9 * time.Second}, 0},
 		{"Boto3/1.43", []time.Duration{11 * time.Second}, 1},
@@ -44,13 +45,17 @@ func TestSigns(t *testing.T) {
 				t.Errorf("%s, steps %s: sent %q and counted %d bytes, want %q",
 					tc.agent, tc.steps, got, sent.Bytes, want)
 			}
-			if begun := tc.signs > 0; w.Flushed != begun || (sent.Header != nil) != begun {
+			begun := tc.signs > 0
+			hasHeader := sent.Header != nil
+			if w.Flushed != begun || hasHeader != begun {
 				t.Errorf("%s, steps %s: flushed %t with the headers %v", tc.agent, tc.steps, w.Flushed, sent.Header)
 			}
 		})
 	}
 }
 
+// TestOutlive checks that work goes on after its client has left only if the reply had begun by
+// then.
 func TestOutlive(t *testing.T) {
 	t.Parallel()
 	for leavesAfter, goesOn := range map[time.Duration]time.Duration{time.Second: 0, time.Minute: unattendedTime} {
