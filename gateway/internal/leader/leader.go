@@ -22,14 +22,14 @@ import (
 // goroutine may use it.
 type Election[S any] struct {
 	Topology cluster.Topology
-	Record   string // its name
+	Record   string // the name of the record that has the job's state
 	Clock    func() time.Time
 
 	claim claim.Claim
 }
 
-// Read returns the state, and for how long it has not changed while this gateway looked. Without a
-// record, found is false, and the time means nothing.
+// Read returns the job's state, and for how long this gateway has seen it unchanged. If there is no
+// record, found is false, and unchanged means nothing.
 func (e *Election[S]) Read(ctx context.Context) (s S, unchanged time.Duration, found bool, err error) {
 	s, epoch, err := Read[S](ctx, e.Topology, e.Record)
 	if err != nil {
@@ -54,8 +54,8 @@ func Read[S any](ctx context.Context, t cluster.Topology, record string) (s S, e
 	return s, r.Epoch, err
 }
 
-// Write changes the state. With that a gateway becomes the leader, and stays it. Write returns
-// fault.Precondition when another gateway has changed the state since Read.
+// Write stores the job's state. A gateway becomes the leader by a write, and stays it by further
+// writes. Write returns fault.Precondition when another gateway has changed the state since Read.
 func (e *Election[S]) Write(ctx context.Context, s *S) error {
 	value, err := json.Marshal(s)
 	if err != nil {
@@ -64,8 +64,8 @@ func (e *Election[S]) Write(ctx context.Context, s *S) error {
 	return e.claim.Write(ctx, e.Topology, e.Record, value, e.Clock)
 }
 
-// Keep is Write if this gateway has not changed the state for a time. The others then see that it
-// still works.
+// Keep calls Write if this gateway's last write is at least as old as after. The other gateways
+// then see that the leader still works.
 func (e *Election[S]) Keep(ctx context.Context, s *S, after time.Duration) error {
 	if e.Clock().Sub(e.claim.Written()) < after {
 		return nil

@@ -20,34 +20,47 @@ func TestElection(t *testing.T) {
 	first := gateway()
 	second := gateway()
 	ctx := t.Context()
-	look := func(g *Election[int], state int, unchanged time.Duration, found bool) {
+	wantRead := func(g *Election[int], state int, unchanged time.Duration, found bool) {
 		t.Helper()
-		if s, d, ok, err := g.Read(ctx); s != state || ok && d != unchanged || ok != found || err != nil {
-			t.Fatalf("got %d, unchanged for %v, %v, %v", s, d, ok, err)
+		gotState, gotUnchanged, gotFound, err := g.Read(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if gotState != state || gotFound != found {
+			t.Fatalf("got state %d, found %t; want %d, %t", gotState, gotFound, state, found)
+		}
+		if found && gotUnchanged != unchanged {
+			t.Fatalf("unchanged for %v, want %v", gotUnchanged, unchanged)
 		}
 	}
-	look(first, 0, 0, false)
 	one := 1
 	two := 2
+
+	// The first gateway becomes the leader, and the second sees the state grow old.
+	wantRead(first, 0, 0, false)
 	if err := first.Write(ctx, &one); err != nil {
 		t.Fatal(err)
 	}
-	look(second, 1, 0, true)
+	wantRead(second, 1, 0, true)
 	now = now.Add(time.Minute)
-	look(second, 1, time.Minute, true)
-	if err := first.Keep(ctx, &one, time.Hour); err != nil { // too early
+	wantRead(second, 1, time.Minute, true)
+
+	// Keep writes only if the last write is old enough.
+	if err := first.Keep(ctx, &one, time.Hour); err != nil {
 		t.Fatal(err)
 	}
-	look(second, 1, time.Minute, true)
+	wantRead(second, 1, time.Minute, true)
 	if err := first.Keep(ctx, &one, time.Second); err != nil {
 		t.Fatal(err)
 	}
-	look(second, 1, 0, true)
+	wantRead(second, 1, 0, true)
+
+	// The second gateway takes over, and the next write of the first one fails.
 	if err := second.Write(ctx, &two); err != nil {
 		t.Fatal(err)
 	}
 	if err := first.Write(ctx, &one); !errors.Is(err, fault.Precondition) || IgnoreLost(err) != nil {
 		t.Errorf("the first gateway goes on: %v", err)
 	}
-	look(first, 2, 0, true)
+	wantRead(first, 2, 0, true)
 }
