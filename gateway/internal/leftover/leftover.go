@@ -16,7 +16,8 @@
 //
 //     Why: a restore, or a gateway of an older release, changes the store without such entries.
 //
-//  4. What somebody has changed since stays in the list, unless it is gone or as it was before.
+//  4. A change stays in the list even if somebody has changed the same spot again, unless the spot
+//     is gone or is as it was at first.
 //
 //     Why: they may have edited a policy, and overlooked the thief's statement.
 package leftover
@@ -37,24 +38,27 @@ import (
 // Log calls fn with each entry of the audit log, in the order of their times.
 type Log func(fn func(*audit.Entry)) error
 
-// Store returns today's print of a thing. It is empty if the thing is gone.
+// Store returns the current print of a thing. The print is empty if the thing is gone.
 type Store func(context.Context, footprint.Thing) (footprint.Print, error)
 
-// Trail has the changes that stem from a key.
+// Trail has the changes that were made with a leaked key, or through the access that this key has
+// created.
 type Trail struct {
-	// Unfinished are changes whose effects the log lacks.
+	// Unfinished has the changes whose effects are missing from the audit log.
 	Unfinished []*audit.Entry
-	// Incomplete says that there are more than [MaxSpots] changed spots. Keys are never left out.
+	// Incomplete says that some changed spots were left out, because there are more than
+	// [MaxSpots]. Changes of access keys are never left out.
 	Incomplete bool
 
-	key   string
-	ways  map[way]time.Time // from when their changes count
-	grown bool              // ways has changed
+	key   string            // the leaked access key
+	ways  map[way]time.Time // for each way, the time from which its changes count
+	grown bool              // ways has changed during this pass over the log
 	spots map[footprint.Spot]*Item
-	begun map[string]*audit.Entry
+	begun map[string]*audit.Entry // the changes that have begun and not ended, by the id of their entry
 }
 
-// way is a way into the store (rule 2). One of its fields is set.
+// way is a means of access that the thief may have: the leaked key itself, or something that a
+// change has opened (rule 2 in the package comment). Only one of its fields is set.
 type way struct {
 	key       string
 	user      string // all keys of this user or role
@@ -63,10 +67,10 @@ type way struct {
 
 // Item is the sum of the changes of one spot.
 type Item struct {
-	footprint.Effect              // from before the first change to after the last one
-	Last             *audit.Entry // the last change, without its values
-	ChangedSince     bool
-	Now              footprint.Print // has the thing as it is today
+	footprint.Effect                 // the spot's digests before the first change and after the last one
+	Last             *audit.Entry    // the last change, without its values
+	ChangedSince     bool            // the spot's current value is not the one that the last change left
+	Now              footprint.Print // the current print of the spot's thing
 }
 
 const (
@@ -80,8 +84,8 @@ const (
 func Follow(log Log, accessKey string, since time.Time) (*Trail, error) {
 	t := &Trail{key: accessKey, ways: map[way]time.Time{}}
 	t.open(way{key: accessKey}, since)
-	// If clocks differ, a new key appears in the log before the change that has made it. So the log
-	// is read again until no way is added.
+	// If the clocks of hosts differ, a new key can appear in the log before the change that made
+	// it. So read the log again until a pass adds no way.
 	for t.grown {
 		t.grown = false
 		t.Unfinished = nil
@@ -102,6 +106,7 @@ func Follow(log Log, accessKey string, since time.Time) (*Trail, error) {
 	return t, nil
 }
 
+// open makes the changes through a way count from the given time on.
 func (t *Trail) open(w way, from time.Time) {
 	if known, ok := t.ways[w]; !ok || from.Before(known) {
 		t.ways[w] = from
@@ -109,7 +114,8 @@ func (t *Trail) open(w way, from time.Time) {
 	}
 }
 
-// counts reports whether an entry stems from the key (rules 1 and 2).
+// counts reports whether an entry's change was made through one of the thief's ways (rules 1 and 2
+// in the package comment).
 func (t *Trail) counts(e *audit.Entry) bool {
 	ways := []way{{key: e.AccessKey}, {key: e.ParentKey}, {user: e.User}}
 	if strings.HasPrefix(e.AccessKey, account.TemporaryPrefix) {
@@ -121,6 +127,7 @@ func (t *Trail) counts(e *audit.Entry) bool {
 	})
 }
 
+// add records the effects of an entry that counts, and opens the ways that they create.
 func (t *Trail) add(e *audit.Entry) {
 	short := *e
 	short.Before = nil
@@ -146,13 +153,16 @@ func (t *Trail) add(e *audit.Entry) {
 		case known == nil:
 			t.spots[effect.Spot] = &Item{Effect: effect, Last: &short}
 		case e.State == audit.Done || known.Last.State != audit.Done:
+			// A later change replaces an earlier one, but a failed change never replaces a
+			// successful one.
 			known.Is = effect.Is
 			known.Last = &short
 		}
 	}
 }
 
-// opens returns the way into the store that an effect opens (rule 2).
+// opens returns the new means of access that an effect gives to the thief, if there is one (rule 2
+// in the package comment).
 func opens(e *footprint.Effect) (way, bool) {
 	isPrincipal := e.Kind == footprint.Account || e.Kind == footprint.User || e.Kind == footprint.Role
 	switch {
@@ -177,8 +187,9 @@ func (t *Trail) Keys() (keys []string) {
 	return append([]string{t.key}, keys...)
 }
 
-// Users returns the ids of the accounts, users and roles whose requests can stem from the key
-// without naming one of [Trail.Keys]. A role can trust an identity provider, or another account.
+// Users returns the ids of the accounts, users and roles that the thief may be able to act as
+// without one of [Trail.Keys]. For example, a role can trust an identity provider, or another
+// account.
 func (t *Trail) Users() (ids []string) {
 	for w := range t.ways {
 		if id := cmp.Or(w.user, w.temporary); id != "" {
@@ -210,10 +221,12 @@ func (t *Trail) Left(ctx context.Context, store Store) (left []*Item, _ error) {
 		}
 	}
 	slices.SortStableFunc(left, func(a, b *Item) int {
+		aIsKey := a.Kind == footprint.Key
+		bIsKey := b.Kind == footprint.Key
 		switch {
-		case a.Kind == b.Kind, a.Kind != footprint.Key && b.Kind != footprint.Key:
+		case aIsKey == bIsKey:
 			return a.Last.Time.Compare(b.Last.Time)
-		case a.Kind == footprint.Key:
+		case aIsKey:
 			return -1
 		}
 		return 1
@@ -221,22 +234,30 @@ func (t *Trail) Left(ctx context.Context, store Store) (left []*Item, _ error) {
 	return left, nil
 }
 
-// isLeft compares an item with today's print of its thing (rules 3 and 4).
+// isLeft reports whether a change still shows in now, which is the current print of the changed
+// thing (rules 3 and 4 in the package comment).
 func (t *Trail) isLeft(item *Item, now footprint.Print) bool {
-	is := now[item.Spot]
+	current := now[item.Spot]
+	isPart := item.Part != ""
 	switch {
-	case is == item.Was: // it was undone
+	case current == item.Was:
+		// The change was undone.
 		return false
-	case item.Part != "" && now[item.Whole()] == "": // the whole thing is gone
+	case isPart && now[item.Whole()] == "":
+		// The whole thing is gone.
 		return false
-	case item.Part != "" && item.Kind != footprint.Bucket && t.made(item.Thing): // the thing is listed itself
+	case isPart && item.Kind != footprint.Bucket && t.made(item.Thing):
+		// The thief has created the whole thing, so it is listed itself, and not part by part.
 		return false
-	case item.Last.State != audit.Done: // a change that has failed may have happened all the same
-		return is == item.Is
+	case item.Last.State != audit.Done:
+		// A change that has failed may have taken effect all the same.
+		return current == item.Is
 	}
-	return is != "" || item.Is == ""
+	removedSince := current == "" && item.Is != ""
+	return !removedSince
 }
 
+// made reports whether one of the trail's changes has created the thing.
 func (t *Trail) made(thing footprint.Thing) bool {
 	whole := t.spots[thing.Whole()]
 	return whole != nil && whole.Was == ""

@@ -22,6 +22,8 @@ func change(key string, state audit.State, s footprint.Spot, was, is string) *au
 		Effects: []footprint.Effect{{Spot: s, Was: was, Is: is}}}
 }
 
+// follow follows the key "leaked" through entries. It returns the trail, and what is left of it in
+// a store whose print is now.
 func follow(t *testing.T, now footprint.Print, entries ...*audit.Entry) (*Trail, []*Item) {
 	t.Helper()
 	trail, err := Follow(func(fn func(*audit.Entry)) error {
@@ -57,8 +59,10 @@ func TestWhatIsLeft(t *testing.T) {
 	} {
 		now := footprint.Print{box.Whole(): "yes", policy: c.now}
 		_, left := follow(t, now, change("leaked", c.state, policy, c.was, c.is))
-		if (len(left) == 1) != c.left || c.left && left[0].ChangedSince != c.since {
+		if isLeft := len(left) == 1; isLeft != c.left {
 			t.Errorf("%s: got %+v", c.name, left)
+		} else if isLeft && left[0].ChangedSince != c.since {
+			t.Errorf("%s: ChangedSince is %t, want %t", c.name, left[0].ChangedSince, c.since)
 		}
 		if _, left := follow(t, nil, change("leaked", c.state, policy, c.was, c.is)); left != nil {
 			t.Errorf("%s: the bucket is gone, but got %+v", c.name, left)
@@ -66,7 +70,8 @@ func TestWhatIsLeft(t *testing.T) {
 	}
 }
 
-// TestClocksDiffer has the entries of a chain of keys in the wrong order.
+// TestClocksDiffer checks that a chain of keys, each made with the one before, is followed although
+// its entries are in reverse order in the log.
 func TestClocksDiffer(t *testing.T) {
 	t.Parallel()
 	key := func(name string) footprint.Spot { return footprint.Thing{Kind: footprint.Key, Name: name}.Whole() }
@@ -81,8 +86,13 @@ func TestClocksDiffer(t *testing.T) {
 		e.Time = noon.Add(time.Duration(i) * time.Second)
 	}
 	trail, left := follow(t, footprint.Print{box.Whole(): "yes", policy: "bad", key("fourth"): "x"}, entries...)
-	if len(left) != 1 || left[0].Spot != policy || len(trail.Unfinished) != 1 ||
-		!slices.Equal(trail.Keys(), []string{"leaked", "second", "third"}) {
-		t.Errorf("left %+v, unfinished %v, keys %v", left, trail.Unfinished, trail.Keys())
+	if len(left) != 1 || left[0].Spot != policy {
+		t.Errorf("left %+v, want only the policy", left)
+	}
+	if len(trail.Unfinished) != 1 {
+		t.Errorf("unfinished %v, want one change", trail.Unfinished)
+	}
+	if got, want := trail.Keys(), []string{"leaked", "second", "third"}; !slices.Equal(got, want) {
+		t.Errorf("keys %v, want %v", got, want)
 	}
 }
