@@ -14,13 +14,15 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// timeIsUp ends each page at the first stop of a name server.
+// timeIsUp is a budget that is already spent, so a page ends where a name server first stops.
 var timeIsUp = Budget{Spent: func() time.Duration { return searchTime }}
 
-// markersPerCall is how many delete markers an aged name server passes before it stops.
+// markersPerCall is how many delete markers the fake name server aged skips before it ends its
+// page.
 const markersPerCall = 10
 
-// aged is a name server with delete markers, whose keys end with an x.
+// aged is a fake name server with many delete markers. Each key that ends with an x is a delete
+// marker.
 type aged struct {
 	cluster.NameServer
 	keys  []string // sorted
@@ -32,7 +34,7 @@ func isDeleted(key string) bool { return strings.HasSuffix(key, "x") }
 func (s *aged) List(_ context.Context, r cluster.ListRequest) (page cluster.ListPage, _ error) {
 	s.calls++
 	after := r.KeyOf(r.After)
-	var passed string // the common prefix that is done
+	var passed string // the common prefix that was listed last, whose keys are skipped
 	if after == r.After {
 		passed = cluster.CommonPrefix(after, "", r.Delimiter)
 	}
@@ -68,6 +70,7 @@ func (s *aged) List(_ context.Context, r cluster.ListRequest) (page cluster.List
 	return page, nil
 }
 
+// markers returns the keys of n delete markers that begin with prefix.
 func markers(prefix string, n int) (keys []string) {
 	for i := range n {
 		keys = append(keys, fmt.Sprintf("%s%04dx", prefix, i))
@@ -91,7 +94,8 @@ func namesOn(page Page) []string {
 	return names
 }
 
-// TestBudget lets each call of a name server take 300 ms.
+// TestBudget checks when a listing gives up among delete markers, if each call of the name server
+// takes 300 ms.
 func TestBudget(t *testing.T) {
 	t.Parallel()
 	busy := errors.New("no turn")
@@ -135,8 +139,9 @@ func TestBudget(t *testing.T) {
 	}
 }
 
-// TestOnlyNeededMarkersArePassed has delete markers that cannot change the page: some are in a
-// folder that another name server has shown, and some are behind the end of the page.
+// TestOnlyNeededMarkersArePassed checks that a listing does not read delete markers that cannot
+// change its page: those in a folder that another name server has already listed, and those behind
+// the end of the page.
 func TestOnlyNeededMarkersArePassed(t *testing.T) {
 	t.Parallel()
 	inFolder := &aged{keys: markers("a/", 500)}
@@ -164,9 +169,13 @@ func TestRandomMarkers(t *testing.T) {
 			servers[i] = new(aged)
 		}
 		r := cluster.ListRequest{Delimiter: []string{"", "/"}[random.IntN(2)], Limit: 1 + random.IntN(5)}
+
+		// Make eight groups of 50 keys. Half of each group is in a folder, and 29 of 30 keys are
+		// deleted.
 		var want []string
 		for i := range 400 {
-			key := fmt.Sprintf("%d%c%04d", i/50, "-/"[i%50/25], i)
+			separator := "-/"[i%50/25]
+			key := fmt.Sprintf("%d%c%04d", i/50, separator, i)
 			if random.IntN(30) > 0 {
 				key += "x"
 			} else if prefix := cluster.CommonPrefix(key, "", r.Delimiter); prefix != "" {

@@ -9,9 +9,9 @@
 //     the chosen item is the smallest of all.
 //  2. An item equal to the last returned one is dropped. Every server that has keys below a common
 //     prefix returns this prefix.
-//  3. A name server stops after many delete markers, so that no call takes long. No item behind
-//     that stop is chosen before the server has gone on. [Budget] decides whether it goes on, or
-//     the merged page ends at the stop.
+//  3. A name server ends its page early after many delete markers, so that no call takes long. That
+//     position is called a stop. No item behind a stop is chosen before its server has continued.
+//     [Budget] decides whether the server continues, or the merged page ends at the stop.
 //
 // The package keeps no state between calls, and has no locks. A call reads the first page of each
 // name server on a goroutine of its own, and waits for them.
@@ -38,7 +38,7 @@ type Page struct {
 	More     bool
 	Last     string // the last returned entry or prefix: the marker for the next page
 
-	LastVersion cluster.VersionID // of the last entry in a listing of versions, zero after a prefix
+	LastVersion cluster.VersionID // the last entry's version in a listing of versions; zero after a prefix
 }
 
 // Empty reports whether the page has neither an entry nor a common prefix.
@@ -69,15 +69,15 @@ func inParallel(ctx context.Context, n int, fn func(ctx context.Context, i int) 
 	return work.Wait()
 }
 
-// errNoProgress is the error of a name server that returns an empty page, and a marker that is not
-// after the last one.
+// errNoProgress returns the error for a name server that reports more results, but returns an empty
+// page and a marker that has not advanced.
 func errNoProgress(after string) error {
 	return fault.New(fault.Internal, "a name server lists nothing after %q and reports that there is more", after)
 }
 
-// pageSize says how much is on a page.
+// pageSize counts the items and bytes on a page that is being merged.
 type pageSize struct {
-	limit        int // of items
+	limit        int // how many items the page may have
 	items, bytes int
 }
 
@@ -89,18 +89,22 @@ func (p *pageSize) add(bytes int) {
 // full reports whether the page may not have more items.
 func (p *pageSize) full() bool { return p.items >= p.limit || p.bytes > cluster.MaxListedBytes }
 
-// wanted returns how many items to ask a name server for. One server has all names of a directory.
-// So the names of a bucket with many directories are spread over all servers, and the names of a
-// bucket without directories are on one. Each is asked for one of so many equal shares of what
-// probably fits, and for a few more items. When that was not enough, shares is 2. After a full
-// page, one item shows that there is more.
+// wanted returns how many items to ask one name server for: one of shares equal parts of what
+// probably still fits on the page, and a few items more.
+//
+// One server has all names of a directory. So the names of a bucket with many directories are
+// spread over all servers, and the names of a bucket without directories are on one. The first
+// requests assume an even spread: shares is the number of servers. A server that has to be asked
+// again gets a request with shares = 2.
 func (p *pageSize) wanted(shares int) int {
 	if p.full() {
-		return 1
+		return 1 // enough to show whether there is more
 	}
+	const spare = 16
 	left := p.limit - p.items
 	if p.bytes > 0 {
+		// Estimate how many more items of the average size fit.
 		left = min(left, (cluster.MaxListedBytes-p.bytes)*p.items/p.bytes+1)
 	}
-	return min(left/shares+16, left+1, MaxItems)
+	return min(left/shares+spare, left+1, MaxItems)
 }

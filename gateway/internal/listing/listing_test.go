@@ -18,8 +18,9 @@ type volume struct {
 	cluster.Topology
 	servers []*server
 
-	mu            sync.Mutex
-	pages, listed int // that name servers have sent, and the items in them
+	mu     sync.Mutex
+	pages  int // how many pages the name servers have sent
+	listed int // how many items these pages had
 }
 
 const perKey = 3
@@ -61,8 +62,8 @@ type item struct {
 	n    int
 }
 
-// items returns the items of sorted keys that have so many rows each. With a delimiter, the part of
-// a key up to its first slash is a common prefix.
+// items returns what a listing of the sorted keys shows, if each key has the given number of rows.
+// With a delimiter, the part of a key up to its first slash is a common prefix.
 func items(keys []string, rows int, delimiter string) (all []item) {
 	for _, key := range keys {
 		if dir, _, ok := strings.Cut(key, "/"); ok && delimiter != "" {
@@ -76,12 +77,16 @@ func items(keys []string, rows int, delimiter string) (all []item) {
 	return slices.Compact(all)
 }
 
-// page returns the items after a marker. A marker without a row passes its whole key.
+// page returns the items after a marker. A marker without a row number skips all rows of its key.
 func (s *server) page(rows int, delimiter string, after item, limit int) (page []item, more bool) {
 	page = slices.DeleteFunc(items(s.keys, rows, delimiter), func(it item) bool {
-		return it.name < after.name || it.name == after.name && (after.n == 0 || it.n <= after.n)
+		if it.name != after.name {
+			return it.name < after.name
+		}
+		return after.n == 0 || it.n <= after.n
 	})
-	page, more = page[:min(limit, len(page))], len(page) > limit
+	more = len(page) > limit
+	page = page[:min(limit, len(page))]
 	s.v.mu.Lock()
 	defer s.v.mu.Unlock()
 	s.v.pages++
@@ -108,7 +113,7 @@ func (s *server) ListUploads(_ context.Context, r cluster.ListUploadsRequest) (p
 	for _, it := range page {
 		p.More = more
 		p.NextKey = it.name
-		p.NextUpload = (cluster.UploadID{byte(it.n)})
+		p.NextUpload = cluster.UploadID{byte(it.n)}
 		if it.n == 0 {
 			p.Prefixes = append(p.Prefixes, it.name)
 		} else {
@@ -145,8 +150,11 @@ func TestPagesHaveEachItemOnce(t *testing.T) {
 	}
 }
 
+// allObjects lists the objects of the volume's bucket page by page, and returns the items of all
+// pages.
 func allObjects(t *testing.T, v *volume, delimiter string, limit int) (all []item) {
-	for r := (cluster.ListRequest{Delimiter: delimiter, Limit: limit}); ; {
+	r := cluster.ListRequest{Delimiter: delimiter, Limit: limit}
+	for {
 		page, err := Objects(t.Context(), v, r, Endless)
 		if err != nil {
 			t.Fatal(err)
@@ -163,8 +171,11 @@ func allObjects(t *testing.T, v *volume, delimiter string, limit int) (all []ite
 	}
 }
 
+// allUploads lists the uploads of the volume's bucket page by page, and returns the items of all
+// pages.
 func allUploads(t *testing.T, v *volume, delimiter string, limit int) (all []item) {
-	for r := (cluster.ListUploadsRequest{Delimiter: delimiter, Limit: limit}); ; {
+	r := cluster.ListUploadsRequest{Delimiter: delimiter, Limit: limit}
+	for {
 		page, err := Uploads(t.Context(), v, r)
 		if err != nil {
 			t.Fatal(err)
@@ -178,7 +189,7 @@ func allUploads(t *testing.T, v *volume, delimiter string, limit int) (all []ite
 			return all
 		}
 		r.KeyMarker = page.Last
-		r.UploadMarker = (cluster.UploadID{})
+		r.UploadMarker = cluster.UploadID{}
 		if page.EndsWithUpload {
 			r.UploadMarker = page.Uploads[len(page.Uploads)-1].ID
 		}
@@ -206,7 +217,9 @@ func TestListFetches(t *testing.T) {
 		}
 		pages := 0
 		names := 0
-		for r := (cluster.ListRequest{Bucket: 7, Limit: limit}); ; pages++ {
+		r := cluster.ListRequest{Bucket: 7, Limit: limit}
+		for {
+			pages++
 			page, err := Objects(t.Context(), v, r, Endless)
 			if err != nil {
 				t.Fatal(err)
@@ -225,9 +238,9 @@ func TestListFetches(t *testing.T) {
 				"%d names to a directory: name servers sent %d names for %d, want at most %d", perDir, v.listed,
 				total, most)
 		}
-		if most := (pages + 1) * (servers + 8); v.pages > most {
+		if most := pages * (servers + 8); v.pages > most {
 			t.Errorf(
-				"%d names to a directory: %d pages of %d took %d requests, want at most %d", perDir, pages+1, limit,
+				"%d names to a directory: %d pages of %d took %d requests, want at most %d", perDir, pages, limit,
 				v.pages, most)
 		}
 	}
@@ -252,8 +265,8 @@ func (s stopping) List(_ context.Context, r cluster.ListRequest) (page cluster.L
 	return page, nil
 }
 
-// TestStopAtOddKey lets a name server stop at a deleted key that ends like a marker. The listing
-// must have the objects before this key.
+// TestStopAtOddKey lets a name server stop at a deleted key that happens to end with
+// cluster.StillOpen, as markers do. The listing must still have the objects before this key.
 func TestStopAtOddKey(t *testing.T) {
 	t.Parallel()
 	shares := []cluster.Share{
@@ -261,7 +274,8 @@ func TestStopAtOddKey(t *testing.T) {
 		{NameServer: stopping{keys: []string{"a", "b5", "d"}}},
 	}
 	var got []string
-	for r := (cluster.ListRequest{Bucket: 7, Delimiter: "/", Limit: 10}); ; {
+	r := cluster.ListRequest{Bucket: 7, Delimiter: "/", Limit: 10}
+	for {
 		page, err := listFrom(t.Context(), shares, r, timeIsUp)
 		if err != nil {
 			t.Fatal(err)

@@ -9,13 +9,14 @@ import (
 )
 
 // Objects returns the first r.Limit names of a bucket. r.Limit must be at least 1. The page has
-// fewer names if the budget ends among delete markers.
+// fewer names if the budget runs out while delete markers are being skipped.
 func Objects(ctx context.Context, t cluster.Topology, r cluster.ListRequest, budget Budget) (Page, error) {
 	return eachShares(ctx, t, r.Bucket, func(shares []cluster.Share) (Page, error) {
 		return listFrom(ctx, shares, r, budget)
 	})
 }
 
+// listFrom merges the listings of the name servers in shares into one page.
 func listFrom(ctx context.Context, shares []cluster.Share, r cluster.ListRequest, budget Budget) (Page, error) {
 	m := objectMerge{request: r, streams: make([]stream, len(shares)), size: pageSize{limit: r.Limit}}
 	m.out.Entries = make([]*cluster.Entry, 0, min(r.Limit, MaxItems))
@@ -55,7 +56,8 @@ type objectMerge struct {
 	out     Page
 }
 
-// takeAll is for the only name server of a bucket, whose page needs no merge.
+// takeAll uses the page of a stream as the result, without a merge. It is for a bucket that has
+// only one name server.
 func (m *objectMerge) takeAll(s *stream) {
 	for i := range s.page.Entries {
 		m.out.Entries = append(m.out.Entries, &s.page.Entries[i])
@@ -115,8 +117,10 @@ func (m *objectMerge) foremost(ctx context.Context) (*stream, error) {
 		default:
 			continue
 		}
-		// A stop stands behind its key. So an item with that name comes before the stop.
-		if foremost == nil || position < least || position == least && foremost.empty() {
+		// A stop lies behind its key. So at the same position, a stream's item comes before another
+		// stream's stop.
+		winsTie := foremost != nil && position == least && foremost.empty()
+		if foremost == nil || position < least || winsTie {
 			foremost = s
 			least = position
 		}
@@ -161,8 +165,10 @@ func (m *objectMerge) take(s *stream) {
 	s.e++
 }
 
-// markerAt returns the marker that continues the listing where a name server has stopped. A common
-// prefix that is on the page is not open any more, so the rest of its delete markers is left out.
+// markerAt returns the marker that continues the listing where a name server has stopped. A stop
+// inside of a common prefix ends with cluster.StillOpen, so that the search in that prefix goes on.
+// If the prefix is already on the page, markerAt removes this suffix, so that the prefix's
+// remaining delete markers are not read.
 func (m *objectMerge) markerAt(stop string) string {
 	prefixes := m.out.Prefixes
 	if n := len(prefixes); n > 0 && strings.HasPrefix(stop, prefixes[n-1]) {
@@ -175,17 +181,23 @@ func (m *objectMerge) markerAt(stop string) string {
 type stream struct {
 	share cluster.Share
 	page  cluster.ListPage
-	e, p  int // index of the next of page.Entries and page.Prefixes
+	e, p  int // the indexes of the next items in page.Entries and page.Prefixes
 }
 
 func (s *stream) empty() bool { return s.e == len(s.page.Entries) && s.p == len(s.page.Prefixes) }
 
-// stopped reports whether the name server stopped early: at a key after the last item of the page.
+// stopped reports whether the name server ended its page early among delete markers. Its marker
+// then lies behind the page's last item.
 func (s *stream) stopped() bool {
-	n := len(s.page.Entries)
-	p := len(s.page.Prefixes)
-	return s.page.More && (n == 0 || s.page.Entries[n-1].Key < s.page.Next) &&
-		(p == 0 || s.page.Prefixes[p-1] < s.page.Next)
+	page := &s.page
+	if !page.More {
+		return false
+	}
+	entries := len(page.Entries)
+	prefixes := len(page.Prefixes)
+	behindEntries := entries == 0 || page.Entries[entries-1].Key < page.Next
+	behindPrefixes := prefixes == 0 || page.Prefixes[prefixes-1] < page.Next
+	return behindEntries && behindPrefixes
 }
 
 // head returns the next name of the stream, and whether it is a prefix. The stream must not be
@@ -205,11 +217,13 @@ func (s *stream) drop(name string) {
 	if s.empty() {
 		return
 	}
-	switch head, prefix := s.head(); {
-	case head != name:
-	case prefix:
+	head, prefix := s.head()
+	if head != name {
+		return
+	}
+	if prefix {
 		s.p++
-	default:
+	} else {
 		s.e++
 	}
 }
@@ -226,7 +240,9 @@ func (s *stream) fill(ctx context.Context, r cluster.ListRequest, limit int) err
 	if s.empty() && page.More && r.KeyOf(page.Next) <= r.KeyOf(r.After) {
 		return errNoProgress(r.After)
 	}
-	if s.stopped() { // the merged page may point into many such pages, so they must keep no spare room
+	// The merged page may point into many pages that stopped early. Drop their unused capacity, so
+	// that they do not keep much memory.
+	if s.stopped() {
 		s.page.Entries = slices.Clone(page.Entries)
 	}
 	return nil

@@ -22,15 +22,15 @@ type rowPage[T row] struct {
 
 // rowStream is the part of a listing that one name server has.
 type rowStream[T row] struct {
-	// read returns the next page, with at most limit items. passed is the last common prefix that
-	// was returned: everything below it is done.
+	// read returns the next page, with at most limit items. passed is the last common prefix on the
+	// merged page. read skips all keys up to that prefix and below it.
 	read func(ctx context.Context, passed string, limit int) (rowPage[T], error)
 	key  func(*T) string
-	size func(*T) int // memory that a row takes
+	size func(*T) int // returns the bytes of memory that a row takes
 
 	page    rowPage[T]
-	r, p    int // index of the next of page.rows and page.prefixes
-	started bool
+	r, p    int  // the indexes of the next items in page.rows and page.prefixes
+	started bool // the first page has been read
 }
 
 func (s *rowStream[T]) empty() bool { return s.r == len(s.page.rows) && s.p == len(s.page.prefixes) }
@@ -45,14 +45,15 @@ func (s *rowStream[T]) head() (name string, prefix bool) {
 	return s.key(&s.page.rows[s.r]), false
 }
 
-// ready drops the last returned common prefix, and reads pages until there is an item, or none is
-// left.
+// ready skips the stream's common prefixes up to passed, which are already on the merged page. It
+// reads further pages until the stream has an item or has ended.
 func (s *rowStream[T]) ready(ctx context.Context, passed string, limit int) (err error) {
 	for {
 		for passed != "" && s.p < len(s.page.prefixes) && s.page.prefixes[s.p] <= passed {
 			s.p++
 		}
-		if !s.empty() || s.started && !s.page.more {
+		ended := s.started && !s.page.more
+		if !s.empty() || ended {
 			return nil
 		}
 		s.page, err = s.read(ctx, passed, limit)
@@ -80,6 +81,8 @@ type mergedRows[T row] struct {
 func mergeRows[T row](ctx context.Context, streams []rowStream[T], limit int) (out mergedRows[T], err error) {
 	out.rows = make([]*T, 0, min(limit, MaxItems))
 	out.size.limit = limit
+
+	// Read the first pages of several name servers at the same time.
 	first := out.size.wanted(len(streams))
 	if len(streams) > 1 {
 		err := inParallel(ctx, len(streams), func(ctx context.Context, i int) error {
@@ -89,11 +92,15 @@ func mergeRows[T row](ctx context.Context, streams []rowStream[T], limit int) (o
 			return out, err
 		}
 	}
+
 	for {
+		// If the only name server has filled the page, it has also said whether there is more.
 		if s := &streams[0]; len(streams) == 1 && out.size.full() && s.empty() {
 			out.more = s.page.more
 			return out, nil
 		}
+
+		// Find the stream with the smallest next item.
 		next := out.size.wanted(min(len(streams), 2))
 		var least *rowStream[T]
 		var name string
@@ -116,6 +123,8 @@ func mergeRows[T row](ctx context.Context, streams []rowStream[T], limit int) (o
 		if least == nil || out.more {
 			return out, nil
 		}
+
+		// Move that item to the page.
 		out.last = name
 		if prefix {
 			out.prefixes = append(out.prefixes, name)

@@ -28,12 +28,18 @@ func Uploads(ctx context.Context, t cluster.Topology, r cluster.ListUploadsReque
 			}
 		}
 		m, err := mergeRows(ctx, streams, r.Limit)
-		return UploadPage{Uploads: m.rows, Prefixes: m.prefixes, More: m.more, Last: m.last,
-			EndsWithUpload: len(m.rows) > 0 && m.last != m.passed}, err
+		return UploadPage{
+			Uploads:        m.rows,
+			Prefixes:       m.prefixes,
+			More:           m.more,
+			Last:           m.last,
+			EndsWithUpload: len(m.rows) > 0 && m.last != m.passed,
+		}, err
 	})
 }
 
-// uploadPages reads the uploads of a name server page by page.
+// uploadPages returns a function that reads the next page of a name server's uploads with each
+// call. See rowStream.read.
 func uploadPages(share cluster.Share, r cluster.ListUploadsRequest) func(context.Context, string, int) (
 	rowPage[cluster.Upload], error) {
 	return func(ctx context.Context, passed string, limit int) (rowPage[cluster.Upload], error) {

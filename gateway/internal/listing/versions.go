@@ -20,6 +20,7 @@ func Versions(ctx context.Context, t cluster.Topology, r cluster.ListVersionsReq
 		}
 		m, err := mergeRows(ctx, streams, r.Limit)
 		out := Page{Entries: m.rows, Prefixes: m.prefixes, More: m.more, Last: m.last}
+		// The page ends with a version unless its last item is a common prefix.
 		if n := len(m.rows); n > 0 && m.last != m.passed {
 			out.LastVersion = m.rows[n-1].Version
 		}
@@ -27,7 +28,8 @@ func Versions(ctx context.Context, t cluster.Topology, r cluster.ListVersionsReq
 	})
 }
 
-// versionPages reads the versions of a name server page by page.
+// versionPages returns a function that reads the next page of a name server's versions with each
+// call. See rowStream.read.
 func versionPages(share cluster.Share, r cluster.ListVersionsRequest) func(context.Context, string, int) (
 	rowPage[cluster.Entry], error) {
 	return func(ctx context.Context, passed string, limit int) (rowPage[cluster.Entry], error) {
@@ -38,7 +40,8 @@ func versionPages(share cluster.Share, r cluster.ListVersionsRequest) func(conte
 		r.Limit = limit
 		r.Slots = share.Slots
 		page, err := share.ListVersions(ctx, r)
-		if err == nil && page.More && len(page.Entries)+len(page.Prefixes) == 0 && page.Next <= r.KeyMarker {
+		empty := len(page.Entries)+len(page.Prefixes) == 0
+		if err == nil && page.More && empty && page.Next <= r.KeyMarker {
 			err = errNoProgress(r.KeyMarker)
 		}
 		r.KeyMarker = page.Next
