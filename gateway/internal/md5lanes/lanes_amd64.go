@@ -9,7 +9,7 @@ import (
 	"ostor/internal/base/invariant"
 )
 
-// lanes returns how many streams hashTogether takes.
+// lanes returns how many streams hashTogether can hash at once on this processor.
 func lanes() int {
 	if cpu.X86.HasAVX512F {
 		return maxLanes
@@ -17,8 +17,9 @@ func lanes() int {
 	return 1
 }
 
-// The marshalled state of crypto/md5, which package hash promises to keep reading: a magic, four
-// words, a partial block, and the length. Numbers are big endian.
+// The layout of the marshalled state of crypto/md5: a magic string, four words, a partial block,
+// and the length. Numbers are big endian. Package hash promises that later releases of Go can read
+// this layout.
 const (
 	stateMagic    = "md5\x01"
 	stateOffWords = len(stateMagic)
@@ -34,18 +35,23 @@ var sines = func() (t [64]uint32) {
 	return t
 }()
 
-// hashTogether adds each buffer to its digest. No digest has a partial block.
+// hashTogether hashes each lane's buffer into the digest of its stream. Each digest must have got
+// only whole blocks so far.
 func hashTogether(batch []lane) {
 	if len(batch) == 1 {
 		batch[0].stream.digest.Write(batch[0].data[:])
 		return
 	}
-	be := binary.BigEndian
-	var state [4][maxLanes]uint32
+
+	// Give the unused lanes the data of used ones. Their results are ignored.
 	var data [maxLanes]*buffer
 	for i := range data {
-		data[i] = batch[i%len(batch)].data // spare lanes repeat others
+		data[i] = batch[i%len(batch)].data
 	}
+
+	// crypto/md5 shows its state only in marshalled form. Take the four words from there.
+	be := binary.BigEndian
+	var state [4][maxLanes]uint32
 	for i, l := range batch {
 		s := l.stream
 		var err error
@@ -56,7 +62,10 @@ func hashTogether(batch []lane) {
 			state[w][i] = be.Uint32(s.state[stateOffWords+4*w:])
 		}
 	}
+
 	blocks(&state, &data, bufferBytes, &sines)
+
+	// Put the new words and the new length back into each digest.
 	for i, l := range batch {
 		s := l.stream
 		for w := range state {
@@ -68,7 +77,8 @@ func hashTogether(batch []lane) {
 	}
 }
 
-// blocks runs the MD5 compression over n bytes of each lane, a positive multiple of 64.
+// blocks runs the MD5 compression function over n bytes of each lane. n must be a positive multiple
+// of 64.
 //
 //go:noescape
 func blocks(state *[4][maxLanes]uint32, data *[maxLanes]*buffer, n int, sines *[64]uint32)

@@ -3,18 +3,19 @@
 // MD5 is a chain of dependent steps, so nothing makes one stream faster than a processor that does
 // nothing else. But with AVX-512 that processor hashes 16 streams in about the same time. A
 // [Stream] therefore copies its bytes to a queue, and the workers of its [Group] take one buffer
-// from each of several queues. They begin when one queue is half full or at its end, so that the
-// others have filled meanwhile.
+// from each of several queues. The workers start on a queue only when it is due, which means that
+// it is half full or that its stream has ended. The other queues have filled meanwhile.
 //
 // # Guarantees
 //
 //   - A stream never waits for the bytes of another one.
-//   - The memory of a group is bounded. A stream that gets none hashes its bytes itself.
+//   - The memory of a group is bounded. A stream that gets no buffer hashes its bytes itself.
 //
 // # Goroutines and locks
 //
 // A group has at most one worker for each processor. Workers never wait, and end when no queue is
-// due. [Stream.Close] waits until none has bytes of the stream. The only lock is Group.mu.
+// due. [Stream.Close] waits until the workers have hashed all bytes of the stream. The only lock is
+// Group.mu.
 package md5lanes
 
 import (
@@ -29,7 +30,7 @@ import (
 const (
 	maxLanes    = 16
 	bufferBytes = 128 << 10
-	maxQueued   = 16 // buffers of one stream
+	maxQueued   = 16 // the most buffers in the queue of one stream
 )
 
 type buffer [bufferBytes]byte
@@ -41,9 +42,9 @@ type Group struct {
 	lanes, maxWorkers int
 
 	mu      sync.Mutex
-	room    int       // buffers that streams may still take
-	ready   []*Stream // have a queue and no worker, in order of arrival
-	due     int       // streams whose field due is set
+	room    int       // how many more buffers the streams may take
+	ready   []*Stream // the streams with queued buffers that no worker is hashing, in order of arrival
+	due     int       // how many streams are due
 	workers int
 }
 
@@ -55,18 +56,18 @@ func NewGroup(memory int64) *Group {
 // Stream is a hash.Hash for one goroutine.
 type Stream struct {
 	g      *Group
-	digest digest // belongs to the workers while there is a queue
-	state  []byte // scratch space of the worker
+	digest digest // only the workers may use it while the queue is not empty
+	state  []byte // the workers' scratch space for the marshalled digest
 
-	filling *buffer // follows the queue; nil = none
-	filled  int
-	size    int64 // of all writes
+	filling *buffer // the buffer that Write is filling, not yet queued; may be nil
+	filled  int     // how many bytes filling has
+	size    int64   // how many bytes were written in all
 
-	// Group.mu guards the rest.
+	// Group.mu guards the following fields.
 	queue   []*buffer
-	due     bool // workers run until the queue is empty
-	wakeAt  int  // the length of the queue that the writer waits for
-	shorter sync.Cond
+	due     bool      // the workers must run until this queue is empty
+	wakeAt  int       // the length of the queue that the writer waits for
+	shorter sync.Cond // signalled when the queue has shrunk to wakeAt
 }
 
 type digest interface {
@@ -104,7 +105,9 @@ func (s *Stream) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// takeBuffer sets filling. If the group has no room, it waits for the digest instead.
+// takeBuffer gets a new buffer for s.filling. If the group has none to spare, it waits until the
+// stream's queue is empty, and tries again. If s.filling stays nil, Write can then use the digest
+// directly.
 func (s *Stream) takeBuffer() {
 	g := s.g
 	g.mu.Lock()
@@ -118,6 +121,8 @@ func (s *Stream) takeBuffer() {
 	}
 }
 
+// enqueue queues the full buffer s.filling. If that fills the queue, it waits until half of it is
+// hashed.
 func (s *Stream) enqueue() {
 	g := s.g
 	g.mu.Lock()
@@ -137,12 +142,15 @@ func (s *Stream) enqueue() {
 
 // waitLocked waits until the queue has at most n buffers.
 func (s *Stream) waitLocked(n int) {
-	for s.wakeAt = n; len(s.queue) > n; s.shorter.Wait() {
+	s.wakeAt = n
+	for len(s.queue) > n {
 		s.hurryLocked()
+		s.shorter.Wait()
 	}
 }
 
-// hurryLocked makes the queue due, which is not empty.
+// hurryLocked marks the stream as due, and starts a worker if the running ones have too few lanes.
+// The stream's queue must not be empty.
 func (s *Stream) hurryLocked() {
 	if s.due {
 		return
@@ -198,10 +206,14 @@ type lane struct {
 	data   *buffer
 }
 
-// work hashes buffers as long as the other workers have too few lanes for the queues that are due.
+// work is the loop of a worker. It hashes batches of buffers until the other workers have enough
+// lanes for all streams that are due.
 func (g *Group) work() {
 	batch := make([]lane, 0, maxLanes)
-	runtime.Gosched() // a new goroutine runs next, but the writers that are ready should fill their lanes first
+
+	// The Go scheduler runs a new goroutine next. Yield, so that other writers can first queue
+	// buffers for the free lanes.
+	runtime.Gosched()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for g.due > (g.workers-1)*g.lanes && len(g.ready) > 0 {
@@ -220,6 +232,7 @@ func (g *Group) work() {
 	g.workers--
 }
 
+// dequeueLocked frees the first buffer of the queue after a worker has hashed it.
 func (s *Stream) dequeueLocked() {
 	g := s.g
 	buffers.Put(s.queue[0])

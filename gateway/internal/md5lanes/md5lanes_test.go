@@ -13,7 +13,8 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// TestStreams compares concurrent streams with crypto/md5. One more stream stalls all the time.
+// TestStreams compares the sums of concurrent streams with those of crypto/md5. A further stream
+// gets no more bytes during the test, and must not block the others.
 func TestStreams(t *testing.T) {
 	seed := testseed.New(t)
 	data := make([]byte, 4<<20)
@@ -37,9 +38,10 @@ func TestStreams(t *testing.T) {
 						p := bytes.Clone(rest[:min(len(rest), rng.IntN(300_000))])
 						_, _ = s.Write(p)
 						want.Write(p)
-						clear(p)
+						clear(p) // Write must not have kept p
 						rest = rest[len(p):]
-						if (len(rest) == 0 || rng.IntN(30) == 0) && !bytes.Equal(s.Sum(nil), want.Sum(nil)) {
+						checksSum := len(rest) == 0 || rng.IntN(30) == 0
+						if checksSum && !bytes.Equal(s.Sum(nil), want.Sum(nil)) {
 							t.Errorf("%+v: stream %d has a wrong sum", c, i)
 						}
 					}
@@ -55,7 +57,8 @@ func TestStreams(t *testing.T) {
 	}
 }
 
-// TestEveryLane does not leave it to the scheduler how many lanes are used.
+// TestEveryLane calls hashTogether with each possible number of lanes. In TestStreams, that number
+// depends on the scheduler.
 func TestEveryLane(t *testing.T) {
 	source := rand.NewChaCha8([32]byte{})
 	for n := 1; n <= lanes(); n++ {
