@@ -9,10 +9,11 @@ import (
 	"ostor/gateway/sse"
 )
 
-// CustomerHeaders are the headers that have a key of SSE-C.
+// CustomerHeaders has the names of the three headers that carry a customer's key for SSE-C.
 type CustomerHeaders struct{ Algorithm, Key, MD5 string }
 
-// The headers with the key of the object of a request, and with the key of the source of a copy.
+// ObjectHeaders carry the key for the object that a request reads or writes. SourceHeaders carry
+// the key for the source of a copy.
 var (
 	ObjectHeaders = CustomerHeaders{
 		"X-Amz-Server-Side-Encryption-Customer-Algorithm",
@@ -33,7 +34,7 @@ func (names *CustomerHeaders) In(h http.Header) bool {
 
 const (
 	aes256        = "AES256"
-	sseHeader     = "x-amz-server-side-encryption" // Amazon names it in all these errors
+	sseHeader     = "x-amz-server-side-encryption" // Amazon gives this as the argument in errors about SSE-C too
 	customerNeeds = "Requests specifying Server Side Encryption with Customer provided keys must "
 )
 
@@ -43,7 +44,8 @@ type customerKey struct {
 	md5 string // in base64
 }
 
-// customerKey returns the key in some headers, nil when there is none.
+// customerKey checks and returns the SSE-C key that the request has in the named headers. It
+// returns nil if all three are absent.
 func (r *Request) customerKey(names *CustomerHeaders) (*customerKey, error) {
 	if !names.In(r.Header) {
 		return nil, nil
@@ -105,7 +107,8 @@ var methodNames = map[sse.Method]string{sse.Managed: aes256, sse.KMS: "aws:kms"}
 // MethodName returns the value of x-amz-server-side-encryption for a method, "" for SSE-C.
 func MethodName(m sse.Method) string { return methodNames[m] }
 
-// MethodNamed returns the method with a name. For another name it returns the error unknown.
+// MethodNamed returns the method for a value of x-amz-server-side-encryption. If there is no such
+// method, it returns the error that the caller passes as unknown.
 func MethodNamed(name string, unknown error) (sse.Method, error) {
 	if name == "aws:kms:dsse" {
 		return 0, s3.ErrNotImplemented.With("The encryption method " + name + " is not implemented.")

@@ -6,7 +6,7 @@
 // format, and package content encrypts the bytes. So name servers and object servers see only
 // encrypted bytes. Refusals are the errors of Amazon S3.
 //
-// The package runs no goroutines and has no locks. The cache of package kms has its own.
+// The package runs no goroutines and has no locks, apart from those in the cache of package kms.
 package objectkey
 
 import (
@@ -30,15 +30,15 @@ type Accounts interface {
 	ObjectKeyOf(ctx context.Context, id account.ObjectKeyID) ([]byte, error)
 }
 
-// Keyring has the outer keys. It is safe for concurrent use.
+// Keyring provides the outer keys, which seal the keys of objects. It is safe for concurrent use.
 type Keyring struct {
 	accounts Accounts
 	kms      *kms.Cache // nil = there is no SSE-KMS
-	region   string     // in the ARNs of keys
+	region   string     // the region that appears in the ARNs of keys
 	log      *slog.Logger
 }
 
-// NewKeyring returns a Keyring. Without a service it refuses SSE-KMS.
+// NewKeyring returns a Keyring. If service is nil, the Keyring refuses SSE-KMS.
 func NewKeyring(accounts Accounts, service kms.Service, region string, log *slog.Logger) *Keyring {
 	k := &Keyring{accounts: accounts, region: region, log: log}
 	if service != nil {
@@ -52,26 +52,30 @@ type Request struct {
 	ID        string // for the log
 	Header    http.Header
 	TLS       bool
-	SigV4     bool // it has a signature of version 4, or the gateway sends it for a service
-	NoContent bool // the reply has no content, so an outer key of the server is not needed
+	SigV4     bool // the request has a signature of version 4, or the gateway itself sends it for a service
+	NoContent bool // the reply has no content, so the server need not get the outer key
 
-	KMSTime *atomic.Int64 // gets the nanoseconds that the KMS takes; may be nil
+	KMSTime *atomic.Int64 // sums up the nanoseconds spent in calls of the KMS; may be nil
 }
 
-// waited counts a call of the KMS that has just ended.
+// waited adds the time since begin to r.KMSTime.
 func (r *Request) waited(begin time.Time) {
 	if r.KMSTime != nil {
 		r.KMSTime.Add(int64(time.Since(begin)))
 	}
 }
 
-// Default is what a bucket says about requests that leave something out.
+// Default is a bucket's default encryption. It applies where a request's headers leave something
+// out.
 type Default struct {
 	Method     sse.Method // 0 = objects are not encrypted
-	KMSKey     string     // "" = kms.DefaultKey
-	BucketKey  bool       // with SSE-KMS: objects share an outer key
-	NoCustomer bool       // SSE-C is refused
-	Unreadable error      // why the setting is unknown: New returns it unless the headers are wrong
+	KMSKey     string     // the key for SSE-KMS; "" = kms.DefaultKey
+	BucketKey  bool       // whether objects with SSE-KMS share an outer key
+	NoCustomer bool       // whether SSE-C is refused
+
+	// Unreadable is the error from reading the bucket's setting, or nil. [Keyring.New] returns it,
+	// unless it finds an error in the request's headers first.
+	Unreadable error
 }
 
 // Key says how an object is encrypted. A nil Key means that it is not.
@@ -125,7 +129,7 @@ func (k *Keyring) New(ctx context.Context, r *Request, at sse.ObjectRef, bucket 
 	return nil, nil
 }
 
-// seal makes the key of an object.
+// seal generates the key of an object, and stores it in e's envelope, sealed by the outer key.
 func (e *Key) seal(outer []byte, at sse.ObjectRef) {
 	key := e.Seal(outer, at)
 	e.cipher = &key
@@ -143,8 +147,8 @@ var (
 		"The provided encryption parameters did not match the ones used originally.")
 )
 
-// Open returns the key of an existing object, nil when it is not encrypted. names are the headers
-// with the key of the customer. With SSE-C, the caller must have it.
+// Open returns the key of an existing object, or nil if the object is not encrypted. For an object
+// with SSE-C, the request must have the customer's key in the headers that names lists.
 func (k *Keyring) Open(
 	ctx context.Context, r *Request, bucket cluster.BucketID, e *cluster.Entry, names *CustomerHeaders,
 ) (*Key, error) {
@@ -165,6 +169,8 @@ func (k *Keyring) Open(
 	if err != nil {
 		return nil, err
 	}
+
+	// Get the outer key.
 	found := &Key{Envelope: *envelope}
 	var outer []byte
 	switch {
@@ -188,6 +194,8 @@ func (k *Keyring) Open(
 			return nil, err
 		}
 	}
+
+	// Unseal the object's key with it.
 	key, ok := envelope.Open(outer, sse.ObjectRef{Bucket: bucket, Key: e.Key})
 	switch {
 	case ok:
@@ -233,7 +241,7 @@ func (k *Keyring) Describe(e *Key, set func(name, value string)) {
 	set("x-amz-server-side-encryption-customer-key-MD5", e.keyMD5)
 }
 
-// These errors are a plain AccessDenied for the client. errors.Is tells them apart.
+// The client sees both errors as a plain AccessDenied. The gateway tells them apart with errors.Is.
 var (
 	ErrCustomerBlocked = s3.Explain(s3.ErrAccessDenied) // the bucket refuses SSE-C
 	ErrKeyDenied       = s3.Explain(s3.ErrAccessDenied) // the key management service refuses the key

@@ -17,6 +17,7 @@ import (
 	"ostor/internal/fault"
 )
 
+// oneKey is an Accounts that has a single outer key, of zeros.
 type oneKey struct{}
 
 func (oneKey) ObjectKey() (id account.ObjectKeyID, key []byte) { return id, make([]byte, 32) }
@@ -42,7 +43,7 @@ func TestOpen(t *testing.T) {
 	for _, tc := range []struct {
 		name        string
 		write, read *Request
-		readAs      string // key of the object
+		readAs      string // the object name under which the key is opened; it was made for "a"
 		want        error
 	}{
 		{"SSE-S3", plain, plain, "a", nil},
@@ -59,8 +60,11 @@ func TestOpen(t *testing.T) {
 		e := cluster.Entry{Key: tc.readAs, Encrypted: true,
 			Attrs: cluster.SetAttribute(nil, cluster.AttrSSE, made.Encode())}
 		opened, err := ring.Open(t.Context(), tc.read, 1, &e, &ObjectHeaders)
-		if !errors.Is(err, tc.want) || err == nil && *opened.Cipher() != *made.Cipher() {
-			t.Errorf("%s: got %v, want %v and the same key", tc.name, err, tc.want)
+		if !errors.Is(err, tc.want) {
+			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
+		}
+		if err == nil && *opened.Cipher() != *made.Cipher() {
+			t.Errorf("%s: the opened key differs from the one that was made", tc.name)
 		}
 	}
 }

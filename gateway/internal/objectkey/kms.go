@@ -20,8 +20,8 @@ import (
 
 var errNoKMS = s3.ErrNotImplemented.With("Server side encryption specified but KMS is not configured.")
 
-// sealByKMS returns the key for a new object. The request can leave out the
-// key and the bucket key. Then the defaults of the bucket apply.
+// sealByKMS returns the key for a new object with SSE-KMS. If the request names no KMS key, or does
+// not say whether to use a bucket key, the defaults of the bucket apply.
 func (k *Keyring) sealByKMS(ctx context.Context, r *Request, at sse.ObjectRef, bucket Default) (*Key, error) {
 	if err := k.RequireKMS(r); err != nil {
 		return nil, err
@@ -56,8 +56,9 @@ func (k *Keyring) sealByKMS(ctx context.Context, r *Request, at sse.ObjectRef, b
 	return e, nil
 }
 
-// Reseal returns an envelope with the opened key e, sealed by a new outer key of the service. The
-// content and the encryption context stay as they are.
+// Reseal returns a new envelope for the object key e, which must have been opened. The envelope is
+// sealed with a new outer key under the KMS key by. The object's content and its encryption context
+// stay as they are.
 func (k *Keyring) Reseal(ctx context.Context, r *Request, at sse.ObjectRef, e *Key,
 	by sse.KMSKey) (*sse.Envelope, error) {
 	by.Context = e.KMS.Context
@@ -101,8 +102,9 @@ func (k *Keyring) openByKMS(ctx context.Context, r *Request, key *sse.KMSKey) ([
 	return outer[:], nil
 }
 
-// RequireKMS refuses requests that S3 refuses for all objects with SSE-KMS. So a policy or an ACL
-// cannot make them public.
+// RequireKMS returns an error unless a KMS is configured and the request has a signature of
+// version 4. S3 requires that signature for all objects with SSE-KMS, so that no policy or ACL can
+// make them public.
 func (k *Keyring) RequireKMS(r *Request) error {
 	if k.kms == nil {
 		return errNoKMS
@@ -114,8 +116,9 @@ func (k *Keyring) RequireKMS(r *Request) error {
 	return nil
 }
 
-// KMSName returns the name of a key. Clients send the name, an alias or an ARN. An alias is the
-// name here. Without any, it is kms.DefaultKey, which Amazon calls aws/s3.
+// KMSName returns the name of the KMS key that a client has given as a name, an alias or an ARN.
+// ostor treats an alias as the key's name. An empty value, and Amazon's default alias aws/s3, stand
+// for kms.DefaultKey.
 func KMSName(given string) (string, error) {
 	name := given
 	if strings.HasPrefix(name, "arn:") {
@@ -136,7 +139,7 @@ func KMSName(given string) (string, error) {
 }
 
 // CheckKMSName refuses a value in a configuration that cannot name a key. The key need not exist
-// yet. element is where the document has the value.
+// yet. element is the name of the XML element that has the value, for the error message.
 func CheckKMSName(element, given string) error {
 	if _, err := KMSName(given); err != nil {
 		return s3.BadArgument(element, given, "The "+element+" is neither the name, the alias nor the ARN of a key.")
@@ -144,7 +147,7 @@ func CheckKMSName(element, given string) error {
 	return nil
 }
 
-// CheckKMSKey is CheckKMSName that also refuses every key if there is no service.
+// CheckKMSKey is like CheckKMSName, but also refuses every key if no KMS is configured.
 func (k *Keyring) CheckKMSKey(element, given string) error {
 	if k.kms == nil {
 		return errNoKMS
