@@ -15,13 +15,14 @@ var errorHTML string
 
 var errorPage = template.Must(template.New("error").Parse(errorHTML))
 
-// Error is the page of a website for an error. It has the form of Amazon's pages.
+// Error is the HTML page with which a bucket's website reports an error. It looks like Amazon's
+// error pages.
 type Error struct {
 	s3.ErrorReply
 	Status int
 
 	Second *s3.Error // why the website's own error document could not be sent; nil if it has none
-	Key    string    // of that document
+	Key    string    // the key of the website's own error document
 }
 
 // Title returns the status with its text, such as "404 Not Found".

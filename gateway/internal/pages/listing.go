@@ -28,13 +28,15 @@ type Listing struct {
 	Bucket  string
 	Hosted  bool // the bucket is a virtual host, so links do not name it
 	Request cluster.ListRequest
-	Found   listing.Page // the answer to Request; Write may change its entries
+	Found   listing.Page // the result of Request; Write may change its entries
 
-	// The URL of the page has these parameters, so its links keep them.
+	// These say whether the page's URL has the parameters delimiter and max-keys. If so, its links
+	// keep them.
 	HasDelimiter, HasLimit bool
 }
 
-// Write sends the page while it is made, because with the longest keys it has 8 MB.
+// Write streams the page to w. It does not build the page in memory, because a page with the
+// longest keys has 8 MB.
 func (l *Listing) Write(w io.Writer) error {
 	out := bufio.NewWriterSize(w, 32<<10)
 	if err := listingPage.Execute(out, l.data()); err != nil {
@@ -65,10 +67,13 @@ type pageFile struct {
 	Bytes             int64
 }
 
+// data returns what the template shows.
 func (l *Listing) data() *pageData {
 	r := &l.Request
 	page := &l.Found
 	d := &pageData{Style: template.CSS(pageCSS)}
+
+	// The breadcrumbs show the directory, and then any rest of the prefix. The last one is no link.
 	dir := r.Prefix[:lastDelimiter(r.Prefix, r.Delimiter)]
 	d.Crumbs = l.crumbsOf(dir)
 	if n := len(d.Crumbs); n > 1 {
@@ -90,7 +95,8 @@ func (l *Listing) data() *pageData {
 			}
 		}
 	}
-	// Some clients create an empty object with the name of a directory, to keep it.
+	// Some clients create an empty object with the name of a directory, to keep the directory. Hide
+	// that object.
 	files := slices.DeleteFunc(page.Entries, func(e *cluster.Entry) bool { return e.Key == dir && e.Size == 0 })
 	d.Files = func(yield func(pageFile) bool) {
 		for _, e := range files {
@@ -115,8 +121,10 @@ func (l *Listing) pageFile(e *cluster.Entry, dir string) pageFile {
 	t := e.Modified.UTC()
 	return pageFile{
 		pageLink: pageLink{cmp.Or(s3.Shown(e.Key[len(dir):]), "./"), l.objectURL(e.Key)},
-		Size:     parse.BinarySize.Format(e.Size), Bytes: e.Size,
-		Date: t.Format("2006-01-02 15:04"), Stamp: t.Format(time.RFC3339),
+		Size:     parse.BinarySize.Format(e.Size),
+		Bytes:    e.Size,
+		Date:     t.Format("2006-01-02 15:04"),
+		Stamp:    t.Format(time.RFC3339),
 	}
 }
 
@@ -128,16 +136,17 @@ const maxCrumbs = 16
 // crumbsOf returns links to the bucket and to the last maxCrumbs directories of the path dir.
 func (l *Listing) crumbsOf(dir string) []pageLink {
 	r := &l.Request
-	var ends []int // of each directory in dir
+	var ends []int // the offset in dir at which each directory's name and delimiter end
 	for end := 0; end < len(dir); {
 		end += strings.Index(dir[end:], r.Delimiter) + len(r.Delimiter)
 		ends = append(ends, end)
 	}
 	crumbs := []pageLink{{l.Bucket, l.listURL("", "")}}
 	start := 0
-	if left := len(ends) - maxCrumbs; left > 0 {
+	if omitted := len(ends) - maxCrumbs; omitted > 0 {
 		crumbs = append(crumbs, pageLink{Name: "…"})
-		start, ends = ends[left-1], ends[left:]
+		start = ends[omitted-1]
+		ends = ends[omitted:]
 	}
 	for _, end := range ends {
 		name := s3.Shown(strings.TrimSuffix(dir[start:end], r.Delimiter))
