@@ -1,7 +1,8 @@
 // Package readiness answers the health check of load balancers: can this gateway reach the cluster?
 //
 // Its cost does not depend on how often it is asked. One check runs at a time, on a goroutine that
-// ends when the servers that it has asked return. Nobody waits for a server under the one lock.
+// ends when all servers that it has asked have answered. The package has one lock, and never waits
+// for a server while it holds that lock.
 package readiness
 
 import (
@@ -18,12 +19,13 @@ import (
 	"ostor/internal/fault"
 )
 
-// Limits of the health check. Everybody may ask, so the cost does not depend on how often they do.
+// Limits of the health check. Anybody may ask for it, so its cost must not depend on how often they
+// do.
 const (
-	readyFor     = time.Second            // a result is used again
-	readyTimeout = 2 * time.Second        // of a check
-	readyHedge   = 200 * time.Millisecond // then another server is asked too
-	readyServers = 8                      // servers of each type that a check asks at most
+	readyFor     = time.Second            // how long the result of a check is cached
+	readyTimeout = 2 * time.Second        // how long a check may take
+	readyHedge   = 200 * time.Millisecond // how long a check waits for a server before it also asks another
+	readyServers = 8                      // how many servers of each type a check asks at most
 )
 
 // Options configure a [Checker].
@@ -31,29 +33,35 @@ type Options struct {
 	Topology  cluster.Topology
 	MountLost func() bool   // reports that this host can't read the mount; nil = never
 	HoldFor   time.Duration // how long the gateway holds requests; 0 = it holds none
-	// Connectivity reports whether the file system stands still, and whether this host has lost the
-	// mount or the network. It counts only with HoldFor; nil = neither.
+
+	// Connectivity reports whether the file system hangs, and whether this host has lost the mount
+	// or the network. It is ignored if HoldFor is 0. If it is nil, neither is ever the case.
 	Connectivity func() (stalled, cutOff bool)
 }
 
 // Checker finds out whether a gateway can serve, and remembers it. It is safe for concurrent use.
 type Checker struct {
 	opts Options
-	// Only the running check uses these. They lead to the servers that answered last.
+
+	// names and objects are the seeds that choose the name server and the object server which
+	// answered last. Only the running check uses them.
 	names, objects uint64
-	served         atomic.Bool // a check or a request has succeeded, at any time
+
+	served atomic.Bool // set for good once a check or a request has succeeded
 
 	mu      sync.Mutex
-	last    *check    // nil before the first
-	doubted time.Time // since when no check has succeeded; zero if the last one has
-	stalled bool      // the file system has stood still since then
+	last    *check    // the running or latest check; nil before the first
+	doubted time.Time // when the first check after the last success began; zero after a success
+	stalled bool      // the file system has hung at some time since the last successful check
 }
 
 // check is a round of calls to servers.
 type check struct {
-	ctx   context.Context // ends with the check, at the latest after readyTimeout
-	ok    bool            // under Checker.mu, like ended
-	ended time.Time       // zero while it runs
+	ctx context.Context // ends with the check, at the latest after readyTimeout
+
+	// Checker.mu guards these fields.
+	ok    bool      // a name server and an object server have answered
+	ended time.Time // zero while the check runs
 }
 
 // New returns a Checker.
@@ -67,13 +75,14 @@ func New(o Options) *Checker {
 	return &Checker{opts: o}
 }
 
-// Ready reports whether a name server and an object server answer this gateway. When only some
-// are down, they are down for all gateways, and a load balancer would stop using all of them. But
-// when this host has lost the mount, other gateways can find services that this one can't.
+// Ready reports whether one name server and one object server answer this gateway. One of each is
+// enough: servers that are down are down for all gateways, and a load balancer must not stop using
+// all gateways for that. But a gateway whose host has lost the mount is not ready, because other
+// gateways can find services that this one cannot.
 //
-// A gateway that has served stays ready for as long as it holds requests, unless it is cut off. A
-// load balancer would drop all gateways, and the held requests with them. Such an answer waits for
-// no server, because a load balancer takes a slow answer for a bad one.
+// A gateway that has served before stays ready for as long as it would hold a request, unless it is
+// cut off. Otherwise a load balancer would drop all gateways, and their held requests with them. In
+// that time Ready waits for no server, because a load balancer takes a slow answer for a bad one.
 func (c *Checker) Ready() bool {
 	stalled, cutOff := c.opts.Connectivity()
 	if cutOff {
@@ -92,7 +101,7 @@ func (c *Checker) Ready() bool {
 	return k.ok
 }
 
-// NoteServed says that a request has succeeded. It is cheap.
+// NoteServed records that a request has succeeded. It is cheap enough to call for every request.
 func (c *Checker) NoteServed() {
 	if !c.served.Load() {
 		c.served.Store(true)
@@ -105,8 +114,10 @@ func (c *Checker) begin(stalled bool) (k *check, excused bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k = c.last
-	if k == nil || !k.ended.IsZero() && time.Since(k.ended) >= readyFor {
-		// Not the context of a request: its client could leave, and others wait for the result.
+	expired := k != nil && !k.ended.IsZero() && time.Since(k.ended) >= readyFor
+	if k == nil || expired {
+		// The check gets a context of its own. The client that has started it may leave while
+		// others wait for the result.
 		ctx, cancel := context.WithTimeout(context.Background(), readyTimeout)
 		k = &check{ctx: ctx}
 		c.last = k
@@ -118,15 +129,20 @@ func (c *Checker) begin(stalled bool) (k *check, excused bool) {
 			c.run(k)
 		}()
 	}
+
+	// A gateway that has served is excused while the checks have failed for less time than it holds
+	// requests.
 	limit := c.opts.HoldFor
 	c.stalled = c.stalled || stalled
 	if c.stalled {
 		limit *= hold.StallFactor
 	}
-	return k, c.served.Load() && limit > 0 && (c.doubted.IsZero() || time.Since(c.doubted) < limit)
+	withinLimit := c.doubted.IsZero() || time.Since(c.doubted) < limit
+	return k, c.served.Load() && limit > 0 && withinLimit
 }
 
-// run can outlast the context of its check: a server in this process may wait for the mount.
+// run carries out a check, and stores its result. It can outlast the check's context, because a
+// server in this process may be waiting for the mount.
 func (c *Checker) run(k *check) {
 	ok := oneAnswers(k.ctx, &c.names, c.askNames) && oneAnswers(k.ctx, &c.objects, c.askObjects)
 	lost := c.opts.MountLost()
@@ -141,8 +157,9 @@ func (c *Checker) run(k *check) {
 	}
 }
 
-// oneAnswers asks servers until one answers. seed leads to the first one, and then to the one that
-// answered.
+// oneAnswers reports whether any server answers. It calls ask with seeds that choose servers: first
+// *seed, then random ones. It starts the next call when one fails or takes longer than readyHedge.
+// The seed of the server that answers is stored in *seed.
 func oneAnswers(ctx context.Context, seed *uint64, ask func(context.Context, uint64) error) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	var asked sync.WaitGroup
@@ -180,7 +197,7 @@ func oneAnswers(ctx context.Context, seed *uint64, ask func(context.Context, uin
 	return false
 }
 
-// askNames reads the record of a bucket that does not exist.
+// askNames probes a name server by asking it for a bucket that does not exist.
 func (c *Checker) askNames(ctx context.Context, seed uint64) error {
 	name := "-" + strconv.FormatUint(seed, 36)
 	ns, err := c.opts.Topology.NameServerOfBucket(name)
@@ -193,7 +210,7 @@ func (c *Checker) askNames(ctx context.Context, seed uint64) error {
 	return err
 }
 
-// askObjects looks for an object that does not exist.
+// askObjects probes an object server by asking it for an object that does not exist.
 func (c *Checker) askObjects(ctx context.Context, seed uint64) error {
 	id, err := c.opts.Topology.PlaceObject(cluster.StandardClass, seed)
 	if err != nil {

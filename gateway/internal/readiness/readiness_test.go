@@ -11,7 +11,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// away is a cluster without name servers.
+// away is a cluster whose name servers are unreachable. It counts how often one is asked for.
 type away struct {
 	cluster.Topology
 	asked atomic.Int64
@@ -22,8 +22,8 @@ func (a *away) NameServerOfBucket(string) (cluster.NameServer, error) {
 	return nil, fault.Unavailable
 }
 
-// TestCostIsBounded asks often while the cluster is away. TestHealth in package gateway has a
-// cluster that answers.
+// TestCostIsBounded calls Ready often while the cluster is unreachable, and checks that all calls
+// within a second share one check. TestHealth in package gateway covers a cluster that answers.
 func TestCostIsBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -43,8 +43,8 @@ func TestCostIsBounded(t *testing.T) {
 	})
 }
 
-// stuck is a cluster whose servers answer, unless they are stuck. Then they ignore deadlines, as a
-// server does that waits for the mount.
+// stuck is a cluster whose servers answer unless hangs is set. A server that hangs ignores
+// deadlines, like a real server that waits for the mount.
 type stuck struct {
 	cluster.Topology
 	hangs, mountLost, cutOff, stalled atomic.Bool
@@ -72,6 +72,8 @@ func (noBuckets) GetBucket(context.Context, string) (cluster.Bucket, error) {
 	return cluster.Bucket{}, fault.NoBucket
 }
 
+// TestReadyWhileRequestsAreHeld checks for how long a gateway stays ready after each kind of fault,
+// and that it answers at once during that time.
 func TestReadyWhileRequestsAreHeld(t *testing.T) {
 	t.Parallel()
 	const holdFor = 50 * time.Second
@@ -99,7 +101,9 @@ func TestReadyWhileRequestsAreHeld(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := new(stuck)
 				c := s.checker(tc.holdFor)
-				for range 2 { // each fault has the whole time
+				// Let the fault happen twice. After a recovery, the gateway must stay ready for the
+				// whole time again.
+				for range 2 {
 					if !c.Ready() {
 						t.Fatal("not ready without a fault")
 					}
