@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// lateAfter is by how much a read must miss its deadline for the delay to be this process's own.
+// lateAfter is the margin for a missed read deadline. If a read notices its deadline later than
+// this, the process itself has caused the delay, and not the client.
 const lateAfter = 100 * time.Millisecond
 
 // Read gives the client a little more time, once, if the deadline passed while nobody was reading:
@@ -20,13 +21,14 @@ func (c *conn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// excuse extends a deadline for reading that was noticed late, and reports whether it has. A
-// deadline from before the connection only serves to end a read.
+// excuse extends a read deadline that was noticed late, and reports whether it has. It never
+// extends a deadline from before the connection was accepted, because such a deadline is set on
+// purpose to abort a read.
 func (c *conn) excuse() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	missed := c.readBy
-	c.readBy = time.Time{} // a client that has missed it gets no more time from the next read either
+	c.readBy = time.Time{} // excuse each deadline at most once
 	if !missed.After(c.accepted) || time.Since(missed) < lateAfter {
 		return false
 	}

@@ -17,11 +17,13 @@ type onePipe struct {
 
 func (l onePipe) Accept() (net.Conn, error) { return l.end, nil }
 
+// TestDeadlineThatPassedUnnoticed checks that a read deadline is extended, once, if it passed while
+// the server was not reading.
 func TestDeadlineThatPassedUnnoticed(t *testing.T) {
 	const never = time.Hour
 	for name, test := range map[string]struct {
-		deadline   time.Duration // from the start
-		read, send time.Duration // when the server begins to read, and the client to send
+		deadline   time.Duration // the read deadline, counted from the start of the test
+		read, send time.Duration // when the server begins to read, and when the client sends
 		want       time.Duration // when the read returns
 		fails      bool
 	}{
@@ -49,6 +51,8 @@ func TestDeadlineThatPassedUnnoticed(t *testing.T) {
 				if !test.fails || test.read == 0 {
 					return
 				}
+
+				// A further read must fail at once.
 				time.Sleep(time.Second)
 				begin = time.Now()
 				if _, err := c.Read(make([]byte, 1)); err == nil || time.Since(begin) > 0 {

@@ -1,13 +1,16 @@
-// Package slowreader drops clients that do not read their replies, and no others.
+// Package slowreader drops clients that do not read their replies, but keeps clients that only read
+// slowly.
 //
-// A deadline for each write cannot tell them apart. The kernel takes megabytes, and wakes a blocked
-// writer only when a third of them has left: after more than a minute at 16 KiB a second. So a
-// connection of this package tries a blocked write again at short intervals, and counts the bytes
-// that the kernel takes. It lies below TLS, which cannot continue after a timeout.
+// A deadline for each write cannot tell the two apart. The kernel buffers megabytes, and wakes a
+// blocked writer only when a third of them has left: after more than a minute at 16 KiB a second.
+// So a connection of this package retries a blocked write at short intervals, and counts the bytes
+// that the kernel takes. The connection lies below TLS, because TLS cannot continue after a
+// timeout.
 //
-// A client's kernel also reports progress in steps, of 100 KiB or more. So a client can save up
-// time. Only the time in which a write waits is taken from it. Nor does a pause of this process
-// use up a client's time for sending.
+// Each client has a credit of time. Bytes that it reads add to the credit, and time in which a
+// write is blocked is taken from it. A client can save up credit, because its kernel reports
+// progress only in steps of 100 KiB or more. A pause of this process counts neither against this
+// credit, nor against a client's time for sending its request.
 //
 // The package runs no goroutines.
 package slowreader
@@ -23,18 +26,19 @@ import (
 	"ostor/internal/base/socket"
 )
 
-// Limits say how slowly a client may read.
+// Limits say how slowly a client may read. For each Bytes that it reads, it may block writes for
+// Time.
 type Limits struct {
-	Bytes int64         // so many bytes
-	Time  time.Duration // earn so much time, which is also what a new connection has
-	Most  time.Duration // that a client can save up
+	Bytes int64
+	Time  time.Duration // also the credit with which a new connection starts
+	Most  time.Duration // the largest credit that a client can save up
 }
 
 // triesPerTime is how often a blocked write is tried in Limits.Time.
 const triesPerTime = 12
 
 // Listener accepts connections whose writes fail with os.ErrDeadlineExceeded when the client has
-// used up its time. Deadlines that their user sets hold as well.
+// used up its credit of time. Deadlines that the caller sets on a connection apply as well.
 type Listener struct {
 	net.Listener
 	Limits Limits
@@ -51,17 +55,17 @@ func (l Listener) Accept() (net.Conn, error) {
 
 type conn struct {
 	net.Conn
-	small    *socket.Conn // the same connection
+	small    *socket.Conn // wraps the same connection; used for reads and small writes
 	limits   Limits
 	accepted time.Time
 
-	writing sync.Mutex    // held during a write; before mu
-	left    time.Duration // that writes may still wait
+	writing sync.Mutex    // held during a write; taken before mu
+	left    time.Duration // the client's credit: how long writes may still be blocked
 
 	mu       sync.Mutex
-	deadline time.Time // of the user; zero = none
+	deadline time.Time // the caller's write deadline; zero = none
 	nextTry  time.Time // when a blocked write wakes up
-	readBy   time.Time // the user's deadline for reading; zero = none, or it has passed
+	readBy   time.Time // the caller's read deadline; zero if there is none, or a read has missed it
 }
 
 func (c *conn) Write(p []byte) (int, error) {
@@ -92,7 +96,8 @@ func (c *conn) WriteBuffers(b net.Buffers) (int64, error) {
 	return c.persist(func() (int64, error) { return b.WriteTo(c.Conn) })
 }
 
-// persist calls writeRest until it ends without a timeout, or the client's time is over.
+// persist calls writeRest again whenever it times out, until the client's credit is used up or the
+// caller's deadline has passed.
 func (c *conn) persist(writeRest func() (int64, error)) (total int64, err error) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
@@ -105,7 +110,10 @@ func (c *conn) persist(writeRest func() (int64, error)) (total int64, err error)
 		c.wakeWithin(began, interval)
 		n, err := writeRest()
 		total += n
-		waited := min(time.Since(began), interval) // the rest was a pause of this process
+
+		// Update the client's credit. A write wakes up within interval, so any longer time was a
+		// pause of this process, and is not charged.
+		waited := min(time.Since(began), interval)
 		earned := min(float64(n)/float64(c.limits.Bytes)*float64(c.limits.Time), float64(c.limits.Most))
 		c.left = min(c.left-waited+time.Duration(earned), c.limits.Most)
 		if !errors.Is(err, os.ErrDeadlineExceeded) || c.pastDeadline() {
@@ -114,8 +122,8 @@ func (c *conn) persist(writeRest func() (int64, error)) (total int64, err error)
 	}
 }
 
-// wakeWithin makes a blocked write return within an interval. Most calls set no deadline, because
-// that takes a lock in the runtime.
+// wakeWithin makes sure that a blocked write returns within interval. It sets a new deadline only
+// if the last one has passed, because setting one takes a lock in the runtime.
 func (c *conn) wakeWithin(now time.Time, interval time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -145,7 +153,7 @@ func (c *conn) SetDeadline(t time.Time) error {
 	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
 }
 
-// applyLocked gives the socket the earlier one of the two times.
+// applyLocked sets the socket's write deadline to the earlier of c.deadline and c.nextTry.
 func (c *conn) applyLocked() error {
 	if !c.deadline.IsZero() && c.deadline.Before(c.nextTry) {
 		return c.Conn.SetWriteDeadline(c.deadline)
@@ -153,10 +161,11 @@ func (c *conn) applyLocked() error {
 	return c.Conn.SetWriteDeadline(c.nextTry)
 }
 
-// NetConn lets others find the socket.
+// NetConn returns the wrapped connection, so that other packages can reach the socket.
 func (c *conn) NetConn() net.Conn { return c.Conn }
 
-// CloseWrite closes the sending side of a TCP connection. It does nothing to others.
+// CloseWrite closes the sending side of a TCP connection. For other kinds of connections it does
+// nothing.
 func (c *conn) CloseWrite() error {
 	if t, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return t.CloseWrite()
@@ -164,7 +173,8 @@ func (c *conn) CloseWrite() error {
 	return nil
 }
 
-// SetLinger sets the linger time of a TCP connection. It does nothing to others.
+// SetLinger sets the linger time of a TCP connection. For other kinds of connections it does
+// nothing.
 func (c *conn) SetLinger(seconds int) error {
 	if t, ok := c.Conn.(interface{ SetLinger(int) error }); ok {
 		return t.SetLinger(seconds)
