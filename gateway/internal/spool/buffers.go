@@ -12,12 +12,15 @@ import (
 
 var chunks = sync.Pool{New: func() any { return new([chunkBytes]byte) }}
 
-// frame returns a frame, or nil if the spool would have more than limit bytes then.
+// frame allocates a frame. It returns nil if the spool would then have more than limit bytes in
+// memory.
 func (s *Spool) frame(limit int64) []byte {
 	if !take(&s.inMemory, frames.Size, limit) {
 		return nil
 	}
-	s.opts.Uses(frames.Size) // first, because a frame that others give up can be this one
+	// Report the use before allocating. Others may free a frame in response, and Alloc can then
+	// reuse it.
+	s.opts.Uses(frames.Size)
 	f := frames.Alloc()
 	if f == nil {
 		s.uncountFrame()
@@ -31,8 +34,9 @@ func (s *Spool) uncountFrame() {
 	s.opts.Uses(-frames.Size)
 }
 
-// firstBuffer returns a buffer that the copy could do without. It is a frame only if half of the
-// memory stays free, so that many small or slow bodies leave room for the copies of others.
+// firstBuffer returns a buffer for reading from the source, for which a chunk is good enough. It
+// returns a frame only if half of the spool's memory stays free, so that many small or slow bodies
+// leave room for the copies of others.
 func (s *Spool) firstBuffer() []byte {
 	if f := s.frame(s.opts.Memory / 2); f != nil {
 		return f
@@ -43,17 +47,23 @@ func (s *Spool) firstBuffer() []byte {
 // loans says which frames of a body a socket may still refer to.
 type loans struct {
 	delivered int64 // bytes of the body that the peer has read
-	abandoned bool  // an earlier socket may keep its frames for ever
 
-	// A body in a file fills two frames in turns, because the peer is still reading one of them.
-	previous    []byte // nil = none
-	previousEnd int64  // in the body
+	// abandoned is set once the body was rewound. The socket of the failed attempt may refer to its
+	// frames for ever.
+	abandoned bool
+
+	// A body that is kept in a file alternates between two frames, because the peer is still
+	// reading one while the other is filled. previous is the frame that is not being filled, or
+	// nil.
+	previous    []byte
+	previousEnd int64 // the offset in the body at which the bytes in previous end
 }
 
 // Delivered implements cluster.BufferedBody.
 func (b *Body) Delivered(unread int) { b.loans.delivered = b.at - int64(unread) }
 
-// regain reports whether a buffer may be overwritten. Its bytes end at an offset of the body.
+// regain takes a buffer back from the socket if the peer has read all of it, and reports whether
+// the buffer may be overwritten. end is the offset in the body at which the buffer's bytes end.
 func (b *Body) regain(buffer []byte, end int64) bool {
 	if len(buffer) != frames.Size {
 		return true
@@ -65,7 +75,7 @@ func (b *Body) regain(buffer []byte, end int64) bool {
 	return !frames.IsLent(f)
 }
 
-// makeLastWritable replaces last if a socket may still refer to it.
+// makeLastWritable replaces b.last by a new buffer if a socket may still refer to it.
 func (b *Body) makeLastWritable() {
 	if b.regain(b.last, b.read) {
 		return
@@ -76,8 +86,8 @@ func (b *Body) makeLastWritable() {
 	b.last = b.spool.firstBuffer()
 }
 
-// freeBuffer frees a buffer whose bytes end at an offset of the body. It ignores nil. A frame that
-// is still lent leaves its pages to the socket.
+// freeBuffer frees a buffer, which may be nil. end is the offset in the body at which the buffer's
+// bytes end. If a frame is still lent to a socket, the socket keeps its pages.
 func (b *Body) freeBuffer(buffer []byte, end int64) {
 	switch len(buffer) {
 	case chunkBytes:

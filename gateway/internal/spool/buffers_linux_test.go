@@ -27,8 +27,8 @@ func socketPair(t *testing.T) (near, far *net.UnixConn) {
 	return open(fds[0]), open(fds[1])
 }
 
-// lendNext sends the next bytes of a body like package rpc, and returns how many. They fit into
-// any socket.
+// lendNext lends the next bytes of a body to a socket, as package rpc does, and returns their
+// number. It takes so few bytes that they fit into any socket's buffer.
 func lendNext(t *testing.T, b *Body, to *net.UnixConn) int {
 	room := b.AvailableBuffer()
 	if room == nil {
@@ -44,7 +44,8 @@ func lendNext(t *testing.T, b *Body, to *net.UnixConn) int {
 	return n
 }
 
-// TestLentBytesDoNotChange has a peer that is always behind the body, which uses its buffers again.
+// TestLentBytesDoNotChange checks that the peer gets the right bytes although it lags behind, and
+// the body reuses its buffers meanwhile.
 func TestLentBytesDoNotChange(t *testing.T) {
 	data := random(5 * frames.Size)
 	for name, test := range map[string]struct {
@@ -66,7 +67,7 @@ func TestLentBytesDoNotChange(t *testing.T) {
 			defer b.Close()
 			var got bytes.Buffer
 			for n := lendNext(t, b, near); n > 0; n = lendNext(t, b, near) {
-				clear(b.AvailableBuffer())
+				clear(b.AvailableBuffer()) // overwrite all that the body offers, before the peer reads
 				must.Get(io.CopyN(&got, far, int64(n)))
 			}
 			if !bytes.Equal(got.Bytes(), data) {
@@ -76,8 +77,9 @@ func TestLentBytesDoNotChange(t *testing.T) {
 	}
 }
 
-// TestAbandonedSocketKeepsItsBytes sends a body again to another peer. The first one reads its part
-// only when the next body has the memory.
+// TestAbandonedSocketKeepsItsBytes sends a body to one peer, and again to another. The first peer
+// reads only after the body's memory has gone to the next body, and must still get the original
+// bytes.
 func TestAbandonedSocketKeepsItsBytes(t *testing.T) {
 	f := newFixture(t, 1<<30)
 	data := random(frames.MinLent)
@@ -100,7 +102,8 @@ func TestAbandonedSocketKeepsItsBytes(t *testing.T) {
 	}
 }
 
-// TestDeliveredFramesKeepTheirMemory checks that the next upload needs no new pages.
+// TestDeliveredFramesKeepTheirMemory checks that a frame can be reused once the peer has read it,
+// so that the next upload needs no new pages.
 func TestDeliveredFramesKeepTheirMemory(t *testing.T) {
 	f := newFixture(t, 1<<30)
 	near, far := socketPair(t)

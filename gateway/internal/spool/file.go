@@ -12,16 +12,18 @@ import (
 )
 
 const (
-	// maxFileBytes bounds all files together. They also leave at least as much space free as they
-	// take, because the disk is the host's.
+	// maxFileBytes bounds the size of all files together. The files also take at most half of the
+	// available space, because the host needs its disk for other things.
 	maxFileBytes = 64 << 30
-	// lookEvery is after how many bytes a file looks at the free space again.
+	// lookEvery is how many bytes a file may grow before the free space is checked again.
 	lookEvery = 32 << 20
-	// minWait is how long a body waits for its file in any case. After that it gives up a file
-	// that takes more time than all else, because the disk is slower than the network.
+	// minWait is how much time a body may always spend on writes to its file. Beyond that, it gives
+	// up the file if these writes take more than half of its time, because the disk is then slower
+	// than the network.
 	minWait = 2 * time.Second
-	// reuseFor is how long after its creation a file serves further bodies. To overwrite its pages
-	// costs a third of what new ones do. But Linux writes pages to the disk after 30 s.
+	// reuseFor is how long after its creation a file is reused for further bodies. Overwriting its
+	// cached pages costs a third of what new pages cost. The time is limited because Linux writes
+	// pages to the disk after 30 s.
 	reuseFor = 20 * time.Second
 )
 
@@ -31,19 +33,19 @@ type file struct {
 	*space
 	spool   *Spool
 	size    int64
-	limit   int64  // for Spool.inFiles, from the last look at the disk
+	limit   int64  // the limit on Spool.inFiles, from the last check of the free space
 	written uint32 // CRC32C of all bytes
 	checked uint32 // CRC32C of the bytes that were read again
 
 	created time.Time
-	waited  time.Duration // for writes
+	waited  time.Duration // the total time spent in writes
 }
 
-// space is a file of the disk, which serves one body after the other.
+// space is an unnamed file on the disk. Several bodies can use it, one after the other.
 type space struct {
 	f     *os.File
-	bytes int64     // that it has, and that count in Spool.inFiles
-	until time.Time // it is not used again after that
+	bytes int64     // its size, which counts in Spool.inFiles
+	until time.Time // no new body gets it after this time
 }
 
 // newFile returns a file that is going to have size bytes.
@@ -55,6 +57,8 @@ func (s *Spool) newFile(size int64) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// If room is short, first close the files that no body uses.
 	if s.inFiles.Load()+size > limit {
 		s.dropSpares(func(*space) bool { return true })
 	}
@@ -73,16 +77,18 @@ func (s *Spool) newFile(size int64) (*file, error) {
 	return &file{space: sp, spool: s, limit: limit, created: time.Now()}, nil
 }
 
+// takeSpare returns a file that no body uses, or nil if there is none.
 func (s *Spool) takeSpare() (sp *space) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if last := len(s.spares) - 1; last >= 0 {
-		sp, s.spares = s.spares[last], s.spares[:last]
+		sp = s.spares[last]
+		s.spares = s.spares[:last]
 	}
 	return sp
 }
 
-// keepSpare reports whether a file is young enough for another body.
+// keepSpare keeps a file for another body if it is young enough, and reports whether it did.
 func (s *Spool) keepSpare(sp *space) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -93,6 +99,7 @@ func (s *Spool) keepSpare(sp *space) bool {
 	return young
 }
 
+// dropSpares closes the unused files for which the function which returns true.
 func (s *Spool) dropSpares(which func(*space) bool) {
 	var dropped []*space
 	s.mu.Lock()
@@ -138,6 +145,8 @@ func (f *file) append(p []byte) (err error) {
 			return err
 		}
 	}
+
+	// Reserve room for what the file grows. A reused file may be large enough already.
 	if more := f.size + int64(len(p)) - f.bytes; more > 0 {
 		if !take(&f.spool.inFiles, more, f.limit) {
 			return errNoRoom
@@ -152,15 +161,16 @@ func (f *file) append(p []byte) (err error) {
 	return err
 }
 
-// readAt reads the bytes at offset, which is 0 or the end of the last read. It returns the last
-// bytes only if all were right. Its errors are fault.Unavailable: the client can send them again.
+// readAt reads the bytes at offset, which must be 0 or the end of the last read. It returns the
+// file's last bytes only if the checksum of the whole file is right. Its errors are
+// fault.Unavailable, because the client can send the upload again.
 func (f *file) readAt(p []byte, offset int64) (int, error) {
 	if offset == 0 {
 		f.checked = 0
 	}
 	p = p[:min(int64(len(p)), f.size-offset)]
 	if _, err := f.f.ReadAt(p, offset); err != nil {
-		// Not wrapped, because it can be io.EOF.
+		// Do not wrap err. It can be io.EOF, which callers would take for the end of the body.
 		return 0, fault.New(fault.Unavailable, "spool: read the copy of an upload: %v", err)
 	}
 	f.checked = checksum.Update(f.checked, p)
@@ -170,7 +180,8 @@ func (f *file) readAt(p []byte, offset int64) (int, error) {
 	return len(p), nil
 }
 
-// close ends the use of a file. sound says that it has not failed.
+// close ends a body's use of the file. If sound is true, which says that the file has not failed,
+// it may be kept for another body.
 func (f *file) close(sound bool) {
 	if !sound || !f.spool.keepSpare(f.space) {
 		f.spool.drop(f.space)

@@ -13,7 +13,8 @@
 //
 // # Goroutines and locks
 //
-// Each file has a timer, which closes it if no body uses it then. Spool.mu is not held during I/O.
+// Each file has a timer, which closes the file when it is too old for reuse, unless a body is using
+// it. Spool.mu is not held during I/O.
 package spool
 
 import (
@@ -33,8 +34,8 @@ import (
 const (
 	// chunkBytes is the size of a data message of package rpc.
 	chunkBytes = 256 << 10
-	// maxMemoryBody is the size up to which a body is kept in memory, if it could have a file. It
-	// covers the usual parts. Larger bodies would take the memory from many of these.
+	// maxMemoryBody is the size above which a body is kept in a file, if a file is available. It
+	// covers the usual sizes of parts. One larger body would take the memory of many such parts.
 	maxMemoryBody = 32 << 20
 	// warnEvery is the least time between two warnings about lost copies.
 	warnEvery = time.Hour
@@ -42,29 +43,30 @@ const (
 
 // Options configure a [Spool].
 type Options struct {
-	// Memory bounds the copies in memory, in bytes. A body may have 256 KiB more, in place of the
-	// buffer of its reader.
+	// Memory bounds the copies in memory, in bytes. Each body may use 256 KiB beyond it, which
+	// replace the buffer that its reader would need.
 	Memory int64
-	Dir    string       // for files; "" = there are none
+	Dir    string       // the directory for files; "" = no files are used
 	Logger *slog.Logger // required
 	Lost   func()       // is called for each body that loses its copy; required
-	// Uses is told each change of the memory that counts against Memory. nil = nobody is.
+	// Uses is called with each change of the memory that counts against Memory. It may be nil.
 	Uses func(change int64)
 }
 
-// Spool has the room for copies. It is safe for concurrent use.
+// Spool manages the memory and the disk space for the copies of bodies. It is safe for concurrent
+// use.
 type Spool struct {
 	opts     Options
-	disk     func() (hostdisk.Disk, error) // of Dir
-	inMemory atomic.Int64                  // bytes
-	inFiles  atomic.Int64                  // bytes
+	disk     func() (hostdisk.Disk, error) // describes the disk of Options.Dir
+	inMemory atomic.Int64                  // the bytes of all frames
+	inFiles  atomic.Int64                  // the bytes of all files
 	warned   atomic.Int64                  // time of the last warning, in seconds since 1970
 
 	mu     sync.Mutex
-	spares []*space // files between two bodies
+	spares []*space // the files that no body uses at the moment
 }
 
-// New returns a Spool. It does not look at the directory yet.
+// New returns a Spool. It does not access the directory until a body needs a file.
 func New(o Options) *Spool {
 	if o.Uses == nil {
 		o.Uses = func(int64) {}
@@ -76,21 +78,21 @@ func New(o Options) *Spool {
 type Body struct {
 	spool *Spool
 	src   io.Reader
-	size  int64 // that src is expected to have
-	err   error // with which src has ended, also io.EOF; or why the copy cannot be read
+	size  int64 // the expected size of src
+	err   error // the error that ended src, io.EOF included, or the error from reading the copy
 	read  int64 // bytes that src has returned
 	at    int64 // bytes that Read has returned since the last Rewind
 
-	// The copy consists of these three, in this order.
-	full [][]byte // a chunk or a frame, and then frames
-	file *file    // nil = none
-	last []byte   // a chunk or a frame; nil before the first byte
-	used int      // bytes of last
+	// The copy consists of full, file and last, in this order.
+	full [][]byte // full buffers; the first is a chunk or a frame, and all others are frames
+	file *file    // may be nil
+	last []byte   // the chunk or frame that is being filled; nil before the first byte
+	used int      // how many bytes of last are filled
 
 	loans loans
 
-	noFile error // why the body cannot have a file; nil = it can, or has not tried
-	lost   bool  // there is no copy
+	noFile error // why the body could not get a file; nil if it has one, or has not tried
+	lost   bool  // the copy was given up or freed
 }
 
 // Keep returns a reader of src, which has size bytes. The caller must close it.
@@ -103,6 +105,8 @@ func (b *Body) Read(p []byte) (int, error) {
 	if err := b.Err(); err != nil {
 		return 0, err
 	}
+
+	// After a Rewind, read from the copy until it is used up.
 	if b.at < b.read {
 		n, err := b.readCopy(p)
 		if err != nil {
@@ -113,12 +117,14 @@ func (b *Body) Read(p []byte) (int, error) {
 		b.at += int64(n)
 		return n, nil
 	}
+
+	// Read from the source, and add the bytes to the copy.
 	if b.err != nil {
 		return 0, b.err
 	}
 	room := b.AvailableBuffer()
 	n, err := b.src.Read(p[:min(len(p), len(room))])
-	b.used += copy(room, p[:n]) // costs nothing if p is room
+	b.used += copy(room, p[:n]) // costs nothing if the caller got p from AvailableBuffer
 	b.read += int64(n)
 	b.at = b.read
 	b.err = err
@@ -139,7 +145,8 @@ func (b *Body) AvailableBuffer() []byte {
 	return b.last[b.used:]
 }
 
-// putAside empties last, which is full.
+// putAside moves the bytes of the full buffer b.last to the copy, and leaves an empty buffer in
+// b.last.
 func (b *Body) putAside() {
 	b.used = 0
 	if !b.lost {
@@ -151,7 +158,8 @@ func (b *Body) putAside() {
 	b.makeLastWritable()
 }
 
-// keepInMemory adds last to full and replaces it, if the copy should and can be in memory.
+// keepInMemory appends b.last to b.full, and puts a new frame in its place. It returns false if the
+// copy has a file, or if there is no memory.
 func (b *Body) keepInMemory() bool {
 	if b.size > maxMemoryBody {
 		b.openFile()
@@ -168,7 +176,7 @@ func (b *Body) keepInMemory() bool {
 	return true
 }
 
-// keepInFile adds the bytes of last to the file, or gives up the copy.
+// keepInFile appends the bytes of b.last to the body's file. If that fails, it gives up the copy.
 func (b *Body) keepInFile() {
 	b.openFile()
 	if b.file == nil {
@@ -178,7 +186,8 @@ func (b *Body) keepInFile() {
 	}
 }
 
-// openFile sets file or noFile, unless one of them is set.
+// openFile tries to get a file for the body, but only once. It stores the result in b.file or
+// b.noFile.
 func (b *Body) openFile() {
 	if b.file == nil && b.noFile == nil {
 		b.file, b.noFile = b.spool.newFile(b.size - b.fullBytes())
@@ -202,7 +211,7 @@ func take(used *atomic.Int64, n, limit int64) bool {
 	return true
 }
 
-// lose gives up the copy.
+// lose gives up the copy, and logs why, at most once in warnEvery.
 func (b *Body) lose(why error) {
 	b.free(false)
 	s := b.spool
@@ -215,8 +224,8 @@ func (b *Body) lose(why error) {
 	}
 }
 
-// free gives back the room of the copy. last stays, because the reader may be using it. sound says
-// that nothing has failed.
+// free frees the memory and the file of the copy. It keeps b.last, because the reader may be using
+// that buffer. sound says that nothing has failed, so that the file can be reused.
 func (b *Body) free(sound bool) {
 	for _, c := range b.full {
 		b.freeBuffer(c, b.read)

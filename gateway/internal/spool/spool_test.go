@@ -26,7 +26,7 @@ type fixture struct {
 	free     int64
 	isMemory bool
 	lost     int
-	told     int64 // the sum of Options.Uses
+	told     int64 // the sum of all changes that Options.Uses was called with
 	log      strings.Builder
 }
 
@@ -56,7 +56,8 @@ func random(size int) []byte {
 	return b
 }
 
-// send reads up to limit bytes like package rpc. Without lend it uses a buffer of its own.
+// send reads up to limit bytes of a body, as package rpc does. With lend it reads into the body's
+// AvailableBuffer, and otherwise into a buffer of its own.
 func send(b *Body, limit int, lend bool) (sent []byte, err error) {
 	own := make([]byte, 100_000)
 	for len(sent) < limit && err == nil {
@@ -76,7 +77,8 @@ func send(b *Body, limit int, lend bool) (sent []byte, err error) {
 	return sent, err
 }
 
-// TestSendAgain interrupts a body twice, at each kind of place.
+// TestSendAgain rewinds a body twice and then reads all of it. The interruptions come at offsets in
+// each kind of buffer, and at the body's end.
 func TestSendAgain(t *testing.T) {
 	t.Parallel()
 	data := random(chunkBytes + 2*frames.Size + 1)
@@ -90,9 +92,13 @@ func TestSendAgain(t *testing.T) {
 					continue
 				}
 				b := f.Keep(iotest.HalfReader(bytes.NewReader(data[:size])), int64(size))
-				for _, stop := range []int{stops[i%len(stops)], stops[i/len(stops)], size + 1} {
-					got, err := send(b, stop, (i+stop)%2 == 0)
-					if !bytes.Equal(got, data[:min(stop, size)]) || (stop > size) != errors.Is(err, io.EOF) {
+				firstStop := stops[i%len(stops)]
+				secondStop := stops[i/len(stops)]
+				for _, stop := range []int{firstStop, secondStop, size + 1} {
+					lend := (i+stop)%2 == 0
+					got, err := send(b, stop, lend)
+					wantEOF := stop > size
+					if !bytes.Equal(got, data[:min(stop, size)]) || errors.Is(err, io.EOF) != wantEOF {
 						t.Fatalf("%d of %d bytes, memory %d: got %d bytes, %v", stop, size, memory, len(got), err)
 					}
 					if !b.Rewind() || f.inMemory.Load() > memory {
@@ -108,8 +114,8 @@ func TestSendAgain(t *testing.T) {
 	}
 }
 
-// TestFileServesSeveralBodies checks that a body finds nothing of the one before it, and that the
-// file goes away.
+// TestFileServesSeveralBodies checks that a body which reuses a file gets none of the previous
+// body's bytes, and that the file is closed after reuseFor.
 func TestFileServesSeveralBodies(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -135,14 +141,25 @@ func TestFileServesSeveralBodies(t *testing.T) {
 	})
 }
 
+// TestLargeBodyLeavesTheMemory checks that a large body is kept in a file although there is enough
+// memory, unless the directory is itself in memory.
 func TestLargeBodyLeavesTheMemory(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 1<<30)
-	for _, f.isMemory = range []bool{false, true} {
+	for _, tmpfs := range []bool{false, true} {
+		f.isMemory = tmpfs
 		b := f.Keep(bytes.NewReader(random(3*frames.Size)), maxMemoryBody+1)
-		_, err := send(b, 3*frames.Size, true)
-		if err != nil || !b.Rewind() || f.inMemory.Load() > frames.Size != f.isMemory || b.HasFile() == f.isMemory {
-			t.Errorf("directory in memory: %t: %d bytes in memory, %v", f.isMemory, f.inMemory.Load(), err)
+		if _, err := send(b, 3*frames.Size, true); err != nil {
+			t.Errorf("directory in memory: %t: %v", tmpfs, err)
+		}
+		if !b.Rewind() {
+			t.Errorf("directory in memory: %t: there is no copy", tmpfs)
+		}
+		if copyInMemory := f.inMemory.Load() > frames.Size; copyInMemory != tmpfs {
+			t.Errorf("directory in memory: %t: %d bytes in memory", tmpfs, f.inMemory.Load())
+		}
+		if wantFile := !tmpfs; b.HasFile() != wantFile {
+			t.Errorf("directory in memory: %t: HasFile is %t", tmpfs, b.HasFile())
 		}
 		b.Close()
 	}
@@ -177,8 +194,11 @@ func TestWithoutCopy(t *testing.T) {
 					c.midway(f, b)
 				}
 				rest, err := send(b, len(data), true)
-				if !bytes.Equal(append(first, rest...), data) || !errors.Is(err, io.EOF) || b.Rewind() {
-					t.Errorf("got %d bytes and %v, or there is a copy", len(first)+len(rest), err)
+				if !bytes.Equal(append(first, rest...), data) || !errors.Is(err, io.EOF) {
+					t.Errorf("got %d bytes and %v, want the whole body and EOF", len(first)+len(rest), err)
+				}
+				if b.Rewind() {
+					t.Error("there is a copy")
 				}
 				if f.inMemory.Load()+f.inFiles.Load() != 0 {
 					t.Error("a copy that is useless takes room")
@@ -192,6 +212,7 @@ func TestWithoutCopy(t *testing.T) {
 	}
 }
 
+// TestDamagedFile checks that a body whose file was damaged fails for good when it is read again.
 func TestDamagedFile(t *testing.T) {
 	t.Parallel()
 	data := random(4 * chunkBytes)
@@ -210,9 +231,17 @@ func TestDamagedFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := send(b, len(data)+1, true)
-		if _, again := b.Read(make([]byte, 1)); len(got) == len(data) || errors.Is(err, io.EOF) ||
-			!errors.Is(err, fault.Unavailable) || !errors.Is(again, err) || b.Rewind() {
-			t.Errorf("%s: got %d bytes and %v, then %v", name, len(got), err, again)
+		if len(got) == len(data) {
+			t.Errorf("%s: got all %d bytes", name, len(got))
+		}
+		if errors.Is(err, io.EOF) || !errors.Is(err, fault.Unavailable) {
+			t.Errorf("%s: got %v, want %v", name, err, fault.Unavailable)
+		}
+		if _, again := b.Read(make([]byte, 1)); !errors.Is(again, err) {
+			t.Errorf("%s: got %v, and then %v", name, err, again)
+		}
+		if b.Rewind() {
+			t.Errorf("%s: the damaged copy can be rewound", name)
 		}
 		b.Close()
 	}
