@@ -14,16 +14,16 @@ import (
 	"ostor/internal/cluster"
 )
 
-// quotas says how much users and buckets with a quota use. The counters of the name servers are
-// exact, but asking them for each write would be expensive. So a gateway asks now and then, and
-// adds what it has written itself since.
+// quotas tracks the usage of users and buckets that have a quota. The counters of the name servers
+// are exact, but asking them for each write would be expensive. So a gateway caches their answer,
+// and adds what it has written itself since.
 //
 // Other gateways write at the same time. So together they can exceed a quota by what the others
-// have stored since the last question, and by the uploads that run there. See quotaUse.ttl for the
-// time between two questions.
+// have stored since the cached answer, and by the uploads that run there. quotaUse.ttl decides how
+// long an answer is cached.
 //
-// Name servers that do not answer, or that still count their names after an update, count as empty.
-// So a quota never stops uploads because of a server that they do not need.
+// A name server counts as empty if it does not answer, or if it is still counting its names after
+// an update. So a quota never stops uploads because of a server that they do not need.
 type quotas struct {
 	topology cluster.Topology
 	clock    func() time.Time
@@ -34,26 +34,33 @@ type quotas struct {
 }
 
 const (
-	usageLowTTL  = 5 * time.Minute // while less than half of a quota is used
-	usageTTL     = 5 * time.Second
-	usageNearTTL = time.Second // from nine tenths
-	usageFree    = 16          // ask again when one part in so many of the free space was written here
-	usageShare   = 20          // asking takes at most one part in this many of the time
-	usageMinAge  = 200 * time.Millisecond
+	// The usage from the name servers is cached for less time the fuller a quota is.
+	usageLowTTL  = 5 * time.Minute // while less than half of the quota is used
+	usageTTL     = 5 * time.Second // above half of the quota
+	usageNearTTL = time.Second     // above nine tenths of the quota
 
+	// usageTTL also applies once this gateway has written 1/usageFree of the quota's free space.
+	usageFree = 16
+
+	// Usage is cached for at least usageShare times as long as it took to read it.
+	usageShare = 20
+
+	// A refresh waits until the cached usage is at least usageMinAge old. It never waits for longer
+	// than usageMaxPause.
+	usageMinAge   = 200 * time.Millisecond
 	usageMaxPause = 3 * time.Second
 
 	usageTimeout = 10 * time.Second
-	maxQuotaUses = 50_000
+	maxQuotaUses = 50_000 // the number of cached buckets and users at which some are evicted
 )
 
 // quotaUse is what a bucket or user with a quota uses.
 type quotaUse struct {
-	read    limits.Quota  // by the last answer
-	at      time.Time     // when that was asked; zero: never
-	took    time.Duration // for the answer
-	running limits.Quota  // of requests that this gateway is answering
-	written limits.Quota  // by requests that have ended since the question
+	read    limits.Quota  // the usage that the name servers reported last
+	at      time.Time     // when the name servers were last asked; zero if they never were
+	took    time.Duration // how long they took to answer
+	running limits.Quota  // what the running requests of this gateway have reserved
+	written limits.Quota  // what this gateway's requests have stored since the name servers were asked
 }
 
 func plus(a, b limits.Quota) limits.Quota {
@@ -64,23 +71,30 @@ func minus(a, b limits.Quota) limits.Quota {
 	return limits.Quota{Bytes: a.Bytes - b.Bytes, Objects: a.Objects - b.Objects}
 }
 
-// Exceeds reports whether a quota does not allow to add something. What is not added may be above
-// the quota already.
+// Exceeds reports whether adding add to used would exceed quota, in bytes or in objects. If add has
+// no bytes, it does not matter whether the bytes are above the quota already, and likewise for
+// objects.
 func Exceeds(used, add, quota limits.Quota) bool {
-	return quota.Bytes > 0 && add.Bytes > 0 && used.Bytes+add.Bytes > quota.Bytes ||
-		quota.Objects > 0 && add.Objects > 0 && used.Objects+add.Objects > quota.Objects
+	return exceeds(used.Bytes, add.Bytes, quota.Bytes) || exceeds(used.Objects, add.Objects, quota.Objects)
 }
 
+// exceeds is Exceeds for one of the two counts. A limit of 0 means that there is no limit.
+func exceeds(used, add, limit int64) bool {
+	return limit > 0 && add > 0 && used+add > limit
+}
+
+// now returns this gateway's estimate of the current usage.
 func (u *quotaUse) now() limits.Quota { return plus(plus(u.read, u.running), u.written) }
 
-// ttl is how long the last answer is used.
+// ttl returns how long the name servers' last answer stays cached.
 func (u *quotaUse) ttl(quota limits.Quota) time.Duration {
 	bytes := usageTTLOf(quota.Bytes, u.read.Bytes, u.running.Bytes+u.written.Bytes)
 	objects := usageTTLOf(quota.Objects, u.read.Objects, u.running.Objects+u.written.Objects)
 	return max(min(bytes, objects), usageShare*u.took)
 }
 
-// usageTTLOf is ttl for bytes or objects. own is what this gateway has added since the answer.
+// usageTTLOf returns the cache time for one count, bytes or objects. read is the count that the
+// name servers have reported, and own is what this gateway has added since.
 func usageTTLOf(quota, read, own int64) time.Duration {
 	switch used := read + own; {
 	case quota == 0:
@@ -93,7 +107,7 @@ func usageTTLOf(quota, read, own int64) time.Duration {
 	return usageLowTTL
 }
 
-// use returns what is known about a bucket or a user.
+// use returns the cached usage of a bucket or a user. It adds an empty entry if there is none.
 func (q *quotas) use(of Subject, now time.Time) *quotaUse {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -102,40 +116,50 @@ func (q *quotas) use(of Subject, now time.Time) *quotaUse {
 		return u
 	}
 	if len(q.m) >= maxQuotaUses {
-		for of, u := range q.m { // first the entries that nobody has needed lately
-			if u.running == (limits.Quota{}) && now.Sub(u.at) > usageTTL {
-				delete(q.m, of)
-			}
-		}
-		for of, u := range q.m {
-			if len(q.m) < maxQuotaUses*3/4 {
-				break
-			}
-			if u.running == (limits.Quota{}) {
-				delete(q.m, of)
-			}
-		}
+		q.evictLocked(now)
 	}
 	u = &quotaUse{}
 	q.m[of] = u
 	return u
 }
 
-// try is Reserve without a question. If the last answer is too old, it refuses, unless fresh is
-// set.
+// evictLocked makes room in the cache. It never evicts an entry with running requests.
+func (q *quotas) evictLocked(now time.Time) {
+	// First evict all entries that were not refreshed lately.
+	for of, u := range q.m {
+		if u.running == (limits.Quota{}) && now.Sub(u.at) > usageTTL {
+			delete(q.m, of)
+		}
+	}
+
+	// Then evict any others, until a quarter of the cache is free.
+	for of, u := range q.m {
+		if len(q.m) < maxQuotaUses*3/4 {
+			break
+		}
+		if u.running == (limits.Quota{}) {
+			delete(q.m, of)
+		}
+	}
+}
+
+// try reserves add if the cached usage leaves room for it. It asks no name server. It refuses if
+// the cached usage is stale, unless fresh says that the caller has just refreshed it.
 func (q *quotas) try(u *quotaUse, quota, add limits.Quota, now time.Time, fresh bool) (used limits.Quota, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	used = u.now()
-	if !fresh && now.Sub(u.at) >= u.ttl(quota) || Exceeds(used, add, quota) {
+	stale := !fresh && now.Sub(u.at) >= u.ttl(quota)
+	if stale || Exceeds(used, add, quota) {
 		return used, false
 	}
 	u.running = plus(u.running, add)
 	return used, true
 }
 
-// refresh asks the name servers. Requests that come meanwhile wait for the same answer. So many
-// refused requests do not ask all the time.
+// refresh reads the usage from the name servers. Requests that come meanwhile wait for the same
+// answer. If the last answer is very recent, refresh first pauses, so that a flood of refused
+// requests does not keep the name servers busy.
 func (q *quotas) refresh(ctx context.Context, of Subject, u *quotaUse) {
 	_, _, _ = q.flight.Do(fmt.Sprint(of), func() (any, error) {
 		q.mu.Lock()
@@ -154,11 +178,13 @@ func (q *quotas) refresh(ctx context.Context, of Subject, u *quotaUse) {
 		read, err := q.readUse(ctx, of)
 		q.mu.Lock()
 		defer q.mu.Unlock()
-		u.at, u.took = begun, q.clock().Sub(begun)
+		u.at = begun
+		u.took = q.clock().Sub(begun)
 		if err == nil {
 			total := read.Total()
 			u.read = limits.Quota{Bytes: total.TotalBytes(), Objects: total.Objects + total.OldVersions + total.Uploads}
-			u.written = minus(u.written, before) // the answer has what was written before the question
+			// The answer includes what this gateway had written before it asked.
+			u.written = minus(u.written, before)
 		}
 		return nil, nil
 	})

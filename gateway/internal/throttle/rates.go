@@ -11,16 +11,16 @@ import (
 	"ostor/internal/cluster"
 )
 
-// rates hold the requests and bytes of users and buckets to their limits, in the whole cluster. A
-// name server has the budget of each limit. A gateway takes from it what it needs for the next
-// tenth of a second. So most requests ask nobody.
+// rates limits the requests and bytes a second of users and buckets, in the whole cluster. A name
+// server keeps the budget of each limit, as a token bucket. A gateway takes from the budget what it
+// needs for the next tenth of a second. So most requests need no call.
 //
 // While the name server does not answer, a gateway goes on with the rate that it got before, or
 // with a tenth of the limit if that is more.
 type rates struct {
 	topology     cluster.Topology
 	clock        func() time.Time
-	maxTransfers int // for each budget
+	maxTransfers int // how many transfers may share one budget
 	flight       singleflight.Group
 
 	mu        sync.Mutex
@@ -38,31 +38,34 @@ func (of rateOf) String() string { return fmt.Sprintf("%s/%s/%s", of.Bucket, of.
 
 // share is what this gateway has of a budget.
 type share struct {
-	left    float64   // below 0 after a transfer that was too fast
-	at      time.Time // of the last answer
-	none    time.Time // the budget is empty until then
-	alone   time.Time // the name server does not answer: do not ask before
-	waiting float64   // what requests need that wait for an answer
-	used    float64   // since at
-	demand  float64   // used a second, lately
-	got     float64   // granted a second, lately
+	left    float64   // the requests or bytes that may still be used; negative after a transfer that was too fast
+	at      time.Time // when the share was last refilled
+	none    time.Time // until this time the budget counts as empty
+	alone   time.Time // until this time the name server is not asked, because it did not answer
+	waiting float64   // how much the requests need that wait for a refill
+	used    float64   // how much was used since the last attempt to refill
+	demand  float64   // a moving average of what is used each second
+	got     float64   // a moving average of what the name server grants each second
 }
 
 const (
-	rateAhead   = 100 * time.Millisecond // a gateway takes budget for so long in advance
+	rateAhead   = 100 * time.Millisecond // a gateway takes the budget for this time in advance
 	rateKept    = time.Second            // unused budget is lost after this time
-	debtKept    = 10 * time.Second       // and so are the bytes of a transfer that was too fast
-	rateTimeout = time.Second
-	rateAlone   = 5 * time.Second
-	rateTries   = 10
-	maxDebt     = 5 // seconds; above it, transfers are refused
+	debtKept    = 10 * time.Second       // the debt of a transfer that was too fast is forgiven after this time
+	rateTimeout = time.Second            // the timeout of a call to the name server
+	rateAlone   = 5 * time.Second        // how long the name server is not asked after a failed call
+	rateTries   = 10                     // how many refills one request waits for at most
+	maxDebt     = 5                      // new transfers are refused while the debt is worth more seconds than this
 
-	transferShare = 8 // transfers that share a limited bandwidth use one slot in this many, at most
+	// The transfers that share one limited bandwidth may be at most 1/transferShare of the requests
+	// that a gateway runs at a time.
+	transferShare = 8
 
-	maxShares = 100_000
+	maxShares = 100_000 // the number of shares at which some are evicted
 )
 
-// take takes n from a budget. It returns 0, or when to try again.
+// take takes n from a budget. It returns 0 on success, and otherwise how long to wait before the
+// next attempt.
 func (r *rates) take(ctx context.Context, of rateOf, rate, n float64) (wait time.Duration) {
 	for range rateTries {
 		wait = r.takeHere(of, n, r.clock())
@@ -71,13 +74,14 @@ func (r *rates) take(ctx context.Context, of rateOf, rate, n float64) (wait time
 		}
 		r.refill(ctx, of, rate, n)
 	}
-	return rateAhead // so many others were faster each time
+	return rateAhead // other requests have used up each refill first
 }
 
-// askServer says that the name server must be asked.
+// askServer is the result of takeHere if the share must be refilled from the name server.
 const askServer time.Duration = -1
 
-// takeHere takes n from what this gateway has of a budget.
+// takeHere takes n from this gateway's share of a budget. It returns 0 on success, and otherwise
+// how long to wait, or askServer.
 func (r *rates) takeHere(of rateOf, n float64, now time.Time) (wait time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -95,6 +99,8 @@ func (r *rates) takeHere(of rateOf, n float64, now time.Time) (wait time.Duratio
 	return askServer
 }
 
+// has reports whether n can be taken from the share: it has enough left, is not in debt, and has
+// not expired.
 func (s *share) has(n float64, now time.Time) bool {
 	return s.left >= n && s.left >= 0 && now.Sub(s.at) < rateKept
 }
@@ -136,14 +142,17 @@ func (r *rates) makeRoom(now time.Time) {
 	}
 }
 
-// ask asks the name server for a share.
+// ask refills a share from the name server, for a request that needs n. If the name server does not
+// answer, the gateway grants the budget itself.
 func (r *rates) ask(ctx context.Context, of rateOf, s *share, rate, n float64) {
 	now := r.clock()
 	r.mu.Lock()
-	if s.has(n, now) { // the answer to another request was enough
+	if s.has(n, now) { // the refill for another request was enough
 		r.mu.Unlock()
 		return
 	}
+
+	// Drop what has expired: unused budget after rateKept, and also a debt after debtKept.
 	since := now.Sub(s.at)
 	switch {
 	case since >= debtKept:
@@ -151,12 +160,18 @@ func (r *rates) ask(ctx context.Context, of rateOf, s *share, rate, n float64) {
 	case since >= rateKept:
 		s.left = min(s.left, 0)
 	}
+
+	// Update the average demand. The longer the last period was, the more weight it gets.
 	seconds := max(since, time.Millisecond).Seconds()
-	weight := min(seconds, 1) // of the new figure
+	weight := min(seconds, 1)
 	s.demand += (s.used/seconds - s.demand) * weight
 	s.used = 0
+
+	// Claim what the waiting requests need, and the demand of the near future. A request needs a
+	// minimum, because half a request is useless. A transfer, whose n is 0, can use any amount to
+	// pay off its debt.
 	claim := cluster.RateClaim{Of: of.String(), Rate: rate}
-	if n > 0 { // half a request is useless, but a part of a debt is not
+	if n > 0 {
 		claim.Least = max(0, n-s.left)
 	}
 	claim.Want = max(claim.Least, s.waiting-s.left) + s.demand*rateAhead.Seconds()
@@ -168,28 +183,32 @@ func (r *rates) ask(ctx context.Context, of rateOf, s *share, rate, n float64) {
 	if !alone {
 		grant, err = r.claim(ctx, claim)
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now = r.clock()
-	switch {
-	case alone || err != nil:
-		if err != nil {
-			s.alone = now.Add(rateAlone)
-		}
-		grant = ownGrant(&claim, max(s.got, rate/10), since)
-	default:
+	if err != nil {
+		s.alone = now.Add(rateAlone)
+	}
+	answered := !alone && err == nil
+	if answered {
 		s.got += (grant.Got/seconds - s.got) * weight
+	} else {
+		grant = ownGrant(&claim, max(s.got, rate/10), since)
 	}
 	s.left += grant.Got
-	if grant.Got > 0 || !alone && err == nil {
+	if answered || grant.Got > 0 {
 		s.at = now
 	}
+
+	// If the budget is exhausted, do not ask again at once.
 	if s.left < n || s.left < 0 || grant.Wait > 0 {
 		s.none = now.Add(max(min(grant.Wait, rateAhead), time.Millisecond))
 	}
 }
 
-// ownGrant is the answer to a claim when the name server has none. rate is for this gateway alone.
+// ownGrant answers a claim in place of a name server that is unreachable. rate is what this gateway
+// may use each second, and since is the time since its last refill.
 func ownGrant(c *cluster.RateClaim, rate float64, since time.Duration) cluster.RateGrant {
 	budget := min(rate*since.Seconds(), max(rate, 1))
 	if budget < c.Least {

@@ -1,4 +1,4 @@
-// Package throttle holds users and buckets to their quotas, request rates and bandwidths, across
+// Package throttle enforces the quotas, request rates and bandwidths of users and buckets, across
 // all gateways. The caller says which limit applies. The package counts, and answers whether there
 // is room, or when to try again. It knows no HTTP.
 //
@@ -25,7 +25,7 @@ type Throttle struct {
 	rates  rates
 }
 
-// New returns a Throttle for a gateway that works on so many requests at the same time.
+// New returns a Throttle. requests is how many requests the gateway works on at the same time.
 func New(t cluster.Topology, clock func() time.Time, requests int) *Throttle {
 	return &Throttle{
 		quotas: quotas{topology: t, clock: clock, m: map[Subject]*quotaUse{}},
@@ -49,7 +49,7 @@ func (s Subject) Kind() string {
 }
 
 // Request counts one request against a limit of rate requests a second. Each kind of request has a
-// budget of its own. It returns 0, or when to try again.
+// budget of its own. Request returns 0 if the request may run, and otherwise how long to wait.
 func (t *Throttle) Request(ctx context.Context, of Subject, kind string, rate float64) (wait time.Duration) {
 	return t.rates.take(ctx, rateOf{of, kind}, rate, 1)
 }
@@ -69,14 +69,16 @@ func (t *Throttle) Reserve(ctx context.Context, of Subject, quota, add limits.Qu
 	use := q.use(of, now)
 	used, ok = q.try(use, quota, add, now, false)
 	if !ok {
-		q.refresh(ctx, of, use) // somebody may have deleted something since the last answer
+		// The cached usage is stale or too high. Somebody may have deleted objects since it was
+		// read.
+		q.refresh(ctx, of, use)
 		used, ok = q.try(use, quota, add, now, true)
 	}
 	return Reservation{use, add}, used, ok
 }
 
-// Release ends reservations. If the request has stored what it had reserved, that stays counted
-// until the name servers are asked again.
+// Release ends the reservations of a request. stored says that the request has stored what it had
+// reserved. Then that amount stays counted until the name servers are asked again.
 func (t *Throttle) Release(reserved []Reservation, stored bool) {
 	t.quotas.mu.Lock()
 	defer t.quotas.mu.Unlock()

@@ -18,7 +18,7 @@ type volume struct {
 	cluster.NameServer
 	stored    int64
 	down      bool
-	questions int
+	questions int // counts the calls to the name server
 	budgets   map[string]*budget
 }
 
@@ -78,8 +78,8 @@ func inBubble(t *testing.T, test func(*testing.T, *volume, *Throttle)) {
 	})
 }
 
-// TestQuota: running requests count against a quota. Their share is free again when they fail, and
-// when objects are deleted.
+// TestQuota checks that running requests count against a quota, and that room becomes free again
+// when a request fails or objects are deleted.
 func TestQuota(t *testing.T) {
 	inBubble(t, func(t *testing.T, v *volume, th *Throttle) {
 		reserve := func(bytes, wantUsed int64, want bool) []Reservation {
@@ -90,16 +90,23 @@ func TestQuota(t *testing.T) {
 			}
 			return []Reservation{r}
 		}
+		const stored, failed = true, false
+
+		// A running request takes room, until it fails.
 		v.stored = 100
 		running := reserve(600, 100, true)
 		reserve(301, 700, false)
-		th.Release(running, false)
+		th.Release(running, failed)
+
+		// Requests that fit are counted without a call.
 		asked := v.questions
-		th.Release(reserve(300, 100, true), true)
-		th.Release(reserve(600, 400, true), true)
+		th.Release(reserve(300, 100, true), stored)
+		th.Release(reserve(600, 400, true), stored)
 		if v.questions != asked {
 			t.Error("requests that fit have asked the name server")
 		}
+
+		// The quota is full, until somebody deletes the objects.
 		v.stored = 1000
 		reserve(1, 1000, false)
 		v.stored = 0
@@ -133,6 +140,7 @@ func TestRequestRate(t *testing.T) {
 	}
 }
 
+// excuses is a Client that counts how often a transfer waits for its budget.
 type excuses int
 
 func (e *excuses) Excuse() { *e++ }
@@ -154,11 +162,17 @@ func TestTransfers(t *testing.T) {
 		if took := time.Since(start).Seconds(); took < seconds-2 || took > seconds+1 || waits == 0 {
 			t.Errorf("the transfer took %.1f s with %d waits, want about %d s", took, waits, seconds)
 		}
-		_, second := begin()
-		_, third := begin()
+
+		// Only two transfers may run at once.
+		if _, ok := begin(); !ok {
+			t.Error("a second transfer is refused")
+		}
+		if _, ok := begin(); ok {
+			t.Error("a third transfer is allowed")
+		}
 		first.End()
-		if _, next := begin(); !second || third || !next {
-			t.Errorf("second transfer: %t, third: %t, after the first has ended: %t", second, third, next)
+		if _, ok := begin(); !ok {
+			t.Error("a transfer is refused after the first one has ended")
 		}
 	})
 }

@@ -34,16 +34,16 @@ type Client interface {
 
 // Pace slows one transfer down to one limit of bandwidth.
 type Pace struct {
-	ctx    context.Context // of the request
+	ctx    context.Context // the context of the request
 	rates  *rates
 	of     rateOf
 	rate   float64
 	client Client
-	waited time.Duration // for the budget
+	waited time.Duration // the total time spent waiting for the budget
 }
 
 // Begin starts a transfer, which [Paces.End] must end. If the budget is too far in debt, or has too
-// many transfers already, it returns when to try again.
+// many transfers already, Begin refuses the transfer, and returns how long to wait.
 func (t *Throttle) Begin(ctx context.Context, tr Transfer) (p Pace, wait time.Duration) {
 	r := &t.rates
 	of := rateOf{tr.Of, string(tr.Direction)}
@@ -62,6 +62,7 @@ type Paces []Pace
 // Piece returns how many bytes to move between two calls of Moved. With small pieces, many slow
 // transfers share a small limit evenly.
 func (ps Paces) Piece() int {
+	// A piece is what the lowest limit allows in a twentieth of a second, within these bounds.
 	const least, most = 4 << 10, 64 << 10
 	piece := most
 	for i := range ps {
@@ -89,7 +90,8 @@ func (ps Paces) Send(w io.Writer, p []byte) (n int, err error) {
 	return n, err
 }
 
-// Waited returns how long the transfer has waited for its limits, and for which of them longest.
+// Waited returns how long the transfer has waited in all, and the subject and rate of the limit
+// that it has waited for longest.
 func (ps Paces) Waited() (total time.Duration, most Transfer) {
 	var longest time.Duration
 	for i := range ps {
@@ -110,6 +112,8 @@ func (ps Paces) End() {
 	}
 }
 
+// moved charges n bytes to the budget, even if that leads into debt. Then it waits until the debt
+// is paid off, or the request ends.
 func (p *Pace) moved(n int) {
 	r := p.rates
 	r.mu.Lock()
@@ -133,8 +137,9 @@ func (p *Pace) moved(n int) {
 	}
 }
 
-// beginTransfer counts a transfer with a limited bandwidth. It returns false when the budget has
-// too many already. They take long, and each has one of the slots that all requests need.
+// beginTransfer counts a transfer with a limited bandwidth. It returns false if the budget already
+// has maxTransfers. Such transfers take long, and would otherwise use up the gateway's capacity for
+// requests.
 func (r *rates) beginTransfer(of rateOf) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -154,7 +159,7 @@ func (r *rates) endTransfer(of rateOf) {
 	}
 }
 
-// debt returns how many bytes were moved too fast.
+// debt returns how many bytes transfers have moved beyond their budget.
 func (r *rates) debt(of rateOf, now time.Time) float64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
