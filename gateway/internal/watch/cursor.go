@@ -17,6 +17,7 @@ type position struct {
 	at   cluster.FeedPosition
 }
 
+// missed returns the error that tells a watcher that it may have missed events, and why.
 func missed(why string) error {
 	return s3.ErrServiceUnavailable.With("Events may be missing, because " + why + ". List the keys and watch again.")
 }
@@ -42,8 +43,8 @@ func End(ctx context.Context, t cluster.Topology) (Cursor, error) {
 	return end, nil
 }
 
-// Read calls each with the changes from c to end, of the keys with a prefix in some buckets. It
-// sorts buckets.
+// Read calls each for the changes between c and end that concern one of the buckets and a key with
+// the prefix. It sorts the slice buckets in place.
 func (c Cursor) Read(ctx context.Context, end Cursor, buckets []cluster.BucketID, prefix string,
 	each func(*cluster.FeedChange) error) error {
 	if len(c) != len(end) {
@@ -58,14 +59,20 @@ func (c Cursor) Read(ctx context.Context, end Cursor, buckets []cluster.BucketID
 		streams = append(streams, stream{feed: to.feed,
 			rest: cluster.ReadFeedRequest{From: c[id].at, Until: to.at.Count, Buckets: buckets, Prefix: prefix}})
 	}
-	for { // A key that has moved has changes at two servers. Their ids give the order.
+
+	// Merge the streams by the ids of their changes. The order matters because a key that has moved
+	// has changes on two servers.
+	for {
 		var first *stream
 		for i := range streams {
 			s := &streams[i]
 			if err := s.fill(ctx); err != nil {
 				return err
 			}
-			if len(s.page) > 0 && (first == nil || s.page[0].ID.Compare(first.page[0].ID) < 0) {
+			if len(s.page) == 0 {
+				continue
+			}
+			if first == nil || s.page[0].ID.Compare(first.page[0].ID) < 0 {
 				first = s
 			}
 		}
@@ -86,7 +93,8 @@ type stream struct {
 	rest cluster.ReadFeedRequest
 }
 
-// fill leaves the page empty only at the end of the stream.
+// fill reads the next page if the current one is used up. Afterwards the page is empty only if the
+// stream has ended.
 func (s *stream) fill(ctx context.Context) error {
 	if len(s.page) > 0 || s.rest.From.Count >= s.rest.Until {
 		return nil

@@ -1,6 +1,7 @@
-// Package watch has the parts of MinIO's ListenNotification, the request of mc watch. A [Cursor]
-// reads the feeds of all name servers, so it sees the writes of all gateways and of lifecycle
-// rules. A [Filter] selects events, a [Record] is one on the wire, and [Seats] bounds the watchers.
+// Package watch has the building blocks of MinIO's ListenNotification, the request that "mc watch"
+// sends. A [Cursor] reads the feeds of all name servers, so it sees the writes of all gateways and
+// of lifecycle rules. A [Filter] selects events, a [Record] is an event as it is sent to the
+// client, and [Seats] bounds the number of watchers.
 //
 // # Guarantees
 //

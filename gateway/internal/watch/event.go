@@ -13,7 +13,8 @@ import (
 // Event is the name of an event, as MinIO spells it.
 type Event string
 
-// The events that are no kind of a change in a feed, or not only that.
+// The events that the code names on their own. Those of buckets and of multipart uploads have no
+// cluster.FeedKind, so ofKind lacks them.
 const (
 	BucketCreated Event = "s3:BucketCreated:*"
 	BucketRemoved Event = "s3:BucketRemoved:*"
@@ -31,7 +32,8 @@ var ofKind = map[cluster.FeedKind]Event{
 	cluster.FeedLegalHold: "s3:ObjectCreated:PutLegalHold",
 }
 
-// EventOf returns the event of a change. Name servers cannot tell copies and forms from uploads.
+// EventOf returns the event for a change. A copy or a POST form counts as a PUT, because name
+// servers cannot tell them apart.
 func EventOf(c *cluster.FeedChange) Event {
 	if c.Kind == cluster.FeedCreated && strings.Contains(c.ETag, "-") {
 		return completed
@@ -42,19 +44,23 @@ func EventOf(c *cluster.FeedChange) Event {
 // Filter is a set of events.
 type Filter map[Event]bool
 
-// ParseFilter reads names with commas between them. It refuses events that never come, so that
-// nobody waits for them. Reads are the exception if other events are wanted too, because mc watch
-// asks for them by default.
+// ParseFilter parses a list of event names, separated by commas. It refuses events that ostor never
+// sends, so that nobody waits for them. It tolerates the events for reads if the list has other
+// events too, because "mc watch" asks for reads by default.
 func ParseFilter(list string) (Filter, error) {
 	if list == "" {
 		return nil, s3.BadArgument("events", list, "Name an event, such as s3:ObjectCreated:*.")
 	}
 	f := Filter{}
-	for _, name := range slices.DeleteFunc(strings.Split(list, ","), f.add) {
+	unknown := slices.DeleteFunc(strings.Split(list, ","), f.add) // adds the known names to f
+	for _, name := range unknown {
+		isRead := strings.HasPrefix(name, "s3:ObjectAccessed:")
+		comesAsPut := name == "s3:ObjectCreated:Copy" || name == "s3:ObjectCreated:Post"
 		switch {
-		case strings.HasPrefix(name, "s3:ObjectAccessed:") && len(f) > 0:
-		case (name == "s3:ObjectCreated:Copy" || name == "s3:ObjectCreated:Post") && f[put]:
-		default: // after NotImplemented, mc would say that it cannot watch at all
+		case isRead && len(f) > 0:
+		case comesAsPut && f[put]:
+		default:
+			// Do not answer NotImplemented, because mc would then say that it cannot watch at all.
 			return nil, s3.BadArgument("events", name, "The event "+strconv.Quote(name)+" is not supported by "+
 				"ostor. Watch s3:ObjectCreated:* or s3:ObjectRemoved:*.")
 		}
@@ -70,7 +76,8 @@ func (f Filter) add(name string) (found bool) {
 	}
 	group, isGroup := strings.CutSuffix(name, ":*")
 	for _, e := range all {
-		if string(e) == name || isGroup && strings.HasPrefix(string(e), group+":") {
+		inGroup := isGroup && strings.HasPrefix(string(e), group+":")
+		if string(e) == name || inGroup {
 			f[e] = true
 			found = true
 		}
@@ -78,10 +85,10 @@ func (f Filter) add(name string) (found bool) {
 	return found
 }
 
-// Line is a line of the reply. Without records, it shows that the connection lives.
+// Line is one line of the reply. A line without records only keeps the connection alive.
 type Line struct {
 	Records []Record
-	Error   string `json:",omitempty"` // why this is the last line
+	Error   string `json:",omitempty"` // set only in the last line, to say why the reply ends
 }
 
 // Record describes an event.
@@ -101,7 +108,8 @@ type Record struct {
 	} `json:"s3"`
 }
 
-// Object is the object of an event. Unlike in messages to targets, its key is not URL-encoded.
+// Object is the object of an event. Its key is not URL-encoded, unlike the key in an event
+// notification.
 type Object struct {
 	Key         string            `json:"key"`
 	Size        int64             `json:"size,omitempty"`

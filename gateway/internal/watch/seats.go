@@ -9,18 +9,19 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Limits of the watchers of one gateway. Customers who use up their seats lock out nobody else:
-// beyond the shared seats, each account still gets a few, and an operator all of their own.
+// Limits on the watchers of one gateway. Each watcher takes a seat. Customers who use up their
+// seats must not lock out others. So when the shared seats are taken, each account still gets a few
+// more, and an operator gets as many as one account may have.
 const (
-	maxOfCustomer  = 32
-	sharedSeats    = 512
-	keptForAccount = 2
-	maxOfCustomers = 1024
+	maxOfCustomer  = 32   // the most seats of one account
+	sharedSeats    = 512  // the seats that any account may take
+	keptForAccount = 2    // the seats that an account gets even if the shared seats are taken
+	maxOfCustomers = 1024 // beyond this total, only operators get seats
 )
 
 var errClosed = s3.ErrServiceUnavailable.With("The server is shutting down.")
 
-// Seats counts the watchers of a gateway, and ends them. Its zero value is ready for use.
+// Seats counts the watchers of a gateway, and can cancel them all. Its zero value is ready for use.
 type Seats struct {
 	mu     sync.Mutex
 	taken  map[*seat]struct{}
@@ -32,8 +33,8 @@ type seat struct {
 	end      context.CancelCauseFunc
 }
 
-// Take admits a watcher. All anonymous ones are the customer 0. Close ends the returned context.
-// The watcher must call leave.
+// Take admits a watcher of a customer's account. All anonymous watchers count as customer 0. The
+// returned context is cancelled by [Seats.Close]. The watcher must call leave when it ends.
 func (s *Seats) Take(ctx context.Context, customer cluster.UserID, operator bool) (
 	_ context.Context, leave func(), _ error) {
 	s.mu.Lock()
@@ -51,7 +52,9 @@ func (s *Seats) Take(ctx context.Context, customer cluster.UserID, operator bool
 		return nil, nil, s3.ErrSlowDown.With(fmt.Sprintf(
 			"Too many clients are watching. A gateway admits %d of one account, or fewer while many accounts watch.",
 			maxOfCustomer))
-	case s.taken == nil:
+	}
+
+	if s.taken == nil {
 		s.taken = map[*seat]struct{}{}
 	}
 	ctx, end := context.WithCancelCause(ctx)
@@ -65,7 +68,7 @@ func (s *Seats) Take(ctx context.Context, customer cluster.UserID, operator bool
 	}, nil
 }
 
-// hasSeat reports whether an account that has own seats gets another.
+// hasSeat reports whether an account may take another seat. own is how many it has already.
 func (s *Seats) hasSeat(own int, operator bool) bool {
 	switch {
 	case own >= maxOfCustomer:
