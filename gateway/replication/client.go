@@ -19,7 +19,7 @@ import (
 
 // bucket sends requests to a bucket.
 type bucket struct {
-	client *s3client.Client // without an endpoint and keys for a bucket of this volume
+	client *s3client.Client // for a bucket of this volume, it has no endpoint and no keys
 	name   string
 }
 
@@ -31,8 +31,8 @@ func (b *bucket) String() string { return b.client.Endpoint.String() + "/" + b.n
 // expectBytes is the size of a body above which the server is asked first whether it accepts it.
 const expectBytes = 1 << 20
 
-// stallTimeout ends a request that makes no progress. A server may answer a
-// CompleteMultipartUpload late.
+// stallTimeout is how long a request may make no progress. It is long because a server may be slow
+// to answer CompleteMultipartUpload.
 const stallTimeout = 5 * time.Minute
 
 var errStalled = errors.New("the request made no progress for " + stallTimeout.String())
@@ -43,7 +43,8 @@ func hasOddSpace(s string) bool {
 	return strings.ContainsFunc(s, func(r rune) bool { return r != ' ' && unicode.IsSpace(r) })
 }
 
-// isOddMetadata selects the headers that stay unsigned for a server that signs them otherwise.
+// isOddMetadata reports whether a header is user metadata with unusual white space. Such headers
+// stay unsigned for a server that would compute another signature for them.
 func isOddMetadata(name, value string) bool {
 	return strings.HasPrefix(name, "X-Amz-Meta-") && hasOddSpace(value)
 }
@@ -94,7 +95,9 @@ func (b *bucket) do(ctx context.Context, method, key, query string, h http.Heade
 	if e, refused := errors.AsType[*s3client.Refusal](err); refused {
 		err = refusal{e}
 	}
-	if ctx.Err() != nil { // a gateway in this process takes that for a mistake of its client
+	// Check the context first. The gateway in this process would report a cancelled request as a
+	// mistake of the client.
+	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
 	if failed := sent.err.Load(); failed != nil {
@@ -107,8 +110,11 @@ func (b *bucket) do(ctx context.Context, method, key, query string, h http.Heade
 type watched struct {
 	io.ReadCloser
 	stall  *time.Timer
-	closed func()                // nil: nothing follows Close
-	err    atomic.Pointer[error] // of Read; a transport can still read after it has returned
+	closed func() // called after Close; may be nil
+
+	// err is the last error of Read, other than io.EOF. It is atomic because the HTTP transport can
+	// still read the body after the request has returned.
+	err atomic.Pointer[error]
 }
 
 func (w *watched) Read(p []byte) (int, error) {
@@ -130,7 +136,8 @@ func (w *watched) Close() error {
 	return w.ReadCloser.Close()
 }
 
-// send is do for a request whose reply has at most a small document.
+// send sends a request whose reply has at most a small XML document. It decodes that document into
+// doc, unless doc is nil, and returns the reply's headers.
 func (b *bucket) send(ctx context.Context, method, key, query string, h http.Header, body *payload, doc any) (
 	http.Header, error) {
 	reply, err := b.do(ctx, method, key, query, h, body)
@@ -148,7 +155,8 @@ func (b *bucket) send(ctx context.Context, method, key, query string, h http.Hea
 	return reply.Header, nil
 }
 
-// headerOf returns a header that the gateway may spell as S3 does.
+// headerOf returns the value of the header with a canonical name. Unlike Header.Get, it also finds
+// the headers of the gateway in this process, which spells names as S3 does.
 func headerOf(h http.Header, name string) string {
 	for n, values := range h {
 		if http.CanonicalHeaderKey(n) == name {

@@ -19,17 +19,18 @@ type Configuration struct {
 	Rules []Rule `xml:"Rule"`
 	// Targets has the buckets outside of this cluster, by name.
 	Targets map[string]Target `xml:"-" json:",omitempty"`
-	// Owners has the id of the account that had each destination in this cluster when the
-	// configuration was stored, by the name of the bucket. 0.5.0 stored none.
+	// Owners maps the name of each destination bucket in this cluster to the id of the account that
+	// owned it when the configuration was stored. Release 0.5.0 did not store this field.
 	Owners map[string]string `xml:"-" json:",omitempty"`
 }
 
 // XMLRoot implements [s3.Document].
 func (*Configuration) XMLRoot() string { return "ReplicationConfiguration" }
 
-// ServersHeader in a GetBucketReplication asks where the destinations are. In the reply it has the
-// endpoint of each [Target] by bucket, encoded like a query. A target can be stored before its
-// rules, so such a request succeeds without rules too.
+// ServersHeader is a header with which a GetBucketReplication request asks for the servers of the
+// destinations. In the reply, the header maps each bucket to the endpoint of its [Target], encoded
+// like a URL query. Such a request succeeds even without rules, because a target can be stored
+// before its rules.
 const ServersHeader = "X-Ostor-Replication-Servers"
 
 // Target is a bucket on another S3 server.
@@ -37,7 +38,7 @@ type Target struct {
 	Endpoint  string // URL without a path
 	Region    string
 	AccessKey string
-	KeyID     [8]byte // key of the cluster that has encrypted the secret
+	KeyID     [8]byte // the id of the cluster key that has encrypted Secret
 	Secret    []byte  // encrypted
 }
 
@@ -55,7 +56,7 @@ type Rule struct {
 	Markers  *onOff          `xml:"DeleteMarkerReplication" json:",omitempty"`
 }
 
-// Filter has one member.
+// Filter selects the objects of a rule. At most one of its fields is set.
 type Filter struct {
 	Prefix *string `json:",omitempty"`
 	Tag    *s3.Tag `json:",omitempty"`
@@ -128,22 +129,22 @@ func (c *Configuration) ownerOf(name string) string {
 	return ""
 }
 
-// BucketName returns the name of the bucket. The configuration was checked.
+// BucketName returns the name of the destination bucket. The configuration must have passed Check.
 func (d *Destination) BucketName() string { return strings.TrimPrefix(d.Bucket, arnPrefix) }
 
 func invalidRequest(message string) error { return s3.ErrInvalidRequest.With(message) }
 
 func invalidArgument(message string) error { return s3.ErrInvalidArgument.With(message) }
 
-// Check returns the error of Amazon when the document is not valid. It gives an id to the rules
-// that have none.
+// Check validates the document, and returns the error that Amazon would return. It gives an id to
+// each rule that has none.
 func (c *Configuration) Check() error {
 	if c.Role == "" || len(c.Rules) == 0 || len(c.Rules) > maxRules {
 		return s3.MalformedXML("The configuration needs a Role that is not empty, and 1 to 1000 rules.")
 	}
 	ids := map[string]bool{}
 	priorities := map[int]bool{}
-	old := 0
+	withoutFilter := 0 // how many rules are of version 1
 	destinations := map[string]bool{}
 	for i := range c.Rules {
 		r := &c.Rules[i]
@@ -163,7 +164,7 @@ func (c *Configuration) Check() error {
 				strconv.Itoa(maxDestinations))
 		}
 		if r.Filter == nil {
-			old++
+			withoutFilter++
 			if r.To.Bucket != c.Rules[0].To.Bucket {
 				return invalidRequest("Number of distinct destination bucket ARNs cannot exceed 1")
 			}
@@ -174,15 +175,15 @@ func (c *Configuration) Check() error {
 		}
 		priorities[*r.Priority] = true
 	}
-	if old > 0 && old < len(c.Rules) {
+	if withoutFilter > 0 && withoutFilter < len(c.Rules) {
 		return s3.MalformedXML("Either all rules have a Filter, or all have a Prefix.")
 	}
 	return nil
 }
 
+// check validates one rule.
 func (r *Rule) check() error {
-	if !isStatus(r.Status) || (r.Prefix == nil) == (r.Filter == nil) || !r.Existing.valid() || !r.Markers.valid() ||
-		r.Source != nil && (!r.Source.KMS.valid() || !r.Source.Modification.valid()) {
+	if !r.isWellFormed() {
 		return s3.ErrMalformedXML
 	}
 	if utf8.RuneCountInString(r.ID) > maxID {
@@ -198,14 +199,33 @@ func (r *Rule) check() error {
 	if err := r.To.check(); err != nil {
 		return err
 	}
-	kms := r.Source != nil && r.Source.KMS.on()
-	if kms != (r.To.Encryption != nil) {
+	selectsKMS := r.Source != nil && r.Source.KMS.on()
+	namesKMSKey := r.To.Encryption != nil
+	if selectsKMS != namesKMSKey {
 		return invalidRequest("SseKmsEncryptedObjects and EncryptionConfiguration must be specified together.")
 	}
 	return nil
 }
 
-// checkVersion checks what only one version of the schema has.
+// isWellFormed reports whether the rule has either a Prefix or a Filter, and whether its statuses
+// are Enabled or Disabled.
+func (r *Rule) isWellFormed() bool {
+	hasPrefix := r.Prefix != nil
+	hasFilter := r.Filter != nil
+	if hasPrefix == hasFilter {
+		return false
+	}
+	if !isStatus(r.Status) || !r.Existing.valid() || !r.Markers.valid() {
+		return false
+	}
+	if r.Source == nil {
+		return true
+	}
+	return r.Source.KMS.valid() && r.Source.Modification.valid()
+}
+
+// checkVersion checks the elements that a rule of version 2 must have and a rule of version 1 must
+// not. For version 2 it also checks the filter.
 func (r *Rule) checkVersion() error {
 	const end = " for this version of Cross Region Replication configuration schema. Please refer to S3 Developer " +
 		"Guide for more information."
@@ -223,14 +243,15 @@ func (r *Rule) checkVersion() error {
 	if r.Filter == nil {
 		return nil
 	}
+
 	f := r.Filter
-	members := 0
+	conditions := 0
 	for _, given := range []bool{f.Prefix != nil, f.Tag != nil, f.And != nil} {
 		if given {
-			members++
+			conditions++
 		}
 	}
-	if members > 1 || *r.Priority < 0 {
+	if conditions > 1 || *r.Priority < 0 {
 		return s3.MalformedXML("A Filter has one condition or And, and Priority cannot be negative.")
 	}
 	_, tags := r.filter()
@@ -245,6 +266,8 @@ func (d *Destination) check() error {
 	name, isARN := strings.CutPrefix(d.Bucket, arnPrefix)
 	t := d.Time
 	m := d.Metrics
+	timeEnabled := t != nil && t.Status == enabled
+	metricsEnabled := m != nil && m.Status == enabled
 	switch {
 	case d.Bucket == "", t != nil && !isStatus(t.Status), m != nil && !isStatus(m.Status):
 		return s3.ErrMalformedXML
@@ -252,7 +275,7 @@ func (d *Destination) check() error {
 		return invalidArgument("Invalid bucket ARN.")
 	case t != nil && t.Minutes != slaMinutes, m != nil && m.Minutes != nil && *m.Minutes != slaMinutes:
 		return invalidRequest("Time must be 15 minutes.")
-	case t != nil && t.Status == enabled && (m == nil || m.Status != enabled):
+	case timeEnabled && !metricsEnabled:
 		return invalidRequest("Replication Time Control requires replication metrics to be enabled.")
 	case d.Translation != nil && d.Translation.Owner != "Destination":
 		return s3.ErrMalformedXML
@@ -265,7 +288,7 @@ func (d *Destination) check() error {
 // IsEnabled reports whether the rule copies anything.
 func (r *Rule) IsEnabled() bool { return r.Status == enabled }
 
-// filter returns the prefix and the tags of the objects of a rule.
+// filter returns the prefix and the tags by which the rule selects objects.
 func (r *Rule) filter() (prefix string, tags []s3.Tag) {
 	p := r.Prefix
 	if f := r.Filter; f != nil {
@@ -284,7 +307,7 @@ func (r *Rule) filter() (prefix string, tags []s3.Tag) {
 	return prefix, tags
 }
 
-// Object is what rules ask about a new version.
+// Object has the properties of a new version by which rules select it.
 type Object struct {
 	Key          string
 	Tags         []s3.Tag
@@ -298,12 +321,14 @@ func (r *Rule) matches(o *Object) bool {
 		return false
 	}
 	if o.DeleteMarker {
-		return r.Filter == nil || r.Markers.on() // version 1 always replicates them
+		return r.Filter == nil || r.Markers.on() // a rule of version 1 always replicates delete markers
 	}
-	if o.KMS && (r.Source == nil || !r.Source.KMS.on()) {
+	selectsKMS := r.Source != nil && r.Source.KMS.on()
+	if o.KMS && !selectsKMS {
 		return false
 	}
-	return !slices.ContainsFunc(tags, func(t s3.Tag) bool { return !slices.Contains(o.Tags, t) })
+	isMissing := func(t s3.Tag) bool { return !slices.Contains(o.Tags, t) }
+	return !slices.ContainsFunc(tags, isMissing)
 }
 
 // Matches reports whether an object has a destination.
@@ -311,7 +336,8 @@ func (c *Configuration) Matches(o *Object) bool {
 	return slices.ContainsFunc(c.Rules, func(r Rule) bool { return r.matches(o) })
 }
 
-// Covers reports whether some objects with a key have a destination.
+// Covers reports whether the prefix of an enabled rule matches key. It ignores the rule's other
+// conditions.
 func (c *Configuration) Covers(key string) bool {
 	return slices.ContainsFunc(c.Rules, func(r Rule) bool {
 		prefix, _ := r.filter()
@@ -358,7 +384,7 @@ func Decode(b []byte) (*Configuration, error) {
 // Status is the replication status of a version. The numbers are stored: only append new ones.
 type Status byte
 
-// The statuses.
+// The replication statuses of a version.
 const (
 	Pending   Status = 1
 	Completed Status = 2
@@ -371,7 +397,8 @@ var statusNames = [...]string{Pending: "PENDING", Completed: "COMPLETED", Failed
 // Encode returns the value of cluster.AttrReplica for a version without copies.
 func (s Status) Encode() []byte { return []byte{format, byte(s)} }
 
-// StatusOf returns the status in cluster.AttrReplica: 0 for none, and for an unknown one.
+// StatusOf returns the status in a value of cluster.AttrReplica. It returns 0 if the value is
+// missing or has an unknown format or status.
 func StatusOf(b []byte) Status {
 	if len(b) < 2 || b[0] != format || int(b[1]) >= len(statusNames) {
 		return 0
@@ -379,22 +406,24 @@ func StatusOf(b []byte) Status {
 	return Status(b[1])
 }
 
-// Copies has the version ids that the copies of a version have, by destination.
+// Copies maps each destination of a version to the version id that its copy has there.
 type Copies map[string]string
 
-// encodeReplica returns the value of cluster.AttrReplica. Without a status there is none.
+// encodeReplica returns the value of cluster.AttrReplica for a status and its copies. It returns
+// nil for the status 0.
 func encodeReplica(s Status, copies Copies) []byte {
 	if s == 0 {
 		return nil
 	}
 	b, err := json.Marshal(copies)
 	if err != nil {
-		panic(err) // it has only strings
+		panic(err) // a map of strings always marshals
 	}
 	return append(s.Encode(), b...)
 }
 
-// ofOriginal is the place of the original in the Copies of a replica.
+// ofOriginal is the key under which the Copies of a replica have the bucket and version id of its
+// original.
 const ofOriginal = ""
 
 // ReplicaOf returns the value of cluster.AttrReplica for a replica. of is the value of
@@ -411,7 +440,9 @@ const maxOriginalBytes = 200
 // copiesOf returns the copies in cluster.AttrReplica.
 func copiesOf(b []byte) (c Copies) {
 	if len(b) > 2 {
-		_ = json.Unmarshal(b[2:], &c) // without copies, changes of tags are not replicated
+		// If the list is damaged, the version counts as having no copies. Then changes of its tags
+		// are not replicated.
+		_ = json.Unmarshal(b[2:], &c)
 	}
 	return c
 }

@@ -23,21 +23,32 @@ import (
 	"ostor/internal/text/encodedword"
 )
 
-// copy makes a change in the bucket of a rule. It returns the id of the version there, also with an
-// error if only its tags or locks are missing.
+// copy applies a change to the destination bucket of a rule. It returns the version id of the copy.
+// If the copy exists and only its tags or locks are missing, it returns that id together with the
+// error.
 func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, err error) {
 	to, err := d.r.target(ctx, d.bucket, d.conf, rule.To.BucketName())
 	if err != nil {
 		return "", err
 	}
+
+	// known is the id by which clients know the version. Requests cannot find an imported version
+	// by its internal id.
 	known := c.Version.String()
-	if c.Version.Generation == 0 { // requests do not find an imported version by its own id
+	if c.Version.Generation == 0 {
 		known = cmp.Or(c.entry.ClientID(), s3.NullVersion)
 	}
 	h := d.replicaHeaders(c, known)
-	v := version{r: d.r, to: to, key: c.Key, query: "versionId=" + escape(known), replicaHeader: h,
-		attrs: c.entry.Attrs,
-		locks: cluster.GetAttribute(d.bucket.Attrs, cluster.AttrLock) != nil, keepsACL: d.conf.keepsACL(rule)}
+	v := version{
+		r:             d.r,
+		to:            to,
+		key:           c.Key,
+		query:         "versionId=" + escape(known),
+		replicaHeader: h,
+		attrs:         c.entry.Attrs,
+		locks:         cluster.GetAttribute(d.bucket.Attrs, cluster.AttrLock) != nil,
+		keepsACL:      d.conf.keepsACL(rule),
+	}
 	if err := v.checkKey(ctx); err != nil {
 		return "", err
 	}
@@ -58,15 +69,20 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 			return "", unreadable{err}
 		}
 	}
+
 	at := d.conf.destination(rule.To.BucketName())
 	id = d.copyOf(c, rule)
 	switch {
 	case c.Update != "":
+		// The version's tags, ACL or lock have changed.
 		err = v.update(ctx, c.Update, id)
 	case c.Retry && id != "":
+		// The version is FAILED, but this destination has a copy of it.
 		err = v.refresh(ctx, c, id)
 	case c.Made[at] != "":
-		id, err = c.Made[at], v.finishUpload(ctx, rule, c.Made[at])
+		// An earlier attempt has made the copy, but its tags or locks may be missing.
+		id = c.Made[at]
+		err = v.finishUpload(ctx, rule, id)
 	default:
 		id, err = v.create(ctx, rule, c)
 		c.arrival = v.arrival
@@ -77,6 +93,9 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 			c.Made[at] = id
 		}
 	}
+
+	// The destination may have refused a retention that has just expired by its clock. A later
+	// attempt does not send that retention, so this error is transient.
 	if v.endsSoon && statusOf(err) == http.StatusBadRequest && !isUnreadable(err) {
 		err = passing{err}
 	}
@@ -90,28 +109,46 @@ func (v *version) create(ctx context.Context, rule *Rule, c *change) (id string,
 	} else {
 		id, err = v.copyWhole(ctx, rule, c.knownMD5())
 	}
-	if v.to.isOutside() && v.to.client.Unsigned == nil && id == "" && s3client.HasCode(err, "SignatureDoesNotMatch") &&
-		slices.ContainsFunc(c.entry.UserMeta, func(h cluster.Header) bool { return hasOddSpace(h.Value) }) {
+
+	// If another server refuses the signature of metadata with unusual white space, try once more
+	// with that metadata unsigned.
+	badSignature := id == "" && s3client.HasCode(err, "SignatureDoesNotMatch")
+	signedAll := v.to.client.Unsigned == nil
+	if badSignature && signedAll && v.to.isOutside() && c.hasOddMetadata() {
 		v.to.client.Unsigned = isOddMetadata
 		return v.create(ctx, rule, c)
 	}
 	if err != nil {
 		return id, err
 	}
+
+	// On a retry, ostor may have answered with a copy from an earlier attempt, whose tags and locks
+	// are stale.
 	if c.Retry && v.arrival != arrivedUnordered {
 		if err := v.sendChanges(ctx, id); err != nil {
-			return "", err // the next attempt begins anew, and the destination recognises its copy
+			// Return no id, so that the next attempt starts over. The destination recognises its
+			// copy.
+			return "", err
 		}
 	}
 	return id, v.checkContent(ctx, id, c.Size)
 }
 
-// knownMD5 returns the MD5 of a version without parts, or nil if it must be computed. The ETag of
-// another store can be anything.
+// hasOddMetadata reports whether the version has user metadata with unusual white space.
+func (c *change) hasOddMetadata() bool {
+	return slices.ContainsFunc(c.entry.UserMeta, func(h cluster.Header) bool { return hasOddSpace(h.Value) })
+}
+
+// knownMD5 returns the MD5 of a version without parts from its ETag, or nil if the MD5 must be
+// computed. It does not trust the ETag of an imported version, because the ETags of other stores
+// can be anything. Nor does it trust the ETag after an attempt has failed with a doubtful error,
+// such as BadDigest.
 func (c *change) knownMD5() []byte {
-	_, imported := cluster.ImportOf(c.entry.Attrs)
+	if _, imported := cluster.ImportOf(c.entry.Attrs); imported || !c.Doubted.IsZero() {
+		return nil
+	}
 	sum, err := hex.DecodeString(c.ETag)
-	if imported || !c.Doubted.IsZero() || err != nil || len(sum) != md5.Size {
+	if err != nil || len(sum) != md5.Size {
 		return nil
 	}
 	return sum
@@ -123,17 +160,18 @@ type version struct {
 	from, to      *bucket
 	key           string
 	attrs         []cluster.Attribute
-	arrival       arrival     // of a new copy
-	query         string      // of requests for this version
-	replicaHeader http.Header // of requests that change its copy
-	grants        http.Header // say who may access a new copy
-	locks         bool        // its bucket has object lock
-	keepsACL      bool        // its copy has the same ACL
-	endsSoon      bool        // its retention was sent, but may have passed by the clock of the destination
+	arrival       arrival     // what the destination has said about a new copy
+	query         string      // the URL query that selects this version in its own bucket
+	replicaHeader http.Header // the headers for all requests that make or change the copy
+	grants        http.Header // the headers that say who may access a new copy
+	locks         bool        // the source bucket has object lock
+	keepsACL      bool        // the copy gets the same ACL as the version
+	endsSoon      bool        // a retention was sent that may have expired by the destination's clock
 }
 
 // grantHeaders returns the headers that give a new object an ACL. value is the value of
-// cluster.AttrACL. Other clusters have other users, so this is for buckets of the same one.
+// cluster.AttrACL. Use it only for destinations in this cluster, because other clusters have other
+// users.
 func grantHeaders(value []byte) (http.Header, error) {
 	if value == nil {
 		return nil, nil
@@ -168,10 +206,11 @@ func (v *version) copyWhole(ctx context.Context, rule *Rule, sum []byte) (id str
 	if err != nil {
 		return "", err
 	}
+
+	// Pass on the version's checksum.
 	for name, values := range reply.Header {
 		name = http.CanonicalHeaderKey(name)
-		if strings.HasPrefix(name, "X-Amz-Checksum-") &&
-			name != "X-Amz-Checksum-Type" {
+		if strings.HasPrefix(name, "X-Amz-Checksum-") && name != "X-Amz-Checksum-Type" {
 			h[name] = values
 		}
 	}
@@ -180,7 +219,8 @@ func (v *version) copyWhole(ctx context.Context, rule *Rule, sum []byte) (id str
 	return headerOf(h, "X-Amz-Version-Id"), err
 }
 
-// bufferBytes is the size up to which bytes are kept in memory to compute their MD5.
+// bufferBytes is the size up to which content is buffered in memory to compute its MD5. Larger
+// content is read twice.
 const bufferBytes = 1 << 20
 
 // open begins to read the version, or the part that query names. The caller must close the body of
@@ -227,8 +267,8 @@ func (v *version) headers(ctx context.Context, rule *Rule, given http.Header) (h
 	h := v.replicaHeader.Clone()
 	maps.Copy(h, v.grants)
 	for name, values := range given {
-		name = http.CanonicalHeaderKey(name)
-		switch { // the gateway spells them as S3 does
+		name = http.CanonicalHeaderKey(name) // the gateway spells names as S3 does
+		switch {
 		case strings.HasPrefix(name, "X-Amz-Meta-"):
 			h.Set(name, v.metadataValue(values[0]))
 		case slices.Contains(copiedHeaders, name):
@@ -238,7 +278,9 @@ func (v *version) headers(ctx context.Context, rule *Rule, given http.Header) (h
 	if rule.To.StorageClass != "" {
 		h.Set("X-Amz-Storage-Class", rule.To.StorageClass)
 	}
-	if mode, until := headerOf(given, modeHeader), headerOf(given, untilHeader); v.retains(h, mode, until) {
+	mode := headerOf(given, modeHeader)
+	until := headerOf(given, untilHeader)
+	if v.retains(h, mode, until) {
 		h.Set(modeHeader, mode)
 		h.Set(untilHeader, until)
 	}
@@ -253,9 +295,9 @@ func (v *version) headers(ctx context.Context, rule *Rule, given http.Header) (h
 	return h, v.checkEncryption(ctx, h)
 }
 
-// metadataValue returns the value of an x-amz-meta- header as the destination needs it. Most
-// servers store encoded words without decoding them, and these could exceed their limit for
-// metadata.
+// metadataValue returns the value of an x-amz-meta- header in the form that the destination needs.
+// It decodes the encoded words of RFC 2047, except for Amazon. Most other servers would store these
+// words as they are, which could exceed their limit for metadata.
 func (v *version) metadataValue(given string) string {
 	if text := encodedword.Decode(given); encodedword.IsLiteral(text) && !isAmazon(v.to.client.Endpoint.Hostname()) {
 		return text
@@ -263,16 +305,17 @@ func (v *version) metadataValue(given string) string {
 	return given
 }
 
-// isAmazon reports whether a host belongs to Amazon S3. That reads other bytes than ASCII in
-// metadata as Latin-1, but decodes the words of RFC 2047 (S3 User Guide, "Working with object
-// metadata"). Other servers store the bytes that they get.
+// isAmazon reports whether a host belongs to Amazon S3. Amazon reads non-ASCII bytes in metadata as
+// Latin-1, but decodes the words of RFC 2047 (S3 User Guide, "Working with object metadata"). Other
+// servers store the bytes that they get.
 func isAmazon(host string) bool {
 	host = strings.TrimSuffix(strings.ToLower(host), ".")
 	return strings.HasSuffix(host, ".amazonaws.com") || strings.HasSuffix(host, ".amazonaws.com.cn")
 }
 
-// retains reports whether a retention is still in force. S3 refuses one that has passed. So retains
-// puts that one in a header that only ostor reads.
+// retains reports whether a retention is still in force, so that the caller must send it. S3
+// refuses a retention that has expired, so retains puts an expired one into a header of h that only
+// ostor reads. It also sets v.endsSoon.
 func (v *version) retains(h http.Header, mode, until string) bool {
 	if mode == "" {
 		return false
@@ -287,8 +330,8 @@ func (v *version) retains(h http.Header, mode, until string) bool {
 	return true
 }
 
-// tags returns the tags of the version as x-amz-tagging has them. A space is %20, because Ceph does
-// not read + as one.
+// tags returns the tags of the version in the format of the header x-amz-tagging. A space is
+// encoded as %20, because Ceph does not read + as a space.
 func (v *version) tags(ctx context.Context) (string, error) {
 	var doc struct {
 		Tags []s3.Tag `xml:"TagSet>Tag"`
@@ -306,14 +349,17 @@ func (v *version) tags(ctx context.Context) (string, error) {
 // escape encodes a name or a value of a query.
 func escape(s string) string { return strings.ReplaceAll(s3.URLEncode(s), "/", "%2F") }
 
-// update copies the tags, the ACL or a lock of the version to a copy of it.
+// update copies the version's tags, ACL, retention or legal hold to an existing copy. what names
+// that subresource, and copied is the version id of the copy.
 func (v *version) update(ctx context.Context, what, copied string) error {
 	text, err := v.subresource(ctx, what)
 	if err != nil {
 		return unreadable{err}
 	}
 	h := v.updateHeaders(what)
-	passed := false
+
+	// A retention that has expired is sent as the removal of the retention.
+	expired := false
 	if what == "retention" {
 		var doc struct{ Mode, RetainUntilDate string }
 		if err := xml.Unmarshal(text, &doc); err != nil {
@@ -321,30 +367,39 @@ func (v *version) update(ctx context.Context, what, copied string) error {
 		}
 		if !v.retains(h, doc.Mode, doc.RetainUntilDate) {
 			text = []byte(noRetention)
-			passed = doc.Mode != ""
+			expired = doc.Mode != ""
 		}
 		h.Set("X-Amz-Bypass-Governance-Retention", "true")
 	}
+
 	query := what + "=&versionId=" + escape(copied)
 	_, err = v.to.send(ctx, http.MethodPut, v.key, query, h.Clone(), payloadOf(text), nil)
-	// Ceph and SeaweedFS can only shorten a retention.
-	if code := s3client.Code(err); string(text) == noRetention && (code == "MalformedXML" || code == "InvalidRequest") {
+
+	// Ceph and SeaweedFS cannot remove a retention, but only shorten it. Let it end in a minute
+	// there.
+	refusedAsInvalid := s3client.Code(err) == "MalformedXML" || s3client.Code(err) == "InvalidRequest"
+	if string(text) == noRetention && refusedAsInvalid {
 		text = []byte("<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>" +
 			v.r.o.Clock().Add(time.Minute).UTC().Format(time.RFC3339) + "</RetainUntilDate></Retention>")
 		_, err = v.to.send(ctx, http.MethodPut, v.key, query, h, payloadOf(text), nil)
 	}
+
+	// Some refusals do not make the replication fail.
 	switch code := s3client.Code(err); {
-	case code == "NoSuchVersion", code == "NoSuchKey": // the owner of the copy has deleted it
+	case code == "NoSuchVersion", code == "NoSuchKey":
+		// The owner of the copy has deleted it.
 		return nil
-	case code == "AccessControlListNotSupported": // new copies lose their ACL there, too
+	case code == "AccessControlListNotSupported":
+		// The destination has no ACLs, so a new copy would lose its ACL too.
 		return nil
-	case passed && err != nil && retryPeriod(err) == final: // the copy keeps a retention of its own
+	case expired && err != nil && retryPeriod(err) == final:
+		// The original's retention is over anyway, and the copy keeps a retention of its own.
 		return nil
 	}
 	return err
 }
 
-// noRetention removes a retention.
+// noRetention is the document that removes a retention.
 const noRetention = "<Retention/>"
 
 // subresource returns the document with the tags, the ACL or a lock of the version.
@@ -360,7 +415,8 @@ func (v *version) subresource(ctx context.Context, what string) ([]byte, error) 
 	return io.ReadAll(reply.Body)
 }
 
-// copyParts copies an object of some size with the same parts, so that its ETag stays the same.
+// copyParts copies a multipart object of size bytes. The copy gets the same parts, so that its ETag
+// stays the same.
 func (v *version) copyParts(ctx context.Context, rule *Rule, size int64) (id string, err error) {
 	h, err := v.uploadHeaders(ctx, rule)
 	if err != nil {
@@ -375,7 +431,9 @@ func (v *version) copyParts(ctx context.Context, rule *Rule, size int64) (id str
 		v.abortUpload(ctx, u.query)
 		return "", err
 	}
-	if v.arrival != arrivedUnordered { // ostor ignores nothing, and its copy may have newer tags
+	// A destination that runs ostor has applied all headers of the upload. Sending them again could
+	// overwrite newer tags of its copy.
+	if v.arrival != arrivedUnordered {
 		return id, nil
 	}
 	return id, v.addIgnored(ctx, h, id)
@@ -390,7 +448,8 @@ func (v *version) uploadHeaders(ctx context.Context, rule *Rule) (http.Header, e
 	return v.headers(ctx, rule, described)
 }
 
-// finishUpload repeats the last step of copyParts, for a copy that exists.
+// finishUpload repeats the last step of copyParts for a copy that exists: it adds the tags and
+// locks that the destination has ignored.
 func (v *version) finishUpload(ctx context.Context, rule *Rule, copied string) error {
 	h, err := v.uploadHeaders(ctx, rule)
 	if err != nil {
@@ -402,22 +461,26 @@ func (v *version) finishUpload(ctx context.Context, rule *Rule, copied string) e
 // fillUpload copies all parts into the upload that query names, and completes it.
 func (v *version) fillUpload(ctx context.Context, query string, size int64) (id string, err error) {
 	var doc completeUpload
-	for n, left := 1, size; left > 0 || len(doc.Parts) == 0; n++ { // numbers can have gaps
-		p, size, err := v.copyPart(ctx, n, query)
-		if isUnreadable(err) && s3client.Code(err) == s3.ErrInvalidPart.Code && n < cluster.MaxParts {
-			continue
+	left := size
+	for n := 1; left > 0 || len(doc.Parts) == 0; n++ {
+		p, partSize, err := v.copyPart(ctx, n, query)
+		noSuchPart := isUnreadable(err) && s3client.Code(err) == s3.ErrInvalidPart.Code
+		if noSuchPart && n < cluster.MaxParts {
+			continue // part numbers can have gaps
 		}
 		if err != nil {
 			return "", err
 		}
 		doc.Parts = append(doc.Parts, p)
-		left -= size
+		left -= partSize
 	}
 	text, err := xml.Marshal(&doc)
 	if err != nil {
 		return "", err
 	}
-	var result struct{} // a reply that ends before its document says nothing
+	// Insist on a document in the reply. A reply that ends before its document does not show that
+	// the upload was completed.
+	var result struct{}
 	h, err := v.to.send(ctx, http.MethodPost, v.key, query, v.replicaHeader.Clone(), payloadOf(text), &result)
 	if err != nil {
 		return "", err
@@ -426,24 +489,32 @@ func (v *version) fillUpload(ctx context.Context, query string, size int64) (id 
 	return headerOf(h, "X-Amz-Version-Id"), nil
 }
 
-// addIgnored sends the tags and locks that the headers of an upload have asked for, if the copy on
-// another server does not show them. Ceph 16 loses the tags of an upload.
+// addIgnored sends the tags and locks of a multipart copy again if another server has ignored them.
+// asked has the headers with which the upload began. Ceph 16, for example, loses the tags of an
+// upload.
 func (v *version) addIgnored(ctx context.Context, asked http.Header, copied string) error {
-	type property struct{ subresource, asked, shown string }
+	type property struct {
+		subresource string
+		asked       string // the header that sets the property in a request
+		shown       string // the header that shows it in a reply
+	}
 	all := slices.DeleteFunc([]property{
-		{"tagging", "X-Amz-Tagging", tagCountHeader}, {"retention", modeHeader, untilHeader},
+		{"tagging", "X-Amz-Tagging", tagCountHeader},
+		{"retention", modeHeader, untilHeader},
 		{"legal-hold", legalHoldHeader, legalHoldHeader},
 	}, func(p property) bool { return asked.Get(p.asked) == "" })
 	if len(all) == 0 || !v.to.isOutside() || copied == "" {
 		return nil
 	}
-	// Without an answer, all of them are sent.
+
+	// Ask what the copy has. If this request fails, all properties are sent again.
 	shown, _ := v.to.send(ctx, http.MethodHead, v.key, "versionId="+escape(copied), nil, nil, nil)
 	for _, p := range all {
 		if hasProperty(shown, asked, p.shown) {
 			continue
 		}
-		// A key that may only upload can neither see nor repeat what the upload has probably set.
+		// Ignore a 403. An access key that may only upload can neither read nor set these
+		// properties, but the upload has probably set them.
 		if err := v.update(ctx, p.subresource, copied); err != nil && statusOf(err) != http.StatusForbidden {
 			return err
 		}
@@ -451,8 +522,9 @@ func (v *version) addIgnored(ctx context.Context, asked http.Header, copied stri
 	return nil
 }
 
-// hasProperty reports whether a reply shows a header as it was asked for. A retention can also be
-// the default of the destination.
+// hasProperty reports whether the reply's headers shown confirm what the request's headers asked
+// have set. name is the header to compare. A longer retention is accepted too, because it can be
+// the destination's default.
 func hasProperty(shown, asked http.Header, name string) bool {
 	switch name {
 	case tagCountHeader:
@@ -469,9 +541,9 @@ var errNoUpload = errors.New("the reply to CreateMultipartUpload has no upload i
 
 // upload is an upload at the destination.
 type upload struct {
-	query string      // names it
-	key   string      // as the destination has repeated it
-	reply http.Header // of CreateMultipartUpload
+	query string      // the URL query that selects the upload
+	key   string      // the object's key as the destination has echoed it
+	reply http.Header // the headers of the reply to CreateMultipartUpload
 }
 
 // beginUpload creates an upload at the destination.
@@ -481,7 +553,7 @@ func (v *version) beginUpload(ctx context.Context, h http.Header) (upload, error
 		ID  string `xml:"UploadId"`
 	}
 	reply, err := v.to.send(ctx, http.MethodPost, v.key, "uploads=", h, nil, &doc)
-	if (err == nil || reply != nil && err == io.EOF) && doc.ID == "" { // EOF: the reply is empty
+	if err == nil && doc.ID == "" {
 		err = errNoUpload
 	}
 	return upload{"uploadId=" + escape(doc.ID), s3client.Undisguised(doc.Key), reply}, err

@@ -20,9 +20,9 @@ func NoClass(to *Destination) error {
 		"the storage class " + to.StorageClass + ". Choose a class that it has, or leave out StorageClass.")
 }
 
-// CheckOutside asks the other servers of a configuration whether they can follow its rules. retains
-// says that the source has a default retention. Only a clear refusal is an error: a server may be
-// away, or its key may lack the right to ask.
+// CheckOutside asks the destinations on other servers whether they can follow the rules of a
+// configuration. retains says that the source bucket has a default retention. Only a clear refusal
+// is an error, because a server may be unreachable, or the access key may lack the right to ask.
 func (r *Replicator) CheckOutside(ctx context.Context, conf *Configuration, retains bool) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -36,7 +36,7 @@ func (r *Replicator) CheckOutside(ctx context.Context, conf *Configuration, reta
 		asked[question] = true
 		to, err := r.target(ctx, nil, conf, rule.To.BucketName())
 		if err != nil {
-			continue // the copies report that
+			continue // the first attempt to copy will report this error
 		}
 		if retains && lacksLock(ctx, to) {
 			return ErrNoLock
@@ -48,12 +48,14 @@ func (r *Replicator) CheckOutside(ctx context.Context, conf *Configuration, reta
 	return nil
 }
 
+// lacksLock reports whether a bucket answers that it has no object lock.
 func lacksLock(ctx context.Context, to *bucket) bool {
 	_, err := to.send(ctx, http.MethodGet, "", "object-lock=", nil, nil, nil)
 	return s3client.HasCode(err, s3.ErrObjectLockConfigurationNotFound.Code)
 }
 
-// lacksClass begins an upload with the class of a rule, and aborts it. That leaves no version.
+// lacksClass reports whether a destination refuses the storage class of a rule. It finds out by
+// beginning an upload and aborting it, which leaves no version behind.
 func lacksClass(ctx context.Context, to *bucket, rule *Rule) bool {
 	class := rule.To.StorageClass
 	if class == "" || class == s3.StorageClasses[0] {

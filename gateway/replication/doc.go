@@ -10,11 +10,11 @@
 //
 //   - Every change reaches its destinations at least once. After a crash, the last one can come
 //     twice. ostor recognises the repeat (order.go), and another server gets two equal versions. A
-//     server of this cluster that moves doubles nothing.
-//   - The changes of a key reach a destination in their order. When a destination does not answer,
+//     twice. ostor recognises the repeat (order.go), and another server gets two equal versions. No
+//     change is repeated just because a server of this cluster moves.
 //     the others get the changes nevertheless.
-//   - A copy that fails holds up only the later changes of its key. Trouble that passes never makes
-//     it FAILED: trouble.go has the rules, and retry.go copies FAILED versions again.
+//   - A copy that fails delays only the later changes of its key. A transient error never makes it
+//     FAILED. trouble.go has the rules for errors, and retry.go copies FAILED versions again.
 //   - The copy of an encrypted version is encrypted, or it is not made.
 //   - A copy has the key of its original, or it is not made: keys.go.
 package replication

@@ -13,8 +13,8 @@ const (
 )
 
 // encrypt sets the headers that encrypt the copy of an encrypted version. method is the original's
-// method. SSE-KMS needs a key of the destination, which only the rule can name. Without one the
-// copy gets SSE-S3.
+// encryption method. SSE-KMS needs a KMS key of the destination, which only the rule can name. If
+// the rule names none, the copy gets SSE-S3.
 func encrypt(h http.Header, method string, rule *Rule) {
 	switch {
 	case method == "":
@@ -29,7 +29,7 @@ func encrypt(h http.Header, method string, rule *Rule) {
 var errNoEncryption = errors.New("the destination ignores " + sseHeader + " and would store the copy in plain " +
 	"text: set up server-side encryption there")
 
-// encryptsFor is how long it is believed that a server encrypts.
+// encryptsFor is how long a successful check of a destination's encryption is cached.
 const encryptsFor = time.Hour
 
 // checkEncryption returns errNoEncryption if another server accepts the encryption that the headers
@@ -47,14 +47,16 @@ func (v *version) checkEncryption(ctx context.Context, copied http.Header) error
 	}
 	u, err := v.beginUpload(ctx, h)
 	if errors.Is(err, errNoUpload) || statusOf(err) == http.StatusNotImplemented {
-		return nil // it has no uploads, or no encryption: then it refuses the copy, too
+		// The server supports no multipart uploads, so this check is impossible. Or it supports no
+		// encryption, and then it refuses the copy too.
+		return nil
 	}
 	if err != nil {
 		return err
 	}
 	defer v.abortUpload(ctx, u.query)
 	reply := u.reply
-	if reply.Get(sseHeader) == "" { // some servers confirm it only for parts
+	if reply.Get(sseHeader) == "" { // some servers confirm the encryption only in the reply to a part
 		reply, err = v.to.send(ctx, http.MethodPut, v.key, u.query+"&partNumber=1", nil, payloadOf([]byte{0}), nil)
 		if err != nil {
 			return err

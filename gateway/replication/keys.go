@@ -19,7 +19,8 @@ var (
 	errContentDropped = errors.New("the destination has dropped the content, because the key ends with a slash")
 )
 
-// keepsKeysFor is how long it is believed that a server leaves a kind of key alone.
+// keepsKeysFor is how long the result is cached that a destination does not change a certain kind
+// of key.
 const keepsKeysFor = time.Hour
 
 // checkKey returns errKeyChanged if another server would change a key. The check is an upload that
@@ -31,25 +32,34 @@ func (v *version) checkKey(ctx context.Context) error {
 		return nil
 	}
 	if strings.Contains(kind, ".") {
-		// SeaweedFS repeats dots, but follows them, even into other buckets. Then this key, which
-		// nobody has, is the bucket itself.
+		// SeaweedFS echoes "." and ".." in a key unchanged, but resolves them when it stores the
+		// object, even into other buckets. Detect that with a random key that ends in "/..". No
+		// object has this key, so a HEAD succeeds only if the server resolves it to the bucket
+		// itself.
 		_, err := v.to.send(ctx, http.MethodHead, rand.Text()+"/..", "", nil, nil, nil)
 		if err == nil {
 			return errKeyChanged
 		}
-		if status := statusOf(err); status/100 != 4 && retryPeriod(err) != final ||
-			status == http.StatusTooManyRequests {
+		status := statusOf(err)
+		refused := status/100 == 4 || retryPeriod(err) == final
+		if !refused || status == http.StatusTooManyRequests {
 			return err
 		}
 	}
+
 	u, err := v.beginUpload(ctx, nil)
-	if errors.Is(err, errNoUpload) || err != nil && retryPeriod(err) == final {
-		return nil // a policy may ask for headers that only the copy has
+	refusedForGood := err != nil && retryPeriod(err) == final
+	if errors.Is(err, errNoUpload) || refusedForGood {
+		// The check is impossible, but the copy may still succeed. For example, a policy may
+		// require headers that only the copy has.
+		return nil
 	}
 	if err != nil {
 		return err
 	}
 	v.abortUpload(ctx, u.query)
+
+	// Compare the echoed key with the real one. The server may have URL-encoded it.
 	decoded, _ := url.PathUnescape(u.key)
 	if u.key != "" && punctuation(u.key) != punctuation(v.key) && decoded != v.key {
 		return errKeyChanged
@@ -58,7 +68,8 @@ func (v *version) checkKey(ctx context.Context) error {
 	return nil
 }
 
-// oddities names what a key has that a clean path has not, "" for nothing.
+// oddities lists the features of a key that a cleaned file path would not have, such as "//" or
+// "/../". It returns "" for an ordinary key.
 func oddities(key string) (kinds string) {
 	if strings.HasPrefix(key, "/") {
 		kinds = "/ "
@@ -75,7 +86,8 @@ func oddities(key string) (kinds string) {
 	return kinds
 }
 
-// punctuation returns the slashes and dots of a key. XML cannot carry all other characters.
+// punctuation returns only the slashes, backslashes and dots of a key. Keys are compared by these,
+// because the XML of a reply cannot carry all other characters.
 func punctuation(key string) string {
 	return strings.Map(func(r rune) rune {
 		if strings.ContainsRune(`/\.`, r) {
@@ -85,15 +97,17 @@ func punctuation(key string) string {
 	}, key)
 }
 
-// checkContent returns errContentDropped if another server has made an empty folder of a copy with
-// some size. id is what the server has answered: a folder has no versions.
+// checkContent returns errContentDropped if another server has stored a copy whose key ends with a
+// slash as an empty folder. size is the size of the original. id is the version id that the server
+// has returned. A copy with an id is no folder, because folders have no versions.
 func (v *version) checkContent(ctx context.Context, id string, size int64) error {
-	if id != "" || size == 0 || !strings.HasSuffix(v.key, "/") || !v.to.isOutside() {
+	mayBeFolder := id == "" && strings.HasSuffix(v.key, "/") && v.to.isOutside()
+	if !mayBeFolder || size == 0 {
 		return nil
 	}
 	h, err := v.to.send(ctx, http.MethodHead, v.key, "", nil, nil, nil)
 	switch {
-	case statusOf(err) == http.StatusForbidden: // a key that may only upload
+	case statusOf(err) == http.StatusForbidden: // the access key may only upload, so the check is impossible
 		return nil
 	case statusOf(err) == http.StatusNotFound, err == nil && h.Get("Content-Length") != strconv.FormatInt(size, 10):
 		return errContentDropped

@@ -12,8 +12,11 @@ import (
 	"ostor/internal/cluster"
 )
 
-// TestKeysAsPaths copies to a server that cleans keys like paths, and makes folders of keys that
-// end with a slash, as SeaweedFS does.
+// TestKeysAsPaths checks that no copy is stored under a wrong key, or taken for complete without
+// its content.
+//
+// The fake server can clean keys like paths, and make folders of keys that end with a slash, as
+// SeaweedFS does.
 func TestKeysAsPaths(t *testing.T) {
 	t.Parallel()
 	var cleans atomic.Bool
@@ -46,16 +49,23 @@ func TestKeysAsPaths(t *testing.T) {
 			c.Key = key
 			writes.Store(0)
 			want := Completed
-			written := true
+			wantWritten := true
 			if clean && key != "a/b..c/.d" {
+				// Only for "dir/" does the failure show after the write, and not before it.
 				want = Failed
-				written = key == "dir/"
+				wantWritten = key == "dir/"
 			}
-			if !w.deliverOutside(r, server.URL, c) || w.status(1) != want || (writes.Load() > 0) != written {
+			if !w.deliverOutside(r, server.URL, c) {
+				t.Errorf("%q, cleaned: %t: the change is not finished", key, clean)
+			}
+			written := writes.Load() > 0
+			if w.status(1) != want || written != wantWritten {
 				t.Errorf("%q, cleaned: %t: status %v after %d writes", key, clean, w.status(1), writes.Load())
 			}
 		}
 	}
+
+	// A delete marker must not be sent under a changed key either.
 	w, r := newWorld(t)
 	marker := w.add(1, true)
 	marker.Key = "a//b"
@@ -70,7 +80,8 @@ func TestKeysAsPaths(t *testing.T) {
 	}
 }
 
-// TestFalseSuccess keeps a change whose reply has the status 200, but is no success.
+// TestFalseSuccess checks that a change stays in the queue if the reply has the status 200, but its
+// body is an error or a web page.
 func TestFalseSuccess(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"<?xml version=\"1.0\"?>\n  <Error><Code>InternalError</Code></Error>",

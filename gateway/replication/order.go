@@ -10,15 +10,16 @@ import (
 	"ostor/internal/cluster/replicaorder"
 )
 
-// This file has what a destination that runs ostor needs to order copies and their changes, and to
-// recognise a repeat (package replicaorder). Other servers ignore these headers.
+// This file has the headers with which a destination that runs ostor orders copies and their
+// changes, and recognises a repeated request (package replicaorder). Other servers ignore these
+// headers.
 
 // replicaHeaders returns the headers of all requests that make or change the copy of a version.
 // known is the id by which clients know the version.
 func (d *delivery) replicaHeaders(c *change, known string) http.Header {
 	now := d.r.o.Clock()
-	// An imported version can have a time in the future, which the destination would refuse. The
-	// time of the change takes its place, because that is the same in each attempt.
+	// An imported version can have a time in the future, which the destination would refuse. Send
+	// the time of the change instead, because that time is the same in each attempt.
 	substitute := now
 	if !c.Time.IsZero() && c.Time.Before(now) {
 		substitute = c.Time
@@ -42,7 +43,7 @@ func (d *delivery) replicaHeaders(c *change, known string) http.Header {
 type arrival uint8
 
 const (
-	arrivedUnordered arrival = iota // it has said nothing, so it orders versions by their arrival
+	arrivedUnordered arrival = iota // the destination has said nothing, so it orders versions by their arrival
 	arrivedInFront                  // the copy is the current version
 	arrivedBehind                   // the destination has a newer version
 )
@@ -81,8 +82,9 @@ func Subresource(id uint16) string {
 
 // updateHeaders returns the headers of a request that changes a subresource of the copy.
 //
-// The stamp was read before the value that is sent with it, so the value can be newer. That does no
-// harm: the newer change has a later stamp, and reaches the destination too.
+// The stamp, by which the destination orders changes, is read before the value that is sent with
+// it. So the value can be newer than the stamp. That does no harm: the newer change has a later
+// stamp, and reaches the destination too.
 func (v *version) updateHeaders(subresource string) http.Header {
 	h := v.replicaHeader.Clone()
 	for _, r := range replicated {
@@ -93,8 +95,9 @@ func (v *version) updateHeaders(subresource string) http.Header {
 	return h
 }
 
-// sendChanges sends all that has changed since the version was written. A retry needs that, because
-// the destination may have answered with a copy from an earlier attempt whose reply was lost.
+// sendChanges sends each replicated attribute that has changed since the version was written. A
+// retry needs that, because the destination may have answered with a copy from an earlier attempt
+// whose reply was lost.
 func (v *version) sendChanges(ctx context.Context, copied string) error {
 	for _, r := range replicated {
 		if r.id == cluster.AttrACL && !v.keepsACL {

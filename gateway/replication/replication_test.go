@@ -16,14 +16,14 @@ import (
 	"ostor/internal/fault"
 )
 
-// world has a source bucket "from", whose versions have their number as content, and two
-// destinations.
+// world is a fake cluster with a source bucket "from" and the destinations "one" and "two". The
+// content of each version is its sequence number.
 type world struct {
 	expires  bool // the bucket has lifecycle rules
 	t        *testing.T
 	entries  map[uint64]cluster.Entry // by the sequence of the version
 	latest   uint64                   // sequence of the current version
-	answer   map[string]int           // status of requests that change a bucket; 0: 200
+	answer   map[string]int           // the status that writes to each bucket get; 0 = 200
 	requests []string                 // the requests that changed something
 	now      time.Time
 	local    bool // local addresses are allowed
@@ -87,6 +87,7 @@ func newWorld(t *testing.T) (*world, *Replicator) {
 	})
 }
 
+// add stores a new version of the key "k", or a delete marker, and returns its change.
 func (w *world) add(sequence uint64, marker bool) cluster.Change {
 	c := cluster.Change{Kind: cluster.ChangeCreated, Key: "k", Size: 1, Time: w.now,
 		Version: cluster.VersionID{Sequence: sequence}}
@@ -97,7 +98,8 @@ func (w *world) add(sequence uint64, marker bool) cluster.Change {
 	return c
 }
 
-// deliver delivers changes, and keeps their notes. It returns how many must come again.
+// deliver delivers changes with a rule for each destination, and stores the returned notes in them.
+// It returns how many changes must be delivered again.
 func (w *world) deliver(r *Replicator, list []cluster.Change) (left int) {
 	w.t.Helper()
 	prefix := ""
@@ -133,6 +135,7 @@ func (w *world) deliver(r *Replicator, list []cluster.Change) (left int) {
 	return left
 }
 
+// expect checks which writes the destinations have got since the last call.
 func (w *world) expect(when string, want ...string) {
 	w.t.Helper()
 	if !slices.Equal(w.requests, want) {
@@ -186,8 +189,8 @@ func TestStatusNotStored(t *testing.T) {
 	}
 }
 
-// TestOneAway lets a destination not answer. The other one must get everything at once, and this
-// one later, in the same order.
+// TestOneAway makes one of two destinations unavailable. The other destination must get all changes
+// at once. The unavailable one must get them later, in the same order.
 func TestOneAway(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
@@ -196,10 +199,10 @@ func TestOneAway(t *testing.T) {
 	if n := w.deliver(r, list); n != 3 || w.status(3) == Completed {
 		t.Errorf("%d changes must come again, want 3; the status is %v", n, w.status(3))
 	}
-	w.expect("one is away", "PUT two 1", "DELETE two", "PUT two 3")
+	w.expect("one is unavailable", "PUT two 1", "DELETE two", "PUT two 3")
 	w.answer["one"] = 0
 	w.deliver(r, list)
-	w.expect("one still rests")
+	w.expect("one is back, but the backoff lasts")
 	w.now = w.now.Add(2 * restTime)
 	if n := w.deliver(r, list); n != 0 || w.status(3) != Completed {
 		t.Errorf("%d changes must come again; the status is %v", n, w.status(3))
@@ -207,8 +210,8 @@ func TestOneAway(t *testing.T) {
 	w.expect("one is back", "PUT one 1", "DELETE one", "PUT one 3")
 }
 
-// TestRefused lets a destination refuse a version for good, and deletes another one before it was
-// copied.
+// TestRefused checks that a version becomes FAILED if a destination refuses it for good, and that a
+// version which is deleted before its copy is skipped.
 func TestRefused(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
@@ -221,7 +224,8 @@ func TestRefused(t *testing.T) {
 	w.expect("one refuses", "PUT two 1")
 }
 
-// TestLate lets a destination with ReplicationTime be away for an hour. Each event comes once.
+// TestLate makes a destination with ReplicationTime unavailable for over an hour, and checks that
+// each event is published once.
 func TestLate(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
@@ -242,8 +246,8 @@ func TestLate(t *testing.T) {
 	}
 }
 
-// TestHistory delivers old versions. Versions that come after a newer one are left out, because
-// they would hide it.
+// TestHistory delivers versions that are older than their rule. An old version whose change comes
+// after a newer version is not copied, because it would hide that version.
 func TestHistory(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)

@@ -28,9 +28,9 @@ import (
 	"ostor/internal/s3client"
 )
 
-// Options of New. All are required, except Versions and Configuration.
+// Options configure a [Replicator]. All fields are required, except Versions and Configuration.
 type Options struct {
-	// Local carries out requests in this cluster for the owner of a bucket.
+	// Local returns a transport that carries out requests in this cluster, as the account owner.
 	Local func(ctx context.Context, owner cluster.UserID) (http.RoundTripper, error)
 	// Secret decrypts the secret of a target.
 	Secret func(ctx context.Context, t *Target) (string, error)
@@ -40,10 +40,12 @@ type Options struct {
 	SetReplica func(ctx context.Context, c *cluster.Change, value []byte) error
 	// Versions lists the versions of a key, the newest first. Changes with Note.Retry need it.
 	Versions func(ctx context.Context, bucket cluster.BucketID, key string) iter.Seq2[*cluster.Entry, error]
-	// Configuration returns the configuration of a bucket, or nil if it has none. Nobody modifies
-	// the result. Without this option, the configuration must be in the record of the bucket.
+	// Configuration returns the configuration of a bucket, or nil if it has none. The Replicator
+	// does not modify the result. If this option is nil, the configuration must be in the bucket's
+	// record.
 	Configuration func(ctx context.Context, b *cluster.Bucket) (*Configuration, error)
-	// Wants returns whether a bucket has a rule for an event, and Tell makes events of a change.
+	// Wants reports whether a bucket has a notification rule for an event. Tell publishes the
+	// events of a change.
 	Wants func(b *cluster.Bucket, event, key string) bool
 	Tell  func(ctx context.Context, c *cluster.Change, events []changes.Note) error
 	// LocalTargets returns whether targets can have private addresses.
@@ -62,12 +64,14 @@ type Replicator struct {
 	o         Options
 	transport http.RoundTripper
 
-	resting     expiringSet // destinations that do not answer
-	restingKeys expiringSet // keys whose last copy to a destination has failed
+	resting     expiringSet // destinations that get no requests for a while after a failure
+	restingKeys expiringSet // keys that are not sent to a destination for a while after a failure
 	encrypting  expiringSet // destinations that have passed checkEncryption
-	keepingKeys expiringSet // destinations with a kind of key that has passed checkKey
+	keepingKeys expiringSet // pairs of a destination and a kind of key that have passed checkKey
 
-	failure, localFailure atomic.Pointer[failure] // the last ones: see LocalTrouble
+	// localFailure is the last failure of a copy to a bucket of this store, and failure is the last
+	// other failure. See LocalTrouble.
+	failure, localFailure atomic.Pointer[failure]
 }
 
 const (
@@ -80,7 +84,7 @@ const (
 // New returns a Replicator.
 func New(o Options) *Replicator {
 	t := http.DefaultTransport.(*http.Transport).Clone()
-	t.Proxy = nil // it would connect to any address
+	t.Proxy = nil // a proxy would bypass the check for private addresses below
 	t.DialContext = (&net.Dialer{Timeout: dialTimeout, Control: func(_, address string, _ syscall.RawConn) error {
 		if outbound.IsPrivate(address) && !o.LocalTargets() {
 			return fault.New(fault.Denied, "replication to the private address %s is not allowed", address)
@@ -92,24 +96,26 @@ func New(o Options) *Replicator {
 	return &Replicator{o: o, transport: t}
 }
 
-// Note is stored with a change that waits.
+// Note is the state of a change's replication. It is stored with the change while the change waits
+// in its queue.
 type Note struct {
-	Tags   []s3.Tag       `json:"tags,omitempty"` // of the new version
-	KMS    bool           `json:"kms,omitempty"`
-	Update string         `json:"update,omitempty"` // subresource that was changed, such as "tagging"
-	Old    bool           `json:"old,omitempty"`    // the version was made before the rule
-	Done   Copies         `json:"done,omitempty"`   // destinations that have the change, or cannot get it
-	Failed bool           `json:"failed,omitempty"` // one of them has refused it
-	Late   []string       `json:"late,omitempty"`   // rules with ReplicationTime that have taken too long
-	Events []changes.Note `json:"events,omitempty"` // that nobody has heard of yet
+	Tags   []s3.Tag       `json:"tags,omitempty"`   // the tags of the new version
+	KMS    bool           `json:"kms,omitempty"`    // the version is encrypted with SSE-KMS
+	Update string         `json:"update,omitempty"` // the subresource that was changed, such as "tagging"
+	Old    bool           `json:"old,omitempty"`    // the version is older than the replication rule
+	Done   Copies         `json:"done,omitempty"`   // the destinations that have the change, or cannot get it
+	Failed bool           `json:"failed,omitempty"` // a destination has refused the change for good
+	Late   []string       `json:"late,omitempty"`   // the ids of the rules whose ReplicationTime was missed
+	Events []changes.Note `json:"events,omitempty"` // the events that are not published yet
 
-	// Retry says that the version has failed before. Old is set, too.
+	// Retry says that the version was FAILED, and is being copied again. Old is set too.
 	Retry bool `json:"retry,omitempty"`
 	// Hides has the destinations where the copy may hide a newer version.
 	Hides []string `json:"hides,omitempty"`
 	// Made has the copies that exist, but may lack the tags or locks of their upload.
 	Made Copies `json:"made,omitempty"`
-	// Doubted is since when the attempts fail with errors that may not pass.
+	// Doubted is when the attempts began to fail with errors that may be permanent. The retry
+	// period counts from this time.
 	Doubted time.Time `json:"doubted,omitzero"`
 }
 
@@ -117,16 +123,17 @@ type Note struct {
 func (n *Note) Encode() []byte {
 	b, err := json.Marshal(n)
 	if err != nil {
-		panic(err) // it has only strings
+		panic(err) // a Note has nothing that cannot be marshalled
 	}
 	return b
 }
 
-// maxNotedTags is the size of keys and values up to which a note has all tags of its version.
+// maxNotedTags is the total size of keys and values up to which a note keeps all tags of its
+// version.
 const maxNotedTags = 256
 
-// Shorten removes the tags for which no rule asks from a note with large tags. Ten tags can be
-// larger than cluster.MaxNoteBytes. c is nil if the bucket has no rules.
+// Shorten drops the tags that no rule of c filters by, if the note's tags are large. Otherwise ten
+// tags could exceed cluster.MaxNoteBytes. c is nil if the bucket has no rules.
 func (n *Note) Shorten(c *Configuration) {
 	size := 0
 	for _, t := range n.Tags {
@@ -148,25 +155,28 @@ type change struct {
 	*cluster.Change
 	Note
 	entry   cluster.Entry
-	copies  Copies  // of the version
-	arrival arrival // of the copy that the last attempt has made
+	copies  Copies  // the known copies of the version
+	arrival arrival // what the destination has said about the copy of the last attempt
 	gone    bool    // the version does not exist any more, or the change repeats an earlier one
 	sent    bool    // all destinations have the change, or cannot get it
-	ended   bool    // its status is stored, and its events are made
+	ended   bool    // the version's status is stored, and the events are published
 }
 
-// delivery has what the changes of one key share.
+// delivery is the state of one call of Deliver, which handles the waiting changes of one key.
 type delivery struct {
 	r      *Replicator
 	bucket *cluster.Bucket
 	conf   *Configuration
 	list   []change
 	sent   map[string]cluster.VersionID // the last new version that a destination has got in this delivery
-	waits  map[string]bool              // destinations that do not have an earlier change
-	// newest has the last new version that a destination has got. After a crash, the changes before
-	// it come again, but must not be repeated: an old delete marker would hide this version.
+	waits  map[string]bool              // the destinations that get no more changes in this delivery
+
+	// newest has, for each destination, the index in list of the last new version that the
+	// destination has already. After a crash, the changes before that version come again. They must
+	// not be sent again, because an old delete marker would hide that version.
 	newest map[string]int
-	last   cluster.VersionID // newest version of the changes so far
+
+	last cluster.VersionID // the newest version among the changes that were handled so far
 }
 
 // Deliver implements changes.Deliverer.
@@ -175,8 +185,17 @@ func (r *Replicator) Deliver(ctx context.Context, b *cluster.Bucket, all []clust
 	if err != nil {
 		return nil, err
 	}
-	d := &delivery{r: r, bucket: b, conf: cmp.Or(conf, new(Configuration)), list: make([]change, len(all)),
-		sent: map[string]cluster.VersionID{}, waits: map[string]bool{}, newest: map[string]int{}}
+	d := &delivery{
+		r:      r,
+		bucket: b,
+		conf:   cmp.Or(conf, new(Configuration)),
+		list:   make([]change, len(all)),
+		sent:   map[string]cluster.VersionID{},
+		waits:  map[string]bool{},
+		newest: map[string]int{},
+	}
+
+	// Load the note and the version of each change.
 	for i := range all {
 		c := &d.list[i]
 		c.Change = &all[i]
@@ -192,10 +211,14 @@ func (r *Replicator) Deliver(ctx context.Context, b *cluster.Bucket, all []clust
 			}
 		}
 	}
+
+	// Send the changes in their order.
 	for i := range d.list {
 		d.advance(ctx, i)
 	}
 	d.uncover(ctx)
+
+	// Return a note for each change that must be delivered again.
 	notes := make([][]byte, len(all))
 	for i := range d.list {
 		if c := &d.list[i]; !d.end(ctx, c) {
@@ -205,7 +228,7 @@ func (r *Replicator) Deliver(ctx context.Context, b *cluster.Bucket, all []clust
 	return notes, nil
 }
 
-// configurationOf returns nil for a bucket without a configuration.
+// configurationOf returns the replication configuration of a bucket, or nil if it has none.
 func (r *Replicator) configurationOf(ctx context.Context, b *cluster.Bucket) (*Configuration, error) {
 	value := cluster.GetAttribute(b.Attrs, cluster.AttrReplication)
 	switch {
@@ -217,16 +240,20 @@ func (r *Replicator) configurationOf(ctx context.Context, b *cluster.Bucket) (*C
 	return Decode(value)
 }
 
-// advance takes change i as far as it gets now.
+// advance sends change i to the destinations that can get it now, and finishes the change if all
+// have it.
 func (d *delivery) advance(ctx context.Context, i int) {
 	c := &d.list[i]
-	if c.Kind == cluster.ChangeUpdated { // the changes before it may have made the copies
+	// Read the version of an update again, because earlier changes of this delivery may have made
+	// its copies.
+	if c.Kind == cluster.ChangeUpdated {
 		if err := d.read(ctx, c); err != nil {
 			d.warn(c, "", err)
 			d.postpone()
 			return
 		}
 	}
+	// An old version needs no copy if an earlier change is copying the same version.
 	if c.Old && d.unfinished(c) != nil {
 		c.gone = true
 	}
@@ -234,20 +261,22 @@ func (d *delivery) advance(ctx context.Context, i int) {
 		return
 	}
 	c.sent = d.deliver(ctx, c, i)
-	d.end(ctx, c) // at once, so that a crash repeats little
+	d.end(ctx, c) // finish the change at once, so that little is repeated after a crash
 	if c.Version.Compare(d.last) > 0 {
 		d.last = c.Version
 	}
 }
 
-// postpone lets the remaining changes wait for the next delivery, so that they overtake nothing.
+// postpone stops sending to all destinations until the next delivery, so that later changes cannot
+// overtake one that has failed.
 func (d *delivery) postpone() {
 	for i := range d.conf.Rules {
 		d.waits[d.conf.destination(d.conf.Rules[i].To.BucketName())] = true
 	}
 }
 
-// read reads the version of a change.
+// read loads the version of a change and its known copies. It sets c.gone if the version does not
+// exist any more.
 func (d *delivery) read(ctx context.Context, c *change) (err error) {
 	c.entry, err = d.r.o.Entry(ctx, c.Change)
 	c.gone = fault.KindOf(err) == fault.NotFound
@@ -260,7 +289,9 @@ func (d *delivery) read(ctx context.Context, c *change) (err error) {
 		return err // the change waits for a gateway that can read it
 	}
 	maps.Copy(c.copies, copiesOf(status))
-	if first := d.unfinished(c); first != nil { // the version learns of its copies when it has all
+	// The version's attribute lists its copies only when all are made. Until then, the change that
+	// makes them knows them.
+	if first := d.unfinished(c); first != nil {
 		maps.Copy(c.copies, first.Done)
 	}
 	return err
@@ -276,7 +307,8 @@ func (d *delivery) unfinished(c *change) *change {
 		if other == c {
 			break
 		}
-		if other.Version == c.Version && other.Update == "" && !other.gone && !other.ended {
+		copiesSameVersion := other.Version == c.Version && other.Update == ""
+		if copiesSameVersion && !other.gone && !other.ended {
 			return other
 		}
 	}
@@ -286,10 +318,16 @@ func (d *delivery) unfinished(c *change) *change {
 // deliver sends change i to the destinations that do not have it. It reports whether all have it
 // now.
 func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
-	if c.Old && c.status() == Completed || c.Retry && c.status() == 0 { // an earlier change has ended it
+	// An earlier change may already have done what an old version or a retry asks for.
+	alreadyCopied := c.Old && c.status() == Completed
+	nothingToRetry := c.Retry && c.status() == 0
+	if alreadyCopied || nothingToRetry {
 		c.gone = true
 		return true
 	}
+
+	// Do not copy an old version after a newer one, because the copy would hide the newer version.
+	// Clear the version's status instead, unless it is FAILED.
 	if c.Old && !c.Retry {
 		overtaken, err := d.isOvertaken(ctx, c)
 		if err != nil {
@@ -297,7 +335,11 @@ func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
 			return false
 		}
 		if overtaken {
-			c.gone = c.entry.DeleteMarker || c.status() == Failed || d.store(ctx, c, 0, nil)
+			if c.entry.DeleteMarker || c.status() == Failed {
+				c.gone = true
+			} else {
+				c.gone = d.store(ctx, c, 0, nil)
+			}
 			return false
 		}
 	}
@@ -310,7 +352,11 @@ func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
 		if _, done := c.Done[at]; done {
 			continue
 		}
-		if newest, ok := d.newest[at]; ok && i <= newest && c.Update == "" && !c.Retry {
+		// After a crash, skip a version or delete marker if the destination has it, or has a later
+		// version.
+		newest, ok := d.newest[at]
+		delivered := ok && i <= newest
+		if delivered && c.Update == "" && !c.Retry {
 			c.Done[at] = c.copies[at]
 			continue
 		}
@@ -328,13 +374,14 @@ func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
 	return all
 }
 
-// attempt sends a change to the destination of a rule. It reports whether that has the change now,
-// or will never get it.
+// attempt sends a change to the destination of a rule. It returns true if the destination has the
+// change now or will never get it, and false if the change must be retried.
 func (d *delivery) attempt(ctx context.Context, rule *Rule, c *change) bool {
 	to := rule.To.BucketName()
 	at := d.conf.destination(to)
 	c.arrival = arrivedUnordered
 	id, err := d.copy(ctx, rule, c)
+	// The read of the original may have failed because somebody has deleted the version.
 	if isUnreadable(err) {
 		if _, missing := d.r.o.Entry(ctx, c.Change); fault.KindOf(missing) == fault.NotFound {
 			c.gone = true
@@ -357,13 +404,20 @@ func (d *delivery) attempt(ctx context.Context, rule *Rule, c *change) bool {
 			d.event(c, rule, changes.ReplicatedLate, "")
 		}
 	}
+
+	// The destination is done with this change.
 	id = cmp.Or(id, c.Made[at])
 	delete(c.Made, at)
 	c.Done[at] = cmp.Or(id, c.copies[at])
-	if c.arrival == arrivedBehind { // it hides nothing
+
+	// Note whether a new copy has become the destination's current version, and may hide a newer
+	// one.
+	if c.arrival == arrivedBehind {
 		return true
 	}
-	if arrived := err == nil || id != ""; arrived && c.Update == "" && (!c.Retry || c.copies[at] == "") {
+	arrived := err == nil || id != ""
+	onlyRefreshed := c.Retry && c.copies[at] != ""
+	if arrived && c.Update == "" && !onlyRefreshed {
 		d.sent[at] = c.Version
 		if c.Retry && !c.entry.Latest {
 			c.Hides = append(c.Hides, at)
@@ -372,31 +426,49 @@ func (d *delivery) attempt(ctx context.Context, rule *Rule, c *change) bool {
 	return true
 }
 
-// end stores the status of a change that was sent, and makes its events. It reports whether the
-// change need not come again.
+// end stores the version's status if the change was sent to all destinations, and publishes the
+// change's events. It reports whether the change is finished, and need not be delivered again.
 func (d *delivery) end(ctx context.Context, c *change) bool {
 	if c.ended {
 		return true
 	}
-	done := len(c.Hides) == 0 && (c.gone || c.sent && d.storeResult(ctx, c))
-	c.ended = d.tell(ctx, c) && done
+	done := false
+	switch {
+	case len(c.Hides) > 0:
+		// The change must stay in the queue until no copy hides a newer version.
+	case c.gone:
+		done = true
+	case c.sent:
+		done = d.storeResult(ctx, c)
+	}
+	published := d.tell(ctx, c)
+	c.ended = done && published
 	return c.ended
 }
 
 // storeResult stores the status that follows from a change. It reports whether that has succeeded.
 func (d *delivery) storeResult(ctx context.Context, c *change) bool {
-	switch {
-	case c.entry.DeleteMarker: // it has no attributes
-		return true
-	case c.Update != "" && (!c.Failed || c.status() == Replica):
-		return true
-	case c.Update != "":
+	if c.entry.DeleteMarker {
+		return true // a delete marker has no attribute for a status
+	}
+
+	// An update changes the status only if it has failed, and never that of a replica.
+	if c.Update != "" {
+		if !c.Failed || c.status() == Replica {
+			return true
+		}
+		// If an earlier change is still copying the version, it will store the status.
 		if first := d.unfinished(c); first != nil {
 			first.Failed = true
 			return true
 		}
 		return d.store(ctx, c, Failed, c.copies)
-	case c.Failed || c.status() == Failed && !c.Old:
+	}
+
+	// Only a retry, or the copy of an old version, can clear the status FAILED.
+	staysFailed := c.status() == Failed && !c.Old
+	switch {
+	case c.Failed || staysFailed:
 		return d.store(ctx, c, Failed, c.Done)
 	case len(c.Done) == 0: // the rule was removed meanwhile
 		return d.store(ctx, c, 0, nil)
@@ -404,12 +476,17 @@ func (d *delivery) storeResult(ctx context.Context, c *change) bool {
 	return d.store(ctx, c, Completed, c.Done)
 }
 
-// isOvertaken reports whether a destination may have a newer version than the old one of a change.
-// That must stay the newest.
+// isOvertaken reports whether a destination may already have a newer version of the key than the
+// change's old version. That newer version must stay the current one there.
 func (d *delivery) isOvertaken(ctx context.Context, c *change) (bool, error) {
-	if c.entry.Latest || c.Version.Compare(d.last) < 0 {
-		return !c.entry.Latest, nil
+	if c.entry.Latest {
+		return false, nil
 	}
+	if c.Version.Compare(d.last) < 0 {
+		return true, nil
+	}
+
+	// Check whether the key's current version has any copies.
 	newest, err := d.r.o.Entry(ctx, &cluster.Change{Bucket: c.Bucket, Key: c.Key})
 	if fault.KindOf(err) == fault.NotFound {
 		return false, nil
@@ -421,8 +498,9 @@ func (c *change) status() Status {
 	return StatusOf(cluster.GetAttribute(c.entry.Attrs, cluster.AttrReplica))
 }
 
-// store stores the status of a version. It reports whether that has succeeded. If not, the later
-// versions wait: after a crash, their status would say that this one needs no copy any more.
+// store stores the status of a version, and reports whether that has succeeded. If not, it
+// postpones the later versions. After a crash, their stored status would otherwise suggest that
+// this version needs no copy any more.
 func (d *delivery) store(ctx context.Context, c *change, s Status, copies Copies) bool {
 	err := d.r.o.SetReplica(ctx, c.Change, encodeReplica(s, copies))
 	if err != nil && fault.KindOf(err) != fault.NotFound {
@@ -433,7 +511,8 @@ func (d *delivery) store(ctx context.Context, c *change, s Status, copies Copies
 	return true
 }
 
-// event adds an event about a new version, if somebody wants it.
+// event adds an event to the change's note if the bucket has a notification rule for it. Updates of
+// tags and locks cause no events.
 func (d *delivery) event(c *change, rule *Rule, name, reason string) {
 	if c.Update == "" && d.r.o.Wants(d.bucket, name, c.Key) {
 		c.Events = append(c.Events, changes.Note{Event: name,
@@ -447,6 +526,7 @@ func (d *delivery) isLate(c *change, rule *Rule) bool {
 	return t != nil && t.Status == enabled && d.r.o.Clock().Sub(c.Time) > slaMinutes*time.Minute
 }
 
+// late adds the event that a rule has missed its ReplicationTime, once for each change and rule.
 func (d *delivery) late(c *change, rule *Rule) {
 	if d.isLate(c, rule) && !slices.Contains(c.Late, rule.ID) {
 		c.Late = append(c.Late, rule.ID)
@@ -454,7 +534,7 @@ func (d *delivery) late(c *change, rule *Rule) {
 	}
 }
 
-// tell makes the events of a change. It reports whether that has succeeded.
+// tell publishes the pending events of a change. It reports whether that has succeeded.
 func (d *delivery) tell(ctx context.Context, c *change) bool {
 	if len(c.Events) == 0 {
 		return true
@@ -468,8 +548,9 @@ func (d *delivery) tell(ctx context.Context, c *change) bool {
 	return true
 }
 
-// copyOf returns the version id that a version has at the destination of a rule, "" if it is not
-// there. The copy of a replica can be its original.
+// copyOf returns the version id of the change's version at the destination of a rule, or "" if it
+// has no copy there. For a replica, the original counts as its copy, if the rule replicates
+// modifications back to the original's bucket.
 func (d *delivery) copyOf(c *change, rule *Rule) string {
 	if c.status() != Replica {
 		return c.copies[d.conf.destination(rule.To.BucketName())]
@@ -510,11 +591,14 @@ func (c *Configuration) isOutside(r *Rule) bool { return c.Targets[r.To.BucketNa
 // keepsACL reports whether copies have the ACL of their original. Other servers have other users.
 func (c *Configuration) keepsACL(r *Rule) bool { return !c.isOutside(r) && r.To.Translation == nil }
 
-// destination names a destination: a bucket, with its server if that is another one.
+// destination returns the name under which notes and Copies record a destination bucket: "/bucket"
+// in this cluster, and "endpoint/bucket" on another server.
 func (c *Configuration) destination(bucket string) string {
 	return c.Targets[bucket].Endpoint + "/" + bucket
 }
 
+// warn logs an error of a change, and keeps it for [Replicator.Trouble]. to is the destination
+// bucket, or "" for an error of the store itself.
 func (d *delivery) warn(c *change, to string, err error) {
 	r := d.r
 	r.o.Logger.Warn("cannot replicate a version", "bucket", c.BucketName, "key", c.Key, "version", c.Version.String(),
@@ -533,9 +617,9 @@ func (d *delivery) warn(c *change, to string, err error) {
 	last.Store(&failure{fmt.Errorf("%s%s to %s: %w", what, c.BucketName, to, err), r.o.Clock()})
 }
 
-// LocalTrouble begins the text of [Replicator.Trouble] if the destination is a bucket of this
-// store. Its owner can cause that with a policy or a quota. The status of 0.5.0 relies on this
-// text.
+// LocalTrouble is the beginning of the error text from [Replicator.Trouble] if the destination is a
+// bucket of this store. The bucket's owner can cause such an error with a policy or a quota. The
+// status command of release 0.5.0 relies on this text.
 const LocalTrouble = "local copy from bucket "
 
 // failure is a copy that has failed.
@@ -544,8 +628,9 @@ type failure struct {
 	at  time.Time
 }
 
-// Trouble returns the error of the last copy that has failed, or nil if that was long enough ago
-// for a retry to have failed again. A local copy hides no other.
+// Trouble returns the error of the last failed copy. It returns nil if that failure is so old that
+// a retry would have failed again by now. A failure of a copy within this store is returned only if
+// there is no other.
 func (r *Replicator) Trouble() error {
 	for _, f := range []*failure{r.failure.Load(), r.localFailure.Load()} {
 		if f != nil && r.o.Clock().Sub(f.at) < 3*cluster.TakenFor {
@@ -555,7 +640,8 @@ func (r *Replicator) Trouble() error {
 	return nil
 }
 
-// source and target return the buckets of a copy.
+// source returns a client for the named bucket of this cluster. It acts as the owner of the source
+// bucket b.
 func (r *Replicator) source(ctx context.Context, b *cluster.Bucket, name string) (*bucket, error) {
 	t, err := r.o.Local(ctx, b.Owner)
 	if err != nil {
@@ -564,6 +650,7 @@ func (r *Replicator) source(ctx context.Context, b *cluster.Bucket, name string)
 	return &bucket{&s3client.Client{Send: t.RoundTrip}, name}, nil
 }
 
+// target returns a client for the named destination bucket, in this cluster or on another server.
 func (r *Replicator) target(ctx context.Context, b *cluster.Bucket, conf *Configuration, name string) (*bucket, error) {
 	t, ok := conf.Targets[name]
 	if !ok {
@@ -576,8 +663,9 @@ func (r *Replicator) target(ctx context.Context, b *cluster.Bucket, conf *Config
 	return r.outside(&t, secret, name)
 }
 
-// inside returns a destination in this cluster, which refuses copies unless it has this owner.
-// Otherwise whoever took the name of a deleted destination could open it, and get the objects.
+// inside returns a client for a destination in this cluster. Its requests fail unless the account
+// owner has the bucket. Otherwise anybody could create a bucket with the name of a deleted
+// destination, allow access to it, and get the objects.
 func (r *Replicator) inside(ctx context.Context, b *cluster.Bucket, name, owner string) (*bucket, error) {
 	if owner == "" {
 		return r.source(ctx, b, name)
@@ -593,29 +681,37 @@ func (r *Replicator) inside(ctx context.Context, b *cluster.Bucket, name, owner 
 	return &bucket{&s3client.Client{Send: send}, name}, nil
 }
 
+// outside returns a client for a destination on another server.
 func (r *Replicator) outside(t *Target, secret, name string) (*bucket, error) {
 	u, err := url.Parse(t.Endpoint)
 	if err != nil {
 		return nil, err
 	}
-	return &bucket{&s3client.Client{Endpoint: url.URL{Scheme: u.Scheme, Host: u.Host}, Send: r.transport.RoundTrip,
-		Keys: s3client.Static(s3client.Keys{AccessKey: t.AccessKey, SecretKey: secret}), Region: t.Region,
-		Clock: r.o.Clock}, name}, nil
+	client := &s3client.Client{
+		Endpoint: url.URL{Scheme: u.Scheme, Host: u.Host},
+		Send:     r.transport.RoundTrip,
+		Keys:     s3client.Static(s3client.Keys{AccessKey: t.AccessKey, SecretKey: secret}),
+		Region:   t.Region,
+		Clock:    r.o.Clock,
+	}
+	return &bucket{client, name}, nil
 }
 
-// Probe finds out the region of a bucket on another server, and whether it has versioning.
+// Probe reports whether a bucket on another server has versioning. If the server names another
+// region than t.Region, Probe corrects t.Region and tries once more.
 func (r *Replicator) Probe(ctx context.Context, t *Target, secret, name string) (versioned bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	var doc struct{ Status string }
-	for again := true; ; again = false {
+	for firstTry := true; ; firstTry = false {
 		b, err := r.outside(t, secret, name)
 		if err != nil {
 			return false, err
 		}
 		_, err = b.send(ctx, http.MethodGet, "", "versioning=", nil, nil, &doc)
 		e, refused := errors.AsType[refusal](err)
-		if !refused || !again || e.Region == "" || e.Region == t.Region {
+		wrongRegion := refused && e.Region != "" && e.Region != t.Region
+		if !wrongRegion || !firstTry {
 			return doc.Status == enabled, err
 		}
 		t.Region = e.Region

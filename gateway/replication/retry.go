@@ -12,12 +12,13 @@ import (
 // Other servers order versions by their arrival, so a late copy of a noncurrent version becomes the
 // current one there. Therefore the newest version that the destination had is sent once more.
 
-// Again returns the value of cluster.AttrReplica for a version that is tried again: PENDING, with
-// the copies that it has.
+// Again returns the new value of cluster.AttrReplica for a version that is retried: the status
+// PENDING, with the copies that the old value lists.
 func Again(value []byte) []byte { return encodeReplica(Pending, copiesOf(value)) }
 
 // Lacking returns the destinations that have refused a version, sorted. value is the value of
-// cluster.AttrReplica. A bucket on another server has its URL.
+// cluster.AttrReplica. A bucket of this cluster is given by its name, and a bucket on another
+// server by its URL.
 func Lacking(value []byte) (destinations []string) {
 	for at, id := range copiesOf(value) {
 		if id != "" || at == ofOriginal {
@@ -32,20 +33,23 @@ func Lacking(value []byte) (destinations []string) {
 	return destinations
 }
 
-// refresh sends the tags, locks and ACL of a version to a copy that exists. One of them may be the
-// reason why the version is FAILED. If there is another reason, it does not send what the version
-// does not have: the key of the destination may lack the rights for that.
+// refresh sends the tags, locks and ACL of a FAILED version to an existing copy, because a failed
+// update of one of them may be the reason for that status.
+//
+// If all destinations have a copy, an update must be the reason, and it may have been a removal.
+// Only then does refresh also send what the version does not have. Otherwise it leaves that out,
+// because the destination's access key may lack the rights for it.
 func (v *version) refresh(ctx context.Context, c *change, copied string) error {
 	has := func(id uint16) bool { return cluster.GetAttribute(c.entry.Attrs, id) != nil }
-	onlyReason := len(Lacking(cluster.GetAttribute(c.entry.Attrs, cluster.AttrReplica))) == 0
+	updateFailed := len(Lacking(cluster.GetAttribute(c.entry.Attrs, cluster.AttrReplica))) == 0
 	for _, u := range []struct {
 		what   string
 		needed bool
 	}{
-		{"tagging", has(cluster.AttrTags) || onlyReason},
+		{"tagging", has(cluster.AttrTags) || updateFailed},
 		{"legal-hold", has(cluster.AttrLegalHold)},
-		{"retention", has(cluster.AttrRetention) || onlyReason && v.locks},
-		{"acl", v.keepsACL && (has(cluster.AttrACL) || onlyReason)},
+		{"retention", has(cluster.AttrRetention) || (updateFailed && v.locks)},
+		{"acl", v.keepsACL && (has(cluster.AttrACL) || updateFailed)},
 	} {
 		if !u.needed {
 			continue
@@ -60,21 +64,21 @@ func (v *version) refresh(ctx context.Context, c *change, copied string) error {
 // uncover makes the right version the current one at each destination where a late copy hides it.
 func (d *delivery) uncover(ctx context.Context) {
 	for i := range d.conf.Rules {
-		at := d.conf.destination(d.conf.Rules[i].To.BucketName())
+		rule := &d.conf.Rules[i]
+		at := d.conf.destination(rule.To.BucketName())
 		first := slices.IndexFunc(d.list, func(c change) bool { return slices.Contains(c.Hides, at) })
 		if first < 0 || d.mustWait(at, d.list[first].Key) {
 			continue
 		}
 		late := &d.list[first]
-		err := d.resendNewest(ctx, &d.conf.Rules[i], late)
-		if err != nil {
-			d.warn(late, d.conf.Rules[i].To.BucketName(), err)
-		}
-		if err != nil && !d.givesUp(late, err) {
-			d.rest(ctx, &d.conf.Rules[i], late.Key, err)
-			continue
-		}
-		if err != nil { // the next retry sends both versions again
+		if err := d.resendNewest(ctx, rule, late); err != nil {
+			d.warn(late, rule.To.BucketName(), err)
+			if !d.givesUp(late, err) {
+				d.rest(ctx, rule, late.Key, err)
+				continue
+			}
+			// Mark the late version as FAILED here, so that its next retry sends both versions
+			// again.
 			late.Failed = true
 			late.Done[at] = ""
 			d.r.o.Failed()
@@ -83,23 +87,29 @@ func (d *delivery) uncover(ctx context.Context) {
 			d.list[j].Hides = slices.DeleteFunc(d.list[j].Hides, func(s string) bool { return s == at })
 		}
 	}
-	for i := range d.list { // nothing can be sent to a destination that no rule has any more
+
+	// Keep only the destinations that must wait. Any other that is left is in no rule any more, so
+	// nothing can be sent to it.
+	for i := range d.list {
 		d.list[i].Hides = slices.DeleteFunc(d.list[i].Hides, func(at string) bool { return !d.waits[at] })
 	}
 }
 
-// resendNewest sends the newest version that the destination of a rule has, unless that one was the
-// last to arrive there.
+// resendNewest finds the newest version of the key that the rule's destination has, and sends it
+// again to make it the current version there. It sends nothing if that version was the last to
+// arrive anyway. late is the change whose copy may hide it.
 func (d *delivery) resendNewest(ctx context.Context, rule *Rule, late *change) error {
 	if d.r.o.Versions == nil {
 		return nil
 	}
+	// The last version to arrive is the one that this delivery has sent, or else the late one.
 	at := d.conf.destination(rule.To.BucketName())
 	for e, err := range d.r.o.Versions(ctx, late.Bucket, late.Key) {
 		if err != nil {
 			return err
 		}
-		if e.Version == d.sent[at] || e.Version == late.Version && d.sent[at].IsZero() {
+		lateWasLast := e.Version == late.Version && d.sent[at].IsZero()
+		if e.Version == d.sent[at] || lateWasLast {
 			return nil
 		}
 		c := &change{Change: &cluster.Change{Kind: cluster.ChangeUpdated, Bucket: late.Bucket,
@@ -118,7 +128,9 @@ func (d *delivery) resendNewest(ctx context.Context, rule *Rule, late *change) e
 func (d *delivery) isThere(c *change, rule *Rule) bool {
 	switch {
 	case c.entry.DeleteMarker && cluster.GetAttribute(d.bucket.Attrs, cluster.AttrLifecycle) != nil:
-		return false // a rule may have made it, and then it must not hide the copies
+		// A lifecycle rule may have made this delete marker. Such markers are not replicated, and
+		// must not hide the copies.
+		return false
 	case c.entry.DeleteMarker:
 		return slices.ContainsFunc(d.conf.rulesFor(&Object{Key: c.Key, DeleteMarker: true}),
 			func(r *Rule) bool { return r.To.Bucket == rule.To.Bucket })
@@ -131,18 +143,23 @@ func (d *delivery) isThere(c *change, rule *Rule) bool {
 
 // resend copies a version a second time. Later changes of its tags and locks go to the new copy.
 func (d *delivery) resend(ctx context.Context, rule *Rule, c *change) error {
-	for _, r := range d.conf.rulesFor(d.conf.objectOf(&c.entry)) { // its class and key can be others
+	// Another rule for the same destination may apply to this version, with another storage class
+	// or KMS key.
+	for _, r := range d.conf.rulesFor(d.conf.objectOf(&c.entry)) {
 		if r.To.Bucket == rule.To.Bucket {
 			rule = r
 		}
 	}
 	id, err := d.copy(ctx, rule, c)
-	if err != nil && c.entry.DeleteMarker && retryPeriod(err) == final { // it was refused the first time, too
+	// If the destination refuses a delete marker for good, it has refused it the first time too.
+	if err != nil && c.entry.DeleteMarker && retryPeriod(err) == final {
 		return nil
 	}
 	if err != nil || c.entry.DeleteMarker || c.status() == Replica {
 		return err
 	}
+
+	// Record the new copy in place of the old one, in the waiting changes and in the version.
 	at := d.conf.destination(rule.To.BucketName())
 	for i := range d.list {
 		if other := &d.list[i]; other.Version == c.Version && other.Done[at] != "" {
@@ -153,7 +170,8 @@ func (d *delivery) resend(ctx context.Context, rule *Rule, c *change) error {
 	return d.r.o.SetReplica(ctx, c.Change, encodeReplica(c.status(), c.copies))
 }
 
-// objectOf returns what the rules ask about the key and the tags of a version.
+// objectOf returns the properties of a version by which rules select it. It includes only the tags
+// that some rule filters by.
 func (c *Configuration) objectOf(e *cluster.Entry) *Object {
 	o := &Object{Key: e.Key, DeleteMarker: e.DeleteMarker}
 	for i := range c.Rules {

@@ -17,8 +17,8 @@ import (
 
 // This file decides what an error means for a copy: whether it is tried again, and who has to wait.
 
-// refusal is a reply that is not 2xx. Its text is short, because it is stored with the
-// failed copy.
+// refusal is a reply whose status is not 2xx. Its error text is kept short, because it is stored
+// with the failed copy.
 type refusal struct{ *s3client.Refusal }
 
 func (e refusal) Error() string {
@@ -30,6 +30,8 @@ func (e refusal) Error() string {
 	return text
 }
 
+// dropControl is a function for strings.Map that removes control characters other than tabs and
+// line ends.
 func dropControl(r rune) rune {
 	if r < ' ' && r != '\t' && r != '\n' && r != '\r' {
 		return -1
@@ -45,7 +47,7 @@ func statusOf(err error) int {
 	return 0
 }
 
-// unreadable is an error of the original. It says nothing about the destination.
+// unreadable is an error in reading the original version. It says nothing about the destination.
 type unreadable struct{ error }
 
 func (e unreadable) Error() string { return "read the original: " + e.error.Error() }
@@ -56,10 +58,12 @@ func isUnreadable(err error) bool {
 	return ok
 }
 
-// passing is a refusal that will end by itself. It does not unwrap, so its code has no meaning.
+// passing wraps a refusal that will go away by itself. It has no Unwrap, so retryPeriod does not
+// see the refusal's code, and retries for ever.
 type passing struct{ error }
 
-// How long a copy is tried while it meets the same kind of error. Then it is FAILED.
+// The retry periods: how long a copy is retried while it meets the same kind of error. After that
+// the version is FAILED. An error with the period final is not retried.
 const (
 	final   time.Duration = 0
 	brief                 = 2 * time.Minute
@@ -67,7 +71,8 @@ const (
 	forever time.Duration = math.MaxInt64
 )
 
-// givesUp reports whether a change has failed for good with an error.
+// givesUp reports whether a change has failed for good, because the retry period for err is over.
+// It starts or resets that period in c.Doubted.
 func (d *delivery) givesUp(c *change, err error) bool {
 	limit := retryPeriod(err)
 	now := d.r.o.Clock()
@@ -99,9 +104,10 @@ func retryPeriod(err error) time.Duration {
 	return final
 }
 
-// retryPeriodOfOriginal is retryPeriod for an error of the original. It never gives up at once: a
-// key management service with an expired token looks like a policy that denies the read. But it
-// ends for a damaged version, because the later versions of its key wait for it.
+// retryPeriodOfOriginal is retryPeriod for an error in reading the original. No such error is
+// final, because a key management service with an expired token looks like a policy that denies the
+// read. But the period for a damaged version is limited, because the later versions of its key wait
+// for it.
 func retryPeriodOfOriginal(err error) time.Duration {
 	e, refused := errors.AsType[refusal](err)
 	switch {
@@ -124,7 +130,7 @@ func (e refusal) passes() bool {
 	case http.StatusTemporaryRedirect, http.StatusConflict, http.StatusLocked:
 		return true
 	case http.StatusBadRequest, http.StatusNotFound:
-		if e.Code == "" { // a proxy answers while the S3 server is away
+		if e.Code == "" { // a proxy has answered while the S3 server is unreachable
 			return true
 		}
 	}
@@ -132,7 +138,8 @@ func (e refusal) passes() bool {
 	return cause.Passes() || cause == s3client.Full || cause == s3client.Capped || cause == s3client.WrongClock
 }
 
-// doubtfulCodes say that bytes or an upload got lost on the way. The next attempt mostly succeeds.
+// doubtfulCodes are the error codes which say that bytes or an upload got lost on the way. The next
+// attempt usually succeeds.
 var doubtfulCodes = map[string]bool{
 	"BadDigest": true, "XAmzContentChecksumMismatch": true, "NoSuchUpload": true, "InvalidPart": true,
 }
@@ -159,12 +166,14 @@ func reasonOf(err error) string {
 // restTime is how long a key or a destination gets no requests after a failure.
 const restTime = 30 * time.Second
 
-// rest lets a key wait after a copy has failed. The other keys wait only if the destination does
-// not answer a simple question either, or if another server asks for a pause.
+// rest backs off after a copy has failed. Usually only this key waits. The whole destination waits
+// if it does not answer a simple request either, or if another server has sent Retry-After.
 func (d *delivery) rest(ctx context.Context, rule *Rule, key string, err error) {
 	at := d.conf.destination(rule.To.BucketName())
 	d.waits[at] = true
-	if e, ok := errors.AsType[refusal](err); ok && e.RetryAfter > 0 && !isUnreadable(err) && d.conf.isOutside(rule) {
+	e, refused := errors.AsType[refusal](err)
+	asksForPause := refused && e.RetryAfter > 0 && !isUnreadable(err)
+	if asksForPause && d.conf.isOutside(rule) {
 		d.r.resting.add(at, d.r.o.Clock(), min(e.RetryAfter, s3client.MaxWait))
 		if e.RetryAfter >= restTime {
 			return
@@ -177,7 +186,8 @@ func (d *delivery) rest(ctx context.Context, rule *Rule, key string, err error) 
 	}
 }
 
-// mustWait reports whether a destination gets no change of a key at the moment.
+// mustWait reports whether the destination at must not get changes of a key now. Once that is so,
+// it stays so for the rest of this delivery.
 func (d *delivery) mustWait(at, key string) bool {
 	now := d.r.o.Clock()
 	if d.r.resting.has(at, now) || d.r.restingKeys.has(at+"/"+key, now) {
@@ -186,9 +196,12 @@ func (d *delivery) mustWait(at, key string) bool {
 	return d.waits[at]
 }
 
-// answers reports whether the destination of a rule is there. A refusal is an answer, too.
+// answers reports whether the destination of a rule is reachable. A refusal counts as an answer,
+// unless it is a transient one.
 func (d *delivery) answers(ctx context.Context, rule *Rule) bool {
-	if !d.conf.isOutside(rule) { // each key has its own servers here
+	// In this cluster, keys are on different servers, so one key's failure says nothing about the
+	// others.
+	if !d.conf.isOutside(rule) {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
@@ -200,7 +213,8 @@ func (d *delivery) answers(ctx context.Context, rule *Rule) bool {
 	return err == nil || retryPeriod(err) != forever
 }
 
-// expiringSet has names for some time each. It forgets them early when they are too many.
+// expiringSet is a set of names, each of which expires after its own time. When it has maxExpiring
+// names, it forgets them all.
 type expiringSet struct {
 	mu    sync.Mutex
 	until map[string]time.Time

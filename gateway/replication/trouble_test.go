@@ -41,7 +41,8 @@ func replyOf(status int, code string) *http.Response {
 		Body: io.NopCloser(strings.NewReader("<Error><Code>" + code + "</Code></Error>"))}
 }
 
-// TestRetryPeriod lets the source or a destination give the same error again and again.
+// TestRetryPeriod lets the source or a destination return the same error again and again, and
+// checks after what time the version becomes FAILED.
 func TestRetryPeriod(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -50,15 +51,29 @@ func TestRetryPeriod(t *testing.T) {
 		code   string
 		want   time.Duration
 	}{
-		{"one", 403, "AccessDenied", final}, {"one", 404, "NoSuchBucket", final}, {"one", 501, "NotImplemented", final},
-		{"one", 400, "KMS.NotFoundException", final}, {"one", 403, "QuotaExceeded", forever},
-		{"one", 400, "XMinioAdminBucketQuotaExceeded", forever}, {"one", 507, "InsufficientStorage", forever},
-		{"one", 400, "IncompleteBody", forever}, {"one", 400, "KMS.ThrottlingException", forever},
-		{"one", 404, "", forever}, {"one", 429, "", forever}, {"one", 500, "InternalError", forever},
-		{"one", 307, "TemporaryRedirect", forever}, {"one", 400, "BadDigest", long},
-		{"from", 503, "ServiceUnavailable", forever}, {"from", 403, "AccessDenied", long},
-		{"from", 404, "NoSuchVersion", long}, {"from", 400, "KMS.NotFoundException", long},
-		{"from", 410, "ContentLost", brief}, {"from", 500, "InternalError", forever},
+		// The destination fails.
+		{"one", 403, "AccessDenied", final},
+		{"one", 404, "NoSuchBucket", final},
+		{"one", 501, "NotImplemented", final},
+		{"one", 400, "KMS.NotFoundException", final},
+		{"one", 403, "QuotaExceeded", forever},
+		{"one", 400, "XMinioAdminBucketQuotaExceeded", forever},
+		{"one", 507, "InsufficientStorage", forever},
+		{"one", 400, "IncompleteBody", forever},
+		{"one", 400, "KMS.ThrottlingException", forever},
+		{"one", 404, "", forever},
+		{"one", 429, "", forever},
+		{"one", 500, "InternalError", forever},
+		{"one", 307, "TemporaryRedirect", forever},
+		{"one", 400, "BadDigest", long},
+
+		// The source fails.
+		{"from", 503, "ServiceUnavailable", forever},
+		{"from", 403, "AccessDenied", long},
+		{"from", 404, "NoSuchVersion", long},
+		{"from", 400, "KMS.NotFoundException", long},
+		{"from", 410, "ContentLost", brief},
+		{"from", 500, "InternalError", forever},
 	} {
 		w, r := newWorld(t)
 		w.intercept(r, func(req *http.Request) *http.Response {
@@ -67,22 +82,28 @@ func TestRetryPeriod(t *testing.T) {
 			}
 			return nil
 		})
+
+		// Deliver the change once a minute, until it is finished or clearly never will be.
 		list := []cluster.Change{w.add(1, false)}
 		waited := time.Duration(0)
-		for ; w.deliver(r, list) > 0; w.now = w.now.Add(time.Minute) {
+		for w.deliver(r, list) > 0 {
 			waited += time.Minute
 			if waited > 2*long {
 				waited = forever
 				break
 			}
+			w.now = w.now.Add(time.Minute)
 		}
-		if failed := w.status(1) == Failed; waited != tc.want || failed != (tc.want != forever) {
+		failed := w.status(1) == Failed
+		wantFailed := tc.want != forever
+		if waited != tc.want || failed != wantFailed {
 			t.Errorf("%+v: the status is %v after %v", tc, w.status(1), waited)
 		}
 	}
 }
 
-// TestBrokenRead lets the original end halfway. The destination blames its client, as S3 does.
+// TestBrokenRead lets the read of the original break off halfway. The destination then blames its
+// client, as S3 does, but the copy must be retried all the same.
 func TestBrokenRead(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
@@ -113,7 +134,8 @@ func TestBrokenRead(t *testing.T) {
 	}
 }
 
-// TestDamagedOriginal gives up on a version whose checksum is wrong, at the start or halfway.
+// TestDamagedOriginal checks that a version becomes FAILED after the long retry period if reading
+// it reports a wrong checksum, at the start or halfway.
 func TestDamagedOriginal(t *testing.T) {
 	t.Parallel()
 	for _, status := range []int{http.StatusInternalServerError, http.StatusOK} {
@@ -131,7 +153,8 @@ func TestDamagedOriginal(t *testing.T) {
 	}
 }
 
-// TestStall lets a destination stop reading.
+// TestStall checks that a request fails with a transient error once its destination has stopped
+// reading for stallTimeout.
 func TestStall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -158,7 +181,8 @@ func (w *world) deliverOutside(r *Replicator, endpoint string, c cluster.Change)
 	return w.noteOutside(r, endpoint, c) == nil
 }
 
-// noteOutside is deliverOutside that returns the note with which the change comes again.
+// noteOutside delivers a change like deliverOutside. It returns the change's note if the change
+// must be delivered again, and otherwise nil.
 func (w *world) noteOutside(r *Replicator, endpoint string, c cluster.Change) []byte {
 	w.t.Helper()
 	w.local = true
@@ -176,15 +200,16 @@ func (w *world) noteOutside(r *Replicator, endpoint string, c cluster.Change) []
 	return notes[0]
 }
 
-// TestOneBadObject lets a server fail for one key, and then for all. Only then other keys wait.
+// TestOneBadObject lets a server fail for one key, and then for all. Other keys must wait only in
+// the second case.
 func TestOneBadObject(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
-	away := false
+	unreachable := false
 	requests := 0
 	r.transport = transportFunc(func(req *http.Request) (*http.Response, error) {
 		requests++
-		if away || req.URL.Path == "/copies/bad" {
+		if unreachable || req.URL.Path == "/copies/bad" {
 			return replyOf(http.StatusServiceUnavailable, "ServiceUnavailable"), nil
 		}
 		return replyOf(http.StatusOK, ""), nil
@@ -197,15 +222,15 @@ func TestOneBadObject(t *testing.T) {
 	if deliver("bad") || !deliver("good") {
 		t.Error("only the bad object must wait")
 	}
-	away = true
+	unreachable = true
 	deliver("first")
 	requests = 0
 	if deliver("second") || requests != 0 {
-		t.Errorf("a server that is away has got %d requests", requests)
+		t.Errorf("an unreachable server has got %d requests", requests)
 	}
 }
 
-// described lets all originals have headers and a tag.
+// described makes each original have the headers h, the content "secret" and one tag.
 func (w *world) described(r *Replicator, h http.Header) {
 	w.intercept(r, func(req *http.Request) *http.Response {
 		text := "secret"
@@ -217,7 +242,8 @@ func (w *world) described(r *Replicator, h http.Header) {
 	})
 }
 
-// TestHeadersForOthers checks what other servers are strict about.
+// TestHeadersForOthers checks the headers of a copy to servers other than ostor: the encoding of
+// metadata and tags, the MD5, and that an expired retention is left out.
 func TestHeadersForOthers(t *testing.T) {
 	t.Parallel()
 	const word, lines = "=?UTF-8?Q?J=C3=B6rg?=", "=?UTF-8?Q?one=0Atwo?="
@@ -243,7 +269,8 @@ func TestHeadersForOthers(t *testing.T) {
 	}
 }
 
-// TestIgnoredEncryption has a server that accepts the header of SSE-S3, and does not encrypt.
+// TestIgnoredEncryption checks that an encrypted version is not sent to a server that accepts the
+// header of SSE-S3 but does not encrypt.
 func TestIgnoredEncryption(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
@@ -265,6 +292,7 @@ func TestIgnoredEncryption(t *testing.T) {
 	}
 }
 
+// update returns a change of an existing version, with the note n.
 func (w *world) update(sequence uint64, n Note) cluster.Change {
 	return cluster.Change{Kind: cluster.ChangeUpdated, Key: "k", Size: 1, Time: w.now,
 		Version: cluster.VersionID{Sequence: sequence}, Note: n.Encode()}
@@ -282,7 +310,8 @@ func (w *world) retry(sequence uint64) cluster.Change {
 	return w.update(sequence, Note{Old: true, Retry: true})
 }
 
-// TestUpdateWhileOneAway changes the tags of a version that only one of two destinations has.
+// TestUpdateWhileOneAway changes the tags of a version that only one of two destinations has. That
+// destination must get the tags without waiting for the other.
 func TestUpdateWhileOneAway(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
@@ -294,7 +323,8 @@ func TestUpdateWhileOneAway(t *testing.T) {
 	w.expect("its tags", "PUT two 1")
 }
 
-// TestRefusedUpdate lets a destination refuse new tags. A retry sends them, and no second copy.
+// TestRefusedUpdate lets a destination refuse new tags. A retry must send the tags again, and must
+// not make a second copy.
 func TestRefusedUpdate(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
@@ -319,8 +349,9 @@ func TestRefusedUpdate(t *testing.T) {
 	}
 }
 
-// TestRetryOrder copies two old versions late. The destination that lacks them gets the newest one
-// again, once, also if it is away in between.
+// TestRetryOrder retries two old versions that a destination has refused. Afterwards that
+// destination must get the newest version again, exactly once, even if it is unavailable in
+// between.
 func TestRetryOrder(t *testing.T) {
 	t.Parallel()
 	for _, marker := range []bool{false, true} {
@@ -331,10 +362,13 @@ func TestRetryOrder(t *testing.T) {
 		w.deliver(r, []cluster.Change{w.add(1, false), w.add(2, false)})
 		w.answer["one"] = 0
 		w.deliver(r, []cluster.Change{w.add(3, marker)})
-		if got := Lacking(cluster.GetAttribute(w.entries[1].Attrs, cluster.AttrReplica)); !slices.Equal(got,
-			[]string{"one"}) {
+		got := Lacking(cluster.GetAttribute(w.entries[1].Attrs, cluster.AttrReplica))
+		if !slices.Equal(got, []string{"one"}) {
 			t.Errorf("%q lack the version", got)
 		}
+
+		// Retry both versions. Requests fail after the two copies, so the newest version is not
+		// sent yet.
 		w.requests = nil
 		w.intercept(r, func(*http.Request) *http.Response {
 			if len(w.requests) == 2 {
@@ -347,16 +381,22 @@ func TestRetryOrder(t *testing.T) {
 			t.Errorf("%d changes must come again; the status is %v", n, w.status(2))
 		}
 		w.expect("the old versions", "PUT one 1", "PUT one 2")
+
+		// Requests succeed again, because expect has cleared the recorded ones.
 		w.now = w.now.Add(time.Minute)
 		if n := w.deliver(r, list[:2]); n != 0 || w.status(1) != Completed || w.status(2) != Completed {
 			t.Errorf("%d changes must come again; the statuses are %v and %v", n, w.status(1), w.status(2))
 		}
-		w.expect("the newest", map[bool]string{false: "PUT one 3", true: "DELETE one"}[marker])
+		want := "PUT one 3"
+		if marker {
+			want = "DELETE one"
+		}
+		w.expect("the newest", want)
 	}
 }
 
-// TestRetryBehindExpiry copies a version late that a lifecycle rule has hidden. The destination
-// never had that delete marker, and must not get it.
+// TestRetryBehindExpiry retries a version that a lifecycle rule has hidden with a delete marker
+// meanwhile. The destination never had that delete marker, and must not get it.
 func TestRetryBehindExpiry(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
@@ -382,17 +422,17 @@ func (w *world) versions(context.Context, cluster.BucketID, string) iter.Seq2[*c
 	}
 }
 
-// TestSourceAwayAfterUpload cannot read the tags that a finished copy lacks. The next attempt must
-// add them, and make no second copy.
+// TestSourceAwayAfterUpload makes the source unavailable just when a finished copy turns out to
+// lack its tags. The next attempt must add the tags, and must not make a second copy.
 func TestSourceAwayAfterUpload(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
 	c := w.add(1, false)
-	c.ETag = "0-1"
+	c.ETag = "0-1" // the ETag of a multipart object
 	var got []string
-	away := false
+	sourceDown := false
 	w.intercept(r, func(*http.Request) *http.Response {
-		if away {
+		if sourceDown {
 			return replyOf(http.StatusServiceUnavailable, "ServiceUnavailable")
 		}
 		const tags = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
@@ -401,7 +441,9 @@ func TestSourceAwayAfterUpload(t *testing.T) {
 	})
 	r.transport = transportFunc(func(req *http.Request) (*http.Response, error) {
 		got = append(got, req.Method+" "+req.URL.RawQuery)
-		away = away || len(got) == 3
+		if len(got) == 3 { // this request completes the upload
+			sourceDown = true
+		}
 		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"X-Amz-Version-Id": {"v"}},
 			Body: io.NopCloser(strings.NewReader("<R><UploadId>u</UploadId></R>"))}, nil
 	})
@@ -409,7 +451,7 @@ func TestSourceAwayAfterUpload(t *testing.T) {
 	if c.Note == nil {
 		t.Fatal("the change has ended without its tags")
 	}
-	away = false
+	sourceDown = false
 	w.now = w.now.Add(time.Minute)
 	want := []string{"POST uploads=", "PUT uploadId=u&partNumber=1", "POST uploadId=u", "HEAD versionId=v",
 		"HEAD versionId=v", "PUT tagging=&versionId=v"}
@@ -418,8 +460,8 @@ func TestSourceAwayAfterUpload(t *testing.T) {
 	}
 }
 
-// TestLikeCeph has a server that ignores the tags and locks of an upload, signs a tab differently,
-// and cannot remove a retention.
+// TestLikeCeph checks that replication succeeds to a server that ignores the tags and locks of an
+// upload, signs a tab differently, and cannot remove a retention.
 func TestLikeCeph(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
@@ -454,7 +496,8 @@ func TestLikeCeph(t *testing.T) {
 	}
 }
 
-// TestRetryAfter lets another server ask for a pause. No key is sent during it.
+// TestRetryAfter checks that no key is sent to another server during the pause that it has asked
+// for with Retry-After.
 func TestRetryAfter(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]time.Duration{"300": 5 * time.Minute, "9999999": s3client.MaxWait} {
@@ -470,7 +513,8 @@ func TestRetryAfter(t *testing.T) {
 			return reply, nil
 		})
 		begun := w.now
-		for c := w.add(1, false); !w.deliverOutside(r, "http://s3.test", c) && w.now.Sub(begun) < long; {
+		c := w.add(1, false)
+		for !w.deliverOutside(r, "http://s3.test", c) && w.now.Sub(begun) < long {
 			w.now = w.now.Add(time.Minute)
 			c.Key += "x"
 		}
@@ -480,7 +524,8 @@ func TestRetryAfter(t *testing.T) {
 	}
 }
 
-// TestCaps checks that copies wait for limits that only a message names, and what users are told.
+// TestCaps checks refusals that show only in their message that a quota or cap is reached. Such
+// copies must be retried for ever, and the error must say what to do.
 func TestCaps(t *testing.T) {
 	t.Parallel()
 	for message, advice := range map[string]string{
