@@ -12,20 +12,20 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// amqpConnection publishes persistent messages to an exchange. The broker confirms each one. It
-// returns the messages that no queue gets.
+// amqpConnection publishes persistent messages to an exchange. The broker confirms each message,
+// and sends back those that no queue gets.
 type amqpConnection struct {
 	*amqp.Connection
 	channel       *amqp.Channel
 	exchange, key string
 
-	// The library adds to these before it reports the outcome of a message.
+	// The library sends notices to these channels before it reports the outcome of a message.
 	returns chan amqp.Return
 	closes  chan *amqp.Error
 	blocks  chan amqp.Blocking
 
 	mu       sync.Mutex
-	returned map[string]int // by id: messages whose senders have not looked yet
+	returned map[string]int // counts the returned messages by id, until their senders see them
 	closed   *amqp.Error    // why the broker has closed the channel
 	blocked  amqp.Blocking
 }
@@ -36,9 +36,10 @@ func openAMQP(ctx context.Context, a *address) (connection, error) {
 		if err != nil {
 			return nil, err
 		}
-		inTime := context.AfterFunc(ctx, func() { _ = socket.Close() })
+		// The library ignores ctx, so abort its handshake by closing the socket.
+		stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
 		c, err := startAMQP(socket, a)
-		if !inTime() && err == nil {
+		if timedOut := !stop(); timedOut && err == nil {
 			err = ctx.Err()
 		}
 		if err != nil {
@@ -49,11 +50,16 @@ func openAMQP(ctx context.Context, a *address) (connection, error) {
 	})
 }
 
+// startAMQP logs in over an open socket, and opens a channel on which the broker confirms each
+// message.
 func startAMQP(socket net.Conn, a *address) (*amqpConnection, error) {
-	conn, err := amqp.DialConfig("amqp://", amqp.Config{Vhost: cmp.Or(a.path, "/"), Heartbeat: sendTimeout,
-		SASL: []amqp.Authentication{
-			&amqp.PlainAuth{Username: cmp.Or(a.user, "guest"), Password: cmp.Or(a.secret, "guest")}},
-		Dial: func(string, string) (net.Conn, error) { return socket, nil }})
+	login := &amqp.PlainAuth{Username: cmp.Or(a.user, "guest"), Password: cmp.Or(a.secret, "guest")}
+	conn, err := amqp.DialConfig("amqp://", amqp.Config{
+		Vhost:     cmp.Or(a.path, "/"),
+		Heartbeat: sendTimeout,
+		SASL:      []amqp.Authentication{login},
+		Dial:      func(string, string) (net.Conn, error) { return socket, nil },
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -61,20 +67,30 @@ func startAMQP(socket net.Conn, a *address) (*amqpConnection, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &amqpConnection{Connection: conn, channel: channel, exchange: a.query.Get("exchange"),
-		key: a.query.Get("key"), returned: map[string]int{},
-		returns: channel.NotifyReturn(make(chan amqp.Return, maxSending)),
-		closes:  channel.NotifyClose(make(chan *amqp.Error, 1)),
-		blocks:  conn.NotifyBlocked(make(chan amqp.Blocking, maxSending))}, channel.Confirm(false)
+	c := &amqpConnection{
+		Connection: conn,
+		channel:    channel,
+		exchange:   a.query.Get("exchange"),
+		key:        a.query.Get("key"),
+		returned:   map[string]int{},
+		returns:    channel.NotifyReturn(make(chan amqp.Return, maxSending)),
+		closes:     channel.NotifyClose(make(chan *amqp.Error, 1)),
+		blocks:     conn.NotifyBlocked(make(chan amqp.Blocking, maxSending)),
+	}
+	return c, channel.Confirm(false)
 }
 
 func (c *amqpConnection) send(ctx context.Context, m *message) error {
+	// The broker sends a mandatory message back if no queue gets it.
+	const mandatory, immediate = true, false
 	confirmed := false
-	sent, err := c.channel.PublishWithDeferredConfirm(c.exchange, c.key, true, false, amqp.Publishing{MessageId: m.id,
-		ContentType: "application/json", DeliveryMode: amqp.Persistent, Body: m.body})
+	sent, err := c.channel.PublishWithDeferredConfirm(c.exchange, c.key, mandatory, immediate,
+		amqp.Publishing{MessageId: m.id, ContentType: "application/json", DeliveryMode: amqp.Persistent, Body: m.body})
 	if err == nil {
 		confirmed, err = sent.WaitContext(ctx)
 	}
+
+	// The broker also confirms a message that it has sent back, so check for that first.
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.readNotices()
@@ -99,7 +115,8 @@ func (c *amqpConnection) send(ctx context.Context, m *message) error {
 	return errors.New("the broker did not accept the message; is a queue full?")
 }
 
-// readNotices takes what the broker has said besides confirmations. The caller holds mu.
+// readNotices records the returned messages, blocks and closures that the broker has reported. The
+// caller holds mu.
 func (c *amqpConnection) readNotices() {
 	for len(c.returns) > 0 {
 		c.returned[(<-c.returns).MessageId]++
@@ -112,5 +129,5 @@ func (c *amqpConnection) readNotices() {
 	}
 }
 
-// close does not wait for a broker that hangs.
+// close closes the connection. It waits at most closeTimeout for a broker that hangs.
 func (c *amqpConnection) close() { _ = c.CloseDeadline(time.Now().Add(closeTimeout)) }

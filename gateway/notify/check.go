@@ -18,8 +18,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Check returns fault.Invalid for a target that could never work, or of whose URL a part would be
-// ignored. Stored targets do not go through it.
+// Check validates a new target. It returns fault.Invalid if the target could never work, or if a
+// part of its URL would be ignored. Targets that are already stored are not checked.
 func Check(t *account.Target) error {
 	p, a, err := parseTarget(t)
 	if err != nil {
@@ -33,12 +33,15 @@ func Check(t *account.Target) error {
 	return nil
 }
 
-// checkHosts does not repeat a wrong host in its error: it may be a piece of a password.
+// checkHosts checks the names and ports of a target's hosts. Its errors do not quote a wrong host,
+// because that text may be a piece of a password.
 func checkHosts(a *address) error {
 	for i, host := range a.hosts {
 		name, port, _ := net.SplitHostPort(host)
-		_, notIP := netip.ParseAddr(name)
-		if name == "" || notIP != nil && strings.ContainsAny(name, "@:;[]% \t") {
+		_, err := netip.ParseAddr(name)
+		isIP := err == nil
+		badName := !isIP && strings.ContainsAny(name, "@:;[]% \t")
+		if name == "" || badName {
 			return fmt.Errorf("host %d of the URL is malformed: write USER@HOST:PORT,HOST:PORT", i+1)
 		}
 		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
@@ -48,6 +51,8 @@ func checkHosts(a *address) error {
 	return nil
 }
 
+// checkParameters checks that the query of a broker's URL is well-formed, and has each parameter
+// once and with a value.
 func checkParameters(a *address) error {
 	if a.isWebhook() {
 		return nil

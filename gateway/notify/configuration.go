@@ -19,7 +19,7 @@ type Configuration struct {
 type Rule struct {
 	ID     string   `json:"id"`
 	Kind   Kind     `json:"kind"`
-	ARN    string   `json:"arn"`    // see Target
+	ARN    string   `json:"arn"`    // names the target; see [Rule.Target]
 	Events []string `json:"events"` // such as s3:ObjectCreated:*
 	Prefix string   `json:"prefix,omitempty"`
 	Suffix string   `json:"suffix,omitempty"`
@@ -29,7 +29,7 @@ type Rule struct {
 // get the same messages.
 type Kind string
 
-// The kinds.
+// The kinds of targets at Amazon: SNS topics, SQS queues and Lambda functions.
 const (
 	Topic    Kind = "topic"
 	Queue    Kind = "queue"
@@ -47,7 +47,7 @@ func (c *Configuration) Encode() ([]byte, error) {
 	return append([]byte{formatConfiguration}, b...), err
 }
 
-// Of returns the configuration of a bucket. Without one it has no rules.
+// Of returns the configuration of a bucket. If the bucket has none, the result has no rules.
 func Of(b *cluster.Bucket) (*Configuration, error) {
 	c := new(Configuration)
 	v := cluster.GetAttribute(b.Attrs, cluster.AttrNotification)
@@ -69,7 +69,8 @@ func (c *Configuration) Wants(event, key string) bool {
 	return slices.ContainsFunc(c.Rules, func(r Rule) bool { return r.match(names, key) != "" })
 }
 
-// match returns the first of the names of an event that the rule asks for, or "".
+// match returns the name under which the rule asks for an event of a key, or "" if it does not ask
+// for the event. names has all names of that event, the preferred one first.
 func (r *Rule) match(names []string, key string) string {
 	if !r.selects(key) {
 		return ""
@@ -87,7 +88,8 @@ func (r *Rule) match(names []string, key string) string {
 
 // Overlaps reports whether two rules conflict, because they can ask for the same event of a key.
 func (r *Rule) Overlaps(o *Rule) bool {
-	if r.IsOfMinIO() && o.IsOfMinIO() && r.ARN != o.ARN { // MinIO sends an event to several targets
+	// MinIO allows overlapping rules for different targets, and sends the event to all of them.
+	if r.IsOfMinIO() && o.IsOfMinIO() && r.ARN != o.ARN {
 		return false
 	}
 	return r.sharesKeys(o) && slices.ContainsFunc(r.Events, func(a string) bool {

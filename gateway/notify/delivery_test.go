@@ -19,7 +19,8 @@ import (
 	"ostor/gateway/account"
 )
 
-// TestIDs sends the same events from two gateways to two targets.
+// TestIDs sends the same events from two gateways to two targets. Each pair of event and target
+// must have its own id, which is the same on both gateways.
 func TestIDs(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
@@ -43,7 +44,8 @@ func TestIDs(t *testing.T) {
 	}
 }
 
-// TestHostsThatHang reaches the last host in the time of one message.
+// TestHostsThatHang checks that the last host is reached within the timeout of one message,
+// although all hosts before it hang.
 func TestHostsThatHang(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -62,8 +64,9 @@ func TestHostsThatHang(t *testing.T) {
 	})
 }
 
-// TestMQTTVersion lets a broker answer the first CONNECT of MQTT 5 in several ways. It takes all
-// messages of MQTT 3, and denies all messages of MQTT 5.
+// TestMQTTVersion checks when the sender falls back to MQTT 3. A fake broker answers the first
+// CONNECT of MQTT 5 in several ways. It accepts all messages of MQTT 3 and denies all messages of
+// MQTT 5, so the result shows which version was used.
 func TestMQTTVersion(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -99,14 +102,26 @@ func TestMQTTVersion(t *testing.T) {
 			}
 		})
 		err = newSender(t).Try(t.Context(), &account.Target{URL: "mqtt://" + l.Addr().String() + "/t"})
-		if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
-			t.Errorf("%s: got %v, want %q", name, err, tc.want)
-		}
+		wantError(t, name, err, tc.want)
 		l.Close()
 		serving.Wait()
 	}
 }
 
+// wantError checks that err contains the text want, or that err is nil if want is empty.
+func wantError(t *testing.T, name string, err error, want string) {
+	t.Helper()
+	switch {
+	case want == "":
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	case err == nil || !strings.Contains(err.Error(), want):
+		t.Errorf("%s: got %v, want %q", name, err, want)
+	}
+}
+
+// serveMQTT3 accepts a connection of MQTT 3, and acknowledges all of its messages.
 func serveMQTT3(c net.Conn) {
 	packets3.NewControlPacket(packets3.Connack).Write(c)
 	for p, err := packets3.ReadPacket(c); err == nil; p, err = packets3.ReadPacket(c) {
@@ -118,6 +133,7 @@ func serveMQTT3(c net.Conn) {
 	}
 }
 
+// denyMQTT5 accepts a connection of MQTT 5, and answers all of its messages with "not authorized".
 func denyMQTT5(c net.Conn) {
 	packets.NewControlPacket(packets.CONNACK).WriteTo(c)
 	for p, err := packets.ReadPacket(c); err == nil; p, err = packets.ReadPacket(c) {
@@ -138,8 +154,8 @@ func (p *picky) send(ctx context.Context, m *message) error {
 	return p.working.send(ctx, m)
 }
 
-// TestTooLarge keeps an event that is too large, and sends the events of other keys without a
-// pause.
+// TestTooLarge checks that an event that is too large is kept for later, and that the events of
+// other keys are sent without a pause.
 func TestTooLarge(t *testing.T) {
 	t.Parallel()
 	s := newSender(t, account.Target{Name: "t"})
@@ -154,7 +170,8 @@ func TestTooLarge(t *testing.T) {
 	}
 }
 
-// TestFailing names a target that fails for a minute, until it works or no event waits any more.
+// TestFailing checks that Failing names a target once it has failed for a minute, and until it
+// works again or no event waits for it any more.
 func TestFailing(t *testing.T) {
 	t.Parallel()
 	h := newHook(t)
@@ -162,11 +179,18 @@ func TestFailing(t *testing.T) {
 	s := newSender(t, account.Target{Name: "t", URL: h.URL})
 	s.Now = func() time.Time { return now }
 	for i, step := range []struct {
-		status int64 // 0 = nothing is sent
-		after  time.Duration
-		want   int
-	}{{503, 0, 0}, {503, time.Minute, 1}, {200, time.Minute, 0}, {403, 0, 0}, {403, time.Minute, 1},
-		{0, time.Hour, 0}, {403, 0, 0}} {
+		status int64         // 0 = nothing is sent
+		after  time.Duration // the time since the step before
+		want   int           // how many targets are failing
+	}{
+		{503, 0, 0},
+		{503, time.Minute, 1},
+		{200, time.Minute, 0},
+		{403, 0, 0},
+		{403, time.Minute, 1},
+		{0, time.Hour, 0},
+		{403, 0, 0},
+	} {
 		now = now.Add(step.after)
 		h.status.Store(step.status)
 		if step.status != 0 {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// anyHost returns a connection to the first host that gives one.
+// anyHost calls open for one host after the other, and returns the first connection that it gets.
 func (a *address) anyHost(ctx context.Context, open func(ctx context.Context, host string) (connection, error)) (
 	connection, error) {
 	var failed error
@@ -30,8 +30,8 @@ func (a *address) anyHost(ctx context.Context, open func(ctx context.Context, ho
 
 var errNoAnswer = errors.New("the broker does not answer")
 
-// hostTimeout is how long one host may take to connect. Hosts that hang must leave time for the
-// last one, and for the message.
+// hostTimeout returns how long the attempt to connect to one host may take. Even if all other hosts
+// hang, there must be time left for the last host, and for the message.
 func (a *address) hostTimeout() time.Duration {
 	return max(sendTimeout/time.Duration(len(a.hosts)+1), time.Second)
 }

@@ -11,8 +11,8 @@
 //     the same id each time.
 //   - A target gets the events of a key in their order. An event that must wait for a target holds
 //     back later events of its key for this target, and nothing else.
-//   - A target that hangs costs others nothing. After its first failure it is tried by one message
-//     at a time, after pauses of a second to a minute. Until then its messages fail at once.
+//   - A target that hangs costs others nothing. After its first failure, only one message at a time
+//     tries it, after pauses of a second to a minute. During a pause, its messages fail at once.
 //
 // # State, goroutines and locks
 //

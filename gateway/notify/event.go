@@ -7,7 +7,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Events of which this package must know more than the name. All events are named as in messages.
+// The events that this package treats specially. Like all names of events here, they are spelled as
+// in messages, without "s3:".
 const (
 	expired       = "LifecycleExpiration:Delete"
 	expiredHidden = "LifecycleExpiration:DeleteMarkerCreated"
@@ -38,14 +39,16 @@ func IsEvent(text string) bool {
 	return ok && slices.Contains(events, name)
 }
 
-// namesOf returns the names of the event of a change. Expirations have a second one.
+// namesOf returns the names of the event of a change. An expiration has two: Amazon's name, and a
+// name of other S3 servers that says what has expired.
 func namesOf(b *cluster.Bucket, c *Change) []string {
+	if c.Event != expired && c.Event != expiredHidden {
+		return []string{c.Event}
+	}
 	var kind string
 	switch {
-	case c.Event == expiredHidden || c.Event == expired && b.Versioning == cluster.Unversioned:
+	case c.Event == expiredHidden || b.Versioning == cluster.Unversioned:
 		kind = "Current"
-	case c.Event != expired:
-		return []string{c.Event}
 	case c.ETag == "":
 		kind = "DeleteMarker"
 	default:
@@ -54,8 +57,9 @@ func namesOf(b *cluster.Bucket, c *Change) []string {
 	return []string{c.Event, expiration + kind}
 }
 
-// covers reports whether the event that a rule asks for includes another one.
+// covers reports whether asked, which is an event or a group of events such as s3:ObjectCreated:*,
+// includes the event name.
 func covers(asked, name string) bool {
 	group, isGroup := strings.CutSuffix(asked, "*")
-	return asked == name || isGroup && strings.HasPrefix(name, group)
+	return asked == name || (isGroup && strings.HasPrefix(name, group))
 }

@@ -6,9 +6,9 @@ import (
 )
 
 // The prefix and the suffix of a rule are stored as they were given. Amazon wants them URL-encoded,
-// with + for a space. Other servers, and the releases of ostor, take them as they are. So both
-// readings count. A rule with an ARN of MinIO has MinIO's reading: it is not encoded, and * stands
-// for any text.
+// with + for a space. Other servers, and earlier releases of ostor, take them literally. So a key
+// matches if it matches either reading. A rule with an ARN of MinIO has only MinIO's reading:
+// nothing is encoded, and * stands for any text.
 
 // selects reports whether a key passes the filter of the rule.
 func (r *Rule) selects(key string) bool {
@@ -18,11 +18,14 @@ func (r *Rule) selects(key string) bool {
 		}
 		return strings.HasPrefix(key, r.Prefix) && strings.HasSuffix(key, r.Suffix)
 	}
-	return (strings.HasPrefix(key, r.Prefix) || strings.HasPrefix(key, r.decoded(r.Prefix))) &&
-		(strings.HasSuffix(key, r.Suffix) || strings.HasSuffix(key, r.decoded(r.Suffix)))
+	if !strings.HasPrefix(key, r.Prefix) && !strings.HasPrefix(key, r.decoded(r.Prefix)) {
+		return false
+	}
+	return strings.HasSuffix(key, r.Suffix) || strings.HasSuffix(key, r.decoded(r.Suffix))
 }
 
-// decoded returns Amazon's reading of the prefix or the suffix of a rule, or else the plain one.
+// decoded URL-decodes the prefix or the suffix of a rule, as Amazon does. It returns the text
+// unchanged if it cannot be decoded, or if the rule has an ARN of MinIO.
 func (r *Rule) decoded(part string) string {
 	if text, err := url.QueryUnescape(part); err == nil && !r.IsOfMinIO() {
 		return text
@@ -30,8 +33,9 @@ func (r *Rule) decoded(part string) string {
 	return part
 }
 
-// sharesKeys reports whether the filters of two rules overlap, in the same reading. Amazon's way to
-// tell "a b" from "a+b" is a+b and a%2Bb, and that must be accepted.
+// sharesKeys reports whether the filters of two rules overlap, if both are read literally or both
+// are decoded. It does not mix the two readings, because a+b and a%2Bb are Amazon's way to tell "a
+// b" from "a+b", and must not count as overlapping.
 func (r *Rule) sharesKeys(o *Rule) bool {
 	either := func(has func(s, part string) bool, a, b string) bool {
 		return has(a, b) || has(b, a) || has(r.decoded(a), o.decoded(b)) || has(o.decoded(b), r.decoded(a))

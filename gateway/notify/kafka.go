@@ -21,17 +21,27 @@ import (
 // message selects its partition, so the events of an object stay in order.
 type kafkaConnection struct {
 	*kgo.Client
-	batch sync.RWMutex // readers may share a batch; the writer has one of its own
+
+	// batch is locked for reading by messages that may share a Kafka batch, and for writing by a
+	// message that needs a batch of its own.
+	batch sync.RWMutex
 }
 
 func openKafka(ctx context.Context, a *address) (connection, error) {
-	seeds := slices.Clone(a.hosts) // Ping asks them in their order, and the first one may hang
+	// Shuffle the hosts, because Ping asks them in order, and the first one may hang.
+	seeds := slices.Clone(a.hosts)
 	rand.Shuffle(len(seeds), func(i, j int) { seeds[i], seeds[j] = seeds[j], seeds[i] })
-	options := []kgo.Opt{kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic(a.path), kgo.DialTimeout(a.hostTimeout()),
+	options := []kgo.Opt{
+		kgo.SeedBrokers(seeds...),
+		kgo.DefaultProduceTopic(a.path),
+		kgo.DialTimeout(a.hostTimeout()),
 		kgo.RequiredAcks(kgo.AllISRAcks()),
-		// Idempotent writes could not be cancelled. Without them there is one request at a time for
-		// each broker, which keeps the order too.
-		kgo.DisableIdempotentWrite(), kgo.RecordDeliveryTimeout(sendTimeout), kgo.ProducerLinger(0)}
+		// Idempotent writes could not be cancelled. Without them, the library sends one request at
+		// a time to each broker, which keeps the order too.
+		kgo.DisableIdempotentWrite(),
+		kgo.RecordDeliveryTimeout(sendTimeout),
+		kgo.ProducerLinger(0),
+	}
 	if a.tls != nil {
 		options = append(options, kgo.DialTLSConfig(a.tls))
 	}
@@ -46,7 +56,8 @@ func openKafka(ctx context.Context, a *address) (connection, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A message would wait for its time-out, and not say that a password or a certificate is wrong.
+	// Connect now, to report a wrong password or certificate. A message would only time out,
+	// without that reason.
 	if err := c.Ping(ctx); err != nil {
 		c.Close()
 		return nil, err
@@ -68,7 +79,9 @@ func kafkaLogin(a *address) (sasl.Mechanism, error) {
 
 func (c *kafkaConnection) send(ctx context.Context, m *message) error {
 	err := c.produce(ctx, c.batch.RLocker(), m)
-	if isKafkaTooLarge(err) { // the limit of a topic is for a whole batch
+	// A topic's size limit applies to a whole batch. So if the batch was too large, send the
+	// message again alone.
+	if isKafkaTooLarge(err) {
 		err = c.produce(ctx, &c.batch, m)
 		if isKafkaTooLarge(err) {
 			return tooLarge{err}

@@ -15,26 +15,28 @@ import (
 
 // Change is a change of an object for which a bucket may have rules.
 type Change struct {
-	Event     string // as in messages: ObjectCreated:Put
+	Event     string // the event's name as in messages, such as ObjectCreated:Put
 	Key       string
-	Version   string // as S3 shows it; "" = the bucket has no versions
+	Version   string // the version id as S3 shows it; "" = the bucket has no versions
 	Size      int64
 	ETag      string // "" for a delete marker
 	Time      time.Time
-	Sequencer string // hexadecimal. It grows with each change of a key, and always has the same length
-	Class     string // of a LifecycleTransition: the new storage class
+	Sequencer string // a hexadecimal number of fixed length that grows with each change of a key
+	Class     string // the new storage class, for a LifecycleTransition
 
-	RequestID string // "" = a lifecycle rule did it; then the next fields are empty too
+	// These fields describe the request that made the change. All are empty if a lifecycle rule
+	// made it.
+	RequestID string
 	HostID    string
-	Principal string // who did it; "" = anonymous
-	Address   string // of the client
+	Principal string // who sent the request; "" = anonymous
+	Address   string // the client's address
 
-	Replication *Replication // of the events of Replication
-	Done        []string     // ids of the targets that have the event, see DoneID
+	Replication *Replication // set only for replication events
+	Done        []string     // the targets that have the event, each as its [DoneID]
 }
 
-// Replication is what events about a copy in another bucket say. Its JSON is the same as at Amazon
-// S3.
+// Replication has the details of an event about a copy in another bucket. Its JSON is the same as
+// at Amazon S3.
 type Replication struct {
 	Rule      string `json:"replicationRuleId"`
 	Bucket    string `json:"destinationBucket"` // ARN
@@ -91,13 +93,15 @@ type (
 	}
 )
 
-// byService is who does what no client has asked for.
+// byService is the principal and the address in events that no client's request has caused.
 const byService = "s3.amazonaws.com"
 
 // messageOf returns the message of a rule about a change. name is the event's name.
 func messageOf(b *cluster.Bucket, region string, r *Rule, name string, c *Change) []byte {
 	m := record{EventVersion: "2.1", EventSource: "aws:s3", Region: region, Name: name,
 		Time: s3.FormatTime(c.Time), Replication: c.Replication}
+
+	// The kind of event decides the version of the message, and whether the object still exists.
 	exists := true
 	switch group, _, _ := strings.Cut(name, ":"); group {
 	case "Replication":
@@ -120,7 +124,9 @@ func messageOf(b *cluster.Bucket, region string, r *Rule, name string, c *Change
 	m.Response.HostID = c.HostID
 	m.S3.SchemaVersion = "1.0"
 	m.S3.Rule = r.ID
-	m.S3.Bucket.Name, m.S3.Bucket.Owner.ID, m.S3.Bucket.ARN = b.Name, b.Owner.String(), "arn:aws:s3:::"+b.Name
+	m.S3.Bucket.Name = b.Name
+	m.S3.Bucket.Owner.ID = b.Owner.String()
+	m.S3.Bucket.ARN = "arn:aws:s3:::" + b.Name
 	o := &m.S3.Object
 	o.Key = strings.ReplaceAll(url.QueryEscape(c.Key), "%2F", "/")
 	o.Version = c.Version
@@ -139,8 +145,9 @@ func messageOf(b *cluster.Bucket, region string, r *Rule, name string, c *Change
 	return encode(document{[]record{m}})
 }
 
-// idOf returns the id of the message of a rule about a change. Every gateway finds the same one. It
-// differs between targets, because two of them can lead to one stream that drops repeated ids.
+// idOf returns the id of the message that a rule sends about a change. Every gateway computes the
+// same id. The id differs between targets, because two targets can lead to one stream that drops
+// repeated ids.
 func idOf(b *cluster.Bucket, r *Rule, name string, c *Change) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d", []string{r.Target(), r.ID, name, b.Name, c.Key, c.Version,
 		c.Sequencer}, c.Time.UnixMilli()))
@@ -159,7 +166,7 @@ func testMessage(bucket, requestID, hostID string, now time.Time) []byte {
 func encode(v any) []byte {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // strings and numbers
+		panic(err) // messages have only strings and numbers, which always marshal
 	}
 	return b
 }

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// MinIO names a target arn:minio:sqs:REGION:NAME:TYPE. Its receivers expect its form of a message.
+// MinIO names a target with an ARN of the form arn:minio:sqs:REGION:NAME:TYPE. A rule with such an
+// ARN sends its messages in MinIO's format, because its receivers expect that.
 
 // minioTarget returns the name and the type in an ARN of MinIO.
 func (r *Rule) minioTarget() (name, kind string, ok bool) {
@@ -25,11 +26,13 @@ func (r *Rule) IsOfMinIO() bool {
 	return ok
 }
 
-// unnamed stands for the name of MinIO's only target of a type.
+// unnamed is the NAME in MinIO's ARN for a target that has no name, because it is the only one of
+// its type.
 const unnamed = "_"
 
 // outletIn returns the outlet of the rule's target, or nil. In MinIO, targets of different types
-// can have one name. So the type must fit, and NAME-TYPE tells such targets apart.
+// can have the same name. So for an ARN of MinIO, the target's protocol must match the ARN's type,
+// and a target called NAME-TYPE is preferred.
 func (r *Rule) outletIn(outlets map[string]*outlet) *outlet {
 	name, kind, ok := r.minioTarget()
 	if !ok {
@@ -40,16 +43,20 @@ func (r *Rule) outletIn(outlets map[string]*outlet) *outlet {
 		scheme = "http"
 	}
 	for _, name := range []string{name + "-" + kind, name, r.Target()} {
-		// Any target may take the place of a type that ostor lacks, such as postgresql.
-		if o := outlets[name]; o != nil && (protocols[scheme] == nil || strings.HasPrefix(o.target.URL, scheme)) {
+		o := outlets[name]
+		if o == nil {
+			continue
+		}
+		// Any target may stand in for a type that ostor lacks, such as postgresql.
+		if protocols[scheme] == nil || strings.HasPrefix(o.target.URL, scheme) {
 			return o
 		}
 	}
 	return nil
 }
 
-// minioEvents are MinIO's names of events. Some have another name here, and the others never
-// happen.
+// minioEvents maps the event names that only MinIO has to the names that they have here. Events
+// that never happen here map to "".
 var minioEvents = map[string]string{
 	"ObjectCreated:PutTagging": "ObjectTagging:Put", "ObjectCreated:DeleteTagging": "ObjectTagging:Delete",
 	"ObjectCreated:PutRetention": "", "ObjectCreated:PutLegalHold": "", "ObjectRemoved:NoOP": "",
@@ -59,11 +66,15 @@ var minioEvents = map[string]string{
 	"Scanner:ManyVersions": "", "Scanner:LargeVersions": "", "Scanner:BigPrefix": "",
 }
 
-// MayAskFor is IsEvent for the events of a rule.
+// MayAskFor reports whether the rule may ask for an event. Besides the events of [IsEvent], a rule
+// with an ARN of MinIO may ask for MinIO's events.
 func (r *Rule) MayAskFor(text string) bool {
+	if IsEvent(text) {
+		return true
+	}
 	name, ok := strings.CutPrefix(text, "s3:")
 	_, ofMinIO := minioEvents[name]
-	return IsEvent(text) || ok && ofMinIO && r.IsOfMinIO()
+	return ok && ofMinIO && r.IsOfMinIO()
 }
 
 // withMinIONames adds the names that MinIO has for an event.

@@ -9,6 +9,8 @@ import (
 	"ostor/internal/fault"
 )
 
+// ofMinIO returns a rule with an ARN of MinIO that sends all new objects to a target. target is
+// NAME:TYPE.
 func ofMinIO(target string, events ...string) Rule {
 	return Rule{ID: target, Kind: Queue, ARN: "arn:minio:sqs::" + target, Events: append(events, "s3:ObjectCreated:*")}
 }
@@ -32,18 +34,33 @@ func TestTargetsOfMinIO(t *testing.T) {
 
 func TestEventsOfMinIO(t *testing.T) {
 	t.Parallel()
-	one, two := newHook(t), newHook(t)
+	one := newHook(t)
+	two := newHook(t)
 	s := newSender(t, account.Target{Name: "one", URL: one.URL}, account.Target{Name: "two", URL: two.URL})
 	rules := []Rule{ofMinIO("one:webhook"), ofMinIO("two:webhook"), ofMinIO("three:webhook")}
 	b := bucketWith(t, rules...)
+
+	// The first rule has a target, the third has none, and rules for different targets may overlap.
 	errs, err := s.Validate(t.Context(), b, rules, "R", "H")
-	if err != nil || errs[0] != nil || !errors.Is(errs[2], fault.NotFound) || rules[0].Overlaps(&rules[1]) {
-		t.Fatal(errs, err)
+	if err != nil {
+		t.Fatal(err)
 	}
-	if _, err := s.Deliver(t.Context(), b, written("a")); err != nil || len(one.received()) != 1 ||
-		len(two.received()) != 1 { // and no test event
-		t.Errorf("%q, %q, %v", one.received(), two.received(), err)
+	if errs[0] != nil || !errors.Is(errs[2], fault.NotFound) {
+		t.Fatalf("the rules have the errors %v", errs)
 	}
+	if rules[0].Overlaps(&rules[1]) {
+		t.Fatal("rules for different targets count as overlapping")
+	}
+
+	// Each target gets the event, and has got no test event before it.
+	if _, err := s.Deliver(t.Context(), b, written("a")); err != nil {
+		t.Error(err)
+	}
+	if len(one.received()) != 1 || len(two.received()) != 1 {
+		t.Errorf("the targets got %q and %q, want one event each", one.received(), two.received())
+	}
+
+	// A message has MinIO's format, and MinIO's name for the event.
 	c := Change{Event: "ObjectTagging:Put", Key: "a b/c"}
 	got := string(messageOf(b, "", &rules[0], rules[0].match(namesOf(b, &c), c.Key), &c))
 	if !strings.HasPrefix(got, `{"EventName":"s3:ObjectCreated:PutTagging","Key":"box/a b/c","Records":[`) ||

@@ -21,21 +21,22 @@ type mqttConnection struct {
 	socket    net.Conn
 	topic     string
 	maxPacket int64           // 0 = the broker names no limit
-	ended     context.Context // its cause says why the connection has ended
+	ended     context.Context // cancelled when the connection ends, with the reason as its cause
 	end       context.CancelCauseFunc
 }
 
 const (
 	mqttKeepAlive = 30   // seconds
-	mqttTooLarge  = 0x95 // a reason code
+	mqttTooLarge  = 0x95 // the reason code "Packet too large"
 )
 
 // errNoMQTT5 says that a broker has answered a CONNECT of MQTT 5 as older brokers do: with a code
 // of MQTT 3, with "unsupported protocol version", or by hanging up.
 var errNoMQTT5 = errors.New("the broker does not accept MQTT 5")
 
-// openMQTT speaks MQTT 3 only to brokers that know nothing newer, because it has no way to refuse a
-// message: Mosquitto acknowledges the messages that it denies.
+// openMQTT connects with MQTT 5 if it can. It falls back to MQTT 3 only for brokers that know
+// nothing newer, because MQTT 3 has no way to refuse a message: Mosquitto acknowledges the messages
+// that it denies.
 func openMQTT(ctx context.Context, a *address) (connection, error) {
 	return a.anyHost(ctx, func(ctx context.Context, host string) (connection, error) {
 		c, err := openMQTT5(ctx, a, host)
@@ -46,7 +47,8 @@ func openMQTT(ctx context.Context, a *address) (connection, error) {
 		if err != nil {
 			return nil, err
 		}
-		// A broker that was starting or full has hung up too. It takes connections, so ask again.
+		// The broker may have hung up on MQTT 5 only because it was starting or full. It accepts
+		// connections now, so try MQTT 5 once more.
 		c, err = openMQTT5(ctx, a, host)
 		if errors.Is(err, errNoMQTT5) {
 			return old, nil
@@ -57,7 +59,7 @@ func openMQTT(ctx context.Context, a *address) (connection, error) {
 }
 
 // mqttClientID returns an id that no other connection has: a broker ends the older of two
-// connections with the same id. All brokers accept 23 bytes.
+// connections with the same id. The id is shorter than 23 bytes, which all brokers accept.
 func mqttClientID() string { return "ostor-" + rand.Text()[:16] }
 
 func openMQTT5(ctx context.Context, a *address, host string) (connection, error) {
@@ -81,7 +83,10 @@ func openMQTT5(ctx context.Context, a *address, host string) (connection, error)
 		}
 		return c, nil
 	}
-	_ = socket.Close() // the library takes the refusals of MQTT 3 for success
+
+	// The broker has refused. Close the socket even without an error, because the library takes the
+	// refusals of MQTT 3 for success. Their codes are below ConnackUnspecifiedError.
+	_ = socket.Close()
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
@@ -96,7 +101,8 @@ func openMQTT5(ctx context.Context, a *address, host string) (connection, error)
 func (c *mqttConnection) send(ctx context.Context, m *message) error {
 	p := &paho.Publish{Topic: c.topic, QoS: 1, Payload: m.body, Properties: &paho.PublishProperties{
 		ContentType: "application/json", User: paho.UserProperties{{Key: idField, Value: m.id}}}}
-	if c.maxPacket > 0 { // the broker would hang up
+	// Check the size before sending, because the broker hangs up on a packet that is too large.
+	if c.maxPacket > 0 {
 		if size, _ := p.Packet().WriteTo(io.Discard); size > c.maxPacket {
 			return tooLarge{fmt.Errorf("it has %d bytes, and the broker takes %d", size, c.maxPacket)}
 		}
@@ -111,7 +117,10 @@ func (c *mqttConnection) send(ctx context.Context, m *message) error {
 		return mqttRefusal("refuses the message", reply.ReasonCode,
 			(&packets.Puback{ReasonCode: reply.ReasonCode}).Reason())
 	}
-	select { // the library tells the reason after it has ended the calls
+
+	// The connection has broken. Wait for the reason, which the library reports only after it has
+	// failed the calls.
+	select {
 	case <-c.ended.Done():
 	case <-ctx.Done():
 	}
@@ -125,7 +134,7 @@ func mqttRefusal(what string, code byte, meaning string) error {
 	return errors.New(strings.TrimSpace(fmt.Sprintf("the broker %s with reason code 0x%02X. %s", what, code, meaning)))
 }
 
-// close does not wait for a broker that hangs.
+// close closes the connection. It waits at most closeTimeout for a broker that hangs.
 func (c *mqttConnection) close() {
 	c.end(net.ErrClosed)
 	_ = c.socket.SetDeadline(time.Now().Add(closeTimeout))

@@ -31,7 +31,8 @@ func openMQTT3(ctx context.Context, a *address, host string) (connection, error)
 }
 
 func (c *mqtt3Connection) send(ctx context.Context, m *message) error {
-	return wait(ctx, c.Publish(c.topic, 1, false, m.body))
+	const qos, retained = 1, false
+	return wait(ctx, c.Publish(c.topic, qos, retained, m.body))
 }
 
 func wait(ctx context.Context, t mqtt.Token) error {

@@ -11,13 +11,14 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// natsConnection publishes messages on a subject. Without JetStream, the server has got a message
-// when it answers a ping. It keeps none for subscribers that are away.
+// natsConnection publishes messages on a subject. Without JetStream, a message counts as delivered
+// once the server has answered a ping after it. The server then keeps no messages for subscribers
+// that are not connected.
 type natsConnection struct {
 	*nats.Conn
 	subject string
-	stream  nats.JetStreamContext // nil = none
-	denied  context.Context       // ends when the server reports an error, such as a missing permission
+	stream  nats.JetStreamContext // nil without JetStream
+	denied  context.Context       // cancelled when the server reports an error, such as a missing permission
 }
 
 // natsTooLarge is the error of JetStream for a message above the max_msg_size of its stream.
@@ -65,13 +66,15 @@ func (c *natsConnection) send(ctx context.Context, m *message) error {
 		publish = c.store
 	}
 	err := publish(ctx, msg)
-	if e, ok := errors.AsType[*nats.APIError](err); ok && e.ErrorCode == natsTooLarge ||
-		errors.Is(err, nats.ErrMaxPayload) {
+	e, isAPIError := errors.AsType[*nats.APIError](err)
+	tooLargeForStream := isAPIError && e.ErrorCode == natsTooLarge
+	if tooLargeForStream || errors.Is(err, nats.ErrMaxPayload) {
 		return tooLarge{err}
 	}
 	return err
 }
 
+// publish sends a message without JetStream, and waits until the server has answered a ping.
 func (c *natsConnection) publish(ctx context.Context, msg *nats.Msg) error {
 	if err := c.PublishMsg(msg); err != nil {
 		return err
@@ -80,18 +83,23 @@ func (c *natsConnection) publish(ctx context.Context, msg *nats.Msg) error {
 	return errors.Join(c.FlushWithContext(ctx), c.LastError())
 }
 
+// store sends a message to a stream of JetStream, and waits for its acknowledgement.
 func (c *natsConnection) store(ctx context.Context, msg *nats.Msg) error {
-	// A message that the server denies gets no reply.
+	// A message that the server denies gets no reply, so stop waiting when the server reports an
+	// error.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(c.denied, cancel)()
+	stop := context.AfterFunc(c.denied, cancel)
+	defer stop()
 	ack, err := c.stream.PublishMsg(msg, nats.Context(ctx))
 	switch {
 	case errors.Is(err, nats.ErrNoStreamResponse):
 		return fmt.Errorf("no stream takes the subject %q: %w", c.subject, err)
 	case err != nil:
 		return cmp.Or(c.LastError(), err)
-	case ack.Sequence == 0: // a cluster knows the id from an earlier attempt, which may still fail
+	case ack.Sequence == 0:
+		// A cluster of NATS knows the message's id from an earlier attempt, but that attempt may
+		// still fail.
 		return errors.New("the stream has not stored the message")
 	}
 	return nil

@@ -50,11 +50,12 @@ func bucketWith(t *testing.T, rules ...Rule) *cluster.Bucket {
 		Attrs: cluster.SetAttribute(nil, cluster.AttrNotification, v)}
 }
 
-// all sends all new objects to a target.
+// all returns a rule that sends the events of all new objects to a target.
 func all(target string) Rule {
 	return Rule{ID: "to-" + target, Kind: Queue, ARN: "arn:aws:sqs:::" + target, Events: []string{"s3:ObjectCreated:*"}}
 }
 
+// written returns a change for the upload of each key. The sequencer of a change is its index.
 func written(keys ...string) (changes []Change) {
 	for i, key := range keys {
 		changes = append(changes, Change{Event: "ObjectCreated:Put", Key: key, Size: int64(i),
@@ -63,7 +64,7 @@ func written(keys ...string) (changes []Change) {
 	return changes
 }
 
-// hook is a webhook that remembers keys and sequencers.
+// hook is a webhook that records the key and the sequencer of each event that it gets.
 type hook struct {
 	*httptest.Server
 	status atomic.Int64 // of the replies; 0 = 200
@@ -153,6 +154,8 @@ func TestRules(t *testing.T) {
 	r := Rule{Prefix: "a/", Suffix: ".jpg", Events: []string{"s3:ObjectCreated:Put", "s3:LifecycleExpiration:*",
 		"s3:ObjectLifecycle:Expiration:AbortMultipartUpload"}}
 	versioned := &cluster.Bucket{Versioning: cluster.VersioningEnabled}
+
+	// A rule matches by event, prefix and suffix.
 	for _, tc := range []struct {
 		c    Change
 		b    *cluster.Bucket
@@ -170,6 +173,8 @@ func TestRules(t *testing.T) {
 			t.Errorf("%+v: got %q, want %q", tc.c, got, tc.want)
 		}
 	}
+
+	// An expiration has a second name, which says what has expired.
 	for _, tc := range []struct {
 		event, etag string
 		versioning  cluster.Versioning
@@ -184,6 +189,8 @@ func TestRules(t *testing.T) {
 			t.Errorf("%+v: got %q", tc, got)
 		}
 	}
+
+	// Rules may ask only for known events.
 	for text, want := range map[string]bool{"s3:ObjectCreated:*": true, "s3:ObjectRestore:Post": true, "s3:*": false,
 		"s3:ObjectLifecycle:Expiration:NonCurrent": true, "ObjectCreated:Put": false, "s3:ObjectAcl:*": false,
 		"": false} {
@@ -191,6 +198,8 @@ func TestRules(t *testing.T) {
 			t.Errorf("IsEvent(%q) is not %v", text, want)
 		}
 	}
+
+	// Two rules overlap if their events, prefixes and suffixes all do.
 	rule := func(event, prefix, suffix string) *Rule {
 		return &Rule{Events: []string{event}, Prefix: prefix, Suffix: suffix}
 	}
@@ -233,9 +242,9 @@ func TestURLs(t *testing.T) {
 		"mqtt://host/a#b":                         "malformed",
 	} {
 		err := Check(&account.Target{URL: text})
-		if want == "" && err != nil ||
-			want != "" && (!errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), want)) {
-			t.Errorf("%s: got %v, want %q", text, err, want)
+		wantError(t, text, err, want)
+		if err != nil && !errors.Is(err, fault.Invalid) {
+			t.Errorf("%s: got %v, want fault.Invalid", text, err)
 		}
 	}
 	if err := Check(&account.Target{URL: "mqtt://host/a", Secret: "x"}); !errors.Is(err, fault.Invalid) {
@@ -247,10 +256,12 @@ func TestURLs(t *testing.T) {
 	}
 }
 
-// TestDeliver sends events to two targets. While one refuses them, the other gets all.
+// TestDeliver sends events to two targets. While one of them fails, the other must get all events.
+// The first one must get them later, in their order.
 func TestDeliver(t *testing.T) {
 	t.Parallel()
-	good, bad := newHook(t), newHook(t)
+	good := newHook(t)
+	bad := newHook(t)
 	s := newSender(t, account.Target{Name: "good", URL: good.URL}, account.Target{Name: "bad", URL: bad.URL},
 		account.Target{Name: "foreign", URL: bad.URL, Users: []cluster.UserID{1}})
 	b := bucketWith(t, all("good"), all("bad"), all("foreign"), all("missing"))
@@ -272,12 +283,15 @@ func TestDeliver(t *testing.T) {
 	if n := testutil.ToFloat64(s.events.WithLabelValues("", "dropped")); n != 6 {
 		t.Errorf("%v events were dropped, want the events of a target that is not allowed and of a missing one", n)
 	}
-	// The pause has not ended, so nothing is sent.
+
+	// The target works again, but its pause has not ended, so nothing is sent.
 	bad.status.Store(0)
 	left, err = s.Deliver(t.Context(), b, changes)
 	if err != nil || !left[0] || bad.received() != nil {
 		t.Errorf("during the pause: %v, %v, %q", left, err, bad.received())
 	}
+
+	// End the pause.
 	s.outlets["bad"].until = time.Now()
 	for slices.Contains(left, true) { // one message tries the target, and others may fail meanwhile
 		left, err = s.Deliver(t.Context(), b, changes)
@@ -291,7 +305,8 @@ func TestDeliver(t *testing.T) {
 	}
 }
 
-// TestRefused drops an event that its target refuses, and goes on with the next one.
+// TestRefused checks that an event is dropped if its target refuses it for good, and that the key's
+// next event is sent.
 func TestRefused(t *testing.T) {
 	t.Parallel()
 	h := newHook(t)
@@ -325,7 +340,8 @@ func TestActive(t *testing.T) {
 
 func TestValidate(t *testing.T) {
 	t.Parallel()
-	h, down := newHook(t), newHook(t)
+	h := newHook(t)
+	down := newHook(t)
 	down.Close()
 	s := newSender(t, account.Target{Name: "t", URL: h.URL}, account.Target{Name: "down", URL: down.URL},
 		account.Target{Name: "foreign", URL: h.URL, Users: []cluster.UserID{1}})
@@ -337,7 +353,11 @@ func TestValidate(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, want := range []fault.Kind{0, 0, fault.NotFound, fault.Denied, fault.Unavailable, 0} {
-		if fault.KindOf(errs[i]) != want || want == 0 && errs[i] != nil {
+		ok := errs[i] == nil
+		if want != 0 {
+			ok = fault.KindOf(errs[i]) == want
+		}
+		if !ok {
 			t.Errorf("rule %d: %v", i, errs[i])
 		}
 	}
@@ -346,8 +366,8 @@ func TestValidate(t *testing.T) {
 	}
 }
 
-// hanging is a connection that never acknowledges anything. It ends when it is closed, like the
-// calls of libraries that do not look at the context.
+// hanging is a connection that never acknowledges anything. Its send returns only when the
+// connection is closed, like the calls of libraries that ignore the context.
 type hanging struct {
 	once   sync.Once
 	closed chan struct{}
@@ -359,7 +379,7 @@ func (h *hanging) send(context.Context, *message) error {
 }
 func (h *hanging) close() { h.once.Do(func() { close(h.closed) }) }
 
-// working is a connection that counts.
+// working is a connection that accepts all messages. It counts them, and how often it is closed.
 type working struct{ sent, closed atomic.Int64 }
 
 func (w *working) send(context.Context, *message) error {
@@ -384,6 +404,8 @@ func TestPauses(t *testing.T) {
 			}}
 		next = func() connection { return &hanging{closed: make(chan struct{})} }
 		send := func() error { return o.send(t.Context(), &message{}) }
+
+		// Many messages for a target that hangs fail together, after one timeout.
 		begun := time.Now()
 		var all sync.WaitGroup
 		for range 1000 {
@@ -397,17 +419,23 @@ func TestPauses(t *testing.T) {
 		if took := time.Since(begun); took != sendTimeout {
 			t.Errorf("1000 messages wait %v for a target that hangs, want %v", took, sendTimeout)
 		}
+
+		// During the pause, a message fails at once.
 		begun = time.Now()
 		if send() == nil || time.Since(begun) != 0 || opened != 1 {
 			t.Errorf("during the pause, a message took %v, and there were %d connections", time.Since(begun), opened)
 		}
+
+		// After the pause, one message tries the target.
 		time.Sleep(firstPause)
 		_ = send()
 		time.Sleep(firstPause)
-		_ = send() // the second pause is longer
+		_ = send() // not sent, because the second pause is longer
 		if opened != 2 {
 			t.Errorf("there were %d connections, want 2", opened)
 		}
+
+		// The target works again.
 		time.Sleep(firstPause)
 		good := new(working)
 		next = func() connection { return good }
@@ -416,6 +444,8 @@ func TestPauses(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
+		// The connection is closed idleTime after its last message.
 		time.Sleep(idleTime / 2)
 		_ = send()
 		time.Sleep(idleTime - 1)
@@ -430,10 +460,12 @@ func TestPauses(t *testing.T) {
 	})
 }
 
-// TestChangedTarget checks that a new URL is used after some seconds.
+// TestChangedTarget checks that a target's new URL is used after targetsTTL, and that the old one
+// stays in use while the targets cannot be read.
 func TestChangedTarget(t *testing.T) {
 	t.Parallel()
-	first, second := newHook(t), newHook(t)
+	first := newHook(t)
+	second := newHook(t)
 	targets := []account.Target{{Name: "t", URL: first.URL}}
 	s := newSender(t)
 	var failed error
@@ -450,7 +482,7 @@ func TestChangedTarget(t *testing.T) {
 	deliver()
 	now := time.Now().Add(targetsTTL)
 	s.Now = func() time.Time { return now }
-	failed = fault.New(fault.Unavailable, "the name server is away")
+	failed = fault.New(fault.Unavailable, "the name server is unreachable")
 	deliver()
 	failed = nil
 	now = now.Add(targetsTTL + 1)

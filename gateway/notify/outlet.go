@@ -18,12 +18,12 @@ import (
 // Limits of one target.
 const (
 	connectTimeout = 5 * time.Second
-	sendTimeout    = 10 * time.Second // from the first byte to the acknowledgement; also connects
+	sendTimeout    = 10 * time.Second // for one message, from connecting to the acknowledgement
 	closeTimeout   = time.Second
-	idleTime       = time.Minute // then its connection is closed
-	firstPause     = time.Second // after a failure
-	lastPause      = time.Minute
-	maxSending     = 64 // messages that are being sent at the same time
+	idleTime       = time.Minute // a connection that is idle for this long is closed
+	firstPause     = time.Second // the pause after a target's first failure
+	lastPause      = time.Minute // the longest pause
+	maxSending     = 64          // how many messages may be in flight to a target
 )
 
 var targetBackoff = worker.Backoff{First: firstPause, Max: lastPause}
@@ -34,31 +34,33 @@ type outlet struct {
 	log     *slog.Logger
 	now     func() time.Time
 	open    func(ctx context.Context, t *account.Target) (connection, error)
-	sending chan struct{} // has an element for each message that is being sent
+	sending chan struct{} // a semaphore with capacity maxSending
 	metrics outletMetrics
 
 	closing sync.WaitGroup
 
 	mu      sync.Mutex
-	current *opened // nil = none
+	current *opened // the target's connection; nil if there is none
 	closed  bool
 
 	// After a failure, one message at a time tries the target.
-	pauses int       // in a row; 0 = the target works
+	pauses int       // how many pauses there were in a row; 0 = the target works
 	until  time.Time // when the pause ends
-	trying bool
-	cause  error
+	trying bool      // a message is trying the target after a pause
+	cause  error     // the error that has caused the pause
 
-	warned time.Time // when the log last told of an event that is too large
+	warned time.Time // when an event that is too large was last logged
 
-	failures, oversize streak
+	failures streak // of messages that the target has not answered
+	oversize streak // of messages that were too large for the target
 }
 
 // streak is a series of failures.
 type streak struct{ first, last time.Time }
 
-// A streak is a problem when it is older than a restart of a broker. Waiting events are tried about
-// once a minute, so a streak without new failures has ended.
+// A streak counts as a problem once it has lasted for longStreak, which is longer than the restart
+// of a broker. Waiting events are retried about once a minute, so a streak is over if it has had no
+// failure for staleAfter.
 const (
 	longStreak = time.Minute
 	staleAfter = 5 * time.Minute
@@ -75,7 +77,7 @@ func (s *streak) isProblem(now time.Time) bool {
 	return s.last.Sub(s.first) >= longStreak && now.Sub(s.last) <= staleAfter
 }
 
-// fails reports whether events wait for the target, and not only since a moment.
+// fails reports whether events have been waiting for the target for longStreak or more.
 func (o *outlet) fails() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -102,7 +104,7 @@ type outletMetrics struct {
 
 // opened is a connection that several messages use.
 type opened struct {
-	ready chan struct{} // is closed when conn and err are set
+	ready chan struct{} // closed when conn and err are set
 	conn  connection
 	err   error
 	users int
@@ -127,14 +129,16 @@ func (o *outlet) send(ctx context.Context, m *message) error {
 	if err != nil {
 		return err
 	}
-	// The connection belongs to others too. So a caller that leaves does not end the call.
+	// Do not let the caller cancel the call. That would close the connection, which other messages
+	// share.
 	err = o.deliver(context.WithoutCancel(ctx), m)
 	o.note(first, err)
 	return err
 }
 
-// admit returns an error while the target is not to be asked. first is set for the only message
-// that tries it after a pause.
+// admit decides whether a message may be sent. During a pause it returns the error that has caused
+// the pause. After a pause it lets one message try the target, and returns first = true for that
+// message.
 func (o *outlet) admit() (first bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -148,7 +152,8 @@ func (o *outlet) admit() (first bool, err error) {
 	return true, nil
 }
 
-// note counts a result, and begins or ends a pause.
+// note counts the result of a message, and begins or ends a pause. first is what admit has returned
+// for the message.
 func (o *outlet) note(first bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -167,7 +172,7 @@ func (o *outlet) note(first bool, err error) {
 		o.metrics.failed.Inc()
 		o.failures.add(o.now())
 		if o.pauses > 0 && !first {
-			return // it was sent before the pause
+			return // the message was sent before the pause began, so it does not lengthen the pause
 		}
 		o.pauses++
 		o.until = o.now().Add(targetBackoff.After(o.pauses))
@@ -194,6 +199,7 @@ func (o *outlet) noteAnswer(err error) {
 	}
 }
 
+// deliver sends a message over the target's shared connection, within sendTimeout.
 func (o *outlet) deliver(ctx context.Context, m *message) error {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
@@ -201,14 +207,17 @@ func (o *outlet) deliver(ctx context.Context, m *message) error {
 	if err != nil {
 		return fault.Wrap(fault.Unavailable, err, "connect")
 	}
-	// This also ends calls of libraries that do not look at ctx.
-	inTime := context.AfterFunc(ctx, c.conn.close)
+
+	// Close the connection on a timeout. That also aborts the calls of libraries that ignore ctx.
+	stop := context.AfterFunc(ctx, c.conn.close)
 	err = c.conn.send(ctx, m)
-	o.release(c, !inTime() || !hasAnswered(err))
+	timedOut := !stop()
+	o.release(c, timedOut || !hasAnswered(err))
 	return err
 }
 
-// hasAnswered reports whether the result of a message shows that the target works for others.
+// hasAnswered reports whether the result of a message shows that the target works, even if it has
+// not accepted this message.
 func hasAnswered(err error) bool { return err == nil || isRefused(err) || isTooLarge(err) }
 
 // isRefused reports whether a target refuses a message for good.
@@ -247,14 +256,14 @@ func (o *outlet) connect(ctx context.Context) (*opened, error) {
 	return c, nil
 }
 
-// release ends the use of a connection. A broken one is closed at once, others when they were idle
-// for a while.
+// release ends one use of a connection. A broken connection is closed at once. Any other is closed
+// after it has been idle for idleTime.
 func (o *outlet) release(c *opened, broken bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	c.users--
 	switch {
-	case o.current != c: // it was closed
+	case o.current != c: // the connection was already dropped
 	case broken:
 		o.drop()
 	case c.users > 0:
@@ -281,7 +290,8 @@ func (o *outlet) drop() {
 	if c.idle != nil {
 		c.idle.Stop()
 	}
-	o.closing.Go(func() { // a target that hangs may need some time
+	// Close it in the background, because that can take some time if the target hangs.
+	o.closing.Go(func() {
 		<-c.ready
 		if c.conn != nil {
 			c.conn.close()

@@ -17,7 +17,7 @@ import (
 type redisConnection struct {
 	*redis.Pool
 	command string
-	args    []any // before the message
+	args    []any // the command's arguments that come before the message
 }
 
 func openRedis(_ context.Context, a *address) (connection, error) {
@@ -62,7 +62,7 @@ func (c *redisConnection) send(ctx context.Context, m *message) error {
 	if err != nil {
 		return withoutArguments(err)
 	}
-	defer func() { _ = conn.Close() }() // gives it back to the pool
+	defer func() { _ = conn.Close() }() // returns the connection to the pool
 	args := append(slices.Clip(c.args), m.body)
 	if c.command == "XADD" {
 		args = append(args, idField, m.id)
@@ -71,8 +71,8 @@ func (c *redisConnection) send(ctx context.Context, m *message) error {
 	return withoutArguments(err)
 }
 
-// withoutArguments shortens the error of Redis for an unknown command. It repeats the arguments,
-// and the arguments of AUTH are the password.
+// withoutArguments removes the command's arguments from the error that Redis returns for an unknown
+// command. If that command is AUTH, its arguments are the password.
 func withoutArguments(err error) error {
 	if e, ok := errors.AsType[redis.Error](err); ok {
 		text, _, _ := strings.Cut(string(e), ", with args beginning with")

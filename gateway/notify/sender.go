@@ -24,7 +24,7 @@ import (
 type Options struct {
 	// Targets returns all targets. Package account has them.
 	Targets func(ctx context.Context) ([]account.Target, error)
-	Region  string // of buckets without a location
+	Region  string // the region of buckets that have no location
 	Metrics prometheus.Registerer
 	Logger  *slog.Logger
 	Now     func() time.Time
@@ -36,18 +36,18 @@ type Sender struct {
 	events  *prometheus.CounterVec
 	pending *prometheus.GaugeVec
 
-	idle atomic.Uint64 // calls of Active without targets
+	idle atomic.Uint64 // counts the calls of Active that found no targets
 
 	reading sync.Mutex // serialises reads of the targets
 
 	mu      sync.Mutex
-	read    time.Time          // when outlets was read
-	outlets map[string]*outlet // by the name of the target; is replaced and not changed
+	read    time.Time          // when the targets were last read
+	outlets map[string]*outlet // by the target's name; the map is replaced, and never modified
 	closed  bool
 }
 
-// targetsTTL is how long the targets are known without a question. The management API promises that
-// gateways adopt changes within this time.
+// targetsTTL is how long the list of targets is cached. The management API promises that gateways
+// adopt changes within this time.
 const targetsTTL = 5 * time.Second
 
 // New returns a Sender. It returns the error of the registerer when the metrics are already
@@ -69,9 +69,9 @@ func New(o Options) (*Sender, error) {
 	return s, o.Metrics.Register(s.pending)
 }
 
-// Active reports whether a search for changes that were left behind is worth its cost. The gateway
-// asks once a minute. Without targets the answer is yes once an hour, so that changes that nobody
-// needs do not stay for ever.
+// Active reports whether the gateway should search for changes whose events were never sent. The
+// gateway asks once a minute. Without targets, the answer is still yes once an hour, so that
+// changes that nobody needs do not stay for ever.
 func (s *Sender) Active() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), connectTimeout)
 	defer cancel()
@@ -103,17 +103,19 @@ func (s *Sender) Trouble() (err error) {
 	return err
 }
 
-// DoneID returns how Change.Done names a target. It is short, so that the ids of all targets that a
-// bucket can have fit into the note of a change.
+// DoneID returns the id under which Change.Done lists a target. It is short, so that the ids of all
+// targets that a bucket can have fit into the note of a change.
 func DoneID(target string) string {
 	sum := sha256.Sum256([]byte(target))
 	return hex.EncodeToString(sum[:8])
 }
 
-// Deliver sends the events of changes of one bucket, and waits until the targets have acknowledged
-// them. Changes of the same key must be in their order. Deliver adds each target that has the event
-// to the Done of its change. left says which changes others still need: call it again with them.
-// After an error nothing was sent.
+// Deliver sends the events for changes of one bucket, and waits until the targets have acknowledged
+// them. Changes of the same key must be in their order.
+//
+// Deliver adds each target that has got an event to the Done of that change. left[i] is true if
+// some target still lacks the event of change i, which the caller must then deliver again. If
+// Deliver returns an error, it has sent nothing.
 func (s *Sender) Deliver(ctx context.Context, b *cluster.Bucket, changes []Change) (left []bool, err error) {
 	left = make([]bool, len(changes))
 	conf, err := Of(b)
@@ -124,7 +126,9 @@ func (s *Sender) Deliver(ctx context.Context, b *cluster.Bucket, changes []Chang
 	if err != nil {
 		return nil, err
 	}
-	// A lane has the messages of a key for a target.
+
+	// Make the messages, and sort them into lanes. A lane has the messages of one key for one
+	// target.
 	type lane struct{ target, key string }
 	type item struct {
 		change int
@@ -149,13 +153,19 @@ func (s *Sender) Deliver(ctx context.Context, b *cluster.Bucket, changes []Chang
 				s.events.WithLabelValues("", "dropped").Inc() // the target was removed, or never existed
 				continue
 			}
-			lanes[l] = append(lanes[l], item{i, message{key: b.Name + "/" + c.Key, id: idOf(b, rule, name, c),
-				body: messageOf(b, s.regionOf(b), rule, name, c)}})
+			m := message{
+				key:  b.Name + "/" + c.Key,
+				id:   idOf(b, rule, name, c),
+				body: messageOf(b, s.regionOf(b), rule, name, c),
+			}
+			lanes[l] = append(lanes[l], item{i, m})
 		}
 	}
+
+	// Send all lanes at the same time, and each lane in its order.
 	var (
 		sending sync.WaitGroup
-		mu      sync.Mutex // for left and Done
+		mu      sync.Mutex // guards left, and the Done of each change
 	)
 	for l, items := range lanes {
 		sending.Go(func() {
@@ -163,7 +173,7 @@ func (s *Sender) Deliver(ctx context.Context, b *cluster.Bucket, changes []Chang
 			for ; sent < len(items); sent++ {
 				err := outlets[l.target].send(ctx, &items[sent].message)
 				if err != nil && !isRefused(err) {
-					break // the others wait, to stay in order
+					break // the lane's later messages must wait, to stay in order
 				}
 			}
 			mu.Lock()
@@ -200,7 +210,8 @@ func (s *Sender) Validate(ctx context.Context, b *cluster.Bucket, rules []Rule, 
 			errs[i] = fault.New(fault.NotFound, "there is no event target %q", name)
 		case !o.allows(b.Owner):
 			errs[i] = fault.New(fault.Denied, "user %s may not use the event target %q", b.Owner, name)
-		case rules[i].Kind != Function && !rules[i].IsOfMinIO(): // their receivers know no test
+		case rules[i].Kind != Function && !rules[i].IsOfMinIO():
+			// Functions, and receivers that were written for MinIO, expect no test event.
 			tests[o] = append(tests[o], i)
 		}
 	}
@@ -246,8 +257,8 @@ func (s *Sender) regionOf(b *cluster.Bucket) string {
 	return s.Region
 }
 
-// current returns the outlets of all targets. They are at most maxAge old, unless the name server
-// of users does not answer.
+// current returns the outlets of all targets. It reads the targets again if the cached ones are
+// older than maxAge. If that read fails, it returns the stale outlets, unless maxAge is 0.
 func (s *Sender) current(ctx context.Context, maxAge time.Duration) (map[string]*outlet, error) {
 	asked := s.Now()
 	known := func() (map[string]*outlet, bool) {
@@ -261,7 +272,7 @@ func (s *Sender) current(ctx context.Context, maxAge time.Duration) (map[string]
 	s.reading.Lock()
 	defer s.reading.Unlock()
 	outlets, ok := known()
-	if ok { // another call has read them meanwhile
+	if ok { // another call has read the targets meanwhile
 		return outlets, nil
 	}
 	began := s.Now()
@@ -272,7 +283,7 @@ func (s *Sender) current(ctx context.Context, maxAge time.Duration) (map[string]
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.read = began // so that the next question is not at once
+		s.read = began // keep the stale outlets for another maxAge before the next read
 		return outlets, nil
 	}
 	return s.replace(outlets, targets, began)
@@ -283,16 +294,24 @@ func (s *Sender) current(ctx context.Context, maxAge time.Duration) (map[string]
 func (s *Sender) replace(old map[string]*outlet, targets []account.Target, read time.Time) (map[string]*outlet, error) {
 	outlets := make(map[string]*outlet, len(targets))
 	for _, t := range targets {
-		if o := old[t.Name]; o != nil && o.target.URL == t.URL && o.target.Secret == t.Secret &&
-			slices.Equal(o.target.Users, t.Users) {
+		if o := old[t.Name]; o != nil && sameTarget(&o.target, &t) {
 			outlets[t.Name] = o
 			continue
 		}
 		count := func(result string) prometheus.Counter { return s.events.WithLabelValues(t.Name, result) }
-		outlets[t.Name] = &outlet{target: t, log: s.Logger, now: s.Now, open: open,
+		outlets[t.Name] = &outlet{
+			target:  t,
+			log:     s.Logger,
+			now:     s.Now,
+			open:    open,
 			sending: make(chan struct{}, maxSending),
-			metrics: outletMetrics{sent: count("sent"), failed: count("failed"), refused: count("refused"),
-				pending: s.pending.WithLabelValues(t.Name)}}
+			metrics: outletMetrics{
+				sent:    count("sent"),
+				failed:  count("failed"),
+				refused: count("refused"),
+				pending: s.pending.WithLabelValues(t.Name),
+			},
+		}
 	}
 	s.mu.Lock()
 	if s.closed {
@@ -302,6 +321,8 @@ func (s *Sender) replace(old map[string]*outlet, targets []account.Target, read 
 	s.outlets = outlets
 	s.read = read
 	s.mu.Unlock()
+
+	// Close the outlets of targets that were changed or removed.
 	for name, o := range old {
 		if outlets[name] == o {
 			continue
@@ -313,6 +334,11 @@ func (s *Sender) replace(old map[string]*outlet, targets []account.Target, read 
 		}
 	}
 	return outlets, nil
+}
+
+// sameTarget reports whether two definitions of a target have the same URL, secret and users.
+func sameTarget(a, b *account.Target) bool {
+	return a.URL == b.URL && a.Secret == b.Secret && slices.Equal(a.Users, b.Users)
 }
 
 // Close closes all connections. Events that are being sent fail, so that the change log keeps them.

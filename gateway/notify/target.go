@@ -18,8 +18,9 @@ import (
 
 // connection sends messages to one target. Several goroutines use it at the same time.
 type connection interface {
-	// send returns nil after the target has acknowledged the message, fault.Invalid when the target
-	// refuses it for good, and [tooLarge]. After any other error, the connection is closed.
+	// send returns nil after the target has acknowledged the message. It returns fault.Invalid if
+	// the target refuses the message for good, and [tooLarge] if the message exceeds a limit. After
+	// any other error, the caller closes the connection.
 	send(ctx context.Context, m *message) error
 	// close ends the connection, also while messages are being sent.
 	close()
@@ -27,12 +28,13 @@ type connection interface {
 
 // message is what a target gets.
 type message struct {
-	key  string // bucket and key of the object. Messages with the same key stay in order
-	id   string // no other event has it, and it stays when the event is sent again
+	key  string // "bucket/key" of the object; messages with the same key stay in order
+	id   string // unique to the event, and the same when the event is sent again
 	body []byte
 }
 
-// idField names the id of a message in protocols that have no place of their own for it.
+// idField is the name of the header or field that carries a message's id, in protocols that have no
+// standard one.
 const idField = "message-id"
 
 // tooLarge says that a message is above a limit of the broker. The event waits until the
@@ -48,29 +50,30 @@ func isTooLarge(err error) bool {
 
 // address is a target as its URL describes it.
 type address struct {
-	tls    *tls.Config // nil = no TLS. It names no server: each host is checked against its own name
+	tls    *tls.Config // nil = no TLS; has no server name, so each host is checked against its own
 	user   string
 	secret string
-	hosts  []string // with ports
+	hosts  []string // each as host:port
 	path   string   // without the slash at its beginning
 	query  url.Values
-	url    string // as it was given
+	url    string // the whole URL as it was given
 }
 
 // protocol is a way to reach targets.
 type protocol struct {
 	port, tlsPort string
-	path          string   // what the path is; "" = it may be missing
-	parameters    []string // that the query may have
-	oneOf         []string // of which the query has exactly one
-	users         bool     // a secret is the password of a user
-	hosts         bool     // there may be several, with commas between them
+	path          string   // what the URL's path means, such as "topic"; "" = the path is optional
+	parameters    []string // the optional parameters of the URL's query
+	oneOf         []string // the query must have exactly one of these parameters
+	users         bool     // a secret is a password, so it needs a user
+	hosts         bool     // the URL may have several hosts, separated by commas
 
-	check func(a *address) error // see Check
+	check func(a *address) error // the protocol's own part of Check
 	open  func(ctx context.Context, a *address) (connection, error)
 }
 
-// protocols are selected by the scheme of the URL. With an s at its end, they use TLS.
+// protocols maps the scheme of a URL to its protocol. A scheme with an added s, such as kafkas,
+// means the same protocol with TLS.
 var protocols = map[string]*protocol{
 	"http": {port: "80", tlsPort: "443", check: checkWebhook, open: openWebhook},
 	"kafka": {port: "9092", tlsPort: "9093", path: "topic", parameters: []string{"sasl"}, users: true, hosts: true,
@@ -84,13 +87,16 @@ var protocols = map[string]*protocol{
 		open: openRedis},
 }
 
-// isWebhook reports whether the query of the URL belongs to the receiver.
+// isWebhook reports whether the target is an HTTP endpoint. The query of its URL is meant for the
+// receiver, and not for ostor.
 func (a *address) isWebhook() bool { return strings.HasPrefix(a.url, "http") }
 
-// isOn reports whether a parameter has a value, and that value does not say no.
+// isOn reports whether a boolean parameter of the URL is set. Any value counts as true, unless it
+// is empty or means false.
 func (a *address) isOn(name string) bool {
-	on, err := parse.Bool(a.query.Get(name))
-	return on || err != nil && a.query.Get(name) != ""
+	value := a.query.Get(name)
+	on, err := parse.Bool(value)
+	return on || (err != nil && value != "")
 }
 
 // parseTarget returns how to reach a target.
@@ -98,7 +104,8 @@ func parseTarget(t *account.Target) (*protocol, *address, error) {
 	bad := func(format string, args ...any) (*protocol, *address, error) {
 		return nil, nil, fault.New(fault.Invalid, "event target: "+format, args...)
 	}
-	// net/url knows only one host.
+
+	// net/url can parse only one host, so take the other hosts out of the URL first.
 	scheme, rest, _ := strings.Cut(t.URL, "://")
 	authority, _, _ := strings.Cut(rest, "/")
 	authority, _, _ = strings.Cut(authority, "?")
@@ -107,6 +114,8 @@ func parseTarget(t *account.Target) (*protocol, *address, error) {
 	if err != nil || u.Hostname() == "" || u.Fragment != "" {
 		return bad("the URL is malformed: write PROTOCOL://USER@HOST:PORT/PATH, and give a password as the secret")
 	}
+
+	// Find the protocol.
 	p := protocols[scheme]
 	secure := false
 	if p == nil {
@@ -117,6 +126,8 @@ func parseTarget(t *account.Target) (*protocol, *address, error) {
 		return bad("%q is no protocol: want %s, with an s at its end for TLS", scheme,
 			strings.Join(slices.Sorted(maps.Keys(protocols)), ", "))
 	}
+
+	// Check the user, the path and the number of hosts.
 	if _, has := u.User.Password(); has {
 		return bad("the URL has a password, which everybody could see: give it as the secret")
 	}
@@ -131,12 +142,14 @@ func parseTarget(t *account.Target) (*protocol, *address, error) {
 	if several && !p.hosts {
 		return bad("the URL has several hosts")
 	}
+
+	// Give the default port to each host that has none.
 	port := p.port
 	if secure {
 		port = p.tlsPort
 		a.tls = &tls.Config{MinVersion: tls.VersionTLS12}
 	}
-	others = strings.ReplaceAll(others, "%25", "%") // before the zone of an IPv6 address
+	others = strings.ReplaceAll(others, "%25", "%") // a URL escapes the % before the zone of an IPv6 address
 	for _, host := range append([]string{u.Host}, strings.Split(others, ",")...) {
 		if host == "" {
 			continue
@@ -147,6 +160,8 @@ func parseTarget(t *account.Target) (*protocol, *address, error) {
 		}
 		a.hosts = append(a.hosts, net.JoinHostPort(name, cmp.Or(own, port)))
 	}
+
+	// Check the parameters. Those of a webhook are the receiver's business.
 	if a.isWebhook() {
 		return p, a, nil
 	}

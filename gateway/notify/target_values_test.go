@@ -8,6 +8,8 @@ import (
 	"ostor/gateway/account"
 )
 
+// TestParametersOfTargets checks which URLs and secrets Check refuses, and that its errors never
+// show a password.
 func TestParametersOfTargets(t *testing.T) {
 	t.Parallel()
 	for _, url := range []string{"amqp://h/?key=a&key=b", "amqp://h/?exchange=e;key=k", "nats://h/s?jetstream=flase",
@@ -37,7 +39,8 @@ func TestParametersOfTargets(t *testing.T) {
 	}
 }
 
-// TestStoredTargets reads URLs that the releases have accepted, and that worked in spite of a flaw.
+// TestStoredTargets checks that flawed URLs can still be parsed if earlier releases have accepted
+// and stored them.
 func TestStoredTargets(t *testing.T) {
 	t.Parallel()
 	for _, url := range []string{"kafka://h/t?sasl=plain", "kafka://me@a,me@b/t", "mqtt://h/a/#",
