@@ -37,9 +37,12 @@ func TestIDs(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	if len(seen) != 6 {
+		t.Errorf("the targets got %d ids, want 6", len(seen))
+	}
 	for id, n := range seen {
-		if n != 2 || len(seen) != 6 {
-			t.Errorf("%q of %d ids came %d times, want 6 ids twice", id, len(seen), n)
+		if n != 2 {
+			t.Errorf("the id %q came %d times, want twice", id, n)
 		}
 	}
 }
