@@ -57,7 +57,7 @@ func (r *Request) awaitMount(ctx context.Context, since time.Time) {
 			return
 		}
 		select {
-		case <-time.After(lookEvery):
+		case <-time.After(checkEvery):
 		case <-r.Gone():
 			return
 		case <-ctx.Done():

@@ -21,8 +21,9 @@ const (
 	requestBytes = 32 << 10
 	tlsBytes     = 16 << 10
 
-	// lookEvery is how often the clients of held requests, and the state of the mount, are checked.
-	lookEvery = 500 * time.Millisecond
+	// checkEvery is how often the clients of held requests, and the state of the mount, are
+	// checked.
+	checkEvery = 500 * time.Millisecond
 )
 
 // Options configure a [Room].
@@ -51,11 +52,11 @@ type Room struct {
 	waits    prometheus.Histogram
 	asleep   atomic.Int64 // how many requests wait for any service
 
-	mu       sync.Mutex
-	requests map[*Request]struct{} // the requests that are aside, or were at the last check
-	services map[uint64]int        // how many requests wait for each service; no value is 0
-	looking  bool                  // a call of look is scheduled
-	closed   bool
+	mu             sync.Mutex
+	requests       map[*Request]struct{} // the requests that are aside, or were at the last check
+	services       map[uint64]int        // how many requests wait for each service; no value is 0
+	checkScheduled bool                  // a call of checkClients is scheduled
+	closed         bool
 }
 
 // The outcomes of held requests.
@@ -116,15 +117,15 @@ func (m *Room) Close() bool {
 // watch adds a request to those whose clients are checked periodically. The caller holds m.mu.
 func (m *Room) watch(r *Request) {
 	m.requests[r] = struct{}{}
-	if !m.looking {
-		m.looking = true
-		time.AfterFunc(lookEvery, m.look)
+	if !m.checkScheduled {
+		m.checkScheduled = true
+		time.AfterFunc(checkEvery, m.checkClients)
 	}
 }
 
-// look ends the waits of requests whose clients have left. It has to poll, because net/http notices
-// a closed connection only after it has read the request's body.
-func (m *Room) look() {
+// checkClients ends the waits of requests whose clients have left. It has to poll, because net/http
+// notices a closed connection only after it has read the request's body.
+func (m *Room) checkClients() {
 	m.mu.Lock()
 	all := slices.Collect(maps.Keys(m.requests))
 	m.mu.Unlock()
@@ -142,9 +143,9 @@ func (m *Room) look() {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.looking = len(m.requests) > 0
-	if m.looking {
-		time.AfterFunc(lookEvery, m.look)
+	m.checkScheduled = len(m.requests) > 0
+	if m.checkScheduled {
+		time.AfterFunc(checkEvery, m.checkClients)
 	}
 }
 
