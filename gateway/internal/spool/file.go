@@ -15,8 +15,8 @@ const (
 	// maxFileBytes bounds the size of all files together. The files also take at most half of the
 	// available space, because the host needs its disk for other things.
 	maxFileBytes = 64 << 30
-	// lookEvery is how many bytes a file may grow before the free space is checked again.
-	lookEvery = 32 << 20
+	// checkSpaceEvery is how many bytes a file may grow before the free space is checked again.
+	checkSpaceEvery = 32 << 20
 	// minWait is how much time a body may always spend on writes to its file. Beyond that, it gives
 	// up the file if these writes take more than half of its time, because the disk is then slower
 	// than the network.
@@ -139,7 +139,7 @@ func (f *file) append(p []byte) (err error) {
 	if f.waited > max(minWait, time.Since(f.created)/2) {
 		return errors.New("the disk of the local directory is slower than the upload")
 	}
-	if f.size > 0 && f.size%lookEvery == 0 {
+	if f.size > 0 && f.size%checkSpaceEvery == 0 {
 		f.limit, err = f.spool.fileLimit()
 		if err != nil {
 			return err
