@@ -25,13 +25,16 @@ import (
 // decided to delete the new object. A deletion of the old object comes either before the clone,
 // which then fails, or after it, which does no harm.
 
-// nameTries bounds the attempts to commit stored bytes. A commit is retried only after a guard was
-// lost.
-const nameTries = 4
+// commitTries bounds the attempts to commit stored bytes. A commit is retried only after a guard
+// was lost.
+const commitTries = 4
 
-// name calls commit, which makes a name refer to the content kept. If a guard was lost, name stores
-// the content again under new guards, and retries. When it fails, it drops the guards of the bytes.
-func (s *Store) name(ctx context.Context, to Target, kept Stored, commit func(context.Context, Stored) error) error {
+// commitGuarded calls commit, which makes a name refer to the content kept. If a guard was lost, it
+// stores the content again under new guards, and retries. When it fails, it drops the guards of the
+// bytes.
+func (s *Store) commitGuarded(
+	ctx context.Context, to Target, kept Stored, commit func(context.Context, Stored) error,
+) error {
 	for try := 1; ; try++ {
 		if err := ctx.Err(); err != nil { // the client left before the point of no return
 			s.dropGuard(ctx, to, kept.links()...)
@@ -48,7 +51,7 @@ func (s *Store) name(ctx context.Context, to Target, kept Stored, commit func(co
 			s.dropGuard(ctx, to, old...)
 			return err
 		}
-		if !canHold(ctx) || try == nameTries {
+		if !canHold(ctx) || try == commitTries {
 			s.discard(ctx, to, old...)
 			return err
 		}

@@ -81,7 +81,7 @@ func TestEndedGuard(t *testing.T) {
 // cannot be held, or if it loses a guard at every attempt.
 func TestGuardIsNotReplaced(t *testing.T) {
 	t.Parallel()
-	for lost, ctx := range map[int]context.Context{1: t.Context(), nameTries: held(t)} {
+	for lost, ctx := range map[int]context.Context{1: t.Context(), commitTries: held(t)} {
 		f := newFaulty(t)
 		f.forget = lost
 		to := Target{Names: f}

@@ -222,7 +222,7 @@ func (s *Store) Create(
 		kept.embed = to.format(r.Entry.Size).Seal(kept.embed)
 	}
 	r.Entry.Content = kept.link
-	err = s.name(ctx, to, kept, func(ctx context.Context, kept Stored) (err error) {
+	err = s.commitGuarded(ctx, to, kept, func(ctx context.Context, kept Stored) (err error) {
 		switch {
 		case kept.embed != nil:
 			e, err = to.Names.CreateEmbedded(ctx, r, kept.embed)
@@ -251,7 +251,7 @@ func (s *Store) Discard(ctx context.Context, to Target, kept Stored) {
 // PutPart commits the content kept as the part p of an upload. When it fails, it drops the guards
 // of the content.
 func (s *Store) PutPart(ctx context.Context, to Target, id cluster.UploadID, p cluster.Part, kept Stored) error {
-	return s.name(ctx, to, kept, func(ctx context.Context, kept Stored) error {
+	return s.commitGuarded(ctx, to, kept, func(ctx context.Context, kept Stored) error {
 		p.Content = kept.link
 		p.Pieces = kept.pieces
 		return to.Names.PutPart(ctx, to.Bucket, to.Key, id, p)
