@@ -20,8 +20,8 @@ import (
 const (
 	// idleBytes is the memory that an idle connection needs. With TLS, 28 KiB were measured.
 	idleBytes = 32 << 10
-	// compared is how many of the longest idle connections closeOne chooses from.
-	compared = 16
+	// closeCandidates is how many of the longest idle connections closeOne chooses from.
+	closeCandidates = 16
 )
 
 // connections bounds the number of connections. Each needs memory and an open file, and without
@@ -151,7 +151,7 @@ func (cs *connections) tooMany() bool {
 func (cs *connections) closeOne() {
 	e := cs.waiting.Front()
 	worst := e.Value.(*connection)
-	for range compared - 1 {
+	for range closeCandidates - 1 {
 		e = e.Next()
 		if e == nil {
 			break
