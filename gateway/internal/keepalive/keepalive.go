@@ -14,9 +14,9 @@ import (
 	"time"
 )
 
-// sign is the white space that keeps the client waiting. It is long enough for clients that want
+// filler is the white space that keeps the client waiting. It is long enough for clients that want
 // one byte a second.
-const sign = "  "
+const filler = "  "
 
 // Declaration begins the reply. The document that follows must not repeat it.
 const Declaration = `<?xml version="1.0" encoding="UTF-8"?>` + "\n"
@@ -53,7 +53,7 @@ func New(w http.ResponseWriter, request http.Header) *Reply {
 // nor its headers.
 func (r *Reply) During(step func()) {
 	r.mu.Lock()
-	r.timer = time.AfterFunc(time.Until(r.due), r.signal)
+	r.timer = time.AfterFunc(time.Until(r.due), r.sendKeepAlive)
 	r.mu.Unlock()
 	defer func() {
 		r.mu.Lock()
@@ -71,14 +71,15 @@ func (r *Reply) Sent() Sent {
 	return r.sent
 }
 
-// signal is the timer's function. It sends the next keep-alive bytes, and restarts the timer.
-func (r *Reply) signal() {
+// sendKeepAlive is the timer's function. It sends the next keep-alive bytes, and restarts the
+// timer.
+func (r *Reply) sendKeepAlive() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.timer == nil { // the step ended while the timer fired
 		return
 	}
-	text := sign
+	text := filler
 	if r.sent.Header == nil {
 		r.begin()
 		text = Declaration

@@ -38,7 +38,7 @@ func TestSigns(t *testing.T) {
 
 			want := ""
 			if tc.signs > 0 {
-				want = Declaration + strings.Repeat(sign, tc.signs-1)
+				want = Declaration + strings.Repeat(filler, tc.signs-1)
 			}
 			sent := r.Sent()
 			if got := w.Body.String(); got != want || sent.Bytes != int64(len(want)) {
