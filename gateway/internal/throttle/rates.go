@@ -38,14 +38,14 @@ func (of rateOf) String() string { return fmt.Sprintf("%s/%s/%s", of.Bucket, of.
 
 // share is what this gateway has of a budget.
 type share struct {
-	left    float64   // the requests or bytes that may still be used; negative after a transfer that was too fast
-	at      time.Time // when the share was last refilled
-	none    time.Time // until this time the budget counts as empty
-	alone   time.Time // until this time the name server is not asked, because it did not answer
-	waiting float64   // how much the requests need that wait for a refill
-	used    float64   // how much was used since the last attempt to refill
-	demand  float64   // a moving average of what is used each second
-	got     float64   // a moving average of what the name server grants each second
+	left       float64   // the requests or bytes that may still be used; negative after a transfer that was too fast
+	at         time.Time // when the share was last refilled
+	emptyUntil time.Time // until this time the budget counts as empty
+	downUntil  time.Time // until this time the name server is not asked, because it did not answer
+	waiting    float64   // how much the requests need that wait for a refill
+	used       float64   // how much was used since the last attempt to refill
+	demand     float64   // a moving average of what is used each second
+	got        float64   // a moving average of what the name server grants each second
 }
 
 const (
@@ -53,7 +53,7 @@ const (
 	rateKept    = time.Second            // unused budget is lost after this time
 	debtKept    = 10 * time.Second       // the debt of a transfer that was too fast is forgiven after this time
 	rateTimeout = time.Second            // the timeout of a call to the name server
-	rateAlone   = 5 * time.Second        // how long the name server is not asked after a failed call
+	rateBackoff = 5 * time.Second        // how long the name server is not asked after a failed call
 	rateTries   = 10                     // how many refills one request waits for at most
 	maxDebt     = 5                      // new transfers are refused while the debt is worth more seconds than this
 
@@ -93,8 +93,8 @@ func (r *rates) takeHere(of rateOf, n float64, now time.Time) (wait time.Duratio
 		s.left -= n
 		s.used += n
 		return 0
-	case now.Before(s.none):
-		return s.none.Sub(now)
+	case now.Before(s.emptyUntil):
+		return s.emptyUntil.Sub(now)
 	}
 	return askServer
 }
@@ -175,7 +175,7 @@ func (r *rates) ask(ctx context.Context, of rateOf, s *share, rate, n float64) {
 		claim.Least = max(0, n-s.left)
 	}
 	claim.Want = max(claim.Least, s.waiting-s.left) + s.demand*rateAhead.Seconds()
-	alone := now.Before(s.alone)
+	alone := now.Before(s.downUntil)
 	r.mu.Unlock()
 
 	var grant cluster.RateGrant
@@ -188,7 +188,7 @@ func (r *rates) ask(ctx context.Context, of rateOf, s *share, rate, n float64) {
 	defer r.mu.Unlock()
 	now = r.clock()
 	if err != nil {
-		s.alone = now.Add(rateAlone)
+		s.downUntil = now.Add(rateBackoff)
 	}
 	answered := !alone && err == nil
 	if answered {
@@ -203,7 +203,7 @@ func (r *rates) ask(ctx context.Context, of rateOf, s *share, rate, n float64) {
 
 	// If the budget is exhausted, do not ask again at once.
 	if s.left < n || s.left < 0 || grant.Wait > 0 {
-		s.none = now.Add(max(min(grant.Wait, rateAhead), time.Millisecond))
+		s.emptyUntil = now.Add(max(min(grant.Wait, rateAhead), time.Millisecond))
 	}
 }
 
