@@ -49,10 +49,10 @@ type Checker struct {
 
 	served atomic.Bool // set for good once a check or a request has succeeded
 
-	mu      sync.Mutex
-	last    *check    // the running or latest check; nil before the first
-	doubted time.Time // when the first check after the last success began; zero after a success
-	stalled bool      // the file system has hung at some time since the last successful check
+	mu          sync.Mutex
+	last        *check    // the running or latest check; nil before the first
+	unsureSince time.Time // when the first check after the last success began; zero after a success
+	stalled     bool      // the file system has hung at some time since the last successful check
 }
 
 // check is a round of calls to servers.
@@ -121,8 +121,8 @@ func (c *Checker) begin(stalled bool) (k *check, excused bool) {
 		ctx, cancel := context.WithTimeout(context.Background(), readyTimeout)
 		k = &check{ctx: ctx}
 		c.last = k
-		if c.doubted.IsZero() {
-			c.doubted = time.Now()
+		if c.unsureSince.IsZero() {
+			c.unsureSince = time.Now()
 		}
 		go func() {
 			defer cancel()
@@ -137,7 +137,7 @@ func (c *Checker) begin(stalled bool) (k *check, excused bool) {
 	if c.stalled {
 		limit *= hold.StallFactor
 	}
-	withinLimit := c.doubted.IsZero() || time.Since(c.doubted) < limit
+	withinLimit := c.unsureSince.IsZero() || time.Since(c.unsureSince) < limit
 	return k, c.served.Load() && limit > 0 && withinLimit
 }
 
@@ -152,7 +152,7 @@ func (c *Checker) run(k *check) {
 	k.ended = time.Now()
 	if ok && !lost {
 		c.NoteServed()
-		c.doubted = time.Time{}
+		c.unsureSince = time.Time{}
 		c.stalled = false
 	}
 }

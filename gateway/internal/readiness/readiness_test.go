@@ -11,13 +11,13 @@ import (
 	"ostor/internal/fault"
 )
 
-// away is a cluster whose name servers are unreachable. It counts how often one is asked for.
-type away struct {
+// unreachable is a cluster whose name servers do not answer. It counts how often one is asked for.
+type unreachable struct {
 	cluster.Topology
 	asked atomic.Int64
 }
 
-func (a *away) NameServerOfBucket(string) (cluster.NameServer, error) {
+func (a *unreachable) NameServerOfBucket(string) (cluster.NameServer, error) {
 	a.asked.Add(1)
 	return nil, fault.Unavailable
 }
@@ -27,7 +27,7 @@ func (a *away) NameServerOfBucket(string) (cluster.NameServer, error) {
 func TestCostIsBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		servers := new(away)
+		servers := new(unreachable)
 		c := New(Options{Topology: servers})
 		for checks := int64(1); checks <= 2; checks++ {
 			for range 100 {
@@ -132,7 +132,7 @@ func TestReadyWhileRequestsAreHeld(t *testing.T) {
 func TestNotReadyBeforeItHasServed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := New(Options{Topology: new(away), HoldFor: time.Minute})
+		c := New(Options{Topology: new(unreachable), HoldFor: time.Minute})
 		if c.Ready() {
 			t.Error("ready without a name server")
 		}
