@@ -97,7 +97,7 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 	// The destination may have refused a retention that has just expired by its clock. A later
 	// attempt does not send that retention, so this error is transient.
 	if v.endsSoon && statusOf(err) == http.StatusBadRequest && !isUnreadable(err) {
-		err = passing{err}
+		err = transient{err}
 	}
 	return id, err
 }

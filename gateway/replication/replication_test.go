@@ -203,7 +203,7 @@ func TestOneAway(t *testing.T) {
 	w.answer["one"] = 0
 	w.deliver(r, list)
 	w.expect("one is back, but the backoff lasts")
-	w.now = w.now.Add(2 * restTime)
+	w.now = w.now.Add(2 * pauseTime)
 	if n := w.deliver(r, list); n != 0 || w.status(3) != Completed {
 		t.Errorf("%d changes must come again; the status is %v", n, w.status(3))
 	}

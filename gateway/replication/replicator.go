@@ -64,10 +64,10 @@ type Replicator struct {
 	o         Options
 	transport http.RoundTripper
 
-	resting     expiringSet // destinations that get no requests for a while after a failure
-	restingKeys expiringSet // keys that are not sent to a destination for a while after a failure
-	encrypting  expiringSet // destinations that have passed checkEncryption
-	keepingKeys expiringSet // pairs of a destination and a kind of key that have passed checkKey
+	pausedDestinations expiringSet // destinations that get no requests for a while after a failure
+	pausedKeys         expiringSet // keys that are not sent to a destination for a while after a failure
+	encrypting         expiringSet // destinations that have passed checkEncryption
+	keepingKeys        expiringSet // pairs of a destination and a kind of key that have passed checkKey
 
 	// localFailure is the last failure of a copy to a bucket of this store, and failure is the last
 	// other failure. See LocalTrouble.
@@ -362,7 +362,7 @@ func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
 		}
 		if d.mustWait(at, c.Key) || !d.attempt(ctx, rule, c) {
 			all = false
-			d.late(c, rule)
+			d.noteLate(c, rule)
 		}
 	}
 
@@ -391,17 +391,17 @@ func (d *delivery) attempt(ctx context.Context, rule *Rule, c *change) bool {
 	if err != nil {
 		d.warn(c, to, err)
 		if !d.givesUp(c, err) {
-			d.rest(ctx, rule, c.Key, err)
+			d.backOff(ctx, rule, c.Key, err)
 			return false
 		}
 		d.r.o.Failed()
-		d.event(c, rule, changes.ReplicationFailed, reasonOf(err))
+		d.addEvent(c, rule, changes.ReplicationFailed, reasonOf(err))
 		c.Failed = true
 	} else {
 		d.r.o.Copied(c.Size, d.r.o.Clock().Sub(c.Time))
-		d.event(c, rule, changes.Replicated, "")
+		d.addEvent(c, rule, changes.Replicated, "")
 		if d.isLate(c, rule) {
-			d.event(c, rule, changes.ReplicatedLate, "")
+			d.addEvent(c, rule, changes.ReplicatedLate, "")
 		}
 	}
 
@@ -441,7 +441,7 @@ func (d *delivery) end(ctx context.Context, c *change) bool {
 	case c.sent:
 		done = d.storeResult(ctx, c)
 	}
-	published := d.tell(ctx, c)
+	published := d.publishEvents(ctx, c)
 	c.ended = done && published
 	return c.ended
 }
@@ -511,9 +511,9 @@ func (d *delivery) store(ctx context.Context, c *change, s Status, copies Copies
 	return true
 }
 
-// event adds an event to the change's note if the bucket has a notification rule for it. Updates of
-// tags and locks cause no events.
-func (d *delivery) event(c *change, rule *Rule, name, reason string) {
+// addEvent adds an event to the change's note if the bucket has a notification rule for it. Updates
+// of tags and locks cause no events.
+func (d *delivery) addEvent(c *change, rule *Rule, name, reason string) {
 	if c.Update == "" && d.r.o.Wants(d.bucket, name, c.Key) {
 		c.Events = append(c.Events, changes.Note{Event: name,
 			Copy: &changes.Copy{Rule: rule.ID, Bucket: rule.To.Bucket, Reason: reason}})
@@ -526,16 +526,17 @@ func (d *delivery) isLate(c *change, rule *Rule) bool {
 	return t != nil && t.Status == enabled && d.r.o.Clock().Sub(c.Time) > slaMinutes*time.Minute
 }
 
-// late adds the event that a rule has missed its ReplicationTime, once for each change and rule.
-func (d *delivery) late(c *change, rule *Rule) {
+// noteLate adds the event that a rule has missed its ReplicationTime, once for each change and
+// rule.
+func (d *delivery) noteLate(c *change, rule *Rule) {
 	if d.isLate(c, rule) && !slices.Contains(c.Late, rule.ID) {
 		c.Late = append(c.Late, rule.ID)
-		d.event(c, rule, changes.ReplicationLate, "")
+		d.addEvent(c, rule, changes.ReplicationLate, "")
 	}
 }
 
-// tell publishes the pending events of a change. It reports whether that has succeeded.
-func (d *delivery) tell(ctx context.Context, c *change) bool {
+// publishEvents publishes the pending events of a change. It reports whether that has succeeded.
+func (d *delivery) publishEvents(ctx context.Context, c *change) bool {
 	if len(c.Events) == 0 {
 		return true
 	}

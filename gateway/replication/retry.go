@@ -74,7 +74,7 @@ func (d *delivery) uncover(ctx context.Context) {
 		if err := d.resendNewest(ctx, rule, late); err != nil {
 			d.warn(late, rule.To.BucketName(), err)
 			if !d.givesUp(late, err) {
-				d.rest(ctx, rule, late.Key, err)
+				d.backOff(ctx, rule, late.Key, err)
 				continue
 			}
 			// Mark the late version as FAILED here, so that its next retry sends both versions

@@ -58,9 +58,9 @@ func isUnreadable(err error) bool {
 	return ok
 }
 
-// passing wraps a refusal that will go away by itself. It has no Unwrap, so retryPeriod does not
+// transient wraps a refusal that will go away by itself. It has no Unwrap, so retryPeriod does not
 // see the refusal's code, and retries for ever.
-type passing struct{ error }
+type transient struct{ error }
 
 // The retry periods: how long a copy is retried while it meets the same kind of error. After that
 // the version is FAILED. An error with the period final is not retried.
@@ -96,7 +96,7 @@ func retryPeriod(err error) time.Duration {
 		return final
 	case isUnreadable(err):
 		return retryPeriodOfOriginal(err)
-	case !refused || e.passes():
+	case !refused || e.isTransient():
 		return forever
 	case doubtfulCodes[e.Code]:
 		return long
@@ -117,15 +117,15 @@ func retryPeriodOfOriginal(err error) time.Duration {
 		return forever
 	case e.Code == s3.ErrContentLost.Code:
 		return brief
-	case fault.KindOf(e.ReadError) == fault.Corrupt || !e.passes():
+	case fault.KindOf(e.ReadError) == fault.Corrupt || !e.isTransient():
 		return long
 	}
 	return forever
 }
 
-// passes reports whether the same request can succeed later, without a change of keys, policies or
-// rules.
-func (e refusal) passes() bool {
+// isTransient reports whether the same request can succeed later, without a change of keys,
+// policies or rules.
+func (e refusal) isTransient() bool {
 	switch e.Status {
 	case http.StatusTemporaryRedirect, http.StatusConflict, http.StatusLocked:
 		return true
@@ -163,26 +163,26 @@ func reasonOf(err error) string {
 	return "DstPutObjectNotPermitted"
 }
 
-// restTime is how long a key or a destination gets no requests after a failure.
-const restTime = 30 * time.Second
+// pauseTime is how long a key or a destination gets no requests after a failure.
+const pauseTime = 30 * time.Second
 
-// rest backs off after a copy has failed. Usually only this key waits. The whole destination waits
+// backOff pauses after a copy has failed. Usually only this key waits. The whole destination waits
 // if it does not answer a simple request either, or if another server has sent Retry-After.
-func (d *delivery) rest(ctx context.Context, rule *Rule, key string, err error) {
+func (d *delivery) backOff(ctx context.Context, rule *Rule, key string, err error) {
 	at := d.conf.destination(rule.To.BucketName())
 	d.waits[at] = true
 	e, refused := errors.AsType[refusal](err)
 	asksForPause := refused && e.RetryAfter > 0 && !isUnreadable(err)
 	if asksForPause && d.conf.isOutside(rule) {
-		d.r.resting.add(at, d.r.o.Clock(), min(e.RetryAfter, s3client.MaxWait))
-		if e.RetryAfter >= restTime {
+		d.r.pausedDestinations.add(at, d.r.o.Clock(), min(e.RetryAfter, s3client.MaxWait))
+		if e.RetryAfter >= pauseTime {
 			return
 		}
 	}
 	if isUnreadable(err) || d.answers(ctx, rule) {
-		d.r.restingKeys.add(at+"/"+key, d.r.o.Clock(), restTime)
+		d.r.pausedKeys.add(at+"/"+key, d.r.o.Clock(), pauseTime)
 	} else {
-		d.r.resting.add(at, d.r.o.Clock(), restTime)
+		d.r.pausedDestinations.add(at, d.r.o.Clock(), pauseTime)
 	}
 }
 
@@ -190,7 +190,7 @@ func (d *delivery) rest(ctx context.Context, rule *Rule, key string, err error) 
 // it stays so for the rest of this delivery.
 func (d *delivery) mustWait(at, key string) bool {
 	now := d.r.o.Clock()
-	if d.r.resting.has(at, now) || d.r.restingKeys.has(at+"/"+key, now) {
+	if d.r.pausedDestinations.has(at, now) || d.r.pausedKeys.has(at+"/"+key, now) {
 		d.waits[at] = true
 	}
 	return d.waits[at]
