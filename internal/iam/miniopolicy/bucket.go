@@ -14,9 +14,9 @@ type bucketStatement struct {
 	Statement
 }
 
-// ConvertBucket is [Convert] for the policy of a bucket. At MinIO, such a policy is only for
-// requests without a signature. It returns doc itself if that allows no more in ostor, and nil if
-// no statement is left.
+// ConvertBucket is [Convert] for the policy of a bucket. At MinIO, such a policy applies only to
+// requests without a signature. ConvertBucket returns doc itself if doc allows no more in ostor
+// than at MinIO. It returns nil if no statement is left.
 func ConvertBucket(doc json.RawMessage, bucket string) (_ json.RawMessage, notes []string) {
 	doc = WithinBucket(doc, bucket)
 	list, elements, err := parse(doc)
@@ -43,9 +43,9 @@ func ConvertBucket(doc json.RawMessage, bucket string) (_ json.RawMessage, notes
 	return encode(policy.MinIOID, out), slices.Compact(c.notes)
 }
 
-// WithinBucket removes from a bucket's policy what MinIO accepts although it is about other
-// buckets: resources such as arn:aws:s3:::* become those of this one, and actions such as
-// s3:ListAllMyBuckets go. It returns doc itself if there is nothing of that.
+// WithinBucket limits a bucket's policy to that bucket. MinIO accepts parts that are about other
+// buckets too. Resources such as arn:aws:s3:::* are narrowed to this bucket, and actions such as
+// s3:ListAllMyBuckets are removed. WithinBucket returns doc itself if it has no such parts.
 func WithinBucket(doc []byte, bucket string) []byte {
 	var top map[string]json.RawMessage
 	var list []map[string]json.RawMessage
@@ -53,7 +53,8 @@ func WithinBucket(doc []byte, bucket string) []byte {
 		return doc
 	}
 	changed := false
-	// rewrite replaces each text of an element, and reports whether it has removed the last one.
+	// rewrite applies replace to each text in the element name of the statement s. It reports
+	// whether that has left the element empty.
 	rewrite := func(s map[string]json.RawMessage, name string, replace func(text, bucket string) texts) bool {
 		var before, after texts
 		if json.Unmarshal(s[name], &before) != nil {
@@ -65,7 +66,7 @@ func WithinBucket(doc []byte, bucket string) []byte {
 		if slices.Equal(before, after) {
 			return false
 		}
-		s[name], _ = json.Marshal(union(after, nil)) // only texts
+		s[name], _ = json.Marshal(union(after, nil)) // a list of strings cannot fail
 		changed = true
 		return len(after) == 0
 	}
@@ -77,29 +78,35 @@ func WithinBucket(doc []byte, bucket string) []byte {
 	if !changed || len(list) == 0 {
 		return doc
 	}
-	top["Statement"], _ = json.Marshal(list) // both have only JSON
+	top["Statement"], _ = json.Marshal(list) // cannot fail: list and top have only valid JSON
 	doc, _ = json.Marshal(top)
 	return doc
 }
 
-// actionWithin leaves out an action of MinIO that no bucket policy decides.
+// actionWithin returns nothing for an action that MinIO knows, but that ostor does not accept in a
+// bucket policy. It returns any other action unchanged.
 func actionWithin(action, bucket string) texts {
 	one := bucketStatement{json.RawMessage(`"*"`),
 		Statement{Effect: allow, Action: texts{action}, Resource: texts{arn + bucket}}}
 	_, err := policy.Parse(encode("", []bucketStatement{one}), bucket)
-	if err != nil && (policy.MinIOHas(action) || slices.Contains(ownActions, action)) {
+	knownToMinIO := policy.MinIOHas(action) || slices.Contains(ownActions, action)
+	if err != nil && knownToMinIO {
 		return nil
 	}
 	return texts{action}
 }
 
-// resourceWithin knows patterns whose bucket ends with a star, which also matches slashes.
+// resourceWithin narrows a resource to the bucket, if its bucket part is a prefix of the bucket's
+// name followed by a star. That star also matches slashes, so it may stand for folders too. Other
+// resources are returned unchanged.
 func resourceWithin(resource, bucket string) texts {
 	pattern, isARN := strings.CutPrefix(resource, arn)
 	name, key, hasKey := strings.Cut(pattern, "/")
-	stem, isOpen := strings.CutSuffix(name, "*")
+	stem, endsWithStar := strings.CutSuffix(name, "*")
+	isResourceOfS3 := isARN || resource == "*"
+	matchesBucket := endsWithStar && strings.HasPrefix(bucket, stem)
 	switch own := arn + bucket; {
-	case !isARN && resource != "*", !isOpen, !strings.HasPrefix(bucket, stem):
+	case !isResourceOfS3 || !matchesBucket:
 		return texts{resource}
 	case !hasKey:
 		return texts{own, own + "/*"}
@@ -110,24 +117,34 @@ func resourceWithin(resource, bucket string) texts {
 	}
 }
 
-// isPlain reports whether a statement only allows everybody some actions that both stores check, as
-// the policies of `mc anonymous set` do.
+// isPlain reports whether a statement needs no translation. Such a statement only allows everybody
+// some actions that both stores check alike, as the policies of `mc anonymous set` do.
 func (b *bucketStatement) isPlain() bool {
+	if b.Denies() || !b.isForEverybody() {
+		return false
+	}
+	if len(b.NotAction) > 0 || len(b.NotResource) > 0 {
+		return false
+	}
+	hasVariable := func(text string) bool { return strings.Contains(text, "${") }
+	for _, c := range conditionsOf(&b.Statement) {
+		matchesPrefix := c.key == "s3:prefix" && (c.operator == "StringEquals" || c.operator == "StringLike")
+		if !matchesPrefix || slices.ContainsFunc(c.values, hasVariable) {
+			return false
+		}
+	}
 	differs := func(a string) bool {
 		return !policy.MinIOHas(a) || versionActions[a] != "" || strings.HasPrefix(a, "s3:Replicate")
 	}
-	hasVariable := func(r string) bool { return strings.Contains(r, "${") }
-	onlyPrefixes := !slices.ContainsFunc(conditionsOf(&b.Statement), func(c condition) bool {
-		return c.key != "s3:prefix" || c.operator != "StringEquals" && c.operator != "StringLike" ||
-			slices.ContainsFunc(c.values, hasVariable)
-	})
-	return !b.Denies() && b.isForEverybody() && len(b.NotAction)+len(b.NotResource) == 0 && onlyPrefixes &&
-		!slices.ContainsFunc(b.Action, differs) && !slices.ContainsFunc(b.Resource, hasVariable)
+	return !slices.ContainsFunc(b.Action, differs) && !slices.ContainsFunc(b.Resource, hasVariable)
 }
 
 func (b *bucketStatement) isForEverybody() bool {
+	if string(b.Principal) == `"*"` {
+		return true
+	}
 	var p struct{ AWS texts }
-	return string(b.Principal) == `"*"` || json.Unmarshal(b.Principal, &p) == nil && slices.Contains(p.AWS, "*")
+	return json.Unmarshal(b.Principal, &p) == nil && slices.Contains(p.AWS, "*")
 }
 
 // bucketStatement translates a statement, and reports whether anything is left of it.

@@ -2,8 +2,8 @@ package miniopolicy
 
 import "encoding/json"
 
-// Canned has the policies that each MinIO has, by name and in MinIO's language. It is never
-// modified.
+// Canned has the built-in policies of every MinIO, by name and in MinIO's language. Callers must
+// not modify it.
 var Canned = map[string]json.RawMessage{
 	"readwrite": original([]Statement{everywhere(allS3)}),
 	"readonly":  original([]Statement{everywhere("s3:GetBucketLocation", "s3:GetObject")}),
@@ -14,6 +14,7 @@ var Canned = map[string]json.RawMessage{
 		"admin:Profiling", "admin:Prometheus", "admin:ServerInfo", "admin:ServerTrace", "admin:TopLocksInfo")}),
 }
 
+// everywhere returns a statement that allows the actions on all buckets and objects.
 func everywhere(actions ...string) Statement {
 	return Statement{Effect: allow, Action: actions, Resource: texts{arn + "*"}}
 }

@@ -9,11 +9,11 @@ import (
 	"ostor/gateway/policy"
 )
 
-// LifetimeKey is the condition key with the seconds until a new or changed access key expires. A
-// key that never expires does not have it.
+// LifetimeKey is the condition key with the seconds until a new or changed access key expires. The
+// request for an access key that never expires lacks this condition key.
 const LifetimeKey = "svc:durationseconds"
 
-// condition is one key of one operator.
+// condition is a single test in a statement's Condition: an operator, a key and its values.
 type condition struct {
 	operator, key string
 	values        texts
@@ -25,7 +25,9 @@ func (c *converter) conditions(s *Statement) bool {
 	all := conditionsOf(s)
 	s.Condition = nil
 	for _, original := range all {
-		if isClaim(original.key) { // users of MinIO itself have none
+		// MinIO's own users have no claims of LDAP or OpenID Connect. So a condition on a claim has
+		// a constant result, namely its result for a missing key.
+		if isClaim(original.key) {
 			original.operator = operatorAtMinIO(original.operator)
 			if original.holds() {
 				continue
@@ -49,7 +51,8 @@ func (c *converter) conditions(s *Statement) bool {
 	return true
 }
 
-// addCondition returns false if the statement has the operator and the key with other values.
+// addCondition adds a condition to a statement. It returns false if it cannot, because the
+// statement already has the same operator and key with other values.
 func addCondition(s *Statement, c condition) bool {
 	if other, twice := s.Condition[c.operator][c.key]; twice {
 		return slices.Equal(other, c.values)
@@ -78,14 +81,20 @@ func isClaim(key string) bool {
 	return service == "jwt" || service == "ldap"
 }
 
-// translate returns the conditions of ostor that hold together when c holds at MinIO.
+// translate returns conditions for ostor that all hold when c holds at MinIO. deny says whether c
+// is in a Deny. The second result is false if ostor cannot enforce c.
 func (c condition) translate(deny bool) ([]condition, bool) {
 	lower := strings.ToLower(c.key)
-	// Both stores call unsigned requests Anonymous, but differ about who is a User.
+	// aws:PrincipalType can be compared only with Anonymous. Both stores use that value for
+	// unsigned requests, but they differ about who is a User.
 	unsigned := lower == "aws:principaltype" && slices.Equal(c.values, texts{"Anonymous"})
-	if !isEnforced(lower) && !unsigned || c.variables() != "" || check(c.statement()) != nil {
+	if !isEnforced(lower) && !unsigned {
 		return nil, false
 	}
+	if c.variables() != "" || check(c.statement()) != nil {
+		return nil, false
+	}
+
 	if lower == "aws:userid" {
 		c.key = "aws:username"
 	}
@@ -93,36 +102,45 @@ func (c condition) translate(deny bool) ([]condition, bool) {
 	for i, v := range c.values {
 		c.values[i] = withUsername(v)
 	}
-	c.values, c.operator = union(c.values, nil), operatorAtMinIO(c.operator)
+	c.values = union(c.values, nil)
+	c.operator = operatorAtMinIO(c.operator)
 
-	// Both stores agree about a key that has a value. Without one they may differ.
-	here := c.holds()
-	there := here
+	// Both stores agree about a request that has the key. Find out what each decides about a
+	// request without it.
+	holdsInOstor := c.holds()
+	holdsAtMinIO := holdsInOstor
 	switch {
 	case lower == "aws:referer" || lower == "aws:useragent" || lower == "s3:versionid":
-		there = c.holds("") // MinIO always has these keys
+		holdsAtMinIO = c.holds("") // MinIO gives these keys an empty value when they are missing
 	case strings.HasSuffix(c.operator, "NotEquals") && !strings.Contains(c.operator, "String"):
-		there = false // MinIO can't compare a missing number or date
-	case lower == "s3:signatureage" && !deny && !here: // at MinIO, only presigned URLs have an age
+		holdsAtMinIO = false // MinIO can't compare a missing number or date
+	case lower == "s3:signatureage" && !deny && !holdsInOstor:
+		// At MinIO only presigned URLs have an age, so the Allow must apply only to them.
 		return []condition{c, {"StringEquals", "s3:authType", texts{"REST-QUERY-STRING"}}}, true
 	}
-	switch plain := strings.TrimSuffix(c.operator[strings.Index(c.operator, ":")+1:], "IfExists"); {
-	case lower == "s3:signatureage" && deny && here:
+
+	// Where the stores differ, choose an operator that gives MinIO's result for a missing key.
+	bareOperator := strings.TrimSuffix(c.operator[strings.Index(c.operator, ":")+1:], "IfExists")
+	switch {
+	case lower == "s3:signatureage" && deny && holdsInOstor:
 		return nil, false
-	case here == there:
-	case c.operator == "Null" && there == deny: // it is constant at MinIO: its author can't have meant that
+	case holdsInOstor == holdsAtMinIO:
+	case c.operator == "Null" && holdsAtMinIO == deny:
+		// MinIO always has the key, so there this Deny always applies, or this Allow never does.
+		// The author can't have meant that, so report the condition.
 		return nil, false
-	case c.operator == "Null": // ostor is the stricter one
-	case there:
-		c.operator = plain + "IfExists"
+	case c.operator == "Null":
+		// Keep the condition, because it allows less in ostor than at MinIO.
+	case holdsAtMinIO:
+		c.operator = bareOperator + "IfExists"
 	default:
-		c.operator = "ForAnyValue:" + plain
+		c.operator = "ForAnyValue:" + bareOperator
 	}
 	return []condition{c}, true
 }
 
-// isEnforced reports whether a key, in lower case, has the same values in both stores. Keys of
-// Amazon that MinIO does not accept count as at Amazon.
+// isEnforced reports whether a condition key has the same values in both stores. The key must be in
+// lower case. A key that Amazon has and MinIO does not accept is enforced as at Amazon.
 func isEnforced(key string) bool {
 	switch key {
 	case "aws:groups", "aws:principaltype", "s3:locationconstraint":
@@ -131,8 +149,9 @@ func isEnforced(key string) bool {
 	return key == LifetimeKey || strings.HasPrefix(key, "aws:") || strings.HasPrefix(key, "s3:")
 }
 
-// operatorAtMinIO returns the operator of ostor that does what an operator does at MinIO. MinIO
-// negates the result for the whole set and not for each value, and has sets only of texts.
+// operatorAtMinIO returns the operator with which ostor does what the given operator does at MinIO.
+// The two differ for ForAllValues and ForAnyValue. MinIO negates the result for the whole set and
+// not for each value, and it has sets only of texts.
 func operatorAtMinIO(operator string) string {
 	set, name, hasSet := strings.Cut(operator, ":")
 	switch {
@@ -163,7 +182,8 @@ func (c condition) holds(values ...string) bool {
 		Condition: func(key string) []string { return map[string][]string{c.key: values}[key] }}) == policy.Allow
 }
 
-// variables names the first variable in the values that ostor can't enforce, or returns "".
+// variables returns the words " with the variable X" for a note, where X is the first variable in
+// the values that ostor can't enforce. It returns "" if there is no such variable.
 func (c condition) variables() string {
 	for _, v := range c.values {
 		if name := otherVariable(v); name != "" {
@@ -175,7 +195,8 @@ func (c condition) variables() string {
 
 var variableForm = regexp.MustCompile(`\$\{[^}]*}`)
 
-// sameVariables have the same values in both stores. MinIO takes most others for plain text.
+// sameVariables are the policy variables that have the same values in both stores. MinIO takes most
+// other variables for plain text.
 var sameVariables = strings.Fields("${aws:username} ${aws:userid} ${aws:SourceIp} ${*} ${?} ${$}")
 
 // otherVariable returns the first variable in a text that is not in sameVariables, or "".
@@ -188,14 +209,15 @@ func otherVariable(text string) string {
 	return ""
 }
 
-// withUsername translates the variables in a text: at MinIO the id of a user is their name.
+// withUsername replaces ${aws:userid} with ${aws:username}, because at MinIO the id of a user is
+// their name.
 func withUsername(text string) string {
 	return strings.ReplaceAll(text, "${aws:userid}", "${aws:username}")
 }
 
-// withFittingKeys splits off the actions that a statement spells out, although they never have one
-// of its condition keys. MinIO refuses most such statements. An Allow loses these actions, and a
-// Deny always denies them.
+// withFittingKeys handles a statement that names an action whose requests never have one of the
+// statement's condition keys. MinIO refuses most such statements. An Allow loses these actions. A
+// Deny is split, and its second part denies these actions without any condition.
 func (c *converter) withFittingKeys(s Statement) []Statement {
 	var fitting, others texts
 	all := conditionsOf(&s)
@@ -208,22 +230,27 @@ func (c *converter) withFittingKeys(s Statement) []Statement {
 		c.cannot("a condition on "+all[at].key+" for "+a, &s)
 		others = append(others, a)
 	}
-	always := s
-	s.Action, always.Action, always.Condition, always.Sid = fitting, others, nil, ""
+	s.Action = fitting
 	if len(others) == 0 || !s.Denies() {
 		return []Statement{s}
 	}
+	always := s
+	always.Action = others
+	always.Condition = nil
+	always.Sid = ""
 	return []Statement{s, always}
 }
 
-// hasKey reports whether a pattern of actions can have a key, which is in lower case.
+// hasKey reports whether the requests for an action, or for a pattern of actions, can have a
+// condition key. The key must be in lower case.
 func hasKey(action, key string) bool {
 	switch {
 	case strings.HasPrefix(action, "admin:"):
 		return policy.ActionHasKey(action, key)
 	case !slices.Contains(allActions, action):
 		return true
-	case key == "s3:versionid": // where ostor has none, MinIO's is empty
+		// Every action on objects has a version id at MinIO. It is empty where ostor has none.
+	case key == "s3:versionid":
 		return slices.Contains(policy.ObjectActions, action)
 	}
 	return key != LifetimeKey && policy.MinIOActionHasKey(action, key)

@@ -20,10 +20,11 @@ import (
 //  3. aws:userid is the name of a user.
 //  4. Version is always 2012-10-17: variables work without it.
 //
-// Convert writes these differences out, so that ostor decides as MinIO did. conditions.go has those
-// of conditions, and policy.MinIOID those that would take too much text.
+// Convert writes these differences out, so that ostor decides as MinIO did. conditions.go handles
+// the differences in conditions. Those that would take too much text are applied by package policy,
+// to each policy with the id policy.MinIOID.
 
-// Statement is a statement of a policy, without what MinIO does not know.
+// Statement is a statement of a policy. It has only the elements that MinIO knows.
 type Statement struct {
 	Sid         string                      `json:"Sid,omitempty"`
 	Effect      string                      `json:"Effect"`
@@ -37,7 +38,8 @@ type Statement struct {
 // Denies reports whether the statement is a Deny.
 func (s Statement) Denies() bool { return s.Effect == deny }
 
-// texts is a text or a list of texts. It is sorted, because MinIO writes lists in a random order.
+// texts is a JSON value that may be one string or a list of strings. It is sorted, because MinIO
+// writes lists in a random order.
 type texts []string
 
 // UnmarshalJSON implements json.Unmarshaler. Conditions may have numbers and booleans.
@@ -78,17 +80,17 @@ const (
 	replicate = "s3:PutReplicationConfiguration"
 	writeCORS = "s3:PutBucketCORS"
 
-	deleteCORS = "s3:DeleteBucketCors" // of MinIO; ostor asks for writeCORS
+	deleteCORS = "s3:DeleteBucketCors" // only MinIO has this action; ostor asks for writeCORS instead
 )
 
 // converter translates one policy.
 type converter struct {
 	out   []Statement
-	notes []string // what is different, for people
+	notes []string // sentences for people about what the translation could not keep
 
-	unenforced []string // the notes about what ostor cannot enforce
+	unenforced []string // those notes that are about what ostor cannot enforce
 
-	refuses    bool // a note refuses the policy
+	refuses    bool // the caller refuses the whole policy if there is any note
 	replicates bool // the policy lets its user choose the destinations of replication
 }
 
@@ -100,9 +102,9 @@ func newConverter(list []Statement) *converter {
 	return &converter{replicates: slices.ContainsFunc(list, allows) && !slices.ContainsFunc(list, denies)}
 }
 
-// Convert returns the statements of a policy that do the same in ostor, and what it could not
-// translate. What allows the administration of MinIO is left out, except for the rights to
-// trace the account's requests and to set its replication targets.
+// Convert translates a policy from MinIO. It returns statements that do the same in ostor, and
+// notes about what it could not translate. It leaves out what allows the administration of MinIO,
+// except for the rights to trace the account's requests and to set its replication targets.
 func Convert(doc json.RawMessage) ([]Statement, []string) {
 	c := convert(doc)
 	slices.Sort(c.notes)
@@ -121,7 +123,9 @@ func convert(doc json.RawMessage) *converter {
 		case name == "":
 			before := len(c.out)
 			for _, s := range c.withFittingKeys(list[i]) {
-				if s.Denies() { // the user may get rights to manage keys or users later
+				// Keep a Deny of administration, because the user may get rights to manage keys or
+				// users later.
+				if s.Denies() {
 					c.administration(s)
 				}
 				c.information(s)
@@ -141,7 +145,8 @@ func convert(doc json.RawMessage) *converter {
 	return c
 }
 
-// parse returns the statements of a policy, and the elements of each. Its errors quote no values.
+// parse returns the statements of a policy, and the raw JSON elements of each statement. Its errors
+// quote no values.
 func parse(doc json.RawMessage) (list []Statement, elements []map[string]json.RawMessage, err error) {
 	var in struct{ Statement json.RawMessage }
 	err = json.Unmarshal(doc, &in)
@@ -160,7 +165,8 @@ func parse(doc json.RawMessage) (list []Statement, elements []map[string]json.Ra
 	return list, elements, err
 }
 
-// unknownElement returns a name in a statement that no policy has, such as a misspelt Condition.
+// unknownElement returns, in quotes, the name of an element that a statement cannot have, such as a
+// misspelt Condition. It returns "" if all elements are known.
 func unknownElement(elements map[string]json.RawMessage) string {
 	known := strings.Fields("sid effect action notaction resource notresource condition principal notprincipal")
 	for _, name := range slices.Sorted(maps.Keys(elements)) {
@@ -174,7 +180,8 @@ func unknownElement(elements map[string]json.RawMessage) string {
 // denyAll stands for a Deny that cannot be translated at all.
 var denyAll = Statement{Effect: deny, Action: texts{allS3}, Resource: texts{arn + "*"}}
 
-// The policies that allow and deny all of S3. They are never modified.
+// FullAccess and NoAccess are the policies that allow and deny all of S3. Callers must not modify
+// them.
 var (
 	FullAccess = Encode([]Statement{{Effect: allow, Action: texts{allS3}, Resource: texts{arn + "*"}}})
 	NoAccess   = Encode([]Statement{denyAll})
@@ -188,7 +195,8 @@ func (c *converter) noteUnenforced(what string) {
 	c.unenforced = append(c.unenforced, text)
 }
 
-// cannot notes something in a statement that ostor does not enforce as MinIO does.
+// cannot notes that ostor does not enforce a part of a statement as MinIO does, and what follows
+// for the statement.
 func (c *converter) cannot(what string, s *Statement) {
 	switch {
 	case c.refuses:
@@ -200,6 +208,8 @@ func (c *converter) cannot(what string, s *Statement) {
 	}
 }
 
+// statement translates what a statement says about S3, and adds the result to c.out. Actions on
+// objects and on buckets may need different resources, so one statement may become two.
 func (c *converter) statement(s Statement) {
 	if !c.services(&s) || !c.conditions(&s) || !c.resources(&s) {
 		return
@@ -219,8 +229,9 @@ func (c *converter) statement(s Statement) {
 		}
 	}
 	both := union(s.Resource, onBuckets.Resource)
+	hasBothKinds := len(objects) > 0 && len(buckets) > 0
 	switch {
-	case len(objects) > 0 && len(buckets) > 0 && len(both) > 0 && isSame(s.Resource, both, onBuckets.Resource):
+	case hasBothKinds && len(both) > 0 && isSame(s.Resource, both, onBuckets.Resource):
 		s.Resource = both
 		c.add(s, actions)
 		return
@@ -232,36 +243,43 @@ func (c *converter) statement(s Statement) {
 	}
 }
 
-// add adds a statement with these actions.
+// add gives a statement these actions, and adds it to c.out. If ostor does not support the
+// statement, an Allow is dropped and a Deny is widened.
 func (c *converter) add(s Statement, actions texts) {
 	setActions(&s, actions)
-	if len(s.NotResource) == 0 && len(s.Resource) == 0 { // nothing is excepted any more
+	// A statement whose NotResource has become empty applies to all resources.
+	if len(s.NotResource) == 0 && len(s.Resource) == 0 {
 		s.Resource = texts{arn + "*"}
 	}
-	err := check(&s)
-	if err != nil && s.Effect == deny {
+	if err := check(&s); err != nil {
+		if !s.Denies() {
+			c.note("ostor does not support a statement, so it allows nothing: " + err.Error())
+			return
+		}
 		c.note("ostor does not support a Deny, so it always denies: " + err.Error())
 		s.Condition = nil
 		if check(&s) != nil {
 			s = denyAll
 		}
-	} else if err != nil {
-		c.note("ostor does not support a statement, so it allows nothing: " + err.Error())
-		return
 	}
 	c.out = append(c.out, s)
 }
 
-// setActions gives a statement these actions. It keeps the patterns of the original when they match
-// no others that its resources can have.
+// setActions makes a statement match exactly these actions. It keeps the statement's own patterns,
+// such as s3:Get*, unless they would match another action that is possible on its resources. In
+// that case it lists all actions by name.
 func setActions(s *Statement, actions texts) {
+	// Find the actions that are possible on the statement's resources.
+	mayBeBucket := func(r string) bool { return !strings.Contains(r, "/") }
 	possible := allActions
-	switch isObject := func(r string) bool { return strings.Contains(r, "/") }; {
+	switch {
 	case len(s.Resource) > 0 && !slices.ContainsFunc(s.Resource, mayBeObject):
 		possible = bucketActions
-	case len(s.Resource) > 0 && !slices.ContainsFunc(s.Resource, func(r string) bool { return !isObject(r) }):
+	case len(s.Resource) > 0 && !slices.ContainsFunc(s.Resource, mayBeBucket):
 		possible = policy.ObjectActions
 	}
+
+	// Keep the patterns that match a wanted action, and add the actions that no pattern matches.
 	var kept, missing texts
 	for _, p := range s.Action {
 		if slices.ContainsFunc(actions, func(a string) bool { return s.covers(p, a) }) {
@@ -284,26 +302,32 @@ func setActions(s *Statement, actions texts) {
 	s.NotAction = nil
 }
 
-// covers reports whether a pattern in the translation of a statement matches an action.
+// covers reports whether a pattern in the translation of a statement matches an action. In an
+// Allow, a wildcard matches only the actions that MinIO has.
 func (s Statement) covers(pattern, action string) bool {
-	return pattern == action ||
-		(s.Denies() || policy.MinIOHas(action)) && policy.Like(strings.ToLower(pattern), strings.ToLower(action))
+	if pattern == action {
+		return true
+	}
+	if !s.Denies() && !policy.MinIOHas(action) {
+		return false
+	}
+	return policy.Like(strings.ToLower(pattern), strings.ToLower(action))
 }
 
 func matchesAny(patterns texts, action string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool { return policy.Like(p, action) })
 }
 
-// check returns the error that ostor has for a statement.
+// check returns an error if ostor's parser does not accept a statement.
 func check(s *Statement) error {
 	_, err := policy.ParseIdentity(Encode([]Statement{*s}))
 	return err
 }
 
-// Encode returns the policy of ostor with these translated statements.
+// Encode returns a policy document for ostor with these translated statements.
 func Encode(list []Statement) json.RawMessage { return encode(policy.MinIOID, list) }
 
-// original returns the policy of MinIO with these statements.
+// original returns a policy document in MinIO's language with these statements.
 func original(list []Statement) json.RawMessage { return encode("", list) }
 
 func encode[S Statement | bucketStatement](id string, list []S) json.RawMessage {
@@ -313,65 +337,76 @@ func encode[S Statement | bucketStatement](id string, list []S) json.RawMessage 
 		Statement []S
 	}{"2012-10-17", id, list})
 	if err != nil {
-		panic(err) // a document has only texts
+		panic(err) // cannot happen: a document has only strings
 	}
 	return b
 }
 
-// services removes actions that ostor does not have: actions of other services, and MinIO's own
-// actions. It returns false when nothing is left.
+// services removes from a statement the actions that ostor does not have: those of other services,
+// and those that only MinIO has. It returns false if no action is left.
 func (c *converter) services(s *Statement) bool {
 	for _, list := range [...]*texts{&s.Action, &s.NotAction} {
-		left := corsActions(*list, s.Denies() == (list == &s.Action))
+		isAction := list == &s.Action
+		restricts := s.Denies() == isAction // true for the Action of a Deny, and the NotAction of an Allow
+		left := corsActions(*list, restricts)
 		for _, a := range *list {
 			switch {
 			case isKnown(a):
 				left = append(left, a)
-			case len(corsActions(texts{a}, true)) > 0:
-			case s.Denies() && list == &s.Action && strings.HasPrefix(a, "sts:"):
+			case matchesCORS(a):
+				// left already has ostor's name for this action, if it needs one.
+			case s.Denies() && isAction && strings.HasPrefix(a, "sts:"):
 				c.noteUnenforced("a Deny of " + a + ": everybody may get temporary keys of their own")
-			case s.Effect == deny || list == &s.NotAction || a == "s3:HeadBucket": // it has no effect in MinIO either
+			case s.Denies() || !isAction || a == "s3:HeadBucket":
+				// The user loses no right here, so no note is needed. s3:HeadBucket has no effect
+				// in MinIO either.
 			case !strings.HasPrefix(a, "s3:"):
 				c.note("it allows the administration of MinIO, for which ostor has system users")
 			default:
 				c.note("ostor does not have the action " + a)
 			}
 		}
-		if len(*list) > 0 && len(left) == 0 && list == &s.Action {
-			return false
-		}
-		if len(*list) > 0 && len(left) == 0 { // nothing is excepted any more
-			s.Action = texts{allS3}
+		if len(*list) > 0 && len(left) == 0 {
+			if isAction {
+				return false
+			}
+			s.Action = texts{allS3} // an empty NotAction means all actions
 		}
 		*list = left
 	}
 	return len(s.Action)+len(s.NotAction) > 0
 }
 
-// corsActions returns ostor's names for the actions on CORS that only MinIO's spelling matches.
-// restricts says that the patterns take rights away.
+// matchesCORS reports whether a pattern matches an action on CORS only in MinIO's spelling.
+func matchesCORS(pattern string) bool { return len(corsActions(texts{pattern}, true)) > 0 }
+
+// corsActions returns ostor's names for the actions on CORS that the patterns match only in MinIO's
+// spelling. restricts says that the patterns take rights away. Then MinIO's action for deleting the
+// rules also counts as writeCORS, which ostor needs for a deletion.
 func corsActions(patterns texts, restricts bool) (all texts) {
 	if matchesAny(patterns, "s3:GetBucketCors") && !matchesAny(patterns, "s3:GetBucketCORS") {
 		all = append(all, "s3:GetBucketCORS")
 	}
-	writes := matchesAny(patterns, "s3:PutBucketCors") || restricts && matchesAny(patterns, deleteCORS)
+	restrictsDeletion := restricts && matchesAny(patterns, deleteCORS)
+	writes := matchesAny(patterns, "s3:PutBucketCors") || restrictsDeletion
 	if writes && !matchesAny(patterns, writeCORS) {
 		all = append(all, writeCORS)
 	}
 	return all
 }
 
-// bucketActions has the actions on buckets, and the one on the account.
+// bucketActions has the actions on buckets, and the action that lists the buckets of an account.
 var bucketActions = append([]string{policy.ListBuckets}, policy.BucketActions...)
 
 var allActions = slices.Concat(bucketActions, policy.ObjectActions)
 
-// isKnown reports whether a pattern of actions matches one of ostor.
+// isKnown reports whether a pattern matches at least one of ostor's S3 actions.
 func isKnown(pattern string) bool {
 	return slices.ContainsFunc(allActions, func(a string) bool { return policy.Like(pattern, a) })
 }
 
-// versionActions are the actions that MinIO does not ask about: it asks about the other one.
+// versionActions maps each action on a version, which MinIO never checks, to the action that MinIO
+// checks in its place.
 var versionActions = map[string]string{
 	readOlder:                       readNewer,
 	"s3:DeleteObjectVersion":        "s3:DeleteObject",
@@ -380,32 +415,34 @@ var versionActions = map[string]string{
 	"s3:DeleteObjectVersionTagging": "s3:DeleteObjectTagging",
 }
 
-// meant returns the actions of ostor that a statement is about in MinIO.
+// meant returns those of ostor's actions that a statement allows or denies in MinIO.
 func (c *converter) meant(s *Statement) (all texts) {
 	has := func(a string) bool {
-		return len(s.NotAction) > 0 && !matchesAny(s.NotAction, a) || matchesAny(s.Action, a)
+		notExcepted := len(s.NotAction) > 0 && !matchesAny(s.NotAction, a)
+		return notExcepted || matchesAny(s.Action, a)
 	}
+	isAllow := s.Effect == allow
 	aboutReading := has(readNewer) || slices.Contains(s.Action, readOlder)
 	for _, a := range allActions {
-		asked, isVersion := versionActions[a]
+		checkedInstead, isVersion := versionActions[a]
+		var isMeant bool
 		switch {
-		case a == replicate && s.Effect == allow:
-			if c.replicates && has(a) {
-				all = append(all, a)
-			}
-		case !policy.MinIOHas(a) && s.Effect == allow:
-			if slices.Contains(s.Action, a) {
-				all = append(all, a)
-			}
-		case a == readNewer || a == readOlder && s.Effect == allow:
-			if aboutReading {
-				all = append(all, a)
-			}
-		case isVersion && s.Effect == allow:
-			if has(asked) {
-				all = append(all, a)
-			}
-		case has(a), isVersion && has(asked), a == "s3:ListBucketVersions" && s.Effect == allow && has("s3:ListBucket"):
+		case a == replicate && isAllow:
+			isMeant = c.replicates && has(a)
+		case !policy.MinIOHas(a) && isAllow:
+			isMeant = slices.Contains(s.Action, a) // a wildcard does not allow an action that MinIO lacks
+		case a == readNewer, a == readOlder && isAllow:
+			isMeant = aboutReading
+		case isVersion && isAllow:
+			isMeant = has(checkedInstead)
+		case isVersion:
+			isMeant = has(a) || has(checkedInstead)
+		case a == "s3:ListBucketVersions" && isAllow:
+			isMeant = has(a) || has("s3:ListBucket")
+		default:
+			isMeant = has(a)
+		}
+		if isMeant {
 			all = append(all, a)
 		}
 	}
@@ -413,6 +450,7 @@ func (c *converter) meant(s *Statement) (all texts) {
 	return all
 }
 
+// only returns those of the actions that are also in some.
 func only(actions texts, some []string) (both texts) {
 	for _, a := range actions {
 		if slices.Contains(some, a) {
@@ -422,14 +460,16 @@ func only(actions texts, some []string) (both texts) {
 	return both
 }
 
+// union returns the texts of both lists, sorted and without duplicates.
 func union(a, b texts) texts {
 	all := slices.Concat(a, b)
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
-// resources translates the variables in resources. Users of MinIO itself have no claims of LDAP or
-// OpenID Connect, so resources with these match nothing. It returns false when none is left.
+// resources translates the variables in a statement's resources, and removes the resources that
+// ostor does not support. That includes those with a claim of LDAP or OpenID Connect, which match
+// nothing for MinIO's own users. It returns false if the statement has lost its last resource.
 func (c *converter) resources(s *Statement) bool {
 	if len(s.Resource) == 0 && len(s.NotResource) == 0 {
 		s.Resource = texts{arn + "*"}
@@ -443,10 +483,13 @@ func (c *converter) resources(s *Statement) bool {
 			}
 			if v := otherVariable(r); v != "" && !isClaim(v[len("${"):]) {
 				c.noteUnenforced("the variable " + v + " in the resource " + r)
-				if s.Denies() != (list == &s.Resource) {
+				// Choose the safe side. If a match takes rights away, let the variable match
+				// anything. If a match gives rights, drop the resource.
+				restricts := s.Denies() == (list == &s.Resource)
+				if !restricts {
 					continue
 				}
-				r = variableForm.ReplaceAllLiteralString(r, "*") // where a match takes rights away
+				r = variableForm.ReplaceAllLiteralString(r, "*")
 			}
 			ofS3 := strings.HasPrefix(r, "arn:aws:s3:")
 			if !ofS3 || check(&Statement{Effect: allow, Action: texts{allS3}, Resource: texts{r}}) != nil {
@@ -466,39 +509,51 @@ func (c *converter) resources(s *Statement) bool {
 // mayBeObject reports whether a resource can match an object.
 func mayBeObject(r string) bool { return strings.ContainsAny(strings.TrimPrefix(r, arn), "/*?$") }
 
-// forBuckets returns patterns that match the buckets for which the resources match "bucket/".
+// forBuckets returns the resources for actions on buckets. MinIO matches a bucket under the name
+// "bucket/", so the result matches each bucket for which one of the resources matches "bucket/".
 func forBuckets(resources texts) (buckets texts) {
 	for _, r := range resources {
 		name := strings.TrimPrefix(r, arn)
 		stem := strings.TrimRight(name, "*")
 		switch {
-		case strings.HasSuffix(stem, "/") && strings.Count(stem, "/") == 1: // bucket/*, bucket/
+		case strings.HasSuffix(stem, "/") && strings.Count(stem, "/") == 1:
+			// The forms bucket/* and bucket/ match the bucket.
 			buckets = append(buckets, arn+strings.TrimSuffix(stem, "/"))
-		case strings.Contains(stem, "/"): // a prefix of keys
-		case stem != name, !strings.ContainsAny(name, "*?"): // bucket*, bucket
+		case strings.Contains(stem, "/"):
+			// A prefix of keys matches no bucket.
+		case stem != name, !strings.ContainsAny(name, "*?"):
+			// The forms bucket* and bucket stay as they are.
 			buckets = append(buckets, r)
 		}
 	}
 	return union(buckets, nil)
 }
 
-// isSame reports whether the resources both mean the same for objects as the first list, and for
-// buckets as the last one. Then one statement is enough.
+// isSame reports whether one statement can replace a statement for objects and one for buckets.
+// both is the union of their resources. It must match no more objects than the list objects does,
+// and no more buckets than the list buckets does.
 func isSame(objects, both, buckets texts) bool {
+	const wildcards = "*?$"
 	for _, r := range both {
 		name := strings.TrimPrefix(r, arn)
-		if !slices.Contains(objects, r) && strings.ContainsAny(name, "*?$") &&
-			(strings.ContainsAny(strings.TrimSuffix(name, "*"), "*?$") || !slices.Contains(objects, r+"/*")) {
-			return false // it would match more objects
+		// A wildcard in a pattern for buckets also matches objects. That is harmless only for a
+		// star at the end, if objects has the same pattern followed by /*.
+		if !slices.Contains(objects, r) && strings.ContainsAny(name, wildcards) {
+			onlyFinalStar := !strings.ContainsAny(strings.TrimSuffix(name, "*"), wildcards)
+			if !onlyFinalStar || !slices.Contains(objects, r+"/*") {
+				return false
+			}
 		}
+		// A pattern for objects without a slash would also match buckets.
 		if !slices.Contains(buckets, r) && !strings.Contains(name, "/") {
-			return false // it would match more buckets
+			return false
 		}
 	}
 	return true
 }
 
-// Merge joins policies. Only the first statement with a Sid keeps it.
+// Merge joins the statements of several policies. If a Sid occurs more than once, only its first
+// statement keeps it.
 func Merge(policies [][]Statement) (all []Statement) {
 	seen := map[string]bool{"": true}
 	for _, p := range policies {

@@ -9,14 +9,14 @@ import (
 	"ostor/gateway/policy"
 )
 
-// TestConvert decides about requests with converted policies. The wanted answers are
-// MinIO's.
+// TestConvert checks that converted policies decide about requests as MinIO does, and that the
+// notes say what was left out.
 func TestConvert(t *testing.T) {
 	t.Parallel()
 	const user = "alice"
 	for _, tc := range []struct {
 		name, doc    string
-		allowed, not string // action resource, with commas between them
+		allowed, not string // requests as "ACTION RESOURCE", separated by commas
 		notes        string
 	}{
 		{name: "readwrite",
@@ -46,7 +46,7 @@ func TestConvert(t *testing.T) {
 			allowed: "s3:ListBucket a-x, s3:GetObject a-x/k", not: "s3:GetObject other/k-x, s3:ListBucket other"},
 		{name: "a bucket with a wildcard",
 			doc:     `{"Effect":"Allow","Action":["s3:*"],"Resource":["arn:aws:s3:::*-x"]}`,
-			allowed: "s3:GetObject a/k-x", not: "s3:ListBucket a-x"}, // so it is in MinIO
+			allowed: "s3:GetObject a/k-x", not: "s3:ListBucket a-x"}, // MinIO matches the bucket as "a-x/"
 		{name: "a prefix",
 			doc:     `{"Effect":"Allow","Action":["s3:*"],"Resource":["arn:aws:s3:::box/home/*"]}`,
 			allowed: "s3:GetObject box/home/k", not: "s3:ListBucket box, s3:GetObject box/k"},
@@ -119,7 +119,9 @@ func TestConvert(t *testing.T) {
 			doc: `{"Effect":"Allow","Action":{"a":"b"}}`, not: "s3:GetObject b/k", notes: "no policy"},
 	} {
 		statements, notes := Convert(json.RawMessage(`{"Version":"2012-10-17","Statement":[` + tc.doc + `]}`))
-		if got := strings.Join(notes, "; "); !strings.Contains(got, tc.notes) || tc.notes == "" && got != "" {
+		got := strings.Join(notes, "; ")
+		unwantedNotes := tc.notes == "" && got != ""
+		if !strings.Contains(got, tc.notes) || unwantedNotes {
 			t.Errorf("%s: the notes are %q, want %q", tc.name, got, tc.notes)
 		}
 		var p *policy.Policy
@@ -160,8 +162,7 @@ func TestConvertIsStable(t *testing.T) {
 	}
 }
 
-// FuzzConvert checks that each policy becomes one that ostor accepts, and that a Deny is never
-// lost.
+// FuzzConvert checks that ostor accepts every statement that Convert returns.
 func FuzzConvert(f *testing.F) {
 	for _, doc := range []string{`{"Statement":[` + full + `]}`, `{"Statement":{"Effect":"Deny","Action":"s3:*"}}`,
 		`{"Statement":[{"Effect":"Deny","NotAction":"s3:Get*","NotResource":"arn:aws:s3:::a*b/*","Condition":{"Bool":` +

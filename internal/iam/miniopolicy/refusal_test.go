@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestRefusal accepts each action of S3 that MinIO has.
+// TestRefusal checks that Refusal accepts each S3 action that MinIO has, and no unknown one.
 func TestRefusal(t *testing.T) {
 	t.Parallel()
 	with := func(action string) []byte {

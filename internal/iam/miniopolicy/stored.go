@@ -9,8 +9,9 @@ import (
 	"ostor/gateway/policy"
 )
 
-// The translations of 0.3.0 and earlier allow too much, and have no policy.MinIOID. They are
-// corrected when they are parsed.
+// The translations that 0.3.0 and earlier releases have stored allow too much. They can be
+// recognised because they lack policy.MinIOID. The functions in this file correct them when they
+// are parsed.
 
 // Correct returns the policy to enforce for a stored text. source is the original of a text from
 // [Translate], and empty for other policies. Correct never fails: what ostor can't enforce narrows
@@ -30,8 +31,8 @@ func Correct(text, source []byte) []byte {
 	return c.corrected()
 }
 
-// Unenforced returns a sentence for each condition or variable in a stored translation that makes
-// its correction allow less.
+// Unenforced returns a sentence for each condition or variable in an outdated translation that
+// ostor cannot enforce. Each of them makes the corrected policy allow less.
 func Unenforced(text []byte) []string {
 	if bytes.HasPrefix(text, []byte(translationStart)) {
 		return nil
@@ -52,7 +53,9 @@ func CorrectImport(text []byte) []byte {
 	}
 	c := &converter{}
 	for _, s := range list {
-		if !s.Denies() { // these came from wildcards and NotAction
+		if !s.Denies() {
+			// Remove the actions that MinIO lacks. The import wrote them out for a wildcard or a
+			// NotAction.
 			s.Action = slices.DeleteFunc(s.Action, isOnlyHere)
 		} else if matchesAny(s.Action, deleteCORS) {
 			s.Action = append(s.Action, writeCORS)
@@ -66,25 +69,30 @@ func CorrectImport(text []byte) []byte {
 	return c.corrected()
 }
 
-// isWrittenByHand reports whether no import has made a statement. An import names actions that
-// MinIO lacks only when it writes out a wildcard, and the shortest such list is that of s3:Put* for
-// objects.
+// isWrittenByHand reports whether a statement has a form that no import writes.
 func isWrittenByHand(s Statement) bool {
+	isOtherService := func(a string) bool { return a != "*" && !strings.HasPrefix(a, "s3:") }
+	if len(s.NotAction) > 0 || slices.ContainsFunc(s.Action, isOtherService) || slices.Contains(s.Resource, "*") {
+		return true
+	}
+
+	// An import names actions that MinIO lacks only when it writes out a wildcard. The shortest
+	// such list is the one for s3:Put* on objects.
 	const shortestList = 7
-	isOther := func(a string) bool { return a != "*" && !strings.HasPrefix(a, "s3:") }
 	isLacking := func(a string) bool { return isOnlyHere(a) && a != replicate }
-	return len(s.NotAction) > 0 || slices.ContainsFunc(s.Action, isOther) || slices.Contains(s.Resource, "*") ||
-		len(s.Action) < shortestList && slices.ContainsFunc(s.Action, isLacking)
+	return len(s.Action) < shortestList && slices.ContainsFunc(s.Action, isLacking)
 }
 
+// isOnlyHere reports whether ostor has an action and MinIO does not.
 func isOnlyHere(action string) bool {
 	return slices.Contains(allActions, action) && !policy.MinIOHas(action)
 }
 
-// corrected returns the statements as a valid policy, or one that denies everything.
+// corrected returns the translated statements as a policy. If that policy is not valid, it returns
+// a policy that denies everything.
 func (c *converter) corrected() json.RawMessage {
 	doc := c.policy()
-	if _, err := policy.ParseIdentity(doc); err != nil { // it has grown too long
+	if _, err := policy.ParseIdentity(doc); err != nil { // the translation has grown too long
 		return Encode([]Statement{{Effect: deny, Action: texts{allS3, "iam:*"}, Resource: texts{"*"}}})
 	}
 	return doc

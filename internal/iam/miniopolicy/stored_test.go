@@ -7,7 +7,8 @@ import (
 	"ostor/gateway/policy"
 )
 
-// allows decides about "ACTION RESOURCE KEY=VALUE...", where the action has only its own keys.
+// allows reports whether a policy allows a request, written as "ACTION RESOURCE KEY=VALUE...". The
+// policy sees only those condition keys that the action can have.
 func allows(t *testing.T, doc []byte, request string) bool {
 	t.Helper()
 	p, err := policy.ParseCustomer(doc)
@@ -30,7 +31,8 @@ func allows(t *testing.T, doc []byte, request string) bool {
 	return p.Decide(&r) == policy.Allow
 }
 
-// checkRequests checks requests with commas between them. Those after ! must not be allowed.
+// checkRequests checks a policy against a list of requests, separated by commas. It must allow each
+// request, except for those that begin with "!".
 func checkRequests(t *testing.T, doc []byte, requests string) {
 	t.Helper()
 	for r := range strings.SplitSeq(requests, ", ") {
@@ -40,12 +42,14 @@ func checkRequests(t *testing.T, doc []byte, requests string) {
 	}
 }
 
+// when returns a statement about all buckets with one action and a condition.
 func when(effect, action, condition string) string {
 	return `{"Effect":"` + effect + `","Action":["` + action + `"],"Resource":["arn:aws:s3:::*"],"Condition":{` +
 		condition + `}}`
 }
 
-// TestCorrect gives Correct originals that 0.3.0 has accepted. Translate refuses some of them.
+// TestCorrect checks what the corrected policies allow, for originals that 0.3.0 has accepted.
+// Translate must give the same policy, or refuse the original with the text in refusal.
 func TestCorrect(t *testing.T) {
 	t.Parallel()
 	const grants, sseC = " " + policy.GrantsKey + "=true", "s3:x-amz-server-side-encryption-customer-algorithm"
@@ -95,8 +99,11 @@ func TestCorrect(t *testing.T) {
 		corrected := Correct(documentOf(full), source)
 		checkRequests(t, corrected, tc.requests)
 		text, err := Translate(source)
-		if tc.refusal == "" && string(text) != string(corrected) ||
-			tc.refusal != "" && (err == nil || !strings.Contains(err.Error(), tc.refusal)) {
+		if tc.refusal == "" {
+			if string(text) != string(corrected) {
+				t.Errorf("%s: Translate gives %s, %v", source, text, err)
+			}
+		} else if err == nil || !strings.Contains(err.Error(), tc.refusal) {
 			t.Errorf("%s: Translate gives %s, %v", source, text, err)
 		}
 	}
@@ -124,7 +131,7 @@ func TestCorrectImport(t *testing.T) {
 		allowing("PutReplicationConfiguration"):                          "!PutReplicationConfiguration b",
 		full + "," + when(deny, "s3:*", `"Null":{"svc:Other":["true"]}`): "!GetObject b/k",
 
-		// No import has written these.
+		// No import writes the following forms, so they are not corrected.
 		allowing("PutObject PutObjectAcl"):                      public,
 		`{"Effect":"Allow","Action":"s3:*","Resource":"*"}`:     public,
 		`{"Effect":"Allow","Action":["s3:*"],"Resource":["*"]}`: public,
@@ -156,7 +163,7 @@ func TestConvertBucket(t *testing.T) {
 		d := p.Decide(&policy.Request{Action: action, Resource: "b/k", Condition: func(key string) []string {
 			return map[string][]string{"aws:principaltype": {"Anonymous"}}[key]
 		}})
-		if d == policy.Allow != want {
+		if allowed := d == policy.Allow; allowed != want {
 			t.Errorf("%s is %v in %s", action, d, text)
 		}
 	}

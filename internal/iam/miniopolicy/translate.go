@@ -17,15 +17,16 @@ import (
 // users. So a translation allows iam:* on the condition that CallKey has the original action.
 const CallKey = "admin:action"
 
-// MinIO's actions for the figures of `mc admin info` and `mc stat`. Everybody gets those of the
-// buckets that they may list, unless a policy denies it.
+// ServerInfo and DataUsageInfo are MinIO's actions for the figures of `mc admin info` and `mc
+// stat`. In ostor everybody gets the figures of the buckets that they may list, unless a policy
+// denies the action.
 const (
 	ServerInfo    = "admin:ServerInfo"
 	DataUsageInfo = "admin:DataUsageInfo"
 )
 
 // ServerTrace is MinIO's action for `mc admin trace`. It lets a user see the requests of the whole
-// account. Users see their own without it, unless a policy denies it.
+// account. Without it users see their own requests, unless a policy denies the action.
 const ServerTrace = "admin:ServerTrace"
 
 // adminActions are MinIO's actions on users, groups, policies and keys.
@@ -40,18 +41,20 @@ func AdminActions() []string {
 	return append([]string{ServerInfo, DataUsageInfo, ServerTrace, GetBucketQuota, SetBucketQuota}, adminActions...)
 }
 
-// The actions of mc quota.
+// These are MinIO's actions for `mc quota`.
 const (
 	GetBucketQuota = "admin:GetBucketQuota"
 	SetBucketQuota = "admin:SetBucketQuota"
 )
 
 var (
-	// aboutUsers tells a misspelling of adminActions from an action on MinIO's servers.
+	// aboutUsers matches the names that look like adminActions. An unknown action that matches is
+	// probably misspelt. Any other one is about MinIO's servers, and can be ignored.
 	aboutUsers = regexp.MustCompile(`(?i)user|group|polic|serviceaccount`)
 	// ownActions are actions that MinIO never checks, or whose requests ostor refuses.
 	ownActions = strings.Fields("s3:ForceDeleteBucket s3:HeadBucket s3:PutObjectFanOut s3:ResetBucketReplicationState")
-	// nothing stands for a policy without any effect in ostor, because a policy needs a statement.
+	// nothing is a statement without any effect in ostor. It fills an empty translation, because a
+	// policy needs at least one statement.
 	nothing = Statement{Effect: allow, Action: texts{ServerInfo}, Resource: texts{"*"}}
 )
 
@@ -87,6 +90,8 @@ func (c *converter) policy() json.RawMessage {
 	return Encode(c.out)
 }
 
+// translate checks a statement, and adds what it says about administration, information and S3 to
+// c.out.
 func (c *converter) translate(s Statement) {
 	switch {
 	case s.Effect != allow && s.Effect != deny:
@@ -96,7 +101,7 @@ func (c *converter) translate(s Statement) {
 	case len(s.Resource) > 0 && len(s.NotResource) > 0:
 		c.note("it has both Resource and NotResource")
 	}
-	s.Sid = "" // a statement may become several
+	s.Sid = "" // a statement may become several, which must not have the same Sid
 	for _, s := range c.withFittingKeys(s) {
 		c.administration(s)
 		c.information(s)
@@ -107,27 +112,35 @@ func (c *converter) translate(s Statement) {
 // storage adds what a statement says about S3.
 func (c *converter) storage(s Statement) {
 	excepts := len(s.NotAction) > 0
-	s.Action, s.NotAction = c.actionsOfS3(s.Action, s.Denies()), c.actionsOfS3(s.NotAction, false)
+	s.Action = c.actionsOfS3(s.Action, s.Denies())
+	s.NotAction = c.actionsOfS3(s.NotAction, false)
 	if excepts && len(s.NotAction) == 0 {
 		s.Action = texts{allS3}
 	}
-	if len(s.Action)+len(s.NotAction) > 0 && len(s.Resource)+len(s.NotResource) == 0 {
+	hasActions := len(s.Action) > 0 || len(s.NotAction) > 0
+	hasResources := len(s.Resource) > 0 || len(s.NotResource) > 0
+	if hasActions && !hasResources {
 		c.note("it has no Resource")
 	}
 	c.statement(s)
 }
 
-// actionsOfS3 checks actions, and returns those of S3. None of them matches an action of IAM.
+// actionsOfS3 returns the S3 actions in a list, and adds a note for each action that is not
+// supported. denied says that the list is the Action of a Deny. No pattern in the result matches an
+// action of IAM.
 func (c *converter) actionsOfS3(actions texts, denied bool) (left texts) {
 	for _, a := range actions {
 		service, _, _ := strings.Cut(a, ":")
+		looksMisspelt := !slices.Contains(adminActions, a) && aboutUsers.MatchString(a)
 		switch {
 		case a == "*":
 			left = append(left, allS3)
-		case service == "s3" && (isKnown(a) || len(corsActions(texts{a}, true)) > 0):
+		case service == "s3" && (isKnown(a) || matchesCORS(a)):
 			left = append(left, a)
 		case slices.Contains(ownActions, a), service == "kms", service == "sts" && !denied:
-		case service == "admin" && (slices.Contains(adminActions, a) || !aboutUsers.MatchString(a)):
+			// These actions have no effect in ostor.
+		case service == "admin" && !looksMisspelt:
+			// The methods administration and information translate the admin actions that matter.
 		default:
 			c.note(fmt.Sprintf("the action %.80q is not supported", a))
 		}
@@ -135,8 +148,9 @@ func (c *converter) actionsOfS3(actions texts, denied bool) (left texts) {
 	return left
 }
 
-// administration adds what a statement says about managing users. Resources do not count for that.
-// An Allow must name admin:, although in MinIO "*" on a single bucket makes an administrator.
+// administration adds what a statement says about managing users. It ignores the statement's
+// resources. An Allow counts only if it spells out "admin:", although in MinIO even the action "*"
+// on a single bucket makes an administrator.
 func (c *converter) administration(s Statement) {
 	calls := slices.DeleteFunc(slices.Clone(adminActions), func(a string) bool { return !s.concerns(a) })
 	if len(calls) == 0 || !c.conditions(&s) {
@@ -145,7 +159,8 @@ func (c *converter) administration(s Statement) {
 	out := Statement{Effect: s.Effect, Action: texts{"iam:*"}, Resource: texts{"*"}, Condition: s.Condition}
 	if len(calls) < len(adminActions) {
 		operator := "StringEquals"
-		if s.Denies() { // the IAM API and the console must be no way around it
+		// A Deny must also apply to the IAM API and the console, whose requests have no CallKey.
+		if s.Denies() {
 			operator += "IfExists"
 		}
 		addCondition(&out, condition{operator, CallKey, calls})
@@ -156,12 +171,14 @@ func (c *converter) administration(s Statement) {
 	c.out = append(c.out, out)
 }
 
-// information adds a statement's Deny of ServerInfo and DataUsageInfo, and what it says about
-// ServerTrace.
+// information adds what a statement says about ServerInfo, DataUsageInfo and ServerTrace. For the
+// first two it keeps only a Deny, because they need no Allow in ostor.
 func (c *converter) information(s Statement) {
-	calls := slices.DeleteFunc(texts{DataUsageInfo, ServerInfo, ServerTrace}, func(a string) bool {
-		return !s.concerns(a) || !s.Denies() && a != ServerTrace
-	})
+	calls := texts{ServerTrace}
+	if s.Denies() {
+		calls = texts{DataUsageInfo, ServerInfo, ServerTrace}
+	}
+	calls = slices.DeleteFunc(calls, func(a string) bool { return !s.concerns(a) })
 	if len(calls) > 0 && c.conditions(&s) {
 		c.out = append(c.out, Statement{Effect: s.Effect, Action: calls, Resource: texts{"*"}, Condition: s.Condition})
 	}
@@ -178,19 +195,23 @@ func (s Statement) concerns(action string) bool {
 	return matchesAny(s.Action, action)
 }
 
-// IsEmpty reports whether the policy of a service account stands for all rights of its user.
+// IsEmpty reports whether the policy of a service account is missing or empty. Such an account has
+// all rights of its user.
 func IsEmpty(doc json.RawMessage) bool {
+	if len(doc) == 0 {
+		return true
+	}
 	var head struct {
 		ID, Version string
 		Statement   []any
 	}
 	d := json.NewDecoder(bytes.NewReader(doc))
 	d.DisallowUnknownFields() // a misspelt Statement must not give all rights of the user
-	return len(doc) == 0 || d.Decode(&head) == nil && head.Version == "" && len(head.Statement) == 0
+	return d.Decode(&head) == nil && head.Version == "" && len(head.Statement) == 0
 }
 
-// Refusal returns why a release of MinIO refuses all requests of a service account with this
-// policy, or "". It completes the words "the policy".
+// Refusal returns the reason why a release of MinIO refuses all requests of a service account with
+// this policy, or "" if it does not. The reason continues a sentence that begins with "the policy".
 func Refusal(doc json.RawMessage) string {
 	if IsEmpty(doc) {
 		return ""
@@ -202,7 +223,7 @@ func Refusal(doc json.RawMessage) string {
 	}
 	isUnknown := func(action string) bool {
 		return isOfS3(action) && !strings.ContainsAny(action, "*?") && !isKnown(action) &&
-			!slices.Contains(ownActions, action) && len(corsActions(texts{action}, true)) == 0
+			!slices.Contains(ownActions, action) && !matchesCORS(action)
 	}
 	for _, s := range list {
 		switch {

@@ -27,7 +27,8 @@ func translated(t *testing.T, doc []byte) *policy.Policy {
 	return p
 }
 
-// manages decides about a change of a user in a call of MinIO's API, or without one in the IAM API.
+// manages returns what a policy decides about a change of a user. call has MinIO's actions for a
+// call of its admin API. Without them, the request is one of the IAM API.
 func manages(p *policy.Policy, call ...string) policy.Decision {
 	return p.Decide(&policy.Request{Action: "iam:UpdateUser",
 		Entity: &policy.Entity{Accounts: []string{""}, Resources: []string{"user/bob"}},
@@ -43,7 +44,9 @@ func TestAdministration(t *testing.T) {
 		withTLS         = `"Condition":{"Bool":{"aws:SecureTransport":true}}`
 		ofUser          = `"Action":"admin:EnableUser","Condition":{"StringEquals":{"aws:userid":`
 	)
-	for statement, want := range map[string][3]policy.Decision{ // admin:EnableUser, admin:GetUser, the IAM API
+	// The three decisions are for a call with admin:EnableUser, a call with admin:GetUser, and a
+	// request of the IAM API.
+	for statement, want := range map[string][3]policy.Decision{
 		`"Allow","Action":"admin:*"`:                             {yes, yes, yes},
 		`"Allow","Action":"admin:EnableUser"`:                    {yes, silent, silent},
 		`"Allow","Action":["admin:Heal","kms:*"]`:                {silent, silent, silent},
@@ -78,7 +81,8 @@ func TestTranslateActions(t *testing.T) {
 		`"Action":["s3:ForceDeleteBucket","sts:AssumeRole"]`: false, `"Action":"admin:*"`: false,
 	} {
 		p := translated(t, documentOf(`{"Effect":"Allow","Resource":"arn:aws:s3:::b/*",`+actions+`}`))
-		if got := p.Decide(&policy.Request{Action: "s3:PutBucketCORS", Resource: "b"}); got == policy.Allow != want {
+		got := p.Decide(&policy.Request{Action: "s3:PutBucketCORS", Resource: "b"})
+		if allowed := got == policy.Allow; allowed != want {
 			t.Errorf("%s: got %v", actions, got)
 		}
 	}
