@@ -21,7 +21,8 @@ func (c client) newAdministrator(name string, n admin.NewUser) client {
 	return c.as(name)
 }
 
-// TestEachCallHasAnAction denies a system account all actions of admin, and nothing else.
+// TestEachCallHasAnAction checks that every call is refused to a system account that is denied
+// admin:* and nothing else.
 func TestEachCallHasAnAction(t *testing.T) {
 	t.Parallel()
 	root := startStore(t)
@@ -34,7 +35,8 @@ func TestEachCallHasAnAction(t *testing.T) {
 	denied.want("GET /minio/admin/v3/trace?s3=true", 403, "denies admin:ServerTrace")
 }
 
-// TestDenyOfOtherServices has a policy whose author has thought only of S3 and IAM.
+// TestDenyOfOtherServices checks that a Deny of everything but S3 and IAM does not block mc. The
+// author of such a policy has not thought of MinIO's admin actions.
 func TestDenyOfOtherServices(t *testing.T) {
 	t.Parallel()
 	guarded := startStore(t).newAdministrator("guarded", admin.NewUser{Policy: json.RawMessage(`{"Statement":[
@@ -63,8 +65,9 @@ func TestRolesOfAdministrators(t *testing.T) {
 	}
 }
 
-// TestDisabledKeyCannotBeMadeAgain removes a user whose key the operator has disabled. The thief
-// could then add the user again, with the same secret.
+// TestDisabledKeyCannotBeMadeAgain checks that a customer cannot remove a user whose key the
+// operator has disabled. Otherwise the thief of the key could add the user again, with the same
+// secret.
 func TestDisabledKeyCannotBeMadeAgain(t *testing.T) {
 	t.Parallel()
 	root := startStore(t)

@@ -24,7 +24,7 @@ import (
 // MaxBodyBytes bounds the body of a request.
 const MaxBodyBytes = 64 << 10
 
-// API answers calls. It is safe for concurrent use.
+// API answers the calls of MinIO's admin API. It is safe for concurrent use.
 type API struct {
 	manager *admin.Manager
 	clock   func() time.Time
@@ -42,15 +42,15 @@ type Request struct {
 	Body    []byte
 	Caller  *s3.Credential
 	Session *iam.Session
-	Entry   audit.Entry // says who the caller is
+	Entry   audit.Entry // identifies the caller in the audit log
 	// Condition returns the values of a condition key, for the policies of an administrator.
 	Condition func(key string) []string
-	Permit    *fair.Permit // in the gateway's queue
+	Permit    *fair.Permit // the request's permit in the gateway's fair queue
 	// Usage returns what is stored in the account's buckets that the caller may list, by name.
 	Usage func() (map[string]cluster.ClassUsage, error)
 }
 
-// request is a Request whose Body is plain.
+// request is a [Request] that is being served. Its Body is decrypted before the handler runs.
 type request struct {
 	Request
 	*API
@@ -86,8 +86,9 @@ func (a *API) Serve(c *Call, in Request) (status int, body []byte, err error) {
 	return http.StatusOK, body, err
 }
 
-// unseal decrypts the body, unless the caller is refused whatever it says (rule 5). It gives up its
-// place in the gateway's queue meanwhile, so that the wait does not hold up requests of S3.
+// unseal decrypts the body. That is costly, so it first refuses a caller who could not make the
+// call with any body. It pauses the request's permit meanwhile, so that the wait for the limiter
+// does not hold up S3 requests.
 func (r *request) unseal() error {
 	if err := r.do(r.call.actions, func(*iam.Tx) error { return nil }); err != nil {
 		return err
@@ -100,7 +101,9 @@ func (r *request) unseal() error {
 	})
 }
 
-// do runs a transaction that MinIO would allow with any of some actions (rules 2 and 3).
+// do runs f in a transaction. actions has MinIO's actions for the call, separated by spaces.
+// Policies see them as miniopolicy.CallKey, and the call is refused if the policies deny them all.
+// As in MinIO, names are case-sensitive.
 func (r *request) do(actions string, f func(*iam.Tx) error) error {
 	s := r.Session.WithExactNames().WithCondition(miniopolicy.CallKey, strings.Fields(actions))
 	return s.Do(r.HTTP.Context(), func(t *iam.Tx) error {
@@ -111,12 +114,12 @@ func (r *request) do(actions string, f func(*iam.Tx) error) error {
 	})
 }
 
-// administrator returns the caller for questions about the actions of management.
+// administrator returns the caller in the form that package adminpolicy needs.
 func (r *request) administrator() adminpolicy.Caller {
 	return adminpolicy.Caller{Credential: r.Caller, Condition: r.Condition}
 }
 
-// returns makes a handler of a transaction with a reply.
+// returns makes a handler that runs f in a transaction, and replies with the result of f.
 func returns[T any](f func(*iam.Tx, *request) (T, error)) func(*request) (any, error) {
 	return func(r *request) (reply any, err error) {
 		err = r.do(r.call.actions, func(t *iam.Tx) (err error) {
@@ -127,12 +130,12 @@ func returns[T any](f func(*iam.Tx, *request) (T, error)) func(*request) (any, e
 	}
 }
 
-// changes makes a handler of a transaction without a reply.
+// changes makes a handler that runs f in a transaction, and replies without a body.
 func changes(f func(*iam.Tx, *request) error) func(*request) (any, error) {
 	return returns(func(t *iam.Tx, r *request) (any, error) { return nil, f(t, r) })
 }
 
-// decode reads the body. Its error quotes nothing, because the body may have a secret.
+// decode parses the JSON body into v. Its error quotes nothing, because the body may have a secret.
 func (r *request) decode(v any) error {
 	if json.Unmarshal(r.Body, v) != nil {
 		return fault.New(fault.Invalid, "the body is not the JSON document of this call")
@@ -140,9 +143,9 @@ func (r *request) decode(v any) error {
 	return nil
 }
 
-// get returns an entity to a caller who may do all of some actions of IAM to it.
+// get returns an entity if the caller may do all of the given IAM actions to it.
 func get(t *iam.Tx, r entity.Ref, actions ...string) (e *entity.Entity, err error) {
-	if r.Name == "" { // for package iam that is the caller
+	if r.Name == "" { // package iam would take an empty name for the caller
 		return nil, fault.New(fault.Invalid, "the name of the %s is missing", r.Kind)
 	}
 	for i := 0; i < len(actions) && err == nil; i++ {
@@ -165,5 +168,6 @@ func names(all []*entity.Entity) []string {
 	return out
 }
 
-// distinct sorts the names of a request. A repeated name must not multiply the work or the reply.
+// distinct returns the names sorted and without duplicates, so that a repeated name in a request
+// does not multiply the work or the reply.
 func distinct(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }

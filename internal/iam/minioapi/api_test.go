@@ -95,6 +95,8 @@ func TestRoutes(t *testing.T) {
 	c.as("").want("GET info?X-Amz-Algorithm=AWS4-HMAC-SHA256", 403, "in its header")
 }
 
+// TestEditKeepsTheRest checks that an edit of a service account changes only the fields that it
+// sends.
 func TestEditKeepsTheRest(t *testing.T) {
 	t.Parallel()
 	c := fill(startStore(t), "ann")
@@ -109,7 +111,7 @@ func TestEditKeepsTheRest(t *testing.T) {
 	c.want("GET list-service-accounts", 200, `"name":"n","expiration":"1970-`)
 }
 
-// iam calls the IAM API.
+// iam sends a form to the IAM API, checks the status of the reply, and returns its body.
 func (c client) iam(form string, status int) string {
 	c.t.Helper()
 	form = "Version=2010-05-08&Action=" + form
@@ -128,6 +130,8 @@ func (c client) iam(form string, status int) string {
 	return string(body)
 }
 
+// TestWithIAM checks that mc sees and removes a policy from the IAM API, and that MinIO's admin
+// actions give no more rights in the IAM API than in mc.
 func TestWithIAM(t *testing.T) {
 	t.Parallel()
 	c := fill(startStore(t), "ann")
@@ -138,7 +142,7 @@ func TestWithIAM(t *testing.T) {
 	c.want("GET user-info?accessKey=ann-user", 200, `"ann-policy,`+name+`"`)
 	c.want("GET info-canned-policy?name="+name, 200, doc)
 	user.want("GET groups", 200, "ann-group")
-	user.want("GET list-users", 403, "") // it would show their policies
+	user.want("GET list-users", 403, "") // refused, because the list would show the users' policies
 	c.run(detach(name, "ann-user"))
 	user.want("GET groups", 403, "")
 
@@ -152,6 +156,7 @@ func TestWithIAM(t *testing.T) {
 	user.iam("CreateUser&UserName=other", 200)
 }
 
+// importUsers imports an export of MinIO's users into the account with the id rootUser.
 func importUsers(root client, rootUser string) {
 	root.t.Helper()
 	var b bytes.Buffer
@@ -186,7 +191,7 @@ func TestImportedUsersOfSystemAccount(t *testing.T) {
 	c.run(detach("readwrite", "alice"), `PUT update-group-members {"group":"devs","members":["dora"],"isRemove":true}`)
 	c.as("alice").s3().want("GET /box", 403, "AccessDenied")
 	c.want("GET user-info?accessKey=dora", 200, `{"status":"enabled"}`)
-	c.s3().run("DELETE " + admin.Prefix + "/groups/readwrite") // it has no users left
+	c.s3().run("DELETE " + admin.Prefix + "/groups/readwrite") // the operator group is empty, so it can go
 }
 
 func TestImportedUsersOfCustomer(t *testing.T) {
@@ -202,7 +207,7 @@ func TestImportedUsersOfCustomer(t *testing.T) {
 	c.want("GET user-info?accessKey=alice", 200, `"provider:readwrite"`)
 	c.want("GET info-canned-policy?name=provider:devs", 403, "only the operator")
 
-	// The manual's policy for service accounts.
+	// An imported user can manage their own service accounts only with the policy from the manual.
 	c.run(addUser("alice"))
 	c.as("alice").want(addKey("", "", ""), 403, "")
 	manual, err := os.ReadFile("../../../docs/reference/minio.md")

@@ -28,8 +28,8 @@ func detachPolicies(t *iam.Tx, r *request) (attachReply, error) {
 	return attachReply{Detached: changed, Time: r.clock().UTC()}, err
 }
 
-// eachPolicy calls f with the policies of a request, and returns those for which it reports a
-// change.
+// eachPolicy calls f for each policy that the request names, with the request's user or group. It
+// returns the policies for which f reports a change, or errNoChange if there are none.
 func eachPolicy(t *iam.Tx, r *request, f func(*iam.Tx, *entity.Entity, string) (bool, error)) (
 	changed []string, err error) {
 	var in struct {
@@ -39,7 +39,8 @@ func eachPolicy(t *iam.Tx, r *request, f func(*iam.Tx, *entity.Entity, string) (
 	if err := r.decode(&in); err != nil {
 		return nil, err
 	}
-	if (in.User == "") == (in.Group == "") || len(in.Policies) == 0 {
+	namesOneIdentity := (in.User != "") != (in.Group != "")
+	if !namesOneIdentity || len(in.Policies) == 0 {
 		return nil, fault.New(fault.Invalid, "name some policies, and either a user or a group")
 	}
 	e, err := findIdentity(t, in.User+in.Group, in.Group != "")
@@ -47,9 +48,11 @@ func eachPolicy(t *iam.Tx, r *request, f func(*iam.Tx, *entity.Entity, string) (
 		return nil, err
 	}
 	for _, name := range distinct(in.Policies) {
-		if did, err := f(t, e, name); err != nil {
+		didChange, err := f(t, e, name)
+		if err != nil {
 			return nil, err
-		} else if did {
+		}
+		if didChange {
 			changed = append(changed, name)
 		}
 	}
@@ -70,8 +73,9 @@ func findIdentity(t *iam.Tx, name string, isGroup bool) (*entity.Entity, error) 
 	return e, coded(err, fault.NotFound, missing)
 }
 
-// attach reports a change by the length of the list, because [iam.Tx.Attach] also succeeds for a
-// policy that is attached already.
+// attach attaches a policy, and reports whether that has changed anything. It compares the number
+// of attached policies, because [iam.Tx.Attach] also succeeds for a policy that is attached
+// already.
 func attach(t *iam.Tx, to *entity.Entity, name string) (changed bool, err error) {
 	had := len(to.Attached)
 	p, err := t.PolicyNamed(name)
@@ -81,8 +85,9 @@ func attach(t *iam.Tx, to *entity.Entity, name string) (changed bool, err error)
 	return len(to.Attached) > had, err
 }
 
-// detach takes away the policy with a name from [policiesOf]. An imported policy also goes by the
-// name that it had in MinIO.
+// detach takes a policy from a user or group, and reports whether that has changed anything. name
+// is one of the names from [policiesOf]. An imported policy, which is an operator group here, can
+// also be named as it was in MinIO.
 func detach(t *iam.Tx, from *entity.Entity, name string) (changed bool, err error) {
 	for _, p := range from.Inline {
 		if inlineName(from, p) == name {
@@ -96,11 +101,14 @@ func detach(t *iam.Tx, from *entity.Entity, name string) (changed bool, err erro
 			err = t.Detach(from.Ref(), p.Ref())
 		}
 	}
-	if err != nil || len(from.ProviderGroups)+len(from.ProviderPolicy) == 0 {
+	hasRightsFromOperator := len(from.ProviderGroups) > 0 || len(from.ProviderPolicy) > 0
+	if err != nil || !hasRightsFromOperator {
 		return changed, err
 	}
 	left, err := t.LeaveOperatorGroup(from.Name, strings.TrimPrefix(name, operatorGroup))
-	if err == nil && !left && !changed { // an import may have renamed the policy, and mc would report a success
+	// If nothing had this name, return an error, because mc reports "no change" as a success. An
+	// import may have renamed the policy, and the user would keep its rights.
+	if err == nil && !left && !changed {
 		err = fault.New(fault.Invalid, "%.200q cannot be detached from user %s, who has rights from the operator: "+
 			"see mc admin user info", name, from.Name)
 	}
@@ -115,7 +123,9 @@ func setPolicies(t *iam.Tx, r *request) error {
 	}
 	had, err := policiesOf(t, e)
 	wanted := strings.FieldsFunc(r.query.Get("policyName"), func(r rune) bool { return r == ',' })
-	for _, name := range slices.Backward(had) { // the operator's first, which would go with a namesake
+	// Go backwards, so that the operator's policies are detached first. Detaching a managed policy
+	// also removes the operator group with the same name, whose own detach would then fail.
+	for _, name := range slices.Backward(had) {
 		if err == nil && !slices.Contains(wanted, name) {
 			_, err = detach(t, e, name)
 		}
@@ -150,7 +160,9 @@ type policyMapping struct {
 
 // listAttachments says who has which policies: for the names in the query, or for all policies.
 func listAttachments(t *iam.Tx, r *request) (out attachments, err error) {
-	users, groups, policies := r.query["user"], r.query["group"], r.query["policy"]
+	users := r.query["user"]
+	groups := r.query["group"]
+	policies := r.query["policy"]
 	out.Time = r.clock().UTC()
 	out.Users, err = mapIdentities(t, entity.User, users)
 	if err != nil {
@@ -166,7 +178,8 @@ func listAttachments(t *iam.Tx, r *request) (out attachments, err error) {
 	return out, err
 }
 
-// mapIdentities leaves out the users or groups that do not exist or have no policies.
+// mapIdentities returns the policies of each wanted user or group. It leaves out the users and
+// groups that do not exist or have no policies.
 func mapIdentities(t *iam.Tx, k entity.Kind, wanted []string) (all []identityMapping, err error) {
 	for _, name := range distinct(wanted) {
 		switch m, err := mapIdentity(t, k.Named(name)); {
@@ -179,6 +192,8 @@ func mapIdentities(t *iam.Tx, k entity.Kind, wanted []string) (all []identityMap
 	return all, nil
 }
 
+// mapIdentity returns the policies of a user or group. For a user, it adds the policies of their
+// groups.
 func mapIdentity(t *iam.Tx, r entity.Ref) (m identityMapping, err error) {
 	e, err := get(t, r, "ListAttached"+r.Kind.Noun()+"Policies")
 	if err != nil {
@@ -197,7 +212,8 @@ func mapIdentity(t *iam.Tx, r entity.Ref) (m identityMapping, err error) {
 	return m, err
 }
 
-// mapPolicies returns the holders of some policies, or of all.
+// mapPolicies returns the users and groups that have each of the wanted policies. If wanted is
+// empty, it covers all policies.
 func mapPolicies(t *iam.Tx, wanted []string) (all []policyMapping, err error) {
 	users, _, err := t.List(entity.User, iam.Query{})
 	if err != nil {

@@ -12,10 +12,11 @@ import (
 
 // Call is a call of the API.
 type Call struct {
-	actions string    // MinIO allows the call with any of these
-	missing *s3.Error // for fault.NotFound
+	actions string    // MinIO's actions, separated by spaces; any one of them allows the call
+	missing *s3.Error // the error that stands for fault.NotFound
 	form    form
-	// handle returns the reply for package json, or nil for none.
+
+	// handle returns the value to send as JSON, or nil for a reply without a body.
 	handle func(*request) (any, error)
 }
 
@@ -23,9 +24,9 @@ type Call struct {
 type form uint8
 
 const (
-	sealedBody form = 1 << iota
-	sealedReply
-	noContent
+	sealedBody  form = 1 << iota // the request's body is encrypted
+	sealedReply                  // the reply's body is encrypted
+	noContent                    // the reply has the status 204
 )
 
 const (
@@ -73,8 +74,8 @@ var calls = map[string]*Call{
 
 var apiPath = regexp.MustCompile(`^/minio/(admin|kms)/v\d+/`)
 
-// Claims reports whether a request in path style is for MinIO's own APIs. Their paths are also keys
-// in a bucket that is called minio, so the client decides.
+// Claims reports whether a path-style request is for one of MinIO's own APIs. Their paths are also
+// valid keys in a bucket that is called minio, so Claims tells them apart by the client's headers.
 func Claims(r *http.Request) bool {
 	if !strings.HasPrefix(r.URL.Path, "/minio/") {
 		return false
@@ -84,10 +85,11 @@ func Claims(r *http.Request) bool {
 	switch {
 	case strings.Contains(agent, " madmin-go/"): // the admin library in mc
 		return true
-	case strings.HasPrefix(authorization, "Bearer "): // for metrics; S3 has no such requests
+	case strings.HasPrefix(authorization, "Bearer "): // a scrape of metrics; S3 requests never have a bearer token
 		return true
 	}
-	// MinIO's other libraries have one name for both APIs, but sign for no region only here.
+	// MinIO's other libraries send the same User-Agent to S3 and to the admin API. But only for the
+	// admin API do they sign with an empty region.
 	return strings.HasPrefix(agent, "MinIO ") && strings.Contains(authorization, "//s3/aws4_request") &&
 		apiPath.MatchString(r.URL.Path)
 }
@@ -96,7 +98,7 @@ func Claims(r *http.Request) bool {
 func Find(r *http.Request) (*Call, error) {
 	rest, isAdmin := strings.CutPrefix(r.URL.Path, "/minio/admin/")
 	version, name, _ := strings.Cut(rest, "/")
-	if isAdmin && version != "v3" && version != "v4" { // these two have the same documents
+	if isAdmin && version != "v3" && version != "v4" { // versions 3 and 4 have the same documents
 		return nil, errVersion
 	}
 	if c := calls[r.Method+" "+name]; c != nil && isAdmin {

@@ -7,11 +7,15 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// deriveLimiter lets one request at a time derive a key, which takes 64 MiB. A request first waits
-// in the lane of its account. So a busy account delays those of other lanes by one derivation.
+// deriveLimiter lets one request at a time derive a key, which takes 64 MiB. Each account belongs
+// to a lane, and only the first request of each lane waits for the derivation. So a busy account
+// delays a request in another lane by one derivation only.
 type deriveLimiter struct {
-	running chan struct{}
-	lanes   [64]struct{ waiting, first chan struct{} }
+	running chan struct{} // has an element while a derivation runs
+
+	// In a lane, waiting has an element for each request, and first is the lock of its first
+	// request.
+	lanes [64]struct{ waiting, first chan struct{} }
 }
 
 const laneCapacity = 32
@@ -37,6 +41,8 @@ func (l *deriveLimiter) run(ctx context.Context, account entity.ID, f func() err
 	return withLock(ctx, lane.first, func() error { return withLock(ctx, l.running, f) })
 }
 
+// withLock calls f while it holds lock, a channel of capacity 1. It stops waiting for the lock when
+// ctx is cancelled.
 func withLock(ctx context.Context, lock chan struct{}, f func() error) error {
 	select {
 	case lock <- struct{}{}:

@@ -14,7 +14,7 @@ import (
 	"ostor/internal/iam/minioapi/envelope"
 )
 
-// For the tests with a server.
+// These names are exported for the tests in package minioapi_test, which run a server.
 var (
 	Seal, Unseal = envelope.Seal, envelope.Open
 	Calls        = calls
@@ -22,7 +22,8 @@ var (
 
 func (c *Call) Sealed() (body, reply bool) { return c.form&sealedBody != 0, c.form&sealedReply != 0 }
 
-// TestDeriveLimiter fills the lane of account 1. Account 2 is the next all the same.
+// TestDeriveLimiter fills the lane of account 1, and checks that account 2 still runs next. It also
+// checks that a full lane refuses a request, and that cancelled requests do not run.
 func TestDeriveLimiter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -45,7 +46,9 @@ func TestDeriveLimiter(t *testing.T) {
 			t.Errorf("%d run at once, and one too many gets %v", len(begun), err)
 		}
 		next <- struct{}{}
-		if first, second := <-begun, <-begun; first != 1 || second != 2 {
+		first := <-begun
+		second := <-begun
+		if first != 1 || second != 2 {
 			t.Errorf("accounts %d and %d have run", first, second)
 		}
 		cancel()

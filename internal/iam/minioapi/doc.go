@@ -31,8 +31,8 @@
 //
 //     Why: mc would show a user without policies, or report a success, while the user keeps access.
 //
-//  5. One key derivation runs at a time, and accounts take turns (derive_limiter.go). A caller who
-//     may manage nothing is refused before it.
+//  5. One key derivation runs at a time, and waiting accounts are served in turn
+//     (derive_limiter.go). A caller who may manage nothing is refused before any derivation.
 //
 //     Why: an encrypted body takes 64 MiB to open. A few dozen at once could exhaust a gateway's
 //     memory.

@@ -25,10 +25,12 @@ func (c client) putInline(kind, identity, name string, statements ...string) {
 		url.QueryEscape(policyOf(statements...)), 200)
 }
 
-// TestChangesTakeEffect takes the access of a key away in each way, and gives it back.
+// TestChangesTakeEffect takes the access of a key away in each possible way, and gives it back. An
+// S3 request with the key must see each change at once.
 func TestChangesTakeEffect(t *testing.T) {
 	t.Parallel()
 	c := fill(startStore(t), "ann")
+	// then runs some admin requests, and checks the status that the key gets for a read afterwards.
 	then := func(status int, requests ...string) {
 		t.Helper()
 		c.run(requests...)
@@ -69,7 +71,8 @@ func TestChangesTakeEffect(t *testing.T) {
 	then(403, "DELETE remove-user?accessKey=ann-user")
 }
 
-// TestEachStepNeedsItsIAMAction denies one of the actions that a call is made of.
+// TestEachStepNeedsItsIAMAction checks that a call is refused, and changes nothing, if any one of
+// the IAM actions that it consists of is denied.
 func TestEachStepNeedsItsIAMAction(t *testing.T) {
 	t.Parallel()
 	c := fill(startStore(t), "ann")
@@ -107,7 +110,8 @@ func TestEachStepNeedsItsIAMAction(t *testing.T) {
 		c.putInline("User", "member", "p", "Allow iam:*", "Deny iam:"+action)
 		member.want(keyInfo, 200, `"impliedPolicy":true,"userType"`)
 	}
-	// A refusal for one user is not forgotten at the next one.
+	// A call about several users fails if one of them is refused, whether that is the first or the
+	// last.
 	for _, user := range []string{"ann-user", "member"} {
 		c.iam("PutUserPolicy&UserName=member&PolicyName=p&PolicyDocument="+url.QueryEscape(`{"Statement":
 			{"Effect":"Allow","Action":"iam:*","NotResource":"arn:aws:iam::*:user/`+user+`"}}`), 200)
@@ -151,12 +155,14 @@ func TestReplies(t *testing.T) {
 	c.as("ann-key").want("GET list-service-accounts", 200, `[{"accessKey":"ann-key"`)
 }
 
-// TestRefusalsAreReported covers removals that would seem to succeed while the access stays.
+// TestRefusalsAreReported checks that a removal of rights fails if it cannot be done. It must not
+// seem to succeed while the access stays.
 func TestRefusalsAreReported(t *testing.T) {
 	t.Parallel()
 	root := startStore(t)
 	importUsers(root, root.newAccount("ann"))
-	c, member := root.as("ann"), root.as("member")
+	c := root.as("ann")
+	member := root.as("member")
 	c.run(addUser("member"), attach("readonly", "alice"))
 	c.want("PUT set-user-or-group-policy?userOrGroup=alice&policyName=", 400, "ask them to remove it")
 	c.putInline("User", "member", "p", "Allow iam:List*", "Deny iam:ListGroupPolicies")
@@ -171,5 +177,6 @@ func TestRefusalsAreReported(t *testing.T) {
 	member.want(addKey(key, "", ""), 403, "")
 
 	c.run(addKey("", "narrow", `,"policy":`+policyOf("Allow s3:*")))
-	c.as("narrow").want("PUT /minio/admin/v3/add-user?accessKey=x no-envelope", 403, "") // before any decryption
+	// A key that may manage nothing is refused before any decryption, so it gets 403 and not 400.
+	c.as("narrow").want("PUT /minio/admin/v3/add-user?accessKey=x no-envelope", 403, "")
 }

@@ -9,7 +9,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// MinIO's errors. Clients act on their codes.
+// These errors have MinIO's codes, which clients act on.
 var (
 	errNoUser      = &s3.Error{Code: "XMinioAdminNoSuchUser", Status: http.StatusNotFound}
 	errNoGroup     = &s3.Error{Code: "XMinioAdminNoSuchGroup", Status: http.StatusNotFound}
@@ -20,10 +20,10 @@ var (
 	errPolicyInUse = &s3.Error{Code: "XMinioIAMPolicyInUse", Status: http.StatusBadRequest}
 	errPolicy      = &s3.Error{Code: "XMinioMalformedIAMPolicy", Status: http.StatusBadRequest}
 	errArgument    = &s3.Error{Code: "XMinioAdminInvalidArgument", Status: http.StatusBadRequest}
-	// Libraries repeat the call in an older version after this one.
+	// After errVersion, client libraries repeat the call with an older version of the API.
 	errVersion = &s3.Error{Code: "XMinioAdminVersionMismatch", Status: http.StatusUpgradeRequired,
 		Message: "ostor has the versions 3 and 4 of MinIO's admin API."}
-	// mc reports this one as a success.
+	// mc reports errNoChange as a success.
 	errNoChange = &s3.Error{Code: "XMinioAdminPolicyChangeAlreadyApplied", Status: http.StatusBadRequest,
 		Message: "The specified policy change is already in effect."}
 )
@@ -45,7 +45,8 @@ func (c *Call) errorOf(err error) error {
 	return err
 }
 
-// coded gives an error of one kind the code and status of another error, and keeps its text.
+// coded returns err with the code and status of as, if err is of the given kind. It keeps the text
+// of err, and returns other errors unchanged.
 func coded(err error, kind fault.Kind, as *s3.Error) error {
 	if as != nil && errors.Is(err, kind) {
 		return as.With(admin.Text(err))

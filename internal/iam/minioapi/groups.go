@@ -10,8 +10,8 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// updateGroup adds users to a group, which it makes if need be, or removes them. A removal without
-// users deletes the group.
+// updateGroup adds users to a group or removes them from it. Adding makes the group if it is
+// missing. A removal without users deletes the group.
 func updateGroup(t *iam.Tx, r *request) error {
 	var in struct {
 		Group    string
@@ -40,7 +40,9 @@ func join(t *iam.Tx, group string, users []string) error {
 	return coded(err, fault.NotFound, errNoUser)
 }
 
-// leave also removes users from the operator group of this name, which an import has made.
+// leave removes users from a group. It also removes them from an operator group with this name,
+// which an import may have made. The group counts as missing only if a user is in no such operator
+// group either.
 func leave(t *iam.Tx, group string, users []string) error {
 	_, missing := get(t, entity.Group.Named(group), "RemoveUserFromGroup")
 	if missing != nil && !errors.Is(missing, fault.NotFound) {

@@ -32,8 +32,8 @@ type usageInfo struct {
 	Buckets map[string]bucketUsage `json:"bucketsUsageInfo"`
 }
 
-// dataUsage has the figures for `mc stat BUCKET`. It needs no admin: action, because mc shows a
-// refusal as 0 B.
+// dataUsage returns the figures for `mc stat BUCKET`. The caller needs no Allow of an admin:
+// action, because mc would show a refusal as a size of 0 B.
 func dataUsage(r *request) (any, error) { return r.usage() }
 
 func (r *request) usage() (usageInfo, error) {
@@ -60,7 +60,8 @@ type server struct {
 
 const online, offline = "online", "offline"
 
-// serverInfo has the usage of the account. Only administrators learn about the cluster.
+// serverInfo answers `mc admin info` with the usage of the account. Only administrators also learn
+// about the cluster.
 func serverInfo(r *request) (any, error) {
 	u, err := r.usage()
 	if err != nil {
@@ -82,7 +83,8 @@ func serverInfo(r *request) (any, error) {
 	}, nil
 }
 
-// serversOf returns the hosts of a cluster. A single one goes by the endpoint.
+// serversOf returns the hosts of a cluster as MinIO's servers. If there is only one host, it is
+// named after the endpoint.
 func serversOf(c *admin.Cluster, endpoint string) (all []server) {
 	uptimes := map[string]int64{}
 	longest := int64(0)
@@ -91,7 +93,8 @@ func serversOf(c *admin.Cluster, endpoint string) (all []server) {
 		longest = max(longest, s.Uptime)
 	}
 	version := "ostor " + c.Version
-	if c.State != "well" { // mc prints no other free text
+	// Report a bad state as a part of the version, because mc prints no other free text.
+	if c.State != "well" {
 		version += " (cluster " + c.State + ": see ostor status)"
 	}
 	if len(c.Hosts) <= 1 {

@@ -19,7 +19,7 @@ type credentials struct {
 	Expires   time.Time `json:"expiration"`
 }
 
-// never is the expiry of a key that has none.
+// never is the time that MinIO's API uses for a key that does not expire.
 var never = time.Unix(0, 0).UTC()
 
 func expiryOf(sent time.Time) time.Time {
@@ -49,8 +49,8 @@ func addKey(t *iam.Tx, r *request) (map[string]credentials, error) {
 		coded(err, fault.Exists, errKeyTaken)
 }
 
-// keyPolicy returns the policy of a service account. An empty one is none, and the key has the
-// rights of its user.
+// keyPolicy translates the policy of a service account. An empty policy counts as no policy, so the
+// key has all rights of its user.
 func keyPolicy(doc json.RawMessage) (entity.Document, error) {
 	if miniopolicy.IsEmpty(doc) {
 		return entity.Document{}, nil
@@ -58,16 +58,21 @@ func keyPolicy(doc json.RawMessage) (entity.Document, error) {
 	return translate(doc)
 }
 
-// userNamed returns package iam's name for a user. That is "" for the caller, who goes by their
-// access keys too, as MinIO's root user does.
+// userNamed turns MinIO's name for a user into the name for package iam, in which "" is the caller.
+// The caller can be named by the access key of the request. A root user can also use their address
+// or any of their own keys, because MinIO names its root user by the access key.
 func (r *request) userNamed(t *iam.Tx, name string) string {
 	if name == r.Caller.AccessKey {
 		return ""
 	}
-	if self, err := t.Keys(""); err == nil && self.IsRoot() {
-		if k, has := self.Key(name); has && !k.Application || name == self.Name {
-			return ""
-		}
+	self, err := t.Keys("")
+	if err != nil || !self.IsRoot() {
+		return name
+	}
+	k, has := self.Key(name)
+	isOwnKey := has && !k.Application
+	if isOwnKey || name == self.Name {
+		return ""
 	}
 	return name
 }
@@ -80,14 +85,18 @@ func loginOf(u *entity.Entity) string {
 	return u.Name
 }
 
-// isLogin reports whether a key is a user for MinIO. All other keys are service accounts.
+// isLogin reports whether MinIO would see a key as the user's own login. It sees all other keys as
+// service accounts.
 func isLogin(u *entity.Entity, k entity.Key) bool {
-	return !k.Application && (u.IsRoot() || k.AccessKey == u.Name)
+	if k.Application {
+		return false
+	}
+	return u.IsRoot() || k.AccessKey == u.Name
 }
 
-// openKey returns the service account of a request to a caller who may do an action of IAM to it.
-// It refuses the key of a login, or the right to edit service accounts would change a user's own
-// secret.
+// openKey returns the service account that a request names, and its user, if the caller may do an
+// IAM action to it. It refuses the key of a login. Otherwise the right to edit service accounts
+// could change a user's own secret.
 func openKey(t *iam.Tx, r *request, action string) (*entity.Entity, entity.Key, error) {
 	accessKey := r.query.Get("accessKey")
 	u, err := t.KeyOwner(action, accessKey)
@@ -101,7 +110,8 @@ func openKey(t *iam.Tx, r *request, action string) (*entity.Entity, entity.Key, 
 	return u, k, nil
 }
 
-// editKey changes what the request names. Unlike MinIO, it keeps a policy that is not sent again.
+// editKey changes the fields of a service account that the request has. Unlike MinIO, it keeps the
+// key's policy if the request has none.
 func editKey(t *iam.Tx, r *request) error {
 	var in struct {
 		NewSecretKey, NewStatus, NewName, NewDescription string
@@ -115,7 +125,9 @@ func editKey(t *iam.Tx, r *request) error {
 	if err != nil {
 		return err
 	}
-	if _, err := t.Get("UpdateAccessKey", u.Ref()); err != nil { // in MinIO, one's own keys need a policy too
+	// Authorize again without the exception for OwnKeys. In MinIO, users need a policy to edit
+	// their own keys.
+	if _, err := t.Get("UpdateAccessKey", u.Ref()); err != nil {
 		return err
 	}
 	k.Secret = in.NewSecretKey
@@ -124,7 +136,8 @@ func editKey(t *iam.Tx, r *request) error {
 	switch in.NewStatus {
 	case "":
 	case "on", enabled:
-		k.Inactive, k.Locked = false, false // UpdateKey lets only the operator change a locked key
+		k.Inactive = false
+		k.Locked = false // UpdateKey lets only the operator change a locked key
 	case "off", disabled:
 		k.Inactive = true
 	default:
@@ -181,7 +194,7 @@ func getKey(t *iam.Tx, r *request) (keyInfo, error) {
 	doc := sourceOf(k.Policy)
 	if info.Implied {
 		doc, err = impliedPolicy(t, u)
-		if errors.Is(err, fault.Denied) { // the caller gets the rest
+		if errors.Is(err, fault.Denied) { // a caller who may not read the policies still gets the other fields
 			err = nil
 		}
 	}
@@ -191,7 +204,7 @@ func getKey(t *iam.Tx, r *request) (keyInfo, error) {
 	return info, err
 }
 
-// impliedPolicy returns the policies of a user and of their groups as one.
+// impliedPolicy returns the policies of a user and of their groups, joined into one document.
 func impliedPolicy(t *iam.Tx, u *entity.Entity) (json.RawMessage, error) {
 	if u.IsRoot() {
 		return miniopolicy.Canned["consoleAdmin"], nil
@@ -235,7 +248,8 @@ type keysOfUser struct {
 	Keys []keyInfo `json:"serviceAccounts"`
 }
 
-// listKeysOfUsers has no temporary keys, because ostor does not store them.
+// listKeysOfUsers lists the service accounts of several users. It cannot list temporary keys,
+// because ostor does not store them.
 func listKeysOfUsers(r *request) (any, error) {
 	kind := r.query.Get("listType")
 	if kind != "all" && kind != "svcacc-only" && kind != "users-only" {
@@ -259,7 +273,9 @@ func listKeysOfUsers(r *request) (any, error) {
 			return nil
 		})
 	}
-	if errors.Is(err, fault.Denied) && r.query.Has("all") { // after this very text, mc asks for the caller's keys
+	// If the caller may not list all users, send MinIO's exact text. Only after this text does mc
+	// fall back to asking for the caller's own keys.
+	if errors.Is(err, fault.Denied) && r.query.Has("all") {
 		err = s3.ErrAccessDenied.With("Access Denied.")
 	}
 	return all, err
@@ -278,6 +294,7 @@ func (r *request) listedUsers() (users []string, err error) {
 		users = names(all)
 		return err
 	})
+	// Tx.List leaves out the root user, so add them if they are the caller.
 	if r.Caller.Member == 0 {
 		users = append(users, "")
 	}

@@ -17,8 +17,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// putPolicy makes or replaces a policy. One with the name of a built-in policy takes its place, as
-// in MinIO.
+// putPolicy makes or replaces a policy. As in MinIO, a policy with the name of a built-in policy
+// takes the place of that policy.
 func putPolicy(t *iam.Tx, r *request) error {
 	doc, err := translate(r.Body)
 	if err != nil {
@@ -35,8 +35,9 @@ func putPolicy(t *iam.Tx, r *request) error {
 	return replaceBuiltIn(t, old)
 }
 
-// replaceBuiltIn moves the holders of a built-in policy to the account's policy with its name. They
-// refer to it by id, and would otherwise keep the rights that the caller has just replaced.
+// replaceBuiltIn detaches a built-in policy from all identities, and attaches the account's policy
+// with the same name in its place. Identities refer to a policy by id, so they would otherwise keep
+// the rights that the caller has just replaced.
 func replaceBuiltIn(t *iam.Tx, old entity.Ref) error {
 	p, err := get(t, old, "ListEntitiesForPolicy")
 	if err != nil {
@@ -50,11 +51,11 @@ func replaceBuiltIn(t *iam.Tx, old entity.Ref) error {
 	if err != nil {
 		return err
 	}
-	for _, h := range identities {
-		if err := t.Detach(h.Ref(), old); err != nil {
+	for _, e := range identities {
+		if err := t.Detach(e.Ref(), old); err != nil {
 			return err
 		}
-		if err := t.Attach(h.Ref(), entity.Policy.Named(old.Name)); err != nil {
+		if err := t.Attach(e.Ref(), entity.Policy.Named(old.Name)); err != nil {
 			return err
 		}
 	}
@@ -67,7 +68,7 @@ func translate(doc []byte) (entity.Document, error) {
 	var source bytes.Buffer
 	doc = parse.Text(doc)
 	if err := json.Compact(&source, doc); err != nil {
-		_, where := parse.ParseJSON(doc) // it knows the line
+		_, where := parse.ParseJSON(doc) // this parser's error names the line
 		return entity.Document{}, errPolicy.With("The policy is refused: " + cmp.Or(where, err).Error())
 	}
 	var head struct{ Version string }
@@ -85,7 +86,7 @@ func translate(doc []byte) (entity.Document, error) {
 	return entity.Document{Text: string(text), Source: source.String()}, nil
 }
 
-// removePolicy succeeds for a missing policy, as MinIO does.
+// removePolicy deletes a policy. As in MinIO, it also succeeds if the policy does not exist.
 func removePolicy(t *iam.Tx, r *request) error {
 	name := r.query.Get("name")
 	if err := iam.CheckName(entity.Policy, name); err != nil {
@@ -131,14 +132,16 @@ func listPolicies(t *iam.Tx, _ *request) (map[string]json.RawMessage, error) {
 	return all, nil
 }
 
-// Rights that are no managed policy have names that no such policy can have.
+// mc shows rights that are not managed policies under names with these prefixes. The name of a
+// managed policy cannot have a colon, so the names never collide.
 const (
-	operatorGroup  = "provider:"        // and the name of the operator group, which an import may have made
-	operatorInline = "provider-inline:" // and the name of the user
-	inline         = "inline:"          // and KIND/POLICY/NAME
+	operatorGroup  = "provider:"        // followed by the name of an operator group, which an import may have made
+	operatorInline = "provider-inline:" // followed by the name of the user who has a policy from the operator
+	inline         = "inline:"          // followed by KIND/POLICY/NAME, such as user/read/ann
 )
 
-// policiesOf returns the names of all policies that a user or group has itself.
+// policiesOf returns the names of all policies of a user or group, without those that a user has
+// through IAM groups. The operator's policies come last.
 func policiesOf(t *iam.Tx, e *entity.Entity) ([]string, error) {
 	list := e.Kind.Noun() + "Policies"
 	if _, err := get(t, e.Ref(), "ListAttached"+list, "List"+list); err != nil {
@@ -178,12 +181,14 @@ func describePolicy(t *iam.Tx, name string) (info policyInfo, err error) {
 	}
 	info.Policy = sourceOfPolicy(p)
 	if !ref.BuiltIn {
-		info.CreateDate, info.UpdateDate = p.Created, p.Versions.Current().Created
+		info.CreateDate = p.Created
+		info.UpdateDate = p.Versions.Current().Created
 	}
 	return info, nil
 }
 
-// unmanagedPolicy returns the policy for a name with a colon (rule 4).
+// unmanagedPolicy returns the inline policy, or the operator's policy, for a name with a colon from
+// [policiesOf].
 func unmanagedPolicy(t *iam.Tx, name string) (json.RawMessage, error) {
 	missing := fault.New(fault.NotFound, "the policy with name %.256s cannot be found", name)
 	if group, ok := strings.CutPrefix(name, operatorGroup); ok {
@@ -198,7 +203,8 @@ func unmanagedPolicy(t *iam.Tx, name string) (json.RawMessage, error) {
 	}
 	parts := strings.SplitN(strings.TrimPrefix(name, inline), "/", 3)
 	kind := entity.Kind(parts[0])
-	if len(parts) < 3 || kind != entity.User && kind != entity.Group {
+	isUserOrGroup := kind == entity.User || kind == entity.Group
+	if len(parts) < 3 || !isUserOrGroup {
 		return nil, missing
 	}
 	e, err := get(t, kind.Named(parts[2]), "Get"+kind.Noun()+"Policy")

@@ -13,10 +13,11 @@ import (
 	"ostor/internal/iam/adminpolicy"
 )
 
-// Quotas are the operator's, because providers sell them. So only administrators set one, and the
-// root user of an account reads those of its buckets.
+// Quotas belong to the operator, because providers sell them. So only administrators set a quota.
+// The root user of an account may read the quotas of its buckets.
 
-// quota is the document of both calls. Older clients know only Quota.
+// quota is the JSON document of set-bucket-quota and get-bucket-quota. Older clients know only the
+// field Quota.
 type quota struct {
 	Quota    int64  `json:"quota"`
 	Size     int64  `json:"size"`
@@ -41,11 +42,14 @@ func setQuota(r *request) (any, error) {
 	if err := r.decode(&q); err != nil {
 		return nil, err
 	}
-	change := limits.Change{"quotaBytes": nil} // the operator's default applies again
-	switch bytes := cmp.Or(q.Size, q.Quota); {
-	case q.Rate != 0 || q.Requests != 0, bytes != 0 && q.Type != hardQuota:
+	bytes := cmp.Or(q.Size, q.Quota)
+	limitsRate := q.Rate != 0 || q.Requests != 0
+	isSoft := bytes != 0 && q.Type != hardQuota
+	if limitsRate || isSoft {
 		return nil, unsupported("A quota other than a hard one for the size")
-	case bytes != 0:
+	}
+	change := limits.Change{"quotaBytes": nil} // without a size, the operator's default applies again
+	if bytes != 0 {
 		change["quotaBytes"] = new(float64(bytes))
 	}
 	ctx := admin.WithRights(admin.WithCaller(r.HTTP.Context(), r.Entry), r.administrator())

@@ -9,18 +9,20 @@ import (
 func TestQuota(t *testing.T) {
 	t.Parallel()
 	root := startStore(t)
-	ann, bob := fill(root, "ann"), fill(root, "bob")
+	ann := fill(root, "ann")
+	bob := fill(root, "bob")
 	const set, get = "PUT set-bucket-quota?bucket=ann-box ", "GET get-bucket-quota?bucket=ann-box"
 	root.run(set + `{"quota":10,"quotatype":"hard"}`)
 	ann.want(get, 200, `"size":10`)
-	for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) { // the gateway caches buckets
+	// Poll until the quota takes effect, because the gateway caches buckets.
+	for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
 		if _, reply := ann.s3().do("PUT /ann-box/large more than ten bytes"); strings.Contains(reply, "QuotaExceeded") {
 			break
 		} else if time.Now().After(end) {
 			t.Fatalf("the quota has no effect: %s", reply)
 		}
 	}
-	ann.want(set+`{}`, 403, "only a system account") // she would lift the provider's limit
+	ann.want(set+`{}`, 403, "only a system account") // a customer must not lift the provider's limit
 	bob.want(get, 403, "")
 	root.as("ann-user").want(get, 403, "")
 	root.want(set+`{"quota":10,"quotatype":"fifo"}`, 501, "")

@@ -11,14 +11,16 @@ import (
 	"ostor/internal/version"
 )
 
-// attempt is a request about the things of the account $.
+// attempt is a request about the users, groups, policies or keys of an account. In the request, $
+// stands for the account's name.
 type attempt struct {
-	action   string // that allows it; "" = everybody may
-	stranger int    // the status for another account, in which a success stays
+	action   string // MinIO's action that allows the request; "" if everybody may send it
+	stranger int    // the status that another account gets; a success then concerns only that account
 	request  string
 }
 
-// attempts has each call. In this order, all succeed in an account from fill.
+// attempts has a request for each call. In this order, they all succeed in an account that fill has
+// made.
 var attempts = []attempt{
 	{"", 200, "GET info"},
 	{"", 200, "GET datausageinfo"},
@@ -66,7 +68,8 @@ func fill(root client, name string) client {
 	return c
 }
 
-// state returns all that a root user from fill can see, and checks the secret keys.
+// state returns everything that the root user of an account from fill can list. It also checks that
+// the account's secret keys still work.
 func (c client) state() string {
 	c.t.Helper()
 	name := c.keys.AccessKey
@@ -80,7 +83,7 @@ func (c client) state() string {
 func TestAccountsReachNothingOfEachOther(t *testing.T) {
 	t.Parallel()
 	for call := range minioapi.Calls {
-		isQuota := strings.HasSuffix(call, "-quota") // a system account reaches those of all: see TestQuota
+		isQuota := strings.HasSuffix(call, "-quota") // a system account reaches all quotas; TestQuota covers them
 		if !isQuota && !slices.ContainsFunc(attempts, func(a attempt) bool { return callOf(a.request) == call }) {
 			t.Errorf("nobody attempts %s", call)
 		}
@@ -115,7 +118,8 @@ func TestAccountsReachNothingOfEachOther(t *testing.T) {
 	root.as("ann").want("GET info", 200, `"version":"ostor"}],"usage":{"size":5}`)
 }
 
-// TestEachCallNeedsItsAction makes each attempt with all rights but one, and then with only that.
+// TestEachCallNeedsItsAction checks that each call fails without its action of MinIO, even with all
+// other actions, and succeeds with that action alone.
 func TestEachCallNeedsItsAction(t *testing.T) {
 	t.Parallel()
 	root := startStore(t)
@@ -143,6 +147,8 @@ func TestEachCallNeedsItsAction(t *testing.T) {
 	root.s3().want("GET "+admin.Prefix+"/audit?action=iam:DeleteUser", 200, `"via":"minio"`)
 }
 
+// TestUserGainsNothing checks that users and service accounts cannot use mc to get more rights than
+// they have, or to reach the root user.
 func TestUserGainsNothing(t *testing.T) {
 	t.Parallel()
 	root := startStore(t)
@@ -173,7 +179,8 @@ func TestUserGainsNothing(t *testing.T) {
 	for _, key := range []string{"wide", "same", "narrow", "brief"} {
 		root.as(key).want(addKey("", "", ""), 403, "")
 	}
-	for _, name := range []string{"ann", "ann@example.com"} { // the root user is out of reach of all users
+	// Even a user with all rights cannot reach the root user.
+	for _, name := range []string{"ann", "ann@example.com"} {
 		deputy.want(addKey(name, "", ""), 404, "")
 		deputy.want(addUser(name), 400, "")
 		deputy.want("DELETE remove-user?accessKey="+name, 404, "")

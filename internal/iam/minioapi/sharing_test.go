@@ -12,7 +12,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// publish sends a request of S3 with the ACL public-read, and returns its status.
+// publish sends an S3 PUT with the ACL public-read, and returns the status of the reply.
 func (c client) publish(path string) int {
 	c.t.Helper()
 	r, err := http.NewRequestWithContext(c.t.Context(), http.MethodPut, path, nil)
@@ -24,8 +24,8 @@ func (c client) publish(path string) int {
 	return reply.StatusCode
 }
 
-// TestNothingGetsPublic has users with all of S3. As in MinIO, their ACLs open nothing, and they
-// cannot reach the settings that MinIO lacks.
+// TestNothingGetsPublic checks users whose policy from MinIO allows s3:*. As in MinIO, their ACLs
+// make nothing public, and they cannot change the bucket settings that MinIO lacks.
 func TestNothingGetsPublic(t *testing.T) {
 	t.Parallel()
 	root := startStore(t)
@@ -56,7 +56,8 @@ func TestNothingGetsPublic(t *testing.T) {
 		if got := c.publish(key + "?acl"); got != http.StatusNotImplemented {
 			t.Errorf("%s: PutObjectAcl: got %d", name, got)
 		}
-		c.run("PUT " + key + "?acl " + c.want("GET "+key+"?acl", 200, "FULL_CONTROL")) // as s3cmd cp does
+		// Writing an ACL back unchanged succeeds, because s3cmd cp does that.
+		c.run("PUT " + key + "?acl " + c.want("GET "+key+"?acl", 200, "FULL_CONTROL"))
 		for _, path := range []string{key, "/box", "/bucket-" + name} {
 			stranger.want("GET "+path, 403, "")
 		}
@@ -68,7 +69,8 @@ func TestNothingGetsPublic(t *testing.T) {
 	root.as("native").publish("/box/native")
 	stranger.want("GET /box/native", 200, "")
 
-	// Replication writes with the rights of the root user, so users cannot give it to themselves.
+	// Replication writes with the rights of the root user, so a user must not get the right to
+	// configure it through a bucket policy.
 	const replicate = "PUT /box?replication <ReplicationConfiguration><Role>r</Role><Rule><Status>Enabled</Status>" +
 		"<Prefix></Prefix><Destination><Bucket>arn:aws:s3:::two</Bucket></Destination></Rule>" +
 		"</ReplicationConfiguration>"

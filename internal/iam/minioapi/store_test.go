@@ -16,7 +16,8 @@ import (
 	"ostor/internal/testkit/storetest"
 )
 
-const secret = "the-secret" // of all keys that the tests make
+// secret is the secret key of all keys that the tests make.
+const secret = "the-secret"
 
 // client sends requests as mc's admin library does.
 type client struct {
@@ -25,7 +26,7 @@ type client struct {
 	keys                    s3client.Keys
 }
 
-// startStore returns the client of a system account.
+// startStore starts a store, and returns a client of its system account.
 func startStore(t *testing.T) client {
 	t.Helper()
 	c := storetest.Config(t)
@@ -73,7 +74,8 @@ func callOf(request string) string {
 	return name
 }
 
-// do sends "METHOD CALL BODY" and takes care of envelopes, or "METHOD /PATH BODY" as it is.
+// do sends a request that is written as "METHOD CALL BODY", and encrypts and decrypts as the call
+// demands. A request "METHOD /PATH BODY" is sent as it is.
 func (c client) do(request string) (status int, reply string) {
 	c.t.Helper()
 	method, rest, _ := strings.Cut(request, " ")
@@ -101,7 +103,7 @@ func (c client) do(request string) (status int, reply string) {
 	return got.StatusCode, string(b)
 }
 
-// want checks the status of a reply, and that it has a text.
+// want sends a request, and checks that the reply has the status and contains the text.
 func (c client) want(request string, status int, text string) string {
 	c.t.Helper()
 	got, reply := c.do(request)

@@ -13,26 +13,29 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// typeS3 is MinIO's bit for requests of S3. Its other kinds of traces are about its own insides.
+// typeS3 is the bit for S3 requests among MinIO's kinds of traces. The other kinds are about
+// MinIO's internals.
 const typeS3 = 4
 
-// IsTrace reports whether a request is that of `mc admin trace`. Its reply does not end, so the
-// gateway sends it, with [TraceFilter] and [TraceOf].
+// IsTrace reports whether a request comes from `mc admin trace`. The reply is an endless stream, so
+// the gateway sends it itself, with [TraceFilter] and [TraceOf].
 func IsTrace(r *http.Request) bool {
-	return r.Method == http.MethodGet &&
-		(r.URL.Path == "/minio/admin/v3/trace" || r.URL.Path == "/minio/admin/v4/trace")
+	isTracePath := r.URL.Path == "/minio/admin/v3/trace" || r.URL.Path == "/minio/admin/v4/trace"
+	return r.Method == http.MethodGet && isTracePath
 }
 
 // mcAgent matches the end of mc's User-Agent. Some distributions call the program mcli.
 var mcAgent = regexp.MustCompile(` mc(li)?(\.exe)?/`)
 
-// IsMC reports whether a request comes from mc, and not from another user of its library.
+// IsMC reports whether a request comes from mc, and not from another program that uses mc's
+// library.
 func IsMC(r *http.Request) bool { return mcAgent.MatchString(r.UserAgent()) }
 
-// TraceFilter returns the filter of such a request. mc applies its other filters itself.
+// TraceFilter returns the filter that a request of `mc admin trace` asks for. mc applies its other
+// filters itself.
 func TraceFilter(r *http.Request) (f requests.Filter, err error) {
 	q := r.URL.Query()
-	types, _ := strconv.ParseUint(q.Get("types"), 10, 64) // older clients have a parameter for each
+	types, _ := strconv.ParseUint(q.Get("types"), 10, 64) // older clients send s3=true or all=true instead
 	if types&typeS3 == 0 && q.Get("s3") != "true" && q.Get("all") != "true" {
 		return f, unsupported("A trace of other calls than s3")
 	}
@@ -77,15 +80,19 @@ type Trace struct {
 	} `json:"http"`
 }
 
-// TraceOf returns a request for mc, which prints texts as they are. endpoint is the host that mc
-// has called. The explanation stands in place of the reply's body, which mc shows with --verbose.
+// TraceOf converts a request to the form that mc reads. It escapes all texts, because mc prints
+// them as they are. endpoint is the host that mc has called. The notes that explain the request
+// take the place of the reply's body, which mc shows with --verbose.
 func TraceOf(r *requests.Request, endpoint string) *Trace {
 	t := &Trace{Type: typeS3, Node: cmp.Or(r.Host, endpoint), Function: "s3." + r.Operation, Time: r.Time,
 		Path: escape.Line("/" + r.Path()), Duration: r.Duration, Bytes: r.Received + r.Sent}
 	in := &t.HTTP.Request
 	out := &t.HTTP.Response
 	stats := &t.HTTP.Stats
-	in.Time, in.Proto, in.Method, in.Path = r.Time, "HTTP/1.1", escape.Line(r.Method), t.Path
+	in.Time = r.Time
+	in.Proto = "HTTP/1.1"
+	in.Method = escape.Line(r.Method)
+	in.Path = t.Path
 	in.Client = escape.Line(r.Client)
 	in.Headers = http.Header{"Host": {endpoint}, "User-Agent": {escape.Line(r.Agent)},
 		"X-Ostor-User": {escape.Line(r.Sender.String())}}

@@ -55,7 +55,8 @@ func create(t *iam.Tx, k entity.Kind, name string) (*entity.Entity, error) {
 	return e, explainCase(err)
 }
 
-// explainCase says why a name is taken that a lookup has just not found (rule 3).
+// explainCase adds to fault.Exists that the name differs from an existing one only in letter case.
+// Call it after a case-sensitive lookup has not found the name.
 func explainCase(err error) error {
 	if errors.Is(err, fault.Exists) {
 		return fault.New(fault.Exists, "%v: names must differ in more than their letter case", err)
@@ -67,7 +68,7 @@ func setUserStatus(t *iam.Tx, r *request) error {
 	return setStatus(t, entity.User.Named(r.query.Get("accessKey")), r.query.Get("status"))
 }
 
-// The states of users and groups.
+// These are MinIO's words for the status of a user or group.
 const enabled, disabled = "enabled", "disabled"
 
 func setStatus(t *iam.Tx, of entity.Ref, status string) error {

@@ -25,7 +25,8 @@ const (
 	keyBytes    = 32
 )
 
-// The suites: a key derivation and a cipher. Their costs are fixed, so a caller cannot raise them.
+// A suite is a key derivation with a cipher. The costs of the derivations are fixed here, so a
+// caller cannot raise them.
 const (
 	argonAES    = 0
 	argonChaCha = 1
@@ -38,8 +39,9 @@ const (
 
 var errEnvelope = fault.New(fault.Invalid, "the body is not encrypted with the secret key of the caller")
 
-// Seal puts a reply into an envelope. It takes the cheap suite: whoever sees the reply has also
-// seen the request's signature, with which guessing the secret key is cheaper still.
+// Seal encrypts a reply into an envelope. It uses the cheap suite, PBKDF2. That helps no attacker:
+// whoever sees the reply has also seen the request's signature, with which guessing the secret key
+// is cheaper still.
 func Seal(secret string, plain []byte) ([]byte, error) {
 	header := make([]byte, headerBytes)
 	rand.Read(header)
@@ -52,12 +54,13 @@ func Seal(secret string, plain []byte) ([]byte, error) {
 	return append(header, sealed...), err
 }
 
-// Open returns the content of an envelope. It may take 64 MiB.
+// Open decrypts an envelope. The key derivation may need 64 MiB of memory.
 func Open(secret string, envelope []byte) ([]byte, error) {
 	if len(envelope) <= headerBytes {
 		return nil, errEnvelope
 	}
-	header, sealed := envelope[:headerBytes], envelope[headerBytes:]
+	header := envelope[:headerBytes]
+	sealed := envelope[headerBytes:]
 	stream, err := streamOf(secret, header)
 	if err != nil {
 		return nil, err
@@ -69,6 +72,7 @@ func Open(secret string, envelope []byte) ([]byte, error) {
 	return plain, nil
 }
 
+// streamOf derives the key for an envelope's header, and returns the cipher of the header's suite.
 func streamOf(secret string, header []byte) (*sio.Stream, error) {
 	switch salt := header[:saltBytes]; header[saltBytes] {
 	case argonAES:

@@ -9,7 +9,7 @@ import (
 
 func TestEnvelope(t *testing.T) {
 	t.Parallel()
-	plain := bytes.Repeat([]byte("text"), 10_000) // several fragments
+	plain := bytes.Repeat([]byte("text"), 10_000) // long enough for several fragments of the stream
 	good, err := Seal("secret", plain)
 	if got, err2 := Open("secret", good); err != nil || err2 != nil || !bytes.Equal(got, plain) {
 		t.Fatal(err, err2)
