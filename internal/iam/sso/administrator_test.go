@@ -16,6 +16,7 @@ rules:
   - {when: {groups: support}, account: HOME, role: customers}
 `
 
+// gets sends a request, and checks the status of the reply.
 func (b *browser) gets(method, path, form string, want int) {
 	b.t.Helper()
 	if status, _, page := b.send(method, path, form); status != want {
@@ -23,7 +24,8 @@ func (b *browser) gets(method, path, form string, want int) {
 	}
 }
 
-// TestRoleOfGroup makes a person an administrator by a group of the identity provider.
+// TestRoleOfGroup checks that a group at the identity provider can make a person an administrator,
+// and that only their sessions have the role.
 func TestRoleOfGroup(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, administratorRules)
@@ -49,8 +51,8 @@ func TestRoleOfGroup(t *testing.T) {
 	b.gets("GET", "/admin/accounts", "", http.StatusForbidden)
 }
 
-// TestAccountOfAdministrators lets the role customers try to lock out an ordinary account, in which
-// a person has a role.
+// TestAccountOfAdministrators checks that the role customers cannot disable an ordinary account
+// while a person in that account is an administrator.
 func TestAccountOfAdministrators(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, `create-users: true

@@ -23,22 +23,22 @@ import (
 
 // Config is the content of the operator's file. docs/reference/sign-on.md describes it.
 type Config struct {
-	Name       string // of the provider, on the button
+	Name       string // the identity provider's name, as the button for signing in shows it
 	Issuer     string
 	ClientID   string
-	SecretFile string // "" = a public client
-	CAFile     string // "" = the system's authorities
-	ConsoleURL string // as browsers spell it, without a slash at its end
+	SecretFile string // "" for a public client, which has no secret
+	CAFile     string // "" means the system's certificate authorities
+	ConsoleURL string // as browsers spell it, without a trailing slash
 	Scopes     []string
 
-	NameClaim   string // names new members
+	NameClaim   string // the claim that gives new users their name
 	CreateUsers bool
 	SessionTime time.Duration
 	Rules       []Rule
 }
 
-// Load reads and checks a file, and the files that it names. It does not ask the provider. Errors
-// are fault.Invalid.
+// Load reads and checks the operator's file, and the files that it names. It sends no request to
+// the identity provider. Errors are fault.Invalid.
 func Load(file string) (*Config, error) {
 	text, err := parse.TextFile(file, parse.SignOnLimit)
 	if err != nil {
@@ -98,8 +98,8 @@ func parseConfig(file string, text []byte) (*Config, error) {
 	return c, r.Err(file)
 }
 
-// reader reads the parts of the file. It refuses unknown keys: a condition with a typing error must
-// not be left out.
+// reader reads the parts of the file. It refuses unknown keys, so that a condition with a typing
+// error is not silently left out.
 type reader struct{ *yamldoc.Reader }
 
 func (r reader) rules(n *yaml.Node) (rules []Rule) {
@@ -118,7 +118,9 @@ func (r reader) rules(n *yaml.Node) (rules []Rule) {
 			"own-keys": yamldoc.Value(r.Reader, &rule.OwnKeys, parse.Bool),
 			"role":     r.roles(&rule.AdminRoles),
 		}, "when", "account")
-		if sub := rule.When["sub"]; rule.Member != "" && (len(sub) != 1 || strings.ContainsAny(sub[0], "*?")) {
+		sub := rule.When["sub"]
+		namesOnePerson := len(sub) == 1 && !strings.ContainsAny(sub[0], "*?")
+		if rule.Member != "" && !namesOnePerson {
 			r.Fail(item.Line, "a rule with member must name one person; write when: {sub: THEIR-SUBJECT}")
 		}
 		rules = append(rules, rule)
@@ -135,7 +137,8 @@ func (r reader) conditions(n *yaml.Node) map[string][]string {
 	when := map[string][]string{}
 	for pair := range slices.Chunk(n.Content, 2) {
 		var patterns []string
-		name, value := parse.Trim(pair[0].Value), yamldoc.Target(pair[1])
+		name := parse.Trim(pair[0].Value)
+		value := yamldoc.Target(pair[1])
 		if !yamldoc.IsNull(value) {
 			r.list(&patterns)(value)
 		}
@@ -149,7 +152,8 @@ func (r reader) conditions(n *yaml.Node) map[string][]string {
 	return when
 }
 
-// object misses a required key only if all else is right: a typing error is one mistake.
+// object reads a YAML mapping. It reports a missing required key only if the mapping has no other
+// mistake. Otherwise a misspelt key would be reported twice, as unknown and as missing.
 func (r reader) object(n *yaml.Node, fields yamldoc.Fields, required ...string) {
 	before := r.Mistakes()
 	r.Object(n, fields)
@@ -217,7 +221,8 @@ func consoleURL(address string) (string, error) {
 
 func sessionTime(written string) (time.Duration, error) {
 	d, err := parse.Duration(written)
-	if err == nil && (d < 5*time.Minute || d > account.MaxSession) {
+	inRange := 5*time.Minute <= d && d <= account.MaxSession
+	if err == nil && !inRange {
 		err = fmt.Errorf("session-time is %s; want 5m to %.0fh", written, account.MaxSession.Hours())
 	}
 	return d, err

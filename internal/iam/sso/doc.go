@@ -1,5 +1,6 @@
 // Package sso signs people in with an OpenID Connect identity provider: the code flow with PKCE,
-// state and nonce. Rules on their claims choose an account, and their rights as a user of it.
+// state and nonce. Rules that match a person's claims choose an account, and the person's rights as
+// a user of that account.
 //
 // The identity provider does not report changes. So a sign-in is the only moment at which ostor
 // learns that a person must lose rights, and the rules below make sure that this moment is not
@@ -7,15 +8,15 @@
 //
 // # Rules
 //
-//  1. A person is an issuer and a subject. A name or an e-mail address never leads to a user who
-//     exists. Only a rule of the configuration can name such a user.
+//  1. A person is identified by an issuer and a subject. A name or an e-mail address never leads to
+//     an existing user. Only a rule of the configuration can name an existing user.
 //
 //     Why: people can often choose their name at the identity provider, and addresses pass to
-//     others. Somebody could call themselves like an administrator, and become that user.
+//     others. Somebody could take the name of an administrator, and become that user.
 //
 //  2. An address that the identity provider has not verified matches no rule.
 //
-//     Why: at many of them people can enter any address.
+//     Why: many identity providers let people enter any address.
 //
 //  3. After each sign-in the user has exactly the groups and managed policies of the rules. In the
 //     other accounts of the rules the person is locked out.
@@ -27,19 +28,19 @@
 //
 //     Why: the part that is skipped may be the one that denies something.
 //
-//  5. A sign-in that fails once the person is known locks them out, unless their user has exactly
-//     what the rules give. That takes their groups and policies, ends their sessions, and
-//     deactivates their keys.
+//  5. If a sign-in fails after the person was identified, they are locked out, unless their user
+//     has exactly what the rules give. A lock-out takes their groups and policies, ends their
+//     sessions, and deactivates their keys.
 //
 //     Why: otherwise a person whose rights were reduced would keep the old ones, in an open session
 //     or an application key.
 //
 //     Why the exception: an outage must not take the keys of people for whom nothing has changed.
 //
-//  6. A withdrawal that the store does not take is repeated, also after a restart. Until then this
-//     process refuses the user. A withdrawal never gives anything.
+//  6. A withdrawal of rights that cannot be stored is retried, also after a restart. Until it
+//     succeeds, this process refuses the user. A withdrawal never gives any rights.
 //
-//     Why repeated: the person has no reason to sign in again.
+//     Why retried: the person has no reason to sign in again.
 //
 //     Why it never gives: it may run late, after another gateway has withdrawn more.
 //
@@ -47,7 +48,7 @@
 //     former person is locked out, and only then the link changes.
 //
 //     Why in this order: a wrong rule must lock nobody out. And once the link has changed, nothing
-//     says that the former person's keys still work, with their successor's rights.
+//     would show that the former person's keys still work, with their successor's rights.
 //
 //  8. The identity provider is asked only when somebody signs in. Time, size and number of these
 //     requests have bounds. Its tokens are neither stored nor logged.
@@ -57,7 +58,7 @@
 // # Concurrency
 //
 // A [Service] is safe for concurrent use, and keeps nothing about a sign-in in progress. So one
-// gateway can begin it and another finish it. One goroutine repeats withdrawals until
-// [Service.Close]. backlog.retryLock is taken before backlog.mu, which is never held while the
-// store is asked.
+// gateway can begin it and another finish it. One goroutine retries withdrawals until
+// [Service.Close]. backlog.retryLock is taken before backlog.mu, which is never held during a call
+// to the store.
 package sso

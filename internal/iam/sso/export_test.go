@@ -7,7 +7,7 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// Admit is a sign-in without the identity provider.
+// Admit signs a person with these claims in, without asking the identity provider.
 func (s *Service) Admit(ctx context.Context, claims map[string]any) (entity.ID, error) {
 	token, err := json.Marshal(claims)
 	if err != nil {

@@ -32,12 +32,13 @@ const (
 	discoverEvery = 5 * time.Second
 )
 
-// identityProvider speaks OpenID Connect.
+// identityProvider is the client for the OpenID Connect provider.
 type identityProvider struct {
 	config   *Config
 	verifier *webidentity.Verifier
 
-	mu    sync.Mutex // held during a discovery
+	// mu is held during a discovery. The fields below have the time and the result of the last one.
+	mu    sync.Mutex
 	asked time.Time
 	known *endpoints
 	err   error
@@ -50,19 +51,21 @@ type endpoints struct {
 	client *http.Client
 }
 
-// endpoints returns the result of a recent discovery.
+// endpoints returns the result of the last discovery, or runs a new one if that result is too old.
 func (p *identityProvider) endpoints(ctx context.Context) (*endpoints, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if time.Since(p.asked) >= discoverEvery {
-		p.known, p.err = p.config.discover(context.WithoutCancel(ctx)) // others wait for it too
+		// The caller must not cancel the discovery, because other sign-ins wait for it too.
+		p.known, p.err = p.config.discover(context.WithoutCancel(ctx))
 		p.asked = time.Now()
 	}
 	return p.known, p.err
 }
 
-// discover reads the identity provider's configuration. It reads the secret and the authority
-// again, so their files may be replaced.
+// discover reads the identity provider's configuration. It also reads the files with the client
+// secret and the certificate authority again, so that the operator can replace them without a
+// restart.
 func (c *Config) discover(ctx context.Context) (*endpoints, error) {
 	secret, err := c.secret()
 	if err != nil {
@@ -72,13 +75,13 @@ func (c *Config) discover(ctx context.Context) (*endpoints, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The issuer is compared below, where a slash at its end does not count.
+	// Switch off the library's check of the issuer. The check below ignores a trailing slash.
 	found, err := oidc.NewProvider(oidc.InsecureIssuerURLContext(oidc.ClientContext(ctx, client), c.Issuer), c.Issuer)
 	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
 		return nil, fmt.Errorf("%w; name its authority with ca-file", err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read its configuration: %.300s", err.Error()) // may have a whole page
+		return nil, fmt.Errorf("read its configuration: %.300s", err.Error()) // the error may quote a whole page
 	}
 	var own struct{ Issuer string }
 	if found.Claims(&own) != nil || !webidentity.SameIssuer(own.Issuer, c.Issuer) {
@@ -104,7 +107,8 @@ func (p *identityProvider) identify(ctx context.Context, a Attempt, code string)
 	}
 	ctx = oidc.ClientContext(ctx, e.client)
 	tokens, err := e.oauth.Exchange(ctx, code, oauth2.VerifierOption(a.Verifier))
-	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its text may repeat the secret
+	// Report only the status and the error code, because the reply's text may repeat the secret.
+	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
 		return nil, fmt.Errorf("its token endpoint answers %s, %.40q; check client-id and client-secret-file",
 			refusal.Response.Status, refusal.ErrorCode)
 	}
@@ -135,7 +139,7 @@ func (p *identityProvider) identify(ctx context.Context, a Attempt, code string)
 	return who, who.complete(more)
 }
 
-// person has the claims about somebody.
+// person has the claims that the identity provider makes about somebody.
 type person map[string]any
 
 func (p person) text(claim string) string {
@@ -145,8 +149,8 @@ func (p person) text(claim string) string {
 
 func (p person) lacks(claim string) bool { return len(p.values(claim)) == 0 }
 
-// values returns the values of a claim. At many identity providers people can enter any e-mail
-// address, so only a verified one counts.
+// values returns the values of a claim. An e-mail address counts only if it is verified, because
+// many identity providers let people enter any address.
 func (p person) values(claim string) []string {
 	if claim == "email" && !slices.Equal(p.values("email_verified"), []string{"true"}) {
 		return nil
@@ -176,8 +180,11 @@ func (p person) complete(more person) error {
 	if more.text("sub") != p.text("sub") {
 		return errors.New("the userinfo is about another subject")
 	}
-	if p.lacks("email") { // one source must not verify the address of the other
-		p["email"], p["email_verified"] = more["email"], more["email_verified"]
+	// Take the address and its verification from the same source. Otherwise one source could verify
+	// the address of the other.
+	if p.lacks("email") {
+		p["email"] = more["email"]
+		p["email_verified"] = more["email_verified"]
 	}
 	if withheld, ok := p["_claim_names"].(map[string]any); ok {
 		others, _ := more["_claim_names"].(map[string]any)
@@ -202,8 +209,9 @@ func (c *Config) secret() (string, error) {
 	return secret, nil
 }
 
-// client returns a client that leaves no connections open, because each discovery makes a new one.
-// It follows no redirects, which could take the client's secret to another host.
+// client returns the HTTP client for the identity provider. It leaves no connections open, because
+// each discovery makes a new client. It follows no redirects, which could take the client secret to
+// another host.
 func (c *Config) client() (*http.Client, error) {
 	t := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
 	if c.CAFile != "" {
@@ -221,7 +229,8 @@ func (c *Config) client() (*http.Client, error) {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}, nil
 }
 
-// guarded sends no secrets in clear text, and bounds replies.
+// guarded is a transport that refuses URLs to which secrets would travel in clear text. It also
+// limits the size of replies.
 type guarded struct{ next http.RoundTripper }
 
 func (g guarded) RoundTrip(r *http.Request) (*http.Response, error) {

@@ -13,7 +13,9 @@ import (
 	"time"
 )
 
-// serviceAt returns a service whose identity provider has a configuration with one field changed.
+// serviceAt returns a service with a fake identity provider, and the counter of that provider's
+// requests. In the provider's configuration, field is set to value. The field "redirect" makes the
+// provider redirect its first request to value.
 func serviceAt(t *testing.T, field, value string) (_ *Service, requests *atomic.Int32) {
 	requests = new(atomic.Int32)
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -55,8 +57,10 @@ func TestBegin(t *testing.T) {
 		again := i%2 == 0
 		earliest := time.Now().Add(AttemptTime).Unix()
 		a, address, err := s.Begin(t.Context(), again)
-		if err != nil || strings.Contains(address, "prompt=login") != again || a.Expires < earliest ||
-			a.Expires > time.Now().Add(AttemptTime).Unix() {
+		latest := time.Now().Add(AttemptTime).Unix()
+		asksAgain := strings.Contains(address, "prompt=login")
+		expiresInTime := earliest <= a.Expires && a.Expires <= latest
+		if err != nil || asksAgain != again || !expiresInTime {
 			t.Fatalf("attempt %d: %+v, %s, %v", i, a, address, err)
 		}
 	}

@@ -17,31 +17,35 @@ type Rule struct {
 	// When has patterns with * and ? for each claim. Every claim needs a value that matches one of
 	// its patterns.
 	When    map[string][]string
-	Account string // the e-mail address of its root user
+	Account string // the e-mail address of the account's root user
 	Grant
 }
 
 // Grant is what a person gets in an account.
 type Grant struct {
-	Member   string // the name of an existing user who is this person; "" = none
+	Member   string // the name of an existing user who is this person; may be ""
 	Groups   []string
 	Policies []string // names of managed policies
-	OwnKeys  bool     // may make application keys, which outlast the session
-	// AdminRoles make the person an administrator of the store. The file of a withdrawal lacks
-	// them, so after a restart it takes the rights of a person who has a role.
+	OwnKeys  bool     // the person may make application keys, which outlast the session
+
+	// AdminRoles make the person an administrator of the store. The file of a pending withdrawal
+	// does not store them. So after a restart, a person with a role never matches the stored grant,
+	// and the withdrawal takes their rights.
 	AdminRoles []adminpolicy.Role `json:"-"`
 }
 
-// matches reports whether a person's claims can match. unknown is a claim on which that depends,
-// and which the identity provider has withheld.
+// matches reports whether a person's claims can match the rule. If the answer depends on a claim
+// that the identity provider has withheld, can is true and unknown names that claim.
 func (r *Rule) matches(p person, withheld []string) (can bool, unknown string) {
 	for claim, patterns := range r.When {
 		fits := func(v string) bool {
 			return slices.ContainsFunc(patterns, func(pattern string) bool { return policy.Like(pattern, v) })
 		}
+		// A withheld object also withholds the claims in it, such as org.country in org.
+		contains := func(name string) bool { return strings.HasPrefix(claim+".", name+".") }
 		switch {
 		case slices.ContainsFunc(p.values(claim), fits):
-		case slices.ContainsFunc(withheld, func(name string) bool { return strings.HasPrefix(claim+".", name+".") }):
+		case slices.ContainsFunc(withheld, contains):
 			unknown = claim
 		default:
 			return false, ""
@@ -50,15 +54,16 @@ func (r *Rule) matches(p person, withheld []string) (can bool, unknown string) {
 	return true, unknown
 }
 
-// decide returns the account of the first rule that matches, and the sum of all matching rules for
-// that account. It returns a [Refusal] if no rule matches, or if it cannot tell about a rule that
-// would count: that rule may deny something.
+// decide returns the account of the first rule that matches, and the combined grants of all
+// matching rules for that account. It returns a [Refusal] if no rule matches. It also refuses if a
+// withheld claim decides whether a rule counts, because that rule may deny something.
 func (c *Config) decide(p person) (account string, sum Grant, _ error) {
 	withheld := claims.Withheld(p)
 	for i := range c.Rules {
 		r := &c.Rules[i]
 		can, unknown := r.matches(p, withheld)
-		if !can || account != "" && !strings.EqualFold(r.Account, account) {
+		forOtherAccount := account != "" && !strings.EqualFold(r.Account, account)
+		if !can || forOtherAccount {
 			continue
 		}
 		if unknown != "" {
@@ -77,7 +82,7 @@ func (c *Config) decide(p person) (account string, sum Grant, _ error) {
 	return account, sum, nil
 }
 
-// accountsExcept returns the accounts of the rules without one.
+// accountsExcept returns the accounts that the rules name, except for the given one.
 func (c *Config) accountsExcept(account string) (others []string) {
 	for i := range c.Rules {
 		if !strings.EqualFold(c.Rules[i].Account, account) {
@@ -102,7 +107,7 @@ func union[T ~string](a, b []T) []T {
 	return slices.Compact(all)
 }
 
-// shownClaims returns what the rules have seen of a person, for the log.
+// shownClaims formats a person's values of the claims that the rules use, for the log.
 func (c *Config) shownClaims(p person) string {
 	var shown []string
 	for _, name := range c.usedClaims() {

@@ -37,7 +37,10 @@ type Options struct {
 	Accounts *account.Accounts
 	IAM      *iam.Service
 	Logger   *slog.Logger
-	Dir      string // on the host's own disk, for one volume: the withdrawals of rights that wait
+
+	// Dir stores the pending withdrawals of rights. It is on the host's own disk, and serves one
+	// volume.
+	Dir string
 }
 
 // Service signs people in.
@@ -67,9 +70,9 @@ func (s *Service) Name() string { return s.config.Name }
 // ConsoleURL returns the address of the console that the identity provider knows.
 func (s *Service) ConsoleURL() string { return s.config.ConsoleURL }
 
-// Attempt has the secrets of one sign-in. Only the browser that began it may present it. State
-// keeps others from finishing their own sign-in in that browser. Nonce ties the ID token to the
-// attempt, and without Verifier a stolen code is useless.
+// Attempt has the secrets of one sign-in. Only the browser that began the sign-in may present them.
+// State keeps others from finishing their own sign-in in that browser. Nonce ties the ID token to
+// the attempt, and without Verifier a stolen code is useless.
 type Attempt struct {
 	State, Nonce, Verifier string
 	Expires                int64 // seconds since 1970
@@ -77,7 +80,7 @@ type Attempt struct {
 
 // Refusal says why a person is not signed in, in words for them. The log has the details.
 type Refusal struct {
-	Status int // of HTTP
+	Status int // the HTTP status of the page
 	Text   string
 }
 
@@ -95,8 +98,9 @@ var (
 	errBusy = &Refusal{http.StatusServiceUnavailable, "Too many people wait for the identity provider. Try again."}
 )
 
-// Begin returns a new attempt, and the identity provider's page for it. With again, the identity
-// provider asks who the person is although it remembers them. Errors are a [Refusal].
+// Begin returns a new attempt, and the address of the identity provider's page for it. If again is
+// set, the identity provider asks the person to log in even if it remembers them. Errors are a
+// [Refusal].
 func (s *Service) Begin(ctx context.Context, again bool) (a Attempt, address string, err error) {
 	e, err := ask(s, func() (*endpoints, error) { return s.identityProvider.endpoints(ctx) })
 	if err != nil {
@@ -111,8 +115,8 @@ func (s *Service) Begin(ctx context.Context, again bool) (a Attempt, address str
 	return a, e.oauth.AuthCodeURL(a.State, options...), nil
 }
 
-// Finish returns the temporary key of a session. answer is the query with which the identity
-// provider sent the browser back. Errors are a [Refusal].
+// Finish completes a sign-in, and returns the temporary key of the new session. answer is the query
+// with which the identity provider sent the browser back. Errors are a [Refusal].
 func (s *Service) Finish(ctx context.Context, a Attempt, answer url.Values) (key account.Temporary, err error) {
 	who, err := s.identify(ctx, a, answer)
 	if err != nil {
@@ -137,7 +141,8 @@ func (s *Service) Finish(ctx context.Context, a Attempt, answer url.Values) (key
 	return key, err
 }
 
-// identify returns the person about whom the identity provider answers.
+// identify checks the identity provider's answer to an attempt, and returns the claims of the
+// person.
 func (s *Service) identify(ctx context.Context, a Attempt, answer url.Values) (person, error) {
 	switch {
 	case answer.Get("state") != a.State || time.Now().Unix() >= a.Expires:
@@ -151,8 +156,9 @@ func (s *Service) identify(ctx context.Context, a Attempt, answer url.Values) (p
 	return ask(s, func() (person, error) { return s.identityProvider.identify(ctx, a, answer.Get("code")) })
 }
 
-// ask runs a question to the identity provider, unless too many wait for it. The reason of a
-// failure goes only to the log, because the user may be anybody.
+// ask calls question, which sends requests to the identity provider, unless too many sign-ins wait
+// for the provider already. The reason for a failure goes only to the log, because anybody can
+// begin a sign-in.
 func ask[T any](s *Service, question func() (T, error)) (none T, _ error) {
 	select {
 	case s.waiting <- struct{}{}:

@@ -27,6 +27,7 @@ rules:
 
 const noRule, invalid = "no rule gives you access", "gave no valid answer"
 
+// alice returns the claims of the tests' usual person, with these groups.
 func alice(groups ...string) claims {
 	return claims{"sub": "1", "preferred_username": "alice", "groups": groups, "org": claims{"country": "de"}}
 }
@@ -36,7 +37,8 @@ func with(c, more claims) claims {
 	return c
 }
 
-// TestRules signs one person in again and again, while their claims change.
+// TestRules signs one person in again and again, while their claims change. Each time, their users
+// must have exactly what the rules give.
 func TestRules(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, rules)
@@ -45,8 +47,8 @@ func TestRules(t *testing.T) {
 	last := w.browser()
 	for i, c := range []struct {
 		who               claims
-		text, home, sales string
-		lastStays         bool // the session of the row before
+		text, home, sales string // the text of the page, and the users of each account
+		lastStays         bool   // the session from the previous row still works
 	}{
 		{alice("Writers", "ops"), noRule, "", "", false},
 		{alice("writers", "typo"), "could not be set up", "", "", false},
@@ -59,7 +61,8 @@ func TestRules(t *testing.T) {
 			"alice[AmazonS3ReadOnlyAccess]", "alice[]", false},
 	} {
 		b := w.signOn(c.who, c.text)
-		own, sales := w.users(home), w.users("sales@example.com")
+		own := w.users(home)
+		sales := w.users("sales@example.com")
 		if own != c.home || sales != c.sales || last.hasSession() != c.lastStays {
 			t.Errorf("row %d: members %q and %q; earlier session: %v", i, own, sales, last.hasSession())
 		}
@@ -78,6 +81,8 @@ func TestRules(t *testing.T) {
 	}
 }
 
+// TestNamesTakeNobodyOver checks that a person whose name is taken or not valid gets a new user,
+// and never an existing one.
 func TestNamesTakeNobodyOver(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, rules)
@@ -114,6 +119,7 @@ func TestExistingUsers(t *testing.T) {
 	}
 }
 
+// TestWrongAnswers checks that no wrong token, userinfo or callback signs anybody in.
 func TestWrongAnswers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, rules)
@@ -132,11 +138,12 @@ func TestWrongAnswers(t *testing.T) {
 	b.expect(b.begin(good, "")+"&iss=other", "another identity provider")
 	b.expect(strings.Replace(b.begin(good, ""), "code=", "error=access_denied&x=", 1), "access_denied")
 
+	// A code counts only in the browser that began its sign-in.
 	foreign := w.browser().begin(good, "")
 	own := b.begin(good, "")
 	b.expect(foreign, "another browser").expect("/callback", "another browser")
 	b.expect(strings.Split(foreign, "&")[0]+"&"+strings.Split(own, "&")[1], invalid)
-	b.expect(own, "has expired") // its state was used
+	b.expect(own, "has expired") // the previous request has used up this state
 	if got := w.users(home); got != "" {
 		t.Errorf("the members are %s", got)
 	}
@@ -150,6 +157,8 @@ func TestUserinfo(t *testing.T) {
 	b.expect(b.begin(answer{token: token, info: alice("writers")}, "")+"&iss="+b.idp.URL, welcome)
 }
 
+// TestSession checks where a sign-in leads, which pages its session can open, and that signing out
+// ends only that session.
 func TestSession(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, rules)
@@ -158,7 +167,8 @@ func TestSession(t *testing.T) {
 	long := "/?" + strings.Repeat("&", 510)
 	for next, want := range map[string]string{long: "." + long, long + "x": "./", "//other.test": "./"} {
 		first := b.begin(good, next)
-		b.begin(good, long) // in two more tabs
+		// Begin two more sign-ins, as if in other tabs.
+		b.begin(good, long)
 		b.begin(good, long)
 		if _, h, _ := b.send("GET", first, ""); h.Get("Refresh") != "0; url="+want {
 			t.Errorf("next=%s leads to %q", next, h.Get("Refresh"))
@@ -183,7 +193,9 @@ func TestSession(t *testing.T) {
 		copied.Jar.SetCookies(console, two[0].Jar.Cookies(console))
 		before := copied.hasSession()
 		two[0].send("POST", "/logout", "")
-		if after, other := copied.hasSession(), two[1].hasSession(); !before || after || !other {
+		after := copied.hasSession()
+		other := two[1].hasSession()
+		if !before || after || !other {
 			t.Errorf("%s: a copy works before the sign-out: %v, after it: %v; another session: %v", kind, before,
 				after, other)
 		}

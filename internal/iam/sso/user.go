@@ -17,19 +17,22 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// admit returns the user that a person is, who then has the rights of the rules. If it fails, the
-// person keeps no rights that differ from those.
+// admit finds or makes a person's user, gives that user the rights of the rules, and returns their
+// id. If it fails, the person keeps no rights that differ from what the rules give.
 func (s *Service) admit(ctx context.Context, who person) (entity.ID, error) {
 	// A person who closes the page must not interrupt the withdrawal of rights.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), storeTimeout)
 	defer cancel()
 	chosen, grant, refusal := s.config.decide(who)
 	p := account.Person{Account: chosen, Link: s.config.linkOf(who)}
+
+	// Lock the person out of all other accounts of the rules.
 	for _, other := range s.config.accountsExcept(chosen) {
 		if chosen != "" && s.sameAccount(ctx, chosen, other) {
 			continue
 		}
-		// A failure in one account must not lock the people of the others out.
+		// Go on after a failure, which withdraw retries. A failure in one account must not keep
+		// people from signing in to the other accounts.
 		_ = s.withdraw(ctx, withdrawal{Account: other, Link: p.Link})
 	}
 	if refusal != nil {
@@ -42,17 +45,18 @@ func (s *Service) admit(ctx context.Context, who person) (entity.ID, error) {
 	return user, err
 }
 
-// sameAccount reports whether two addresses are known to be spellings of one. Otherwise a rule with
-// another spelling would lock a person out of their own account at each sign-in.
+// sameAccount reports whether two addresses are known to lead to the same account. Without this
+// check, a rule with another spelling would lock a person out of their own account at each sign-in.
 func (s *Service) sameAccount(ctx context.Context, a, b string) bool {
 	first, firstErr := s.accounts.FindEmailID(ctx, a)
 	second, secondErr := s.accounts.FindEmailID(ctx, b)
 	return firstErr == nil && secondErr == nil && first == second
 }
 
-// enter gives a person's user a grant.
+// enter links a person to their user, and gives that user exactly the rights of a grant.
 func (s *Service) enter(ctx context.Context, who person, p account.Person, grant Grant) (entity.ID, error) {
-	if err := s.retry(ctx, p); err != nil { // or the sessions that it ends would work again
+	// Finish a pending withdrawal first. Otherwise the sessions that it must end would work again.
+	if err := s.retry(ctx, p); err != nil {
 		return 0, err
 	}
 	accountID, err := s.accounts.FindEmailID(ctx, p.Account)
@@ -62,8 +66,9 @@ func (s *Service) enter(ctx context.Context, who person, p account.Person, grant
 	if _, err := s.accounts.Identity(ctx, accountID); errors.Is(err, s3.ErrInvalidAccessKeyID) {
 		return 0, forbidden("Your team's account is disabled. Ask the operator.")
 	}
+
 	var user *entity.Entity
-	var vacated bool
+	var vacated bool // the person who had this user before is locked out
 	enter := func(t *iam.Tx) (err error) {
 		user, err = s.config.userOf(t, who, grant.Member)
 		if err != nil {
@@ -74,8 +79,10 @@ func (s *Service) enter(ctx context.Context, who person, p account.Person, grant
 		}
 		if user.Link != p.Link {
 			if user.Link != "" && !vacated {
+				// The user belongs to another person. Only try the new rights, so that a wrong rule
+				// fails here and locks nobody out.
 				if err := setRights(t, user, grant); err != nil {
-					return err // a wrong rule locks nobody out
+					return err
 				}
 				return errOccupied
 			}
@@ -85,7 +92,9 @@ func (s *Service) enter(ctx context.Context, who person, p account.Person, grant
 		}
 		return setRights(t, user, grant)
 	}
-	// The former person is locked out first, so that the next sign-in repeats it after a failure.
+
+	// If the user belongs to another person, lock that person out before the link changes. After a
+	// failure, the next sign-in then still finds the old link, and repeats the lock-out.
 	err = s.change(ctx, accountID, enter)
 	if errors.Is(err, errOccupied) {
 		former := account.Person{Account: p.Account, Link: user.Link}
@@ -101,7 +110,8 @@ func (s *Service) enter(ctx context.Context, who person, p account.Person, grant
 	return user.ID, nil
 }
 
-// errOccupied rolls back the transaction that has only tried the new rights (rule 7).
+// errOccupied says that a user is still linked to another person. It rolls back the transaction,
+// which has only tried the new rights.
 var errOccupied = errors.New("the user is another person")
 
 // change runs a transaction as the operator, who has written the rules. The person's own policies
@@ -110,11 +120,13 @@ func (s *Service) change(ctx context.Context, accountID entity.ID, f func(*iam.T
 	return s.iam.AsOperator(accountID, audit.Entry{Via: "sign-on"}).Do(ctx, f)
 }
 
-// linkOf returns the entity.Details.Link of a person, which is stored. An issuer has no #.
+// linkOf returns the text that entity.Details.Link stores for a person. The # is a safe separator,
+// because an issuer cannot contain one.
 func (c *Config) linkOf(who person) string { return c.Issuer + "#" + who.text("sub") }
 
-// userOf returns the user that is linked to a person, or else the one that a rule has named, or
-// else a new one. If the person's name is taken, the new user gets a suffix (rule 1).
+// userOf returns the user that is linked to a person, or else the user that a rule has named, or
+// else a new user. If the person's name is taken, the new user gets a suffix, because a name must
+// never lead to an existing user.
 func (c *Config) userOf(t *iam.Tx, who person, named string) (*entity.Entity, error) {
 	link := c.linkOf(who)
 	name := c.nameOf(who)
@@ -157,7 +169,8 @@ func setRights(t *iam.Tx, user *entity.Entity, g Grant) error {
 	if err != nil {
 		return err
 	}
-	for _, e := range surplus { // first, because their number has a limit
+	// Remove before adding, because the numbers of groups and policies have limits.
+	for _, e := range surplus {
 		if e.Kind == entity.Group {
 			err = t.Leave(user.Name, e.Name)
 		} else {
@@ -189,7 +202,8 @@ func setRights(t *iam.Tx, user *entity.Entity, g Grant) error {
 }
 
 // compare returns the groups and policies that a user has beyond a grant, and those that they lack.
-// All that the grant names must exist: one may deny something.
+// It fails if the grant names a group or policy that does not exist, because that one may be meant
+// to deny something.
 func (g *Grant) compare(t *iam.Tx, user *entity.Entity) (surplus, missing []*entity.Entity, _ error) {
 	var refs []entity.Ref
 	for _, name := range g.Groups {

@@ -11,7 +11,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// posts sends a form, follows a redirect, and wants a text.
+// posts sends a form and follows a redirect. The test stops unless the resulting page contains the
+// text.
 func (b *browser) posts(path, form, text string) (page string) {
 	b.t.Helper()
 	follower := *b
@@ -48,7 +49,8 @@ func (w *world) activeKeys(user string) (n int) {
 	return n
 }
 
-// TestKeysEndWithAccess fills the user's record, in which an inactive key takes more room.
+// TestKeysEndWithAccess checks that a person who loses access also loses all their keys. It fills
+// the user's record with keys first, because an inactive key takes more room than an active one.
 func TestKeysEndWithAccess(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, rules)
@@ -61,16 +63,20 @@ func TestKeysEndWithAccess(t *testing.T) {
 		page = b.posts(keysPage, keyForm, "")
 	}
 	w.signOn(alice(), noRule)
-	if n, got := w.activeKeys("alice"), w.users(home); n != 0 || got != "alice[]" {
+	n := w.activeKeys("alice")
+	if got := w.users(home); n != 0 || got != "alice[]" {
 		t.Errorf("%s has %d active keys", got, n)
 	}
-	// A slow store would not finish a change for each key in time.
+	// All keys must be deactivated in one change. A slow store would not finish a change for each
+	// key in time.
 	_, _, log := w.admin().send("GET", "/admin/audit", "")
 	if n := strings.Count(log, "UpdateAccessKey"); n != 1 {
 		t.Errorf("the audit log shows %d changes of keys, want one", n)
 	}
 }
 
+// TestUserPassesToAnotherPerson checks that a user's keys are deactivated when a rule passes the
+// user to another person, but not when that rule is wrong.
 func TestUserPassesToAnotherPerson(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, `rules:

@@ -22,16 +22,17 @@ import (
 // late cannot undo what another gateway has withdrawn since.
 type withdrawal struct {
 	account.Person
-	unless *Grant // a user who has exactly this keeps it; nil = none
+	unless *Grant // if not nil, a user who has exactly this grant keeps their access
 }
 
-// backlog has the withdrawals that have failed. Their people are barred from this process.
+// backlog has the withdrawals that have failed and wait for a retry. This process refuses the
+// people whom they are about.
 type backlog struct {
-	dir       string // has their files; "" = there are none
+	dir       string // has a file for each withdrawal; "" if they are kept only in memory
 	mu        sync.Mutex
-	pending   map[account.Person]*withdrawal // each failure stores a new pointer
+	pending   map[account.Person]*withdrawal // each failure stores a new pointer, which lets a retry notice it
 	wake      chan struct{}
-	retryLock chan struct{} // full during a retry
+	retryLock chan struct{} // has an element while a retry runs
 	jobs      worker.Group
 }
 
@@ -42,9 +43,9 @@ const (
 )
 
 func (s *Service) startRetries(dir string) {
-	b := &backlog{pending: map[account.Person]*withdrawal{}, wake: make(chan struct{}, 1),
+	b := &backlog{dir: dir, pending: map[account.Person]*withdrawal{}, wake: make(chan struct{}, 1),
 		retryLock: make(chan struct{}, 1)}
-	b.dir, s.backlog = dir, b
+	s.backlog = b
 	s.resume()
 	b.jobs.Start(context.Background(), worker.Job{Name: "sign-on", Wake: b.wake,
 		Run: s.retryAll, Retry: worker.Backoff{First: 100 * time.Millisecond, Max: 5 * time.Second},
@@ -70,8 +71,8 @@ func (s *Service) withdraw(ctx context.Context, w withdrawal) error {
 	return err
 }
 
-// postpone adds a withdrawal to the backlog. A person has at most one there, which takes all that
-// either of two would take.
+// postpone adds a withdrawal to the backlog. The backlog has at most one for each person, so a
+// second one is merged with the first. The result takes everything that either would take.
 func (s *Service) postpone(w *withdrawal) {
 	b := s.backlog
 	b.mu.Lock()
@@ -82,7 +83,7 @@ func (s *Service) postpone(w *withdrawal) {
 			"account", w.Account, "person", w.Link)
 		return
 	case earlier != nil && !reflect.DeepEqual(earlier.unless, w.unless):
-		w.unless = nil // no user has both
+		w.unless = nil // no user can have two different grants, so one of the withdrawals would apply
 	}
 	s.keep(w)
 	pause.Wake(b.wake)
@@ -109,8 +110,8 @@ func (s *Service) retryAll(ctx context.Context) (_ time.Duration, last error) {
 	return worker.Idle, last
 }
 
-// retry repeats the withdrawal that waits for a person, if there is one. Once it returns nil, no
-// earlier retry is under way that could take the rights of a new sign-in.
+// retry repeats the pending withdrawal for a person, if there is one. Once it returns nil, no
+// earlier retry is still running that could take the rights of a new sign-in.
 func (s *Service) retry(ctx context.Context, p account.Person) error {
 	b := s.backlog
 	if b.of(p) == nil {
@@ -133,8 +134,10 @@ func (s *Service) retry(ctx context.Context, p account.Person) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
-	case b.pending[p] != w: // it has failed anew, and the job was woken
+	case b.pending[p] != w:
+		// Another withdrawal has failed meanwhile. It stays in the backlog, and has woken the job.
 	case err != nil && again.unless != w.unless:
+		// lockOut has made the withdrawal unconditional, and the next retry must know that.
 		s.keep(&again)
 	case err == nil:
 		s.forget(p)
@@ -143,9 +146,9 @@ func (s *Service) retry(ctx context.Context, p account.Person) error {
 	return err
 }
 
-// lockOut takes the rights of the rules from a user, ends the sessions, and deactivates the keys.
-// These would otherwise keep what inline and bucket policies allow, without the denials of the
-// rules, or get a successor's rights.
+// lockOut takes a user's groups, managed policies and roles, ends their sessions, and deactivates
+// their keys. Sessions and keys must go too. They would otherwise keep what inline and bucket
+// policies allow, without the denials of the rules, or get a successor's rights.
 func (s *Service) lockOut(ctx context.Context, w *withdrawal) error {
 	accountID, err := s.accounts.FindEmailID(ctx, w.Account)
 	if errors.Is(err, fault.Invalid) && !errors.Is(err, account.ErrAmbiguousEmail) {
@@ -167,13 +170,16 @@ func (s *Service) lockOut(ctx context.Context, w *withdrawal) error {
 	if err != nil || keeps {
 		return unlessMissing(err)
 	}
-	w.unless = nil // after half of the steps the user may have it
-	// Each step holds on all gateways, and is worth trying without the other.
+
+	// From here on the withdrawal is unconditional. After only some of the steps the user might
+	// match the grant, and a retry would then skip the rest.
+	w.unless = nil
+	// Try both steps even if the first fails. Each takes effect on all gateways, and helps alone.
 	sessionsErr := s.accounts.SignOutAll(ctx, user.ID)
 	err = s.change(ctx, accountID, func(t *iam.Tx) error {
 		current, err := t.Linked(w.Link)
 		if err != nil {
-			return unlessMissing(err) // deleted, or another sign-in has passed the user on
+			return unlessMissing(err) // the user is deleted, or now linked to another person
 		}
 		if err := setRights(t, current, Grant{}); err != nil {
 			return err
@@ -183,8 +189,8 @@ func (s *Service) lockOut(ctx context.Context, w *withdrawal) error {
 	return errors.Join(sessionsErr, err)
 }
 
-// hasRights reports whether a user has exactly a grant. Nobody has one that names something
-// missing.
+// hasRights reports whether a user has exactly the rights of a grant. It reports false if the grant
+// names a group or policy that does not exist.
 func hasRights(t *iam.Tx, user *entity.Entity, g *Grant) (bool, error) {
 	surplus, missing, err := g.compare(t, user)
 	if err != nil {

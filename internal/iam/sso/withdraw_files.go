@@ -14,8 +14,8 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// A failure of the store may also end the process. So each withdrawal that waits has a file on the
-// host's own disk, and the next process goes on with it.
+// A failure of the store may also end the process. So each pending withdrawal has a file on the
+// host's own disk, from which the next process resumes it.
 
 // withdrawalFile is a control file (internal/control/FORMAT.md, "withdrawal").
 type withdrawalFile struct {
@@ -32,7 +32,8 @@ func (b *backlog) fileOf(p account.Person) string {
 	return filepath.Join(b.dir, fmt.Sprintf("%x%s", sha256.Sum256([]byte(p.Account+" "+p.Link)), withdrawalSuffix))
 }
 
-// keep notes a withdrawal in memory and in its file. The caller holds backlog.mu.
+// keep records a pending withdrawal in memory and in its file, and makes this process refuse the
+// person. The caller holds backlog.mu.
 func (s *Service) keep(w *withdrawal) {
 	b := s.backlog
 	b.pending[w.Person] = w
@@ -51,7 +52,8 @@ func (s *Service) keep(w *withdrawal) {
 	}
 }
 
-// forget undoes keep.
+// forget removes a person's pending withdrawal and its file, and admits the person again. The
+// caller holds backlog.mu.
 func (s *Service) forget(p account.Person) {
 	b := s.backlog
 	delete(b.pending, p)
@@ -85,7 +87,9 @@ func (s *Service) resume() {
 		case err == nil:
 			b.pending[p] = &withdrawal{p, f.Unless}
 			s.accounts.Bar(p, true)
-		case !errors.Is(err, fs.ErrNotExist): // another process may have finished it
+			// A file that has vanished is no error: another process may have finished its
+			// withdrawal.
+		case !errors.Is(err, fs.ErrNotExist):
 			s.log.Error("sign-on: cannot read a withdrawal of rights", logkey.File, name, logkey.Error, err)
 		}
 	}

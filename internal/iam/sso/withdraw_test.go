@@ -22,7 +22,8 @@ import (
 func TestFailedSignInEndsOtherRights(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, rules+"  - {when: {groups: lost}, account: nobody@example.com}")
-	left := func(c claims) claims { // as Entra does it
+	// left leaves the groups out of a token, as Entra does.
+	left := func(c claims) claims {
 		return with(c, claims{"groups": nil, "_claim_names": claims{"groups": "src1"},
 			"_claim_sources": claims{"src1": claims{"endpoint": w.idp.URL}}})
 	}
@@ -58,20 +59,22 @@ rules:
 	w.signOn(claims{"sub": "1", "tid": "corp", "hasgroups": true}, welcome)
 }
 
-// outage is a store that fails from some call on, and counts its calls.
+// outage is a store that counts its calls, and fails from a chosen call on.
 type outage struct {
 	cluster.Topology
-	calls, from atomic.Int64 // from 0: it works
+	calls atomic.Int64
+	from  atomic.Int64 // the number of the first call that fails; 0 if the store works
 }
 
 func (o *outage) NameServerOfRecord(name string) (cluster.NameServer, error) {
-	if n, from := o.calls.Add(1), o.from.Load(); from != 0 && n >= from {
+	n := o.calls.Add(1)
+	if from := o.from.Load(); from != 0 && n >= from {
 		return nil, fault.New(fault.Unavailable, "the name server is away")
 	}
 	return o.Topology.NameServerOfRecord(name)
 }
 
-// gateway is a sign-on whose store can fail.
+// gateway is a sign-on service whose store can be made to fail.
 type gateway struct {
 	*world
 	*sso.Service
@@ -86,7 +89,7 @@ func (w *world) gateway() *gateway {
 	return g
 }
 
-// start begins a new process of the gateway.
+// start makes a new service on the same directory, as a restart of the gateway would.
 func (g *gateway) start() {
 	w := g.world
 	var err error
@@ -99,7 +102,8 @@ func (g *gateway) start() {
 	w.t.Cleanup(g.Close)
 }
 
-// enter signs a person in, and returns what uses their session and a key of theirs.
+// enter signs a person in, and makes a session and an application key for them. The result tries
+// both, and returns their errors.
 func (g *gateway) enter(who claims) (use func() (session, key error)) {
 	ctx := g.t.Context()
 	id, err := g.Admit(ctx, who)
@@ -117,7 +121,7 @@ func (g *gateway) enter(who claims) (use func() (session, key error)) {
 	return use
 }
 
-// await waits until session and key have a result.
+// await waits until use returns want for both the session and the key.
 func (g *gateway) await(use func() (error, error), want error) {
 	g.t.Helper()
 	ctx, cancel := context.WithTimeout(g.t.Context(), 2*time.Minute)
@@ -130,7 +134,9 @@ func (g *gateway) await(use func() (error, error), want error) {
 	}
 }
 
-// TestWithdrawalIsRepeated lets the store fail from each call of a sign-in on.
+// TestWithdrawalIsRepeated lets the store fail at each call of a sign-in that reduces a person's
+// rights. The old session and key must stop working at once, and must be ended for good when the
+// store is back.
 func TestWithdrawalIsRepeated(t *testing.T) {
 	t.Parallel()
 	for name, demoted := range map[string]claims{"no rule": alice(), "less": alice("dev"), "wrong": alice("typo")} {
@@ -175,7 +181,8 @@ func TestOutageTakesNothingThatTheRulesGive(t *testing.T) {
 	during(alice("writers"))
 	g.await(use, nil)
 
-	// A later sign-in neither brings back what was to end, nor loses its own rights.
+	// A later sign-in does not revive the sessions and keys that a pending withdrawal must end. Nor
+	// does that withdrawal take the rights of the later sign-in.
 	during(alice(), alice("writers"))
 	later := g.enter(alice("writers"))
 	g.await(use, s3.ErrInvalidAccessKeyID)
@@ -203,7 +210,7 @@ func TestWithdrawalOutlastsTheProcess(t *testing.T) {
 		}
 		g.await(use, s3.ErrInvalidAccessKeyID)
 
-		// The next start must not repeat it.
+		// Once the withdrawal is done, the next start must not repeat it.
 		use = g.enter(alice("writers"))
 		g.Close()
 		g.start()

@@ -35,11 +35,11 @@ import (
 
 type claims = map[string]any
 
-// answer is what the identity provider says about a code. Unlike the real identity provider of
-// integration/e2e, it can be wrong.
+// answer is what the fake identity provider returns for a code. Unlike the answers of the real
+// identity provider in integration/e2e, it can be wrong.
 type answer struct {
 	token, info claims
-	key         ed25519.PrivateKey // nil = the identity provider's
+	key         ed25519.PrivateKey // signs the token; nil means the identity provider's own key
 	request     url.Values
 }
 
@@ -49,9 +49,9 @@ type world struct {
 	server   *ostor.Server
 	tenants  *iam.Service
 	topology cluster.Topology
-	config   string // the file
+	config   string // the path of the sign-on file
 	idp      *httptest.Server
-	answers  sync.Map // by code, which is also the access token
+	answers  sync.Map // maps a code, which is also the access token, to its answer
 }
 
 const home = "admin@ostor.local" // an account that every store has
@@ -109,7 +109,7 @@ func (w *world) startIdentityProvider() {
 			if a.key == nil {
 				a.key = private
 			}
-			// After an error there is no token, and the tests fail.
+			// Errors can be ignored here: they leave the token empty, and so fail the test.
 			signer, _ := jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: a.key}, nil)
 			token, _ := jwt.Signed(signer).Claims(claims{"iss": issuer, "aud": "ostor", "nonce": a.request.Get("nonce"),
 				"exp": time.Now().Add(time.Hour).Unix()}).Claims(a.token).Serialize()
@@ -121,6 +121,7 @@ func (w *world) startIdentityProvider() {
 	w.t.Cleanup(w.idp.Close)
 }
 
+// in runs a transaction as the operator in the account with this address.
 func (w *world) in(account string, f func(*iam.Tx) error) {
 	w.t.Helper()
 	accountID, err := w.tenants.Accounts.FindEmailID(w.t.Context(), account)
@@ -193,7 +194,8 @@ func (b *browser) send(method, path, form string) (status int, h http.Header, pa
 	return reply.StatusCode, reply.Header, html.UnescapeString(string(body))
 }
 
-// begin returns the page to which the identity provider sends the browser back.
+// begin starts a sign-in for which the identity provider will give the answer a. It returns the
+// path to which the provider would send the browser back.
 func (b *browser) begin(a answer, next string) (callback string) {
 	b.t.Helper()
 	_, h, _ := b.send("GET", "/sign-on?next="+url.QueryEscape(next), "")
@@ -210,7 +212,8 @@ func (b *browser) begin(a answer, next string) (callback string) {
 
 const welcome = "You are signed in"
 
-// expect opens a page that must have a text. Only with the welcome may the browser have a session.
+// expect opens a page, and checks that it contains the text. The browser must have a session
+// afterwards if the text is welcome, and must have none otherwise.
 func (b *browser) expect(path, text string) *browser {
 	b.t.Helper()
 	if _, _, page := b.send("GET", path, ""); !strings.Contains(page, text) || b.hasSession() != (text == welcome) {

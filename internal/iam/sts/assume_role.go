@@ -17,14 +17,14 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// Durations of AssumeRole.
+// These are the default and the longest lifetime of the keys from AssumeRole.
 const (
 	roleDuration    = time.Hour
 	maxRoleDuration = iam.MaxRoleSeconds * time.Second
 )
 
-// assumeRole makes temporary keys of a role or user who trusts the caller. Without a real RoleArn,
-// as from clients of MinIO, the keys belong to the caller.
+// assumeRole makes temporary keys of a role or user who trusts the caller. If the request has no
+// real RoleArn, as with MinIO's clients, the keys belong to the caller.
 func (c *call) assumeRole() error {
 	a, err := c.attributes()
 	if err != nil {
@@ -33,7 +33,8 @@ func (c *call) assumeRole() error {
 	if arn, ok := c.namedRole(); ok {
 		return c.assumeNamedRole(arn, &a)
 	}
-	role, arn := c.self, c.Form.Get("RoleArn")
+	role := c.self
+	arn := c.Form.Get("RoleArn")
 	if arn != "" && arn != c.ARN {
 		if isDummyRole(arn) {
 			return c.assumeDummyRole(&a)
@@ -51,7 +52,8 @@ func (c *call) assumeRole() error {
 	return c.replyRole(account.NewSession{User: role}, &a)
 }
 
-// assumeDummyRole makes temporary keys of the caller, whose Policy means what it means in MinIO.
+// assumeDummyRole makes temporary keys of the caller. It reads the parameter Policy in MinIO's
+// language.
 func (c *call) assumeDummyRole(a *iam.Attributes) error {
 	c.ofMinIO = true
 	return c.replyRole(account.NewSession{User: c.self}, a)
@@ -75,7 +77,8 @@ func (c *call) checkTrust(role cluster.UserID) error {
 }
 
 func (c *call) assumeRoleWithWebIdentity() error {
-	ctx, token := c.ctx, strings.TrimSpace(c.Form.Get("WebIdentityToken")) // SDKs send a whole file
+	ctx := c.ctx
+	token := strings.TrimSpace(c.Form.Get("WebIdentityToken")) // SDKs send a whole file, with its final newline
 	if arn, ok := c.namedRole(); ok {
 		return c.assumeNamedRoleWithToken(arn, token)
 	}
@@ -100,13 +103,16 @@ func (c *call) assumeRoleWithWebIdentity() error {
 		if kind := fault.KindOf(err); kind == fault.Busy || kind == fault.Unavailable {
 			return tokenError(err)
 		}
-		if err != nil { // the details may have text of the identity provider
+		// Only the log gets the details, because they may quote the identity provider.
+		if err != nil {
 			c.Log.Debug("a web identity was refused", "issuer", issuer, logkey.Error, fmt.Sprintf("%.256s", err))
 			refused = tokenError(err)
 			continue
 		}
-		// A trust that asks for one of these claims says itself which clients it accepts.
-		if t.Claims["aud"]+t.Claims["azp"] == "" && !webidentity.IsFor(token, t.Audience) {
+		// Check the audience, unless the trust has patterns for aud or azp. Then the trust itself
+		// says which clients it accepts.
+		namesClients := t.Claims["aud"] != "" || t.Claims["azp"] != ""
+		if !namesClients && !webidentity.IsFor(token, t.Audience) {
 			refused = tokenError(webidentity.ErrAudience)
 			continue
 		}
@@ -140,8 +146,8 @@ func tokenError(err error) *s3.Error {
 	return errToken.With("The token has a wrong signature, or is not valid yet.")
 }
 
-// replyRole makes temporary keys of a user, and sends them as AssumeRole does. No trust policy says
-// which attributes the caller may give them.
+// replyRole makes temporary keys of a user, and sends them as AssumeRole does. It refuses session
+// tags and a source identity, because a user has no trust policy that could allow them.
 func (c *call) replyRole(n account.NewSession, a *iam.Attributes) error {
 	if !a.IsZero() {
 		return invalid("Session tags and a source identity need the RoleArn of a role from CreateRole, whose " +
@@ -150,6 +156,8 @@ func (c *call) replyRole(n account.NewSession, a *iam.Attributes) error {
 	return c.replyRoleAs(n, sessionARN(n.User, n.User.String(), c.Form.Get("RoleSessionName")), maxRoleDuration)
 }
 
+// replyRoleAs makes temporary keys that last at most longest, and replies with them and with the
+// session's ARN.
 func (c *call) replyRoleAs(n account.NewSession, arn string, longest time.Duration) error {
 	name := c.Form.Get("RoleSessionName")
 	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+=,.@-_"
@@ -177,13 +185,15 @@ func (c *call) replyRoleAs(n account.NewSession, arn string, longest time.Durati
 	}{role, *keys, n.Web.Subject, n.Web.Issuer, n.Web.Audience, n.SourceIdentity})
 }
 
-// roleOf returns the user in the ARN of a role.
+// roleOf returns the id of the user in an ARN that ends with role/ID or user/ID.
 func roleOf(arn string) (cluster.UserID, error) {
 	if rest, ok := strings.CutPrefix(arn, "arn:aws:iam::"); ok {
 		_, name, _ := strings.Cut(rest, ":")
 		kind, user, _ := strings.Cut(name, "/")
-		if id, err := cluster.ParseID(user); err == nil && id != 0 && len(user) == 16 &&
-			(kind == "role" || kind == "user") {
+		id, err := cluster.ParseID(user)
+		isID := err == nil && id != 0 && len(user) == 16
+		isRoleOrUser := kind == "role" || kind == "user"
+		if isID && isRoleOrUser {
 			return cluster.UserID(id), nil
 		}
 	}

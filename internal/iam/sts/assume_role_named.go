@@ -17,28 +17,32 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// The roles of customers have names and trust policies. Users whom the operator has given trusts
-// are named by their id: assume_role.go.
+// This file handles the roles of customers, which have names and trust policies. assume_role.go
+// handles users to whom the operator has given trusts, and whose RoleArn has their id.
 
-// errNoRole does not say which of the two it is.
+// errNoRole is the same for a missing role and for a role that does not trust the caller, so that
+// strangers cannot find out the names of roles.
 var errNoRole = s3.ErrAccessDenied.With("The role does not exist or does not trust this identity.")
 
-// namedRole returns RoleArn if that has the name of a role in an account of this store.
+// namedRole parses the parameter RoleArn, and reports whether it has the form of a named role in an
+// account of this store.
 func (c *call) namedRole() (entity.ARN, bool) {
 	text := c.Form.Get("RoleArn")
 	arn, ok := entity.ParseARN(text, c.account)
-	if isDummyRole(text) { // the account of an example, perhaps with a real name
+	// An ARN with the account number of an example may still name a role of the caller's account.
+	if isDummyRole(text) {
 		arn.Owner = c.account
 	}
-	return arn, ok && arn.Kind == entity.Role && arn.Owner != 0 && iam.CheckName(arn.Kind, arn.Name) == nil &&
-		c.IAM != nil
+	isRole := ok && arn.Kind == entity.Role && iam.CheckName(arn.Kind, arn.Name) == nil
+	return arn, isRole && arn.Owner != 0 && c.IAM != nil
 }
 
-// isDummyRole reports whether RoleArn is there only because SDKs demand it. MinIO
-// ignores it, and its manual has arn:xxx:xxx:xxx:xxxx. What looks like a real role is no dummy: a
-// typing mistake must not give keys with all rights of the caller.
+// isDummyRole reports whether a RoleArn is there only because SDKs demand one. MinIO ignores the
+// parameter, and its manual has arn:xxx:xxx:xxx:xxxx. An ARN that looks like a real role is no
+// dummy, because a typing mistake must not give keys with all rights of the caller.
 func isDummyRole(arn string) bool {
-	if _, err := roleOf(arn); err == nil { // the id of a user counts with any account
+	// An ARN with the id of a user is real, whatever account it names.
+	if _, err := roleOf(arn); err == nil {
 		return false
 	}
 	for _, dummy := range [...]string{"arn:minio:*", "arn:aws:iam::000000000000:*", "arn:aws:iam::123456789012:*"} {
@@ -69,7 +73,8 @@ func (c *call) assumeNamedRole(arn entity.ARN, a *iam.Attributes) error {
 	return c.replyNamedRole(role, s3.WebIdentity{}, a)
 }
 
-// errRoleAction names the action only to callers who may assume the role.
+// errRoleAction returns the error for an action that a role has refused. It names the action only
+// if the caller may assume the role itself, so that others do not learn that the role exists.
 func errRoleAction(action string) *s3.Error {
 	if strings.HasPrefix(action, "sts:AssumeRole") {
 		return errNoRole
@@ -118,7 +123,10 @@ func (c *call) assumeNamedRoleWithToken(arn entity.ARN, token string) error {
 		if err != nil {
 			return err
 		}
-		all["oaud"], all["aud"] = all["aud"], audience
+		// Policies see the token's own audience as oaud, and the matching client id
+		// as aud.
+		all["oaud"] = all["aud"]
+		all["aud"] = audience
 		withheld := claims.Withheld(all)
 		values := func(key string) []string { return c.tokenValues(key, idp, all) }
 		action := role.RefusesToken(idp, &a, values, withheld)
@@ -136,13 +144,16 @@ func (c *call) assumeNamedRoleWithToken(arn entity.ARN, token string) error {
 	return refused
 }
 
-// tokenValues is roleValues with the claims of a token, as in example.com:sub.
+// tokenValues is like [call.roleValues], but also has the claims of a token, under keys such as
+// example.com:sub.
 func (c *call) tokenValues(key string, idp *entity.Entity, token map[string]any) []string {
 	name, ok := strings.CutPrefix(strings.Replace(key, "/:", ":", 1), entity.Fold(idp.Name)+":")
 	if !ok {
 		return c.roleValues(key)
 	}
-	for _, spelled := range slices.Sorted(maps.Keys(token)) { // keys are in lower case, which sorts last
+	// Condition keys are in lower case, so find the claim in any letter case. If the token has
+	// several spellings, the one in lower case wins, because it sorts last.
+	for _, spelled := range slices.Sorted(maps.Keys(token)) {
 		if entity.Fold(spelled) == entity.Fold(name) {
 			name = spelled
 		}

@@ -11,8 +11,8 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// hasClaims reports whether the claims of a token have all wanted values. Of a list, one value is
-// enough.
+// hasClaims reports whether each wanted claim of a token matches its pattern. If a claim is a list,
+// one matching value is enough.
 func hasClaims(token map[string]any, wanted map[string]string) bool {
 	for name, pattern := range wanted {
 		matches := func(v string) bool { return policy.Like(pattern, v) }
@@ -23,7 +23,7 @@ func hasClaims(token map[string]any, wanted map[string]string) bool {
 	return true
 }
 
-// The claims in which an identity provider gives attributes to a session.
+// An identity provider gives attributes to a session in these claims.
 const (
 	tagsClaim           = "https://aws.amazon.com/tags"
 	sourceIdentityClaim = "https://aws.amazon.com/source_identity"
@@ -38,6 +38,8 @@ func tokenAttributes(token map[string]any) (a iam.Attributes, _ error) {
 			return refuse("The provider has left the session tags or the source identity out of the token.")
 		}
 	}
+
+	// Flatten the nested form, so that each tag is a claim of its own.
 	flat := maps.Clone(token)
 	for _, object := range [...]string{tagsClaim, tagsClaim + "/principal_tags"} {
 		fields, ok := flat[object].(map[string]any)

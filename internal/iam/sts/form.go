@@ -13,11 +13,12 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// A parameter that is misspelled, empty or not supported may be meant to restrict the new keys. So
-// none is ignored.
+// No parameter is ignored. One that is misspelled, empty or not supported may be meant to restrict
+// the new keys, so the request is refused.
 
-// parameters has the parameters of the actions that make keys. N is the number in a list.
-// MinIO's SDKs may add the identity provider's access token, which says nothing about the keys.
+// parameters has the accepted parameters of each action that makes keys. N stands for the position
+// in a list. WebIdentityAccessToken is accepted because MinIO's SDKs may add it, and it says
+// nothing about the keys.
 var parameters = map[string][]string{
 	"GetSessionToken": {"DurationSeconds", "Policy"},
 	"AssumeRole": {"DurationSeconds", "ExternalId", "Policy", "RoleArn", "RoleSessionName", "SourceIdentity",
@@ -36,11 +37,15 @@ var unsupported = map[string]string{
 	"TokenCode":               "There are no MFA devices.",
 }
 
+// lists has the parameters that are lists.
 var lists = []string{"PolicyArns", "ProvidedContexts", "Tags", "TransitiveTagKeys"}
+
+// mayBeEmpty has the parameters that are accepted with an empty value.
+var mayBeEmpty = []string{"RoleSessionName", "Tags.member.N.Value", "WebIdentityToken"}
 
 var listNumber = regexp.MustCompile(`\.member\.[1-9]\d{0,2}\b`)
 
-// checkParameters refuses a form that has more than its action reads.
+// checkParameters refuses a form with a parameter that its action would not read.
 func (c *call) checkParameters() error {
 	known, ok := parameters[c.action]
 	if !ok {
@@ -59,15 +64,15 @@ func (c *call) checkParameters() error {
 			return invalid(list + " is not supported. " + unsupported[list])
 		case !slices.Contains(known, general) || strings.Contains(name, ".member.N"):
 			return invalid(fmt.Sprintf("%s has no parameter %.64q.", c.action, name))
-		case value == "" && !slices.Contains([]string{"RoleSessionName", "Tags.member.N.Value", "WebIdentityToken"},
-			general):
+		case value == "" && !slices.Contains(mayBeEmpty, general):
 			return invalid(name + " is empty. Give it a value, or leave it out.")
 		}
 	}
 	return nil
 }
 
-// attributes returns the session tags and the source identity in a form that was checked.
+// attributes returns the session tags and the source identity in the form. The form must have
+// passed checkParameters.
 func (c *call) attributes() (a iam.Attributes, _ error) {
 	a.SourceIdentity = c.Form.Get("SourceIdentity")
 	for _, name := range slices.Sorted(maps.Keys(c.Form)) {
@@ -88,7 +93,7 @@ func (c *call) attributes() (a iam.Attributes, _ error) {
 	return a, nil
 }
 
-// duration returns DurationSeconds, or else usual.
+// duration returns the parameter DurationSeconds, or usual if it is missing.
 func (c *call) duration(usual, longest time.Duration) (time.Duration, error) {
 	if !c.Form.Has("DurationSeconds") {
 		return usual, nil

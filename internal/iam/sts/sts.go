@@ -4,7 +4,8 @@
 //
 // # Rules
 //
-//  1. Temporary keys get no others. Otherwise a leaked key could renew itself for ever.
+//  1. Temporary keys cannot get other temporary keys. Otherwise a leaked key could renew itself for
+//     ever.
 //  2. No parameter is ignored (form.go). A misspelled Policy would give keys with all rights.
 //  3. A RoleArn that looks real never falls back to the caller's own rights (isDummyRole). A typing
 //     mistake would give keys with more rights than the role has.
@@ -39,9 +40,10 @@ const Namespace = "https://sts.amazonaws.com/doc/2011-06-15/"
 // Service answers the actions of the Security Token Service. It is safe for concurrent use.
 type Service struct {
 	Accounts Accounts
-	IAM      *iam.Service // nil: there are no named roles
+	IAM      *iam.Service // nil if there are no named roles
+
 	// Verifier checks tokens of the identity providers that the operator names. GuardedVerifier is
-	// for those that customers name, which must not lead it into the operator's network.
+	// for providers that customers name, whose addresses must not lead into the operator's network.
 	Verifier, GuardedVerifier *webidentity.Verifier
 	Log                       *slog.Logger
 }
@@ -55,20 +57,20 @@ type Accounts interface {
 // Request is a form whose signature was verified.
 type Request struct {
 	Form      url.Values
-	Caller    *s3.Credential // nil only for an action that [HasToken]
-	ARN       string         // of Caller
+	Caller    *s3.Credential // nil only if [HasToken] is true for the action
+	ARN       string         // the caller's ARN
 	Condition func(key string) []string
 }
 
 // HasToken reports whether an action needs no signature, because a token says who the caller is.
 func HasToken(action string) bool { return action == "AssumeRoleWithWebIdentity" }
 
-// MakesKeys reports whether an action may make keys, and so needs a caller whose key was checked
-// lately.
+// MakesKeys reports whether an action may make keys. The caller of such an action must not have a
+// stale credential.
 func MakesKeys(action string) bool { return action != "GetCallerIdentity" }
 
-// Answer does what a request asks for, and returns the result for encoding/xml. The caller's
-// mistakes are *s3.Error.
+// Answer runs the action that a request asks for, and returns the result for encoding/xml. A
+// mistake of the caller is returned as an *s3.Error.
 func (s *Service) Answer(ctx context.Context, r Request) (result any, err error) {
 	c := &call{Service: s, Request: r, ctx: ctx, action: r.Form.Get("Action")}
 	if r.Caller != nil {
@@ -83,21 +85,24 @@ func (s *Service) Answer(ctx context.Context, r Request) (result any, err error)
 type call struct {
 	*Service
 	Request
-	ctx           context.Context
-	action        string
-	account, self cluster.UserID // of the caller; self is the user, or the account for its root user
-	ofMinIO       bool           // Policy is in MinIO's language
-	result        any
+	ctx     context.Context
+	action  string
+	account cluster.UserID // the caller's account
+	self    cluster.UserID // the caller's own id; the same as account for a root user
+	ofMinIO bool           // the parameter Policy is in MinIO's language
+	result  any
 }
 
-// Limits of requests.
 const (
-	maxSessionPolicy = 2048
-	maxTranslation   = 5 << 10 // of such a policy; its token must pass proxies, which take 8 KiB
+	maxSessionPolicy = 2048 // in bytes
 	maxSessionName   = 64
+
+	// maxTranslation bounds a session policy after its translation from MinIO. The session token
+	// contains the policy, and must pass proxies that accept only 8 KiB.
+	maxTranslation = 5 << 10
 )
 
-// The errors of this service.
+// These errors have Amazon's codes for this service.
 var (
 	errValidation = &s3.Error{Code: "ValidationError", Status: http.StatusBadRequest}
 	errAction     = &s3.Error{Code: "InvalidAction", Status: http.StatusBadRequest,
@@ -130,10 +135,11 @@ func (c *call) answer() error {
 	}
 	switch c.action {
 	case "GetCallerIdentity":
-		arn, id := c.ARN, c.self.String()
+		arn := c.ARN
+		id := c.self.String()
 		if p := c.Caller.Profile; p != nil && p.Role {
 			arn = sessionARN(c.account, p.Name, p.Session)
-			id = id + ":" + p.Session
+			id += ":" + p.Session
 		}
 		return c.reply(struct {
 			Arn, UserId, Account string //nolint:revive // names of the protocol
