@@ -12,8 +12,8 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// Who may assume a role. A role has no keys of its own: package sts asks here, and then makes a
-// temporary key with the rights of the role.
+// This file decides who may assume a role. A role has no keys of its own: package sts asks here,
+// and then makes a temporary key with the rights of the role.
 //
 //  1. The trust policy must allow each action that the session needs, also sts:TagSession and
 //     sts:SetSourceIdentity.
@@ -70,8 +70,9 @@ func (s *Service) Role(ctx context.Context, arn entity.ARN) (*Role, error) {
 	return &Role{e, store, trust}, nil
 }
 
-// Refuses returns the first action that the holder of a key is not allowed, of those that a session
-// with these attributes needs. It returns "" if they may assume the role.
+// Refuses checks whether the credential c may assume the role for a session with these attributes.
+// It returns the first action that the session needs and c is not allowed, or "" if c may assume
+// the role.
 func (r *Role) Refuses(c *s3.Credential, a *Attributes, condition func(string) []string) (action string) {
 	for _, action := range append([]string{"sts:AssumeRole"}, a.actions()...) {
 		if !r.allows(c, request(action, r.Entity, a.values(r.Entity, condition))) {
@@ -81,44 +82,54 @@ func (r *Role) Refuses(c *s3.Credential, a *Attributes, condition func(string) [
 	return ""
 }
 
-// allows decides about one action (rules 2 to 4).
+// allows reports whether both the trust policy and the caller's own policies permit one action. It
+// applies rules 2 to 4 at the top of this file.
 func (r *Role) allows(c *s3.Credential, q *policy.Request) bool {
-	isOwn := entity.ID(c.UserID) == r.Owner
+	sameAccount := entity.ID(c.UserID) == r.Owner
 	trust := r.trust
-	if !isOwn { // in the caller's policies, an ARN without an account means their own account
+	if !sameAccount {
+		// In the caller's policies, an ARN without an account means the caller's own account, so
+		// only the role's full ARN may match.
 		q.Entity.Accounts = []string{r.Owner.String()}
 		trust = trust.WithoutEverybody()
 	}
-	mine := policy.Allow
+
+	ownDecision := policy.Allow
 	if c.Identity != nil {
-		mine, _ = c.Identity.Decide(q)
+		ownDecision, _ = c.Identity.Decide(q)
 	}
 	q.User = entity.ID(c.Member).String()
 	q.Owner = entity.ID(c.UserID).String()
 	q.Condition = access.Caller{User: entity.ID(c.UserID)}.BucketCondition(r.Owner, q.Condition)
-	if mine == policy.Deny || trust.Decide(q) != policy.Allow {
+	if ownDecision == policy.Deny || trust.Decide(q) != policy.Allow {
 		return false
 	}
-	q.Owner = "" // ask again: does it name the caller, and not only their account?
-	return mine == policy.Allow || isOwn && trust.Decide(q) == policy.Allow
+	if ownDecision == policy.Allow {
+		return true
+	}
+
+	// The caller's own policies say nothing. That is enough only if the trust policy names the
+	// caller personally, so ask it again without the caller's account.
+	q.Owner = ""
+	return sameAccount && trust.Decide(q) == policy.Allow
 }
 
 const assumeWithToken = "sts:AssumeRoleWithWebIdentity"
 
 // IdentityProvider returns the account's identity provider for an issuer, if the trust policy names
-// it. Otherwise it returns nil (rule 5).
+// that provider. Otherwise it returns nil (rule 5 at the top of this file).
 func (r *Role) IdentityProvider(ctx context.Context, issuer string) (*entity.Entity, error) {
 	e, err := r.store.ByName(ctx, entity.IdentityProvider, entity.IssuerName(issuer))
-	if e == nil || !slices.ContainsFunc(e.ARNs(), func(arn string) bool {
-		return r.trust.Grants(strings.ToLower(arn), "", assumeWithToken)
-	}) {
+	isTrusted := func(arn string) bool { return r.trust.Grants(strings.ToLower(arn), "", assumeWithToken) }
+	if e == nil || !slices.ContainsFunc(e.ARNs(), isTrusted) {
 		return nil, err
 	}
 	return e, nil
 }
 
-// RefusesToken is [Role.Refuses] for the holder of an identity provider's valid token. condition
-// has its claims, except for the withheld ones, whose values are unknown.
+// RefusesToken is [Role.Refuses] for a caller with a valid token from an identity provider.
+// condition returns the token's claims. withheld names the claims that the provider has left out,
+// whose values are unknown.
 func (r *Role) RefusesToken(idp *entity.Entity, a *Attributes, condition func(string) []string,
 	withheld []string) (action string) {
 	var unknown []string
@@ -129,7 +140,8 @@ func (r *Role) RefusesToken(idp *entity.Entity, a *Attributes, condition func(st
 	for _, action := range append([]string{assumeWithToken}, a.actions()...) {
 		q := request(action, r.Entity, a.values(r.Entity, condition))
 		var answers []policy.Decision
-		for _, arn := range idp.ARNs() { // a Deny counts in any spelling
+		// Ask with each spelling of the provider's ARN, because a Deny counts in any of them.
+		for _, arn := range idp.ARNs() {
 			q.User = strings.ToLower(arn)
 			answers = append(answers, trust.Decide(q))
 		}

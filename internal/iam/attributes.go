@@ -12,15 +12,19 @@ import (
 // Attributes are what a caller says about a new session of a role (IAM User Guide, "Pass session
 // tags in AWS STS").
 type Attributes struct {
-	Tags           []entity.Tag
-	Transitive     []string // keys of Tags; only the trust policy sees them, because roles form no chains
-	SourceIdentity string   // "" = none
+	Tags []entity.Tag
+
+	// Transitive has keys of Tags. Only the trust policy sees them, because a role cannot assume
+	// another role.
+	Transitive []string
+
+	SourceIdentity string // "" if the caller has set none
 }
 
-// IsZero reports whether there are none.
+// IsZero reports whether the caller has set no attribute.
 func (a *Attributes) IsZero() bool { return len(a.actions()) == 0 }
 
-// actions returns what a caller must be allowed besides assuming the role.
+// actions returns the actions that a caller needs for these attributes, besides assuming the role.
 func (a *Attributes) actions() (actions []string) {
 	if len(a.Tags)+len(a.Transitive) > 0 {
 		actions = append(actions, "sts:TagSession")
@@ -35,8 +39,10 @@ var sourceIdentityForm = regexp.MustCompile(`^([\w+=,.@-]{2,64})?$`)
 
 // Check returns an error for attributes beyond Amazon's limits.
 func (a *Attributes) Check() error {
+	// Amazon allows no commas in tag values, but Polaris joins the roles of its caller with commas.
+	// Check a copy of the tags without them.
 	tags := slices.Clone(a.Tags)
-	for i := range tags { // Amazon takes no commas, but Polaris joins the roles of its caller with them
+	for i := range tags {
 		tags[i].Value = strings.ReplaceAll(tags[i].Value, ",", " ")
 	}
 	if err := checkTags(tags); err != nil {
@@ -53,8 +59,8 @@ func (a *Attributes) Check() error {
 	return nil
 }
 
-// values adds the keys about the attributes to the condition keys of a request for a role. So a
-// trust policy can limit which tags a session may get.
+// values returns a lookup of condition keys that has the keys about the attributes, and asks other
+// for the rest. With these keys a trust policy can limit which tags a session may get.
 func (a *Attributes) values(role *entity.Entity, other func(string) []string) func(string) []string {
 	return func(key string) []string {
 		switch key {

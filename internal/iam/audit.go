@@ -12,8 +12,8 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// commit stores the changes between two lines of the audit log. The first says what is about to
-// happen, and the second how it ended, with the old and the new values.
+// commit stores the changes, and writes a line to the audit log before and after that. The first
+// line says what is about to happen. The second says how it ended, with the old and the new values.
 func (t *Tx) commit() error {
 	before, after := t.Changes()
 	if len(before)+len(after) == 0 {
@@ -34,7 +34,8 @@ func (t *Tx) commit() error {
 	e := t.caller.Entry
 	e.Action = strings.Join(t.actions, " ")
 	e.Subject = strings.Join(slices.Compact(arns), " ")
-	was, is := t.logged(before, after), t.logged(after, before)
+	was := t.logged(before, after)
+	is := t.logged(after, before)
 	effects, err := t.store.Effects()
 	if err != nil {
 		return err
@@ -49,26 +50,28 @@ func (t *Tx) commit() error {
 	return err
 }
 
-// maxLogged bounds a value in the audit log, which customers must not fill. Longer values appear as
-// their hash.
+// maxLogged bounds the size of a value in the audit log, so that customers cannot fill the log.
+// Longer values appear as their hash.
 const maxLogged = 4 << 10
 
-// logged returns what some entities have and their other state has not: fields, and items of lists.
-// A user may have hundreds of keys, among which a reader would not find the new one. Groups and
-// policies appear as ARNs, because their ids tell a reader nothing.
+// logged returns the part of some entities that goes into the audit log: their id, and the fields
+// and list items that differ from their state in other. Equal items are left out because a user may
+// have hundreds of keys, among which a reader would not find the new one. Groups and policies
+// appear as ARNs, because their ids tell a reader nothing.
 func (t *Tx) logged(entities, other map[string]json.RawMessage) map[string]map[string]json.RawMessage {
 	out := map[string]map[string]json.RawMessage{}
 	for arn, text := range entities {
 		var fields, others map[string]json.RawMessage
-		_, _ = json.Unmarshal(text, &fields), json.Unmarshal(other[arn], &others) // the second may be missing
+		_ = json.Unmarshal(text, &fields)
+		_ = json.Unmarshal(other[arn], &others) // a new or deleted entity has no other state
 		for name, value := range fields {
 			if name != "id" && slices.Equal(value, others[name]) {
 				delete(fields, name)
-			} else {
-				fields[name] = withoutItems(value, others[name])
-				if len(fields[name]) > maxLogged {
-					fields[name] = fmt.Appendf(nil, `{"sha256":"%x","bytes":%d}`, sha256.Sum256(value), len(value))
-				}
+				continue
+			}
+			fields[name] = withoutItems(value, others[name])
+			if len(fields[name]) > maxLogged {
+				fields[name] = fmt.Appendf(nil, `{"sha256":"%x","bytes":%d}`, sha256.Sum256(value), len(value))
 			}
 		}
 		for _, name := range [...]string{"attached", "boundary", "groups"} {
@@ -83,7 +86,8 @@ func (t *Tx) logged(entities, other map[string]json.RawMessage) map[string]map[s
 
 var anyID = regexp.MustCompile(`"[[:xdigit:]]{16}"`)
 
-// arnOf returns the ARN for an id in JSON, or the id if that entity can't be read.
+// arnOf turns the JSON text of an entity's id into the JSON text of its ARN. It returns the text
+// unchanged if the entity can't be read.
 func (t *Tx) arnOf(text []byte) []byte {
 	var id entity.ID
 	if json.Unmarshal(text, &id) == nil {
@@ -94,14 +98,16 @@ func (t *Tx) arnOf(text []byte) []byte {
 	return text
 }
 
-// withoutItems returns a list without the items of another one, and any other value as it is.
+// withoutItems returns the JSON list value without the items of the list other. If either is not a
+// list, it returns value unchanged.
 func withoutItems(value, other json.RawMessage) json.RawMessage {
 	var items, others []json.RawMessage
 	if json.Unmarshal(value, &items) != nil || json.Unmarshal(other, &others) != nil {
 		return value
 	}
-	rest, _ := json.Marshal(slices.DeleteFunc(items, func(item json.RawMessage) bool { // they are valid
+	inOther := func(item json.RawMessage) bool {
 		return slices.ContainsFunc(others, func(o json.RawMessage) bool { return slices.Equal(o, item) })
-	}))
+	}
+	rest, _ := json.Marshal(slices.DeleteFunc(items, inOther)) // cannot fail: the items are valid JSON
 	return rest
 }

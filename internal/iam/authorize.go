@@ -7,20 +7,21 @@ import (
 	"strings"
 
 	"ostor/gateway/policy"
+	"ostor/gateway/s3"
 	"ostor/internal/fault"
 	"ostor/internal/iam/adminpolicy"
 	"ostor/internal/iam/entity"
 	"ostor/internal/iam/miniopolicy"
 )
 
-// Who may do something in an account. [Session.admit] applies rules 1 to 3 once, and [Tx.authorize]
-// the others for each step. The operator has no credential here, and passes all of them. What an
-// administrator may do in other accounts is in operator.go.
+// This file decides who may do something in an account. [Session.admit] applies rules 1 to 3 once,
+// and [Tx.authorize] applies the others for each step. The operator has no credential here, and
+// passes all rules. operator.go says what an administrator may do in other accounts.
 //
-//  1. A credential that could not be read again manages nothing.
+//  1. A stale credential, which the gateway has cached and could not read again, manages nothing.
 //
-//     Why: while the name server is away, a gateway accepts the keys that it knows, also revoked
-//     ones. Such a key must not make another key that lasts.
+//     Why: while the name server is unreachable, a gateway accepts the keys that it knows, also
+//     revoked ones. Such a key must not make another key that lasts.
 //
 //  2. An access key with a policy of its own manages nothing, and reads nothing here.
 //
@@ -36,8 +37,8 @@ import (
 //     Why: the account's policies do not bind the root user. A user with iam:* would escape every
 //     Deny and their boundary with such a key.
 //
-//  5. A key that expires and an application key only read, except in a system account. So do the
-//     sessions of roles that such a key has assumed.
+//  5. A key that expires and an application key may only read, except in a system account. The same
+//     holds for the sessions of roles that such a key has assumed.
 //
 //     Why: a key that it made would go on working after its own expiry or revocation.
 //
@@ -51,8 +52,8 @@ import (
 //     Why: the difference between "denied" and "not found" would list the names in an account to
 //     somebody who may not list them.
 
-// refusal is the cause of each fault.Denied. [Session.Do] takes the action and the ARN from it for
-// the audit log.
+// refusal is the cause that this package wraps in a fault.Denied. [Session.Do] takes the action and
+// the ARN from it for the audit log.
 type refusal struct{ action, arn, text string }
 
 func (r *refusal) Error() string { return r.text }
@@ -69,7 +70,8 @@ func (s *Session) self() entity.ID {
 	return s.account
 }
 
-// admit refuses the callers whom no policy can allow anything here (rules 1 to 3).
+// admit refuses the callers who may not manage the account at all, whatever their policies say
+// (rules 1 to 3 at the top of this file).
 func (s *Session) admit(settings Settings) error {
 	switch c := s.caller.Credential; {
 	case c == nil:
@@ -80,28 +82,40 @@ func (s *Session) admit(settings Settings) error {
 		return refuse("iam:*", "", "the operator has turned self-service off: ask them for users and keys")
 	case c.Restricted:
 		return refuse("iam:*", "", "an access key with a policy of its own cannot manage users and keys")
-	case c.Temporary && !c.SignedIn && (c.Profile == nil || !c.Profile.Role):
+	case isTemporaryKeyOfUser(c):
 		return refuse("iam:*", "", "temporary keys of a user cannot manage users and keys: use a permanent key or a "+
 			"role")
 	}
 	return nil
 }
 
-// OnlyReads reports whether the caller's key may not change its account, because it could make
-// something that outlasts it (rule 5).
-func (s *Session) OnlyReads() bool {
-	c := s.caller.Credential
-	return c != nil && (c.Expiring || c.Application) && !s.isOperator()
+// isTemporaryKeyOfUser reports whether c is a temporary key that comes neither from single sign-on
+// nor from assuming a role.
+func isTemporaryKeyOfUser(c *s3.Credential) bool {
+	isRole := c.Profile != nil && c.Profile.Role
+	return c.Temporary && !c.SignedIn && !isRole
 }
 
-// question is what a caller wants to do to an entity.
+// OnlyReads reports whether the caller's key may read its account but not change it. That holds for
+// a key that expires and for an application key, because either could make a key that outlasts it.
+func (s *Session) OnlyReads() bool {
+	c := s.caller.Credential
+	if c == nil {
+		return false
+	}
+	limited := c.Expiring || c.Application
+	return limited && !s.isOperator()
+}
+
+// question is what a caller wants to do to an entity: an action, and the values for the condition
+// keys of policies.
 type question struct {
-	action   string         // without iam:
-	policy   *entity.Entity // for iam:PolicyARN
-	boundary *entity.Entity // for iam:PermissionsBoundary; nil = the boundary of the entity
-	tags     []entity.Tag   // for aws:RequestTag and aws:TagKeys
-	lifetime []string       // of an access key, for miniopolicy.LifetimeKey
-	ownKey   bool           // it is about application keys: see entity.Details.OwnKeys
+	action   string         // without the prefix "iam:"
+	policy   *entity.Entity // the value of iam:PolicyARN
+	boundary *entity.Entity // the value of iam:PermissionsBoundary; if nil, the entity's own boundary is used
+	tags     []entity.Tag   // the values of aws:RequestTag and aws:TagKeys
+	lifetime []string       // a new access key's lifetime in seconds, the value of miniopolicy.LifetimeKey
+	ownKey   bool           // the action is about application keys, so entity.Details.OwnKeys can allow it
 }
 
 func (q *question) reads() bool {
@@ -109,7 +123,7 @@ func (q *question) reads() bool {
 }
 
 // authorize returns fault.Denied unless the caller may do something to an entity. It also notes the
-// action for the audit log, so no change can be authorized and not be named there.
+// action for the audit log, so that the log names every change that was authorized.
 func (t *Tx) authorize(q question, e *entity.Entity) error {
 	action := "iam:" + q.action
 	if c := t.caller.Credential; c != nil {
@@ -139,14 +153,16 @@ func (t *Tx) authorize(q question, e *entity.Entity) error {
 // write the policies, and one call can ask them about thousands of entities.
 const maxWork = 64 << 20
 
-// askPolicies applies rule 6. A user with OwnKeys needs no Allow for their own application keys,
-// because these keys never have more rights than the user. A Deny still counts.
+// askPolicies returns fault.Denied unless the caller's policies allow the action. A user with
+// OwnKeys needs no Allow for their own application keys, because these keys never have more rights
+// than the user. A Deny still counts.
 func (t *Tx) askPolicies(q question, e *entity.Entity) (err error) {
 	identity := t.caller.Credential.Identity
 	if identity == nil { // a root user whom the operator does not restrict
 		return nil
 	}
-	// A boundary that cannot be read must not look like none: a Deny may depend on it.
+	// Fail if the entity's boundary cannot be read. If it looked like no boundary, a Deny that
+	// depends on the boundary would not apply.
 	if q.boundary == nil && e.Boundary != 0 {
 		q.boundary, err = t.store.ByID(t.ctx, e.Boundary)
 		if q.boundary == nil {
@@ -158,8 +174,12 @@ func (t *Tx) askPolicies(q question, e *entity.Entity) (err error) {
 	if t.work.Load() > maxWork {
 		return fault.New(fault.TooLarge, "your policies take too long for this request")
 	}
-	d, why := identity.Decide(r)
-	if d == policy.Allow || d == policy.None && q.ownKey && e.OwnKeys && e.ID == t.self() {
+	decision, why := identity.Decide(r)
+	if decision == policy.Allow {
+		return nil
+	}
+	managesOwnKeys := q.ownKey && e.OwnKeys && e.ID == t.self()
+	if decision == policy.None && managesOwnKeys {
 		return nil
 	}
 	reason := "no policy of " + why.Layer.Of + " allows it"
@@ -170,14 +190,15 @@ func (t *Tx) askPolicies(q question, e *entity.Entity) (err error) {
 		e.ARN(), reason)
 }
 
-// request returns the question about an entity, with all spellings of its ARN. With one spelling
-// only, a Deny that uses another one would not apply.
+// request returns the policy request for an action on an entity. It has all spellings of the
+// entity's ARN, so that a Deny applies whichever spelling it uses.
 func request(action string, e *entity.Entity, condition func(string) []string) *policy.Request {
 	return &policy.Request{Action: action, Condition: condition,
 		Entity: &policy.Entity{Accounts: entity.Accounts(e.Owner), Resources: e.Resources()}}
 }
 
-// values returns the values of a condition key. other has the keys of every request.
+// values returns the values of a condition key. It asks other for the keys that are not about the
+// question or the entity.
 func (q *question) values(key string, e *entity.Entity, other func(string) []string) (values []string) {
 	switch family, name, _ := strings.Cut(key, "/"); family {
 	case miniopolicy.LifetimeKey:
@@ -215,8 +236,8 @@ func tagValue(tags []entity.Tag, key string) []string {
 	return nil
 }
 
-// open returns an entity to which the caller may do something. A caller without the right does not
-// learn whether it exists (rule 7).
+// open finds an entity and checks that the caller may do the action to it. A caller without the
+// right does not learn whether the entity exists.
 func (t *Tx) open(q question, r entity.Ref) (*entity.Entity, error) {
 	e, err := t.find(r)
 	if err != nil {
@@ -231,8 +252,9 @@ func (t *Tx) open(q question, r entity.Ref) (*entity.Entity, error) {
 	return e, nil
 }
 
-// edit is open for a change of anything but keys. The entity must be of one of the kinds. It needs
-// a name, because "" means the caller, and so could give the root user a policy or delete them.
+// edit is [Tx.open] for a change of anything but keys. The entity must be of one of the kinds, and
+// r must have a name. An empty name means the caller, so the root user could use it to give
+// themselves a policy or to delete themselves.
 func (t *Tx) edit(q question, r entity.Ref, kinds ...entity.Kind) (*entity.Entity, error) {
 	switch {
 	case !slices.Contains(kinds, r.Kind):
@@ -246,8 +268,8 @@ func (t *Tx) edit(q question, r entity.Ref, kinds ...entity.Kind) (*entity.Entit
 }
 
 // placeholder stands for an entity that does not exist, so that policies can be asked about it. Its
-// id is neither the caller's nor the root user's. Its name is cut, because nothing has checked it
-// and it goes into the audit log.
+// id is neither the caller's nor the root user's. Its name is truncated, because nothing has
+// checked the name and it goes into the audit log.
 func (t *Tx) placeholder(r entity.Ref) *entity.Entity {
 	const noID, longest = ^entity.ID(0), 256
 	e := &entity.Entity{ID: noID, Owner: t.account,

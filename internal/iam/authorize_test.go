@@ -19,6 +19,8 @@ func newSecret(k *entity.Key) { k.Secret = "a new secret" }
 func expire(k *entity.Key)    { k.Expires = time.Now().Add(time.Hour) }
 func restrict(k *entity.Key)  { k.Policy = doc("Allow", "s3:PutObject") }
 
+// TestOwnKeys checks that OwnKeys lets a user manage their own application keys and nothing else,
+// and that a Deny still counts.
 func TestOwnKeys(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -43,6 +45,7 @@ func TestOwnKeys(t *testing.T) {
 	s.ok("ann", deleteKey("", "app"))
 }
 
+// TestChangesOfKeys checks which rights a change of a key needs, and which changes are refused.
 func TestChangesOfKeys(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -53,7 +56,7 @@ func TestChangesOfKeys(t *testing.T) {
 	s.ok("root", give(ann, "Allow", "iam:CreateAccessKey"))
 	s.fails(fault.Denied, "ann", ownKeys("ben", true))
 
-	// A restriction is never dropped silently.
+	// A policy that a key cannot have is refused, and never dropped silently.
 	s.fails(fault.Invalid, "root", updateKey("ben", "ben", restrict),
 		updateKey("ben", "ben", func(k *entity.Key) {
 			k.Application = true
@@ -63,7 +66,7 @@ func TestChangesOfKeys(t *testing.T) {
 		updateKey("ben", "app", func(k *entity.Key) { k.Secret = "short" }),
 		func(t *Tx) error { return only(t.CreateKey("ben", entity.Key{Policy: doc("Deny", "*")})) })
 
-	// The root user keeps a key with all rights.
+	// The root user cannot give up their last key with all rights.
 	s.ok("root", appKey("", "one"), appKey("", "two"), appKey("", "three"), appKey("", "four"),
 		updateKey("", "one", restrict), updateKey("", "two", expire), updateKey("", "three", switchOff))
 	s.ok("operator", updateKey("", "four", func(k *entity.Key) { k.Locked = true }))
@@ -72,6 +75,8 @@ func TestChangesOfKeys(t *testing.T) {
 	s.ok("operator", deleteKey("", "four"), deleteKey("", "root"))
 }
 
+// TestDisabling checks that disabling a user or their group stops the user's keys, and that only
+// the operator enables a user whom the operator has disabled.
 func TestDisabling(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -96,7 +101,8 @@ func TestDisabling(t *testing.T) {
 	s.fails(fault.Invalid, "root", disable(self, true), purge(self), give(self, "Allow", "*"), disable(rule, true))
 }
 
-// TestNoDenyIsLost: a policy that can't be read allows nothing.
+// TestNoDenyIsLost checks that a Deny in a group, a boundary or an inline policy applies, also
+// while any one record is lost or damaged.
 func TestNoDenyIsLost(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -111,7 +117,8 @@ func TestNoDenyIsLost(t *testing.T) {
 	s.fails(fault.Denied, "ben", appKey("", "new"))
 	s.fails(fault.NotEmpty, "root", purge(rule), purge(staff))
 
-	for name, r := range s.names.m { // a lost or damaged record
+	// Remove and then damage each record in turn.
+	for name, r := range s.names.m {
 		for _, broken := range []cluster.Record{{}, {Name: name, Epoch: 1, Value: []byte("x")}} {
 			s.names.m[name] = broken
 			if s.gateway().do("ann", appKey("", "new")) == nil {
@@ -122,6 +129,7 @@ func TestNoDenyIsLost(t *testing.T) {
 	}
 }
 
+// TestCredentials checks which kinds of credentials may change an account.
 func TestCredentials(t *testing.T) {
 	t.Parallel()
 	for c, allowed := range map[s3.Credential]bool{
@@ -136,6 +144,8 @@ func TestCredentials(t *testing.T) {
 	}
 }
 
+// TestLinks checks that only the operator links a user to single sign-on, and that a link leads to
+// one user of one account until that user is deleted.
 func TestLinks(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -164,8 +174,8 @@ func TestNumberIsNoPrincipal(t *testing.T) {
 	}
 }
 
-// TestFaultsWidenNothing: a name that can't be read does not mean the whole account, and a count
-// that can't be read is not zero.
+// TestFaultsWidenNothing checks that a failed call to the name server gives no more rights. A name
+// that can't be read does not mean the whole account, and a count that can't be read is not zero.
 func TestFaultsWidenNothing(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -186,7 +196,8 @@ func TestFaultsWidenNothing(t *testing.T) {
 	}
 }
 
-// TestUnreadablePolicy stores documents as a release with a larger policy language could.
+// TestUnreadablePolicy checks that a user's key is refused as corrupt if one of their policies
+// cannot be parsed. A later release with a larger policy language could have stored such a policy.
 func TestUnreadablePolicy(t *testing.T) {
 	t.Parallel()
 	for _, r := range []entity.Ref{ann, staff} {

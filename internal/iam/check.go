@@ -16,7 +16,7 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Limits besides [Settings].
+// These are the fixed limits of an account. [Settings] has the limits that the operator can change.
 const (
 	MaxGroups            = 300
 	MaxIdentityProviders = 20
@@ -44,9 +44,8 @@ var (
 	thumbprintForm = regexp.MustCompile(`^\PC{40}$`) // Amazon checks only the length
 )
 
-// CheckName returns fault.Invalid unless a user, role, group or policy can have a name. In a
-// principal, user/ with 16 hex digits is an id. A user with such a name could not be told from the
-// user with that id.
+// CheckName returns fault.Invalid if the name is not valid for a user, role, group or policy. The
+// name of a user or role must not be 16 hex digits, because policies read that form as an id.
 func CheckName(k entity.Kind, name string) error {
 	longest := 128
 	if k.IsPrincipal() {
@@ -62,13 +61,15 @@ func CheckName(k entity.Kind, name string) error {
 	return nil
 }
 
-// checkDetails checks everything but documents and references.
+// checkDetails validates the details of an entity, except for its policy documents and its
+// references to other entities.
 func checkDetails(d *entity.Details) error {
+	sessionInRange := minSession <= d.Trust.Seconds && d.Trust.Seconds <= MaxRoleSeconds
 	switch {
 	case !pathForm.MatchString(d.Path):
 		return fault.New(fault.Invalid, "a path begins and ends with /, and has up to 512 ASCII characters without "+
 			"spaces")
-	case d.Kind == entity.Role && (d.Trust.Seconds < minSession || d.Trust.Seconds > MaxRoleSeconds):
+	case d.Kind == entity.Role && !sessionInRange:
 		return fault.New(fault.Invalid, "the longest session of a role is from %d to %d seconds", minSession,
 			MaxRoleSeconds)
 	}
@@ -79,7 +80,7 @@ func checkDetails(d *entity.Details) error {
 		return err
 	}
 	switch {
-	case d.Provided: // the name is an address, which has other rules
+	case d.Provided: // a user whom the operator has made is named by an e-mail address, which has other rules
 		return nil
 	case d.Kind == entity.IdentityProvider:
 		return checkIssuer(&d.Issuer)
@@ -100,9 +101,10 @@ func checkTags(tags []entity.Tag) error {
 		return fault.New(fault.TooLarge, "at most %d tags are allowed", maxTags)
 	}
 	for i, tag := range tags {
+		validKey := tag.Key != "" && utf8.RuneCountInString(tag.Key) <= 128 && tagForm.MatchString(tag.Key)
+		validValue := utf8.RuneCountInString(tag.Value) <= 256 && tagForm.MatchString(tag.Value)
 		switch {
-		case tag.Key == "" || utf8.RuneCountInString(tag.Key) > 128 || utf8.RuneCountInString(tag.Value) > 256 ||
-			!tagForm.MatchString(tag.Key) || !tagForm.MatchString(tag.Value):
+		case !validKey || !validValue:
 			return fault.New(fault.Invalid, "a tag has a key of 1 to 128 and a value of up to 256 letters, digits, "+
 				"spaces or characters of _.:/=+-@")
 		case strings.HasPrefix(entity.Fold(tag.Key), "aws:"):
@@ -134,7 +136,8 @@ func checkIssuer(i *entity.Issuer) error {
 	return account.CheckIssuer(i.URL)
 }
 
-// CheckDocument returns the policy of a user, role or group as it is stored.
+// CheckDocument validates a policy for a user, role or group, and returns it in the compact form in
+// which it is stored.
 func CheckDocument(d entity.Document) (_ entity.Document, err error) {
 	if len(d.Source) > policy.MaxBytes {
 		return d, fault.New(fault.TooLarge, "the policy has more than %d bytes", policy.MaxBytes)
@@ -143,21 +146,23 @@ func CheckDocument(d entity.Document) (_ entity.Document, err error) {
 	return d, err
 }
 
-// parsePolicy returns a policy without its spaces. They do not count towards the limit, so that
-// people can indent as they like.
+// parsePolicy parses a policy with the given parser, and also returns its text without spaces.
+// Spaces do not count towards the size limit, so that people can indent as they like.
 func parsePolicy(text string, with func([]byte) (*policy.Policy, error)) (string, *policy.Policy, error) {
 	doc := parse.Text([]byte(text))
-	var b bytes.Buffer
-	if json.Compact(&b, doc) == nil && len(doc) > policy.MaxBytes {
-		doc = b.Bytes() // otherwise errors name the lines of the original
+	var compact bytes.Buffer
+	err := json.Compact(&compact, doc)
+	// Parse the original text unless it is too long for the parser, so that errors name its lines.
+	if err == nil && len(doc) > policy.MaxBytes {
+		doc = compact.Bytes()
 	}
-	if b.Len() > MaxPolicyBytes {
+	if compact.Len() > MaxPolicyBytes {
 		return "", nil, fault.New(fault.TooLarge, "the policy has %d bytes without spaces, at most %d are allowed",
-			b.Len(), MaxPolicyBytes)
+			compact.Len(), MaxPolicyBytes)
 	}
 	p, err := with(doc)
 	if err != nil {
 		return "", nil, fault.Wrap(fault.Invalid, err, "the policy is not valid")
 	}
-	return b.String(), p, nil
+	return compact.String(), p, nil
 }

@@ -10,7 +10,8 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// These names are in the API of a release, so other programs may use them. ostor does not.
+// The names in this file are part of a released API, so other programs may use them. ostor itself
+// does not use them.
 
 // AsProvider is the former name of [Service.AsOperator].
 //
@@ -22,10 +23,12 @@ func (s *Service) AsProvider(account entity.ID, who audit.Entry) *Session {
 // OnlyReads is [Session.OnlyReads] for a request without condition keys.
 func OnlyReads(c *s3.Credential) bool { return (&Session{caller: Caller{Credential: c}}).OnlyReads() }
 
-// InAccount returns a session of the same caller in any account. Only a system account without
-// policies gets one.
+// InAccount returns a session of the same caller in any account. Only the operator, or a system
+// account without policies, gets such a session.
 func (s *Session) InAccount(account entity.ID) (*Session, error) {
-	if c := s.caller.Credential; c != nil && !adminpolicy.IsUnlimited(c) || s.caller.permit != nil {
+	c := s.caller.Credential
+	limitedKey := c != nil && !adminpolicy.IsUnlimited(c)
+	if limitedKey || s.caller.permit != nil {
 		return nil, refuse("iam:*", "", "only the operator manages other accounts")
 	}
 	return s.service.AsOperator(account, s.caller.Entry), nil
@@ -57,12 +60,13 @@ func (r *Role) Provider(ctx context.Context, issuer string) (*entity.Entity, err
 	return r.IdentityProvider(ctx, issuer)
 }
 
-// Admits reports whether [Role.Refuses] refuses nothing, for a session without attributes.
+// Admits reports whether the credential c may assume the role, for a session without attributes.
 func (r *Role) Admits(c *s3.Credential, condition func(string) []string) bool {
 	return r.Refuses(c, &Attributes{}, condition) == ""
 }
 
-// AdmitsToken is [Role.Admits] for [Role.RefusesToken], and a token that has all its claims.
+// AdmitsToken reports whether a token with all its claims may assume the role, for a session
+// without attributes. See [Role.RefusesToken].
 func (r *Role) AdmitsToken(idp *entity.Entity, condition func(string) []string) bool {
 	return r.RefusesToken(idp, &Attributes{}, condition, nil) == ""
 }

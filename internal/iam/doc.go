@@ -4,8 +4,9 @@
 //
 // # What belongs in this folder
 //
-// Everything about who is in an account and what they are given. Package gateway/account stores it.
-// Packages gateway/policy and gateway/access decide about the requests of S3.
+// This folder has everything about who is in an account and which rights they have. Package
+// gateway/account stores these records. Packages gateway/policy and gateway/access decide whether
+// an S3 request is allowed.
 //
 //	entity        the vocabulary: users, roles, groups, policies, keys and their ARNs
 //	awsapi        Amazon's IAM API: forms and XML
@@ -39,14 +40,16 @@
 //
 // # Rules
 //
-// The files have the rules of their own subject: authorize.go who may do what, keys.go access keys,
-// assume.go roles, and principals.go the names in policies. These rules hold for all of them.
+// Four files have rules for their own subject: authorize.go (who may do what), keys.go (access
+// keys), assume.go (roles) and principals.go (names in policies). The following rules hold for the
+// whole package.
 //
 //  1. A [Session] works in one account. No name or key leads to an entity of another one.
 //
-//     Why: a protocol could forget to compare accounts. So it has no way to name one.
+//     Why: the author of a protocol could forget to compare accounts. So a protocol has no way to
+//     name an account.
 //
-//  2. Each method of Tx asks the caller's policies about the action that IAM has for it. The few
+//  2. Each method of Tx checks that the caller's policies allow the matching IAM action. The few
 //     exceptions, such as [Tx.Resolve], change nothing, and their caller must limit what it shows.
 //
 //     Why here: otherwise a user who is denied iam:CreateAccessKey could get a key through the
@@ -54,16 +57,16 @@
 //
 //  3. The changes of one [Session.Do] are stored together or not at all.
 //
-//     Why: a user who got a key, but not the policy that restricts it, would have too much.
+//     Why: a user who got a key, but not the policy that restricts it, would have too many rights.
 //
-//  4. A commit fails if another one has changed the account since the transaction began. Do then
-//     calls its function again.
+//  4. A commit fails if another commit has changed the account since the transaction began.
+//     [Session.Do] then calls its function again.
 //
 //     Why: two gateways could each count one user below the limit, and each add one. Or one could
 //     delete a policy while the other attaches it.
 //
 //  5. A change is in the audit log before it is stored. If the log cannot be written, the change is
-//     refused (audit.Log.Begin has the exception for a full disk).
+//     refused (audit.Log.Start has the exception for a full disk).
 //
 //     Why before: a gateway that is killed in between would leave a key that no line explains.
 //
@@ -74,19 +77,24 @@
 //  7. Only the operator undoes what the operator has disabled or given. A user whom the operator
 //     has disabled cannot be deleted or renamed either.
 //
-//     Why not these: the customer could make a new user under the free name.
+//     Why not deleted or renamed: the customer could make a new user under the free name.
 //
-// Every gateway follows a change after at most account.MaxTTL.
+// A change takes effect on every gateway after at most account.MaxTTL.
 //
 // # Errors
 //
-// Their texts are for customers. fault.Denied: the caller may not do it. fault.NotFound,
-// fault.Exists: about an entity or key. fault.NotEmpty: something else must be removed first.
-// fault.TooLarge: a limit. fault.Invalid: bad input, which wraps a *policy.Error or [ErrPrincipal]
-// for a document. fault.MethodNotAllowed: it belongs to the operator, or is built in.
+// The texts of errors are written for customers. Their kinds mean:
+//
+//   - fault.Denied: the caller may not do it.
+//   - fault.NotFound, fault.Exists: an entity or key is missing, or exists already.
+//   - fault.NotEmpty: something else must be removed first.
+//   - fault.TooLarge: a limit would be exceeded.
+//   - fault.Invalid: the input is bad. For a policy document, the error wraps a *policy.Error or
+//     [ErrPrincipal].
+//   - fault.MethodNotAllowed: the thing belongs to the operator, or is built in.
 //
 // # Concurrency
 //
-// The package has no goroutines. The transactions of an account take turns in each process.
+// The package has no goroutines. In each process, the transactions of an account run one at a time.
 // Service.mu guards only the table of their queues.
 package iam

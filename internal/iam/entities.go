@@ -12,14 +12,14 @@ import (
 // New describes a new entity.
 type New struct {
 	Kind        entity.Kind
-	Name        string // an identity provider gets it from its URL
-	Path        string // "" = /
+	Name        string // ignored for an identity provider, whose name comes from its URL
+	Path        string // "" means "/"
 	Description string
 	Tags        []entity.Tag
-	Boundary    entity.Ref      // of a user or role; zero = none
-	Document    entity.Document // of a policy, or the trust policy of a role
-	Seconds     int             // the longest session of a role; 0 = an hour
-	Issuer      entity.Issuer   // of an identity provider
+	Boundary    entity.Ref      // the permissions boundary of a user or role; zero for no boundary
+	Document    entity.Document // the text of a policy, or the trust policy of a role
+	Seconds     int             // the longest session of a role; 0 means an hour
+	Issuer      entity.Issuer   // the URL, client ids and thumbprints of an identity provider
 }
 
 var (
@@ -28,22 +28,26 @@ var (
 	taggable      = []entity.Kind{entity.User, entity.Role, entity.Policy, entity.IdentityProvider}
 )
 
-// Create makes an entity. A user has no keys and no rights at first. The caller is authorized
-// before the name and the limit are checked, because those errors say something about the account.
+// Create makes an entity. A user has no keys and no rights at first. Create authorizes the caller
+// before it checks that the name is free and the limit not reached, because those errors reveal
+// something about the account.
 func (t *Tx) Create(n New) (_ *entity.Entity, err error) {
 	d := entity.Details{Kind: n.Kind, Name: n.Name, Path: cmp.Or(n.Path, "/"), Description: n.Description, Tags: n.Tags}
 	switch n.Kind {
 	case entity.Role:
 		d.Trust.Seconds = cmp.Or(n.Seconds, minSession)
 	case entity.Policy:
-		if strings.Contains(d.Path, "*") { // conditions on iam:PolicyARN would read it as a pattern
+		// A condition on iam:PolicyARN would read a * in the path as a wildcard.
+		if strings.Contains(d.Path, "*") {
 			return nil, fault.New(fault.Invalid, "the path of a policy must not contain *")
 		}
 	case entity.IdentityProvider:
 		d.Name = entity.IssuerName(n.Issuer.URL)
 		d.Path = "/"
 		d.Issuer = n.Issuer
-		d.Issuer.Local = t.isOperator() // a customer must not make gateways ask private addresses
+		// Only the operator's providers may be local. A customer must not make gateways send
+		// requests to private addresses.
+		d.Issuer.Local = t.isOperator()
 	}
 	if err := checkDetails(&d); err != nil {
 		return nil, err
@@ -92,7 +96,9 @@ func (t *Tx) authorizeNew(d *entity.Details, boundary entity.Ref) (id entity.ID,
 		q.action = "Tag" + d.Kind.Noun()
 		err = t.authorize(q, future)
 	}
-	// PolicyNamed would prefer the new policy, so it changes the rights that sign-on rules give.
+	// A policy with the name of a built-in policy hides the built-in one from [Tx.PolicyNamed], and
+	// so changes the rights that the rules of single sign-on give. That needs the right to change
+	// the built-in policy.
 	hidden, _ := t.findInAnyCase(entity.Ref{Name: d.Name, BuiltIn: true})
 	if err == nil && hidden != nil && d.Kind == entity.Policy {
 		err = t.authorize(question{action: "CreatePolicyVersion"}, hidden)
@@ -100,11 +106,13 @@ func (t *Tx) authorizeNew(d *entity.Details, boundary entity.Ref) (id entity.ID,
 	return id, cmp.Or(err, missing)
 }
 
-// checkFree returns fault.Exists if a name is taken. The root user's address is, because it is the
-// root user's aws:username: a namesake would match the conditions that are meant for them.
+// checkFree returns fault.Exists if a name is taken. The root user's e-mail address counts as
+// taken, because it is the root user's aws:username. A user with that name would match the
+// conditions that are meant for the root user.
 func (t *Tx) checkFree(r entity.Ref) error {
 	e, err := t.findInAnyCase(r)
-	if e != nil || r.Kind == entity.User && strings.EqualFold(r.Name, t.store.Root().Name) {
+	isNameOfRoot := r.Kind == entity.User && strings.EqualFold(r.Name, t.store.Root().Name)
+	if e != nil || isNameOfRoot {
 		return fault.New(fault.Exists, "a %s with name %s already exists", r.Kind, r.Name)
 	}
 	return err
@@ -121,9 +129,9 @@ func change(e *entity.Entity, f func(*entity.Details)) error {
 	return nil
 }
 
-// Rename gives a user or group another name or path; "" = as it is. The caller needs the right for
-// the old ARN and for the new one. Otherwise they could move a user to a path to which other
-// policies give more.
+// Rename gives a user or group another name or path. An empty name or path stays as it is. The
+// caller needs the right for both the old and the new ARN. Otherwise they could move a user to a
+// path to which other policies give more rights.
 func (t *Tx) Rename(r entity.Ref, name, path string) error {
 	q := question{action: "Update" + r.Kind.Noun()}
 	e, err := t.edit(q, r, entity.User, entity.Group)
@@ -173,8 +181,9 @@ func errLocked(what string) error {
 	return fault.New(fault.MethodNotAllowed, "the operator has disabled %s: ask them to enable it", what)
 }
 
-// SetLink says who a user is at the identity provider; "" = nobody. Only the operator can, because
-// the linked person signs in as that user. A link leads to one user of the account.
+// SetLink links a user to a person at the identity provider. An empty link removes the link. Only
+// the operator can set links, because the linked person signs in as that user. No two users of an
+// account have the same link.
 func (t *Tx) SetLink(user, link string) error {
 	e, err := t.edit(question{action: "UpdateUser"}, entity.User.Named(user), entity.User)
 	if err != nil {
@@ -226,25 +235,30 @@ func withoutTags(tags, others []entity.Tag) []entity.Tag {
 	return slices.DeleteFunc(slices.Clone(tags), func(t entity.Tag) bool { return indexOfTag(others, t.Key) >= 0 })
 }
 
-// Delete removes an entity that has nothing left, as IAM wants it.
+// Delete removes an entity that has no keys, policies, groups or other versions left, as IAM
+// demands.
 func (t *Tx) Delete(r entity.Ref) error { return t.remove(r, leftover) }
 
 // Purge removes an entity with its keys, policies and versions. A group must have no users, and a
-// policy must not be attached: it may deny something, and its holders would silently gain that.
+// policy must not be attached. Either may deny something, which their identities would silently be
+// allowed afterwards.
 func (t *Tx) Purge(r entity.Ref) error {
 	return t.remove(r, func(*entity.Entity) string { return "" })
 }
 
+// remove deletes an entity, unless others refer to it or todo names a step that must come first.
 func (t *Tx) remove(r entity.Ref, todo func(*entity.Entity) string) error {
 	e, err := t.edit(question{action: "Delete" + r.Kind.Noun()}, r, r.Kind)
 	if err != nil {
 		return err
 	}
-	if e.Locked && !t.isOperator() { // it could be made again
+	// A customer must not delete a user or key that the operator has disabled. They could make it
+	// again, enabled and with the same name or secret.
+	if e.Locked && !t.isOperator() {
 		return errLocked(string(e.Kind) + " " + e.Name)
 	}
 	if at := slices.IndexFunc(e.Keys, func(k entity.Key) bool { return k.Locked }); at >= 0 && !t.isOperator() {
-		return errLocked("access key " + e.Keys[at].AccessKey) // it could be made again, with its secret
+		return errLocked("access key " + e.Keys[at].AccessKey)
 	}
 	rights, boundary, err := t.IdentitiesOf(e)
 	first := todo(e)

@@ -14,15 +14,15 @@ import (
 // A user has up to two keys of their own, as at Amazon, and application keys besides. In the
 // methods of this file, the user "" is the caller.
 //
-//  1. Another secret, expiry or policy of a key needs iam:CreateAccessKey.
+//  1. Changing the secret, expiry or policy of a key needs iam:CreateAccessKey.
 //
-//     Why: iam:UpdateAccessKey is meant for switching keys off and on. With a secret of their own
-//     choice, its holder would have the rights of any user.
+//     Why: iam:UpdateAccessKey is meant for switching keys off and on. If it could also set a
+//     secret, whoever has that action would have the rights of any user.
 //
 //  2. OwnKeys covers application keys only.
 //
-//     Why: the holder of an application key cannot make further keys (authorize.go, rule 5), so
-//     revoking it is enough. One of the user's own keys could make others first.
+//     Why: an application key cannot make further keys (authorize.go, rule 5), so revoking it is
+//     enough. One of the user's own keys could make other keys before it is revoked.
 //
 //  3. A restriction is never dropped silently. A policy for one of the user's own keys is refused,
 //     because the record has no field for it.
@@ -35,19 +35,19 @@ import (
 //     Why: the root user has no password. Without such a key only the operator could let them in
 //     again.
 //
-//  5. The secret of a key is returned once, by [Tx.CreateKey]. Entities and the audit log have
-//     none.
+//  5. The secret of a key is returned once, by [Tx.CreateKey]. Entities and the audit log have no
+//     secrets.
 //
 //     Why: otherwise the right to list keys would be the right to use them.
 
-// Keys returns a user, for the keys in it.
+// Keys returns the entity of a user, to a caller who may list that user's access keys.
 func (t *Tx) Keys(user string) (*entity.Entity, error) {
 	return t.open(question{action: "ListAccessKeys", ownKey: true}, entity.User.Named(user))
 }
 
 // KeyOwner returns the user who has an access key, to a caller who may do an action to the key,
-// such as ListAccessKeys or DeleteAccessKey. Its Ref().Name is the user for the other methods. A
-// key of another account is as missing as one that nobody has.
+// such as ListAccessKeys or DeleteAccessKey. Pass the result's Ref().Name as the user to the other
+// methods. A key of another account gives the same error as a key that does not exist.
 func (t *Tx) KeyOwner(action, accessKey string) (*entity.Entity, error) {
 	e, err := t.store.ByKey(t.ctx, accessKey)
 	if err != nil {
@@ -84,8 +84,8 @@ func (t *Tx) CreateKey(user string, k entity.Key) (entity.Key, error) {
 	return t.store.AddKey(t.ctx, e, k)
 }
 
-// aboutNewKey returns the question whether the caller may make a key. It has the key's lifetime,
-// because a policy of MinIO can limit that.
+// aboutNewKey returns the question whether the caller may make the key k. The question includes the
+// key's lifetime, because a policy from MinIO can limit the lifetime.
 func (t *Tx) aboutNewKey(k entity.Key) question {
 	q := question{action: "CreateAccessKey", ownKey: k.Application}
 	if !k.Expires.IsZero() {
@@ -94,9 +94,11 @@ func (t *Tx) aboutNewKey(k entity.Key) question {
 	return q
 }
 
-// checkKey checks what a customer says about a key (rule 3), and compacts its policy.
+// checkKey validates the label, description and policy of a key, and compacts the policy. Only an
+// application key can store these, so they are refused for other keys and never dropped silently.
 func checkKey(k *entity.Key) (err error) {
-	if !k.Application && (k.Label+k.Description != "" || k.Policy != entity.Document{}) {
+	hasApplicationFields := k.Label != "" || k.Description != "" || k.Policy != (entity.Document{})
+	if hasApplicationFields && !k.Application {
 		return fault.New(fault.Invalid, "only an application key has a label, a description or a policy")
 	}
 	if k.Policy != (entity.Document{}) {
@@ -111,9 +113,9 @@ func checkKey(k *entity.Key) (err error) {
 	return checkText("description", k.Description, maxDescription)
 }
 
-// openKey returns a key to which the caller may do an action. It asks twice: first so that a caller
-// without any right does not learn whether the key exists, then for the kind of key that it is
-// (rule 2).
+// openKey returns a key and its owner, if the caller may do an action to the key. It authorizes
+// twice. The first check keeps a caller without any right from learning whether the key exists. The
+// second knows the kind of the key, because OwnKeys covers only application keys.
 func (t *Tx) openKey(action, user, accessKey string) (*entity.Entity, entity.Key, error) {
 	e, err := t.open(question{action: action, ownKey: true}, entity.User.Named(user))
 	if err != nil {
@@ -130,7 +132,7 @@ func (t *Tx) openKey(action, user, accessKey string) (*entity.Entity, entity.Key
 }
 
 // UpdateKey lets f change a key, except for its access key and whether it is an application key.
-// Another secret, expiry or policy amounts to a new key (rule 1).
+// A change of the secret, expiry or policy amounts to a new key, and needs iam:CreateAccessKey.
 func (t *Tx) UpdateKey(user, accessKey string, f func(*entity.Key)) error {
 	e, old, err := t.openKey("UpdateAccessKey", user, accessKey)
 	if err != nil {
@@ -156,8 +158,9 @@ func (t *Tx) UpdateKey(user, accessKey string, f func(*entity.Key)) error {
 	return t.store.SetKey(e, k)
 }
 
-// DeactivateKeys switches all keys of a user off. Only the operator can. It is one step, so single
-// sign-on can lock out a person with hundreds of keys before its deadline.
+// DeactivateKeys switches all keys of a user off. Only the operator may call it. It takes one step
+// for all keys, so that single sign-on can lock out a person with hundreds of keys before its
+// deadline.
 func (t *Tx) DeactivateKeys(user string) error {
 	e, err := t.open(question{action: "UpdateAccessKey"}, entity.User.Named(user))
 	if err != nil {
@@ -182,15 +185,20 @@ func (t *Tx) DeleteKey(user, accessKey string) error {
 	return err
 }
 
-// checkNotLast keeps a root user from locking themselves out (rule 4). k is about to be lost.
+// checkNotLast keeps a root user from locking themselves out. It returns an error if k, which is
+// about to be deleted or restricted, is their last key that can make other keys. The operator may
+// take that key.
 func (t *Tx) checkNotLast(e *entity.Entity, k entity.Key) error {
-	if t.caller.Credential != nil && e.IsRoot() && manages(k) && !slices.ContainsFunc(without(e.Keys, k), manages) {
+	if t.caller.Credential == nil || !e.IsRoot() {
+		return nil
+	}
+	if manages(k) && !slices.ContainsFunc(without(e.Keys, k), manages) {
 		return fault.New(fault.NotEmpty, "this is the root user's last key with all rights: make another one first")
 	}
 	return nil
 }
 
-// manages reports whether a key can make others.
+// manages reports whether a key can make other keys.
 func manages(k entity.Key) bool {
 	return !k.Inactive && !k.Application && k.Expires.IsZero()
 }

@@ -10,9 +10,9 @@ import (
 	"ostor/internal/iam/miniopolicy"
 )
 
-// What only MinIO's admin API needs.
+// This file has the functions that only MinIO's admin API needs.
 
-// WithExactNames returns a session that finds an entity only by its own letter case. In MinIO, Bob
+// WithExactNames returns a session in which the names of entities are case-sensitive. In MinIO, Bob
 // and bob are two users, so a command for one must not reach the other.
 func (s *Session) WithExactNames() *Session {
 	out := *s
@@ -20,7 +20,8 @@ func (s *Session) WithExactNames() *Session {
 	return &out
 }
 
-// WithCondition returns a session in which policies see one more condition key, in lower case.
+// WithCondition returns a session in which policies see one more condition key. The key must be in
+// lower case.
 func (s *Session) WithCondition(key string, values []string) *Session {
 	out := *s
 	out.caller.Condition = func(asked string) []string {
@@ -32,14 +33,15 @@ func (s *Session) WithCondition(key string, values []string) *Session {
 	return &out
 }
 
-// Enforced returns the text of a policy that counts. Readers get it in place of an outdated
-// translation, which would allow too much again if they wrote it back.
+// Enforced returns the text of a policy as it is enforced. It differs from the stored text if that
+// is an outdated translation from MinIO, which allows too much. Readers get the enforced text,
+// because the outdated one would take effect if they wrote it back.
 func Enforced(d entity.Document) string {
 	return string(miniopolicy.Correct([]byte(d.Text), []byte(d.Source)))
 }
 
-// CheckNotDenied returns fault.Denied if a statement in the caller's policies denies an action of
-// MinIO that needs no Allow here.
+// CheckNotDenied returns fault.Denied if a statement in the caller's policies denies the action. It
+// is for actions of MinIO that need no Allow in ostor.
 func (s *Session) CheckNotDenied(action string) error {
 	return s.checkNotDenied(&policy.Request{Action: action, Condition: s.caller.Condition})
 }
@@ -56,8 +58,8 @@ func (s *Session) checkNotDenied(r *policy.Request) error {
 	return nil
 }
 
-// CheckCall returns fault.Denied if the caller's policies deny all actions with which MinIO would
-// allow a call. Only a statement that names an action of admin counts.
+// CheckCall returns fault.Denied if the caller's policies deny every one of the actions with which
+// MinIO would allow a call. Only a Deny that spells out the prefix "admin:" counts.
 func (s *Session) CheckCall(actions []string) (err error) {
 	for _, action := range actions {
 		err = s.checkNotDenied(&policy.Request{Action: action, Condition: s.caller.Condition, OnlyNamed: true})
@@ -68,8 +70,8 @@ func (s *Session) CheckCall(actions []string) (err error) {
 	return err
 }
 
-// OperatorGroupPolicy returns the policy of an operator group. Only the operator may read it: it
-// may be about other accounts too.
+// OperatorGroupPolicy returns the policy of an operator group. Only the operator may read the
+// policy, because it may be about other accounts too.
 func (t *Tx) OperatorGroupPolicy(group string) (json.RawMessage, error) {
 	if !t.isOperator() {
 		return nil, refuse("iam:GetGroupPolicy", "", "only the operator reads the policies of operator groups")
@@ -79,7 +81,7 @@ func (t *Tx) OperatorGroupPolicy(group string) (json.RawMessage, error) {
 }
 
 // LeaveOperatorGroup removes a user from an operator group, and reports whether they were in it.
-// Only the operator can.
+// Only the operator may remove them.
 func (t *Tx) LeaveOperatorGroup(user, group string) (bool, error) {
 	e, err := t.find(entity.User.Named(user))
 	if e == nil || e.IsRoot() || !slices.Contains(e.ProviderGroups, group) {

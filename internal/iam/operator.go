@@ -9,13 +9,13 @@ import (
 )
 
 // AsOperator returns a session that acts as the root user of an account, and that no policy
-// restricts. The fields Via, Address and User of who say who it is.
+// restricts. The fields Via, Address and User of who identify the caller in the audit log.
 func (s *Service) AsOperator(account entity.ID, who audit.Entry) *Session {
 	return &Session{s, account, Caller{Entry: who}}
 }
 
-// Permit refuses an action that an administrator may not do to an entity. The entity may be new.
-// The id 0 stands for the whole account.
+// Permit returns an error if an administrator may not do an action to an entity. The entity may not
+// be stored yet. The id 0 stands for the whole account.
 type Permit func(a adminpolicy.Action, to entity.ID) error
 
 // AsAdministrator is [Service.AsOperator] for an administrator with limits.
@@ -23,7 +23,7 @@ func (s *Service) AsAdministrator(account entity.ID, who audit.Entry, permit Per
 	return &Session{s, account, Caller{Entry: who, permit: permit}}
 }
 
-// permit refuses an action that the administrator of the session lacks.
+// permit returns an error if the session belongs to an administrator who may not do the action.
 func (s *Session) permit(a adminpolicy.Action, to entity.ID) error {
 	if s.caller.permit == nil {
 		return nil
@@ -31,7 +31,8 @@ func (s *Session) permit(a adminpolicy.Action, to entity.ID) error {
 	return s.caller.permit(a, to)
 }
 
-// adminActionOf returns what an administrator needs for a change that IAM calls action.
+// adminActionOf returns the management action that an administrator needs for an IAM action that
+// changes something.
 func adminActionOf(action string) adminpolicy.Action {
 	switch action {
 	case "CreateAccessKey", "UpdateAccessKey":
@@ -42,8 +43,9 @@ func adminActionOf(action string) adminpolicy.Action {
 	return adminpolicy.ManageIdentities
 }
 
-// isOperator reports whether the caller is the operator, or a system account that may manage itself
-// through the management API. Refusing such a caller here would protect nothing.
+// isOperator reports whether the caller is the operator, or a system account that may manage its
+// own identities through the management API. Refusing such an account here would protect nothing,
+// because it could use that API.
 func (s *Session) isOperator() bool {
 	c := s.caller.Credential
 	if c == nil {

@@ -9,8 +9,8 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// managed returns a managed policy. With an error it returns a placeholder, so that a refusal can
-// come first.
+// managed returns a managed policy. If the policy cannot be found, it returns a placeholder with
+// the error. The caller can then authorize first, and report a refusal in place of that error.
 func (t *Tx) managed(r entity.Ref) (*entity.Entity, error) {
 	r.Kind = entity.Policy
 	e, err := t.find(r)
@@ -23,8 +23,9 @@ func (t *Tx) managed(r entity.Ref) (*entity.Entity, error) {
 	return e, nil
 }
 
-// Attach gives a managed policy to a user, role or group, unless it has the policy. The caller's
-// policies see its ARN as iam:PolicyARN, so a delegation can be limited to some policies.
+// Attach gives a managed policy to a user, role or group, unless it is attached already. The
+// caller's policies see the policy's ARN as iam:PolicyARN, so they can limit which policies the
+// caller may attach.
 func (t *Tx) Attach(to, policy entity.Ref) error {
 	p, missing := t.managed(policy)
 	e, err := t.edit(question{action: "Attach" + to.Kind.Noun() + "Policy", policy: p}, to, identityKinds...)
@@ -39,7 +40,8 @@ func (t *Tx) Attach(to, policy entity.Ref) error {
 	return nil
 }
 
-// Detach takes a managed policy away. It returns fault.NotFound if that is not attached.
+// Detach takes a managed policy from a user, role or group. It returns fault.NotFound if the policy
+// is not attached.
 func (t *Tx) Detach(from, policy entity.Ref) error {
 	p, missing := t.managed(policy)
 	e, err := t.edit(question{action: "Detach" + from.Kind.Noun() + "Policy", policy: p}, from, identityKinds...)
@@ -85,8 +87,8 @@ func (t *Tx) DeleteBoundary(of entity.Ref) error {
 	return err
 }
 
-// PutInline adds or replaces an inline policy of a user, role or group. They are in the record of
-// their holder, so their sizes count together.
+// PutInline adds or replaces an inline policy of a user, role or group. All inline policies of an
+// identity are stored in its record, so one size limit applies to them together.
 func (t *Tx) PutInline(of entity.Ref, name string, d entity.Document) error {
 	e, err := t.edit(question{action: "Put" + of.Kind.Noun() + "Policy"}, of, identityKinds...)
 	if err != nil {
@@ -157,8 +159,9 @@ func (t *Tx) Leave(user, group string) error {
 	return err
 }
 
-// userAndGroup returns both for an action that IAM authorizes on the group alone. The user "" is
-// missing here, because the root user is in no group.
+// userAndGroup returns a user and a group for a change of membership. As in IAM, the action is
+// authorized on the group alone. An empty user name does not mean the caller here, because the root
+// user can be in no group.
 func (t *Tx) userAndGroup(action, user, group string) (u, g *entity.Entity, err error) {
 	g, err = t.edit(question{action: action}, entity.Group.Named(group), entity.Group)
 	if err != nil {
@@ -183,8 +186,8 @@ func (t *Tx) AddVersion(policy entity.Ref, d entity.Document, asDefault bool) (e
 	return t.addVersion(&e.Versions, d, asDefault)
 }
 
-// addVersion gives the version a number that the policy has never had. So a request about a deleted
-// version cannot reach a new one.
+// addVersion adds a version with a number that the policy has never had, so that a request about a
+// deleted version cannot reach a new one.
 func (t *Tx) addVersion(to *entity.Versions, d entity.Document, asDefault bool) (v entity.Version, err error) {
 	d, err = CheckDocument(d)
 	if err != nil {
@@ -202,8 +205,9 @@ func (t *Tx) addVersion(to *entity.Versions, d entity.Document, asDefault bool) 
 	return v, nil
 }
 
-// PutPolicy makes a managed policy, or replaces its default version if that differs. It is for APIs
-// that know no versions, and so could not delete any when the policy has five.
+// PutPolicy makes a managed policy, or replaces its default version if the document differs. It is
+// for APIs that know no versions. If it added a version, these APIs could not make room once the
+// policy has five.
 func (t *Tx) PutPolicy(name string, d entity.Document) error {
 	r := entity.Policy.Named(name)
 	if e, err := t.find(r); e == nil && err == nil {
@@ -232,7 +236,7 @@ func VersionOf(e *entity.Entity, number int) (entity.Version, error) {
 	return v, nil
 }
 
-// SetDefaultVersion chooses the version that counts.
+// SetDefaultVersion chooses the version of a managed policy that is in effect.
 func (t *Tx) SetDefaultVersion(policy entity.Ref, number int) error {
 	e, err := t.edit(question{action: "SetDefaultPolicyVersion"}, policy, entity.Policy)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// Bucket policies and trust policies name users and roles by ARNs, which have names. Names change
-// and are used again.
+// Bucket policies and trust policies name users and roles by ARNs, which contain their names. But
+// names change, and are used again. These rules keep a policy's meaning stable.
 //
 //  1. A name is bound to an id when the policy is set. Decisions use only the id.
 //
@@ -25,14 +25,15 @@ import (
 //
 //     Why: a Deny with a typing mistake would deny nothing, and nobody would notice.
 //
-//  3. Readers get the present name of each bound id, or the id itself after a deletion.
+//  3. Whoever reads a policy gets the present name of each bound id, or the id itself if the user
+//     or role was deleted.
 //
 //     Why: tools read a policy, add a statement, and write it back. With the stored text, that
-//     would bind the old name to its new holder, against rule 1.
+//     would bind the old name to whoever has it now, against rule 1.
 //
-//  4. In an account that IAM has never changed, user/NAME that nobody has stands for the whole
-//     account. It keeps that meaning in each policy that replaces one with it. Trust policies have
-//     no such exception.
+//  4. In an account that IAM has never changed, user/NAME stands for the whole account if nobody
+//     has that name. It keeps this meaning when the policy is replaced by another one with the same
+//     principal. Trust policies have no such exception.
 //
 //     Why: policies of 0.2.0 have this form, and must go on working. Once an account has its own
 //     users, the same text is more likely a mistake, and would open the bucket to all of them.
@@ -44,8 +45,9 @@ func errPrincipal(name string) error {
 	return fault.Wrap(fault.Invalid, fmt.Errorf("%w: there is no %.600s", ErrPrincipal, name), "")
 }
 
-// CheckNumber refuses a policy with principals that has the number from the ARNs of the account's
-// managed policies. As a principal it would be an account at Amazon, so a Deny would match nobody.
+// CheckNumber refuses a policy whose principals use the account's 12-digit number, which appears in
+// the ARNs of its managed policies. As a principal, that number would mean an account at Amazon, so
+// a Deny would match nobody.
 func CheckNumber(account entity.ID, text string) error {
 	number := entity.Number(account)
 	if strings.Contains(text, "iam::"+number+":") || strings.Contains(text, `"`+number+`"`) {
@@ -54,9 +56,9 @@ func CheckNumber(account entity.ID, text string) error {
 	return nil
 }
 
-// Principals returns the ids of the users and roles that a policy names by name, for Policy.Bind. A
-// name without an id stands for its whole account (rule 4). replaced is the policy that p replaces,
-// and may be nil.
+// Principals returns the ids of the users and roles that a policy refers to by name, for
+// Policy.Bind. A name that gets no id stands for its whole account (rule 4 at the top of this
+// file). replaced is the policy that p replaces, and may be nil.
 func (s *Service) Principals(ctx context.Context, p, replaced *policy.Policy) (map[string]string, error) {
 	ids := map[string]string{}
 	for _, text := range p.NamedPrincipals() {
@@ -67,6 +69,7 @@ func (s *Service) Principals(ctx context.Context, p, replaced *policy.Policy) (m
 		case e != nil:
 			ids[text] = e.ID.String()
 		case replaced.MeansAccount(text):
+			// The name goes on standing for the whole account.
 		case store == nil || store.WasUsed() || arn.Kind != entity.User:
 			return nil, errPrincipal(text)
 		}
@@ -74,12 +77,12 @@ func (s *Service) Principals(ctx context.Context, p, replaced *policy.Policy) (m
 	return ids, nil
 }
 
-// Shown returns doc, the text of a bound policy, as its readers get it. Each name in it is the one
-// that its user or role has now, or the id of one that was deleted (IAM User Guide, "Principal").
-// So the policy means the same people when it is written back.
+// Shown returns doc, the text of the bound policy p, in the form that readers get. Each user or
+// role appears with its present name, or with its id if it was deleted (IAM User Guide,
+// "Principal"). So the policy means the same people when it is written back.
 func (s *Service) Shown(ctx context.Context, p *policy.Policy, doc []byte) ([]byte, error) {
 	return p.Respell(doc, func(text, id string) (string, error) {
-		if id == text { // it means nobody
+		if id == text { // a name that is bound to itself means nobody
 			return text, nil
 		}
 		meant, err := cluster.ParseID(id)
@@ -88,11 +91,13 @@ func (s *Service) Shown(ctx context.Context, p *policy.Policy, doc []byte) ([]by
 		}
 		arn, _ := entity.ParseARN(text, 0)
 		store, namesake, err := s.locate(ctx, arn)
-		switch {
-		case err != nil:
+		if err != nil {
 			return "", err
-		case namesake == nil && entity.ID(meant) == arn.Owner,
-			namesake != nil && namesake.ID == entity.ID(meant):
+		}
+		meansWholeAccount := namesake == nil && entity.ID(meant) == arn.Owner
+		stillHasName := namesake != nil && namesake.ID == entity.ID(meant)
+		switch {
+		case meansWholeAccount || stillHasName:
 			return text, nil
 		case store == nil:
 			return id, nil
@@ -105,8 +110,8 @@ func (s *Service) Shown(ctx context.Context, p *policy.Policy, doc []byte) ([]by
 	})
 }
 
-// locate returns the account and the entity of an ARN, each nil if there is none. Any other failure
-// is an error: a name that cannot be read must not come to mean the whole account.
+// locate returns the account and the entity of an ARN. Each is nil if it does not exist. Any other
+// failure is an error, because a name that cannot be read must not come to mean the whole account.
 func (s *Service) locate(ctx context.Context, arn entity.ARN) (*account.Tx, *entity.Entity, error) {
 	store, err := s.Accounts.Begin(ctx, arn.Owner)
 	if errors.Is(err, fault.NotFound) {

@@ -25,8 +25,8 @@ func (t *Tx) Authorize(action string, k entity.Kind) error {
 	return t.authorize(question{action: action}, t.placeholder(k.Named("")))
 }
 
-// find returns an entity, nil if there is none. It asks no policy: methods use [Tx.open] for the
-// entity that they are about.
+// find returns an entity, or nil if it does not exist. It checks no policy, so a method uses
+// [Tx.open] for the entity that it acts on.
 func (t *Tx) find(r entity.Ref) (*entity.Entity, error) {
 	e, err := t.findInAnyCase(r)
 	if e != nil && t.caller.exactNames && r.Name != "" && r.Name != e.Name {
@@ -58,8 +58,8 @@ func errMissing(r entity.Ref) error {
 	return fault.New(fault.NotFound, "the %s with name %.256s cannot be found", r.Kind, r.Name)
 }
 
-// PolicyNamed returns the reference to the account's policy with a name, or else to the built-in
-// one, if there is one.
+// PolicyNamed returns a reference to the account's policy with this name. If the account has none,
+// but a built-in policy has the name, the reference is to the built-in policy.
 func (t *Tx) PolicyNamed(name string) (entity.Ref, error) {
 	for _, r := range []entity.Ref{entity.Policy.Named(name), {Kind: entity.Policy, Name: name, BuiltIn: true}} {
 		if e, err := t.find(r); e != nil || err != nil {
@@ -71,15 +71,15 @@ func (t *Tx) PolicyNamed(name string) (entity.Ref, error) {
 
 // Query selects a page of entities.
 type Query struct {
-	After      string // a name
+	After      string // the page begins after this name
 	Contains   string // a part of the name, in any letter case
 	PathPrefix string
-	Limit      int // 0 = all
+	Limit      int // 0 means no limit
 }
 
-// List returns the account's entities of a kind in the order of entity.Fold, and whether there are
-// more. It has neither the root user nor built-in policies. Names come from an index, so a search
-// among thousands of users reads only the records that match.
+// List returns a page of the account's entities of a kind, sorted by entity.Fold of their names,
+// and whether there are more. It leaves out the root user and built-in policies. Names come from an
+// index, so a search among thousands of users reads only the records that match.
 func (t *Tx) List(k entity.Kind, q Query) (page []*entity.Entity, more bool, err error) {
 	if err := t.Authorize(k.ListAction(), k); err != nil {
 		return nil, false, err
@@ -105,8 +105,8 @@ func (t *Tx) List(k entity.Kind, q Query) (page []*entity.Entity, more bool, err
 	return page, false, nil
 }
 
-// Resolve returns the entities that another one refers to, such as its groups, in the order of
-// List. It asks no policy: the API that asks must show only their names.
+// Resolve returns the entities with these ids, such as the groups of a user, in the order of
+// [Tx.List]. It checks no policy, so the API that calls it must show only their names.
 func (t *Tx) Resolve(ids ...entity.ID) (all []*entity.Entity, err error) {
 	for _, id := range ids {
 		e, err := t.store.ByID(t.ctx, id)
@@ -123,9 +123,12 @@ func (t *Tx) Resolve(ids ...entity.ID) (all []*entity.Entity, err error) {
 	return all, nil
 }
 
-// IdentitiesOf returns the users of a group or the entities that a policy is attached to, and the
-// users and roles whose boundary it is. The caller got e for GetGroup or ListEntitiesForPolicy, or
-// shows only numbers.
+// IdentitiesOf returns the identities that refer to a group or policy. rights has the users of the
+// group, or the identities to which the policy is attached. boundary has the users and roles whose
+// boundary the policy is.
+//
+// It checks no policy. The caller must have got e for GetGroup or ListEntitiesForPolicy, or must
+// show only counts.
 func (t *Tx) IdentitiesOf(e *entity.Entity) (rights, boundary []entity.ID, err error) {
 	return t.store.IdentitiesOf(t.ctx, e.ID)
 }
@@ -136,7 +139,7 @@ func (t *Tx) Usage(k entity.Kind) (count, limit int, err error) {
 	return count, t.settings.Limit(k), err
 }
 
-// Linked returns the user with a link, or fault.NotFound.
+// Linked returns the user to whom [Tx.SetLink] has given this link, or fault.NotFound.
 func (t *Tx) Linked(link string) (*entity.Entity, error) {
 	e, err := t.store.ByLink(t.ctx, link)
 	if err != nil {

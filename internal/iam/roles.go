@@ -17,7 +17,7 @@ func (t *Tx) SetTrust(role entity.Ref, text string) error {
 	if err != nil {
 		return err
 	}
-	replaced, _ := trustOf(e) // a damaged one can be replaced
+	replaced, _ := trustOf(e) // ignore the error, so that a damaged trust policy can be replaced
 	text, principals, err := t.checkTrust(text, replaced)
 	if err == nil {
 		e.Trust.Text = text
@@ -26,8 +26,8 @@ func (t *Tx) SetTrust(role entity.Ref, text string) error {
 	return err
 }
 
-// UpdateRole changes the description and the longest session of a role, unless they are nil and 0.
-// action is UpdateRole or UpdateRoleDescription.
+// UpdateRole changes the description and the longest session of a role. A nil description and 0
+// seconds leave the old values. action is UpdateRole or UpdateRoleDescription.
 func (t *Tx) UpdateRole(action string, role entity.Ref, description *string, seconds int) error {
 	e, err := t.edit(question{action: action}, role, entity.Role)
 	if err != nil {
@@ -51,7 +51,7 @@ func (t *Tx) UpdateIssuer(action string, idp entity.Ref, f func(*entity.Issuer))
 	})
 }
 
-// trustOf returns the bound trust policy of a role.
+// trustOf parses the trust policy of a role, and binds the names in it to their stored ids.
 func trustOf(role *entity.Entity) (*policy.Policy, error) {
 	p, err := policy.ParseTrust([]byte(role.Trust.Text))
 	if err != nil {
@@ -60,7 +60,8 @@ func trustOf(role *entity.Entity) (*policy.Policy, error) {
 	return p.Bind(role.Trust.Principals), nil
 }
 
-// Trust returns the trust policy of a role, as [Service.Shown] does.
+// Trust returns the trust policy of a role with the present names of its principals, as
+// [Service.Shown] does.
 func (t *Tx) Trust(role *entity.Entity) (string, error) {
 	if len(role.Trust.Principals) == 0 {
 		return role.Trust.Text, nil
@@ -73,9 +74,11 @@ func (t *Tx) Trust(role *entity.Entity) (string, error) {
 	return string(doc), err
 }
 
-// checkTrust returns a trust policy as it is stored, and the ids of its named principals. Every
-// principal must exist. Only the ids in the policy that it replaces need not: readers get those for
-// deleted users, and must be able to write the policy back.
+// checkTrust validates a trust policy. It returns the text to store, and the ids of the principals
+// that the policy refers to by name.
+//
+// Every principal must exist, except for ids that the replaced policy has too. Readers get such an
+// id in place of a deleted user, and must be able to write the policy back.
 func (t *Tx) checkTrust(text string, replaced *policy.Policy) (_ string, ids map[string]string, err error) {
 	text, p, err := parsePolicy(text, policy.ParseTrust)
 	if err != nil {
@@ -85,7 +88,7 @@ func (t *Tx) checkTrust(text string, replaced *policy.Policy) (_ string, ids map
 		return "", nil, err
 	}
 	for _, id := range slices.DeleteFunc(p.Principals(), replaced.Names) {
-		n, _ := cluster.ParseID(id) // the parser has checked it
+		n, _ := cluster.ParseID(id) // the policy's parser has checked the id
 		if _, err := t.service.Accounts.Email(t.ctx, entity.ID(n)); errors.Is(err, fault.NotFound) {
 			return "", nil, errPrincipal("user " + id)
 		} else if err != nil {

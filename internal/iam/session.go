@@ -19,24 +19,24 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// Service makes sessions, and answers the questions about roles and principals that need none. It
-// is safe for concurrent use. Settings is called for each transaction, so that the operator's
-// changes need no restart.
+// Service makes sessions, and answers the questions about roles and principals that need no
+// session. It is safe for concurrent use. Settings is called for each transaction, so that the
+// operator's changes need no restart.
 type Service struct {
 	Accounts *account.Accounts
-	Audit    *audit.Log // nil = none
+	Audit    *audit.Log // nil if changes are not logged
 	Settings func() Settings
 	Clock    func() time.Time
 
 	mu     sync.Mutex
-	queues map[entity.ID]*txQueue // of the accounts with a transaction
+	queues map[entity.ID]*txQueue // has an entry for each account with a running or waiting transaction
 }
 
 // Settings are what the operator allows each account.
 type Settings struct {
-	Off      bool // only system accounts and the operator's commands manage accounts
-	Users    int  // and as many roles
-	Policies int  // managed ones
+	Off      bool // self-service is off: only system accounts and the operator's commands manage accounts
+	Users    int  // the limit for users, and also the limit for roles
+	Policies int  // the limit for managed policies
 }
 
 // Limit returns how many entities of a kind an account may have.
@@ -59,24 +59,25 @@ type Caller struct {
 	Credential *s3.Credential
 	Condition  func(key string) []string // the condition keys of the request
 	Entry      audit.Entry               // Via, Address and User for the audit log
-	// Admit is called before a change is logged, and may refuse it. done follows the change. The
-	// gateway limits with it how fast a customer can fill the audit log.
+	// Admit is called before a change is logged, and may refuse the change. Its result done is
+	// called after the change. The gateway uses it to limit how fast a customer can fill the audit
+	// log.
 	Admit func() (done func(), err error)
 
 	exactNames bool   // see WithExactNames
 	permit     Permit // see AsAdministrator
 }
 
-// Session is somebody who works in one account. It is no temporary key, and has no state: each
-// [Session.Do] reads the account anew.
+// Session is a caller who works in one account. It has nothing to do with the sessions of temporary
+// keys. It has no state: each [Session.Do] reads the account anew.
 type Session struct {
 	service *Service
 	account entity.ID
-	caller  Caller // without a credential for the operator
+	caller  Caller // its Credential is nil for the operator
 }
 
 // As returns the session of a caller in their own account. The account comes from the credential,
-// never from a request (rule 1 of the package).
+// never from a request, so that no request can reach another account.
 func (s *Service) As(c Caller) *Session { return &Session{s, entity.ID(c.Credential.UserID), c} }
 
 // Tx is a transaction in an account. It is valid until the function that got it returns. Callers do
@@ -89,8 +90,8 @@ type Tx struct {
 	ctx      context.Context
 	store    *account.Tx
 	settings Settings
-	actions  []string // that may have changed something
-	work     atomic.Int64
+	actions  []string     // the authorized actions that may have changed something, for the audit log
+	work     atomic.Int64 // what the caller's policies have cost so far; see maxWork
 }
 
 // maxTries bounds how often a transaction begins again after a change on another gateway.
@@ -144,7 +145,7 @@ func (s *Session) do(ctx context.Context, f func(*Tx) error) error {
 		if err := t.commit(); !errors.Is(err, fault.Precondition) {
 			return err
 		}
-		// A random pause, or two gateways would collide again and again.
+		// Pause for a random time, so that two gateways do not collide again and again.
 		if pause.For(ctx, rand.N(time.Duration(try+1)*10*time.Millisecond)) != nil {
 			break
 		}
@@ -155,23 +156,26 @@ func (s *Session) do(ctx context.Context, f func(*Tx) error) error {
 var errBusy = fault.New(fault.Busy, "too many requests manage this account at once: try again")
 
 // Changes returns the entities that have changed so far, by ARN, without secrets. An entity whose
-// only change is a secret is the same in both.
+// only change is a secret looks the same in before and after.
 func (t *Tx) Changes() (before, after map[string]json.RawMessage) { return t.store.Changes() }
 
-// txQueue is the queue of an account's transactions in this process. It is not what makes them
-// correct, which the epoch of the commit does. But of many transactions at once only one could
-// commit, and a tool that sends requests in parallel would use up their tries.
+// txQueue runs the transactions of an account one at a time in this process. Correctness does not
+// depend on it, because the commit checks an epoch. But of many concurrent transactions only one
+// could commit, so a tool that sends requests in parallel would use up their retries.
 type txQueue struct {
-	busy    chan struct{}
-	waiting int
+	busy    chan struct{} // has an element while a transaction runs
+	waiting int           // counts the running transaction too
 }
 
-// maxWaiting bounds the queue, so that one account cannot park any number of requests in a gateway.
+// maxWaiting bounds the queue of an account, so that one account cannot keep any number of requests
+// waiting in a gateway.
 const maxWaiting = 64
 
-// enter waits for the turn of an account. The table has only accounts with a transaction, so it
-// does not grow with the customers.
+// enter waits until no other transaction of the account runs in this process. The caller must call
+// leave afterwards. A queue is deleted when it becomes empty, so the table of queues does not grow
+// with the number of customers.
 func (s *Service) enter(ctx context.Context, account entity.ID) (leave func(), err error) {
+	// count adds n to the length of the account's queue, and returns the queue and its new length.
 	count := func(n int) (*txQueue, int) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -202,5 +206,5 @@ func (s *Service) enter(ctx context.Context, account entity.ID) (leave func(), e
 	return nil, errBusy
 }
 
-// now returns the time as records keep it.
+// now returns the current time as records store it: in UTC, to the millisecond.
 func (t *Tx) now() time.Time { return t.service.Clock().UTC().Truncate(time.Millisecond) }

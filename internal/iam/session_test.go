@@ -17,7 +17,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestTwoGateways makes a change on another gateway in the middle of a transaction.
+// TestTwoGateways checks that a transaction notices a conflicting change that another gateway makes
+// while the transaction runs.
 func TestTwoGateways(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -44,7 +45,8 @@ func TestTwoGateways(t *testing.T) {
 	}
 }
 
-// TestOtherGatewaysFollow: the caches of keys and of policies together last no longer than one.
+// TestOtherGatewaysFollow checks that a changed policy takes effect on another gateway within
+// account.MaxTTL, although that gateway caches both keys and policies.
 func TestOtherGatewaysFollow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -124,6 +126,8 @@ func TestLimits(t *testing.T) {
 	}
 }
 
+// TestFullUser checks that a user whose record is full of application keys can still switch each
+// key off.
 func TestFullUser(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -145,10 +149,12 @@ func TestFullUser(t *testing.T) {
 	}
 }
 
-// TestFullUserSwitchesAllKeysOff has keys that take the least room, so that most of them fit.
+// TestFullUserSwitchesAllKeysOff checks that a user with a full record can switch all keys off in
+// one transaction. The keys are as small as possible, so that the record has the most keys.
 func TestFullUserSwitchesAllKeysOff(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
+	// Fill the record with ever smaller batches of keys.
 	var all []step
 	for _, n := range []int{128, 64, 32, 16, 8, 4, 2, 1} {
 		var add, off []step
@@ -186,7 +192,8 @@ func TestDeactivateKeys(t *testing.T) {
 	s.reads("root", true)
 }
 
-// costly returns the nth of many policies that allow everything, and need 1.5 MB when parsed.
+// costly returns a policy that allows everything, and needs 1.5 MB when parsed. Each n gives a
+// different text.
 func costly(n int) entity.Document {
 	return entity.Document{Text: fmt.Sprintf(
 		`{"Statement":{"Effect":"Allow","Action":"*","Resource":["*","arn:aws:s3:::%d%s"]}}`,
@@ -198,6 +205,7 @@ func TestCostOfPoliciesIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		s.ok("root", create(ann), create(ben), create(staff), join(ben, staff))
+		// A user loses all rights when their attached policies need too much memory together.
 		for n := range 27 {
 			p := entity.Policy.Named(fmt.Sprint(n))
 			s.reads("ben", n > 0)
@@ -206,9 +214,15 @@ func TestCostOfPoliciesIsBounded(t *testing.T) {
 		}
 		s.reads("ben", false)
 
+		// An account that keeps changing a costly policy is refused as busy, until the old versions
+		// have left the cache.
 		for n := range 100 {
 			s.ok("root", func(t *Tx) error { return t.PutInline(ann, "p", costly(n)) })
-			if err := s.do("ann"); n < 50 && err != nil || n == 99 && !errors.Is(err, fault.Busy) {
+			err := s.do("ann")
+			if n < 50 && err != nil {
+				t.Fatalf("policy %d: %v", n, err)
+			}
+			if n == 99 && !errors.Is(err, fault.Busy) {
 				t.Fatalf("policy %d: %v", n, err)
 			}
 		}
@@ -221,12 +235,12 @@ func TestWorkOfATransactionIsBounded(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.ok("root", create(ann), give(ann, "Allow", "iam:*"))
-	look := func(t *Tx) error { return only(t.Get("GetUser", ann)) }
-	if err := s.do("ann", func(t *Tx) error {
+	useUpWork := func(t *Tx) error {
 		t.work.Store(maxWork)
 		return nil
-	}, look, look); !errors.Is(err,
-		fault.TooLarge) {
+	}
+	getUser := func(t *Tx) error { return only(t.Get("GetUser", ann)) }
+	if err := s.do("ann", useUpWork, getUser, getUser); !errors.Is(err, fault.TooLarge) {
 		t.Error(err)
 	}
 }

@@ -20,12 +20,13 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// records are the records of a name server, whose calls can fail. integration/iam has a real one.
+// records is a fake name server that keeps only records, and whose calls can be made to fail. The
+// tests in integration/iam use a real name server.
 type records struct {
 	cluster.NameServer
 	mu     sync.Mutex
 	m      map[string]cluster.Record
-	failIn int // the call that counts it down to 0 fails
+	failIn int // if set to n > 0, the nth call from now fails
 }
 
 var errAway = fault.New(fault.Unavailable, "the name server is away")
@@ -72,8 +73,7 @@ func (r *records) ApplyRecords(_ context.Context, changes []cluster.RecordChange
 			}
 		}
 		for _, c := range changes {
-			r.m[c.Name] = (cluster.Record{Name: c.Name, Value: c.Value,
-				Epoch: r.m[c.Name].Epoch + 1})
+			r.m[c.Name] = cluster.Record{Name: c.Name, Value: c.Value, Epoch: r.m[c.Name].Epoch + 1}
 			if c.Value == nil {
 				delete(r.m, c.Name)
 			}
@@ -121,7 +121,7 @@ type step = func(*Tx) error
 
 func noKeys(string) []string { return nil }
 
-// do runs steps in one transaction, with an access key or as the "operator".
+// do runs steps in one transaction. who is an access key, or the word "operator".
 func (s *site) do(who string, steps ...step) error {
 	session := s.AsOperator(s.account, audit.Entry{})
 	if who != "operator" {
@@ -144,16 +144,20 @@ func (s *site) ok(who string, steps ...step) {
 	must.Succeed(s.t, s.do(who, steps...))
 }
 
-// fails checks that each step fails, also if any one call to the name server does.
+// fails checks that each step fails with the fault k. It also checks that the step does not succeed
+// if any one of its calls to the name server fails.
 func (s *site) fails(k fault.Kind, who string, steps ...step) {
 	s.t.Helper()
 	for i, f := range steps {
 		for n := 1; ; n++ {
 			s.names.failIn = n
 			err := s.gateway().do(who, f)
-			if reached := s.names.failIn <= 0; err == nil || !reached && fault.KindOf(err) != k {
+			injected := s.names.failIn <= 0 // false if the step has made fewer than n calls
+			wrongKind := !injected && fault.KindOf(err) != k
+			if err == nil || wrongKind {
 				s.t.Fatalf("step %d of %s, with a fault in call %d: got %v, want %v", i, who, n, err, k)
-			} else if !reached {
+			}
+			if !injected {
 				break
 			}
 		}
@@ -170,11 +174,13 @@ func (s *site) reads(key string, want bool) {
 		d, _ := c.Identity.Decide(&policy.Request{Action: "s3:GetObject", Resource: "b/k"})
 		got = d == policy.Allow
 	}
-	if got != want || err != nil && !errors.Is(err, s3.ErrInvalidAccessKeyID) {
+	unexpectedErr := err != nil && !errors.Is(err, s3.ErrInvalidAccessKeyID)
+	if got != want || unexpectedErr {
 		s.t.Errorf("%s may read: %t, %v", key, got, err)
 	}
 }
 
+// only drops the first result of a call, and returns the error.
 func only[T any](_ T, err error) error { return err }
 
 func doc(effect, action string) entity.Document {
@@ -187,6 +193,8 @@ var (
 	rule     = entity.Policy.Named("rule")
 )
 
+// create returns a step that makes an entity. A user also gets a key, whose access key is their
+// name.
 func create(r entity.Ref) step {
 	return func(t *Tx) error {
 		_, err := t.Create(New{Kind: r.Kind, Name: r.Name, Document: doc("Allow", "s3:*")})
@@ -197,6 +205,8 @@ func create(r entity.Ref) step {
 	}
 }
 
+// give returns a step that gives an identity an inline policy with one statement. The policy is
+// named after its effect, so it replaces an earlier one with the same effect.
 func give(to entity.Ref, effect, action string) step {
 	return func(t *Tx) error { return t.PutInline(to, effect, doc(effect, action)) }
 }

@@ -5,8 +5,8 @@ import "slices"
 // Action is an action of management, as policies name it.
 type Action string
 
-// The actions that change nothing. None of them shows a secret or the content of an object. All but
-// ServerTrace, which is MinIO's name, match admin:Get* or admin:List*.
+// These actions change nothing. None of them shows a secret or the content of an object. They all
+// match admin:Get* or admin:List*, except for ServerTrace, which has MinIO's name.
 const (
 	GetAccount       Action = "admin:GetAccount"
 	GetAuditLog      Action = "admin:GetAuditLog"
@@ -23,8 +23,8 @@ const (
 	ServerTrace      Action = "admin:ServerTrace"
 )
 
-// The changes that give nobody access to the objects of an existing account. A policy for a whole
-// account only limits that account.
+// These actions change something, but give nobody access to the objects of an existing account.
+// That includes PutAccountPolicy, because a policy for a whole account only limits that account.
 const (
 	CreateAccount    Action = "admin:CreateAccount"
 	CreateBucket     Action = "admin:CreateBucket"
@@ -36,7 +36,7 @@ const (
 	SetLimits        Action = "admin:SetLimits"
 )
 
-// The changes that concern the whole store, or that override what a customer has protected.
+// These actions change the whole store, or override what a customer has protected.
 const (
 	BypassObjectLock Action = "admin:BypassObjectLock"
 	DeleteTraffic    Action = "admin:DeleteTraffic"
@@ -45,12 +45,13 @@ const (
 	SetSettings      Action = "admin:SetSettings"
 )
 
-// The changes that lead to customers' objects, or to more rights.
+// These actions can give the caller access to customers' objects, or more rights.
 const (
-	// CreateKey also enables a key. Whoever has made an account knows its first secret key, so they
-	// must not switch that key on again after the customer has replaced it.
+	// CreateKey is also needed to enable a key. Whoever has made an account knows its first secret
+	// key, so they must not switch that key on again after the customer has replaced it.
 	CreateKey Action = "admin:CreateKey"
-	// ManageAdministrators is needed besides the action of a change: see rule 4.
+	// ManageAdministrators is needed for each change that concerns an administrator, besides the
+	// action of the change itself.
 	ManageAdministrators Action = "admin:ManageAdministrators"
 	// ManageEventTargets can send the events of all customers to the caller.
 	ManageEventTargets Action = "admin:ManageEventTargets"

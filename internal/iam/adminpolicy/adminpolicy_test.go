@@ -106,8 +106,9 @@ func TestUnknownActions(t *testing.T) {
 	t.Parallel()
 	doc := `{"Statement":{"Effect":"Deny","Resource":"*","Condition":{"StringEquals":{"admin:action":"x"}},
 		"Action":["admin:DeleteBuckets", "Admin:deletebucket", "admin:Get*", "admin:CreateUser", "admin:Remov*x"]}}`
-	if got, want := UnknownActions([]byte(doc)), []string{"admin:DeleteBuckets", "admin:Remov*x"}; !slices.Equal(got,
-		want) {
+	got := UnknownActions([]byte(doc))
+	want := []string{"admin:DeleteBuckets", "admin:Remov*x"}
+	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

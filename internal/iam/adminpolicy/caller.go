@@ -20,20 +20,21 @@ type Caller struct {
 
 // Target is what an action is about. The zero value is the whole store.
 type Target struct {
-	Account entity.ID // the account itself, or the one that has the user or the bucket; 0 = none
-	User    []string  // of a user or role: the spellings of the last field of the ARN
+	Account entity.ID // the account itself, or the account that has the user or the bucket; 0 for no account
+	User    []string  // for a user or role, all spellings of the last field of its ARN, such as "user/ann"
 	Bucket  string
 	// Administrator says that the account or the user is an administrator, or belongs to one.
 	Administrator bool
 }
 
-// IsAdministrator reports whether a credential may do any of the actions (rule 1).
+// IsAdministrator reports whether a credential belongs to a system account, or to somebody with an
+// administrator's role. No other credential may do any action of this package.
 func IsAdministrator(c *s3.Credential) bool { return c.System || c.AdminRoles != nil }
 
-// IsUnlimited reports whether a credential may do everything, so that nobody needs to ask.
+// IsUnlimited reports whether a credential may do everything, so that no action needs a check.
 func IsUnlimited(c *s3.Credential) bool { return c.System && c.Identity == nil && c.AdminRoles == nil }
 
-// May reports whether [Caller.Check] refuses nothing.
+// May reports whether the caller may do an action. [Caller.Check] also says why not.
 func (c Caller) May(a Action, t Target) bool { return c.Check(a, t) == nil }
 
 // Check returns nil if the caller may do an action. Otherwise it returns fault.Denied, which wraps
@@ -45,7 +46,8 @@ func (c Caller) Check(a Action, t Target) error {
 	if reason := c.refuses(a, t); reason != "" {
 		return refuse(a, reason)
 	}
-	// An import needs the rights of S3 too, and those already decide about the bucket.
+	// Only a change that concerns an administrator also needs ManageAdministrators. An import is
+	// exempt, because it needs S3's rights too, and these already decide about the bucket.
 	if !a.Changes() || a == ImportObjects || !c.concernsAdministrator(t) {
 		return nil
 	}
@@ -55,8 +57,9 @@ func (c Caller) Check(a Action, t Target) error {
 	return nil
 }
 
-// CheckOne is [Caller.Check] for a request that needs one of several actions. Its refusal names
-// them all, because nobody has looked at the request yet.
+// CheckOne is [Caller.Check] for a request that needs one of several actions. Its refusal names all
+// these actions, because the request has not been parsed yet, and so it is unknown which one
+// applies.
 func (c Caller) CheckOne(actions []Action, t Target) error {
 	if slices.ContainsFunc(actions, func(a Action) bool { return c.May(a, t) }) {
 		return nil
@@ -68,11 +71,12 @@ func (c Caller) CheckOne(actions []Action, t Target) error {
 	return err
 }
 
-// maxNamed bounds the actions that a refusal names.
+// maxNamed bounds the number of actions that a refusal names.
 const maxNamed = 5
 
-// concernsAdministrator also counts the caller's own account. A person from single sign-on is a
-// user there, whom the account's policy limits.
+// concernsAdministrator reports whether the target is an administrator or the caller's own account.
+// The own account counts because a person from single sign-on is a user in it, whom the account's
+// policy limits.
 func (c Caller) concernsAdministrator(t Target) bool {
 	return t.Administrator || t.Account == entity.ID(c.Credential.UserID)
 }
@@ -89,8 +93,9 @@ func (c Caller) refuses(a Action, t Target) string {
 	if c.Credential.Identity == nil {
 		return ""
 	}
-	// Only the policies of a user in an account can be silent. That user has a role, which speaks
-	// in their place.
+	// Only a Deny refuses here. The policies of a system account always allow or deny. Those of a
+	// user in an account may say nothing, and then the user's role, which was checked above,
+	// decides.
 	decision, why := c.Credential.Identity.Decide(request)
 	switch {
 	case decision != policy.Deny:
@@ -101,8 +106,8 @@ func (c Caller) refuses(a Action, t Target) string {
 	return "no policy of " + why.Layer.Of + " allows it"
 }
 
-// request returns the question to the policies. The ARN of an account also stands for its users and
-// its buckets.
+// request returns the policy request for an action on the target. The ARN of an account also
+// matches the account's users and buckets.
 func (t Target) request(a Action, condition func(string) []string) *policy.Request {
 	about := &policy.Entity{OrResource: true}
 	if t.Account != 0 {
@@ -116,7 +121,7 @@ func (t Target) request(a Action, condition func(string) []string) *policy.Reque
 type Refusal struct {
 	Action Action
 	Reason string
-	Others []Action // that could have allowed the request, and that are refused too
+	Others []Action // other actions that could have allowed the request, and that are refused too
 }
 
 func (r *Refusal) Error() string {

@@ -11,7 +11,7 @@
 //  2. The caller's policies must allow the action. A system account without policies may do
 //     everything.
 //
-//  3. Roles are an upper limit. Policies can take rights from their holder, but give none.
+//  3. Roles are an upper limit. Policies can take rights from somebody with a role, but add none.
 //
 //     Why: a person from single sign-on is a user in an account, whose other users may be allowed
 //     to write that person's policies.
@@ -23,8 +23,8 @@
 //
 //  5. No role has an action that leads to objects or to a secret key of an existing account.
 //
-//     Why: support staff and monitoring get these roles. The comments in actions.go say where each
-//     of the other actions leads.
+//     Why: support staff and monitoring get these roles. The comments in actions.go say what each
+//     of the other actions can lead to.
 //
 // The package has no goroutines and no locks.
 package adminpolicy

@@ -14,11 +14,12 @@ func AllowsAny(p *policy.Policy) bool {
 	return slices.ContainsFunc(Actions(), func(a Action) bool { return p.Grants("", "", string(a)) })
 }
 
+// adminText matches the JSON strings that begin with "admin:", unless they are keys of an object.
 var adminText = regexp.MustCompile(`"((?i)admin:[^"]*)"\s*[,\]}]`)
 
-// UnknownActions returns the patterns of the service admin in a policy that match no action. The
-// parser accepts them, because MinIO has many actions that ostor lacks. But a Deny with a typing
-// mistake protects nothing.
+// UnknownActions returns the "admin:" patterns in a policy that match no known action. The parser
+// accepts such patterns, because MinIO has many actions that ostor lacks. But they deserve a
+// warning, because a Deny with a typing mistake protects nothing.
 func UnknownActions(doc []byte) (unknown []string) {
 	known := miniopolicy.AdminActions()
 	for _, a := range Actions() {

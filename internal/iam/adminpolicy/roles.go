@@ -14,7 +14,7 @@ import (
 // Role is a ready-made set of actions. It is no role of IAM, so nobody can assume it.
 type Role = entity.AdminRole
 
-// The roles. Their names are stored.
+// These are the roles of administrators. Their names are stored in records, and must not change.
 const (
 	ReadOnly  Role = "read-only"
 	Customers Role = "customers"
@@ -31,8 +31,8 @@ var actionsOfRole = map[Role][]Action{
 // Roles returns all roles.
 func Roles() []Role { return []Role{ReadOnly, Customers} }
 
-// ParseRoles returns the roles that people have typed, sorted and each once. The word none stands
-// for no role.
+// ParseRoles parses role names that a person has typed, separated by spaces or commas. It returns
+// the roles sorted and without duplicates. The word "none" stands for no role.
 func ParseRoles(texts ...string) ([]Role, error) {
 	typed := strings.Fields(strings.ReplaceAll(strings.Join(texts, " "), ",", " "))
 	roles := []Role{}
@@ -51,9 +51,9 @@ func ParseRoles(texts ...string) ([]Role, error) {
 }
 
 func parseRole(text string) (Role, error) {
-	letters := strings.NewReplacer("-", "", "_", "")
+	noSeparators := strings.NewReplacer("-", "", "_", "")
 	for _, role := range Roles() {
-		if strings.EqualFold(letters.Replace(text), letters.Replace(string(role))) {
+		if strings.EqualFold(noSeparators.Replace(text), noSeparators.Replace(string(role))) {
 			return role, nil
 		}
 	}
@@ -64,7 +64,8 @@ func parseRole(text string) (Role, error) {
 // CheckRoles returns fault.Invalid unless the roles exist, are sorted, and differ.
 func CheckRoles(roles []Role) error {
 	for i, role := range roles {
-		if actionsOfRole[role] == nil || i > 0 && roles[i-1] >= role {
+		outOfOrder := i > 0 && roles[i-1] >= role
+		if actionsOfRole[role] == nil || outOfOrder {
 			return fault.New(fault.Invalid, "%.40q is no role of an administrator", role)
 		}
 	}
@@ -87,7 +88,7 @@ func LayerOf(roles []Role) *policy.Layer {
 var policyOfRole = sync.OnceValue(func() map[Role]*policy.Policy {
 	all := map[Role]*policy.Policy{}
 	for role, actions := range actionsOfRole {
-		list, _ := json.Marshal(actions) // only texts
+		list, _ := json.Marshal(actions) // a list of strings cannot fail
 		parsed, err := policy.ParseIdentity([]byte(
 			`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Resource":"*","Action":` + string(list) + `}}`))
 		if err != nil {

@@ -22,8 +22,8 @@ const (
 	Namespace = "https://iam.amazonaws.com/doc/" + Version + "/"
 )
 
-// Answer does what a form asks for. The result is nil for an action without one. The caller's
-// mistakes are *s3.Error.
+// Answer runs the action that a form asks for. The result is nil if the action returns nothing. A
+// mistake of the caller is returned as an *s3.Error.
 func Answer(ctx context.Context, s *iam.Session, form url.Values, region string) (result *Element, err error) {
 	name := form.Get("Action")
 	a, ok := actions[name]
@@ -34,7 +34,9 @@ func Answer(ctx context.Context, s *iam.Session, form url.Values, region string)
 		c := &call{Tx: t, action: name, kind: a.kind, form: form, region: region}
 		err := a.do(c)
 		result = c.result
-		return cmp.Or(c.err, err) // a bad parameter is the cause of what followed from its zero value
+		// Report a bad parameter first. The action has gone on with a zero value, so its own error
+		// may be only a consequence.
+		return cmp.Or(c.err, err)
 	})
 	return result, Error(err)
 }
@@ -48,11 +50,12 @@ type action struct {
 	do   func(*call) error
 }
 
-// actions is built from rows, because most actions are the same for several kinds of entities.
+// actions has all actions by name. It is built from patterns, because most actions are the same for
+// several kinds of entities.
 var actions = func() map[string]action {
 	const user, role, group, policy = entity.User, entity.Role, entity.Group, entity.Policy
 	const idp = entity.IdentityProvider
-	type rows = map[string]func(*call) error // %s stands for the kind
+	type rows = map[string]func(*call) error // in a name, %s stands for the kind, such as User
 	all := map[string]action{}
 	add := func(r rows, kinds ...entity.Kind) {
 		for name, do := range r {
@@ -82,7 +85,8 @@ var actions = func() map[string]action {
 	add(rows{"Get%s": getIdentityProvider, "List%ss": listIdentityProviders, "AddClientIDTo%s": addAudience,
 		"RemoveClientIDFrom%s": removeAudience, "Update%sThumbprint": setThumbprints}, idp)
 
-	// Nobody has these things here. Terraform asks for them before it deletes a user or a role.
+	// ostor has no SSH keys, MFA devices, passwords and the like. These actions exist because
+	// Terraform calls them before it deletes a user or a role.
 	add(rows{"ListSSHPublicKeys": none("SSHPublicKeys"), "ListMFADevices": none("MFADevices"),
 		"ListSigningCertificates": none("Certificates"), "ListVirtualMFADevices": noneAtAll("VirtualMFADevices"),
 		"ListServiceSpecificCredentials": none("ServiceSpecificCredentials"),

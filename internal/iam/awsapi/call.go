@@ -15,7 +15,8 @@ import (
 )
 
 // call is one request. The methods that read parameters note the first mistake in err and return a
-// zero value. The action may go on, because its transaction is then dropped with its result.
+// zero value. The action may go on with that value, because [Answer] then drops the transaction and
+// its result.
 type call struct {
 	*iam.Tx
 	action string
@@ -27,6 +28,7 @@ type call struct {
 	result *Element
 }
 
+// note records err as the error of the call, unless the call has an error already.
 func (c *call) note(err error) { c.err = cmp.Or(c.err, err) }
 
 func (c *call) invalid(format string, args ...any) { c.note(fault.New(fault.Invalid, format, args...)) }
@@ -44,7 +46,8 @@ func (c *call) required(name string) string {
 	return v
 }
 
-// optional refuses an empty value: an unset variable in a script must not mean the caller.
+// optional returns a parameter, or "" if it is missing. A parameter that is present but empty is a
+// mistake, so that an unset variable in a script does not come to mean the caller.
 func (c *call) optional(name string) string {
 	if !c.form.Has(name) {
 		return ""
@@ -52,7 +55,7 @@ func (c *call) optional(name string) string {
 	return c.required(name)
 }
 
-// choice returns one of some values, "" for a missing parameter.
+// choice returns a parameter that must be one of values, or "" if it is missing.
 func (c *call) choice(name string, values ...string) string {
 	v := c.optional(name)
 	if v != "" && !slices.Contains(values, v) {
@@ -63,17 +66,21 @@ func (c *call) choice(name string, values ...string) string {
 
 func (c *call) flag(name string) bool { return c.choice(name, "true", "false") == "true" }
 
-// number returns a number from 1 to most, 0 for a missing parameter.
+// number returns a parameter that must be a number from 1 to most, or 0 if it is missing.
 func (c *call) number(name string, most int) int {
+	if !c.form.Has(name) {
+		return 0
+	}
 	n, err := strconv.Atoi(c.form.Get(name))
-	if c.form.Has(name) && (err != nil || n < 1 || n > most) {
+	if err != nil || n < 1 || n > most {
 		c.invalid("%s must be a number from 1 to %d", name, most)
 		return 0
 	}
 	return n
 }
 
-// texts returns the values of a list, or a field of its items such as ".Key".
+// texts returns the items of a list parameter. With a field such as ".Key", it returns that field
+// of each item.
 func (c *call) texts(name, field string) (values []string) {
 	for {
 		v, ok := c.form[item(name, len(values))+field]
@@ -84,6 +91,8 @@ func (c *call) texts(name, field string) (values []string) {
 	}
 }
 
+// item returns the name of the parameter for an item of a list. at counts from 0, and the name from
+// 1.
 func item(list string, at int) string { return list + ".member." + strconv.Itoa(at+1) }
 
 func (c *call) tags() (tags []entity.Tag) {
@@ -111,7 +120,8 @@ func (c *call) refOrCaller() entity.Ref {
 	return c.ref()
 }
 
-// arn returns the entity with the ARN in a parameter. Nothing of another account exists.
+// arn returns the entity whose ARN is in a parameter. An entity of another account is reported as
+// not found.
 func (c *call) arn(name string, k entity.Kind) entity.Ref {
 	text := c.required(name)
 	switch a, ok := entity.ParseARN(text, c.Account()); {
@@ -135,9 +145,9 @@ func (c *call) query() iam.Query {
 		Limit: cmp.Or(c.number("MaxItems", 1000), 100)}
 }
 
-// page returns the requested part of a list in the order of unique keys, and the elements that say
-// how to go on. The marker is the last key, not a position, so a deletion between two pages skips
-// nothing.
+// page sorts a list by key, which must be unique, and returns the part that the request asks for.
+// It also returns the elements IsTruncated and Marker. The marker is the last key, not a position,
+// so a deletion between two pages skips nothing.
 func page[T any](c *call, all []T, key func(T) string) ([]T, []Element) {
 	q := c.query()
 	all = slices.DeleteFunc(slices.Clone(all), func(v T) bool { return key(v) <= q.After })
@@ -155,19 +165,20 @@ func replyPage[T any](c *call, name string, all []T, key func(T) string, show fu
 	return c.reply(append(next, list(name, items, show))...)
 }
 
-// byName orders entities of one kind.
+// byName is the sort key for entities of one kind.
 func byName(e *entity.Entity) string { return entity.Fold(e.Name) }
 
-// byNameAndID orders entities that may have the same name.
+// byNameAndID is the sort key for entities that may have the same name.
 func byNameAndID(e *entity.Entity) string { return byName(e) + " " + e.ID.String() }
 
-// resolve returns the entities with some ids that are below PathPrefix.
+// resolve returns the entities with these ids, except for those outside the request's PathPrefix.
 func (c *call) resolve(ids []entity.ID) []*entity.Entity {
 	all, err := c.Resolve(ids...)
 	c.note(err)
 	return slices.DeleteFunc(all, c.isElsewhere)
 }
 
+// isElsewhere reports whether an entity is outside the request's PathPrefix.
 func (c *call) isElsewhere(e *entity.Entity) bool {
 	return !strings.HasPrefix(e.Path, c.form.Get("PathPrefix"))
 }

@@ -33,7 +33,7 @@ func create(c *call) error {
 	return c.reply(c.whole(e))
 }
 
-// about replies with what show says about the entity of the action.
+// about authorizes the action on the entity r, and calls show with that entity to make the reply.
 func (c *call) about(r entity.Ref, show func(*entity.Entity) error) error {
 	e, err := c.Get(c.action, r)
 	if err != nil {
@@ -184,14 +184,15 @@ func getSummary(c *call) error {
 	return c.reply(fields(entries...).named("SummaryMap"))
 }
 
-// none returns the action that lists things of which no user or role has any.
+// none returns an action that replies with an empty list called name, for things that no user or
+// role has in ostor.
 func none(name string) func(*call) error {
 	return func(c *call) error {
 		return c.about(c.refOrCaller(), func(*entity.Entity) error { return replyPage(c, name, nil, byName, showName) })
 	}
 }
 
-// noneAtAll is none for things of the account.
+// noneAtAll is like none, for things that belong to the account and not to a user or role.
 func noneAtAll(name string) func(*call) error {
 	return func(c *call) error {
 		c.note(c.Authorize(c.action, c.kind))

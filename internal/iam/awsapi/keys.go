@@ -38,7 +38,8 @@ func updateKey(c *call) error {
 
 func deleteKey(c *call) error { return c.DeleteKey(c.refOrCaller().Name, c.required("AccessKeyId")) }
 
-// listKeys also shows application keys, so that nobody misses one when a user must lose access.
+// listKeys lists the access keys of a user. It includes application keys, so that nobody misses one
+// when a user must lose access.
 func listKeys(c *call) error {
 	e, err := c.Keys(c.refOrCaller().Name)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 // operatorPolicy is the name of the policy that the operator has given to a user.
 const operatorPolicy = "set-by-provider"
 
-// withOperatorPolicy returns the entity with that policy among its inline policies. Without it, a
-// customer would not see where the rights of such a user come from.
+// withOperatorPolicy returns a copy of the entity in which the operator's policy appears as an
+// inline policy. Otherwise a customer would not see where the rights of such a user come from.
 func withOperatorPolicy(e entity.Entity) *entity.Entity {
 	if e.ProviderPolicy != nil {
 		e.Inline = append(slices.Clone(e.Inline),
@@ -73,7 +73,8 @@ func listAttached(c *call) error {
 	})
 }
 
-// identitiesOf returns the entities that use a policy as PolicyUsageFilter says.
+// identitiesOf returns the identities that use a policy. The parameter PolicyUsageFilter can limit
+// them to those that have it attached, or as their boundary.
 func (c *call) identitiesOf(policy *entity.Entity) []entity.ID {
 	rights, boundary, err := c.IdentitiesOf(policy)
 	c.note(err)
@@ -88,25 +89,29 @@ func (c *call) identitiesOf(policy *entity.Entity) []entity.ID {
 
 func listPolicies(c *call) error {
 	scope := c.choice("Scope", "All", "AWS", "Local")
-	onlyUsed := c.flag("OnlyAttached") ||
-		c.form.Has("PolicyUsageFilter")
+	onlyUsed := c.flag("OnlyAttached") || c.form.Has("PolicyUsageFilter")
 	q := c.query()
-	q.Limit++
+	q.Limit++ // so that replyPage sees whether there are more
 	if onlyUsed {
-		q.Limit = 0
+		q.Limit = 0 // read all policies, because the filter may drop any number of them
 	}
 	all, _, err := c.List(c.kind, q)
 	if err != nil {
 		return err
 	}
 	all = slices.DeleteFunc(append(all, entity.BuiltIn()...), func(e *entity.Entity) bool {
-		builtIn := e.Ref().BuiltIn
-		return builtIn && scope == "Local" || !builtIn && scope == "AWS" || c.isElsewhere(e) ||
-			onlyUsed && len(c.identitiesOf(e)) == 0
+		outOfScope := scope == "AWS"
+		if e.Ref().BuiltIn {
+			outOfScope = scope == "Local"
+		}
+		if outOfScope || c.isElsewhere(e) {
+			return true
+		}
+		return onlyUsed && len(c.identitiesOf(e)) == 0
 	})
 	return replyPage(c, "Policies", all, func(e *entity.Entity) string {
 		if e.Ref().BuiltIn {
-			return byNameAndID(e) // after the account's policy with this name
+			return byNameAndID(e) // a built-in policy sorts after the account's policy with the same name
 		}
 		return byName(e)
 	}, c.brief)
@@ -116,8 +121,7 @@ func listIdentities(c *call) error {
 	only := c.choice("EntityFilter", "User", "Role", "Group", "LocalManagedPolicy", "AWSManagedPolicy")
 	ofKind := func(all []*entity.Entity, noun string) []*entity.Entity {
 		return slices.DeleteFunc(slices.Clone(all), func(e *entity.Entity) bool {
-			return noun != "" &&
-				e.Kind.Noun() != noun
+			return noun != "" && e.Kind.Noun() != noun
 		})
 	}
 	return c.about(c.ref(), func(e *entity.Entity) error {

@@ -10,8 +10,8 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// Element is an element of a reply. Replies about users, roles and groups differ only in their
-// names, so they are built as trees.
+// Element is an XML element of a reply. Replies about users, roles and groups differ only in the
+// names of their elements, so they are built as trees and not as structs.
 type Element struct {
 	XMLName  xml.Name
 	Text     string `xml:",chardata"`
@@ -30,7 +30,7 @@ func number(name string, n int) Element     { return text(name, strconv.Itoa(n))
 func boolean(name string, b bool) Element   { return text(name, strconv.FormatBool(b)) }
 func date(name string, t time.Time) Element { return text(name, t.UTC().Format(time.RFC3339)) }
 
-// document returns a policy, escaped as in a URL.
+// document returns an element with the text of a policy, escaped as in a URL.
 func document(name, policy string) Element {
 	return text(name, strings.ReplaceAll(url.QueryEscape(policy), "+", "%20"))
 }
@@ -49,7 +49,7 @@ func showName(e *entity.Entity) Element {
 	return fields(text(e.Kind.Noun()+"Name", e.Name), text(e.Kind.Noun()+"Id", e.ID.String()))
 }
 
-// brief returns an entity as lists show it.
+// brief returns the element that describes an entity in a list.
 func (c *call) brief(e *entity.Entity) Element {
 	all := append(showName(e).Children, text("Path", e.Path), text("Arn", e.ARN()), date("CreateDate", e.Created))
 	if e.Description != "" {
@@ -70,7 +70,8 @@ func (c *call) brief(e *entity.Entity) Element {
 	return fields(all...)
 }
 
-// whole returns an entity with its tags and its boundary.
+// whole returns the element that describes a single entity. It adds the tags and the boundary to
+// what [call.brief] has.
 func (c *call) whole(e *entity.Entity) Element {
 	all := c.brief(e).Children
 	if len(e.Tags) > 0 {

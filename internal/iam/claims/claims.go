@@ -8,8 +8,8 @@ import (
 	"strconv"
 )
 
-// Value returns the value of a claim, nil if there is none. A dot leads into an object, but may
-// also be a part of a name, as in kubernetes.io.namespace.
+// Value returns the value of a claim, or nil if the token lacks it. A dot in the name selects a
+// field of a nested object, but may also be a part of a key, as in kubernetes.io.namespace.
 func Value(claims map[string]any, name string) any {
 	if v, ok := claims[name]; ok {
 		return v
@@ -32,10 +32,11 @@ func Withheld(claims map[string]any) []string {
 		names = append(names, "groups")
 	}
 	slices.Sort(names)
-	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+	isInToken := func(name string) bool {
 		object, _ := claims[name].(map[string]any)
-		return len(object)+len(Texts(claims[name])) > 0
-	})
+		return len(object) > 0 || len(Texts(claims[name])) > 0
+	}
+	return slices.DeleteFunc(slices.Compact(names), isInToken)
 }
 
 // Texts returns the values of a claim as texts.
@@ -45,7 +46,9 @@ func Texts(value any) (texts []string) {
 		return []string{v}
 	case bool:
 		return []string{strconv.FormatBool(v)}
-	case float64: // a larger one may have been rounded to the id of somebody else
+	case float64:
+		// Drop a number that is too large to be exact. It may have been rounded to the id of
+		// somebody else.
 		if math.Abs(v) < 1<<53 {
 			return []string{strconv.FormatFloat(v, 'f', -1, 64)}
 		}

@@ -22,30 +22,33 @@ type Operator interface {
 	Session(ctx context.Context, account cluster.UserID) *iam.Session
 	// CreateAccount makes an account without keys, or returns fault.Exists.
 	CreateAccount(ctx context.Context, email string, system bool) error
-	// SetQuota limits the bytes of an account; 0 = no limit.
+	// SetQuota limits the bytes of an account. 0 means no limit.
 	SetQuota(ctx context.Context, account cluster.UserID, bytes int64) error
 	// Bucket returns a bucket, or fault.NoBucket.
 	Bucket(ctx context.Context, name string) (cluster.Bucket, error)
 	// CreateBucket makes a bucket, or returns fault.Exists.
 	CreateBucket(ctx context.Context, b cluster.Bucket) error
-	// UpdateBucket stores a bucket as change leaves it. It may call change several times.
+	// UpdateBucket lets change modify a bucket, and stores the result. It may call change several
+	// times.
 	UpdateBucket(ctx context.Context, name string, change func(*cluster.Bucket) error) error
 }
 
-// Batch is the number of changes after which a request begins no further entry. It keeps requests
-// short, and transactions below the size that a name server takes.
+// Batch bounds the work of one request: after this many changes, it begins no further entry. That
+// keeps requests short, and transactions below the size that a name server accepts.
 const Batch = 50
 
-// Apply answers a request. Only a dry run finds all conflicts before the first change. A conflict
-// is fault.Exists, and a missing first user is fault.NotFound.
+// Apply makes an account agree with the description in a request, and reports the changes. Only a
+// dry run finds all conflicts before the first change. A conflict is fault.Exists, and a missing
+// first user is fault.NotFound.
 func Apply(ctx context.Context, service *iam.Service, p Operator, q *Request) (Report, error) {
 	if mistakes := (&checker{noFile: q.OnlyNew}).check(q.Account); mistakes != nil {
 		return Report{}, mistakes[0]
 	}
 	r := run{ctx: ctx, service: service, operator: p, Request: q}
 	report, err := r.apply()
-	// A dry run that has found no account takes everything that exists for somebody else's. Another
-	// run may have made the account and its things since then.
+	// Repeat a failed dry run if the account has appeared meanwhile. A dry run that has found no
+	// account treats each bucket or key that exists as somebody else's. But a concurrent run may
+	// just have made the account, and these things in it.
 	sawNoAccount := q.DryRun && r.root.ID == 0
 	if sawNoAccount && err != nil && r.findAccount() == nil {
 		return r.apply()
@@ -78,10 +81,11 @@ type run struct {
 	ctx      context.Context
 	service  *iam.Service
 	operator Operator
-	root     account.User // zero in a dry run, if there is none yet
+	root     account.User // the account's root user; zero in a dry run, if the account does not exist yet
 }
 
-// full reports whether the rest must wait for the next request.
+// full reports whether the request has made a whole [Batch] of changes, so that the other entries
+// must wait for the next request. It also sets More in the report.
 func (r *run) full() bool {
 	r.More = !r.DryRun && len(r.Changes) >= Batch
 	return r.More
@@ -89,13 +93,15 @@ func (r *run) full() bool {
 
 func (r *run) item(kind, name, of string) Item { return Item{r.Account.Address(), kind, name, of} }
 
-// note adds a change to the report, unless it is an update of nothing.
+// note adds a change to the report, unless it is an update in which no field differs.
 func (r *run) note(a Action, i Item, d diff) {
 	if a != Update || len(d) > 0 {
 		r.Changes = append(r.Changes, Change{a, i, d})
 	}
 }
 
+// applyAccount finds or makes the account, and sets its quota. An account without an e-mail address
+// stands for the store's first user.
 func (r *run) applyAccount() error {
 	first := r.Account.Email == ""
 	action := Update
@@ -136,7 +142,7 @@ func (r *run) createAccount(system bool) (Action, error) {
 		return Create, nil
 	}
 	switch err := r.operator.CreateAccount(r.ctx, r.Account.Address(), system); {
-	case errors.Is(err, fault.Exists): // another run was faster
+	case errors.Is(err, fault.Exists): // a concurrent run has made the account
 		return Update, r.findAccount()
 	case err != nil:
 		return Create, err
@@ -147,11 +153,11 @@ func (r *run) createAccount(system bool) (Action, error) {
 // errDisabled refuses new things for an account that may be about to be deleted.
 var errDisabled = conflict("its account is disabled: run enable-user first")
 
-// errNotNew refuses what exists, for a request with OnlyNew.
+// errNotNew refuses a thing that exists already, if the request has OnlyNew.
 var errNotNew = conflict("it exists already: choose another name")
 
-// applyBucket makes a bucket or changes its settings. They are compared again in the update, with
-// the record as it is then, so that a concurrent change of the bucket is not lost.
+// applyBucket makes a bucket or changes its settings. The update compares the settings again, with
+// the bucket's latest record, so that a concurrent change of the bucket is not lost.
 func (r *run) applyBucket(want Bucket) error {
 	b, err := r.operator.Bucket(r.ctx, want.Name)
 	if errors.Is(err, fault.NoBucket) {
@@ -161,7 +167,7 @@ func (r *run) applyBucket(want Bucket) error {
 		if err := r.createBucket(want); !errors.Is(err, fault.Exists) {
 			return err
 		}
-		b, err = r.operator.Bucket(r.ctx, want.Name) // somebody was faster
+		b, err = r.operator.Bucket(r.ctx, want.Name) // somebody has made the bucket meanwhile
 	}
 	if err != nil {
 		return err
@@ -218,7 +224,8 @@ func (r *run) configure(b *cluster.Bucket, want Bucket) (d diff, err error) {
 	return d, nil
 }
 
-// checkPaths refuses rights to a bucket that the account does not have: they would allow nothing.
+// checkPaths refuses rights to a bucket that the account neither has nor declares, because such
+// rights would allow nothing.
 func (r *run) checkPaths(rights *Rights) error {
 	for _, path := range slices.Concat(rights.Read, rights.ReadWrite) {
 		name, _, _ := strings.Cut(path, "/")
@@ -226,7 +233,8 @@ func (r *run) checkPaths(rights *Rights) error {
 			continue
 		}
 		b, err := r.operator.Bucket(r.ctx, name)
-		if errors.Is(err, fault.NoBucket) || err == nil && b.Owner != r.root.ID {
+		ofOtherAccount := err == nil && b.Owner != r.root.ID
+		if errors.Is(err, fault.NoBucket) || ofOtherAccount {
 			return invalid("the account has no bucket %s: create it first, or declare it in a file", name)
 		}
 		if err != nil {
@@ -238,7 +246,8 @@ func (r *run) checkPaths(rights *Rights) error {
 
 func conflict(format string, args ...any) error { return fault.New(fault.Exists, format, args...) }
 
-// diff collects the fields that change. Its methods report whether they have added one.
+// diff collects the fields that change. Each of its methods compares an old value with a wanted
+// one, adds a field if they differ, and reports whether they do. A nil pointer wants no change.
 type diff []Field
 
 func (d *diff) text(name, from, to string) bool {

@@ -33,6 +33,8 @@ func (o *overtaken) Session(_ context.Context, id cluster.UserID) *iam.Session {
 	return o.service.AsOperator(id, audit.Entry{})
 }
 
+// TestDryRunThatIsOvertaken checks a dry run during which another run makes the bucket. That is a
+// conflict only if the bucket goes to another account.
 func TestDryRunThatIsOvertaken(t *testing.T) {
 	t.Parallel()
 	for email, isConflict := range map[string]bool{"acme@example.com": false, "other@example.com": true} {

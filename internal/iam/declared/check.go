@@ -27,10 +27,14 @@ func (c *checker) check(accounts ...Account) []error {
 	return c.mistakes
 }
 
+// checker collects the mistakes in descriptions of accounts.
 type checker struct {
 	seen     map[scopedName]Position
 	mistakes []error
-	noFile   bool // a command has named an account that exists, so it may have any address
+
+	// noFile says that a command, not a file, has named an existing account. The account may then
+	// have any address, also that of the first user.
+	noFile bool
 }
 
 // scopedName is a name that must be unique in an account, or in the store if in is nil.
@@ -75,7 +79,9 @@ func (c *checker) account(a *Account) {
 			err = invalid("this is the root user of the account: give them ownerKeys")
 		}
 		c.entry(a, entity.User, u.Entry, err)
-		if u.Delete && len(u.Keys) > 0 { // only its indentation says that it is not for the last key
+		// Refuse to delete a user who has keys in the file. Only its indentation says that "delete"
+		// is for the user and not for their last key, so it may be a mistake.
+		if u.Delete && len(u.Keys) > 0 {
 			c.note(u.wrap("user", u.Name, invalid("delete: true is for the whole user here: remove keys from the "+
 				"entry, or indent delete below one key")))
 		}
@@ -83,7 +89,9 @@ func (c *checker) account(a *Account) {
 	}
 }
 
-// entry checks an entry. A mistake in its content does not count if it is to be deleted.
+// entry checks the name of a user, group or policy, and notes the first mistake of the entry.
+// content is a mistake that the caller has found in the rest of the entry. It does not count if the
+// entry is to be deleted.
 func (c *checker) entry(a *Account, k entity.Kind, e Entry, content error) {
 	if e.Delete {
 		content = nil
@@ -93,7 +101,7 @@ func (c *checker) entry(a *Account, k entity.Kind, e Entry, content error) {
 	c.note(e.wrap(string(k), e.Name, cmp.Or(badName, repeated, content)))
 }
 
-// maxKeys keeps the keys of a holder within the size of a user's record.
+// maxKeys bounds the keys of one user, so that they fit into the user's record.
 const maxKeys = 50
 
 func (c *checker) keys(keys []Key, ofFirstUser bool) {
@@ -110,11 +118,11 @@ func (c *checker) keys(keys []Key, ofFirstUser bool) {
 		case k.Name == "":
 			err = invalid("it needs accessKey or accessKeyFile")
 		case k.Name == k.SecretKey:
-			k.Name = ""
+			k.Name = "" // keep the secret out of the error
 			err = invalid("the access key is public, so the secret key must differ from it")
 		case k.SecretKey == "" && !k.Delete:
 			err = invalid("it needs a secret key: name a secretFile")
-		case k.IAM && ofFirstUser: // the setting root-user would replace it
+		case k.IAM && ofFirstUser: // the setting root-user would replace such a key
 			err = invalid("all keys of the first user can manage users: remove iam")
 		case k.IAM && own > 2:
 			err = invalid("a user has at most two keys with iam: true")
@@ -125,8 +133,8 @@ func (c *checker) keys(keys []Key, ofFirstUser bool) {
 	}
 }
 
-// once records a name and refuses a repeated one. Call it also for an entry with another mistake,
-// so that one run reports both.
+// once records a name, and returns an error if the name was seen before. Call it also for an entry
+// with another mistake, so that one run reports both mistakes.
 func (c *checker) once(at Position, n scopedName) error {
 	if other, ok := c.seen[n]; ok {
 		return invalid("it is also in line %d", other.Line)
@@ -173,7 +181,7 @@ func sameAs(name string) func(string) bool {
 
 func invalid(format string, args ...any) error { return fault.New(fault.Invalid, format, args...) }
 
-// wrap says which entry an error is about.
+// wrap puts the line, kind and name of an entry before an error. It returns nil for a nil error.
 func (p Position) wrap(kind, name string, err error) error {
 	if err == nil {
 		return nil

@@ -8,16 +8,16 @@
 //
 //     Why: a file that is cut short or wrongly indented must not revoke anybody's access.
 //
-//  2. What others have made is changed only if its entry has Adopt. A key with IAM cannot say who
-//     made it, so it counts as adopted.
+//  2. What others have made is changed only if its entry has Adopt. A key with the field IAM has no
+//     description that could say who made it, so it counts as adopted.
 //
 //     Why: a name in the file may happen to be the name of a customer's own user. That user's keys
 //     would get the declared rights.
 //
-//  3. Accounts and buckets are never deleted, and versioning is never ended. Buckets and keys are
-//     never taken from their holders.
+//  3. Accounts and buckets are never deleted, and versioning is never suspended. Buckets and keys
+//     are never taken from their owners.
 //
-//     Why: no later run could bring the objects back, and the holder may be another customer.
+//     Why: no later run could bring the objects back, and the owner may be another customer.
 //
 //  4. Runs keep no state. Each compares the description with the store, and a fixed text in the
 //     entity says who made it.
@@ -30,7 +30,8 @@
 //     Why: an interrupted run must not leave a key that works under the former rights.
 //
 //  6. A dry run takes the steps of a real one in a transaction that is dropped, with placeholders
-//     for new users. It stores and logs nothing. Neither does a run on an account that agrees.
+//     for new users. It stores and logs nothing. Neither does a real run on an account that already
+//     agrees with its description.
 //
 //     Why the same steps: a separate check would miss some of the conflicts at which the real run
 //     stops halfway.
@@ -86,7 +87,7 @@ type Policy struct {
 	Policy json.RawMessage `json:"policy,omitempty" doc:"A policy without principals."`
 }
 
-// Rights say what a user or group may do. They replace the former ones.
+// Rights say what a user or group may do. They replace the rights that were declared before.
 type Rights struct {
 	Read      []string        `json:"read,omitempty" doc:"BUCKET or BUCKET/FOLDER."`
 	ReadWrite []string        `json:"readWrite,omitempty" doc:"BUCKET or BUCKET/FOLDER."`
@@ -144,7 +145,7 @@ type Item struct {
 // Action is what happens to an [Item].
 type Action string
 
-// The actions.
+// These are the actions that a [Change] can have.
 const (
 	Create Action = "create"
 	Update Action = "update"

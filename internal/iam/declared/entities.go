@@ -11,11 +11,13 @@ import (
 )
 
 // managedDescription is the description of the entities and keys that this package has made. It is
-// stored: with another text, apply would take all that it has made for the work of others.
+// stored, so it must never change: apply would then take all that it has made for the work of
+// others.
 const managedDescription = "Managed by ostor-s3-admin apply."
 
-// checkManaged decides whether an entry may touch what exists under its name (rules 1 and 2). Adopt
-// does not set the description, so an adopted entity is never deleted.
+// checkManaged returns a conflict unless the entry may change or delete what exists under its name.
+// What apply has not made may be changed only with Adopt, and never be deleted. Adopt does not set
+// the description, so that also holds after an adoption.
 func (e *Entry) checkManaged(description string) error {
 	switch {
 	case description == managedDescription:
@@ -52,7 +54,8 @@ func (r *run) applyEntities() (err error) {
 		if err == nil || errors.Is(err, errDryRun) {
 			return nil
 		}
-		// A transaction can see half of what another run has just stored. A true conflict repeats.
+		// Try again, because a transaction can see half of what another run has just stored. The
+		// same error twice in a row is a true conflict.
 		if err.Error() == last || errors.Is(err, fault.Unavailable) {
 			break
 		}
@@ -61,15 +64,17 @@ func (r *run) applyEntities() (err error) {
 	return err
 }
 
-// pass is one try of a transaction.
+// pass is one attempt at the transaction of a run.
 type pass struct {
 	*run
 	tx      *iam.Tx              // nil in a dry run for an account that does not exist yet
-	listed  map[entity.Ref]Entry // by folded name
-	counts  map[entity.Kind]int  // entities and placeholders, once there is a placeholder
-	revoked map[string]bool      // the access keys of deleted users
-	// placeholder says that the current entry is not in tx. A dry run leaves new users out: nothing
-	// refers to them, and each one would slow all later lookups down.
+	listed  map[entity.Ref]Entry // the entries of the description, by kind and folded name
+	counts  map[entity.Kind]int  // counts entities plus placeholders; 0 until the kind has a placeholder
+	revoked map[string]bool      // the access keys of the users whom this pass has deleted
+
+	// placeholder says that the entity of the current entry is only counted, and not made in tx. A
+	// dry run treats new users this way: nothing refers to them, and each one would slow all later
+	// lookups down.
 	placeholder bool
 }
 
@@ -81,13 +86,14 @@ func newPass(r *run, tx *iam.Tx) *pass {
 type step struct {
 	Entry
 	kind   entity.Kind
-	update func(*entity.Entity, *diff) error // for an entry that is not deleted
-	policy []byte                            // of a policy
-	keys   []Key                             // of a user
+	update func(*entity.Entity, *diff) error // applies the entry's settings; not called for a deletion
+	policy []byte                            // the document, if the entry is a policy
+	keys   []Key                             // the keys, if the entry is a user
 }
 
-// steps returns the entries in an order in which no reference dangles. Users are deleted first, so
-// that a renamed user can have the same access key.
+// steps returns the entries in an order in which no reference dangles. Deletions of users come
+// first, so that a renamed user can keep their access key. Deletions of groups and policies come
+// last, when nothing refers to them any more.
 func (p *pass) steps() []step {
 	var first, middle, last []step
 	add := func(s step) {
@@ -116,8 +122,9 @@ func (p *pass) steps() []step {
 	return slices.Concat(first, middle, last)
 }
 
-// apply stops only between two entries when the batch is full, so a user and their keys are in one
-// transaction (rule 5).
+// apply applies the entries in order, and then the root user's keys. When the batch is full it
+// stops, but only between two entries, so that a user's rights and keys are stored in one
+// transaction.
 func (p *pass) apply() error {
 	for _, s := range p.steps() {
 		if p.full() {
@@ -163,10 +170,14 @@ func (p *pass) applyEntry(s *step) error {
 	action := Update
 	e, err := p.find(s.kind.Named(s.Name))
 	switch {
-	case err != nil || e == nil && s.Delete:
+	case err != nil:
 		return err
+	case e == nil && s.Delete:
+		return nil
 	case e == nil:
-		action, e, err = Create, &entity.Entity{Kind: s.kind, Name: s.Name}, p.create(s)
+		action = Create
+		e = &entity.Entity{Kind: s.kind, Name: s.Name}
+		err = p.create(s)
 	case p.OnlyNew:
 		err = errNotNew
 	default:
@@ -184,21 +195,24 @@ func (p *pass) applyEntry(s *step) error {
 	return err
 }
 
-// create makes the entity of an entry, or counts a placeholder for it. The transaction does not
-// know placeholders, so their limit is checked here.
+// create makes the entity of an entry, or only counts a placeholder for it. The transaction does
+// not know about placeholders, so create itself checks the account's limit for them.
 func (p *pass) create(s *step) (err error) {
 	if p.root.Disabled {
 		return errDisabled
 	}
-	p.placeholder = p.tx == nil || p.DryRun && s.kind == entity.User
+	p.placeholder = p.tx == nil || (p.DryRun && s.kind == entity.User)
 	if !p.placeholder {
 		n := iam.New{Kind: s.kind, Name: s.Name, Document: entity.Document{Text: string(s.policy)}}
-		if !p.OnlyNew { // otherwise no file describes it
+		// What a command makes with OnlyNew is in no file, so it is not marked as managed.
+		if !p.OnlyNew {
 			n.Description = managedDescription
 		}
 		_, err := p.tx.Create(n)
 		return err
 	}
+
+	// Count the placeholder. The first one of its kind starts from the number of stored entities.
 	limit := p.service.Settings().Limit(s.kind)
 	if p.tx != nil && p.counts[s.kind] == 0 {
 		p.counts[s.kind], _, err = p.tx.Usage(s.kind)
@@ -257,7 +271,8 @@ func (p *pass) setRights(e *entity.Entity, d *diff, want *Rights) error {
 		func(policy entity.Ref) error { return p.tx.Detach(identity, policy) }})
 }
 
-// setInline replaces the inline policies that stand for Rights. Others stay: there may be no copy.
+// setInline replaces the inline policies that stand for the wanted rights. Other inline policies
+// stay and are reported as kept, because the store may have the only copy of them.
 func (p *pass) setInline(e *entity.Entity, d *diff, want *Rights) error {
 	all, err := want.inline()
 	if err != nil {
@@ -275,9 +290,12 @@ func (p *pass) setInline(e *entity.Entity, d *diff, want *Rights) error {
 		p.Kept = append(p.Kept, p.item("group", group, e.Name))
 	}
 	identity := e.Kind.Named(e.Name)
-	var put []entity.Inline // after all removals, because their sizes count together
+
+	// Put the new policies only after all removals, because one size limit applies to all inline
+	// policies together.
+	var put []entity.Inline
 	for _, next := range all {
-		old, _ := iam.InlineOf(e, next.Name) // a missing one has no text
+		old, _ := iam.InlineOf(e, next.Name) // a policy that is missing has an empty text
 		if samePolicy(old.Text, next.Text) {
 			continue
 		}
@@ -309,8 +327,8 @@ type links struct {
 	add, remove func(entity.Ref) error
 }
 
-// setLinks leaves an entity with exactly the wanted groups or policies. It removes first, because
-// their number has a limit.
+// setLinks leaves an entity with exactly the wanted groups or policies. It removes before it adds,
+// because their number has a limit.
 func (p *pass) setLinks(d *diff, l links) (err error) {
 	var missing []entity.Ref
 	for _, name := range l.want {
@@ -330,7 +348,8 @@ func (p *pass) setLinks(d *diff, l links) (err error) {
 	var names []string
 	for _, e := range have {
 		r := e.Ref()
-		r.Name, names = entity.Fold(r.Name), append(names, r.Name)
+		names = append(names, r.Name)
+		r.Name = entity.Fold(r.Name)
 		if at := slices.Index(missing, r); at >= 0 {
 			missing = slices.Delete(missing, at, at+1)
 		} else if err := l.remove(r); err != nil {
@@ -348,8 +367,9 @@ func (p *pass) setLinks(d *diff, l links) (err error) {
 	return nil
 }
 
-// resolve finds a group or policy by its folded name. Built-in policies come before those that only
-// the store has, so that nobody in the account can change what their names mean.
+// resolve finds a group or policy by its folded name. It prefers an entry of the description, then
+// a built-in policy, then what only the store has. So nobody in the account can change what the
+// name of a built-in policy means.
 func (p *pass) resolve(r entity.Ref) (entity.Ref, error) {
 	if e, ok := p.listed[r]; ok && e.Delete {
 		return r, invalid("it needs the %s %s, which line %d deletes", r.Kind, e.Name, e.Line)

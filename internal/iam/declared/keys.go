@@ -11,8 +11,9 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// applyKeys applies the keys of a user, or of the root user for "". New keys are application keys
-// by default: only these can carry the description, and the setting root-user leaves them alone.
+// applyKeys applies the keys of a user, or of the root user if user is "". New keys are application
+// keys by default, because only these can carry managedDescription, and the setting root-user
+// leaves them alone.
 func (p *pass) applyKeys(user string, keys []Key) error {
 	identity, err := p.find(entity.User.Named(user))
 	if err != nil {
@@ -27,9 +28,12 @@ func (p *pass) applyKeys(user string, keys []Key) error {
 		}
 		p.note(action, p.item("key", want.Name, of), d)
 	}
+	// Report the keys that the description leaves out. For the root user, report only the keys that
+	// apply has made.
 	for _, k := range identity.Keys {
 		listed := slices.ContainsFunc(keys, func(want Key) bool { return want.Name == k.AccessKey })
-		if !listed && (user != "" || k.Description == managedDescription) {
+		reportable := user != "" || k.Description == managedDescription
+		if !listed && reportable {
 			p.Kept = append(p.Kept, p.item("key", k.AccessKey, of))
 		}
 	}
@@ -39,7 +43,8 @@ func (p *pass) applyKeys(user string, keys []Key) error {
 func (p *pass) applyKey(identity *entity.Entity, user string, want *Key) (Action, diff, error) {
 	k, exists := identity.Key(want.Name)
 	if !exists {
-		// Also a key that is to be deleted: otherwise it would seem revoked, and still work.
+		// Check that nobody else has the key, even if it is to be deleted. Otherwise another user's
+		// key would seem revoked, and still work.
 		if err := p.checkFree(want.Name); err != nil || want.Delete {
 			return Update, nil, err
 		}
@@ -64,7 +69,8 @@ func (p *pass) applyKey(identity *entity.Entity, user string, want *Key) (Action
 	return Update, d, p.tx.UpdateKey(user, want.Name, func(old *entity.Key) { *old = k })
 }
 
-// checkExisting decides whether an entry may touch a key of its holder.
+// checkExisting returns a conflict unless the entry may change or delete k, a key that its user has
+// already.
 func (want *Key) checkExisting(k *entity.Key) error {
 	switch {
 	case want.Delete && !k.Application:
@@ -104,7 +110,8 @@ func (p *pass) createKey(user string, want *Key) (diff, error) {
 	return d, err
 }
 
-// configure gives a key the wanted values. The result leaves out the secret.
+// configure gives a key the wanted values, and returns the differences. The secret is never among
+// them.
 func (want *Key) configure(k *entity.Key) (d diff) {
 	k.Secret = want.SecretKey
 	if want.Expires != nil && d.text("expires", expiry(k.Expires), expiry(*want.Expires)) {
@@ -124,5 +131,5 @@ func expiry(t time.Time) string {
 	return stored(t).Format(time.RFC3339Nano)
 }
 
-// stored returns a time as records keep it.
+// stored returns a time as records store it: in UTC, to the millisecond.
 func stored(t time.Time) time.Time { return t.UTC().Truncate(time.Millisecond) }

@@ -13,10 +13,12 @@ import (
 	"ostor/internal/iam/scopepolicy"
 )
 
-// inlinePrefix and the name of a field of [Rights] make the name of an inline policy. It is stored.
+// The name of an inline policy is inlinePrefix plus the name of a field of [Rights]. These names
+// are stored, so the prefix must not change.
 const inlinePrefix = "declared-"
 
-// inline returns the inline policies for some rights. Those that are not wanted have no text.
+// inline returns the three inline policies that stand for the rights. A policy that is not wanted
+// has an empty text.
 func (r *Rights) inline() ([]entity.Inline, error) {
 	own, err := document(r.Policy)
 	return []entity.Inline{
@@ -26,7 +28,7 @@ func (r *Rights) inline() ([]entity.Inline, error) {
 	}, err
 }
 
-// document returns a policy as it is stored.
+// document validates a policy, and returns it in the form in which it is stored.
 func document(text json.RawMessage) (entity.Document, error) {
 	if len(text) == 0 {
 		return entity.Document{}, nil
@@ -34,12 +36,18 @@ func document(text json.RawMessage) (entity.Document, error) {
 	return iam.CheckDocument(entity.Document{Text: string(text)})
 }
 
-// samePolicy ignores the order of fields, which tools such as helm change. Otherwise an unchanged
-// policy would be reported and stored again.
+// samePolicy reports whether two policies are the same JSON value. It ignores the order of fields,
+// which tools such as helm change. Otherwise an unchanged policy would be reported and stored
+// again.
 func samePolicy(a, b string) bool {
+	if a == b {
+		return true
+	}
 	var x, y any
-	return a == b ||
-		json.Unmarshal([]byte(a), &x) == nil && json.Unmarshal([]byte(b), &y) == nil && reflect.DeepEqual(x, y)
+	if json.Unmarshal([]byte(a), &x) != nil || json.Unmarshal([]byte(b), &y) != nil {
+		return false
+	}
+	return reflect.DeepEqual(x, y)
 }
 
 func (r *Rights) check() error {
@@ -67,12 +75,14 @@ func (r *Rights) check() error {
 	return checkNames(entity.Policy, r.Policies, iam.MaxAttached)
 }
 
-// grant returns the policy for some buckets and folders. Their order in the file does not count.
+// grant returns the policy for some buckets and folders. It sorts them, so that their order in the
+// file does not change the policy.
 func grant(l scopepolicy.Level, paths []string) entity.Document {
 	return entity.Document{Text: l.Policy(slices.Sorted(slices.Values(paths))...)}
 }
 
-// summary returns the paths of a policy that grant has written, and the text of any other.
+// summary describes an inline policy for a report. It returns the paths of a policy that grant has
+// written, and the whole text of any other policy.
 func summary(p entity.Inline) string {
 	level := scopepolicy.DeclaredRead
 	if p.Name == inlinePrefix+"readWrite" {

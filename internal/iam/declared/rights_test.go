@@ -6,8 +6,9 @@ import (
 	"testing"
 )
 
-// TestRightsOfRelease compares with the policies that apply of 0.3.0 stores, one in each line. With
-// another text, an unchanged file would show changes, and its users could get more than before.
+// TestRightsOfRelease checks that read and readWrite give the same policies as in release 0.3.0.
+// The test's file has one of these policies on each line. If the text changed, an unchanged
+// description would show changes, and its users could get more rights.
 func TestRightsOfRelease(t *testing.T) {
 	t.Parallel()
 	b, err := os.ReadFile("testdata/rights-0.3.0.txt")

@@ -39,14 +39,14 @@ func (e *Entity) Resources() []string {
 	switch {
 	case e.IsRoot():
 		return []string{"root"}
-	case e.Provided: // as in aws:PrincipalArn
+	case e.Provided: // a user whom the operator has made is named by id first, as in aws:PrincipalArn
 		return []string{"user/" + e.ID.String(), named}
 	}
 	return []string{named}
 }
 
-// Accounts returns the spellings of an account in the ARNs that its own users write. Other accounts
-// know only the first.
+// Accounts returns the spellings that the users of an account can write for it in ARNs: its id, its
+// [Number], and the empty string. For other accounts, only the id names it.
 func Accounts(account ID) []string {
 	if account == 0 {
 		return []string{amazon}
@@ -61,11 +61,12 @@ func Number(account ID) string { return fmt.Sprintf("%012d", uint64(account)%1e1
 // ARN is a parsed ARN.
 type ARN struct {
 	Ref
-	Owner ID // 0: no account of this store
+	Owner ID // 0 if the ARN names no account of this store
 	Path  string
 }
 
-// ParseARN parses an ARN that somebody in the account own has written; 0 = in none.
+// ParseARN parses an ARN. own is the account of whoever has written it, or 0 if there is no such
+// account.
 func ParseARN(text string, own ID) (a ARN, ok bool) {
 	rest, ok := strings.CutPrefix(text, arnPrefix)
 	account, resource, _ := strings.Cut(rest, ":")

@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// BuiltIn returns the managed policies that every account has, ascending by name. Their ids are
-// stored in their holders, so an id must never get another meaning.
+// BuiltIn returns the managed policies that every account has, ascending by name. Users, groups and
+// roles store the ids of these policies, so an id must never get another meaning.
 func BuiltIn() []*Entity { return slices.Clone(builtIns) }
 
 // The ids from firstOfMinIO to lastOfMinIO are the translations of miniopolicy.Canned.
 const firstOfMinIO, lastOfMinIO = 6, 10
 
-// builtIns are never modified.
+// builtIns has the built-in policies. All callers share them, so nobody may modify them.
 var builtIns = []*Entity{
 	builtIn(1, "AdministratorAccess", "Everything in the account.", `"*"`),
 	builtIn(2, "AmazonS3FullAccess", "Everything in all buckets.", `"s3:*"`),
@@ -32,7 +32,7 @@ func builtIn(id ID, name, description, actions string) *Entity {
 	created := time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 	text := `{"Version":"2012-10-17",`
 	if id >= firstOfMinIO && id <= lastOfMinIO {
-		text += `"Id":"TranslatedFromMinIO",` // policy.MinIOID
+		text += `"Id":"TranslatedFromMinIO",` // the value of policy.MinIOID
 	}
 	text += `"Statement":[{"Effect":"Allow","Action":[` + actions + `],"Resource":"*"}]}`
 	return &Entity{ID: id, Created: created, Details: Details{Kind: Policy, Name: name, Path: "/",

@@ -1,6 +1,7 @@
 package entity
 
-// These names are in the API of a release, so other programs may use them. ostor does not.
+// The names in this file are part of a released API, so other programs may use them. ostor itself
+// does not use them.
 
 // IsOwner is the former name of [Entity.IsRoot].
 //

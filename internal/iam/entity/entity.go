@@ -14,7 +14,7 @@ import (
 // Kind is the kind of an entity, as its ARN has it.
 type Kind string
 
-// The kinds. The root user of the account has the kind User too.
+// These are the kinds of entities. The root user of the account has the kind User too.
 const (
 	User             Kind = "user"
 	Role             Kind = "role"
@@ -23,7 +23,8 @@ const (
 	IdentityProvider Kind = "oidc-provider"
 )
 
-// Noun returns the kind as the names of IAM's actions have it, "" for an unknown kind.
+// Noun returns the word for the kind in the names of IAM's actions, such as User in CreateUser. It
+// returns "" for an unknown kind.
 func (k Kind) Noun() string { return nouns[k] }
 
 var nouns = map[Kind]string{
@@ -52,10 +53,11 @@ type Entity struct {
 	Created time.Time `json:"created"`
 	Details
 
-	// The rest is in the record of a user.
+	// The remaining fields come from a user's record in package account.
 	Keys []Key `json:"keys,omitempty"`
-	// What the operator has set, which customers can't change: the user is disabled, has a policy,
-	// is in operator groups, and is an administrator.
+
+	// The operator sets these fields, and customers can't change them. They say whether the user is
+	// disabled, and which policy, operator groups and administrator's roles the user has.
 	Locked         bool            `json:"locked,omitempty"`
 	ProviderPolicy json.RawMessage `json:"provider_policy,omitempty"`
 	ProviderGroups []string        `json:"provider_groups,omitempty"`
@@ -73,21 +75,21 @@ type Details struct {
 	Description string `json:"description,omitempty"`
 	Tags        []Tag  `json:"tags,omitempty"`
 
-	// Of users, roles and groups.
+	// These fields are for users, roles and groups.
 	Inline    []Inline `json:"inline,omitempty"`    // ascending by name
 	Attached  []ID     `json:"attached,omitempty"`  // managed policies
 	Boundary  ID       `json:"boundary,omitzero"`   // a managed policy that must allow each request too
 	Suspended bool     `json:"suspended,omitempty"` // the user or role, or the users of the group, can do nothing
 
-	// Of users.
+	// These fields are only for users.
 	Groups   []ID   `json:"groups,omitempty"`
-	OwnKeys  bool   `json:"own_keys,omitempty"` // may manage their application keys, unless a policy denies it
-	Link     string `json:"link,omitempty"`     // who they are at the identity provider
-	Provided bool   `json:"provided,omitempty"` // made by the operator; Name is the e-mail address
+	OwnKeys  bool   `json:"own_keys,omitempty"` // the user may manage their application keys, unless a policy denies it
+	Link     string `json:"link,omitempty"`     // identifies the user at the identity provider
+	Provided bool   `json:"provided,omitempty"` // the operator has made the user, and Name is their e-mail address
 
-	Trust    Trust    `json:"trust,omitzero"`    // of a role
-	Versions Versions `json:"versions,omitzero"` // of a policy
-	Issuer   Issuer   `json:"issuer,omitzero"`   // of an identity provider
+	Trust    Trust    `json:"trust,omitzero"`    // only a role has it
+	Versions Versions `json:"versions,omitzero"` // only a managed policy has them
+	Issuer   Issuer   `json:"issuer,omitzero"`   // only an identity provider has it
 }
 
 // IsRoot reports whether the entity is the root user of the account.
@@ -96,7 +98,8 @@ func (e *Entity) IsRoot() bool { return e.ID == e.Owner }
 // Disabled reports whether the customer or the operator has disabled the entity.
 func (e *Entity) Disabled() bool { return e.Suspended || e.Locked }
 
-// Fold returns the same text for all spellings of a name. Lists are in its order.
+// Fold returns a name in lower case, the form in which names are compared. Lists of entities are
+// sorted by this form.
 func Fold(name string) string { return strings.ToLower(name) }
 
 // Tag is a tag of an entity. Keys are unique in any letter case.
@@ -108,7 +111,7 @@ type Tag struct {
 // Document is a policy in JSON.
 type Document struct {
 	Text   string `json:"text"`
-	Source string `json:"source,omitempty"` // the policy of MinIO that Text is the translation of
+	Source string `json:"source,omitempty"` // the original, if Text was translated from a policy of MinIO
 }
 
 // Inline is a policy that belongs to one entity.
@@ -120,8 +123,8 @@ type Inline struct {
 // Versions are the versions of a managed policy.
 type Versions struct {
 	All     []Version `json:"all"`     // the oldest first
-	Default int       `json:"default"` // the number of the version that counts
-	Last    int       `json:"last"`    // numbers are not used twice
+	Default int       `json:"default"` // the number of the version that is in effect
+	Last    int       `json:"last"`    // the highest number given so far; no number is used twice
 }
 
 // Version is a version of a managed policy.
@@ -152,14 +155,14 @@ type Trust struct {
 	Text string `json:"text"` // the trust policy
 	// Principals has the id that each ARN with a name meant when the policy was set.
 	Principals map[string]string `json:"principals,omitempty"`
-	Seconds    int               `json:"seconds"` // the longest session
+	Seconds    int               `json:"seconds"` // how long a session of the role may last
 }
 
 // Issuer is an OpenID Connect provider.
 type Issuer struct {
 	URL         string   `json:"url"`
 	Audiences   []string `json:"audiences,omitempty"`
-	Thumbprints []string `json:"thumbprints,omitempty"` // not used: certificates are verified
+	Thumbprints []string `json:"thumbprints,omitempty"` // stored but not used, because ostor verifies certificates
 	Local       bool     `json:"local,omitempty"`       // a system account made it, so its address may be private
 }
 
@@ -174,16 +177,17 @@ func IssuerName(url string) string {
 // Key is an access key of a user.
 type Key struct {
 	AccessKey string    `json:"access_key"`
-	Secret    string    `json:"-"` // only of a key that gets a new one
+	Secret    string    `json:"-"` // set only when the key is made or gets a new secret
 	Created   time.Time `json:"created"`
 	Expires   time.Time `json:"expires,omitzero"`
 	Inactive  bool      `json:"inactive,omitempty"`
 
-	// A user has two keys of their own. Further keys are for applications, and have the rest.
+	// A user has up to two keys of their own. Any further keys are application keys, and only these
+	// have the following fields.
 	Application bool     `json:"application,omitempty"`
 	Label       string   `json:"label,omitempty"`
 	Description string   `json:"description,omitempty"`
-	Policy      Document `json:"policy,omitzero"`  // must allow each request too
+	Policy      Document `json:"policy,omitzero"`  // limits the key: this policy must allow each request too
 	Locked      bool     `json:"locked,omitempty"` // disabled by the operator
 }
 
@@ -200,14 +204,15 @@ func (e *Entity) Key(accessKey string) (Key, bool) {
 // Ref names an entity in the caller's account.
 type Ref struct {
 	Kind    Kind
-	Name    string // "" with User: the caller, who may be the root user
-	BuiltIn bool   // one of [BuiltIn]
+	Name    string // with the kind User, "" means the caller, who may be the root user
+	BuiltIn bool   // the name is that of a policy in [BuiltIn]
 }
 
 // Named returns the reference to the entity of a kind with a name.
 func (k Kind) Named(name string) Ref { return Ref{Kind: k, Name: name} }
 
-// Ref returns the reference to an entity. Only the root user can refer to the root user.
+// Ref returns the reference to an entity. For the root user it has no name, and so means the
+// caller: nobody else can refer to the root user.
 func (e *Entity) Ref() Ref {
 	if e.IsRoot() {
 		return Ref{Kind: User}

@@ -14,7 +14,8 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// Register has what some entries of the audit log say. Its zero value is empty.
+// Register collects what entries of the audit log say about entities and keys. Its zero value is
+// empty, and ready for use.
 type Register struct {
 	entities map[string]*Entity // by id
 	keys     map[string]*Key
@@ -23,19 +24,20 @@ type Register struct {
 // Entity is an account, or something in one.
 type Entity struct {
 	ID        string
-	AccountID string      // for an account, the same as ID; "" = not known
+	AccountID string      // for an account, the same as ID; "" if the log does not say
 	Kind      entity.Kind // an account has the kind User
-	Name      string      // the last one; for an account, its address
+	Name      string      // the latest name; for an account, its e-mail address
 	Provided  bool        // the operator has made the user, and Name is their address
 }
 
 // IsAccount reports whether the entity is the root user of an account.
 func (e *Entity) IsAccount() bool { return e.ID == e.AccountID }
 
-// Key is an access key. If several keys have had its name, it is the last of them.
+// Key is an access key. If several keys have had the same name one after another, it describes the
+// latest.
 type Key struct {
 	Owner            string       // the id of a user
-	Created, Deleted *audit.Entry // nil = not in the log
+	Created, Deleted *audit.Entry // nil if the log does not have the event
 }
 
 // Add notes what an entry says. Add entries in the order of their times.
@@ -44,20 +46,29 @@ func (r *Register) Add(e *audit.Entry) {
 		r.entities = map[string]*Entity{}
 		r.keys = map[string]*Key{}
 	}
-	if e.State == audit.Refused { // anybody can name any key
+	// A refused request proves nothing, because anybody can name any key.
+	if e.State == audit.Refused {
 		return
 	}
+
+	// Note the key that has signed the request.
 	if signer := cmp.Or(e.ParentKey, e.AccessKey); signer != "" && r.keys[signer] == nil {
 		r.keys[signer] = &Key{}
 	}
-	if e.AccessKey != "" && (r.keys[e.AccessKey] == nil || r.keys[e.AccessKey].Owner == "") {
+	ownerUnknown := r.keys[e.AccessKey] == nil || r.keys[e.AccessKey].Owner == ""
+	if e.AccessKey != "" && ownerUnknown {
 		r.keys[e.AccessKey] = &Key{Owner: e.User}
 	}
-	if e.State != audit.Done || e.Via == "s3" { // the values of S3 are documents that customers write
+
+	// Read the old and new values of a finished change. Do not trust the values of S3 requests,
+	// which are documents that customers write.
+	if e.State != audit.Done || e.Via == "s3" {
 		return
 	}
-	before, after := r.read(e.Before), r.read(e.After)
-	for _, effect := range e.Effects { // they also have the keys of a list that was too long for the log
+	before := r.read(e.Before)
+	after := r.read(e.After)
+	// The effects name the changed keys even if a user's list of keys was too long for the log.
+	for _, effect := range e.Effects {
 		if effect.Kind != "key" || effect.Part != "" {
 			continue
 		}
@@ -68,6 +79,8 @@ func (r *Register) Add(e *audit.Entry) {
 			after[effect.Name] = effect.ID
 		}
 	}
+
+	// Compare the keys before and after, to see which were deleted and which were created.
 	event := &audit.Entry{Time: e.Time, Via: e.Via, Address: e.Address, User: e.User, AccessKey: e.AccessKey,
 		ParentKey: e.ParentKey}
 	for key, owner := range before {
@@ -85,8 +98,8 @@ func (r *Register) Add(e *audit.Entry) {
 	}
 }
 
-// read notes the entities in the old or the new values of an entry. It returns the holders of the
-// access keys in them.
+// read notes the entities in the old or the new values of an entry. It returns the access keys in
+// these values, each with the id of its owner.
 func (r *Register) read(values json.RawMessage) (owners map[string]string) {
 	owners = map[string]string{}
 	var u operatorView
@@ -111,7 +124,7 @@ func (r *Register) read(values json.RawMessage) (owners map[string]string) {
 			r.entities[v.ID] = e
 		}
 		var keys []entity.Key
-		_ = json.Unmarshal(v.Keys, &keys) // A long list appears only as its hash.
+		_ = json.Unmarshal(v.Keys, &keys) // fails for a long list, of which the log has only a hash
 		for _, k := range keys {
 			owners[k.AccessKey] = v.ID
 		}
@@ -119,7 +132,7 @@ func (r *Register) read(values json.RawMessage) (owners map[string]string) {
 	return owners
 }
 
-// operatorView is a user in an entry of the management API.
+// operatorView is a user as the management API writes them to the audit log.
 type operatorView struct {
 	ID, Email, Owner string
 	keyList
@@ -140,14 +153,16 @@ func (u *operatorView) entity() *Entity {
 	return e
 }
 
-// customerView is an entity in an entry of package iam. It has the id, and the changed fields.
+// customerView is an entity as package iam writes it to the audit log. It has only the id and the
+// changed fields.
 type customerView struct {
 	ID, Name string
 	Provided bool
 	Keys     json.RawMessage
 }
 
-// entity returns nil if the entry does not have the name, as for a root user.
+// entity returns the entity that has the ARN text. It returns nil if neither the ARN nor the
+// changed fields have a name, as for a root user.
 func (v *customerView) entity(text string) *Entity {
 	arn, ok := entity.ParseARN(text, 0)
 	name := cmp.Or(v.Name, arn.Name)

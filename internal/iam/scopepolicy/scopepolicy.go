@@ -17,13 +17,15 @@ import (
 // Level is a set of actions. No level changes a setting, a policy, an ACL or a lock, or deletes an
 // old version.
 type Level struct {
-	objects, lists, buckets []string
-	// terse is the console's layout: the statement for buckets is the last, and a resource is no
-	// list. It takes one path.
+	objects, lists, buckets []string // the actions on objects, for listings, and on the bucket itself
+
+	// terse selects the console's layout: the statement for buckets comes last, and each Resource
+	// is a string and not a list. A terse level can have only one path.
 	terse bool
 }
 
-// The levels of the console and of apply differ, and keys with each of them exist.
+// The console and apply have different levels. They cannot be unified, because stored policies have
+// the text of each.
 var (
 	ConsoleRead = Level{terse: true, buckets: find,
 		objects: []string{"s3:GetObject", "s3:GetObjectVersion", "s3:GetObjectTagging", "s3:GetObjectAttributes"},
@@ -31,10 +33,11 @@ var (
 	ConsoleWrite = Level{terse: true, buckets: find, lists: ConsoleRead.lists,
 		objects: slices.Concat(ConsoleRead.objects, write, []string{"s3:GetObjectAcl"})} // a rename reads the ACL
 
+	// mc mirror --watch needs s3:ListenBucketNotification.
 	DeclaredRead = Level{objects: []string{"s3:GetObject*"}, buckets: find,
-		lists: []string{"s3:ListBucket", "s3:ListBucketVersions", "s3:ListenBucketNotification"}} // mc mirror --watch
+		lists: []string{"s3:ListBucket", "s3:ListBucketVersions", "s3:ListenBucketNotification"}}
 	DeclaredWrite = Level{objects: slices.Concat(DeclaredRead.objects, write),
-		buckets: slices.Concat(find, []string{"s3:CreateBucket"}), // rclone sends it before an upload
+		buckets: slices.Concat(find, []string{"s3:CreateBucket"}), // rclone sends CreateBucket before an upload
 		lists:   slices.Concat(DeclaredRead.lists, []string{"s3:ListBucketMultipartUploads"})}
 
 	find  = []string{"s3:GetBucketLocation", "s3:GetBucketVersioning"}
@@ -42,10 +45,10 @@ var (
 		"s3:AbortMultipartUpload", "s3:ListMultipartUploadParts"}
 )
 
-// AllBuckets is the path of all buckets. It also allows listing their names.
+// AllBuckets is the path that stands for all buckets. Its policy also allows listing their names.
 const AllBuckets = "*/"
 
-// BucketARN begins the ARN of a bucket or object.
+// BucketARN is the prefix of the ARN of a bucket or object.
 const BucketARN = "arn:aws:s3:::"
 
 type statement struct {
@@ -55,20 +58,23 @@ type statement struct {
 	Condition map[string]map[string]string `json:",omitempty"`
 }
 
-// ToPattern returns the pattern that matches only a text: the characters with a meaning in patterns
-// are written as variables. FromPattern is its inverse.
+// ToPattern escapes a text for a policy, so that the resulting pattern matches only that text. It
+// writes the characters *, ? and $ as variables. FromPattern is its inverse.
 var (
 	ToPattern   = strings.NewReplacer("*", "${*}", "?", "${?}", "$", "${$}").Replace
 	FromPattern = strings.NewReplacer("${*}", "*", "${?}", "?", "${$}", "$").Replace
 )
 
 // Policy returns the policy that allows the level in some paths, and "" for no paths. A path is
-// BUCKET or BUCKET/FOLDER, with or without a last slash: "logs" never reaches "logs-secret/". The
-// caller has checked the names of the buckets.
+// BUCKET or BUCKET/FOLDER, with or without a trailing slash. It always means a whole folder: "logs"
+// never reaches "logs-secret/". The caller has checked the names of the buckets.
 func (l Level) Policy(paths ...string) string {
 	if len(paths) == 0 {
 		return ""
 	}
+
+	// Collect the resources. A folder needs a statement of its own for listings, with a condition
+	// on the prefix. Whole buckets share one statement.
 	var objects, buckets, whole []string
 	var lists []statement
 	for _, path := range paths {
@@ -91,13 +97,15 @@ func (l Level) Policy(paths ...string) string {
 	if slices.Contains(paths, AllBuckets) {
 		l.buckets = slices.Concat(l.buckets, []string{policy.ListBuckets})
 	}
+
+	// The statement for objects comes first. The one for buckets comes second, or last if terse.
 	all := append([]statement{l.allow(l.objects, objects...)}, lists...)
 	at := 1
 	if l.terse {
 		at = len(all)
 	}
 	all = slices.Insert(all, at, l.allow(l.buckets, slices.Compact(buckets)...))
-	text, _ := json.Marshal(all) // it has only strings
+	text, _ := json.Marshal(all) // cannot fail: statements have only strings
 	return `{"Version":"2012-10-17","Statement":` + string(text) + `}`
 }
 
@@ -108,8 +116,9 @@ func (l Level) allow(actions []string, resources ...string) statement {
 	return statement{"Allow", actions, resources, nil}
 }
 
-// Paths returns the paths of a policy, each with a last slash, if [Level.Policy] returns exactly
-// this text for them. Otherwise it returns nil: a policy that only looks alike may allow more.
+// Paths is the inverse of [Level.Policy]. It returns the paths of a policy, each with a trailing
+// slash, if Policy returns exactly this text for them. Otherwise it returns nil, because a policy
+// that only looks alike may allow more.
 func (l Level) Paths(text string) (paths []string) {
 	var doc struct{ Statement []statement }
 	if json.Unmarshal([]byte(text), &doc) != nil || len(doc.Statement) == 0 {
