@@ -7,17 +7,17 @@ import (
 	"strings"
 )
 
-// Cause is what a refusal means, whichever server has worded it.
+// Cause says what a refusal means, independent of the server's own codes and words.
 type Cause int
 
-// The causes.
+// These are the causes that ostor tells apart.
 const (
-	Other       Cause = iota // only the code says more
-	Failing                  // the server, or the way to it, has trouble that passes
+	Other       Cause = iota // none of the causes below; see the error code
+	Failing                  // the server or the network has a temporary failure
 	Throttled                // the server wants fewer requests
 	Conflict                 // another operation on the bucket or the key is in progress
-	Full                     // a quota, a storage cap or a disk
-	Capped                   // a cap on downloads or requests; removing objects does not help
+	Full                     // a quota or a storage cap is reached, or a disk is full
+	Capped                   // a cap on downloads or requests is reached; removing objects does not help
 	Archived                 // the object must be restored before it can be read
 	WrongRegion              // the request is signed for another region
 	WrongClock               // the clocks of client and server differ too much
@@ -26,19 +26,20 @@ const (
 var causes = map[string]Cause{
 	"RequestTimeout": Failing, "IncompleteBody": Failing, "ClientDisconnected": Failing,
 	"KMS.KMSInternalException": Failing, "KMS.DependencyTimeoutException": Failing,
-	"KMS.KeyUnavailableException": Failing, "ConnectionClosed": Failing, // Wasabi, with 410
+	"KMS.KeyUnavailableException": Failing, "ConnectionClosed": Failing, // Wasabi sends ConnectionClosed with 410
 
 	"SlowDown": Throttled, "Throttling": Throttled, "ThrottlingException": Throttled,
 	"RequestLimitExceeded": Throttled, "KMS.ThrottlingException": Throttled,
-	"RequestRateLimitExceeded": Throttled, // Wasabi, with 403
+	"RequestRateLimitExceeded": Throttled, // Wasabi sends this code with 403
 
 	"OperationAborted": Conflict, "ConditionalRequestConflict": Conflict,
 	"InvalidObjectState": Archived, "RequestTimeTooSkewed": WrongClock,
 	"PermanentRedirect": WrongRegion, "IllegalLocationConstraintException": WrongRegion,
 }
 
-// Backblaze B2 and Garage answer AccessDenied, and name their limits only in the message. A message
-// can also quote a bucket or a key, so a single word such as "quota" proves nothing there.
+// These patterns recognise a limit that was reached. Backblaze B2 and Garage answer AccessDenied,
+// and name their limits only in the message. A message can also quote a bucket or a key, so the
+// patterns for messages need more than a single word such as "quota".
 var (
 	fullCode    = regexp.MustCompile(`(?i)quota|storage_?(full|limit|cap)`)
 	fullMessage = regexp.MustCompile(`(?i)storage (cap|limit) exceeded|quota (is |has been )?(reached|exceeded)|` +
@@ -52,11 +53,15 @@ func (e *Refusal) Cause() Cause {
 		return known
 	}
 	message := e.Message
-	if strings.Contains(message, " is not authorized to perform: ") { // it quotes the user and the key
+	// Ignore a message of this form, because it quotes the user and the key, which could match a
+	// pattern.
+	if strings.Contains(message, " is not authorized to perform: ") {
 		message = ""
 	}
 	full := fullCode.MatchString(e.Code) || fullMessage.MatchString(message)
 	reads := e.Method == http.MethodGet || e.Method == http.MethodHead
+	namesOtherRegion := e.Region != "" && e.Region != e.signedFor && e.Status <= http.StatusForbidden
+	blamesRegion := e.Code == "AuthorizationHeaderMalformed" && strings.Contains(e.Message, "region")
 	switch {
 	case e.Status == http.StatusTooManyRequests:
 		return Throttled
@@ -71,8 +76,7 @@ func (e *Refusal) Cause() Cause {
 	case e.Status >= http.StatusInternalServerError, e.Status == http.StatusRequestTimeout,
 		e.Status == http.StatusTooEarly:
 		return Failing
-	case e.Region != "" && e.Region != e.signedFor && e.Status <= http.StatusForbidden,
-		e.Code == "AuthorizationHeaderMalformed" && strings.Contains(e.Message, "region"):
+	case namesOtherRegion, blamesRegion:
 		return WrongRegion
 	}
 	return Other
@@ -86,13 +90,14 @@ func CauseOf(err error) Cause {
 	return Other
 }
 
-// IsForbidden reports whether a server knows the keys, and does not let them do this.
+// IsForbidden reports whether a server has accepted the keys, but denies them the request.
 func IsForbidden(err error) bool {
 	return HasStatus(err, http.StatusForbidden) && CauseOf(err) == Other &&
 		!HasCode(err, "InvalidAccessKeyId", "SignatureDoesNotMatch")
 }
 
-// Passes reports whether the same request can succeed soon, although nobody changes anything.
+// Passes reports whether the cause is temporary, so that a retry can succeed soon without any
+// change by the user.
 func (c Cause) Passes() bool { return c == Failing || c == Throttled || c == Conflict }
 
 // Advice says what the user can do about the refusal. It is empty if there is nothing to add.

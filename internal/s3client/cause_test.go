@@ -80,8 +80,8 @@ func TestAcceptEncodingIsNotSigned(t *testing.T) {
 	}
 	for _, r := range *got {
 		signature := r.Header.Get("Authorization")
-		if strings.Contains(signature, "accept-encoding") || !strings.Contains(signature, "content-md5") ||
-			r.Header.Get("Accept-Encoding") != "identity" {
+		signedRight := strings.Contains(signature, "content-md5") && !strings.Contains(signature, "accept-encoding")
+		if !signedRight || r.Header.Get("Accept-Encoding") != "identity" {
 			t.Errorf("the request has %v", r.Header)
 		}
 	}

@@ -20,30 +20,39 @@ type Client struct {
 	Endpoint url.URL
 	// Send is the transport. It must not follow redirects: a signature is valid for one host.
 	Send func(*http.Request) (*http.Response, error)
-	// Keys is called for each request, because temporary keys change. Nil: requests are not signed.
+	// Keys is called for each request, because temporary keys change. If it is nil, requests are
+	// not signed.
 	Keys   func(context.Context) (Keys, error)
-	Region string           // "" = sigv4.DefaultRegion
-	Clock  func() time.Time // nil = time.Now
+	Region string           // "" means sigv4.DefaultRegion
+	Clock  func() time.Time // nil means time.Now
 
-	// FollowRegion signs a request again when a refusal names another region, and remembers it.
+	// FollowRegion makes the client sign a request again when a refusal names another region. The
+	// client remembers that region for later requests.
 	FollowRegion bool
 	// Unsigned selects headers that Do leaves out of the signature. It may be nil.
 	Unsigned func(name, value string) bool
-	// Locate returns the URL of a bucket. Nil: its name is the first segment of a path at Endpoint.
+	// Locate returns the URL of a bucket. If it is nil, the bucket's name is the first segment of
+	// the path at Endpoint.
 	Locate func(ctx context.Context, bucket, region string) (url.URL, error)
 
-	mu      sync.Mutex
-	regions map[string]string // that refusals have named, by bucket; "" is the server itself
+	mu sync.Mutex
+
+	// regions has the regions that refusals have named, by bucket. The key "" is for the server
+	// itself.
+	regions map[string]string
 }
 
-// Request is a request of S3, with the bucket in the path.
+// Request is an S3 request, with the bucket in the path.
 type Request struct {
 	Method, Bucket, Key string
-	Query               string // encoded
+	Query               string // URL-encoded
 	Header              http.Header
-	Body                io.Reader // it is sent once
+	Body                io.Reader // a request with a Body is never repeated
 	Size                int64
-	Data                []byte // instead of Body and Size. It can be sent again, and is not kept
+
+	// Data is a body in memory, in place of Body and Size. A request with Data can be repeated. The
+	// client does not use Data after Do has returned.
+	Data []byte
 }
 
 // Path returns the path of the request, not escaped.
@@ -57,14 +66,16 @@ func (q *Request) Path() string {
 // Do sends a request whose signature does not cover the body. A reply that is not 2xx is a
 // [*Refusal]. The caller must close the body of any other reply.
 func (c *Client) Do(ctx context.Context, q Request) (*http.Response, error) {
-	for again := c.FollowRegion && q.Body == nil; ; again = false {
+	// The loop runs at most twice: the second time for the region that a refusal has named.
+	for mayRepeat := c.FollowRegion && q.Body == nil; ; mayRepeat = false {
 		region := c.regionOf(q.Bucket)
 		reply, err := c.send(ctx, &q, region)
 		if err != nil || reply.StatusCode/100 == 2 {
 			return reply, err
 		}
 		refusal := c.readRefusal(&q, reply, region)
-		if !again || refusal.Cause() != WrongRegion || refusal.Region == "" || refusal.Region == region {
+		namesOtherRegion := refusal.Region != "" && refusal.Region != region
+		if !mayRepeat || !namesOtherRegion || refusal.Cause() != WrongRegion {
 			return nil, refusal
 		}
 		c.setRegion(q.Bucket, refusal.Region)
@@ -109,8 +120,8 @@ func (c *Client) send(ctx context.Context, q *Request, region string) (*http.Res
 	return c.Send(r)
 }
 
-// lent is a body that its owner takes back with Close. A transport can still read after it has
-// returned an early reply.
+// lent is a request body whose bytes belong to the caller. After Close it no longer touches them.
+// That matters because a transport can go on reading after it has returned an early reply.
 type lent struct {
 	mu   sync.Mutex
 	data []byte
@@ -145,7 +156,8 @@ func (c *Client) Forward(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	for again := c.FollowRegion; ; again = false {
+	// The loop runs at most twice: the second time for the region that a reply has named.
+	for mayRepeat := c.FollowRegion; ; mayRepeat = false {
 		region := c.regionOf("")
 		signed := r.Clone(r.Context())
 		signed.URL = u
@@ -158,7 +170,8 @@ func (c *Client) Forward(r *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 		named := reply.Header.Get(regionHeader)
-		if !again || reply.StatusCode != http.StatusBadRequest || named == "" || named == region {
+		wrongRegion := reply.StatusCode == http.StatusBadRequest && named != "" && named != region
+		if !mayRepeat || !wrongRegion {
 			return reply, nil
 		}
 		_ = reply.Body.Close()

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// inRegion returns a client of a server that wants signatures for eu-1, and what that server got.
+// inRegion returns a client whose fake server accepts only signatures for the region eu-1, and the
+// list of the requests that this server gets. follow sets FollowRegion.
 func inRegion(follow bool) (*Client, *[]*http.Request) {
 	var got []*http.Request
 	return &Client{Endpoint: url.URL{Scheme: "http", Host: "s3.test"}, FollowRegion: follow,
@@ -92,8 +93,11 @@ func TestForward(t *testing.T) {
 	}
 	defer reply.Body.Close()
 	body, _ := io.ReadAll(reply.Body)
-	if sent := (*got)[1]; string(body) != "body" || len(sent.Header.Get("X-Amz-Content-Sha256")) != 64 ||
-		sent.URL.String() != "http://s3.test/users/a%40b/c%2Fd/%2E%2E?x=1" {
-		t.Errorf("the server got %s with %q and %v", sent.URL, body, sent.Header)
+	sent := (*got)[1]
+	if string(body) != "body" || len(sent.Header.Get("X-Amz-Content-Sha256")) != 64 {
+		t.Errorf("the server got %q with %v", body, sent.Header)
+	}
+	if sent.URL.String() != "http://s3.test/users/a%40b/c%2Fd/%2E%2E?x=1" {
+		t.Errorf("the server got %s", sent.URL)
 	}
 }

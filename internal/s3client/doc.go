@@ -4,8 +4,8 @@
 // ([Retry]), and when a listing is complete ([Pager]).
 //
 // It runs no goroutines, and repeats a request only to sign it for another region. Callers decide
-// what is worth another try, because they can wait for very different times.
+// what to retry, because they can afford very different waits.
 //
-// Code that acts as a client of S3 belongs here: profile reads the files of the AWS tools, and
-// s3api has typed calls for the console.
+// Code that acts as a client of S3 belongs in this folder. Package profile reads the files of the
+// AWS tools, and package s3api has typed calls for the console.
 package s3client

@@ -15,14 +15,14 @@ import (
 // Entry is an object, a version or a delete marker in a listing.
 type Entry struct {
 	Key      string
-	ID       string // of the version
-	Marker   bool   // it is a delete marker
+	ID       string // the version id
+	Marker   bool   // the entry is a delete marker
 	Modified time.Time
 	ETag     string // without quotes
 	Size     int64
 	Class    string
-	Current  bool // a listing of objects has shown it, so it is requested without its id
-	Latest   bool // a listing of versions calls it the current one
+	Current  bool // the entry comes from a listing of objects, so requests for it name no version
+	Latest   bool // a listing of versions says that this is the current version
 }
 
 // Archived reports whether the storage class cannot be read without a restore.
@@ -37,22 +37,25 @@ type versionsDocument struct {
 	NextKeyMarker         string
 	NextVersionIDMarker   string `xml:"NextVersionIdMarker"`
 	NextContinuationToken string
-	KeyCount              *int     // only ListObjectsV2 has it
+	KeyCount              *int     // only ListObjectsV2 has a KeyCount
 	All                   []listed `xml:",any"`
 
-	rawKeys   bool // the store has ignored encoding-type
-	plusStays bool // it encodes keys, but not "+"
+	rawKeys   bool // the store has ignored encoding-type, so keys are not encoded
+	plusStays bool // the store encodes keys, but a "+" stands for itself and not for a space
 }
 
 func (d *versionsDocument) has(element string) bool {
 	return slices.ContainsFunc(d.All, func(e listed) bool { return e.XMLName.Local == element })
 }
 
-// hasVersions reports whether the page is one of versions. A store that does not know ?versions may
-// list its objects instead, and Google lists versions in a ListBucketResult.
+// hasVersions reports whether the page lists versions. The name of the document does not settle
+// that: a store that does not know ?versions may list its objects instead, and Google lists
+// versions in a ListBucketResult.
 func (d *versionsDocument) hasVersions() bool {
-	return !d.has("Contents") && (strings.Contains(d.XMLName.Local, "Versions") || d.has("Version") ||
-		d.has("DeleteMarker"))
+	if d.has("Contents") {
+		return false
+	}
+	return strings.Contains(d.XMLName.Local, "Versions") || d.has("Version") || d.has("DeleteMarker")
 }
 
 // goesOn reports whether another page follows.
@@ -60,7 +63,7 @@ func (d *versionsDocument) goesOn() bool {
 	if d.IsTruncated != nil {
 		return *d.IsTruncated
 	}
-	return d.NextContinuationToken+d.NextKeyMarker+d.NextMarker != ""
+	return d.NextContinuationToken != "" || d.NextKeyMarker != "" || d.NextMarker != ""
 }
 
 // decode returns the key that a text of the document stands for.
@@ -87,9 +90,9 @@ type listed struct {
 	IsLatest     string
 }
 
-// keyMarkers returns what NextKeyMarker can mean. Amazon S3 encodes it like the keys, Ceph 16 does
-// not, and the reply does not tell. The smaller meaning is first: if it is the wrong one, the next
-// page begins too early, but skips no key.
+// keyMarkers returns the possible meanings of NextKeyMarker. Amazon S3 encodes the marker like the
+// keys, Ceph 16 does not, and the reply does not say which. The smaller meaning comes first: if it
+// is the wrong one, the next page begins too early, but skips no key.
 func (d *versionsDocument) keyMarkers() []string {
 	raw := Undisguised(d.NextKeyMarker)
 	decoded, err := url.QueryUnescape(raw)
@@ -99,16 +102,19 @@ func (d *versionsDocument) keyMarkers() []string {
 	switch {
 	case raw == "":
 		return nil
-	case err != nil || d.rawKeys && !strings.Contains(decoded, minioCache) || strings.Contains(raw, minioCache):
+	case err != nil, strings.Contains(raw, minioCache):
+		// An encoded marker could be decoded, and would not have MinIO's suffix in clear text.
 		return []string{raw}
 	case strings.Contains(decoded, minioCache):
 		return []string{decoded}
+	case d.rawKeys:
+		return []string{raw}
 	}
 	return []string{min(raw, decoded), max(raw, decoded)}
 }
 
 // entries returns the versions and the delete markers, sorted by key and then from new to old. A
-// listing of objects keeps its order, because only that says where it continues.
+// listing of objects keeps the store's order, because the next page begins after its last entry.
 func (d *versionsDocument) entries() ([]Entry, error) {
 	all := make([]Entry, 0, len(d.All))
 	for i := range d.All {
@@ -128,7 +134,7 @@ func (d *versionsDocument) entries() ([]Entry, error) {
 			return nil, err
 		}
 		all = append(all, Entry{Key: key,
-			ID:     cmp.Or(e.VersionID, s3.NullVersion), // some stores leave it out in buckets without versioning
+			ID:     cmp.Or(e.VersionID, s3.NullVersion), // some stores omit the id in buckets without versioning
 			Marker: e.XMLName.Local == "DeleteMarker", Modified: modified, ETag: s3.TrimETag(e.ETag),
 			Size: e.Size, Class: e.StorageClass, Current: e.XMLName.Local == "Contents", Latest: e.IsLatest == "true"})
 	}
@@ -142,8 +148,8 @@ func (d *versionsDocument) entries() ([]Entry, error) {
 	return all, nil
 }
 
-// listedTime parses a LastModified. Folders of some stores have none, or one before 1970, which
-// ostor cannot keep. They get the beginning of 1970.
+// listedTime parses a LastModified. Some stores list folders without a time, or with a time before
+// 1970, which ostor cannot store. These get the beginning of 1970.
 func listedTime(text string) (time.Time, error) {
 	epoch := time.Unix(0, 0).UTC()
 	text = strings.TrimSpace(text)
@@ -151,11 +157,14 @@ func listedTime(text string) (time.Time, error) {
 		return epoch, nil
 	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05", time.RFC1123} {
-		if t, err := time.Parse(layout, text); err == nil && t.Before(epoch) {
-			return epoch, nil
-		} else if err == nil {
-			return t, nil
+		t, err := time.Parse(layout, text)
+		if err != nil {
+			continue
 		}
+		if t.Before(epoch) {
+			return epoch, nil
+		}
+		return t, nil
 	}
 	return epoch, fault.New(fault.Corrupt, "%q is no time", text)
 }

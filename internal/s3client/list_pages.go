@@ -15,31 +15,35 @@ import (
 )
 
 // Pager requests the pages of one listing of a bucket. A listing ends only with a page that is not
-// truncated. Every other page must lead further, or the listing fails.
+// truncated. Every other page must give a marker that leads further, or the listing fails.
 type Pager struct {
-	Query url.Values // for the next page
+	Query url.Values // the query for the next page
 	Done  bool
 
-	server string // for errors
+	server string // the name of the server in errors
 	get    Getter
 
 	reached string          // the key up to which the bucket is listed
-	tried   map[string]bool // version markers that were sent since reached has changed
-	ends    loopFinder      // of the pages of objects, which some stores do not sort
+	tried   map[string]bool // the version markers and tokens that were sent for the key in reached
 
-	plusKnown, plusStays bool // see keepsPlus
+	// ends finds loops in a listing of objects. Comparing keys would not do, because some stores do
+	// not sort their objects.
+	ends loopFinder
+
+	plusKnown, plusStays bool // cache the result of keepsPlus
 }
 
 // ErrOtherReply says that a store answers a request for a listing with another document.
 var ErrOtherReply = errors.New("the reply is not the listing that was requested")
 
-// LacksListing reports whether an error says that the store does not have a listing, or does not
-// allow it.
+// LacksListing reports whether an error says that the store does not support this kind of listing,
+// or does not allow it.
 func LacksListing(err error) bool {
 	if CauseOf(err) != Other || HasCode(err, "ExpiredToken", "InvalidToken") {
 		return false
 	}
-	if HasStatus(err, http.StatusNotFound) { // a router that does not know the request
+	// A 404 about anything but the bucket comes from a router that does not know the request.
+	if HasStatus(err, http.StatusNotFound) {
 		return Code(err) != "NoSuchBucket"
 	}
 	return errors.Is(err, ErrOtherReply) || IsForbidden(err) ||
@@ -50,7 +54,7 @@ func LacksListing(err error) bool {
 // repeats the request, it must zero doc first.
 type Getter func(ctx context.Context, query url.Values, doc any) error
 
-// NewPager returns the pager for the query of a first page of objects or versions.
+// NewPager returns a pager for a listing of objects or versions. query asks for the first page.
 func NewPager(server string, query url.Values, get Getter) *Pager {
 	query.Set("encoding-type", "url")
 	return &Pager{Query: query, server: server, get: get, tried: map[string]bool{}}
@@ -60,6 +64,7 @@ func NewPager(server string, query url.Values, get Getter) *Pager {
 // of the store. It must not be called when Done is set.
 func (p *Pager) Next(ctx context.Context) ([]Entry, error) {
 	doc, err := p.request(ctx, p.Query)
+	// Some stores refuse encoding-type. Try without it, and leave it out from now on if that works.
 	if HasStatus(err, http.StatusBadRequest, http.StatusNotImplemented) && p.Query.Has("encoding-type") {
 		without := maps.Clone(p.Query)
 		without.Del("encoding-type")
@@ -72,6 +77,8 @@ func (p *Pager) Next(ctx context.Context) ([]Entry, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Find out how this store writes keys, and decode them.
 	if doc.EncodingType != "url" {
 		doc.rawKeys, err = p.hasRawKeys(ctx, doc)
 		if err != nil {
@@ -89,15 +96,17 @@ func (p *Pager) Next(ctx context.Context) ([]Entry, error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Corrupt, err, "read a key that %s lists", p.server)
 	}
+
+	// Prepare the query for the next page.
 	p.Done = !doc.goesOn()
 	if p.Done {
 		return all, nil
 	}
 	last := p.reached
-	advance := p.advanceObjects
 	if len(all) > 0 {
 		last = all[len(all)-1].Key
 	}
+	advance := p.advanceObjects
 	if p.Query.Has("versions") {
 		advance = p.advanceVersions
 	}
@@ -108,8 +117,8 @@ func (p *Pager) Next(ctx context.Context) ([]Entry, error) {
 	return all, nil
 }
 
-// request returns a page. Any other document is ErrOtherReply, because it would look like an empty
-// page.
+// request fetches one page. It returns ErrOtherReply for a document that is not the requested
+// listing, because such a document would look like an empty page.
 func (p *Pager) request(ctx context.Context, query url.Values) (*versionsDocument, error) {
 	var doc versionsDocument
 	if err := p.get(ctx, query, &doc); err != nil {
@@ -124,22 +133,26 @@ func (p *Pager) request(ctx context.Context, query url.Values) (*versionsDocumen
 	return &doc, nil
 }
 
-// Stores do not agree on the name of the document.
+// listingRoot matches the root element of a listing, on whose name the stores do not agree.
 var listingRoot = regexp.MustCompile(`^List(Bucket|Objects?)?(Versions|V2)?(Result|Response|Output)$`)
 
-// hasRawKeys reports whether a page without EncodingType has its keys as they are. It asks for a
-// key that decoding would change. Only a store that does not encode answers with the same text.
+// hasRawKeys reports whether the keys in a page without EncodingType are not encoded. If the page
+// does not show that, it lists a key that decoding would change, with the key's text as the prefix.
+// Only a store that does not encode answers with the same text.
 func (p *Pager) hasRawKeys(ctx context.Context, doc *versionsDocument) (bool, error) {
 	i := slices.IndexFunc(doc.All, func(e listed) bool { return strings.ContainsAny(e.Key, "%+") })
-	if i < 0 || !p.Query.Has("encoding-type") ||
-		slices.ContainsFunc(doc.All, func(e listed) bool { return strings.Contains(e.Key, " ") }) {
+	if i < 0 || !p.Query.Has("encoding-type") {
 		return true, nil
+	}
+	if slices.ContainsFunc(doc.All, func(e listed) bool { return strings.Contains(e.Key, " ") }) {
+		return true, nil // an encoded key has no spaces
 	}
 	return p.listsAs(ctx, Undisguised(doc.All[i].Key), doc.All[i].Key)
 }
 
-// keepsPlus reports whether a "+" in an encoded key is itself. At Amazon S3 it is a space, but some
-// stores encode keys as paths. It asks for the first such key.
+// keepsPlus reports whether a "+" in an encoded key stands for itself. At Amazon S3 it stands for a
+// space, but some stores encode keys as paths. To find out, keepsPlus lists the first key with a
+// "+" again, once for each pager.
 func (p *Pager) keepsPlus(ctx context.Context, doc *versionsDocument) (bool, error) {
 	i := slices.IndexFunc(doc.All, func(e listed) bool { return strings.Contains(e.Key, "+") })
 	if i < 0 || doc.rawKeys || p.plusKnown {
@@ -154,7 +167,7 @@ func (p *Pager) keepsPlus(ctx context.Context, doc *versionsDocument) (bool, err
 	return p.plusStays, err
 }
 
-// listsAs reports whether the store has a key, and writes it as text in its listings.
+// listsAs reports whether a listing with key as its prefix returns a key that is written as text.
 func (p *Pager) listsAs(ctx context.Context, key, text string) (bool, error) {
 	q := url.Values{"prefix": {key}, "max-keys": {"1"}}
 	for _, name := range []string{"versions", "list-type", "encoding-type"} {
@@ -169,13 +182,13 @@ func (p *Pager) listsAs(ctx context.Context, key, text string) (bool, error) {
 	return slices.ContainsFunc(probe.All, func(e listed) bool { return e.Key == text }), nil
 }
 
-// advanceObjects makes Query ask for the page of objects after doc, whose last key is last. It
-// returns false if that does not lead further.
+// advanceObjects makes Query ask for the page of objects after doc. last is the last key so far. It
+// returns false if the listing would make no progress.
 func (p *Pager) advanceObjects(doc *versionsDocument, last string) bool {
 	token := Undisguised(doc.NextContinuationToken)
 	empty := !doc.has("Contents")
 	if empty && token == "" {
-		last, _ = doc.decode(doc.NextMarker) // "" does not lead further
+		last, _ = doc.decode(doc.NextMarker) // after an error last is "", which is refused below
 	}
 	switch {
 	case token != "":
@@ -185,7 +198,9 @@ func (p *Pager) advanceObjects(doc *versionsDocument, last string) bool {
 	case p.Query.Has("list-type") && doc.KeyCount != nil:
 		p.Query.Del("continuation-token")
 		p.Query.Set("start-after", last)
-	default: // the first version of ListObjects, also from stores that ignore list-type
+	default:
+		// This is the first version of ListObjects. Stores that ignore list-type answer with it
+		// too.
 		p.Query.Set("marker", last)
 	}
 	p.reached = last
@@ -201,6 +216,8 @@ type loopFinder struct {
 	previous, saved string
 }
 
+// repeats adds the next element of the sequence, and reports whether it has found a cycle. It saves
+// the element at each step whose number is a power of two.
 func (f *loopFinder) repeats(at string) bool {
 	if at == f.previous || at == f.saved {
 		return true
@@ -222,7 +239,9 @@ func (p *Pager) advanceVersions(doc *versionsDocument, last string) bool {
 	for _, marker := range doc.keyMarkers() {
 		// MinIO adds the name of its cached listing to the key.
 		key, _, _ := strings.Cut(marker, minioCache)
-		if (key >= last || key != marker) && p.reach(key, doc.NextVersionIDMarker) {
+		// Skip a meaning of the marker that lies before the last key, unless it is MinIO's.
+		plausible := key >= last || key != marker
+		if plausible && p.reach(key, doc.NextVersionIDMarker) {
 			p.Query.Set("key-marker", marker)
 			p.Query.Del("version-id-marker")
 			if doc.NextVersionIDMarker != "" {
@@ -236,10 +255,11 @@ func (p *Pager) advanceVersions(doc *versionsDocument, last string) bool {
 
 const minioCache = "[minio_cache:"
 
-// reach notes a position in the listing. It returns false if the listing has been there, or
-// further.
+// reach notes that the listing has come to a key, and to the version marker or token within. It
+// returns false if the listing has already been at that position, or beyond it.
 func (p *Pager) reach(key, within string) bool {
-	if key < p.reached || key == p.reached && p.tried[within] {
+	repeated := key == p.reached && p.tried[within]
+	if key < p.reached || repeated {
 		return false
 	}
 	if key > p.reached {

@@ -13,12 +13,13 @@ import (
 // others.
 const replacement = string(utf8.RuneError)
 
-// replaced are the characters that a replacement can stand for.
+// replaced has the characters that a replacement can stand for.
 const replaced = replacement + "\x00\x01\x02\x03\x04\x05\x06\x07\x08\x0b\x0c\x0e\x0f\x10\x11\x12\x13\x14\x15\x16" +
 	"\x17\x18\x19\x1a\x1b\x1c\x1d\x1e\x1f\uFFFE\uFFFF"
 
-// repairKeys gives the entries of a page, and its marker, the keys that the store really has. A key
-// that cannot be found stays as it is listed, and the comparison reports it.
+// repairKeys restores the real keys in a page, and in its marker, where the store has written
+// replacement characters. A key that cannot be found stays as it is listed, and a later comparison
+// with the store reports it.
 func (p *Pager) repairKeys(ctx context.Context, doc *versionsDocument) error {
 	marker := doc.NextKeyMarker
 	for i := 0; doc.rawKeys && i < len(doc.All); i++ {
@@ -27,17 +28,19 @@ func (p *Pager) repairKeys(ctx context.Context, doc *versionsDocument) error {
 		if !strings.Contains(text, replacement) {
 			continue
 		}
+		// The prefix of the query is the part of the key that is known for certain.
 		known := p.Query.Get("prefix")
-		rest := []rune(text)
-		key, err := p.findKey(ctx, e, known, string(rest[min(utf8.RuneCountInString(known), len(rest)):]))
+		runes := []rune(text)
+		rest := string(runes[min(utf8.RuneCountInString(known), len(runes)):])
+		key, err := p.findKey(ctx, e, known, rest)
 		if err != nil {
 			return err
 		}
 		if key == "" {
 			continue
 		}
-		key = strings.ReplaceAll(key, string(Disguise),
-			string(Disguised([]byte(string(Disguise)))))
+		// The key will pass through Undisguised again, so a real Disguise in it must be escaped.
+		key = strings.ReplaceAll(key, string(Disguise), string(Disguised([]byte(string(Disguise)))))
 		if e.Key == marker {
 			doc.NextKeyMarker = key
 		}
@@ -46,8 +49,9 @@ func (p *Pager) repairKeys(ctx context.Context, doc *versionsDocument) error {
 	return nil
 }
 
-// findKey returns the key of an entry, or "". The key begins with known, and the listing shows its
-// end as rest. It tries each character for each replacement, as a prefix of a listing.
+// findKey returns the real key of an entry, or "" if it finds none. The key begins with known, and
+// the listing shows the remainder as rest. For each replacement in rest, findKey tries all
+// characters that it can stand for, and lists the store with the resulting prefix.
 func (p *Pager) findKey(ctx context.Context, e *listed, known, rest string) (string, error) {
 	plain, rest, more := strings.Cut(rest, replacement)
 	known += plain
@@ -59,12 +63,18 @@ func (p *Pager) findKey(ctx context.Context, e *listed, known, rest string) (str
 		q.Set("versions", "")
 	}
 	doc, err := p.request(ctx, q)
-	switch {
-	case LacksListing(err): // it refuses the character
+	if LacksListing(err) { // the store refuses this character in a prefix
 		return "", nil
-	case err != nil || !slices.ContainsFunc(doc.All, func(f listed) bool { return f == *e || more && f.Key != "" }):
+	}
+	if err != nil {
 		return "", err
-	case !more:
+	}
+	// While replacements remain, any key with the prefix is a lead. At the end it must be e itself.
+	isLead := func(f listed) bool { return f == *e || (more && f.Key != "") }
+	if !slices.ContainsFunc(doc.All, isLead) {
+		return "", nil
+	}
+	if !more {
 		return known, nil
 	}
 	for _, c := range replaced {

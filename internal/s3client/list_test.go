@@ -26,9 +26,17 @@ func TestListingDocuments(t *testing.T) {
 			t.Fatal(err)
 		}
 		all, err := doc.entries()
-		if err != nil || len(all) != 3 || all[0].ID != "2" || !all[0].Marker || all[1].Key != "a/b c" ||
-			all[1].ETag != "e" || all[1].Size != 3 || all[2].ID != s3.NullVersion {
-			t.Errorf("got %+v, %v", all, err)
+		if err != nil || len(all) != 3 {
+			t.Fatalf("got %+v, %v", all, err)
+		}
+		if marker := all[0]; marker.ID != "2" || !marker.Marker {
+			t.Errorf("the delete marker is %+v", marker)
+		}
+		if older := all[1]; older.Key != "a/b c" || older.ETag != "e" || older.Size != 3 {
+			t.Errorf("the older version is %+v", older)
+		}
+		if unversioned := all[2]; unversioned.ID != s3.NullVersion {
+			t.Errorf("the entry without an id is %+v", unversioned)
 		}
 	}
 }

@@ -14,19 +14,19 @@ const regionHeader = "X-Amz-Bucket-Region"
 
 // Refusal is a reply that is not 2xx.
 type Refusal struct {
-	Method, Path, Query string // of the request
+	Method, Path, Query string // describe the request
 
 	Status        int
-	Code, Message string // empty without an error document, as for HEAD
-	Region        string // in which the server expects the request, if it names one
-	DeleteMarker  bool   // the request has met a delete marker
+	Code, Message string // empty if the reply has no error document, as for HEAD
+	Region        string // the region in which the server expects the request, if it names one
+	DeleteMarker  bool   // the requested version is a delete marker
 	ReadError     error  // why the reply broke off, if it did
 
 	RetryAfter time.Duration // the pause that the server asks for
-	signedFor  string        // the region
+	signedFor  string        // the region for which the request was signed
 }
 
-// readRefusal reads and closes a reply.
+// readRefusal turns a reply that is not 2xx into a Refusal, and closes the reply's body.
 func (c *Client) readRefusal(q *Request, reply *http.Response, region string) *Refusal {
 	defer reply.Body.Close()
 	var doc struct{ Code, Message, Region string }
@@ -39,7 +39,8 @@ func (c *Client) readRefusal(q *Request, reply *http.Response, region string) *R
 }
 
 func (e *Refusal) Error() string {
-	target, text := e.Path, cmp.Or(e.Code, http.StatusText(e.Status))
+	target := e.Path
+	text := cmp.Or(e.Code, http.StatusText(e.Status))
 	if e.Query != "" {
 		target += "?" + e.Query
 	}

@@ -10,15 +10,16 @@ import (
 	"ostor/internal/text/escape"
 )
 
-const maxDocument = 16 << 20 // a page of a listing has about 1 MB
+// maxDocument bounds the size of a document in a reply. A page of a listing has about 1 MB.
+const maxDocument = 16 << 20
 
-// Unpacked returns the body of a reply without the compression that a proxy has added. It is not
-// for objects that may have a Content-Encoding of their own.
+// Unpacked returns the body of a reply without the compression that a proxy has added. Do not use
+// it for the content of an object, which may have a Content-Encoding of its own.
 func Unpacked(reply *http.Response) (io.Reader, error) {
 	switch encoding := strings.ToLower(reply.Header.Get("Content-Encoding")); encoding {
 	case "gzip", "x-gzip":
 		r, err := gzip.NewReader(reply.Body)
-		if err == io.EOF { // as for HEAD
+		if err == io.EOF { // the body is empty, as for HEAD
 			return http.NoBody, nil
 		}
 		return r, fault.Wrap(fault.Unavailable, err, "unpack a reply: turn off compression in the proxy")
@@ -46,7 +47,9 @@ func ReadDocument(q *Request, reply *http.Response, doc any) error {
 		return err
 	}
 	switch strings.ToLower(RootOf(text)) {
-	case "error": // S3 may begin its reply before it knows the result. Amazon's SDKs take that for a 500
+	case "error":
+		// S3 may send the status 200 before it knows the result. Amazon's SDKs treat an error
+		// document in such a reply as a 500.
 		var e struct{ Code, Message string }
 		_ = Unmarshal(text, &e)
 		if e.Code != "" || doc != nil {

@@ -13,20 +13,21 @@ import (
 	"ostor/internal/fault"
 )
 
-// MaxWait bounds the pauses for one request, whatever a server asks for.
+// MaxWait bounds the sum of all pauses for one request, whatever a server asks for.
 const (
 	MaxWait     = 15 * time.Minute
 	maxWaitText = "15 minutes"
 )
 
-// Retry paces the tries of one request.
+// Retry paces the retries of one request.
 type Retry struct {
 	Pauses worker.Backoff
-	Waited time.Duration // in all
+	Waited time.Duration // the sum of the pauses so far
 }
 
-// Wait pauses after a try has failed with err: for the next of Pauses, or as long as the server
-// asks. If the pauses would exceed MaxWait, it returns a fault.Unavailable that wraps err at once.
+// Wait pauses after an attempt has failed with err. It waits for the next step of Pauses, or longer
+// if the server asks for that. If all pauses together would exceed MaxWait, it does not wait, and
+// returns a fault.Unavailable that wraps err.
 func (r *Retry) Wait(ctx context.Context, err error) error {
 	d := max(r.Pauses.Next(), RetryAfter(err))
 	if d > MaxWait-r.Waited {
@@ -45,11 +46,12 @@ func RetryAfter(err error) time.Duration {
 	return 0
 }
 
-// parseRetryAfter reads seconds or a date. A date is compared with the server's clock, if the reply
-// shows it.
+// parseRetryAfter reads the header Retry-After, which has seconds or a date. A date is compared
+// with the server's clock, if the reply has the header Date.
 func parseRetryAfter(h http.Header, now time.Time) time.Duration {
 	text := strings.TrimSpace(h.Get("Retry-After"))
-	if seconds, _ := strconv.ParseFloat(text, 64); seconds > 0 { // +Inf after an overflow
+	// Ignore the error: a number that is too large gives +Inf, and any other mistake gives 0.
+	if seconds, _ := strconv.ParseFloat(text, 64); seconds > 0 {
 		const year = 365 * 24 * 60 * 60
 		return time.Duration(min(seconds, year) * float64(time.Second))
 	}

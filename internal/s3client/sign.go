@@ -27,12 +27,15 @@ func Static(k Keys) func(context.Context) (Keys, error) {
 	return func(context.Context) (Keys, error) { return k, nil }
 }
 
-// signHeaders signs the URL, Content-MD5 and the x-amz-* headers. Proxies may change other headers.
+// signHeaders signs the URL, Content-MD5 and the x-amz-* headers. It leaves other headers unsigned,
+// because proxies may change them.
 func (c *Client) signHeaders(r *http.Request, region string) error {
 	keys, err := c.Keys(r.Context())
 	if err != nil {
 		return err
 	}
+
+	// Hide the headers that Unsigned selects while the request is signed.
 	unsigned := http.Header{}
 	for name, values := range r.Header {
 		if c.Unsigned != nil && c.Unsigned(name, values[0]) {
@@ -44,8 +47,11 @@ func (c *Client) signHeaders(r *http.Request, region string) error {
 	if keys.SessionToken != "" {
 		r.Header.Set("X-Amz-Security-Token", keys.SessionToken)
 	}
+
+	// MinIO's request for events repeats a parameter. sigv4.Sign refuses that, as ostor's gateway
+	// does, so such a request needs the SDK's signer.
 	for _, values := range r.URL.Query() {
-		if len(values) > 1 { // MinIO wants that for events. sigv4.Sign refuses it, as ostor does
+		if len(values) > 1 {
 			return Sign(r, keys, s3.UnsignedPayload, region, c.now())
 		}
 	}
@@ -87,8 +93,8 @@ func Sign(r *http.Request, k Keys, payload, region string, now time.Time) error 
 		SessionToken: k.SessionToken}, r, payload, "s3", region, now)
 }
 
-// escapedPath returns a path as signatures have it. An escaped slash, as in an access key, stays
-// in its segment.
+// escapedPath returns the path of a URL in the form that signatures use. An escaped slash, as in an
+// access key, stays escaped.
 func escapedPath(u *url.URL) string {
 	segments := strings.Split(u.EscapedPath(), "/")
 	for i, s := range segments {

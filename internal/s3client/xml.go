@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// Disguise marks a byte in a text of a document.
+// Disguise is the escape character with which bytes that XML cannot carry pass the XML parser.
 //
 // Keys can have characters that XML 1.0 cannot. Stores send them anyway, as they are or as
 // references such as &#x1b;, and encoding/xml refuses the document. It also turns a carriage return
@@ -17,7 +17,8 @@ import (
 // character Disguise and two hex digits.
 const Disguise = '\uE000'
 
-// Unmarshal decodes a document. Its texts need [Undisguised] if they can have control characters.
+// Unmarshal decodes an XML document. The caller must apply [Undisguised] to each text that can have
+// control characters.
 func Unmarshal(text []byte, doc any) error { return xml.Unmarshal(Disguised(text), doc) }
 
 // RootOf returns the name of the first element of XML or HTML, "" if there is none.
@@ -32,20 +33,26 @@ func RootOf(text []byte) string {
 	return ""
 }
 
-// Disguised returns a document that encoding/xml accepts. Its texts need Undisguised.
+// Disguised escapes the characters of a document that encoding/xml would refuse or change; see
+// [Disguise]. The caller must apply [Undisguised] to the texts that it decodes from the result.
 func Disguised(doc []byte) []byte {
 	out := make([]byte, 0, len(doc))
-	for inTag := false; len(doc) > 0; {
+	inTag := false
+	for len(doc) > 0 {
 		r, n := utf8.DecodeRune(doc)
-		inTag = r == '<' || inTag && r != '>'
+		switch r {
+		case '<':
+			inTag = true
+		case '>':
+			inTag = false
+		}
 		meant := doc[:n]
 		if ref, length := characterReference(doc); length > 0 {
 			r = ref
 			n = length
 			meant = utf8.AppendRune(nil, ref)
 		}
-		lost := r < ' ' && r != '\t' && r != '\n' || r == 0xFFFE || r == 0xFFFF || r == utf8.RuneError || r == Disguise
-		if inTag || !lost {
+		if inTag || !needsDisguise(r) {
 			out = append(out, doc[:n]...)
 		} else {
 			for i := range meant {
@@ -57,8 +64,20 @@ func Disguised(doc []byte) []byte {
 	return out
 }
 
-// characterReference returns the character of the reference that b begins with, and the length of
-// the reference. The length is 0 if there is none.
+// needsDisguise reports whether a character would not pass encoding/xml and [Undisguised]
+// unchanged.
+func needsDisguise(r rune) bool {
+	switch r {
+	case '\t', '\n':
+		return false
+	case 0xFFFE, 0xFFFF, utf8.RuneError, Disguise:
+		return true
+	}
+	return r < ' '
+}
+
+// characterReference parses a reference such as &#x1b; at the start of b. It returns the character
+// and the length of the reference, or the length 0 if b does not begin with a reference.
 func characterReference(b []byte) (rune, int) {
 	if !bytes.HasPrefix(b, []byte("&#")) {
 		return 0, 0
@@ -80,7 +99,8 @@ func characterReference(b []byte) (rune, int) {
 	return rune(r), end + 1
 }
 
-// Undisguised returns a text of a disguised document as the store has meant it.
+// Undisguised undoes [Disguised] in a decoded text, and so returns the text that the store has
+// sent.
 func Undisguised(text string) string {
 	parts := strings.Split(text, string(Disguise))
 	for i := 1; i < len(parts); i++ {

@@ -17,13 +17,15 @@ import (
 const serviceID = "S3"
 
 // configuredEndpoint returns the endpoint that the AWS tools would use for S3, or "". Variables
-// come before files. In each of them, an endpoint for S3 comes before one for all services.
+// take precedence over files. In both, an endpoint for S3 takes precedence over one for all
+// services.
 func (p *Profile) configuredEndpoint(ctx context.Context) string {
 	general := aws.ToString(p.config.BaseEndpoint)
 	_, hasGeneral := os.LookupEnv("AWS_ENDPOINT_URL")
 	_, hasOwn := os.LookupEnv("AWS_ENDPOINT_URL_S3")
 	ignored, _, _ := config.GetIgnoreConfiguredEndpoints(ctx, p.config.ConfigSources)
-	if ignored || hasGeneral && !hasOwn {
+	onlyGeneralVariable := hasGeneral && !hasOwn
+	if ignored || onlyGeneralVariable {
 		return general
 	}
 	if own, found, _ := p.variables.GetServiceBaseEndpoint(ctx, serviceID); found {
@@ -35,15 +37,16 @@ func (p *Profile) configuredEndpoint(ctx context.Context) string {
 	return general
 }
 
-// locator finds the URL of a bucket as Amazon's S3 SDK does, and integration/sdk compares the two.
-// It does not know directory buckets and Outposts, which need another kind of signature.
+// locator finds the URL of a bucket as Amazon's S3 SDK does. The tests in integration/sdk compare
+// the two. It does not know directory buckets and Outposts, which need another kind of signature.
 type locator struct {
-	endpoint        string // "" = Amazon S3
+	endpoint        string // "" for Amazon S3
 	fips, dualStack bool
 }
 
 var (
-	// hostBucket matches the names that can be part of a host. Amazon's certificates allow no dots.
+	// hostBucket matches the bucket names that can be part of a host name. Amazon's certificates
+	// allow no dots there.
 	hostBucket = regexp.MustCompile(`^[a-z0-9-]{3,63}$`)
 	hostLabel  = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`)
 )
@@ -97,5 +100,6 @@ func domainOf(ctx context.Context, region string) (string, error) {
 	return strings.TrimPrefix(found.URI.Host, "sts."), err
 }
 
-// ruleError has the SDK's wording, under which people find the error in Amazon's documents.
+// ruleError returns an error in the SDK's wording, so that people can find it in Amazon's
+// documents.
 func ruleError(text string) error { return fmt.Errorf("endpoint rule error, %s", text) }

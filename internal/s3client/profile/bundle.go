@@ -16,7 +16,7 @@ import (
 // Bundle has the certificates of private CAs as PEM. It is nil if nothing names a bundle.
 type Bundle []byte
 
-// ErrBundle is in the error about a CA bundle that cannot be used.
+// ErrBundle is wrapped in the error about a CA bundle that cannot be used.
 var ErrBundle = fault.New(fault.Invalid, "cannot use the CA bundle")
 
 // Bundle returns the bundle in AWS_CA_BUNDLE, or else the one in ca_bundle of the profile.
@@ -58,7 +58,8 @@ func readCertificates(path string) ([]byte, error) {
 	return b, nil
 }
 
-// withBundle gives the SDK the CA bundle, in whichever encoding it is saved.
+// withBundle is an option for the SDK's loader. It reads the CA bundle itself and passes it on, so
+// that the file may have any text encoding.
 func (f *files) withBundle(o *config.LoadOptions) (err error) {
 	f.bundle, err = readBundle(f.caBundle)
 	if f.bundle != nil {
@@ -74,7 +75,7 @@ func (b Bundle) WithSystem() *x509.CertPool {
 		return nil
 	}
 	roots, err := x509.SystemCertPool()
-	if err != nil { // a host need not have any
+	if err != nil { // a host need not have system certificates
 		roots = x509.NewCertPool()
 	}
 	roots.AppendCertsFromPEM(b)

@@ -22,26 +22,27 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// files are the configuration and the credentials of the AWS tools. The SDK parses them, but skips
-// without a word what it cannot read or understand. So they are read and checked here first.
+// files are the configuration file and the credentials file of the AWS tools. The SDK parses them,
+// but silently skips what it cannot read or understand. So they are read and checked here first.
 type files struct {
 	profile string
-	names   []string // of the configuration, and of the credentials
-	forSDK  []string // from which the SDK reads them
+	names   []string // the paths of the configuration file and of the credentials file
+	forSDK  []string // the paths from which the SDK reads them; a path may be a pipe or os.DevNull
 
-	endpoint string // a line of the profile that names an endpoint, as FILE:LINE
-	comment  string // a line of the profile that has a comment after the secret key
-	caBundle string // its ca_bundle
-	unread   string // the end of a message that names the files that could not be read
+	endpoint string // where the profile names an endpoint, as FILE:LINE
+	comment  string // where the profile has a comment after the secret key, as FILE:LINE
+	caBundle string // the profile's value of ca_bundle
+	unread   string // a suffix for error messages, which names the files that could not be read
 
-	bundle    Bundle // that load has read
-	configErr error  // why the configuration could not be read, which may have an endpoint
+	bundle    Bundle // the CA bundle that load has read
+	configErr error  // why the configuration file could not be read; it may have had an endpoint
 
 	pipes   []*os.File
 	writers sync.WaitGroup
 }
 
-// readFiles reads both files. If they are needless, one that cannot be opened is left out.
+// readFiles reads both files. needless says that the caller can do without them, so a file that
+// cannot be opened is skipped.
 func readFiles(named string, needless bool) (*files, error) {
 	f := &files{profile: cmp.Or(named, os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default")}
 	err := f.read(os.Getenv("AWS_CONFIG_FILE"), config.DefaultSharedConfigFilename(), needless)
@@ -55,10 +56,12 @@ func readFiles(named string, needless bool) (*files, error) {
 	return f, nil
 }
 
-// maxContinuations bounds the time of the SDK, which copies a value for each of its lines.
+// maxContinuations bounds the lines that continue a value. The SDK copies the whole value for each
+// such line, so its time grows quadratically.
 const maxContinuations = 1000
 
-// read adds a file.
+// read reads and examines one file, and adds it to names and forSDK. chosen is the path from a
+// variable, if any, and usual is the default path.
 func (f *files) read(chosen, usual string, needless bool) error {
 	name, err := parse.Path(cmp.Or(chosen, usual))
 	if err != nil {
@@ -69,13 +72,15 @@ func (f *files) read(chosen, usual string, needless bool) error {
 	raw, err := parse.ReadFile(name, parse.ProfilesLimit)
 	if err != nil {
 		f.forSDK = append(f.forSDK, os.DevNull)
+		isConfig := len(f.names) == 1
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			return nil
-		case statErr != nil && name == usual: // as under sudo, with the home of another user
+		case statErr != nil && name == usual:
+			// Skip a default file that is out of reach, as under sudo with another user's home.
 		case !needless, errors.Is(err, fault.TooLarge), errors.Is(err, parse.ErrStopped):
 			return err
-		case len(f.names) == 1:
+		case isConfig:
 			f.configErr = err
 		}
 		f.unread += "; " + err.Error()
@@ -86,17 +91,24 @@ func (f *files) read(chosen, usual string, needless bool) error {
 		return fmt.Errorf("%s has more than %d indented lines without a key, which is the limit", name,
 			maxContinuations)
 	}
-	if text == string(raw) && statErr == nil && (info.Mode().IsRegular() || text == "") {
-		f.forSDK = append(f.forSDK, name)
-		return nil
+
+	// The SDK can open the file itself if the text needs no change, and a second read gives the
+	// same text.
+	if text == string(raw) && statErr == nil {
+		if rereadable := info.Mode().IsRegular() || text == ""; rereadable {
+			f.forSDK = append(f.forSDK, name)
+			return nil
+		}
 	}
-	// The SDK only takes names of files, and a temporary file would put secrets on a disk.
+
+	// Otherwise pass the text through a pipe. The SDK only takes names of files, and a temporary
+	// file would put secrets on a disk.
 	r, w, err := os.Pipe()
 	if err != nil {
 		return err
 	}
 	f.writers.Go(func() {
-		_, _ = w.WriteString(text) // it fails only if nobody reads
+		_, _ = w.WriteString(text) // fails only if the SDK does not read the pipe
 		_ = w.Close()
 	})
 	pipe := fmt.Sprintf("/dev/fd/%d", r.Fd())
@@ -106,7 +118,8 @@ func (f *files) read(chosen, usual string, needless bool) error {
 	return fault.Wrap(fault.Invalid, err, "save %s as UTF-8 without a byte order mark", name)
 }
 
-// load lets the SDK read the profile, and gives it all files within their limits.
+// load lets the SDK load the profile. The SDK gets the CA bundle and token files through this
+// package, which limits their sizes.
 func (f *files) load(ctx context.Context, named string) (aws.Config, error) {
 	return config.LoadDefaultConfig(ctx, config.WithSharedConfigProfile(named), config.WithLogger(logging.Nop{}),
 		config.WithSharedConfigFiles(f.forSDK[:1]), config.WithSharedCredentialsFiles(f.forSDK[1:]),
@@ -123,7 +136,7 @@ func (f *files) load(ctx context.Context, named string) (aws.Config, error) {
 		}))
 }
 
-// tokenFile has a token that the SDK exchanges for keys.
+// tokenFile is the path of a file with a token that the SDK exchanges for keys.
 type tokenFile string
 
 // GetIdentityToken implements stscreds.IdentityTokenRetriever.
@@ -156,7 +169,8 @@ var (
 // examine notes the lines of the profile that may not mean what their author thinks. It returns the
 // text for the SDK.
 func (f *files) examine(name, text string) string {
-	// Joined files have a byte order mark inside, and web pages have spaces that do not break.
+	// Remove what editors hide. Joined files have a byte order mark inside, and text from web pages
+	// has no-break spaces.
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\uFEFF", "", "\u00A0", " ").Replace(text)
 	lines := strings.Split(text, "\n")
 	inProfile := false
@@ -175,7 +189,9 @@ func (f *files) examine(name, text string) string {
 		if m == nil {
 			continue
 		}
-		if strings.IndexAny(m[2], "#;") == 0 { // after a space the SDK takes the whole key for a comment
+		// If the secret key begins with # or ;, remove the space before it. Otherwise the SDK takes
+		// the whole key for a comment.
+		if strings.IndexAny(m[2], "#;") == 0 {
 			lines[i] = m[1] + m[2]
 		}
 		if inProfile && comment.MatchString(m[2]) {

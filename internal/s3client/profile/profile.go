@@ -1,8 +1,8 @@
 // Package profile finds an S3 server, its region and its keys as the AWS tools do: in their files,
 // their variables, and all other sources of Amazon's SDK.
 //
-// One rule differs. The endpoint and the region of a profile that the caller names come before the
-// variables, which in an administrator's shell often describe another server.
+// One rule differs from the AWS tools. If the caller names a profile, its endpoint and region take
+// precedence over the variables. In an administrator's shell, these often describe another server.
 //
 // No error contains a secret. The goroutines of the package end before Load returns.
 package profile
@@ -28,7 +28,7 @@ import (
 
 // Profile is a loaded profile.
 type Profile struct {
-	Region string // "" if nothing names one
+	Region string // "" if neither the profile nor a variable names a region
 
 	config    aws.Config
 	variables config.EnvConfig
@@ -37,10 +37,11 @@ type Profile struct {
 	files     *files
 }
 
-// Load reads a profile. Without a name, the variables come first, and then the profile in
-// AWS_PROFILE or the default one.
+// Load reads the profile with a name. If the name is empty, the variables take precedence, followed
+// by the profile in AWS_PROFILE or the default profile.
 func Load(ctx context.Context, name string) (*Profile, error) {
-	f, err := readFiles(name, name == "" && os.Getenv("AWS_ACCESS_KEY_ID") != "")
+	keysInVariables := name == "" && os.Getenv("AWS_ACCESS_KEY_ID") != ""
+	f, err := readFiles(name, keysInVariables)
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +82,8 @@ func Load(ctx context.Context, name string) (*Profile, error) {
 	return p, nil
 }
 
-// SDKConfig returns what the SDK makes of a profile, without the rules of Load.
+// SDKConfig returns the SDK's own configuration for a profile. It applies neither the precedence
+// nor the checks of [Load].
 func SDKConfig(ctx context.Context, name string) (aws.Config, error) {
 	f, err := readFiles(name, true)
 	if err != nil {
@@ -117,8 +119,8 @@ func (p *Profile) Endpoint(ctx context.Context) (string, error) {
 		return "", nil
 	}
 	u, err := url.Parse(parse.Trim(text))
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery+u.Fragment != "" {
-		// The text is not quoted: it may have a password, or the next line of the file.
+	if err != nil || !isEndpoint(u) {
+		// Do not quote the text, which may contain a password, or the next line of the file.
 		return "", fault.New(fault.Invalid, "endpoint_url of the AWS profile %q, or AWS_ENDPOINT_URL, must be a URL "+
 			"like https://s3.example.com, with nothing after it", p.files.profile)
 	}
@@ -126,11 +128,20 @@ func (p *Profile) Endpoint(ctx context.Context) (string, error) {
 	return u.String(), nil
 }
 
-// Keys returns the keys. It renews temporary ones when they expire.
+// isEndpoint reports whether a URL is one of HTTP or HTTPS with a host, and has no query or
+// fragment.
+func isEndpoint(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	return isHTTP && u.Host != "" && u.RawQuery == "" && u.Fragment == ""
+}
+
+// Keys returns the profile's keys. It renews temporary keys when they expire.
 func (p *Profile) Keys(ctx context.Context) (s3client.Keys, error) {
 	k, err := p.config.Credentials.Retrieve(ctx)
 	if err != nil {
 		text := err.Error() //nolint:gocritic // Amazon's SDK has no type for this error
+		// Cut off the output of a credential_process, which the SDK quotes and which may have a
+		// secret.
 		if before, _, quotes := strings.Cut(text, "parse failed of process output"); quotes {
 			text = before + "credential_process did not print the JSON that the AWS tools expect"
 		}
@@ -140,7 +151,8 @@ func (p *Profile) Keys(ctx context.Context) (s3client.Keys, error) {
 		SessionToken: parse.Line(k.SessionToken)}, nil
 }
 
-// Explain adds to a refused signature that a comment may have cut the secret key.
+// Explain adds a hint to the error SignatureDoesNotMatch if a comment in the profile may have cut
+// the secret key short. It returns other errors unchanged.
 func (p *Profile) Explain(err error) error {
 	if !s3client.HasCode(err, "SignatureDoesNotMatch") || p.files.comment == "" {
 		return err
@@ -163,7 +175,8 @@ func (p *Profile) Client(ctx context.Context, tune func(*http.Transport)) (*s3cl
 	dualStack := cmp.Or(p.variables.UseDualStackEndpoint, p.shared.UseDualStackEndpoint)
 	l := locator{endpoint, fips == aws.FIPSEndpointStateEnabled, dualStack == aws.DualStackEndpointStateEnabled}
 	region := p.Region
-	if endpoint == "" && strings.Contains(region, "fips") { // fips-us-east-1 and us-east-1-fips
+	// A region such as fips-us-east-1 or us-east-1-fips selects the FIPS endpoint.
+	if endpoint == "" && strings.Contains(region, "fips") {
 		l.fips = true
 		region = strings.NewReplacer("fips-", "", "-fips", "").Replace(region)
 	}

@@ -23,7 +23,8 @@ const (
 	usual  = head + server + "region = eu-1\n" + keys
 )
 
-// setUp writes both files, and sets only the given variables.
+// setUp writes the configuration file and the credentials file. It clears the AWS variables of the
+// environment, and sets the given ones.
 func setUp(t *testing.T, config, credentials string, variables ...string) {
 	t.Helper()
 	for _, v := range os.Environ() {
@@ -108,7 +109,9 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			setUp(t, tc.config, tc.credentials)
 			got := describe(t, "vault")
-			if !strings.Contains(got, tc.want) || !strings.HasPrefix(got, "http") && strings.Contains(got, "hush") {
+			isError := !strings.HasPrefix(got, "http")
+			leaksSecret := isError && strings.Contains(got, "hush")
+			if !strings.Contains(got, tc.want) || leaksSecret {
 				t.Errorf("got %q, want %q", got, tc.want)
 			}
 		})

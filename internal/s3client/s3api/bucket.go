@@ -12,7 +12,7 @@ func bucketRequest(operation, method, bucket string) *request {
 	return &request{operation: operation, method: method, bucket: bucket, query: url.Values{}, header: http.Header{}}
 }
 
-// CreateBucket creates a bucket. Object lock switches versioning on too.
+// CreateBucket creates a bucket. objectLock enables object lock, and with it versioning.
 func (c *Client) CreateBucket(ctx context.Context, bucket string, objectLock bool) error {
 	q := bucketRequest("CreateBucket", http.MethodPut, bucket)
 	if objectLock {
@@ -65,7 +65,8 @@ func (c *Client) DeleteBucketPolicy(ctx context.Context, bucket string) error {
 	return c.call(ctx, bucketRequest("DeleteBucketPolicy", http.MethodDelete, bucket).with("policy"), nil)
 }
 
-// GetBucketReplication returns the replication of a bucket. It succeeds without rules too.
+// GetBucketReplication returns the replication configuration of a bucket. It also succeeds for a
+// bucket without rules.
 func (c *Client) GetBucketReplication(ctx context.Context, bucket string) (Replication, error) {
 	var out Replication
 	q := bucketRequest("GetBucketReplication", http.MethodGet, bucket).with("replication")
@@ -81,7 +82,8 @@ func (c *Client) GetBucketReplication(ctx context.Context, bucket string) (Repli
 	return out, err
 }
 
-// PutBucketReplication replaces the rules of a bucket. The headers can name another server.
+// PutBucketReplication replaces the replication rules of a bucket. The headers in h can name
+// another server as the destination.
 func (c *Client) PutBucketReplication(ctx context.Context, bucket string, r Replication, h http.Header) error {
 	q := bucketRequest("PutBucketReplication", http.MethodPut, bucket).with("replication")
 	q.header = h

@@ -28,23 +28,23 @@ import (
 // Client calls one server with one key. It is safe for concurrent use.
 type Client struct {
 	Endpoint string // a URL
-	Region   string // "" = sigv4.DefaultRegion
+	Region   string // "" means sigv4.DefaultRegion
 	Keys     s3client.Keys
 	Send     func(*http.Request) (*http.Response, error)
 }
 
 // request is one operation before it is signed.
 type request struct {
-	operation string // its name in the API reference
+	operation string // the name in S3's API reference, such as GetObject
 	method    string
 	bucket    string
 	key       *string // nil when the operation is not about an object
 	query     url.Values
 	header    http.Header
-	document  any    // is sent as XML, in place of body
+	document  any    // if not nil, it is sent as XML in place of body
 	root      string // the name of the document's root element
 	body      []byte
-	checksum  bool // S3 demands a checksum of the body
+	checksum  bool // send a CRC32 of the body, which S3 demands for this operation
 }
 
 // reply is a reply with a status of 2xx.
@@ -53,8 +53,8 @@ type reply struct {
 	body   []byte
 }
 
-// Get decodes the reply to a GET of a bucket, or of the server if bucket is "". It is for callers
-// that have their own type for the document.
+// Get sends a GET for a bucket, or for the server if bucket is "", and decodes the reply into out.
+// It is for callers that have their own type for the document.
 func (c *Client) Get(ctx context.Context, operation, bucket string, query url.Values, out any) error {
 	return c.call(ctx, &request{operation: operation, method: http.MethodGet, bucket: bucket, query: query}, out)
 }
@@ -69,7 +69,8 @@ func (c *Client) call(ctx context.Context, q *request, out any) error {
 }
 
 func (q *request) decode(got reply, out any) error {
-	// S3 begins the reply to a long operation with 200, before it knows the result.
+	// A reply with the status 200 can have an error, because S3 begins the reply to a long
+	// operation before it knows the result.
 	if s3client.RootOf(got.body) == "Error" {
 		return q.refusal(http.StatusInternalServerError, got)
 	}
@@ -77,8 +78,10 @@ func (q *request) decode(got reply, out any) error {
 		return nil
 	}
 	// The replies about a multipart upload repeat its key, which may have characters that the
-	// decoder refuses. Callers read only ids and ETags from them.
-	if q.key != nil && (q.query.Has("uploads") || q.query.Has("uploadId")) {
+	// decoder refuses. Escape these characters. Callers read only ids and ETags from such replies,
+	// so nobody has to undo that.
+	isMultipart := q.query.Has("uploads") || q.query.Has("uploadId")
+	if q.key != nil && isMultipart {
 		got.body = s3client.Disguised(got.body)
 	}
 	if err := xml.Unmarshal(got.body, out); err != nil {
@@ -102,7 +105,8 @@ func (c *Client) send(ctx context.Context, q *request) (reply, error) {
 	if _, err := body.ReadFrom(response.Body); err != nil {
 		return reply{}, fmt.Errorf("%s: read the reply: %w", q.operation, err)
 	}
-	// A handler in this process may drop a cancelled request, which then looks like an empty 200.
+	// Check the context, because a handler in this process may drop a cancelled request. Its reply
+	// would then look like an empty 200.
 	if err := ctx.Err(); err != nil {
 		return reply{}, fmt.Errorf("%s: %w", q.operation, err)
 	}
@@ -181,7 +185,7 @@ func (c *Client) newRequest(ctx context.Context, q *request) (*http.Request, err
 
 func (c *Client) region() string { return cmp.Or(c.Region, sigv4.DefaultRegion) }
 
-// Params returns the parameters "name", "value" and so on. Empty values are left out.
+// Params returns query parameters from alternating names and values. Empty values are left out.
 func Params(pairs ...string) url.Values {
 	query := url.Values{}
 	for pair := range slices.Chunk(pairs, 2) {
@@ -192,7 +196,7 @@ func Params(pairs ...string) url.Values {
 	return query
 }
 
-// Headers returns the headers "name", "value" and so on. Empty values are left out.
+// Headers returns headers from alternating names and values. Empty values are left out.
 func Headers(pairs ...string) http.Header {
 	header := http.Header{}
 	for name, values := range Params(pairs...) {

@@ -14,14 +14,15 @@ func (c *Client) DeleteObject(ctx context.Context, bucket, key string, h http.He
 	return c.call(ctx, Object{Bucket: bucket, Key: key}.request("DeleteObject", http.MethodDelete, h), nil)
 }
 
-// DeleteVersion deletes a version for ever. It sends the id even if that is empty.
+// DeleteVersion deletes a version for ever. It sends the version id even if that is empty, so that
+// the request cannot turn into a deletion of the current object.
 func (c *Client) DeleteVersion(ctx context.Context, o Object) error {
 	q := o.request("DeleteObject", http.MethodDelete, nil)
 	q.query = url.Values{"versionId": {o.Version}}
 	return c.call(ctx, q, nil)
 }
 
-// Undeleted is an object that DeleteObjects has left, with the reason.
+// Undeleted is an object that DeleteObjects could not delete, with the reason.
 type Undeleted struct {
 	Object
 	Code, Message string
@@ -54,7 +55,7 @@ func (c *Client) DeleteObjects(ctx context.Context, bucket string, objects []Obj
 	return append(left, leftOfBatch...), err
 }
 
-// fitsXML reports whether XML 1.0 has all characters of a text.
+// fitsXML reports whether XML 1.0 can express all characters of a text.
 func fitsXML(text string) bool {
 	return utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool {
 		switch r {

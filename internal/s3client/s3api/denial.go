@@ -6,11 +6,11 @@ import (
 	"ostor/gateway/s3"
 )
 
-// Denial says what the message of an AccessDenied tells. S3 has this one code for all refusals, and
-// only the message, in Amazon's words, tells them apart. This file is the one place that reads it.
+// Denial is the kind of an AccessDenied. S3 has this one code for all refusals, and only the
+// message, in Amazon's words, tells them apart. No other file interprets these messages.
 type Denial int
 
-// The denials.
+// These are the kinds of denials.
 const (
 	DeniedForReason Denial = iota // the message has a reason, but does not name the action
 	DeniedPlainly                 // the message says nothing more than the code
@@ -18,7 +18,7 @@ const (
 	DeniedByLock                  // a retention or a legal hold protects the version
 )
 
-// DenialOf returns what the message of an AccessDenied tells.
+// DenialOf returns the kind of an AccessDenied with this message.
 func DenialOf(message string) Denial {
 	switch plain := strings.TrimSuffix(message, "."); {
 	case plain == "" || plain == "Access Denied" || plain == "Forbidden":

@@ -7,10 +7,11 @@ import (
 	"ostor/gateway/s3"
 )
 
-// The gateway only writes the documents of this file, or reads them into types that a client cannot
-// fill. All other documents use the gateway's types.
+// This file has the XML documents for which the gateway's types do not suit a client: the gateway
+// only writes them, or reads them into types that a client cannot fill. All other documents use the
+// gateway's types.
 
-// The states of versioning, of object lock and of rules.
+// These are the values of Status for versioning, object lock and rules.
 const (
 	Enabled   = "Enabled"
 	Disabled  = "Disabled"
@@ -40,7 +41,7 @@ type TagSet struct {
 // Lock is the object lock of a bucket.
 type Lock struct {
 	Status  string               `xml:"ObjectLockEnabled"`
-	Default *s3.DefaultRetention `xml:"Rule>DefaultRetention"` // nil = none
+	Default *s3.DefaultRetention `xml:"Rule>DefaultRetention"` // nil if there is no default retention
 }
 
 // Encryption is how a bucket encrypts new objects.
@@ -66,7 +67,7 @@ type Topic struct {
 	ID     string     `xml:"Id,omitempty"`
 	ARN    string     `xml:"Topic"`
 	Events []string   `xml:"Event"`
-	Filter *KeyFilter // nil = all objects
+	Filter *KeyFilter // nil selects all objects
 }
 
 // KeyFilter selects the objects that match all of its rules.
@@ -81,7 +82,8 @@ type FilterRule struct{ Name, Value string }
 type Replication struct {
 	Role  string
 	Rules []ReplicationRule `xml:"Rule"`
-	// Servers has the endpoints of the destinations on other servers, by bucket. It is only read.
+	// Servers has the endpoints of the destinations on other servers, by bucket.
+	// GetBucketReplication fills it, and PutBucketReplication ignores it.
 	Servers url.Values `xml:"-"`
 }
 
@@ -91,5 +93,5 @@ type ReplicationRule struct {
 	Markers *Switch `xml:"DeleteMarkerReplication"`
 }
 
-// Switch is Enabled or Disabled.
+// Switch is an XML element whose Status is Enabled or Disabled.
 type Switch struct{ Status string }

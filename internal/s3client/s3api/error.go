@@ -10,7 +10,7 @@ import (
 
 // Error is an operation that the server has refused.
 type Error struct {
-	Operation string // its name in the API reference
+	Operation string // the name in S3's API reference, such as GetObject
 	Versioned bool   // the request has named a version
 	RequestID string
 

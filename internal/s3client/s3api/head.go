@@ -18,19 +18,19 @@ type Head struct {
 
 	Content  http.Header       // the ContentHeaders and Expires, as far as the object has them
 	Metadata map[string]string // by name in lower case, without MetadataPrefix
-	HasTags  bool              // false also if the caller may not read them
+	HasTags  bool              // also false if the caller may not read the tags
 	Redirect string            // where a website sends visitors of the object
 
 	StorageClass      string
 	Restore           string
 	ReplicationStatus string
 
-	Encryption  string // the algorithm, if the server has the key
+	Encryption  string // the algorithm, if the server manages the key
 	KMSKey      string
 	BucketKey   string // "true", "false" or ""
-	CustomerKey bool   // it is encrypted with SSE-C
+	CustomerKey bool   // the object is encrypted with SSE-C
 
-	Retention *Retention // nil = none
+	Retention *Retention // nil if the version has no retention
 	LegalHold string     // "ON", "OFF" or ""
 }
 
@@ -38,7 +38,7 @@ type Head struct {
 var ContentHeaders = []string{"Content-Type", "Cache-Control", "Content-Disposition", "Content-Encoding",
 	"Content-Language"}
 
-// Headers with which requests set, and replies show, the properties of an object.
+// Requests set the properties of an object with these headers, and replies show them there.
 const (
 	MetadataPrefix     = "X-Amz-Meta-"
 	RedirectHeader     = "X-Amz-Website-Redirect-Location"
@@ -105,7 +105,8 @@ func parseHead(h http.Header) (*Head, error) {
 		}
 	}
 	for name := range h {
-		// A name with unusual characters keeps the case in which the server has written it.
+		// Compare in lower case, because net/http does not canonicalize a name with unusual
+		// characters.
 		if own, ok := strings.CutPrefix(strings.ToLower(name), "x-amz-meta-"); ok {
 			head.Metadata[own] = get(name)
 		}

@@ -8,7 +8,7 @@ import (
 )
 
 // ListedKey is a key in a listing. XML has no way to write some characters, so listings are
-// requested with the encoding of URLs.
+// requested with URL-encoded keys, which this type decodes.
 type ListedKey string
 
 // UnmarshalText decodes the key.
@@ -24,7 +24,7 @@ type BucketPage struct {
 		Name    string
 		Created time.Time `xml:"CreationDate"`
 	} `xml:"Buckets>Bucket"`
-	Next string `xml:"ContinuationToken"` // "" = this is the last page
+	Next string `xml:"ContinuationToken"` // "" on the last page
 }
 
 // ListBuckets lists the buckets that begin with a prefix.
@@ -38,7 +38,7 @@ func (c *Client) ListBuckets(ctx context.Context, prefix, token string, limit in
 // KeyRange selects a page of keys.
 type KeyRange struct {
 	Prefix       string
-	After, Token string // where the page begins. Token wins
+	After, Token string // the page begins after this key, or at this token if both are set
 	Limit        int
 }
 
@@ -100,8 +100,8 @@ type UploadPage struct {
 	NextID      string    `xml:"NextUploadIdMarker"`
 }
 
-// ListMultipartUploads lists the uploads that follow one in its bucket. For the first page, only
-// the bucket is set.
+// ListMultipartUploads lists the uploads in after's bucket that follow the upload after. For the
+// first page, set only after.Bucket.
 func (c *Client) ListMultipartUploads(ctx context.Context, after Upload, limit int) (UploadPage, error) {
 	var page UploadPage
 	query := Params("encoding-type", "url", "key-marker", after.Key, "upload-id-marker", after.ID,

@@ -11,7 +11,8 @@ import (
 // Upload names a multipart upload.
 type Upload struct{ Bucket, Key, ID string }
 
-// request sends the id even if that is empty. Without it, an abort would delete the object.
+// request returns a request about the upload. It sends the upload id even if that is empty, because
+// an abort without the id would delete the object.
 func (u Upload) request(operation, method string, h http.Header) *request {
 	q := Object{Bucket: u.Bucket, Key: u.Key}.request(operation, method, h)
 	q.query.Set("uploadId", u.ID)
@@ -73,7 +74,7 @@ func (c *Client) CompleteMultipartUpload(ctx context.Context, u Upload, parts []
 		list.Parts = append(list.Parts, s3.CompletedPart{PartNumber: p.Number, ETag: p.ETag})
 	}
 	q := u.request("CompleteMultipartUpload", http.MethodPost, h).withDocument(list.XMLRoot(), list)
-	q.checksum = false // S3 would take it for the checksum of the object
+	q.checksum = false // S3 would take a checksum of the body for that of the object
 	return c.call(ctx, q, &confirmation{})
 }
 

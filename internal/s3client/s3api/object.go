@@ -13,7 +13,7 @@ import (
 type Object struct {
 	Bucket  string `xml:"-"`
 	Key     string
-	Version string `xml:"VersionId,omitempty"` // "" = the current one
+	Version string `xml:"VersionId,omitempty"` // "" for the current version
 }
 
 func (o Object) request(operation, method string, h http.Header) *request {
@@ -47,7 +47,8 @@ func (q *request) withSource(from Object) *request {
 	return q
 }
 
-// GetObject returns the content of an object. A large object needs the header Range.
+// GetObject returns the content of an object in memory. For a large object, set the header Range in
+// h.
 func (c *Client) GetObject(ctx context.Context, o Object, h http.Header) ([]byte, error) {
 	got, err := c.send(ctx, o.request("GetObject", http.MethodGet, h))
 	return got.body, err

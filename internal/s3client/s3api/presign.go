@@ -13,7 +13,7 @@ import (
 	"ostor/gateway/s3"
 )
 
-// PresignGetObject returns a URL that downloads an object. A disposition that is not "" replaces
+// PresignGetObject returns a URL that downloads an object. Unless disposition is empty, it replaces
 // the object's own Content-Disposition.
 func (c *Client) PresignGetObject(ctx context.Context, o Object, disposition string,
 	lasts time.Duration) (string, error) {

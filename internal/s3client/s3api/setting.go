@@ -14,49 +14,52 @@ type Setting[T any] struct {
 	client      *Client
 	bucket      string
 	subresource string
-	name        string // of its operations, after Get or Put
-	root        string // of its document
+	name        string // the name of its operations, without Get or Put
+	root        string // the root element of its document
 }
 
-// Versioning says whether a bucket keeps old versions. It cannot be deleted.
+// Versioning returns the setting that says whether a bucket keeps old versions. This setting cannot
+// be deleted.
 func (c *Client) Versioning(bucket string) Setting[s3.VersioningConfiguration] {
 	return Setting[s3.VersioningConfiguration]{c, bucket, "versioning", "BucketVersioning", "VersioningConfiguration"}
 }
 
-// Lock is the object lock of a bucket. It cannot be deleted.
+// Lock returns the setting for the object lock of a bucket. This setting cannot be deleted.
 func (c *Client) Lock(bucket string) Setting[Lock] {
 	return Setting[Lock]{c, bucket, "object-lock", "ObjectLockConfiguration", "ObjectLockConfiguration"}
 }
 
-// Notifications say where the events of a bucket go. An empty document removes them.
+// Notifications returns the setting that says where the events of a bucket go. Putting an empty
+// document removes all rules.
 func (c *Client) Notifications(bucket string) Setting[Notifications] {
 	return Setting[Notifications]{c, bucket, "notification", "BucketNotificationConfiguration",
 		"NotificationConfiguration"}
 }
 
-// Encryption is the default encryption of a bucket.
+// Encryption returns the setting for the default encryption of a bucket.
 func (c *Client) Encryption(bucket string) Setting[Encryption] {
 	return Setting[Encryption]{c, bucket, "encryption", "BucketEncryption", "ServerSideEncryptionConfiguration"}
 }
 
-// PublicAccessBlock keeps the policy and the ACLs of a bucket from making it public.
+// PublicAccessBlock returns the setting that keeps the policy and the ACLs of a bucket from making
+// it public.
 func (c *Client) PublicAccessBlock(bucket string) Setting[s3.PublicAccessBlock] {
 	return Setting[s3.PublicAccessBlock]{c, bucket, "publicAccessBlock", "PublicAccessBlock",
 		"PublicAccessBlockConfiguration"}
 }
 
-// Lifecycle has the lifecycle rules of a bucket.
+// Lifecycle returns the setting with the lifecycle rules of a bucket.
 func (c *Client) Lifecycle(bucket string) Setting[lifecycle.Configuration] {
 	return Setting[lifecycle.Configuration]{c, bucket, "lifecycle", "BucketLifecycleConfiguration",
 		"LifecycleConfiguration"}
 }
 
-// CORS has the CORS rules of a bucket.
+// CORS returns the setting with the CORS rules of a bucket.
 func (c *Client) CORS(bucket string) Setting[s3.CORSConfiguration] {
 	return Setting[s3.CORSConfiguration]{c, bucket, "cors", "BucketCors", "CORSConfiguration"}
 }
 
-// Tags are the tags of a bucket.
+// Tags returns the setting with the tags of a bucket.
 func (c *Client) Tags(bucket string) Setting[TagSet] {
 	return Setting[TagSet]{c, bucket, "tagging", "BucketTagging", "Tagging"}
 }
