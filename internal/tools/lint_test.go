@@ -2,4 +2,5 @@
 
 package tools
 
-import _ "github.com/quasilyte/go-ruleguard/dsl" // the linter needs it in each module, for integration/lint_rules.go
+// The linter needs this import in each module, to load integration/lint_rules.go.
+import _ "github.com/quasilyte/go-ruleguard/dsl"

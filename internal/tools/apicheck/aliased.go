@@ -10,14 +10,15 @@ import (
 )
 
 // A type can get another name or package, and leave an alias behind. No program notices that, but
-// apidiff takes it for another type, and does not look into it. So apicheck drops those reports,
-// and compares the fields and methods of such a type itself.
+// apidiff takes it for another type, and does not compare its contents. So apicheck drops apidiff's
+// reports about such a type, and compares its fields and methods itself.
 
 // aliases has the types of a release that are aliases today. It maps the full name of each new
 // definition, such as ostor/internal/health.Count, to the type of the release.
 type aliases map[string]*types.TypeName
 
-// findAliases looks at the types that other modules can reach.
+// findAliases returns the types that a release defines and that are aliases today. It covers only
+// the types that other modules can reach.
 func findAliases(old, today module, exposed map[string]typeNames) aliases {
 	found := aliases{}
 	for path, p := range old {
@@ -27,7 +28,10 @@ func findAliases(old, today module, exposed map[string]typeNames) aliases {
 		for _, name := range p.Scope().Names() {
 			was, _ := p.Scope().Lookup(name).(*types.TypeName)
 			is, _ := today[path].Scope().Lookup(name).(*types.TypeName)
-			if was == nil || is == nil || !was.Exported() || was.IsAlias() || !is.IsAlias() {
+			if was == nil || is == nil || !was.Exported() {
+				continue
+			}
+			if becameAlias := !was.IsAlias() && is.IsAlias(); !becameAlias {
 				continue
 			}
 			if !importable(path) && !exposed[path][name] {
@@ -43,8 +47,8 @@ func findAliases(old, today module, exposed map[string]typeNames) aliases {
 
 var fullName = regexp.MustCompile(`[\w/]+\.\w+`)
 
-// asReleased returns a text with the names that the types had in the release. It leaves out the
-// path of one package, as apidiff does.
+// asReleased replaces the names of aliased types in a text with the names that they had in the
+// release. For types in the package inPackage it leaves out the path, as apidiff does.
 func (a aliases) asReleased(text, inPackage string) string {
 	return fullName.ReplaceAllStringFunc(text, func(name string) string {
 		if was := a[name]; was != nil {
@@ -54,7 +58,8 @@ func (a aliases) asReleased(text, inPackage string) string {
 	})
 }
 
-// changes returns what programs can no longer do with the aliased types of a package.
+// changes returns the incompatible changes of a package's aliased types, in the style of apidiff's
+// messages.
 func (a aliases) changes(old, today *types.Package, moved map[string]string) (changes []string) {
 	for _, was := range a {
 		if was.Pkg() != old {
@@ -75,7 +80,8 @@ func (a aliases) changes(old, today *types.Package, moved map[string]string) (ch
 			}
 		}
 	}
-	// apidiff does not compare the value of a constant whose type has changed.
+	// Compare the constants of aliased types too. apidiff skips the value of a constant whose type
+	// has changed.
 	for _, name := range old.Scope().Names() {
 		was, _ := old.Scope().Lookup(name).(*types.Const)
 		is, _ := today.Scope().Lookup(name).(*types.Const)
@@ -90,8 +96,8 @@ func (a aliases) changes(old, today *types.Package, moved map[string]string) (ch
 	return changes
 }
 
-// membersOf returns the types of the exported fields and methods of a type, by their selectors. The
-// empty selector has what the type is, unless it is a struct.
+// membersOf maps the selector of each exported field and method, such as ".Name", to its type. For
+// a type that is not a struct, the empty selector maps to the underlying type.
 func membersOf(t types.Type) map[string]string {
 	members := map[string]string{}
 	if s, isStruct := t.Underlying().(*types.Struct); isStruct {

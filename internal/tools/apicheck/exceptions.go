@@ -2,11 +2,12 @@ package main
 
 const exceptionsFile = "internal/tools/apicheck/exceptions.go"
 
-// exceptions are differences from the releases, each with its reason.
+// exceptions are the intended differences from the releases. The values of packages and changes
+// give the reasons.
 type exceptions struct {
 	packages map[string]string // new packages that are meant for other people, by their paths
 	changes  map[string]string // reports of apidiff that break no program, as "PACKAGE: MESSAGE"
-	moved    map[string]string // internal packages with exposed types: from a release's path to today's
+	moved    map[string]string // maps the old path of an internal package with exposed types to today's path
 }
 
 var meant = exceptions{

@@ -10,7 +10,7 @@ import (
 // type that an alias, a field or a signature hands to it. apidiff compares such a type only by its
 // name. So apicheck also compares internal packages, and keeps the reports about exposed types.
 
-// typeNames has names of types of one package.
+// typeNames is a set of the names of types in one package.
 type typeNames map[string]bool
 
 var (
@@ -45,6 +45,7 @@ func exposedTypes(m module) map[string]typeNames {
 	return w.found
 }
 
+// walk collects the named types of a module that can be reached from other types.
 type walk struct {
 	module module
 	found  map[string]typeNames

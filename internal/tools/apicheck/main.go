@@ -55,7 +55,7 @@ func run(arguments []string) error {
 	return nil
 }
 
-// module has the packages of a module that are no programs, by their paths.
+// module has the packages of a module by their paths, except for main packages.
 type module map[string]*types.Package
 
 // load returns the module in a directory.
@@ -90,7 +90,8 @@ func load(dir string) (module, error) {
 // importable reports whether another module can import a package.
 func importable(path string) bool { return !slices.Contains(strings.Split(path, "/"), "internal") }
 
-// check returns a line for each break of the rules.
+// check compares today's module with the releases. It returns a message for each incompatible
+// change, each new importable package, and each exception that is not needed.
 func check(today module, releases map[string]module, meant exceptions) (problems []string) {
 	released := map[string]bool{}
 	needless := maps.Clone(meant.changes)
@@ -138,8 +139,10 @@ func incompatible(old, today module, moved map[string]string) (changes []string)
 			changes = append(changes, path+": package removed")
 		default:
 			for _, c := range apidiff.Changes(old[path], now).Changes {
-				if !c.Compatible && !onlyMoves(aliased.asReleased(c.Message, path), moved) &&
-					(importable(path) || exposed[path].concerns(c.Message)) {
+				if c.Compatible || onlyMoves(aliased.asReleased(c.Message, path), moved) {
+					continue
+				}
+				if importable(path) || exposed[path].concerns(c.Message) {
 					changes = append(changes, path+": "+c.Message)
 				}
 			}
@@ -152,7 +155,7 @@ func incompatible(old, today module, moved map[string]string) (changes []string)
 }
 
 // onlyMoves reports whether a message of apidiff is about two types that differ only in the paths
-// of internal packages, which no program can write.
+// of internal packages. That breaks nothing, because no other program can name these paths.
 func onlyMoves(message string, moved map[string]string) bool {
 	for from, to := range moved {
 		if !importable(from) {

@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// source is a module with a file for each package. Imported packages come first.
+// source is the text of a test module, with one file for each package. Imported packages come
+// first.
 const source = `
 package m/internal/core
 type Record struct { Size int; Owner *Owner; cache Cache }
@@ -50,12 +51,22 @@ func compile(t *testing.T, source string) module {
 	return m
 }
 
+// matches reports whether the problems contain the text want. An empty want demands that there are
+// no problems.
+func matches(problems []string, want string) bool {
+	if want == "" {
+		return len(problems) == 0
+	}
+	return strings.Contains(strings.Join(problems, "\n"), want)
+}
+
+// TestCheck makes one replacement in the source, and checks which problem apicheck reports.
 func TestCheck(t *testing.T) {
 	releases := map[string]module{"0.2.0": compile(t, source)}
 	for _, c := range []struct {
 		name, old, new string
 		meant          exceptions
-		want           string // "" = no problem
+		want           string // a part of the reported problem; "" for no problem
 	}{
 		{name: "a new function", old: "func Run", new: "func Walk() {}\nfunc Run"},
 		{name: "an unexported function", old: "Open", new: "open", want: "m/store: Open: removed"},
@@ -83,13 +94,14 @@ func TestCheck(t *testing.T) {
 			meant: exceptions{packages: map[string]string{"m/client": "a reason"}}},
 	} {
 		problems := check(compile(t, strings.Replace(source, c.old, c.new, 1)), releases, c.meant)
-		if got := strings.Join(problems, "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
-			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		if !matches(problems, c.want) {
+			t.Errorf("%s: got %q, want %q", c.name, problems, c.want)
 		}
 	}
 }
 
-// An internal package may move, but the types that it exposes must keep their fields.
+// TestMovedPackage checks that an internal package may move, but that the types which it exposes
+// must keep their fields.
 func TestMovedPackage(t *testing.T) {
 	releases := map[string]module{"0.2.0": compile(t, source)}
 	moved := strings.ReplaceAll(source, "internal/core", "internal/base/core")
@@ -103,7 +115,8 @@ func TestMovedPackage(t *testing.T) {
 	}
 }
 
-// A type may move into an internal package if an alias stays, and if it keeps its members.
+// TestAliasedType checks that a type may move into an internal package, if an alias stays and the
+// type keeps its fields and methods.
 func TestAliasedType(t *testing.T) {
 	const definitions = "type Key struct { Name string; Kind Kind }\ntype Kind int\nconst Plain Kind = 1\n" +
 		"func (k Key) Is(kind Kind) bool { return false }\n"
@@ -123,13 +136,14 @@ func TestAliasedType(t *testing.T) {
 		{"[]Key", "[]Kind", "Ring.Keys: changed"},
 	} {
 		problems := check(compile(t, strings.Replace(moved, c.old, c.new, 1)), releases, exceptions{})
-		if got := strings.Join(problems, "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
-			t.Errorf("%s: got %q, want %q", c.new, got, c.want)
+		if !matches(problems, c.want) {
+			t.Errorf("%s: got %q, want %q", c.new, problems, c.want)
 		}
 	}
 }
 
-// A type may get another name if an alias stays, also an internal type that other packages expose.
+// TestRenamedType checks that a type may get another name if an alias stays. That also holds for an
+// internal type that other packages expose.
 func TestRenamedType(t *testing.T) {
 	releases := map[string]module{"0.2.0": compile(t, source)}
 	renamed := strings.NewReplacer("type Server interface", "type Server = Service\ntype Service interface",
@@ -140,8 +154,8 @@ func TestRenamedType(t *testing.T) {
 		{"Get() Record", "Get(int) Record", "Get: changed"},
 	} {
 		problems := check(compile(t, strings.Replace(renamed, c.old, c.new, 1)), releases, exceptions{})
-		if got := strings.Join(problems, "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
-			t.Errorf("%q for %q: got %q, want %q", c.new, c.old, got, c.want)
+		if !matches(problems, c.want) {
+			t.Errorf("%q for %q: got %q, want %q", c.new, c.old, problems, c.want)
 		}
 	}
 }

@@ -4,8 +4,8 @@
 //
 //	components -version VERSION -sbom FILE -licences FILE PROGRAM
 //
-// Run it in the directory of the module. The same program gives the same files. It fails when a
-// module has no licence that it knows.
+// Run it in the directory of the module. The same program always gives the same files. The command
+// fails if it finds no known licence for a module.
 package main
 
 import (
@@ -47,9 +47,11 @@ func main() {
 type component struct {
 	debug.Module
 	licences []string // SPDX names
-	text     []byte   // of its licence files
+	text     []byte   // the contents of the module's licence files
 }
 
+// write writes the bill of materials of a program to the file sbom, and the licence texts to the
+// file licences.
 func write(program, version, sbom, licences string) error {
 	all, err := components(program)
 	if err != nil {
@@ -66,7 +68,9 @@ func write(program, version, sbom, licences string) error {
 	bom.Metadata = &cyclonedx.Metadata{Component: &cyclonedx.Component{BOMRef: "ostor", Name: "ostor", Version: version,
 		Type: cyclonedx.ComponentTypeApplication, Licenses: named("Apache-2.0")}}
 	var list []cyclonedx.Component
-	first := map[string]string{} // module by text: many have the same one
+	// Many modules have the same text, which is written only once. first maps a text to the first
+	// module that has it.
+	first := map[string]string{}
 	for _, c := range all {
 		fmt.Fprintf(text, "\n\n==== %s %s (%s)\n\n", c.Path, c.Version, strings.Join(c.licences, ", "))
 		if same, ok := first[string(c.text)]; ok {
@@ -139,6 +143,9 @@ func components(program string) ([]component, error) {
 	return all, nil
 }
 
+// licencePrefixes are the beginnings of the names of files with licences or notices, in upper case.
+var licencePrefixes = []string{"LICENSE", "LICENCE", "COPYING", "NOTICE", "EDL", "UNLICENSE"}
+
 // readLicences reads the files in which a module has its licence and its notices.
 func (c *component) readLicences(dir string) error {
 	files, err := os.ReadDir(cmp.Or(dir, "missing"))
@@ -147,8 +154,8 @@ func (c *component) readLicences(dir string) error {
 	}
 	for _, f := range files {
 		name := strings.ToUpper(f.Name())
-		if f.IsDir() || !slices.ContainsFunc([]string{"LICENSE", "LICENCE", "COPYING", "NOTICE", "EDL", "UNLICENSE"},
-			func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
+		beginsName := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
+		if f.IsDir() || !slices.ContainsFunc(licencePrefixes, beginsName) {
 			continue
 		}
 		text, err := os.ReadFile(filepath.Join(dir, f.Name()))

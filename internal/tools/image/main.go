@@ -5,12 +5,12 @@
 // The file is an archive that `docker load`, `podman load` and `skopeo copy oci-archive:` read. The
 // same program gives the same bytes. Times in the image come from SOURCE_DATE_EPOCH.
 //
-// The program runs as a user without rights. It writes only to the volume /data, and keeps its
+// The program runs as an unprivileged user. It writes only to the volume /data, and keeps its
 // sockets in /dev/shm. Unlike /run and /tmp, that directory stays writable for any user when Docker
 // or Kubernetes make the root file system read-only.
 //
-// With -minio it is the image that takes the place of MinIO's. That one runs as root, because the
-// volumes of MinIO belong to root. Any other user can write its new volumes.
+// With -minio it writes the image that replaces MinIO's. That image runs as root, because MinIO's
+// existing volumes belong to root. Its new volumes are writable for any other user too.
 package main
 
 import (
@@ -56,25 +56,27 @@ func main() {
 
 type image struct {
 	arch, version string
-	tags          []string // the last one is the name that all engines load
+	tags          []string // all container engines load the last tag, but only Docker loads the others
 	minio         bool
 	created       time.Time
 }
 
-// user is defined in contrib/ostor.sysusers. Its group is 0, because some clusters give each
-// container another user, and only this group.
+// user is the id of the user ostor, as contrib/ostor.sysusers defines it. Its group is 0, because
+// some clusters run each container as a random user who is only in this group.
 const user = 791
 
-// commands are the names under which the program does other things than ostor.
+// commands are the other names of the program. Each is a link to ostor, and selects another
+// command.
 var commands = []string{"ostor-agentd", "ostor-cfgd", "ostor-configure-nginx", "ostor-ctl", "ostor-ns", "ostor-os",
 	"ostor-s3-admin", "ostor-s3gw"}
 
-// minioPrograms are what compose files run in MinIO's image. The first two are ostor itself, and
-// cmd/internal/toolbox has the others.
+// minioPrograms are the programs that compose files run in MinIO's image. Each is a link to ostor.
+// The first two start the server, and cmd/internal/toolbox implements the others.
 var minioPrograms = []string{"minio", "docker-entrypoint.sh", "bash", "cat", "curl", "mc", "mkdir", "sh", "sleep",
 	"tail", "timeout"}
 
-// minioDirs are where such files often mount a volume. A new volume gets the directory's owner.
+// minioDirs are the directories where compose files for MinIO often mount a volume. They exist in
+// the image because a new volume gets the owner of its directory.
 var minioDirs = []string{"bitnami/", "bitnami/minio/", "bitnami/minio/data/", "export/", "minio_data/", "mnt/",
 	"mnt/data/", "storage/"}
 
@@ -88,12 +90,16 @@ func (i *image) write(out, program, licences string) error {
 	if err != nil {
 		return err
 	}
+
+	// Pack the only layer. The configuration needs the hash of the layer before compression.
 	var layer bytes.Buffer
 	packed := gzip.NewWriter(&layer)
 	sum := sha256.New()
 	if err := errors.Join(i.archive(io.MultiWriter(packed, sum), files), packed.Close()); err != nil {
 		return err
 	}
+
+	// Collect the files of the OCI layout. add stores a blob under its hash.
 	blobs := []file{{name: "oci-layout", content: []byte(`{"imageLayoutVersion":"1.0.0"}`)}}
 	add := func(mediaType string, content []byte) descriptor {
 		d := descriptor{MediaType: mediaType, Size: len(content), Digest: digest(content)}
@@ -107,8 +113,8 @@ func (i *image) write(out, program, licences string) error {
 		"schemaVersion": 2, "mediaType": manifestType, "config": config, "layers": layers,
 	}))
 	manifest.Platform = object{"os": "linux", "architecture": i.arch}
-	// Podman reads one name from here, and skopeo refuses an index with several. Docker takes all
-	// names from manifest.json.
+	// Give the index only one name: Podman reads only one from there, and skopeo refuses an index
+	// with several. Docker takes all names from manifest.json.
 	tag := i.tags[len(i.tags)-1]
 	manifest.Annotations = map[string]string{"org.opencontainers.image.ref.name": tag,
 		"io.containerd.image.name": "docker.io/library/ostor:" + tag}
@@ -128,7 +134,7 @@ func (i *image) write(out, program, licences string) error {
 	return errors.Join(i.archive(f, blobs), f.Close())
 }
 
-// config returns the configuration of the image, with the sum of its layer.
+// config returns the configuration of the image. layer is the digest of its uncompressed layer.
 func (i *image) config(layer string) []byte {
 	env := []string{"PATH=/usr/bin", "OSTOR_MOUNT=/data", "OSTOR_LOCAL_DIR=/data/local",
 		"OSTOR_RUN_DIR=/dev/shm/ostor", "OSTOR_LISTEN=0.0.0.0:9000"}
@@ -144,19 +150,22 @@ func (i *image) config(layer string) []byte {
 			"org.opencontainers.image.description": "S3-compatible object store in the files of one directory"},
 	}
 	if i.minio {
-		config["User"], config["WorkingDir"] = "0", "/"
-		delete(config, "Healthcheck") // MinIO's image has none, and Swarm would end a long import
+		config["User"] = "0"
+		config["WorkingDir"] = "/"
+		// MinIO's image has no health check. With one, Swarm would kill the container during a long
+		// import.
+		delete(config, "Healthcheck")
 	}
 	return encode(object{"created": i.created, "os": "linux", "architecture": i.arch, "config": config,
 		"rootfs": object{"type": "layers", "diff_ids": []string{layer}}})
 }
 
-// file is a file, a link when it has a target, or a directory when it has neither target nor
-// content.
+// file is an entry of a tar archive. It is a symbolic link if it has a target, and a directory if
+// it has neither target nor content.
 type file struct {
 	name, target string
 	content      []byte
-	mode         int64 // 0 = 0644, or 0755 for a directory
+	mode         int64 // 0 means 0644 for a file, and 0755 for a directory
 	uid          int
 }
 
@@ -172,7 +181,9 @@ func (i *image) files(program, licences string) ([]file, error) {
 	}
 	var roots bytes.Buffer
 	for root := range bundle.Roots() {
-		if root.Constraint != nil { // a file cannot say that a root counts only for some certificates
+		// Skip a root that counts only for some certificates, because a PEM file cannot express
+		// that.
+		if root.Constraint != nil {
 			continue
 		}
 		if err := pem.Encode(&roots, &pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate}); err != nil {
@@ -182,7 +193,7 @@ func (i *image) files(program, licences string) ([]file, error) {
 	users := fmt.Sprintf("root:x:0:0::/:/sbin/nologin\nostor:x:%d:0::/data:/sbin/nologin\n", user)
 	volumeMode := int64(0o770)
 	if i.minio {
-		volumeMode = 0o777 // compose files choose any user and group
+		volumeMode = 0o777 // a compose file may run the container as any user and group
 	}
 	list := []file{
 		{name: "backup/", mode: volumeMode, uid: user}, // for a volume with the backups
@@ -200,7 +211,7 @@ func (i *image) files(program, licences string) ([]file, error) {
 	if i.minio {
 		list = append(list, file{name: "opt/"}, file{name: "opt/bin/"},
 			file{name: "opt/bin/minio", target: "/usr/bin/ostor"},
-			file{name: "root/"}, // each user must see whether a certificate is mounted in it
+			file{name: "root/"}, // readable, so that any user can see whether a certificate is mounted there
 			file{name: "tmp/", mode: 0o1777})
 	}
 	for _, name := range minioDirs {
@@ -245,7 +256,7 @@ func (i *image) archive(w io.Writer, files []file) error {
 
 type object map[string]any
 
-// descriptor names a blob.
+// descriptor is OCI's reference to a blob.
 type descriptor struct {
 	MediaType   string            `json:"mediaType"`
 	Digest      string            `json:"digest"`
@@ -261,11 +272,12 @@ func digest(content []byte) string {
 	return "sha256:" + hex.EncodeToString(sum[:])
 }
 
-// encode returns JSON. Its maps are sorted, so the same value gives the same bytes.
+// encode returns the JSON of a value. The keys of maps are sorted, so the same value gives the same
+// bytes.
 func encode(v any) []byte {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // the types above can be encoded
+		panic(err) // cannot happen with the types of this file
 	}
 	return b
 }

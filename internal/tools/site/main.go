@@ -3,7 +3,8 @@
 //	site -source DIR -o DIR [-text DIR]
 //
 // README.md becomes the start page. The links in its table of documents are the navigation, so a
-// new page belongs there. Pages that others link to come along, and so do pictures and other files.
+// new page needs a link there. The site also gets every page, picture and file that its pages link
+// to.
 //
 // The site needs no server, and loads nothing from other sites. site fails when a link or an anchor
 // does not exist, or when a page of docs is not in the navigation.
@@ -43,7 +44,8 @@ func main() {
 	}
 }
 
-// build reads all pages first, because a page shows the titles of others.
+// build writes the site into the directory to. It reads all pages before it renders any, because a
+// page shows the titles of others.
 func build(source, search, to, text string) error {
 	s := &site{dir: os.DirFS(source), pages: map[string]*page{}, files: map[string]bool{},
 		hasSearch: search != ""}
@@ -149,7 +151,7 @@ func (s *site) addStatic(source string, out map[string][]byte) error {
 
 // address returns where a file of the source is on the site.
 func address(source string) string {
-	if source == "SECURITY.md" { // docs/security.md has its name
+	if source == "SECURITY.md" { // security.html is taken by docs/security.md
 		return "vulnerabilities.html"
 	}
 	name := strings.TrimPrefix(source, "docs/")

@@ -2,7 +2,7 @@ package main
 
 import (
 	"bytes"
-	_ "embed" // the layout
+	_ "embed" // for page.html
 	"fmt"
 	"html/template"
 	"regexp"
@@ -29,7 +29,8 @@ var pageTemplate = template.Must(template.New("page").Parse(layout))
 
 var markdown = goldmark.New(goldmark.WithExtensions(extension.GFM),
 	goldmark.WithParserOptions(parser.WithAutoHeadingID()),
-	// The security policy of the pages forbids the attribute style.
+	// Align cells with the attribute align, because the pages' Content-Security-Policy forbids the
+	// attribute style.
 	goldmark.WithRendererOptions(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute)),
 	goldmark.WithRendererOptions(renderer.WithNodeRenderers(util.Prioritized(blocks{}, 1))))
 
@@ -39,7 +40,8 @@ func parse(p *page) {
 		parser.WithIDs(anchors(p.ids)))))
 }
 
-// anchors names the headings of a page as GitHub does, so that links work on both.
+// anchors gives the headings of a page the same ids as GitHub does, so that links work both there
+// and on the site.
 type anchors map[string]bool
 
 func (a anchors) Generate(heading []byte, _ ast.NodeKind) []byte {
@@ -81,7 +83,7 @@ func (s *site) render(p *page) ([]byte, error) {
 		if !entering {
 			return ast.WalkContinue, nil
 		}
-		if h, ok := n.(*ast.Heading); ok && (h.Level == 2 || h.Level == 3) {
+		if h, ok := n.(*ast.Heading); ok && 2 <= h.Level && h.Level <= 3 {
 			contents = append(contents, heading{h.Level, idOf(h), plain(h, p.text)})
 		}
 		s.rewrite(p, n)
@@ -90,14 +92,16 @@ func (s *site) render(p *page) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(contents) > 40 { // only the main ones
+	// A long table of contents shows only the main headings.
+	if len(contents) > 40 {
 		contents = slices.DeleteFunc(contents, func(h heading) bool { return h.Level > 2 })
 	}
 	var body, out bytes.Buffer
 	if err := markdown.Renderer().Render(&body, p.text, p.root); err != nil {
 		return nil, err
 	}
-	// Wide tables scroll. An empty cell heads nothing.
+	// Wrap each table in an element that scrolls. Turn empty header cells into plain cells, because
+	// they head nothing.
 	content := strings.NewReplacer("<table>", `<div class="table" tabindex="0"><table>`, "</table>", "</table></div>",
 		"<th></th>", "<td></td>").Replace(body.String())
 	content = cell.ReplaceAllStringFunc(content, func(text string) string {
@@ -113,20 +117,23 @@ func (s *site) render(p *page) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// The long names of S3 operations may be broken between their words, so that columns are not too
-// wide.
+// These patterns let long names in table cells, such as those of S3 operations, break between their
+// words. That keeps columns narrow.
 var (
 	cell = regexp.MustCompile(`<td>[^<]*`)
 	hump = regexp.MustCompile(`([a-z])([A-Z])`)
 )
 
-// rewrite makes a link of the source a link of the site.
+// rewrite changes the destination of a link or picture from a file of the source to its address on
+// the site. It notes a problem if the anchor does not exist.
 func (s *site) rewrite(p *page, n ast.Node) {
 	file, anchor := p.target(n)
 	if file == "" {
 		return
 	}
-	if to := s.pages[file]; anchor != "" && (to == nil || !to.ids[anchor]) {
+	linked := s.pages[file]
+	anchorExists := linked != nil && linked.ids[anchor]
+	if anchor != "" && !anchorExists {
 		s.problems = append(s.problems,
 			fmt.Errorf("%s has a link to %s#%s, which does not exist", p.source, file, anchor))
 	}
@@ -134,13 +141,13 @@ func (s *site) rewrite(p *page, n ast.Node) {
 	if file != p.source {
 		to = p.link(address(file))
 	}
-	// A link that shows the name of a file, such as docs/reference/s3.md, shows the title of the
-	// page.
-	if l, ok := n.(*ast.Link); ok && s.pages[file] != nil {
+	// If the text of a link is the name of its file, such as docs/reference/s3.md, show the title
+	// of the page instead.
+	if l, ok := n.(*ast.Link); ok && linked != nil {
 		name, _, _ := strings.Cut(string(l.Destination), "#")
 		if plain(l, p.text) == name {
 			l.RemoveChildren(l)
-			l.AppendChild(l, ast.NewString([]byte(s.pages[file].Label())))
+			l.AppendChild(l, ast.NewString([]byte(linked.Label())))
 		}
 	}
 	if anchor != "" {
@@ -180,12 +187,15 @@ func writeHeading(w util.BufWriter, _ []byte, n ast.Node, entering bool) (ast.Wa
 	return ast.WalkContinue, nil
 }
 
-// prompt stands in front of a command. Other lines of such a block are output.
+// prompt matches the shell prompt in front of a command. In a block with prompts, the other lines
+// are output.
 var prompt = regexp.MustCompile(`^(?:host\d|each)?[$#] `)
 
-// hereDocument ends the first line of a command that has a file in the next lines.
+// hereDocument matches the end of a line that begins a here-document.
 var hereDocument = regexp.MustCompile(`<<'(\w+)'\n$`)
 
+// writeCode writes a block of code. It highlights a known language, and marks the commands in a
+// shell session.
 func writeCode(w util.BufWriter, source []byte, n ast.Node, entering bool) (ast.WalkStatus, error) {
 	if !entering {
 		return ast.WalkContinue, nil
@@ -213,7 +223,14 @@ func writeCode(w util.BufWriter, source []byte, n ast.Node, entering bool) (ast.
 		_, err := w.WriteString(template.HTMLEscapeString(code))
 		return ast.WalkSkipChildren, err
 	}
-	continued, end := false, "" // end is the last line of a file in a command
+	writeSession(w, code)
+	return ast.WalkSkipChildren, nil
+}
+
+// writeSession writes a shell session, in which prompts, commands and output each have their class.
+func writeSession(w util.BufWriter, code string) {
+	continued := false // the previous line of a command ends with a backslash
+	end := ""          // inside a here-document, the line that ends it
 	for line := range strings.Lines(code) {
 		sign := ""
 		if end == "" {
@@ -228,12 +245,13 @@ func writeCode(w util.BufWriter, source []byte, n ast.Node, entering bool) (ast.
 		default:
 			fmt.Fprintf(w, `<span class="printed">%s</span>`, command)
 		}
-		if file := hereDocument.FindStringSubmatch(line); (sign != "" || continued) && file != nil {
+
+		isCommandLine := sign != "" || continued
+		if file := hereDocument.FindStringSubmatch(line); isCommandLine && file != nil {
 			end = file[1] + "\n"
 		} else if line == end {
 			end = ""
 		}
-		continued = (sign != "" || continued) && strings.HasSuffix(line, "\\\n")
+		continued = isCommandLine && strings.HasSuffix(line, "\\\n")
 	}
-	return ast.WalkSkipChildren, nil
 }

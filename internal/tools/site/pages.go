@@ -17,12 +17,12 @@ import (
 // site has all pages. Names of files are paths below the directory of the source.
 type site struct {
 	dir      fs.FS
-	pages    map[string]*page // by source
-	files    map[string]bool  // pictures and others that pages link to
+	pages    map[string]*page // by the name of the Markdown file
+	files    map[string]bool  // the pictures and other files that pages link to
 	groups   []group          // the navigation
 	problems []error
 
-	hasSearch bool // the site has the library for it
+	hasSearch bool // the site includes the search library
 }
 
 // group is a part of the navigation.
@@ -36,18 +36,19 @@ type page struct {
 	source, out string
 	text        []byte
 	root        ast.Node
-	ids         map[string]bool // anchors
+	ids         map[string]bool // the anchors of the page's headings
 	Title       string
 	Group       string
-	About       string // what the table in README.md says about it
-	listed      bool   // in the navigation
-	Part        bool   // belongs to the page above it in the navigation
+	About       string // what the table in README.md says about the page
+	listed      bool   // the page is in the navigation
+	Part        bool   // the page is a part of the page above it in the navigation
 	Previous    *page
 	Next        *page
-	Above       *page // the list that has it, if it is not in the navigation
+	Above       *page // for a page outside the navigation, the README.md that lists it
 }
 
-// Label is the title, or its first part in the navigation.
+// Label returns the title. For a page in the navigation, it cuts the title at the first colon or
+// comma.
 func (p *page) Label() string {
 	if !p.listed {
 		return p.Title
@@ -108,7 +109,8 @@ func (s *site) add(source string) error {
 		target, _ := p.target(n)
 		switch {
 		case target == "" || s.files[target]:
-		case path.Ext(target) == ".go": // a copy below dist or bin would be a broken package of the module
+		case path.Ext(target) == ".go":
+			// A copy of a Go file below dist or bin would be a broken package of the module.
 			s.problems = append(s.problems, fmt.Errorf("%s links to Go source: name %s in the text", source, target))
 		case path.Ext(target) == ".md":
 			if err := s.add(target); errors.Is(err, fs.ErrNotExist) {
@@ -150,11 +152,13 @@ func (s *site) content(source string) ([]byte, error) {
 	return []byte(list), nil
 }
 
-// cards stands where the start page has the table of documents. The site shows cards there.
+// cards is the placeholder that replaces the table of documents on the start page. The site shows
+// cards there.
 const cards = "{documents}"
 
-// readNavigation finds the table of documents in README.md. A row in bold begins a group. Links in
-// the first column are its pages, and links in the second column are parts of them.
+// readNavigation builds the navigation from the table of documents in README.md. A row in bold
+// begins a group. Links in the first column are the group's pages, and links in the second column
+// are parts of these pages.
 func (s *site) readNavigation(start *page) error {
 	for n := start.root.FirstChild(); n != nil; n = n.NextSibling() {
 		if _, ok := n.(*tables.Table); !ok {
@@ -198,7 +202,8 @@ func (s *site) readRow(start *page, row ast.Node) {
 // chain connects each page with the previous and the next one: in the navigation, or in the list of
 // its directory.
 func (s *site) chain() {
-	orders := map[*page][]*page{nil: {s.pages["README.md"]}} // by the list that has them; nil is the navigation
+	// orders has the pages of each list, by the page with that list. The key nil is the navigation.
+	orders := map[*page][]*page{nil: {s.pages["README.md"]}}
 	for _, g := range s.groups {
 		orders[nil] = append(orders[nil], g.Pages...)
 	}
@@ -220,7 +225,8 @@ func (s *site) chain() {
 	}
 	for _, order := range orders {
 		for i := range order[1:] {
-			order[i].Next, order[i+1].Previous = order[i+1], order[i]
+			order[i].Next = order[i+1]
+			order[i+1].Previous = order[i]
 		}
 	}
 }
@@ -234,8 +240,8 @@ func (p *page) linksTo(name string) (found bool) {
 	return found
 }
 
-// target returns the file that a link or a picture names, and the anchor in it. It is "" for other
-// nodes, and for links to other sites.
+// target returns the file that a link or a picture names, and the anchor in that file. Both are ""
+// for other nodes, and for links to other sites.
 func (p *page) target(n ast.Node) (file, anchor string) {
 	var to string
 	switch n := n.(type) {

@@ -6,7 +6,7 @@ import (
 	"testing/fstest"
 )
 
-// TestPagesKeepTheirAddresses checks that no page takes the place of another.
+// TestPagesKeepTheirAddresses checks that two pages never get the same address on the site.
 func TestPagesKeepTheirAddresses(t *testing.T) {
 	dir := fstest.MapFS{"SECURITY.md": {}, "docs/security.md": {}, "NOTES.md": {}, "docs/notes.md": {}}
 	s := &site{dir: dir, pages: map[string]*page{}, files: map[string]bool{}}

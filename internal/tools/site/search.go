@@ -16,23 +16,26 @@ type section struct {
 	Heading string  `json:"heading"`
 	URL     string  `json:"url"`
 	Text    string  `json:"text"`
-	Code    string  `json:"code"` // counts less
+	Code    string  `json:"code"` // the section's code blocks, in which a match counts less
 	Weight  float64 `json:"weight"`
 }
 
-// searchData returns a script with all sections. A script also loads from a local file, where a
-// page may not read JSON.
+// searchData returns all sections as a script. It is not plain JSON, because a page that is opened
+// from a local file may load scripts, but may not fetch JSON.
 func (s *site) searchData() ([]byte, error) {
 	var all []section
 	for _, name := range slices.Sorted(maps.Keys(s.pages)) {
 		p := s.pages[name]
+		// Rank the guides first. Reference pages and the last group, which explains how ostor
+		// works, come next. Pages outside the navigation and the changelog answer the fewest
+		// questions.
 		weight := 1.0
 		switch {
-		case strings.HasPrefix(name, "docs/reference/"): // a guide comes first, if one has the answer
+		case strings.HasPrefix(name, "docs/reference/"):
 			weight = 0.6
-		case !p.listed || name == "CHANGELOG.md": // decisions and old changes answer few questions
+		case !p.listed || name == "CHANGELOG.md":
 			weight = 0.3
-		case p.Group == s.groups[len(s.groups)-1].Name: // how it works, and not how to do something
+		case p.Group == s.groups[len(s.groups)-1].Name:
 			weight = 0.6
 		}
 		for n := p.root.FirstChild(); n != nil; n = n.NextSibling() {

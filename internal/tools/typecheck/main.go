@@ -1,6 +1,6 @@
 // Command typecheck finds compile errors that packages have on other platforms. It checks the types
-// of the packages and of their dependencies, and compiles nothing. So it takes a small part of the
-// time of go build. Run it in the directory of the module:
+// of the packages and of their dependencies, and compiles nothing, so it is much faster than go
+// build. Run it in the directory of the module:
 //
 //	typecheck GOOS/GOARCH... -- PACKAGES...
 package main
@@ -32,7 +32,8 @@ func main() {
 	}
 }
 
-// check returns an error if a package has errors on a platform. It prints them.
+// check type-checks the packages for one platform. It prints their errors, and fails if there are
+// any.
 func check(platform string, patterns []string) error {
 	system, arch, _ := strings.Cut(platform, "/")
 	found, err := packages.Load(&packages.Config{
