@@ -34,8 +34,8 @@ func (t *Tx) commit() error {
 	e := t.caller.Entry
 	e.Action = strings.Join(t.actions, " ")
 	e.Subject = strings.Join(slices.Compact(arns), " ")
-	was := t.logged(before, after)
-	is := t.logged(after, before)
+	was := t.auditValues(before, after)
+	is := t.auditValues(after, before)
 	effects, err := t.store.Effects()
 	if err != nil {
 		return err
@@ -54,11 +54,11 @@ func (t *Tx) commit() error {
 // Longer values appear as their hash.
 const maxLogged = 4 << 10
 
-// logged returns the part of some entities that goes into the audit log: their id, and the fields
-// and list items that differ from their state in other. Equal items are left out because a user may
-// have hundreds of keys, among which a reader would not find the new one. Groups and policies
-// appear as ARNs, because their ids tell a reader nothing.
-func (t *Tx) logged(entities, other map[string]json.RawMessage) map[string]map[string]json.RawMessage {
+// auditValues returns the part of some entities that goes into the audit log: their id, and the
+// fields and list items that differ from their state in other. Equal items are left out because a
+// user may have hundreds of keys, among which a reader would not find the new one. Groups and
+// policies appear as ARNs, because their ids tell a reader nothing.
+func (t *Tx) auditValues(entities, other map[string]json.RawMessage) map[string]map[string]json.RawMessage {
 	out := map[string]map[string]json.RawMessage{}
 	for arn, text := range entities {
 		var fields, others map[string]json.RawMessage

@@ -88,7 +88,7 @@ func (t *Tx) authorizeNew(d *entity.Details, boundary entity.Ref) (id entity.ID,
 	future.Details = *d
 	var missing error
 	if boundary != (entity.Ref{}) && d.Kind.IsPrincipal() {
-		q.boundary, missing = t.managed(boundary)
+		q.boundary, missing = t.managedPolicy(boundary)
 		id = q.boundary.ID
 	}
 	err = t.authorize(q, future)

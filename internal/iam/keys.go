@@ -150,7 +150,7 @@ func (t *Tx) UpdateKey(user, accessKey string, f func(*entity.Key)) error {
 			return err
 		}
 	}
-	if !manages(k) {
+	if !canMakeKeys(k) {
 		if err := t.checkNotLast(e, old); err != nil {
 			return err
 		}
@@ -192,14 +192,14 @@ func (t *Tx) checkNotLast(e *entity.Entity, k entity.Key) error {
 	if t.caller.Credential == nil || !e.IsRoot() {
 		return nil
 	}
-	if manages(k) && !slices.ContainsFunc(without(e.Keys, k), manages) {
+	if canMakeKeys(k) && !slices.ContainsFunc(without(e.Keys, k), canMakeKeys) {
 		return fault.New(fault.NotEmpty, "this is the root user's last key with all rights: make another one first")
 	}
 	return nil
 }
 
-// manages reports whether a key can make other keys.
-func manages(k entity.Key) bool {
+// canMakeKeys reports whether a key can make other keys.
+func canMakeKeys(k entity.Key) bool {
 	return !k.Inactive && !k.Application && k.Expires.IsZero()
 }
 

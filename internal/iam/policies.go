@@ -9,9 +9,9 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// managed returns a managed policy. If the policy cannot be found, it returns a placeholder with
-// the error. The caller can then authorize first, and report a refusal in place of that error.
-func (t *Tx) managed(r entity.Ref) (*entity.Entity, error) {
+// managedPolicy returns a managed policy. If the policy cannot be found, it returns a placeholder
+// with the error. The caller can then authorize first, and report a refusal in place of that error.
+func (t *Tx) managedPolicy(r entity.Ref) (*entity.Entity, error) {
 	r.Kind = entity.Policy
 	e, err := t.find(r)
 	if err != nil {
@@ -27,7 +27,7 @@ func (t *Tx) managed(r entity.Ref) (*entity.Entity, error) {
 // caller's policies see the policy's ARN as iam:PolicyARN, so they can limit which policies the
 // caller may attach.
 func (t *Tx) Attach(to, policy entity.Ref) error {
-	p, missing := t.managed(policy)
+	p, missing := t.managedPolicy(policy)
 	e, err := t.edit(question{action: "Attach" + to.Kind.Noun() + "Policy", policy: p}, to, identityKinds...)
 	err = cmp.Or(err, missing)
 	if err != nil || slices.Contains(e.Attached, p.ID) {
@@ -43,7 +43,7 @@ func (t *Tx) Attach(to, policy entity.Ref) error {
 // Detach takes a managed policy from a user, role or group. It returns fault.NotFound if the policy
 // is not attached.
 func (t *Tx) Detach(from, policy entity.Ref) error {
-	p, missing := t.managed(policy)
+	p, missing := t.managedPolicy(policy)
 	e, err := t.edit(question{action: "Detach" + from.Kind.Noun() + "Policy", policy: p}, from, identityKinds...)
 	err = cmp.Or(err, missing)
 	if err != nil {
@@ -69,7 +69,7 @@ func without[T comparable](list []T, item T) (rest []T) {
 // SetBoundary limits a user or role to what a managed policy allows. The boundary itself allows
 // nothing.
 func (t *Tx) SetBoundary(of, policy entity.Ref) error {
-	p, missing := t.managed(policy)
+	p, missing := t.managedPolicy(policy)
 	e, err := t.edit(question{action: "Put" + of.Kind.Noun() + "PermissionsBoundary", boundary: p}, of, principals...)
 	err = cmp.Or(err, missing)
 	if err == nil {

@@ -29,14 +29,14 @@ type records struct {
 	failIn int // if set to n > 0, the nth call from now fails
 }
 
-var errAway = fault.New(fault.Unavailable, "the name server is away")
+var errUnreachable = fault.New(fault.Unavailable, "the name server is away")
 
 func (r *records) call(f func() error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.failIn--
 	if r.failIn == 0 {
-		return errAway
+		return errUnreachable
 	}
 	return f()
 }

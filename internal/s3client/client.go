@@ -106,7 +106,7 @@ func (c *Client) send(ctx context.Context, q *Request, region string) (*http.Res
 		r.Body = http.NoBody
 	}
 	if len(q.Data) > 0 {
-		body := &lent{data: q.Data}
+		body := &borrowedBody{data: q.Data}
 		defer func() { _ = body.Close() }()
 		r.Body = body
 		r.ContentLength = int64(len(q.Data))
@@ -120,14 +120,14 @@ func (c *Client) send(ctx context.Context, q *Request, region string) (*http.Res
 	return c.Send(r)
 }
 
-// lent is a request body whose bytes belong to the caller. After Close it no longer touches them.
-// That matters because a transport can go on reading after it has returned an early reply.
-type lent struct {
+// borrowedBody is a request body whose bytes belong to the caller. After Close it no longer touches
+// them. That matters because a transport can go on reading after it has returned an early reply.
+type borrowedBody struct {
 	mu   sync.Mutex
 	data []byte
 }
 
-func (l *lent) Read(p []byte) (int, error) {
+func (l *borrowedBody) Read(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.data) == 0 {
@@ -138,7 +138,7 @@ func (l *lent) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-func (l *lent) Close() error {
+func (l *borrowedBody) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.data = nil

@@ -58,8 +58,8 @@ func (d *versionsDocument) hasVersions() bool {
 	return strings.Contains(d.XMLName.Local, "Versions") || d.has("Version") || d.has("DeleteMarker")
 }
 
-// goesOn reports whether another page follows.
-func (d *versionsDocument) goesOn() bool {
+// hasNextPage reports whether another page follows.
+func (d *versionsDocument) hasNextPage() bool {
 	if d.IsTruncated != nil {
 		return *d.IsTruncated
 	}

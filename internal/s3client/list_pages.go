@@ -98,7 +98,7 @@ func (p *Pager) Next(ctx context.Context) ([]Entry, error) {
 	}
 
 	// Prepare the query for the next page.
-	p.Done = !doc.goesOn()
+	p.Done = !doc.hasNextPage()
 	if p.Done {
 		return all, nil
 	}

@@ -87,10 +87,15 @@ var actions = func() map[string]action {
 
 	// ostor has no SSH keys, MFA devices, passwords and the like. These actions exist because
 	// Terraform calls them before it deletes a user or a role.
-	add(rows{"ListSSHPublicKeys": none("SSHPublicKeys"), "ListMFADevices": none("MFADevices"),
-		"ListSigningCertificates": none("Certificates"), "ListVirtualMFADevices": noneAtAll("VirtualMFADevices"),
-		"ListServiceSpecificCredentials": none("ServiceSpecificCredentials"),
-		"GetLoginProfile":                noPassword, "DeleteLoginProfile": noPassword}, user)
-	add(rows{"ListInstanceProfilesForRole": none("InstanceProfiles")}, role)
+	add(rows{
+		"ListSSHPublicKeys":              emptyList("SSHPublicKeys"),
+		"ListMFADevices":                 emptyList("MFADevices"),
+		"ListSigningCertificates":        emptyList("Certificates"),
+		"ListVirtualMFADevices":          emptyAccountList("VirtualMFADevices"),
+		"ListServiceSpecificCredentials": emptyList("ServiceSpecificCredentials"),
+		"GetLoginProfile":                noPassword,
+		"DeleteLoginProfile":             noPassword,
+	}, user)
+	add(rows{"ListInstanceProfilesForRole": emptyList("InstanceProfiles")}, role)
 	return all
 }()

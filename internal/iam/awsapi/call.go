@@ -175,10 +175,10 @@ func byNameAndID(e *entity.Entity) string { return byName(e) + " " + e.ID.String
 func (c *call) resolve(ids []entity.ID) []*entity.Entity {
 	all, err := c.Resolve(ids...)
 	c.note(err)
-	return slices.DeleteFunc(all, c.isElsewhere)
+	return slices.DeleteFunc(all, c.isOutsidePath)
 }
 
-// isElsewhere reports whether an entity is outside the request's PathPrefix.
-func (c *call) isElsewhere(e *entity.Entity) bool {
+// isOutsidePath reports whether an entity is outside the request's PathPrefix.
+func (c *call) isOutsidePath(e *entity.Entity) bool {
 	return !strings.HasPrefix(e.Path, c.form.Get("PathPrefix"))
 }

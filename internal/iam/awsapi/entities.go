@@ -30,7 +30,7 @@ func create(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.reply(c.whole(e))
+	return c.reply(c.showWhole(e))
 }
 
 // about authorizes the action on the entity r, and calls show with that entity to make the reply.
@@ -43,7 +43,7 @@ func (c *call) about(r entity.Ref, show func(*entity.Entity) error) error {
 }
 
 func get(c *call) error {
-	return c.about(c.refOrCaller(), func(e *entity.Entity) error { return c.reply(c.whole(e)) })
+	return c.about(c.refOrCaller(), func(e *entity.Entity) error { return c.reply(c.showWhole(e)) })
 }
 
 func remove(c *call) error { return c.Delete(c.ref()) }
@@ -59,7 +59,7 @@ func listEntities(c *call) error {
 	if err != nil {
 		return err
 	}
-	return replyPage(c, c.kind.Noun()+"s", all, byName, c.brief)
+	return replyPage(c, c.kind.Noun()+"s", all, byName, c.showBrief)
 }
 
 func tag(c *call) error   { return c.Tag(c.ref(), c.tags()) }
@@ -81,13 +81,13 @@ func getGroup(c *call) error {
 			return err
 		}
 		users, next := page(c, c.resolve(ids), byName)
-		return c.reply(append(next, c.whole(e), list("Users", users, c.brief))...)
+		return c.reply(append(next, c.showWhole(e), list("Users", users, c.showBrief))...)
 	})
 }
 
 func listGroupsOfUser(c *call) error {
 	return c.about(c.ref(), func(e *entity.Entity) error {
-		return replyPage(c, "Groups", c.resolve(e.Groups), byName, c.brief)
+		return replyPage(c, "Groups", c.resolve(e.Groups), byName, c.showBrief)
 	})
 }
 
@@ -184,16 +184,17 @@ func getSummary(c *call) error {
 	return c.reply(fields(entries...).named("SummaryMap"))
 }
 
-// none returns an action that replies with an empty list called name, for things that no user or
-// role has in ostor.
-func none(name string) func(*call) error {
+// emptyList returns an action that replies with an empty list called name, for things that no user
+// or role has in ostor.
+func emptyList(name string) func(*call) error {
 	return func(c *call) error {
 		return c.about(c.refOrCaller(), func(*entity.Entity) error { return replyPage(c, name, nil, byName, showName) })
 	}
 }
 
-// noneAtAll is like none, for things that belong to the account and not to a user or role.
-func noneAtAll(name string) func(*call) error {
+// emptyAccountList is like emptyList, for things that belong to the account and not to a user or
+// role.
+func emptyAccountList(name string) func(*call) error {
 	return func(c *call) error {
 		c.note(c.Authorize(c.action, c.kind))
 		return replyPage(c, name, nil, byName, showName)

@@ -104,7 +104,7 @@ func listPolicies(c *call) error {
 		if e.Ref().BuiltIn {
 			outOfScope = scope == "Local"
 		}
-		if outOfScope || c.isElsewhere(e) {
+		if outOfScope || c.isOutsidePath(e) {
 			return true
 		}
 		return onlyUsed && len(c.identitiesOf(e)) == 0
@@ -114,7 +114,7 @@ func listPolicies(c *call) error {
 			return byNameAndID(e) // a built-in policy sorts after the account's policy with the same name
 		}
 		return byName(e)
-	}, c.brief)
+	}, c.showBrief)
 }
 
 func listIdentities(c *call) error {

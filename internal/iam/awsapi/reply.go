@@ -49,8 +49,8 @@ func showName(e *entity.Entity) Element {
 	return fields(text(e.Kind.Noun()+"Name", e.Name), text(e.Kind.Noun()+"Id", e.ID.String()))
 }
 
-// brief returns the element that describes an entity in a list.
-func (c *call) brief(e *entity.Entity) Element {
+// showBrief returns the element that describes an entity in a list.
+func (c *call) showBrief(e *entity.Entity) Element {
 	all := append(showName(e).Children, text("Path", e.Path), text("Arn", e.ARN()), date("CreateDate", e.Created))
 	if e.Description != "" {
 		all = append(all, text("Description", e.Description))
@@ -70,10 +70,10 @@ func (c *call) brief(e *entity.Entity) Element {
 	return fields(all...)
 }
 
-// whole returns the element that describes a single entity. It adds the tags and the boundary to
-// what [call.brief] has.
-func (c *call) whole(e *entity.Entity) Element {
-	all := c.brief(e).Children
+// showWhole returns the element that describes a single entity. It adds the tags and the boundary
+// to what [call.showBrief] has.
+func (c *call) showWhole(e *entity.Entity) Element {
+	all := c.showBrief(e).Children
 	if len(e.Tags) > 0 {
 		all = append(all, list("Tags", e.Tags, showTag))
 	}

@@ -154,10 +154,10 @@ func (c *converter) bucketStatement(b *bucketStatement, bucket string) bool {
 		c.note("an Allow for certain users has no effect at MinIO, so it is left out")
 		return false
 	}
-	if !c.services(s) || !c.conditions(s) || !c.resources(s) {
+	if !c.dropUnknownActions(s) || !c.conditions(s) || !c.resources(s) {
 		return false
 	}
-	actions := slices.DeleteFunc(c.meant(s), func(a string) bool {
+	actions := slices.DeleteFunc(c.actionsMeant(s), func(a string) bool {
 		one := bucketStatement{json.RawMessage(`"*"`),
 			Statement{Effect: deny, Action: texts{a}, Resource: s.Resource, NotResource: s.NotResource}}
 		_, err := policy.Parse(encode("", []bucketStatement{one}), bucket)

@@ -178,7 +178,7 @@ func (c condition) statement() *Statement {
 func (c condition) holds(values ...string) bool {
 	c.key = "aws:referer"
 	p, err := policy.ParseIdentity(Encode([]Statement{*c.statement()}))
-	return err == nil && p.Decide(&policy.Request{Action: readNewer, Resource: "b/k",
+	return err == nil && p.Decide(&policy.Request{Action: getObject, Resource: "b/k",
 		Condition: func(key string) []string { return map[string][]string{c.key: values}[key] }}) == policy.Allow
 }
 

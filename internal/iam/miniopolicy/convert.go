@@ -71,14 +71,14 @@ func (t *texts) UnmarshalJSON(b []byte) error {
 }
 
 const (
-	arn       = "arn:aws:s3:::"
-	allow     = "Allow"
-	deny      = "Deny"
-	allS3     = "s3:*"
-	readNewer = "s3:GetObject"
-	readOlder = "s3:GetObjectVersion"
-	replicate = "s3:PutReplicationConfiguration"
-	writeCORS = "s3:PutBucketCORS"
+	arn              = "arn:aws:s3:::"
+	allow            = "Allow"
+	deny             = "Deny"
+	allS3            = "s3:*"
+	getObject        = "s3:GetObject"
+	getObjectVersion = "s3:GetObjectVersion"
+	replicate        = "s3:PutReplicationConfiguration"
+	writeCORS        = "s3:PutBucketCORS"
 
 	deleteCORS = "s3:DeleteBucketCors" // only MinIO has this action; ostor asks for writeCORS instead
 )
@@ -211,10 +211,10 @@ func (c *converter) cannot(what string, s *Statement) {
 // statement translates what a statement says about S3, and adds the result to c.out. Actions on
 // objects and on buckets may need different resources, so one statement may become two.
 func (c *converter) statement(s Statement) {
-	if !c.services(&s) || !c.conditions(&s) || !c.resources(&s) {
+	if !c.dropUnknownActions(&s) || !c.conditions(&s) || !c.resources(&s) {
 		return
 	}
-	actions := c.meant(&s)
+	actions := c.actionsMeant(&s)
 	objects := only(actions, policy.ObjectActions)
 	buckets := only(actions, bucketActions)
 	onBuckets := s
@@ -231,7 +231,7 @@ func (c *converter) statement(s Statement) {
 	both := union(s.Resource, onBuckets.Resource)
 	hasBothKinds := len(objects) > 0 && len(buckets) > 0
 	switch {
-	case hasBothKinds && len(both) > 0 && isSame(s.Resource, both, onBuckets.Resource):
+	case hasBothKinds && len(both) > 0 && canShareStatement(s.Resource, both, onBuckets.Resource):
 		s.Resource = both
 		c.add(s, actions)
 		return
@@ -342,9 +342,9 @@ func encode[S Statement | bucketStatement](id string, list []S) json.RawMessage 
 	return b
 }
 
-// services removes from a statement the actions that ostor does not have: those of other services,
-// and those that only MinIO has. It returns false if no action is left.
-func (c *converter) services(s *Statement) bool {
+// dropUnknownActions removes from a statement the actions that ostor does not have: those of other
+// services, and those that only MinIO has. It returns false if no action is left.
+func (c *converter) dropUnknownActions(s *Statement) bool {
 	for _, list := range [...]*texts{&s.Action, &s.NotAction} {
 		isAction := list == &s.Action
 		restricts := s.Denies() == isAction // true for the Action of a Deny, and the NotAction of an Allow
@@ -408,21 +408,21 @@ func isKnown(pattern string) bool {
 // versionActions maps each action on a version, which MinIO never checks, to the action that MinIO
 // checks in its place.
 var versionActions = map[string]string{
-	readOlder:                       readNewer,
+	getObjectVersion:                getObject,
 	"s3:DeleteObjectVersion":        "s3:DeleteObject",
 	"s3:GetObjectVersionTagging":    "s3:GetObjectTagging",
 	"s3:PutObjectVersionTagging":    "s3:PutObjectTagging",
 	"s3:DeleteObjectVersionTagging": "s3:DeleteObjectTagging",
 }
 
-// meant returns those of ostor's actions that a statement allows or denies in MinIO.
-func (c *converter) meant(s *Statement) (all texts) {
+// actionsMeant returns those of ostor's actions that a statement allows or denies in MinIO.
+func (c *converter) actionsMeant(s *Statement) (all texts) {
 	has := func(a string) bool {
 		notExcepted := len(s.NotAction) > 0 && !matchesAny(s.NotAction, a)
 		return notExcepted || matchesAny(s.Action, a)
 	}
 	isAllow := s.Effect == allow
-	aboutReading := has(readNewer) || slices.Contains(s.Action, readOlder)
+	aboutReading := has(getObject) || slices.Contains(s.Action, getObjectVersion)
 	for _, a := range allActions {
 		checkedInstead, isVersion := versionActions[a]
 		var isMeant bool
@@ -431,7 +431,7 @@ func (c *converter) meant(s *Statement) (all texts) {
 			isMeant = c.replicates && has(a)
 		case !policy.MinIOHas(a) && isAllow:
 			isMeant = slices.Contains(s.Action, a) // a wildcard does not allow an action that MinIO lacks
-		case a == readNewer, a == readOlder && isAllow:
+		case a == getObject, a == getObjectVersion && isAllow:
 			isMeant = aboutReading
 		case isVersion && isAllow:
 			isMeant = has(checkedInstead)
@@ -529,10 +529,10 @@ func forBuckets(resources texts) (buckets texts) {
 	return union(buckets, nil)
 }
 
-// isSame reports whether one statement can replace a statement for objects and one for buckets.
-// both is the union of their resources. It must match no more objects than the list objects does,
-// and no more buckets than the list buckets does.
-func isSame(objects, both, buckets texts) bool {
+// canShareStatement reports whether one statement can replace a statement for objects and one for
+// buckets. both is the union of their resources. It must match no more objects than the list
+// objects does, and no more buckets than the list buckets does.
+func canShareStatement(objects, both, buckets texts) bool {
 	const wildcards = "*?$"
 	for _, r := range both {
 		name := strings.TrimPrefix(r, arn)

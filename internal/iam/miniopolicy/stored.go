@@ -56,7 +56,7 @@ func CorrectImport(text []byte) []byte {
 		if !s.Denies() {
 			// Remove the actions that MinIO lacks. The import wrote them out for a wildcard or a
 			// NotAction.
-			s.Action = slices.DeleteFunc(s.Action, isOnlyHere)
+			s.Action = slices.DeleteFunc(s.Action, isOnlyInOstor)
 		} else if matchesAny(s.Action, deleteCORS) {
 			s.Action = append(s.Action, writeCORS)
 		}
@@ -79,12 +79,12 @@ func isWrittenByHand(s Statement) bool {
 	// An import names actions that MinIO lacks only when it writes out a wildcard. The shortest
 	// such list is the one for s3:Put* on objects.
 	const shortestList = 7
-	isLacking := func(a string) bool { return isOnlyHere(a) && a != replicate }
+	isLacking := func(a string) bool { return isOnlyInOstor(a) && a != replicate }
 	return len(s.Action) < shortestList && slices.ContainsFunc(s.Action, isLacking)
 }
 
-// isOnlyHere reports whether ostor has an action and MinIO does not.
-func isOnlyHere(action string) bool {
+// isOnlyInOstor reports whether ostor has an action and MinIO does not.
+func isOnlyInOstor(action string) bool {
 	return slices.Contains(allActions, action) && !policy.MinIOHas(action)
 }
 

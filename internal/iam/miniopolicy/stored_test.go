@@ -146,7 +146,7 @@ func TestConvertBucket(t *testing.T) {
 		return `{"Effect":"` + effect + `","Principal":{"AWS":["` + principal + `"]},"Action":["` + action +
 			`"],"Resource":["arn:aws:s3:::b/*"]}`
 	}
-	plain := documentOf(of("*", allow, readNewer))
+	plain := documentOf(of("*", allow, getObject))
 	if got, notes := ConvertBucket(plain, "b"); string(got) != string(plain) || notes != nil {
 		t.Errorf("a plain policy becomes %s, %v", got, notes)
 	}
@@ -154,12 +154,12 @@ func TestConvertBucket(t *testing.T) {
 	if got, notes := ConvertBucket(named, "b"); got != nil || notes == nil {
 		t.Errorf("an Allow for a user becomes %s, %v", got, notes)
 	}
-	text, _ := ConvertBucket(documentOf(of("*", allow, allS3)+","+of("*", deny, readNewer)), "b")
+	text, _ := ConvertBucket(documentOf(of("*", allow, allS3)+","+of("*", deny, getObject)), "b")
 	p, err := policy.Parse(text, "b")
 	if err != nil {
 		t.Fatalf("%s: %v", text, err)
 	}
-	for action, want := range map[string]bool{"s3:PutObject": true, readOlder: false, "s3:PutObjectAcl": false} {
+	for action, want := range map[string]bool{"s3:PutObject": true, getObjectVersion: false, "s3:PutObjectAcl": false} {
 		d := p.Decide(&policy.Request{Action: action, Resource: "b/k", Condition: func(key string) []string {
 			return map[string][]string{"aws:principaltype": {"Anonymous"}}[key]
 		}})

@@ -225,15 +225,15 @@ func (c *Config) client() (*http.Client, error) {
 		}
 		t.TLSClientConfig = &tls.Config{RootCAs: roots}
 	}
-	return &http.Client{Transport: guarded{t}, Timeout: requestTimeout,
+	return &http.Client{Transport: guardedTransport{t}, Timeout: requestTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}, nil
 }
 
-// guarded is a transport that refuses URLs to which secrets would travel in clear text. It also
-// limits the size of replies.
-type guarded struct{ next http.RoundTripper }
+// guardedTransport is a transport that refuses URLs to which secrets would travel in clear text. It
+// also limits the size of replies.
+type guardedTransport struct{ next http.RoundTripper }
 
-func (g guarded) RoundTrip(r *http.Request) (*http.Response, error) {
+func (g guardedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if outbound.SafeURL(r.URL.String()) == nil {
 		return nil, errors.New("want an https URL")
 	}

@@ -84,7 +84,7 @@ func TestNoSecretsInClearText(t *testing.T) {
 	t.Parallel()
 	for address, sent := range map[string]bool{"https://a.test": true, "http://localhost": true, "http://[::1]": true,
 		"http://a.test": false, "ftp://localhost": false, "https://user@a.test": false, "https:///a": false} {
-		reply, err := guarded{noNetwork{}}.RoundTrip(httptest.NewRequest(http.MethodGet, address, http.NoBody))
+		reply, err := guardedTransport{noNetwork{}}.RoundTrip(httptest.NewRequest(http.MethodGet, address, http.NoBody))
 		if err == nil {
 			_ = reply.Body.Close()
 		}

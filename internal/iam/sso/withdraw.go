@@ -85,7 +85,7 @@ func (s *Service) postpone(w *withdrawal) {
 	case earlier != nil && !reflect.DeepEqual(earlier.unless, w.unless):
 		w.unless = nil // no user can have two different grants, so one of the withdrawals would apply
 	}
-	s.keep(w)
+	s.savePending(w)
 	pause.Wake(b.wake)
 }
 
@@ -138,9 +138,9 @@ func (s *Service) retry(ctx context.Context, p account.Person) error {
 		// Another withdrawal has failed meanwhile. It stays in the backlog, and has woken the job.
 	case err != nil && again.unless != w.unless:
 		// lockOut has made the withdrawal unconditional, and the next retry must know that.
-		s.keep(&again)
+		s.savePending(&again)
 	case err == nil:
-		s.forget(p)
+		s.removePending(p)
 		s.log.Info("sign-on: a withdrawal of rights has caught up", "account", p.Account, "person", p.Link)
 	}
 	return err

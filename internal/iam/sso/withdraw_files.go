@@ -32,9 +32,9 @@ func (b *backlog) fileOf(p account.Person) string {
 	return filepath.Join(b.dir, fmt.Sprintf("%x%s", sha256.Sum256([]byte(p.Account+" "+p.Link)), withdrawalSuffix))
 }
 
-// keep records a pending withdrawal in memory and in its file, and makes this process refuse the
-// person. The caller holds backlog.mu.
-func (s *Service) keep(w *withdrawal) {
+// savePending records a pending withdrawal in memory and in its file, and makes this process refuse
+// the person. The caller holds backlog.mu.
+func (s *Service) savePending(w *withdrawal) {
 	b := s.backlog
 	b.pending[w.Person] = w
 	s.accounts.Bar(w.Person, true)
@@ -52,9 +52,9 @@ func (s *Service) keep(w *withdrawal) {
 	}
 }
 
-// forget removes a person's pending withdrawal and its file, and admits the person again. The
-// caller holds backlog.mu.
-func (s *Service) forget(p account.Person) {
+// removePending removes a person's pending withdrawal and its file, and admits the person again.
+// The caller holds backlog.mu.
+func (s *Service) removePending(p account.Person) {
 	b := s.backlog
 	delete(b.pending, p)
 	s.accounts.Bar(p, false)
