@@ -205,7 +205,7 @@ func TestCostOfPoliciesIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		s.ok("root", create(ann), create(ben), create(staff), join(ben, staff))
-		// A user loses all rights when their attached policies need too much memory together.
+		// A user loses all rights when the texts of their policies are too large together.
 		for n := range 27 {
 			p := entity.Policy.Named(fmt.Sprint(n))
 			s.reads("ben", n > 0)
