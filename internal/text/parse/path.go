@@ -55,7 +55,7 @@ func RealPath(path string) (string, error) {
 func IsBelow(dir, parent string) bool {
 	dir, err := RealPath(dir)
 	parent, perr := RealPath(parent)
-	return err == nil && perr == nil && strings.HasPrefix(dir+"/", parent+"/")
+	return err == nil && perr == nil && strings.HasPrefix(dir+"/", strings.TrimSuffix(parent, "/")+"/")
 }
 
 // SamePath reports whether two paths lead to the same file, or would if it existed.
