@@ -22,10 +22,13 @@ import (
 // serviceLogs is the directory that systemd creates when it starts a packaged service.
 const serviceLogs = "/var/log/ostor"
 
-// accessLogPath returns the file of the access log of a store, "-" for standard error, or "".
+// accessLogPath returns the file of the access log of a store. It returns "-" for standard error,
+// and "" if there is no log.
 //
-// A log with a size needs no name. A service then has it in its directory of logs. A server that
-// somebody starts by hand may not write there, and its local directory may serve several stores.
+// If the settings give the log a size but no file, the file has a default. Under systemd it is in
+// the unit's log directory. A server that somebody starts by hand may not write there, so it uses
+// the host-local directory. Several stores may share that directory, so the name has a tag of the
+// store.
 func (c *Config) accessLogPath(store string) string {
 	if c.AccessLog != "" || c.accessLogMiB() == 0 {
 		return c.AccessLog
@@ -36,6 +39,8 @@ func (c *Config) accessLogPath(store string) string {
 	return filepath.Join(c.Local, "access-"+fanout.StoreTag(store)+".log")
 }
 
+// accessLogMiB returns the size limit of the access log. It returns 0 if the log is off or has no
+// limit.
 func (c *Config) accessLogMiB() int64 {
 	if c.NoAccessLog {
 		return 0
@@ -43,23 +48,24 @@ func (c *Config) accessLogMiB() int64 {
 	return c.AccessLogSize
 }
 
-// checkAccessLog returns the error that keeps a gateway from starting. A log with a size never
-// does, because it is on by default.
+// checkAccessLog returns an error if a gateway could not start because it cannot write its access
+// log. A log with a size limit is on by default, so it never prevents a start and is not checked.
 func (c *Config) checkAccessLog(log *slog.Logger, dir string) error {
 	if c.AccessLog == "" || c.AccessLog == "-" || c.AccessLogSize > 0 {
 		return nil
 	}
-	made := []string{dir, c.Local, c.Run}
-	if dir == "" { // the settings are for a service that has not started yet
-		made = append(made, serviceLogs)
+	madeAtStart := []string{dir, c.Local, c.Run}
+	if dir == "" { // The settings are for a systemd unit that has not started yet.
+		madeAtStart = append(madeAtStart, serviceLogs)
 	}
-	err := stall.Do(c.AccessLog, func() error { return canWrite(c.AccessLog, made...) })
+	err := stall.Do(c.AccessLog, func() error { return canWrite(c.AccessLog, madeAtStart...) })
 	return fault.Wrap(fault.Invalid, stall.Optional(log, "access-log", err), "--access-log")
 }
 
 // logFile describes the access log of this process.
 func (e *Env) logFile() requests.LogFile {
-	path, _ := filepath.Abs(e.Config.accessLogPath(e.Path)) // it fails only without a working directory
+	// Abs fails only if the process has no working directory.
+	path, _ := filepath.Abs(e.Config.accessLogPath(e.Path))
 	name := fnv.New32a()
 	fmt.Fprint(name, e.Host.ID, path)
 	return requests.LogFile{Name: fmt.Sprintf("%08x", name.Sum32()), Path: path,
@@ -74,7 +80,7 @@ func (c *Config) openAccessLog(log *slog.Logger, store string, volume uint64) (a
 	return l, wrongSettings(err)
 }
 
-// fanoutHost returns this host, as ostor trace asks it.
+// fanoutHost describes this host to package fanout, which collects requests for ostor trace.
 func (e *Env) fanoutHost() fanout.Host {
 	h := fanout.Host{Name: e.Config.HostName, Run: e.Config.Run, Store: e.Path, TLS: e.Config.TLS, Own: e.requests}
 	if e.isAgent && e.Config.logsToFile(e.Path) {
@@ -99,8 +105,8 @@ func (e *Env) withRequests(h rpc.Handler) rpc.Handler {
 	}
 }
 
-// shareRequests lets the other processes of this host ask the gateway of this process, until stop
-// returns.
+// shareRequests lets the other processes of this host query the requests that the gateway of this
+// process has answered. Call stop to end that.
 func (e *Env) shareRequests(g *fanout.Gateway) (stop func()) {
 	h := e.fanoutHost()
 	h.Run = e.Host.Run

@@ -31,8 +31,9 @@ func TestAccessLogPath(t *testing.T) {
 	}
 }
 
-// TestImpossibleAccessLog: only a log without a size keeps a gateway from starting. The other one
-// reports its trouble, and heals by itself.
+// TestImpossibleAccessLog checks what happens if the access log cannot be created. A log without a
+// size limit keeps the gateway from starting. A log with a limit reports the failure, and recovers
+// once the file can be created.
 func TestImpossibleAccessLog(t *testing.T) {
 	t.Parallel()
 	obstacle := filepath.Join(t.TempDir(), "file")

@@ -21,9 +21,10 @@ import (
 // maxSocketPath is the longest path of a unix socket that all systems accept.
 const maxSocketPath = 100
 
-// rpcAddress returns the address at which a process of this host answers calls, and its TLS: a unix
-// socket of the given name, which only this user can open, or the host and port of --rpc. A port
-// needs TLS, also on loopback, since any user of the host can connect to it.
+// rpcAddress returns the address at which this process answers calls, and the TLS configuration for
+// that address. The address is the host and port of --rpc, or else a unix socket with the given
+// name, which only this user can open. A port needs TLS even on loopback, because any user of the
+// host can connect to it.
 func (e *Env) rpcAddress(socket string) (string, *tls.Config, error) {
 	if e.Config.RPC == "unix" || e.Config.RPC == "" {
 		addr, err := e.Host.socketAddress(socket)
@@ -53,8 +54,9 @@ func (h *Host) socketAddress(name string) (string, error) {
 	return "unix:" + path, nil
 }
 
-// listenRPC listens at an address of rpcAddress. It returns the address that others call: it has
-// the IP address for a name, and the port that the system chose for port 0.
+// listenRPC listens at an address that rpcAddress has returned. It also returns the address that
+// other processes must call. In that address, a host name is resolved to its IP address, and port 0
+// is replaced by the port that the system has chosen.
 func listenRPC(ctx context.Context, addr string, security *tls.Config) (net.Listener, string, error) {
 	l, err := rpc.Listen(ctx, addr)
 	if err != nil {
@@ -76,10 +78,11 @@ func removeSocket(addr string) {
 	}
 }
 
-// removeDeadSockets removes the sockets with a prefix that killed processes have left in the run
-// directory. A new socket stays, because its process may be about to listen.
+// removeDeadSockets removes the sockets that killed processes have left in the run directory, if
+// their names begin with prefix. It keeps sockets that are younger than a minute, because their
+// process may be about to listen.
 func (h *Host) removeDeadSockets(ctx context.Context, prefix string) {
-	files, _ := os.ReadDir(h.Run) // then there is nothing to remove
+	files, _ := os.ReadDir(h.Run) // An unreadable directory counts as empty.
 	for _, f := range files {
 		if f.Type() != os.ModeSocket || !strings.HasPrefix(f.Name(), prefix) {
 			continue
@@ -96,7 +99,7 @@ func (h *Host) removeDeadSockets(ctx context.Context, prefix string) {
 	}
 }
 
-// TLS returns the mutual TLS between services, nil when none is configured.
+// TLS returns the configuration for mutual TLS between services, or nil if none is configured.
 func (c *Config) TLS() (_ *tls.Config, err error) {
 	defer func() { err = wrongSettings(err) }()
 	if c.TLSCert == "" && c.TLSKey == "" && c.TLSCA == "" {
@@ -117,7 +120,8 @@ func (c *Config) TLS() (_ *tls.Config, err error) {
 	if !pool.AppendCertsFromPEM(pem) {
 		return nil, fault.New(fault.Invalid, "--tls-ca %s holds no certificate", c.TLSCA)
 	}
-	// Hosts that still have certificates of their own must work with hosts that were added.
+	// Also trust the cluster's own certificate authority. A host that still uses the operator's
+	// certificates must work with hosts that got theirs when they were added to the cluster.
 	if member := filepath.Join(c.localDir(), memberAuthorityFile); member != c.TLSCA {
 		if pem, err := parse.PEMFile(member); err == nil {
 			pool.AppendCertsFromPEM(pem)

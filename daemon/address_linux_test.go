@@ -11,6 +11,8 @@ import (
 	"ostor/internal/testkit/shortdir"
 )
 
+// TestDeadSockets checks that removeDeadSockets removes only old sockets that have the prefix and
+// no listener.
 func TestDeadSockets(t *testing.T) {
 	t.Parallel()
 	h := &Host{Run: shortdir.New(t)}

@@ -28,8 +28,8 @@ func IsForeignAddress(address string) bool {
 	return errors.Is(err, syscall.EADDRNOTAVAIL)
 }
 
-// checkAddress tells the cluster through the mount whether this host has lost the address with
-// which it has joined. It returns an error if it has.
+// checkAddress checks whether this host still has the IP address with which it joined the cluster,
+// and publishes the result on the mount. It returns an error if the address is gone.
 func (e *Env) checkAddress() error {
 	address := e.joinedAddress()
 	if address == "" {
@@ -47,17 +47,22 @@ func (e *Env) checkAddress() error {
 		"ostor cluster join %s", host, cli.Quote(e.Path))
 }
 
-// joinedAddress returns the address of this host's agent. It returns "" outside of a cluster, and
-// if the operator has set another one, because a failed listen then names that setting.
+// joinedAddress returns the agent's address with which this host joined the cluster. It returns ""
+// outside of a cluster. It also returns "" if --rpc names another address, because the error of a
+// failed listen then already points to that setting.
 func (e *Env) joinedAddress() string {
 	m, err := ReadMembership(e.Config.Local)
-	if err != nil || e.Config.RPC != m.Address && e.Config.RPC != "unix" {
+	if err != nil {
+		return ""
+	}
+	if isOverridden := e.Config.RPC != m.Address && e.Config.RPC != "unix"; isOverridden {
 		return ""
 	}
 	return m.Address
 }
 
-// watchAddress calls checkAddress now, and then whenever the address goes or returns.
+// watchAddress calls checkAddress at once, and again whenever the host loses its address or gets it
+// back.
 func (e *Env) watchAddress(ctx context.Context, every time.Duration) error {
 	address := e.joinedAddress()
 	if err := e.checkAddress(); err != nil || address == "" {

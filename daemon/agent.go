@@ -29,28 +29,31 @@ import (
 	"ostor/internal/rpc"
 )
 
-// The calls between agents. The service id of an agent is the id of its host.
+// The operations of the RPC service that agents offer to each other. The service id of an agent is
+// the id of its host.
 const (
-	opHeartbeat     = 1 // the reply is the agent's last heartbeat
-	opOverwrite     = 2 // the request is the id of the caller's host and a number (agent.Agent.Overwrite)
-	opReach         = 3 // no request and no reply
-	opOffer         = 4 // the request is the id of a service (agent.Agent.Accept)
-	opRestart       = 5 // the request is a restart.Request and the reply a restart.Reply, both in JSON
-	opContact       = 6 // the request and the reply are a contact.Report
-	opSizes         = 7 // the reply has the id and the bytes of each object server (agent.Agent.Sizes)
-	opCede          = 8 // the request is the id of a server and of the caller's host (agent.Agent.Cede)
+	opHeartbeat     = 1 // The reply is the agent's last heartbeat.
+	opOverwrite     = 2 // Calls agent.Agent.Overwrite. The request is the id of the caller's host and a number.
+	opReach         = 3 // Tests the connection. The request and the reply are empty.
+	opOffer         = 4 // Calls agent.Agent.Accept. The request is the id of a service.
+	opRestart       = 5 // The request is a restart.Request and the reply a restart.Reply, both in JSON.
+	opContact       = 6 // The request and the reply are each a contact.Report.
+	opSizes         = 7 // Calls agent.Agent.Sizes. The reply has the id and the size of each object server.
+	opCede          = 8 // Calls agent.Agent.Cede. The request has the ids of a server and of the caller's host.
 	agentGeneration = live.AgentGeneration
 )
 
 // RunAgent runs the agent of this host. It returns when ctx has ended and all services are stopped.
-// It also returns when ostor cluster restart asks for it, but only [AgentProcess.End] starts the
-// next process.
+// It also returns when ostor cluster restart asks for a restart. It does not start the next process
+// then: only [AgentProcess.End] does that.
 func RunAgent(ctx context.Context, p *Process) error {
 	return (&AgentProcess{gateways: gatewayLinks{inherited: &listeners.Set{}}}).Run(ctx, p)
 }
 
-// Run is RunAgent in this process.
+// Run is like RunAgent, but uses the sockets that BeginAgent has inherited, and prepares a restart
+// for [AgentProcess.End].
 func (ap *AgentProcess) Run(ctx context.Context, p *Process) (err error) {
+	// Check the settings, the host and the mount before anything starts.
 	if m, err := ReadMembership(p.Config.Local); err == nil && p.Config.RPC == "unix" {
 		p.Config.RPC = m.Address
 	}
@@ -58,7 +61,8 @@ func (ap *AgentProcess) Run(ctx context.Context, p *Process) (err error) {
 	if err != nil {
 		return wrongSettings(err)
 	}
-	if _, err := p.Config.TLS(); err != nil { // each of its services would refuse these settings
+	// Fail early on unusable TLS files, because each service of this agent would refuse them too.
+	if _, err := p.Config.TLS(); err != nil {
 		return err
 	}
 	if err := p.checkMembership(); err != nil {
@@ -82,6 +86,8 @@ func (ap *AgentProcess) Run(ctx context.Context, p *Process) (err error) {
 	if err := p.watchAddress(ctx, profile.N); err != nil {
 		return err
 	}
+
+	// Open the agent's listener, and build the agent.
 	p.Host.removeDeadSockets(ctx, "agent-")
 	l, addr, err := listenRPC(ctx, addr, security)
 	if err != nil {
@@ -108,6 +114,8 @@ func (ap *AgentProcess) Run(ctx context.Context, p *Process) (err error) {
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}
+
+	// Export the agent's metrics, and answer the calls of other agents and of commands.
 	var relayFailures atomic.Int64
 	p.Registry.MustRegister(exporter.Agent(a, &relayFailures))
 	p.facts.Add(p.agentFacts(a))
@@ -123,9 +131,13 @@ func (ap *AgentProcess) Run(ctx context.Context, p *Process) (err error) {
 	}
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(l) }()
-	p.processJobs().Start(ctx, p.relayJob(&relayFailures)) // it ends with ctx, unless the mount hangs
+
+	// Start the background jobs. The relay ends with ctx, unless the mount hangs.
+	p.processJobs().Start(ctx, p.relayJob(&relayFailures))
 	fencer.start(ctx)
-	defer p.reportSettings(ctx, printableName(p.Config.HostName()))()
+	withdrawSettings := p.reportSettings(ctx, printableName(p.Config.HostName()))
+	defer withdrawSettings()
+
 	fmt.Println("ready", addr)
 	ap.answers.Store(true)
 	p.publishNotes()
@@ -137,11 +149,13 @@ func (ap *AgentProcess) Run(ctx context.Context, p *Process) (err error) {
 	return err
 }
 
-// publishNotes says on the mount where this host serves metrics, and that its agent has started.
+// publishNotes records on the mount where this host serves metrics, and clears the error of the
+// agent's last failed start.
 func (p *Process) publishNotes() {
 	err := errors.Join(discovery.PublishMetricsAddress(p.FS, p.Host.ID, p.Metrics.address()),
 		discovery.PublishStartError(p.FS, p.Host.ID, ""))
-	if err != nil { // for example on a full storage, where the agent must run all the same
+	// The agent must run even if these writes fail, for example because the storage is full.
+	if err != nil {
 		p.Log.Warn("cannot publish the notes of this host", logkey.Error, err)
 	}
 }
@@ -149,7 +163,7 @@ func (p *Process) publishNotes() {
 // AgentLock is the file in the host-local directory that a running agent keeps open.
 const AgentLock = "agent.lock"
 
-// lockAgent takes the lock that a host has for its one agent.
+// lockAgent takes the host-local lock that keeps a second agent from running on this host.
 func (p *Process) lockAgent() (fsbackend.File, error) {
 	f, err := p.Host.Local.Create(AgentLock)
 	if err != nil {
@@ -164,9 +178,10 @@ func (p *Process) lockAgent() (fsbackend.File, error) {
 	return f, nil
 }
 
-// Probe tests the mount, and logs each ability that it lacks. It returns an error when safety needs
-// one of these. A full storage would fail the tests, so Probe first waits for free space. It does
-// not test a full local disk that has services: these can start there.
+// Probe tests the features of the mount, and logs each one that is missing. It returns an error if
+// safety needs a missing feature. A full storage would fail the tests, so Probe first waits for
+// free space. On a full local disk that already has services, it skips the tests, because those
+// services can start without free space.
 func (e *Env) Probe(ctx context.Context) error {
 	dir := discovery.HostsDir + "/" + e.Host.ID.String()
 	if e.onFullDisk(dir) {
@@ -183,7 +198,8 @@ func (e *Env) Probe(ctx context.Context) error {
 			e.Log.Debug("the mount supports a feature", "feature", f.What)
 		case f.Required && errors.Is(f.Err, fault.NotSupported):
 			return wrongSettings(fault.Wrap(fault.NotSupported, f.Err, "the mount lacks %s: %s", f.What, f.Without))
-		case f.Required: // the mount may work at the next start
+		// The error is not marked as a wrong setting, because the mount may work at the next start.
+		case f.Required:
 			return fault.Wrap(fault.NotSupported, f.Err, "the mount lacks %s: %s", f.What, f.Without)
 		default:
 			e.Log.Warn("the mount lacks a feature", "feature", f.What, "consequence", f.Without, logkey.Error, f.Err)
@@ -192,6 +208,7 @@ func (e *Env) Probe(ctx context.Context) error {
 	return nil
 }
 
+// answerAgents returns the handler for the calls of other hosts' agents.
 func answerAgents(a *agent.Agent) rpc.Handler {
 	return func(ctx context.Context, c *rpc.Call) error {
 		switch {
@@ -232,7 +249,9 @@ func (p *Process) pingAgent(ctx context.Context, last discovery.Heartbeat) (h di
 
 // reachAgent implements agent.Options.Reach.
 func (p *Process) reachAgent(ctx context.Context, last discovery.Heartbeat) error {
-	if _, err := p.Config.TLS(); err != nil { // for example while somebody replaces the files
+	// The TLS files can be unusable for a moment, for example while somebody replaces them. That
+	// says nothing about the other host.
+	if _, err := p.Config.TLS(); err != nil {
 		return errors.Join(agent.ErrNotCalled, err)
 	}
 	_, err := p.Config.callAgent(ctx, last, opReach, nil)
@@ -242,8 +261,9 @@ func (p *Process) reachAgent(ctx context.Context, last discovery.Heartbeat) erro
 	return err
 }
 
-// noLink reports that no network interface with a link has the address of this host's agent. An
-// address that is a name or stands for all interfaces counts as linked.
+// noLink reports whether this host's address addr is cut off, because no network interface that is
+// up and running has it. It returns false for a host name, for the address of all interfaces, and
+// if the interfaces cannot be read.
 func noLink(addr string) bool {
 	host, _, _ := net.SplitHostPort(strings.TrimPrefix(addr, "tcp:"))
 	ip := net.ParseIP(host)
@@ -271,7 +291,8 @@ func noLink(addr string) bool {
 	return true
 }
 
-// askOverwrite asks the agent of another host to write n to its file for this host.
+// askOverwrite implements agent.Options.Overwrite. It asks the agent of another host to write n to
+// a test file, which this host then reads through the mount.
 func (p *Process) askOverwrite(ctx context.Context, last discovery.Heartbeat, n uint64) error {
 	_, err := p.Config.callAgent(ctx, last, opOverwrite, appendPair(nil, uint64(p.Host.ID), n))
 	return err
@@ -283,6 +304,7 @@ func (p *Process) offerService(ctx context.Context, last discovery.Heartbeat, id
 	return err
 }
 
+// callAgent makes one call to the agent whose last heartbeat is given, over a new connection.
 func (c *Config) callAgent(ctx context.Context, last discovery.Heartbeat, op uint16, request []byte) ([]byte, error) {
 	client, err := c.agentClient(last.Host, last.Addresses[0])
 	if err != nil {
@@ -302,12 +324,14 @@ func (c *Config) agentClient(host cluster.HostID, address string) (*rpc.Client, 
 		Address: address, Service: uint64(host), Generation: agentGeneration, TLS: security}), nil
 }
 
-// gatewayID returns the id of the n-th gateway of a host.
+// gatewayID returns the id of the n-th gateway of a host. It consists of the upper 48 bits of the
+// host's id, followed by n in the lowest byte.
 func gatewayID(h cluster.HostID, n int) cluster.ServiceID {
-	return cluster.NewServiceID(cluster.TypeGateway, uint64(h)>>8&^0xff|uint64(n))
+	hostBits := (uint64(h) >> 8) &^ 0xff
+	return cluster.NewServiceID(cluster.TypeGateway, hostBits|uint64(n))
 }
 
-// printableName returns a host name if a heartbeat can hold it, else "".
+// printableName returns s if it is a valid host name for a heartbeat, and "" otherwise.
 func printableName(s string) string {
 	if !discovery.IsHostName(s) {
 		return ""

@@ -32,25 +32,25 @@ import (
 // ports of the running agent, which the check must not expect to be free.
 const CheckFlag = "check-beside"
 
-// NotServing begins the status of the agent's unit while the host needs an operator. The cause
-// follows.
+// NotServing is the prefix of the status that systemd shows for the agent while the host needs an
+// operator. The cause follows the prefix.
 const NotServing = "not serving: "
 
-// A start may take startUnits times N, plus startSlack. That is enough for a takeover from hosts
-// that are down.
+// The start of an agent may take startUnits times N, plus startSlack, where N is the time unit of
+// the lease profile. That is enough for a takeover from hosts that are down.
 const (
 	startUnits = 24
 	startSlack = 30 * time.Second
 )
 
-// agentHost tells systemd and ostor cluster restart how the host of a running agent is, and
-// restarts the agent. It implements restart.Host.
+// agentHost reports the state of a running agent's host to systemd and to ostor cluster restart. It
+// also restarts the agent. It implements restart.Host.
 type agentHost struct {
 	*AgentProcess
 	env       *Env
 	agent     *agent.Agent
-	address   string      // of the agent
-	requested chan string // gets the operator who asks for a restart; capacity 1
+	address   string      // where the agent answers calls
+	requested chan string // receives the name of the operator who asks for a restart; capacity 1
 }
 
 // run runs the agent until ctx ends, a restart is due, or the start has failed.
@@ -75,7 +75,8 @@ func (h *agentHost) run(ctx context.Context) error {
 	err := h.agent.Run(running)
 	stop()
 	helpers.Wait()
-	if ctx.Err() != nil { // a signal or a replaced mount wins over a restart
+	// Cancel a pending restart if a signal or a replaced mount has told the process to stop.
+	if ctx.Err() != nil {
 		h.next = nil
 	}
 	return errors.Join(failedStart, err)
@@ -102,9 +103,9 @@ func (h *agentHost) State(ctx context.Context) restart.State {
 	return state
 }
 
-// isReady asks a gateway what a load balancer would ask.
+// isReady reports whether the gateway at url passes the readiness check that load balancers use.
 func isReady(ctx context.Context, url string) bool {
-	const limit = 3 * time.Second // a gateway gives its own check 2 s
+	const limit = 3 * time.Second // The gateway's own check times out after 2 s.
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/-/ready", http.NoBody)
@@ -119,11 +120,13 @@ func isReady(ctx context.Context, url string) bool {
 	return resp.StatusCode == http.StatusOK
 }
 
-// reportStart tells systemd when the host serves, and until then what it waits for.
+// reportStart notifies systemd when the host serves. Until then, it shows in the unit's status what
+// the host waits for.
 //
-// If the host does not come to serve, systemctl must fail, so that a loop over the hosts stops. But
-// the agent should run all the same, because its servers may work and the cause may pass. So the
-// first process returns an error here, and systemd starts a second one, which stays.
+// If the host does not begin to serve, systemctl start must fail, so that a script that loops over
+// the hosts stops. But the agent should run all the same, because its servers may work and the
+// cause may pass. So the first process returns an error here, and systemd starts a second process,
+// which keeps running.
 func (h *agentHost) reportStart(ctx context.Context) error {
 	const quickPoll, slowPoll = 100 * time.Millisecond, 2 * time.Second
 	began := time.Now()
@@ -139,11 +142,13 @@ func (h *agentHost) reportStart(ctx context.Context) error {
 		readiness := h.agent.Readiness()
 		isComplete := state.Phase == restart.Serving && state.Away == 0 && !readiness.Unpublished
 		isOverdue := time.Since(began) >= startUnits*readiness.Unit+startSlack
-		if !started && (isComplete || isOverdue || state.Phase == restart.Failing) {
+		isFailing := state.Phase == restart.Failing
+		isStartOver := isComplete || isOverdue || isFailing
+		if !started && isStartOver {
 			if state.Phase != restart.Serving && h.leaveFailedStart() {
 				return exitError{errors.New("this host does not serve: " + state.Reason), exitNotServing}
 			}
-			h.gateways.inherited.Close() // no gateway has wanted these
+			h.gateways.inherited.Close() // Close the inherited sockets that no gateway has taken.
 			systemd.Ready()
 			started = true
 			poll = slowPoll
@@ -155,11 +160,16 @@ func (h *agentHost) reportStart(ctx context.Context) error {
 	return nil
 }
 
-// leaveFailedStart reports whether this process should end to make systemctl fail. If so, it has
-// left a note for the next process.
+// leaveFailedStart reports whether this process should exit to make systemctl start fail. That is
+// so if systemd has started it, and no previous process has left a note. It then writes a note, so
+// that the next process keeps running.
 func (h *agentHost) leaveFailedStart() bool {
-	isAwaited := agentNoteFile() != "" && h.before == agentNote{}
-	return isAwaited && agentNote{FailedStart: true}.write() == nil
+	underSystemd := agentNoteFile() != ""
+	isFirstProcess := h.before == agentNote{}
+	if !underSystemd || !isFirstProcess {
+		return false
+	}
+	return agentNote{FailedStart: true}.write() == nil
 }
 
 // statusText returns the line for systemctl status.
@@ -175,8 +185,8 @@ func statusText(s restart.State) string {
 	return "serving"
 }
 
-// Check implements restart.Host. It asks the program that the restart would start, which may be
-// newer than this one.
+// Check implements restart.Host. It lets the program that a restart would start check the settings,
+// because that program may be newer than the running one.
 func (h *agentHost) Check(ctx context.Context) error {
 	if h.program == "" {
 		return errors.New("the agent cannot find its own program")
@@ -247,7 +257,8 @@ func (h *agentHost) withRestarts(next rpc.Handler) rpc.Handler {
 	}
 }
 
-// CallForRestart implements the field Call of restart.Rollout.
+// CallForRestart sends a request of ostor cluster restart to the agent of a host. It is meant for
+// the field Call of restart.Rollout.
 func (c *Config) CallForRestart(ctx context.Context, last discovery.Heartbeat, q restart.Request) (
 	restart.Reply, error,
 ) {

@@ -19,18 +19,18 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// An agent restarts in one of two ways. Under its unit it exits, and systemd starts the next
-// process, so that a changed unit and its files of variables apply. Elsewhere it replaces itself by
-// exec, so that it needs no supervisor and a container goes on. In both ways the next process gets
-// the listening sockets of the gateways.
+// An agent restarts in one of two ways. Under systemd it exits, and systemd starts the next
+// process, so that changes of the unit and of its environment files apply. Elsewhere it replaces
+// itself by exec, so that it needs no supervisor and its container keeps running. In both ways the
+// next process inherits the listening sockets of the gateways.
 
-// Exit codes of an agent under systemd. Its unit starts it again after both.
+// Exit codes of an agent under systemd. After either code, systemd starts the agent again.
 const (
-	exitNotServing = 4  // it has started, but its host does not serve
-	exitRestart    = 75 // ostor cluster restart has asked for it
+	exitNotServing = 4  // The agent has started, but its host does not serve.
+	exitRestart    = 75 // ostor cluster restart has asked for a restart.
 )
 
-// exitError ends a process with a code.
+// exitError is an error that chooses the exit code of the process.
 type exitError struct {
 	error
 	code int
@@ -41,22 +41,27 @@ func (e exitError) ExitCode() int { return e.code }
 
 // AgentProcess is the process of an agent, from before it reads its settings until its end.
 type AgentProcess struct {
-	program  string   // for the next process; "" = not known
-	line     []string // of this process and of the next one
+	program  string   // path of the program that a restart starts; "" if it is not known
+	line     []string // the command line of this process, which a restart uses again
 	gateways gatewayLinks
-	// before is what the last process has left for this one.
+
+	// before is the note that the agent's previous process has left. It is zero if there is none.
 	before agentNote
-	// next is set when this process ends for a restart.
+
+	// next is the note for the agent's next process. It is nil unless this process ends for a
+	// restart.
 	next *agentNote
-	// answers is set when ostor cluster restart can ask this process how it is.
+
+	// answers is set once this process answers the calls of ostor cluster restart.
 	answers atomic.Bool
 }
 
-// agentNote is what a process of an agent tells the next one. It is JSON, in a variable or in a
-// file of the unit's runtime directory, and is read once.
+// agentNote is the state that an agent's process passes to its successor. It travels as JSON, in an
+// environment variable or in a file of the unit's runtime directory. The successor reads it once
+// and removes it.
 type agentNote struct {
-	// Store and Host say where ostor cluster restart looks for the error of a start. The next
-	// process may be unable to read the settings that name them.
+	// Store and Host say where to publish the error of a failed start, for ostor cluster restart.
+	// They are in the note because the next process may be unable to read its settings.
 	Store string         `json:"store,omitempty"`
 	Host  cluster.HostID `json:"host,omitempty"`
 	// FailedStart says that systemd already knows that the host does not serve.
@@ -65,7 +70,8 @@ type agentNote struct {
 
 const noteVariable = "_OSTOR_AGENT_NOTE"
 
-// agentNoteFile returns the file of the note, or "" if no unit has started this process.
+// agentNoteFile returns the file that carries an agentNote, or "" if systemd has not started this
+// process.
 func agentNoteFile() string {
 	dir, _, _ := strings.Cut(os.Getenv("RUNTIME_DIRECTORY"), ":")
 	if dir == "" || !systemd.Listens() {
@@ -74,22 +80,25 @@ func agentNoteFile() string {
 	return filepath.Join(dir, "agent.note")
 }
 
-// BeginAgent takes over what the last process of this agent has left. Call it first, and End last.
+// BeginAgent picks up the sockets and the note that the agent's previous process has left. Call it
+// at the very beginning of the process, and call End at its very end.
 func BeginAgent() *AgentProcess {
 	ap := &AgentProcess{gateways: gatewayLinks{inherited: listeners.Inherited()}}
-	ap.program, ap.line, _ = cli.StartedAs() // without a program, a restart reports the error
+	// If the program cannot be found, program stays empty, and a later restart reports that.
+	ap.program, ap.line, _ = cli.StartedAs()
 	text := []byte(os.Getenv(noteVariable))
-	_ = os.Unsetenv(noteVariable) // it fails only for an invalid name
+	_ = os.Unsetenv(noteVariable) // Unsetenv fails only for an invalid name.
 	if file := agentNoteFile(); file != "" && len(text) == 0 {
 		text, _ = parse.ReadFile(file, parse.StateLimit)
 		_ = os.Remove(file)
 	}
-	_ = json.Unmarshal(text, &ap.before) // most starts have no note
+	_ = json.Unmarshal(text, &ap.before) // Most starts have no note, and text is empty.
 	return ap
 }
 
 // End takes the result of the agent, and returns the error with which the process should exit. For
-// a restart without systemd, it does not return. A restart is given up if ctx has ended.
+// a restart without systemd, End replaces the process and does not return. If ctx has ended, End
+// cancels a pending restart.
 func (ap *AgentProcess) End(ctx context.Context, err error) error {
 	ap.gateways.inherited.Close()
 	defer ap.gateways.kept.Close()
@@ -102,7 +111,8 @@ func (ap *AgentProcess) End(ctx context.Context, err error) error {
 	return err
 }
 
-// startNext passes the note and the sockets on. stopError is the result of this process.
+// startNext passes the note and the gateways' sockets to the agent's next process. stopError is the
+// result of this process.
 func (ap *AgentProcess) startNext(stopError error) error {
 	if systemd.HasStore() {
 		// The restart must go on after an error, although clients may then notice it.
@@ -126,8 +136,9 @@ func (n agentNote) write() error {
 	return os.WriteFile(agentNoteFile(), text, 0o600)
 }
 
-// publishError tells ostor cluster restart why the agent cannot start, if that command waits for
-// it. If the mount fails, the command runs into its timeout.
+// publishError records on the mount why the agent cannot start, for a waiting ostor cluster
+// restart. It does nothing if the note is not from such a restart. If the write fails, the command
+// runs into its timeout.
 func (n agentNote) publishError(cause error) {
 	if n.Store == "" {
 		return

@@ -19,8 +19,8 @@ type alarms struct {
 	targets func() []string // the names of the event targets that fail
 
 	jobs   worker.Group
-	raised []discovery.Alarm // on the mount
-	begun  bool              // toEnd was called
+	raised []discovery.Alarm // the alarms that this gateway has put on the mount
+	begun  bool              // true after the first call of toEnd
 	failed error             // why the last call of replace could not change the mount
 }
 
@@ -31,7 +31,7 @@ func startAlarms(e *Env, keys *keyservice.Monitor, targets func() []string) *ala
 	return a
 }
 
-// stop ends the alarms of this gateway. It waits for the mount.
+// stop stops the job, and clears the alarms of this gateway. It blocks while the mount hangs.
 func (a *alarms) stop() {
 	a.jobs.Stop()
 	a.raised = a.replace(a.toEnd(), nil)
@@ -43,14 +43,16 @@ func (a *alarms) publish(context.Context) error {
 	return a.failed
 }
 
-// toEnd returns the alarms that this gateway has raised. The first call returns the alarms of
-// earlier processes instead. Another gateway of this host raises its own again.
+// toEnd returns the alarms that the next update replaces, which are those that this gateway has
+// raised. The first call returns leftovers of earlier processes instead: all alarms of this host,
+// and the expired alarms of other hosts. If that includes an alarm of another running gateway of
+// this host, that gateway raises it again.
 func (a *alarms) toEnd() []discovery.Alarm {
 	if a.begun {
 		return a.raised
 	}
 	a.begun = true
-	old, _ := discovery.Alarms(a.env.FS) // status reports the error
+	old, _ := discovery.Alarms(a.env.FS) // ostor status reports it if the alarms are unreadable.
 	return slices.DeleteFunc(old, func(alarm discovery.Alarm) bool {
 		return alarm.Host != a.env.Host.ID && alarm.Current(time.Now())
 	})
@@ -66,8 +68,8 @@ func (a *alarms) problems() (all []discovery.GatewayProblem) {
 	return all
 }
 
-// replace raises an alarm for each problem, and then ends the old alarms. It returns the new ones.
-// An alarm that it cannot end loses its effect after some minutes.
+// replace raises an alarm for each problem, and then clears the old alarms. It returns the new
+// alarms. An old alarm that cannot be cleared expires after some minutes.
 func (a *alarms) replace(old []discovery.Alarm, problems []discovery.GatewayProblem) (raised []discovery.Alarm) {
 	var err error
 	for _, p := range problems {

@@ -9,6 +9,8 @@ import (
 	"ostor/internal/ops/keyservice"
 )
 
+// TestAlarmsOfTargets checks that a failing event target has exactly one alarm, and that replace
+// clears it.
 func TestAlarmsOfTargets(t *testing.T) {
 	t.Parallel()
 	fsys, err := fsbackend.NewOS(t.TempDir())

@@ -9,9 +9,10 @@ import (
 	"ostor/internal/cli"
 )
 
-// AttributesFor returns attributes for new service directories below an ostor directory, after it
-// has tried them there. For a server that is added to a storage class, text is what
-// [discovery.AttributesOf] returns for another server of the class. "" is no attributes.
+// AttributesFor parses text into the file system attributes for new service directories. It first
+// tests that they can be set below path, which is an ostor directory. An empty text means no
+// attributes. To add a server to a storage class, pass the text that [discovery.AttributesOf]
+// returns for another server of that class.
 func AttributesFor(ctx context.Context, path, text string) (discovery.Attributes, error) {
 	if text == "" {
 		return discovery.Attributes{}, nil

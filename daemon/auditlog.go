@@ -25,12 +25,12 @@ func (c *Config) openAudit(fs fsbackend.FS, host cluster.HostID, log *slog.Logge
 	return audit.New(fs, host, hook.Send, log), hook
 }
 
-// CommandAudit returns the audit log for commands that change something on the mount. They have no
-// host identity, so the names of the host stand for it. The caller must call end after the last
-// change.
+// CommandAudit returns the audit log for commands that change something on the mount. A command has
+// no host id, so the log uses a hash of the host name and the machine id instead. The caller must
+// call end after the last change.
 func (c *Config) CommandAudit(fs fsbackend.FS) (l *audit.Log, end func()) {
 	name, _ := os.Hostname()
-	machine, _ := os.ReadFile("/etc/machine-id") // different also for hosts with the same name
+	machine, _ := os.ReadFile("/etc/machine-id") // It tells apart hosts that have the same name.
 	sum := sha256.Sum256(append([]byte("command "+name+" "), bytes.TrimSpace(machine)...))
 	l, hook := c.openAudit(fs, cluster.HostID(binary.BigEndian.Uint64(sum[:])), slog.Default())
 	return l, func() {
@@ -48,7 +48,7 @@ func closeAudit(l *audit.Log, hook *audit.Webhook) {
 	}
 }
 
-// Commander says in the audit log who runs a command.
+// Commander returns an audit entry that names the user and the host of the running command.
 func Commander() audit.Entry {
 	name := cmp.Or(os.Getenv("SUDO_USER"), os.Getenv("USER"), os.Getenv("LOGNAME"))
 	if u, err := user.Current(); name == "" && err == nil {

@@ -6,8 +6,9 @@ import (
 	"ostor/internal/fault"
 )
 
-// CheckBackupDir returns an error when dir, which has no backups, seems to be on a file system that
-// is not mounted. Otherwise new backups would fill the disk below, and the others would be hidden.
+// CheckBackupDir returns an error if dir, a directory without backups, seems to belong to a file
+// system that is not mounted. Without this check, new backups would fill the disk below the mount
+// point, while the existing backups stay out of sight.
 func CheckBackupDir(c Config, dir string) error { return checkBackupDir(c.Local, dir, systemTables) }
 
 func checkBackupDir(local, dir string, t mountTables) error {
@@ -32,7 +33,7 @@ func KnowsBackupDir(c Config, dir string) (bool, error) {
 	return mount != "", err
 }
 
-// CheckRestoreMount is CheckMount for a directory that is about to get a store back.
+// CheckRestoreMount is CheckMount for a directory into which a store is about to be restored.
 func CheckRestoreMount(c Config, dir string) error {
 	if c.New {
 		return nil
@@ -45,8 +46,9 @@ func CheckRestoreMount(c Config, dir string) error {
 		"it, add --new", missing, dir)
 }
 
-// missingMount returns the mount point that dir was or should be below, if nothing is mounted
-// there.
+// missingMount returns the mount point on which the file system of dir is missing, or "" if nothing
+// is missing. It expects the mount point that this host has remembered for dir. If it remembers
+// none, it expects the mount points above dir that fstab and systemd's units configure.
 func missingMount(local, dir string, t mountTables) (string, error) {
 	dir, mounted, err := t.locate(dir)
 	if err != nil {

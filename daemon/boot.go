@@ -16,9 +16,11 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// registerBoot registers this boot of the host in its directory on the mount. path names the
-// store. A host-local file, boots/<store>, keeps the number: other hosts remove the directory when
-// this one was away for long (discovery.ForgetHost).
+// registerBoot registers this boot of the host in hostDir on the mount, and returns the number of
+// the boot. path is the directory of the store.
+//
+// It also saves the number in the host-local file boots/<store>. The numbers must keep growing, but
+// other hosts remove hostDir when this host has been down for long (discovery.ForgetHost).
 func registerBoot(fsys fsbackend.FS, hostDir, local, path string, log *slog.Logger) (uint64, error) {
 	path, err := parse.RealPath(path)
 	if err != nil {
@@ -40,7 +42,8 @@ func registerBoot(fsys fsbackend.FS, hostDir, local, path string, log *slog.Logg
 	if err == nil {
 		err = atomicfile.Replace(name, fmt.Appendf(nil, "%d %s\n", boot.Number, boot.ID), 0o600)
 	}
-	if err != nil { // for example because the disk is full. The next process tries again
+	// The write can fail, for example on a full disk. The next process then tries again.
+	if err != nil {
 		log.Warn("cannot note the number of this boot of the host", logkey.Error, err)
 	}
 	return boot.Number, nil

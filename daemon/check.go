@@ -25,13 +25,14 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// The checks in this file change nothing. They call the functions of a start, up to the point where
-// these would create a file or take a port. A port that is in use is no mistake, because the server
-// may be running.
+// The checks in this file change nothing. They call the same functions as a real start, but stop
+// before those would create a file or bind a port. A port that is in use is no error, because the
+// server may be running already.
 
-// CheckHost returns the error that the settings cause in each server. listens has the addresses of
-// its gateways and its console, by their settings. With services, it runs name or object servers.
-// dir is the ostor directory, or "" if it is not known.
+// CheckHost checks the settings that every kind of server uses, and returns the error with which a
+// start would fail. dir is the ostor directory, or "" if it is not known. services is true if the
+// process runs name servers or object servers. listens maps the names of settings to the addresses
+// of the gateways and of the console. CheckHost adds the addresses for RPC and metrics to it.
 func (c *Config) CheckHost(log *slog.Logger, dir string, services bool, listens map[string][]string) error {
 	if err := errors.Join(RefuseMinIO(c.Local), canMakeDir(c.Local)); err != nil {
 		return fault.Wrap(fault.Invalid, err, "--local-dir")
@@ -80,8 +81,8 @@ func (c *Config) CheckHost(log *slog.Logger, dir string, services bool, listens 
 	return checkListens(log, listens)
 }
 
-// CheckGateway returns the error that the settings cause in a gateway. dir is the ostor directory,
-// or "" if it is not known.
+// CheckGateway checks the settings of a gateway, and returns the error with which its start would
+// fail. dir is the ostor directory, or "" if it is not known.
 func (c *Config) CheckGateway(log *slog.Logger, dir string) error {
 	if err := (&Env{Config: *c, Path: dir, Log: log}).ReadGatewayFiles(); err != nil {
 		return err
@@ -99,9 +100,9 @@ func (c *Config) CheckGateway(log *slog.Logger, dir string) error {
 	return fault.Wrap(fault.Invalid, err, "--volume")
 }
 
-// CheckContent returns an error when a directory without a volume holds files of something else.
-// The directories of this host and of default buckets may lie in it, and with bucketDirs all that
-// are empty.
+// CheckContent returns an error if dir has no volume, but has files that do not belong to ostor. It
+// allows the host-local directory, the run directory, and empty directories that are named like
+// default buckets. With bucketDirs, it allows every empty directory that can become a bucket.
 func (c *Config) CheckContent(dir string, bucketDirs bool) error {
 	allowed := []string{c.Local, c.Run}
 	for _, name := range BucketDirs(dir) {
@@ -124,7 +125,7 @@ func (c *Config) CheckContent(dir string, bucketDirs bool) error {
 	for _, e := range entries {
 		switch name := e.Name(); {
 		case name == "volumes":
-			return nil // it has a volume: other files do not matter
+			return nil // In a directory with a volume, other files do not matter.
 		case !slices.Contains(own, name) && !fsbackend.IsClutter(name):
 			foreign = name
 		}
@@ -132,7 +133,8 @@ func (c *Config) CheckContent(dir string, bucketDirs bool) error {
 	if foreign == "" {
 		return nil
 	}
-	if err := RefuseMinIO(filepath.Join(dir, foreign)); err != nil { // one of several drives
+	// If the foreign entry is one of several drives of MinIO, return the error for that case.
+	if err := RefuseMinIO(filepath.Join(dir, foreign)); err != nil {
 		return err
 	}
 	return fault.New(fault.Invalid, "%s holds files that are not of ostor (%q): name an empty or new directory",
@@ -148,6 +150,8 @@ func (c *Config) CheckFirstSteps() error {
 	return err
 }
 
+// checkListens returns an error if this host cannot listen on one of the addresses, or if two of
+// them collide. listens has the addresses by the names of their settings.
 func checkListens(log *slog.Logger, listens map[string][]string) error {
 	taken := map[*net.TCPAddr]string{}
 	for _, name := range []string{"listen", "gateway", "console", "metrics", "rpc"} {
@@ -176,7 +180,8 @@ func checkListens(log *slog.Logger, listens map[string][]string) error {
 	return nil
 }
 
-// canListen tries a free port in place of the one that the address has.
+// canListen resolves an address, and checks that this host can listen on its IP address. It tests
+// that with a free port, because a running server may have the real one.
 func canListen(address string) (*net.TCPAddr, error) {
 	at, err := net.ResolveTCPAddr("tcp", address)
 	if err != nil {
@@ -193,8 +198,8 @@ func canListen(address string) (*net.TCPAddr, error) {
 	return at, l.Close()
 }
 
-// isPrivileged reports whether Linux denies a port to this process. A socket with SO_REUSEADDR that
-// does not listen is not in the way of a server that starts.
+// isPrivileged reports whether Linux forbids this process to bind a port. The test socket has
+// SO_REUSEADDR and never listens, so it does not block a server that starts at the same moment.
 func isPrivileged(port int) bool {
 	if runtime.GOOS != "linux" {
 		return false
@@ -210,11 +215,12 @@ func isPrivileged(port int) bool {
 
 var bindCapability = regexp.MustCompile(`(?im)^\s*AmbientCapabilities\s*=[^~\n]*CAP_NET_BIND_SERVICE`)
 
-// unitMayBind reports whether a unit of ostor or its drop-in has the right to all ports, which its
-// user lacks in a shell.
+// unitMayBind reports whether a systemd unit of ostor, or one of its drop-ins, grants
+// CAP_NET_BIND_SERVICE. The service can then bind low ports, although its user cannot do so in a
+// shell.
 func unitMayBind(unitDirs ...string) bool {
 	for _, dir := range unitDirs {
-		units, _ := filepath.Glob(dir + "/ostor*.service") // the patterns are valid
+		units, _ := filepath.Glob(dir + "/ostor*.service") // Glob fails only for an invalid pattern.
 		dropIns, _ := filepath.Glob(dir + "/ostor*.service.d/*.conf")
 		for _, name := range append(units, dropIns...) {
 			if text, err := parse.ReadFile(name, parse.SettingsLimit); err == nil && bindCapability.Match(text) {
@@ -225,8 +231,9 @@ func unitMayBind(unitDirs ...string) bool {
 	return false
 }
 
-// canMakeDir returns nil if a path is a directory, or can become one. Rights do not count: systemd
-// makes the directories of the service, and the user who checks may be another one.
+// canMakeDir returns nil if path is a directory, or can become one. It ignores missing permissions,
+// because systemd creates the directories of the service, and the check may run as another user
+// than the service.
 func canMakeDir(path string) error {
 	path = hostdisk.NearestExisting(path)
 	st, err := os.Stat(path)
@@ -239,8 +246,8 @@ func canMakeDir(path string) error {
 	return err
 }
 
-// canWrite returns nil if this user can write or create a file, after a start has made some
-// directories with their parents.
+// canWrite returns nil if this user can write or create the file at path. It assumes that the
+// directories in made exist, with their parents, because a start creates them.
 func canWrite(path string, made ...string) error {
 	isMade := func(dir string) bool {
 		return slices.ContainsFunc(made, func(m string) bool {

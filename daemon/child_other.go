@@ -7,8 +7,9 @@ import (
 	"syscall"
 )
 
-// childAttributes give a child a process group of its own. Only Linux can signal it when its agent
-// dies; elsewhere such a child goes on, and the next agent finds its services owned.
+// childAttributes returns process attributes that give a child its own process group. Only Linux
+// can signal a child when its agent dies. On other systems the child keeps running, and the next
+// agent finds that the service still has an owner.
 func childAttributes(syscall.Signal) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true}
 }

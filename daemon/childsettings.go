@@ -12,10 +12,11 @@ import (
 	"ostor/internal/settings"
 )
 
-// An agent passes all its settings to its children, so a child runs with the agent's values even
-// if a file or the cluster has changed since. The settings go as variables. Arguments would show
-// secrets in the list of processes, and a program of another release refuses a flag that it does
-// not know. The arguments have only what tells a child from others, also in the list of processes.
+// An agent passes all its settings to its children, so a child runs with the agent's values even if
+// a file or the cluster has changed since. It passes them as environment variables, for two
+// reasons. Arguments would show secrets in the list of processes. And a program of another release
+// refuses a flag that it does not know. The arguments have only what distinguishes one child from
+// another, which also helps in the list of processes.
 
 // args returns the arguments of a service's command.
 func (r *runner) args(s agent.Start) ([]string, error) {
@@ -29,7 +30,8 @@ func (r *runner) args(s agent.Start) ([]string, error) {
 		return append(args, "--listen", s.Gateway.Address, "--volume", volume), nil
 	}
 	address := "unix"
-	if c.RPC != "unix" && c.RPC != "" { // the port is the agent's: a service uses any free one
+	// The port of --rpc belongs to the agent. A service gets the same host with any free port.
+	if c.RPC != "unix" && c.RPC != "" {
 		host, _, err := net.SplitHostPort(c.RPC)
 		if err != nil {
 			return nil, fault.New(fault.Invalid, "--rpc is %q: want unix or host:port", c.RPC)
@@ -48,13 +50,14 @@ func (r *runner) variables() []string {
 	}
 	c.AccessLog = r.env.Config.accessLogPath(r.env.Path)
 	c.AccessLogSize = r.env.Config.accessLogMiB()
-	c.RPC = Defaults().RPC // The agent listens there itself.
+	c.RPC = Defaults().RPC // The agent itself listens on the configured address.
 	c.Metrics = ""
 
 	fields := settings.FieldsOf(&c)
 	all := []string{settings.FromAgentVariable + "=1"}
 	for _, s := range settings.UsedBy(settings.Agentd) {
-		// If the passphrase can be read in several ways, the child needs the line in the file.
+		// If the passphrase in a configuration file is ambiguous, do not pass one reading of it on.
+		// The child must read the line from the file itself.
 		if s.Name == "backup-passphrase" && c.UnclearPassphrase != nil {
 			continue
 		}

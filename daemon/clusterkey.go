@@ -15,7 +15,8 @@ import (
 	"ostor/internal/ops/maintain"
 )
 
-// keyStore returns the place of the cluster keys.
+// keyStore returns the store of the cluster keys: the files of --cluster-key, or else files on the
+// mount m.
 func (c *Config) keyStore(m fsbackend.FS) clusterkey.Store {
 	return clusterkey.Store{FS: m, Local: c.Key}
 }
@@ -27,8 +28,9 @@ func ClusterKeys(m fsbackend.FS, c Config) ([][]byte, error) {
 	return keys, c.keyError(err)
 }
 
-// keyPresence finds out whether the cluster key is gone, and exports that. A gateway that runs has
-// the key in memory, so nothing else would show it before the next start.
+// keyPresence checks whether the file of the cluster key is missing, and exports the result as a
+// metric. A running gateway has the key in memory, so without this check nobody would notice the
+// loss before the next start.
 type keyPresence struct {
 	metrics.Slow
 	missing atomic.Bool
@@ -57,7 +59,8 @@ func KeyFiles(m fsbackend.FS, c Config) (map[string][]byte, error) {
 	return files, c.keyError(err)
 }
 
-// keyError marks a mistake in the files of --cluster-key. Keys on the mount are no setting.
+// keyError marks an error in the files of --cluster-key as a wrong setting. Without that flag the
+// keys are on the mount, and the error stays as it is.
 func (c *Config) keyError(err error) error {
 	if c.Key == "" {
 		return err
@@ -65,14 +68,15 @@ func (c *Config) keyError(err error) error {
 	return wrongSettings(err)
 }
 
-// OpenAccounts returns the users of a cluster. It keeps working when the cluster key is replaced.
+// OpenAccounts returns the accounts of a cluster. The result keeps working when the cluster key is
+// replaced.
 func OpenAccounts(m fsbackend.FS, c Config, t cluster.Topology) (*account.Accounts, error) {
 	return account.New(account.Options{Topology: t, Keys: func() ([][]byte, error) { return ClusterKeys(m, c) }})
 }
 
 // RotateClusterKey replaces the cluster key of the running cluster in dir. It encrypts all secrets
-// of all volumes with the new key. With endSessions, all temporary keys end. After an error, call
-// it again.
+// of all volumes with the new key. With endSessions, it also revokes all temporary keys. After an
+// error, call it again.
 func RotateClusterKey(ctx context.Context, c Config, dir string, endSessions bool, progress func(text string)) error {
 	m, err := fsbackend.NewOS(dir)
 	if err != nil {

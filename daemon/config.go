@@ -22,92 +22,101 @@ import (
 // flags, the environment, files and the settings of the cluster. The mapstructure tag of a field
 // names its row in the table of internal/settings, which has its default, its range and its help.
 type Config struct {
-	// This host.
-	Local   string `mapstructure:"local-dir"` // host-local directory: the host's identity, locks that prove an exit
-	Run     string `mapstructure:"run-dir"`   // host-local directory of unix sockets
-	Metrics string `mapstructure:"metrics"`   // address of the Prometheus metrics, host:port or unix:/path; "" = none
-	// MetricsToken is the file with the token that requests to Metrics need, except on a unix
-	// socket. "" = none.
+	// Settings of this host.
+	Local string `mapstructure:"local-dir"` // directory for the host's id and for the locks of leases
+	Run   string `mapstructure:"run-dir"`   // host-local directory of unix sockets
+	// Metrics is the address of the Prometheus metrics: host:port, unix:/path, or "" for none.
+	Metrics string `mapstructure:"metrics"`
+	// MetricsToken is the file with the token that a request for the metrics must carry. A unix
+	// socket needs no token. "" = no token.
 	MetricsToken string `mapstructure:"metrics-token"`
 	// OldMetricNames says whether metrics also have the names that they had in 0.1.0. nil = true.
 	OldMetricNames *bool `mapstructure:"old-metric-names"`
 
 	Traces string `mapstructure:"traces"` // URL of the OpenTelemetry collector; "" = OTEL_EXPORTER_OTLP_ENDPOINT
 
-	Log     string `mapstructure:"log"`      // level: debug, info, warn, error
-	LogJSON bool   `mapstructure:"log-json"` // JSON instead of text
+	Log     string `mapstructure:"log"`      // log level: debug, info, warn, error
+	LogJSON bool   `mapstructure:"log-json"` // log in JSON instead of text
 	Memory  int64  `mapstructure:"memory"`   // soft limit of the Go heap in MiB; 0 = a quarter of the machine's memory
 
-	// The cluster.
+	// Settings of the cluster.
 	Profile string `mapstructure:"profile"`     // lease profile: auto, test, fast, default, safe
-	Volume  string `mapstructure:"volume"`      // id; "" = the only one
+	Volume  string `mapstructure:"volume"`      // id of the volume; "" = the only volume
 	Key     string `mapstructure:"cluster-key"` // file of the cluster key; "" = control/cluster.key on the mount
-	Names   int    `mapstructure:"ns"`          // name servers of a new volume
-	Objects int    `mapstructure:"os"`          // object servers of a new volume
+	Names   int    `mapstructure:"ns"`          // number of name servers in a new volume
+	Objects int    `mapstructure:"os"`          // number of object servers in a new volume
 	New     bool   `mapstructure:"new"`         // make or serve a store although its mount seems to be missing
 
 	// AcceptUnsafeMount says that the operator knows why the mount is not safe, and bears the risk.
 	AcceptUnsafeMount bool `mapstructure:"accept-unsafe-mount"`
 
-	// How an agent cuts a lost host off.
-	Fence         bool   `mapstructure:"fence"`           // by the blocklist of Ceph
-	FenceCephUser string `mapstructure:"fence-ceph-user"` // whose key may do that
-	FenceCommand  string `mapstructure:"fence-command"`   // a program that does it instead; "" = none
+	// Fencing: how an agent cuts a lost host off from the file system.
+	Fence         bool   `mapstructure:"fence"`           // fence lost hosts with the blocklist of Ceph
+	FenceCephUser string `mapstructure:"fence-ceph-user"` // the Ceph user whose key may change the blocklist
+	FenceCommand  string `mapstructure:"fence-command"`   // a program that fences instead of the blocklist; "" = none
 
-	// The import of a drive of MinIO.
-	ImportSkip bool `mapstructure:"import-skip"` // serve without what cannot be imported
+	// Settings for the import of a drive of MinIO.
+	ImportSkip bool `mapstructure:"import-skip"` // skip what cannot be imported, and serve the rest
 	ImportMove bool `mapstructure:"import-move"` // remove each object from the drive after its copy
 
-	// Calls between services.
+	// Settings for the calls between services.
 	RPC     string `mapstructure:"rpc"`      // "unix" or host:port
 	TLSCert string `mapstructure:"tls-cert"` // PEM files of mutual TLS
 	TLSKey  string `mapstructure:"tls-key"`
 	TLSCA   string `mapstructure:"tls-ca"`
 
-	// One name server or object server.
-	Service  string        `mapstructure:"service"`       // id
-	Takeover bool          `mapstructure:"takeover"`      // own it although its owner may be alive: waits first
+	// Settings of a name server or an object server.
+	Service  string        `mapstructure:"service"`       // id of the service to run
+	Takeover bool          `mapstructure:"takeover"`      // wait, then take the service from an owner that may be alive
 	Over     uint64        `mapstructure:"over"`          // start only if this is the newest generation; 0 = any
-	DryRun   bool          `mapstructure:"dry-run"`       // start as far as possible without a claim, and end
+	DryRun   bool          `mapstructure:"dry-run"`       // run the start up to the claim of the service, then exit
 	Garbage  time.Duration `mapstructure:"garbage-delay"` // time between a delete and the freeing of its bytes
 	Cache    int64         `mapstructure:"cache"`         // MiB of B-tree pages in memory
 	Memtable int64         `mapstructure:"memtable"`      // MiB of changes in memory before a checkpoint
 	LogBytes int64         `mapstructure:"log-size"`      // MiB of redo log before a checkpoint
-	Scrub    int64         `mapstructure:"scrub-rate"`    // MiB a second that are read to find damage; 0 = none
-	Reads    int64         `mapstructure:"scrub-reads"`   // reads a second to find damage
+	Scrub    int64         `mapstructure:"scrub-rate"`    // MiB per second that the scrub reads; 0 = no scrub
+	Reads    int64         `mapstructure:"scrub-reads"`   // reads per second that the scrub may make
 	Trash    time.Duration `mapstructure:"trash-for"`     // how long orphans stay in the trash
 
-	// Backups: packages backups and internal/backup.
+	// Settings for backups, which the packages backups and internal/backup make.
 	BackupDir  string `mapstructure:"backup-dir"`  // directory of the backups, or s3://bucket/prefix
-	BackupKeep string `mapstructure:"backup-keep"` // how old they become; "" = they stay
+	BackupKeep string `mapstructure:"backup-keep"` // how long backups are kept; "" = for ever
 
 	BackupContents   bool   `mapstructure:"backup-contents"`   // backup --all saves the whole store
 	BackupProfile    string `mapstructure:"backup-profile"`    // AWS profile for an S3 server
 	BackupRate       string `mapstructure:"backup-rate"`       // bytes a second, or "unlimited"; "" = yield to clients
-	BackupKeyFile    string `mapstructure:"backup-key-file"`   // has the passphrase
-	BackupPassphrase string `mapstructure:"backup-passphrase"` // a secret, so there is no flag for it
+	BackupKeyFile    string `mapstructure:"backup-key-file"`   // file with the passphrase of the backups
+	BackupPassphrase string `mapstructure:"backup-passphrase"` // The passphrase is a secret, so it has no flag.
 	// BackupEvery is how often ostor serve or an agent makes a backup. 0 = it makes none.
 	BackupEvery time.Duration `mapstructure:"backup-every"`
 
-	KeepAllBackups    bool     `mapstructure:"-"` // no setting; backup-keep says never, and is not just unset
-	UnclearPassphrase *Unclear `mapstructure:"-"` // no setting; nil unless a file leaves BackupPassphrase in doubt
+	// KeepAllBackups is true if backup-keep says "never", as opposed to being unset. It is no
+	// setting of its own.
+	KeepAllBackups bool `mapstructure:"-"`
+	// UnclearPassphrase is nil unless a configuration file has BackupPassphrase in an ambiguous
+	// form. It is no setting of its own.
+	UnclearPassphrase *Unclear `mapstructure:"-"`
 
-	// S3 gateways.
-	Listen    string   `mapstructure:"listen"`        // host:port
+	// Settings of S3 gateways.
+	Listen    string   `mapstructure:"listen"`        // host:port of the S3 endpoint
 	Gateways  []string `mapstructure:"gateway"`       // addresses of the gateways that an agent runs
 	Domains   []string `mapstructure:"domain"`        // base domains of virtual-hosted buckets
 	Region    string   `mapstructure:"region"`        // the only S3 region; "" = all are accepted
-	AccessLog string   `mapstructure:"access-log"`    // file; "-" = standard error, "" = none
+	AccessLog string   `mapstructure:"access-log"`    // file of the access log; "-" = standard error, "" = none
 	AuditHook string   `mapstructure:"audit-webhook"` // URL that gets the lines of the audit log; "" = none
 	// AccessLogSize bounds the access log, in MiB. With a size, AccessLog has a default: see
 	// accessLogPath. 0 = ostor does not rotate the file.
 	AccessLogSize int64 `mapstructure:"access-log-size"`
-	NoAccessLog   bool  `mapstructure:"-"` // no setting; access-log says off, and is not just unset
+	// NoAccessLog is true if access-log says "off", as opposed to being unset. It is no setting of
+	// its own.
+	NoAccessLog bool `mapstructure:"-"`
 	// AuditToken is sent to the webhook. It is a secret, so there is no flag for it.
 	AuditToken string `mapstructure:"audit-token"`
-	// HoldFor is how long a request waits for a service that moves or pauses. 0 = none is held.
+	// HoldFor is how long a request waits for a service that moves or pauses. 0 = requests do not
+	// wait.
 	HoldFor time.Duration `mapstructure:"hold-for"`
-	// MountReads says whose pool files a gateway reads: "own-host", "all-hosts", or else auto.
+	// MountReads says of which object servers a gateway reads the pool files directly: "own-host"
+	// or "all-hosts". With any other value, the kind of file system decides.
 	MountReads string `mapstructure:"mount-reads"`
 	// ShutdownDelay is how long a gateway of a cluster still serves after it was asked to stop.
 	ShutdownDelay time.Duration `mapstructure:"shutdown-delay"`
@@ -118,46 +127,48 @@ type Config struct {
 	SigV2       *bool `mapstructure:"sigv2"`        // signature version 2
 	DefaultCORS *bool `mapstructure:"default-cors"` // buckets without a CORS configuration allow all origins
 
-	// The key management service of SSE-KMS.
+	// Settings for the key management service of SSE-KMS.
 	KMS      string `mapstructure:"kms"`       // URL of the transit engine of Vault, or file with keys; "" = none
 	KMSToken string `mapstructure:"kms-token"` // file with the token for Vault
 
-	// An identity provider that does not show its keys to everybody.
-	OIDCIssuer string `mapstructure:"oidc-issuer"` // as in its tokens; "" = none
-	OIDCURL    string `mapstructure:"oidc-url"`    // where it answers; "" = OIDCIssuer
-	OIDCCA     string `mapstructure:"oidc-ca"`     // file with the authority of its certificate
-	OIDCToken  string `mapstructure:"oidc-token"`  // file with the bearer token for it
+	// Settings for an OpenID Connect provider that does not show its public keys to everybody.
+	OIDCIssuer string `mapstructure:"oidc-issuer"` // the issuer as it appears in the provider's tokens; "" = none
+	OIDCURL    string `mapstructure:"oidc-url"`    // URL at which the provider answers; "" = OIDCIssuer
+	OIDCCA     string `mapstructure:"oidc-ca"`     // file with the CA of the provider's certificate
+	OIDCToken  string `mapstructure:"oidc-token"`  // file with the bearer token for requests to the provider
 
-	// What `ostor serve` makes when it is missing: firststeps.go.
+	// The first user and the buckets that `ostor serve` creates if they are missing
+	// (firststeps.go).
 	RootUser         string   `mapstructure:"root-user"` // access key of the first user; "" = a random one
 	RootUserFile     string   `mapstructure:"root-user-file"`
-	RootPassword     string   `mapstructure:"root-password"` // that user's secret key
+	RootPassword     string   `mapstructure:"root-password"` // secret key of the first user
 	RootPasswordFile string   `mapstructure:"root-password-file"`
 	DefaultBuckets   []string `mapstructure:"default-buckets"`
 
-	// What is between clients and gateways.
-	Proxies     []string `mapstructure:"trusted-proxy"` // addresses and networks: proxies.Parse
-	ProxyHeader string   `mapstructure:"proxy-header"`  // in which trusted proxies name their client
+	// Settings for proxies and TLS between clients and gateways.
+	Proxies     []string `mapstructure:"trusted-proxy"` // addresses and networks of trusted proxies (proxies.Parse)
+	ProxyHeader string   `mapstructure:"proxy-header"`  // the header in which trusted proxies name their client
 	HTTPSCert   string   `mapstructure:"https-cert"`    // PEM files of the S3 endpoint; "" = HTTP
 	HTTPSKey    string   `mapstructure:"https-key"`
 
 	Console string `mapstructure:"console"` // address of the web console; "" = none
-	// PublicURL is where browsers reach S3; "" = the name that they use for the console, with the
-	// port of Listen.
+	// PublicURL is the URL at which browsers reach S3. If it is empty, the console uses the host
+	// name of the browser's request, with the port of Listen.
 	PublicURL string `mapstructure:"public-url"`
 	SignOn    string `mapstructure:"sign-on"` // file that describes single sign-on to the console; "" = none
 
-	// Sources is no setting. It says which settings come from the host, and which from the cluster.
+	// Sources says which settings come from the host, and which from the cluster. It is no setting
+	// itself.
 	Sources settings.Sources `mapstructure:"-"`
 }
 
 // Unclear is a value in a configuration file that programs read in different ways.
 type Unclear struct {
 	Where    string   // the setting and its file
-	Readings []string // what its author may have meant, the literal text first
+	Readings []string // what the author of the file may have meant, the literal text first
 }
 
-// allows reports whether a switch of Config leaves a feature on.
+// allows reports whether an optional switch of Config is on. A nil switch is on.
 func allows(setting *bool) bool { return setting == nil || *setting }
 
 // Defaults returns the default settings.
@@ -183,7 +194,7 @@ func (c *Config) Complete(local bool) (err error) {
 	c.useMembership()
 	uid := os.Getuid()
 	if c.Run == "" {
-		service, _, _ := strings.Cut(os.Getenv("RUNTIME_DIRECTORY"), ":") // of systemd
+		service, _, _ := strings.Cut(os.Getenv("RUNTIME_DIRECTORY"), ":") // systemd sets this variable.
 		switch dir := os.Getenv("XDG_RUNTIME_DIR"); {
 		case uid == 0:
 			c.Run = "/run/ostor"
@@ -195,7 +206,8 @@ func (c *Config) Complete(local bool) (err error) {
 			c.Run = filepath.Join(os.TempDir(), fmt.Sprintf("ostor-%d", uid))
 		}
 	}
-	// Other processes read the address of a socket below it, in other working directories.
+	// Make the path absolute, because processes with other working directories read the addresses
+	// of the sockets in it.
 	c.Run, err = filepath.Abs(c.Run)
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "--run-dir")
@@ -221,8 +233,7 @@ func (c *Config) Complete(local bool) (err error) {
 	if err := trace.CheckCollector(c.Traces); err != nil {
 		return fault.Wrap(fault.Invalid, err, "--traces")
 	}
-	if u, err := url.Parse(c.PublicURL); c.PublicURL != "" &&
-		(err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.Trim(u.Path, "/") != "") {
+	if c.PublicURL != "" && !isHTTPOrigin(c.PublicURL) {
 		return fault.New(fault.Invalid, "--public-url is %q: want a URL without a path, such as https://s3.example.com",
 			c.PublicURL)
 	}
@@ -233,11 +244,22 @@ func (c *Config) Complete(local bool) (err error) {
 	return err
 }
 
-// autoProfile has the times of the profile default. In a cluster it adds short leases where the
-// mount suits them, and lets the network find lost hosts.
+// isHTTPOrigin reports whether text is an http or https URL with a host and without a path.
+func isHTTPOrigin(text string) bool {
+	u, err := url.Parse(text)
+	if err != nil {
+		return false
+	}
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	hasPath := strings.Trim(u.Path, "/") != ""
+	return isHTTP && u.Host != "" && !hasPath
+}
+
+// autoProfile is the lease profile that has the same times as the profile "default". In a cluster,
+// it also uses short leases if the mount suits them, and detects lost hosts over the network.
 const autoProfile = "auto"
 
-// LeaseProfile returns the profile by its name.
+// LeaseProfile returns the lease profile that Config.Profile names.
 func (c *Config) LeaseProfile() (lease.Profile, error) {
 	switch c.Profile {
 	case "test":

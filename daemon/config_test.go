@@ -7,7 +7,8 @@ import (
 )
 
 // TestDefaultHoldOutlastsTakeover checks that the loss of a host fails no request with the default
-// settings. Tests with real faults hold requests for longer, because their machine may be busy.
+// settings. The tests with real faults cannot check that: they hold requests for longer, because
+// their machine may be busy.
 func TestDefaultHoldOutlastsTakeover(t *testing.T) {
 	c := Defaults()
 	profile, err := c.LeaseProfile()

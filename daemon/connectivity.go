@@ -14,7 +14,8 @@ import (
 	"ostor/internal/rpc/wire"
 )
 
-// monitorConnectivity lets the topology of a gateway find its connectivity, and exports it.
+// monitorConnectivity starts the connectivity monitor in the topology of a gateway, and exports its
+// result as a metric.
 func (e *Env) monitorConnectivity(t *discovery.Topology, reg prometheus.Registerer) error {
 	security, err := e.Config.TLS()
 	if err != nil {
@@ -45,8 +46,8 @@ func (e *Env) monitorConnectivity(t *discovery.Topology, reg prometheus.Register
 // ConnectivityMetric is the gauge with the discovery.Connectivity of a gateway, in the label state.
 const ConnectivityMetric = "ostor_s3gw_outlook"
 
-// noRoute implements discovery.ConnectivityOptions.NoRoute. A UDP socket finds its route without
-// sending anything.
+// noRoute implements discovery.ConnectivityOptions.NoRoute. It connects a UDP socket, which makes
+// the kernel look up the route without sending anything.
 func noRoute(address string) bool {
 	var d net.Dialer
 	c, err := d.DialContext(context.Background(), "udp", strings.TrimPrefix(address, "tcp:"))

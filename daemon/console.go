@@ -36,7 +36,9 @@ func (g *Gateway) ServeConsole(c *Config, shared bool) (string, error) {
 		return "", nil
 	}
 	loading := g.files.signOn
-	if loading == nil || c.SignOn != g.files.signOnFile { // c may not be the Config of the gateway
+	// The gateway has usually read the sign-on file already, but c may be another Config than the
+	// gateway's.
+	if loading == nil || c.SignOn != g.files.signOnFile {
 		var err error
 		loading, err = c.loadSignOn(g.log)
 		if err != nil {
@@ -62,8 +64,9 @@ func (g *Gateway) ServeConsole(c *Config, shared bool) (string, error) {
 	return scheme + "://" + l.Addr().String(), nil
 }
 
-// newConsole returns the handler of the console. loading is nil without a single sign-on. While the
-// files of the sign-on hang, people sign in only with keys.
+// newConsole returns the handler of the console. loading is the pending read of the single
+// sign-on's file, or nil if there is no single sign-on. While that read hangs, the console runs
+// without single sign-on, so people can sign in only with keys.
 func (g *Gateway) newConsole(c *Config, loading *stall.Pending[*sso.Config]) http.Handler {
 	o := console.Options{Gateway: g.handler, Accounts: g.accounts, Region: cmp.Or(c.Region, sigv4.DefaultRegion),
 		Endpoint: g.endpointFor(c), EndpointSource: g.endpointSource(c), Logger: g.log}
@@ -76,6 +79,8 @@ func (g *Gateway) newConsole(c *Config, loading *stall.Pending[*sso.Config]) htt
 	if c.Local != "" {
 		signOn.Dir = filepath.Join(c.Local, "sign-on-"+m.Volume.String())
 	}
+
+	// Start with a console without single sign-on, and replace it once the file has been read.
 	var current atomic.Pointer[console.Console]
 	current.Store(console.New(o))
 	ctx, cancel := context.WithCancel(context.Background())
@@ -102,7 +107,8 @@ func (g *Gateway) newConsole(c *Config, loading *stall.Pending[*sso.Config]) htt
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { current.Load().ServeHTTP(w, r) })
 }
 
-// awaitSignOn returns nil if ctx ends first, or if the file has a mistake.
+// awaitSignOn waits until the sign-on file has been read, and returns its configuration. It returns
+// nil if ctx ends first, or if the file has a mistake.
 func (g *Gateway) awaitSignOn(ctx context.Context, file string, loading *stall.Pending[*sso.Config]) *sso.Config {
 	for {
 		select {
@@ -114,7 +120,9 @@ func (g *Gateway) awaitSignOn(ctx context.Context, file string, loading *stall.P
 		if err == nil {
 			return config
 		}
-		if !errors.Is(err, stall.ErrNoAnswer) { // otherwise a file hangs that this one names
+		// ErrNoAnswer means that the sign-on file names another file, and that file hangs. Only
+		// this error is worth a retry.
+		if !errors.Is(err, stall.ErrNoAnswer) {
 			g.log.Error("the console has no single sign-on: correct its file, and restart", logkey.Error, err)
 			return nil
 		}
@@ -132,7 +140,7 @@ func (g *Gateway) endpointFor(c *Config) func(r *http.Request) string {
 		return func(*http.Request) string { return public }
 	}
 	scheme, address, _ := strings.Cut(g.URL, "://")
-	_, port, _ := net.SplitHostPort(address) // the address of a listener has a port
+	_, port, _ := net.SplitHostPort(address) // The address of a listener always has a port.
 	return func(r *http.Request) string {
 		if nginx := g.front().URL; nginx != "" {
 			return nginx
@@ -155,8 +163,11 @@ func (g *Gateway) endpointSource(c *Config) func(r *http.Request) console.Endpoi
 			return console.EndpointConfigured
 		}
 		local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
-		listens := ok && (s3.IsUnspecified() || s3 == proxies.AddrOf(local.String()))
-		if !listens || !front.TakesPathStyle(r.Host) {
+		if !ok {
+			return console.EndpointWrong
+		}
+		s3ListensThere := s3.IsUnspecified() || s3 == proxies.AddrOf(local.String())
+		if !s3ListensThere || !front.TakesPathStyle(r.Host) {
 			return console.EndpointWrong
 		}
 		return console.EndpointGuessed

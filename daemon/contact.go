@@ -14,18 +14,18 @@ import (
 	"ostor/internal/rpc"
 )
 
-// contactLines are the connections over which an agent exchanges reports with other agents. They
-// stay open, because a handshake twice a second would cost far more than the calls. A lost packet
-// also delays a new connection for a whole second.
+// contactConns are the connections over which an agent exchanges reports with other agents. They
+// stay open, because a handshake twice a second would cost far more than the calls. Also, one lost
+// packet would delay a new connection for a whole second.
 type contactLines struct {
 	config *Config
-	round  time.Duration // of package contact
+	round  time.Duration // time between two rounds of calls (contact.Round)
 
 	mu    sync.Mutex
 	lines map[contactPeer]*contactLine
 }
 
-// contactPeer is an agent. Its host may get another address.
+// contactPeer identifies another agent. It includes the address, because a host may get a new one.
 type contactPeer struct {
 	host    cluster.HostID
 	address string
@@ -36,7 +36,7 @@ type contactLine struct {
 	used   time.Time
 }
 
-// contactIdleFor is the time without a call after which a line is closed.
+// contactIdleFor is the time without a call after which a connection is closed.
 const contactIdleFor = 5 * time.Minute
 
 // call implements agent.Options.Contact.
@@ -56,16 +56,19 @@ func (l *contactLines) call(ctx context.Context, last discovery.Heartbeat, own c
 		defer cancel()
 	}
 	reply, err := client.Call(ctx, opContact, request, nil)
-	if errors.Is(err, fault.NotSupported) { // the agent is of an older release
+	if errors.Is(err, fault.NotSupported) { // The other agent is of an older release.
 		return contact.Report{}, nil
 	}
 	if err != nil {
-		l.closeWhere(func(p contactPeer, _ *contactLine) bool { return p == peer }) // the certificates may be new
+		// Drop the connection, so that the next call reads the certificates again. They may be new.
+		l.closeWhere(func(p contactPeer, _ *contactLine) bool { return p == peer })
 		return contact.Report{}, err
 	}
 	return contact.Decode(reply)
 }
 
+// clientOf returns the client for a peer. isNew is true if it had to create the client. It then
+// also closes idle clients, and a client for a former address of the same host.
 func (l *contactLines) clientOf(peer contactPeer) (_ *rpc.Client, isNew bool, _ error) {
 	l.mu.Lock()
 	line := l.lines[peer]
@@ -95,7 +98,7 @@ func (l *contactLines) closeWhere(isDue func(contactPeer, *contactLine) bool) {
 	defer l.mu.Unlock()
 	for peer, line := range l.lines {
 		if isDue(peer, line) {
-			_ = line.client.Close() // it has nothing to lose
+			_ = line.client.Close() // An error does not matter, because no data is pending.
 			delete(l.lines, peer)
 		}
 	}

@@ -13,12 +13,13 @@ import (
 	"ostor/internal/ops/loss"
 )
 
-// A copy of a running service has files of different moments. The copy can start, because each file
-// is valid, but some names may have lost their bytes. So each service has a note that identifies
-// its files (discovery.FileIdentity), and each start compares the files with the note.
+// A copy of a running service has files from different moments. The copy can start, because each
+// file is valid, but some names may have lost their bytes. To detect such copies, each service
+// stores its file identity (discovery.FileIdentity), and each start compares the files with it.
 
-// findFileIdentity returns the note for the files of a service. Call it before the claim. changed
-// is false when the present note is right.
+// findFileIdentity returns the file identity that a service should have on record. changed is false
+// if the stored identity is already right. Call it before the claim, because it reads whether the
+// last owner has released the service.
 func (e *Env) findFileIdentity(id cluster.ServiceID) (now discovery.FileIdentity, changed bool, err error) {
 	var st unix.Stat_t
 	if err := unix.Lstat(filepath.Join(e.Path, discovery.VolumeFile(id)), &st); err != nil {
@@ -35,15 +36,16 @@ func (e *Env) findFileIdentity(id cluster.ServiceID) (now discovery.FileIdentity
 		return noted, false, nil
 	}
 	s, err := lease.ReadStatus(e.FS, discovery.ServiceDir(id), lease.Status{})
-	now.Suspect = noted.Suspect || !s.Released // the copy of a stopped service is complete
+	// A copy of a released service is complete. Any other copy may be inconsistent.
+	now.Suspect = noted.Suspect || !s.Released
 	return now, true, err
 }
 
 // IsCopy reports whether the files of a service were copied, and have had no owner since.
 func (e *Env) IsCopy(id cluster.ServiceID) bool {
 	now, _, err := e.findFileIdentity(id)
-	noted, unnoted := discovery.ReadFileIdentity(e.FS, id)
-	return err == nil && unnoted == nil && now.IsCopyOf(noted)
+	noted, readErr := discovery.ReadFileIdentity(e.FS, id)
+	return err == nil && readErr == nil && now.IsCopyOf(noted)
 }
 
 // IsUnservedCopy reports whether the files of a service were copied while it ran, and have had no
@@ -53,9 +55,10 @@ func (e *Env) IsUnservedCopy(id cluster.ServiceID) bool {
 	return err == nil && changed && o.Suspect
 }
 
-// noteFileIdentity writes the note of a service that this process owns. If the files are a copy
-// that needs a check, it warns, and marks the volume for its status. Errors are only logged: the
-// service does not depend on the note.
+// noteFileIdentity stores the file identity of a service that this process owns. o, changed and err
+// are the results of findFileIdentity. If the files are a copy that needs a check, it warns, and
+// adds a loss record for ostor status. It only logs errors, because the service does not depend on
+// its file identity.
 func (e *Env) noteFileIdentity(volume, id cluster.ServiceID, o discovery.FileIdentity, changed bool, err error) {
 	if err == nil && changed {
 		err = discovery.PublishFileIdentity(e.FS, id, e.Host.ID, o)
@@ -74,8 +77,8 @@ func (e *Env) noteFileIdentity(volume, id cluster.ServiceID, o discovery.FileIde
 	}
 }
 
-// TrustCopies ends the warnings about copied files of a volume. Call it after a check that found no
-// problem.
+// TrustCopies clears the warnings about copied files of a volume. Call it after a check that found
+// no problem.
 func (e *Env) TrustCopies(v discovery.Volume) error {
 	for _, id := range append(v.Objects(), v.Names...) {
 		o, err := discovery.ReadFileIdentity(e.FS, id)

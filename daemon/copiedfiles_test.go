@@ -13,8 +13,9 @@ import (
 	"ostor/internal/testkit/shortdir"
 )
 
-// A start on files that were copied from a running service warns, until they were checked. The
-// original and the copy of a stopped service are taken without a word.
+// TestCopiedFiles checks that each start warns about files that were copied from a running service,
+// until TrustCopies is called. The original files, and a copy of a stopped service, cause no
+// warning.
 func TestCopiedFiles(t *testing.T) {
 	t.Parallel()
 	tmp := shortdir.New(t)
@@ -38,6 +39,8 @@ func TestCopiedFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// own claims the name server, and reports whether that has logged the warning. With stop, it
+	// then releases the lease. Otherwise it leaves the service as a killed process would.
 	own := func(e *Env, stop bool) (warned bool) {
 		t.Helper()
 		log.Reset()
@@ -73,11 +76,16 @@ func TestCopiedFiles(t *testing.T) {
 	if own(copied("stopped"), true) {
 		t.Errorf("a copy of a stopped service is suspected:\n%s", log.String())
 	}
-	if own(e, false) { // killed: it looks like one that runs
+	// Leave the original without a release, so that later copies look like those of a running
+	// service.
+	if own(e, false) {
 		t.Error(log.String())
 	}
+
+	// If the loss record cannot be written, the next start must still know of the copy. A file in
+	// place of the records' directory makes the write fail.
 	e = copied("unmarked")
-	blocker := filepath.Join(e.Path, discovery.VolumeDir(v.ID), "lost") // the directory of the marks
+	blocker := filepath.Join(e.Path, discovery.VolumeDir(v.ID), "lost")
 	if err := os.WriteFile(blocker, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -92,11 +100,13 @@ func TestCopiedFiles(t *testing.T) {
 	if said := log.String(); !strings.Contains(said, "cannot mark") || strings.Contains(said, "cannot check") {
 		t.Errorf("the mark cannot be written, and the log says:\n%s", said)
 	}
-	if !own(e, true) { // which also checks that this start has set the mark
+	if !own(e, true) { // own also checks that this start has written the loss record.
 		t.Errorf("the next start has forgotten the copy:\n%s", log.String())
 	}
+
+	// The warning survives a clean stop. Only TrustCopies clears it.
 	e = copied("running")
-	for range 2 { // a clean stop does not make the files whole
+	for range 2 {
 		if !own(e, true) {
 			t.Errorf("no word about the copy of a running service:\n%s", log.String())
 		}

@@ -13,8 +13,8 @@ import (
 	"ostor/internal/observe/overview"
 )
 
-// TestDescribe describes a cluster of two hosts with agents. One of them is silent. A third service
-// was never started.
+// TestDescribe checks the overview of a cluster that has two hosts with agents and three services.
+// One host is silent, and one service was never started.
 func TestDescribe(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -49,9 +49,11 @@ func TestDescribe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got.State != "down" || len(got.Problems) < 2 || got.Capacity.TotalBytes < got.Capacity.FreeBytes ||
-		got.Capacity.FreeBytes == 0 {
-		t.Errorf("got %+v", got)
+	if got.State != "down" || len(got.Problems) < 2 {
+		t.Errorf("the state is %q, with the problems %+v", got.State, got.Problems)
+	}
+	if got.Capacity.FreeBytes == 0 || got.Capacity.TotalBytes < got.Capacity.FreeBytes {
+		t.Errorf("the capacity is %+v", got.Capacity)
 	}
 	hosts := map[string]string{}
 	services := map[string]admin.Service{}
@@ -67,8 +69,19 @@ func TestDescribe(t *testing.T) {
 	first := services[v.Names[0].String()]
 	lost := services[v.Objects()[0].String()]
 	added := services[v.Objects()[1].String()]
-	if first.State != "active" || first.Type != "name-server" || first.HostName != "host1" || first.Uptime < 3600 ||
-		first.Address != "tcp:x:1" || lost.State != "silent" || added.State != "stopped" || len(services) != 3 {
+	if len(services) != 3 {
 		t.Errorf("services %+v", services)
+	}
+	if first.State != "active" || first.Uptime < 3600 {
+		t.Errorf("the name server has not been active for an hour: %+v", first)
+	}
+	if first.Type != "name-server" || first.HostName != "host1" || first.Address != "tcp:x:1" {
+		t.Errorf("the name server is %+v", first)
+	}
+	if lost.State != "silent" {
+		t.Errorf("the server of the silent host is %+v", lost)
+	}
+	if added.State != "stopped" {
+		t.Errorf("the server that never started is %+v", added)
 	}
 }

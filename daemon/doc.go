@@ -14,7 +14,7 @@
 //   - internal/space: used and free space
 //   - internal/miniodrive: a store in a drive of MinIO, and its bucket directories
 //
-// forwards.go has the released names of this package whose code is in one of them.
+// forwards.go has the released names of this package whose code is in one of those packages.
 //
 // # Goroutines
 //
@@ -23,7 +23,8 @@
 // The listener of [Metrics] ends with its Close. [RunAgent] waits for the agent and its child
 // processes.
 //
-// A goroutine that reads the mount for a metric, or watches it, ends with its context or its read.
-// Nothing waits for it, because a mount can hang. The same holds for the files of settings that
-// serving does not need, such as the access log: they are used through package stall.
+// A goroutine that reads the mount for a metric, or watches the mount, ends when its context ends
+// or its read returns. Nothing waits for such a goroutine, because a mount can hang. Nothing waits
+// for the files that serving does not need either, such as the access log: package stall puts a
+// timeout on their use.
 package daemon

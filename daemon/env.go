@@ -34,19 +34,19 @@ import (
 // Env is the environment that all services of a process share.
 type Env struct {
 	Config Config
-	Path   string              // of the ostor directory on the mount
-	FS     fsbackend.FS        // that directory
-	Mount  *fsbackend.Counters // of the operations of FS
+	Path   string              // path of the ostor directory on the mount
+	FS     fsbackend.FS        // the opened ostor directory
+	Mount  *fsbackend.Counters // counts the operations on FS
 	Host   *Host
 	Boot   uint64 // number of this boot of the host
 	Log    *slog.Logger
 
-	// Names returns the name servers of the volume. Object servers use it to look for orphans. Set
-	// it before StartObject; nil = they do not look.
+	// Names returns the name servers of the volume. Object servers use it to search for orphans.
+	// Set it before StartObject. If it is nil, they do not search.
 	Names func() ([]cluster.NameServer, error)
 
 	// Backups is where object servers find the right bytes of damaged objects. Set it before
-	// StartObject; nil = there are none.
+	// StartObject. It is nil if there are no backups.
 	Backups cluster.Backups
 
 	// OnLost is called once when a service may no longer reply: it lost its ownership, or I/O
@@ -55,12 +55,12 @@ type Env struct {
 
 	sockets *GatewaySockets // nil unless this process is one gateway
 
-	// Restores is set by the command that restores all name servers of a volume. Only it may open
-	// them before the restore is finished (discovery.CheckRestored).
+	// Restores is set by the command that restores all name servers of a volume. Only that command
+	// may open these servers before the restore is finished (discovery.CheckRestored).
 	Restores bool
 
 	// Passive is set by a command that starts the services of a stopped store for its own work.
-	// They apply no lifecycle rules, collect no garbage and do not scrub.
+	// Those services then apply no lifecycle rules, collect no garbage and do not scrub.
 	Passive bool
 
 	// AwaitSpace lets a service that starts wait while the storage is full. Without it the start
@@ -70,35 +70,51 @@ type Env struct {
 	// Closed makes a gateway turn its clients away until Gateway.Open.
 	Closed bool
 
-	// MinIONames is gateway.Options.MinIONames.
+	// MinIONames lets clients create buckets with the prefixes and suffixes that Amazon reserves.
 	MinIONames bool
 
-	tracer  *trace.Tracer       // nil = nothing is traced: see Trace
-	metrics prometheus.Gatherer // of this process, and of others for an agent; nil before ServeMetrics
-	facts   *report.Sources     // of what this process tells ostor status; nil before ServeMetrics
-	jobs    *worker.Group       // see processJobs
-	isAgent bool                // it answers for the access log of its gateways
-	files   *gatewayFiles       // nil before ReadGatewayFiles
+	tracer *trace.Tracer // set by Trace; nil if nothing is traced
+	jobs   *worker.Group // the jobs of the whole process; use processJobs to get it
+	files  *gatewayFiles // nil before ReadGatewayFiles
 
-	// jobMetrics is metrics for those who only want the jobs. It lacks the thousands of counters of
-	// a gateway's buckets and users. jobRegistry is the part of this process.
+	// isAgent is true in an agent, which answers queries for the access log of its gateways.
+	isAgent bool
+
+	// metrics gathers the metrics of this process. In an agent, it includes the metrics of the
+	// children. It is nil before ServeMetrics.
+	metrics prometheus.Gatherer
+
+	// facts collects what this process reports to ostor status. It is nil before ServeMetrics.
+	facts *report.Sources
+
+	// jobMetrics is a smaller form of metrics, for callers that only want the background jobs. It
+	// lacks the thousands of counters of a gateway's buckets and users. jobRegistry has the part of
+	// jobMetrics that comes from this process.
 	jobMetrics  prometheus.Gatherer
 	jobRegistry *prometheus.Registry
-	// hostFacts is metrics for a survey, with the facts of an agent and its services. Other
-	// processes have none.
+
+	// hostFacts gathers only the facts of an agent and its services, to answer a survey of ostor
+	// status. It is nil in other processes than agents.
 	hostFacts prometheus.Gatherer
 
-	requests *atomic.Pointer[fanout.Gateway] // of the gateway of this process; nil without OpenEnv
+	// requests points to the recent requests of this process's gateway, for ostor trace. It is nil
+	// in an Env that OpenEnv has not made.
+	requests *atomic.Pointer[fanout.Gateway]
 
-	verdict   mounts.Verdict // on the mount of Path
-	inCluster bool           // this is a Process
+	verdict   mounts.Verdict // says whether the mount of Path is safe
+	inCluster bool           // true if the Env belongs to a Process, which serves a part of a cluster
 
-	pausesUntil context.Context // nil before SurvivePauses
+	// pausesUntil is the context that SurvivePauses was given, or nil.
+	pausesUntil context.Context
 
-	started chan struct{} // capacity 1: a service has started; for TuneRuntime
+	// started wakes the job of TuneRuntime whenever a service has started. Its capacity is 1.
+	started chan struct{}
 
-	reads *objserver.ReadCache               // of all object servers and gateways of this process
-	owned map[cluster.ServiceID]*lease.Lease // by OwnAll, until Own returns them
+	// reads is the read cache that all object servers and gateways of this process share.
+	reads *objserver.ReadCache
+
+	// owned has the leases that OwnAll has acquired and Own has not handed out yet.
+	owned map[cluster.ServiceID]*lease.Lease
 }
 
 // OpenEnv opens the ostor directory at path, which must exist.
@@ -136,21 +152,22 @@ func OpenEnv(c Config, path string, log *slog.Logger) (_ *Env, err error) {
 	return e, nil
 }
 
-// SurvivePauses makes the leases that this process acquires from now on outlast their deadlines
-// (lease.Options.MayLapse). ctx must end when the process begins to stop. Then a mount that hangs
-// leads to OnLost.
+// SurvivePauses lets the leases that this process acquires from now on survive a passed deadline:
+// they lapse instead of ending (lease.Options.MayLapse). ctx must end when the process begins to
+// stop. From then on, a mount that hangs ends the leases, and OnLost is called.
 func (e *Env) SurvivePauses(ctx context.Context) { e.pausesUntil = ctx }
 
 // Trace starts to send traces if the settings or the environment name a collector. program and
-// instance say there who sends them. Call it before the servers start, and stop after they have
-// stopped.
+// instance identify the sender in the traces. Call Trace before the servers start, and call stop
+// after they have stopped.
 func (e *Env) Trace(program, instance string) (stop func()) {
 	e.tracer = trace.New(trace.Options{Collector: e.Config.Traces, Service: program, Instance: instance,
 		Version: cli.Version(), Logger: e.Log})
 	return e.tracer.Close
 }
 
-// makeDirs makes directories on the mount, parents first, with durable names.
+// makeDirs creates the missing directories on the mount, and syncs their names. List parents before
+// their children.
 func makeDirs(fs fsbackend.FS, dirs ...string) error {
 	for _, d := range dirs {
 		if _, err := fs.Stat(d); err == nil {
@@ -181,7 +198,8 @@ func (e *Env) Own(ctx context.Context, id cluster.ServiceID) (*lease.Lease, erro
 	return e.own(ctx, id, past)
 }
 
-// check returns the past of a service that this process is about to own.
+// check verifies that a service may start, and returns its past: its volume, and the last
+// generation that has served.
 func (e *Env) check(id cluster.ServiceID) (discovery.Past, error) {
 	if e.Restores {
 		return discovery.CheckFiles(e.FS, id)
@@ -198,9 +216,9 @@ func (e *Env) own(ctx context.Context, id cluster.ServiceID, past discovery.Past
 	return e.acquire(ctx, id, past)
 }
 
-// OwnAll acquires the leases of several services at the same time, for later calls of Own. A new
-// owner may have to wait for a former one. So it waits only once for all of them. DropOwned
-// releases the leases that no call of Own took.
+// OwnAll acquires the leases of several services in parallel, for later calls of Own. A new owner
+// may have to wait for a former one, and in this way the waits overlap. DropOwned releases the
+// leases that no call of Own has taken.
 func (e *Env) OwnAll(ctx context.Context, ids []cluster.ServiceID) error {
 	leases := make([]*lease.Lease, len(ids))
 	var all errgroup.Group
@@ -208,7 +226,7 @@ func (e *Env) OwnAll(ctx context.Context, ids []cluster.ServiceID) error {
 		all.Go(func() error {
 			past, err := e.check(id)
 			if errors.Is(err, fault.Precondition) {
-				return nil // Own returns this error
+				return nil // The later call of Own returns this error.
 			}
 			if err == nil {
 				leases[i], err = e.acquire(ctx, id, past)
@@ -238,8 +256,8 @@ func (e *Env) DropOwned(ctx context.Context) (err error) {
 	return err
 }
 
-// acquire returns a lease for the present files of a service. On a full disk it resumes the last
-// generation if it can.
+// acquire returns a lease for the present files of a service. On a full disk, it resumes the last
+// generation if it can, because a new generation needs new files.
 func (e *Env) acquire(ctx context.Context, id cluster.ServiceID, past discovery.Past) (*lease.Lease, error) {
 	if dir := discovery.ServiceDir(id); e.onFullDisk(dir) {
 		e.makeRoomToResume(dir)
@@ -251,7 +269,8 @@ func (e *Env) acquire(ctx context.Context, id cluster.ServiceID, past discovery.
 	return e.claim(ctx, id, past)
 }
 
-// claim returns the lease of a new generation.
+// claim claims a new generation of a service and returns its lease. It first makes sure that the
+// storage has room for the claim.
 func (e *Env) claim(ctx context.Context, id cluster.ServiceID, past discovery.Past) (*lease.Lease, error) {
 	if space, ok := fsbackend.SpaceOf(e.FS); ok && space.FreeBytes < startBytes {
 		e.borrow(discovery.ServiceDir(id))
@@ -262,7 +281,8 @@ func (e *Env) claim(ctx context.Context, id cluster.ServiceID, past discovery.Pa
 	return e.acquireBy(ctx, id, past, nil)
 }
 
-// acquireBy acquires a lease. resume is lease.Options.Resume.
+// acquireBy acquires a lease. With a nil resume it claims a new generation, and otherwise it
+// resumes the last one (lease.Options.Resume).
 func (e *Env) acquireBy(ctx context.Context, id cluster.ServiceID, past discovery.Past, resume func() uint64) (
 	*lease.Lease, error) {
 	profile, err := e.Config.LeaseProfile()
@@ -286,7 +306,8 @@ func (e *Env) acquireBy(ctx context.Context, id cluster.ServiceID, past discover
 	if e.pausesUntil != nil {
 		context.AfterFunc(e.pausesUntil, l.Hurry)
 	}
-	if !e.Restores { // a restore can have begun while this process waited for the lease
+	// Check again, because a restore can have begun while this process waited for the lease.
+	if !e.Restores {
 		if err := discovery.CheckRestored(e.FS, past.Volume); err != nil {
 			return nil, errors.Join(err, l.Abandon(ctx, err))
 		}
@@ -295,8 +316,9 @@ func (e *Env) acquireBy(ctx context.Context, id cluster.ServiceID, past discover
 	return l, nil
 }
 
-// hasShortLeases reports whether this process takes short leases. A process that is alone has no
-// use for them, and on a mount that may cache, each of their renewals would write.
+// hasShortLeases reports whether this process takes short leases. They only speed up a takeover, so
+// a process outside of a cluster has no use for them. On a mount that may cache listings they are
+// too costly, because each of their many renewals would write.
 func (e *Env) hasShortLeases() bool {
 	return e.inCluster && e.Config.Profile == autoProfile && !e.verdict.MayCacheListings()
 }
@@ -308,8 +330,9 @@ func (e *Env) lost(id cluster.ServiceID, err error) {
 	}
 }
 
-// processJobs returns the jobs that belong to the whole process and to none of its services. Each
-// ends with its own context. The first call must not overlap with others.
+// processJobs returns the group of jobs that belong to the whole process and to none of its
+// services. Each job ends with its own context. The first call creates the group, so it must not
+// run concurrently with other calls.
 func (e *Env) processJobs() *worker.Group {
 	if e.jobs == nil {
 		e.jobs = new(worker.Group)
@@ -317,7 +340,8 @@ func (e *Env) processJobs() *worker.Group {
 	return e.jobs
 }
 
-// StartJob starts a job of the whole process, which ostor jobs shows. It is worker.Group.Start.
+// StartJob starts a background job of the whole process, like worker.Group.Start. ostor jobs shows
+// the job.
 func (e *Env) StartJob(ctx context.Context, j worker.Job) (stop func()) {
 	return e.processJobs().Start(ctx, j)
 }

@@ -12,9 +12,10 @@ import (
 	"ostor/internal/observe/metrics"
 )
 
-// The functions in this file are the sources of what a process tells ostor status about itself.
+// The functions in this file collect the facts that a process reports about itself to ostor status.
 
-// processFacts describes what every process has.
+// processFacts adds the facts that every process has: its version, its failing jobs, its
+// certificates, and the hazards of its mount.
 func (e *Env) processFacts(p *health.Process) {
 	p.Version = cli.Version()
 	p.FailingJobs = append(p.FailingJobs, report.Failing(e.processJobs().Status())...)
@@ -25,7 +26,8 @@ func (e *Env) processFacts(p *health.Process) {
 				health.Certificate{Setting: c.setting, Start: cert.NotBefore, End: cert.NotAfter})
 		}
 	}
-	if loglevel.IsChild() { // its agent reports the mount
+	// A child of an agent leaves the mount's hazards out, because its agent reports them.
+	if loglevel.IsChild() {
 		return
 	}
 	for _, h := range e.verdict.Again().Hazards {
@@ -35,7 +37,7 @@ func (e *Env) processFacts(p *health.Process) {
 	}
 }
 
-// serverFacts describes the name servers and the object servers.
+// serverFacts adds the facts about the name servers and object servers of this process.
 func (m *Metrics) serverFacts(p *health.Process) {
 	m.mu.Lock()
 	services := m.services

@@ -13,8 +13,8 @@ import (
 	"ostor/internal/ops/fence"
 )
 
-// fencer implements agent.Fencer with the settings of a host. An agent has one even if it fences
-// nobody, because other hosts need to know which client its mount has.
+// fencer implements agent.Fencer with the settings of a host. An agent has a fencer even if it
+// fences nobody, because other hosts must know the CephFS client of its mount to fence it.
 type fencer struct {
 	env *Env
 
@@ -23,7 +23,7 @@ type fencer struct {
 	ready  bool
 }
 
-// Pauses of the job that checks whether this host could fence.
+// Intervals of the job that checks whether this host could fence.
 const (
 	fenceCheckEvery = 10 * time.Minute
 	fenceCheckRetry = 15 * time.Second
@@ -52,8 +52,8 @@ func (f *fencer) ceph() fence.Ceph { return fence.Ceph{User: f.env.Config.FenceC
 
 func (f *fencer) isWanted() bool { return f.env.Config.Fence || f.env.Config.FenceCommand != "" }
 
-// start begins the checks. A failed check appears in ostor status, so that the operator does not
-// learn of a wrong key only after the loss of a host.
+// start starts the job that checks whether this host could fence. A failed check appears in ostor
+// status, so that the operator learns of a wrong key before a host is lost.
 func (f *fencer) start(ctx context.Context) {
 	if !f.isWanted() && !fsbackend.OnCephFS(f.env.FS) {
 		return
@@ -74,7 +74,8 @@ func (f *fencer) start(ctx context.Context) {
 		worker.Job{Name: "fence-check", Run: run, Log: f.env.Log, Warning: "this host cannot fence lost hosts"})
 }
 
-// check finds the client of the mount, and returns an error if a fence would not work.
+// check looks up the CephFS client of the mount, and returns an error if this host could not fence
+// another one.
 func (f *fencer) check(ctx context.Context) error {
 	c := &f.env.Config
 	onCephFS := fsbackend.OnCephFS(f.env.FS)
@@ -93,8 +94,9 @@ func (f *fencer) check(ctx context.Context) error {
 	return clientErr
 }
 
-// findClient updates the client of the mount. The kernel makes a new one after an eviction. While
-// the client stays the same, a failure keeps its known address.
+// findClient updates f.client, the CephFS client of this host's mount. The client can change,
+// because the kernel makes a new one after an eviction. If the client is the same as before and its
+// address cannot be looked up, the known address stays.
 func (f *fencer) findClient(ctx context.Context) error {
 	client, err := fence.ClientOf(f.env.Path)
 	if err != nil {

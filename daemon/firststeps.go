@@ -16,8 +16,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// RootKey returns the key pair that the settings choose for the first user. Without such settings
-// it has no access key.
+// RootKey returns the key pair that the settings choose for the first user. Without such settings,
+// the AccessKey of the result is empty.
 func (c *Config) RootKey() (k account.NewKey, err error) {
 	k.AccessKey, err = textOrFile("root-user", c.RootUser, c.RootUserFile)
 	if err != nil {
@@ -73,9 +73,10 @@ func (c *Config) MakeBuckets(ctx context.Context, t *discovery.Topology, owner c
 
 // defaultBuckets parses the setting default-buckets.
 func (c *Config) defaultBuckets() (all []cluster.Bucket, _ error) {
-	for item := range strings.SplitSeq(strings.Join(c.DefaultBuckets, ";"), ";") { // Bitnami's other separator
+	// Semicolons separate names too, as in Bitnami's image.
+	for item := range strings.SplitSeq(strings.Join(c.DefaultBuckets, ";"), ";") {
 		item = strings.TrimSpace(item)
-		if item == "" { // such as after a last comma
+		if item == "" { // An item is empty after a trailing comma, for example.
 			continue
 		}
 		name, anonymous, _ := strings.Cut(item, ":")
@@ -92,13 +93,15 @@ func (c *Config) defaultBuckets() (all []cluster.Bucket, _ error) {
 	return all, nil
 }
 
-// anonymousPolicy returns the bucket policy that `mc anonymous set` writes for a word.
+// anonymousPolicy returns the bucket policy that `mc anonymous set` writes for a word such as
+// "download" or "public".
 func anonymousPolicy(bucket, word string) ([]cluster.Attribute, error) {
 	const (
-		list, listUploads = `"s3:ListBucket"`, `"s3:ListBucketMultipartUploads"`
-		read              = `"s3:GetObject"`
-		write             = `"s3:AbortMultipartUpload","s3:DeleteObject","s3:ListMultipartUploadParts","s3:PutObject"`
-		statement         = `{"Effect":"Allow","Principal":{"AWS":["*"]},"Action":[%s],"Resource":["arn:aws:s3:::%s"]}`
+		list        = `"s3:ListBucket"`
+		listUploads = `"s3:ListBucketMultipartUploads"`
+		read        = `"s3:GetObject"`
+		write       = `"s3:AbortMultipartUpload","s3:DeleteObject","s3:ListMultipartUploadParts","s3:PutObject"`
+		statement   = `{"Effect":"Allow","Principal":{"AWS":["*"]},"Action":[%s],"Resource":["arn:aws:s3:::%s"]}`
 	)
 	var onBucket, onObjects string
 	switch word {
@@ -122,9 +125,9 @@ func anonymousPolicy(bucket, word string) ([]cluster.Attribute, error) {
 	return []cluster.Attribute{{ID: cluster.AttrPolicy, Value: doc}}, nil
 }
 
-// WatchBucketDirs makes buckets of the empty directories in the store, or in its drive. It returns
-// after the first scan, and then looks four times a second until stop is called. The buckets belong
-// to the user with the e-mail address owner.
+// WatchBucketDirs creates a bucket for each empty directory in the store, or in the MinIO drive
+// that contains the store. It returns after the first scan, and then scans four times a second
+// until stop is called. The buckets belong to the user with the e-mail address owner.
 func (e *Env) WatchBucketDirs(ctx context.Context, t *discovery.Topology, accounts *account.Accounts,
 	owner string) (stop func()) {
 	o := bucketdirs.Options{Store: e.Path, FS: e.FS, Log: e.Log}

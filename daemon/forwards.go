@@ -21,15 +21,16 @@ import (
 	"ostor/internal/space/usedspace"
 )
 
-// The names in this file are released, and their code lives in the package of its feature. They
-// only forward, or connect that package to an Env.
+// The names in this file belong to the released API, but their code lives in the package of each
+// feature. They only forward calls, or connect such a package to an Env.
 
 // maintenance returns the cluster as package maintain needs it.
 func (e *Env) maintenance() *maintain.Cluster {
 	return &maintain.Cluster{FS: e.FS, Path: e.Path, Servers: e}
 }
 
-// GrowClass adds object servers to the storage class of s when they are large, until ctx ends.
+// GrowClass adds object servers to the storage class of s when the existing servers have become
+// large. It runs until ctx ends.
 func (e *Env) GrowClass(ctx context.Context, t *discovery.Topology, s *Service) {
 	stop := s.jobs.Start(ctx, worker.Job{Name: "growth", First: maintain.GrowEvery,
 		Run:   worker.Every(maintain.GrowEvery, e.grower(t, s).Step),
@@ -63,7 +64,7 @@ func (e *Env) SlotStatus(ctx context.Context, id cluster.ServiceID) (cluster.Slo
 	return e.maintenance().SlotStatus(ctx, id)
 }
 
-// Leftovers asks a running name server that is being removed what it still has.
+// Leftovers asks a running name server, which is being removed, what data it still has.
 func (e *Env) Leftovers(ctx context.Context, id cluster.ServiceID) (cluster.Leftovers, error) {
 	return e.maintenance().Leftovers(ctx, id)
 }
@@ -74,7 +75,8 @@ func (e *Env) UsedBytes(ctx context.Context, id cluster.ServiceID) (int64, error
 }
 
 // MoveSlots moves slots to another name server, and returns when the descriptor of the volume shows
-// it. The move continues when ctx ends. It tells progress, in one line each, what happens.
+// the move. If ctx ends, the move goes on without the caller. It calls progress with one line for
+// each step.
 func (e *Env) MoveSlots(ctx context.Context, volume cluster.ServiceID, m discovery.SlotMove, progress func(string)) (
 	cluster.SlotStatus, error) {
 	return e.maintenance().MoveSlots(ctx, volume, m, progress)
@@ -88,12 +90,12 @@ func WithoutRepeats(tell func(string)) func(string) {
 // BalanceReport is the result of BalanceSlots.
 type BalanceReport struct {
 	Moves, Slots int
-	Longest      time.Duration // for which nobody answered for moved slots
+	Longest      time.Duration // the longest time for which nobody answered for moved slots
 }
 
 // BalanceSlots moves slots until all name servers of a volume have about the same number, and
-// servers that leave have none. With a list of name servers, it only gives these their share. It
-// makes one move after the other, while clients work. After an interruption, the next call
+// servers that are leaving have none. If only is not empty, just the servers in it get their share.
+// It makes one move after the other, while clients work. After an interruption, the next call
 // continues.
 func (e *Env) BalanceSlots(ctx context.Context, volume cluster.ServiceID, only []cluster.ServiceID,
 	progress func(string)) (BalanceReport, error) {
@@ -103,11 +105,11 @@ func (e *Env) BalanceSlots(ctx context.Context, volume cluster.ServiceID, only [
 
 // RemoveName removes a name server from a volume while clients work. It marks the server as
 // leaving, moves all its slots to others, waits until the server is empty, and changes the
-// descriptor. The server keeps the link index of moved names for 20 minutes, so this takes longer
-// than that. It tells progress, in one line each, what happens.
+// descriptor. The server keeps the link index of moved names for 20 minutes, so the removal takes
+// at least that long. It calls progress with one line for each step.
 //
-// After an interruption, the next call continues. [discovery.KeepName] cancels a removal, also one
-// that runs: then RemoveName returns fault.Precondition.
+// After an interruption, the next call continues. [discovery.KeepName] cancels a removal, even a
+// running one. RemoveName then returns fault.Precondition.
 func (e *Env) RemoveName(ctx context.Context, volume, id cluster.ServiceID, progress func(string)) error {
 	return e.maintenance().RemoveName(ctx, volume, id, progress)
 }
@@ -115,13 +117,13 @@ func (e *Env) RemoveName(ctx context.Context, volume, id cluster.ServiceID, prog
 // HostMetrics are the metrics of an agent with its services, or of a process without an agent.
 type HostMetrics = live.Host
 
-// LiveMetrics asks the agents of all hosts for some metrics, and the services that have no agent.
-// It needs no configuration of metrics.
+// LiveMetrics fetches the named metrics from the agents of all hosts, and from the services that
+// have no agent. It works without the setting metrics.
 func (e *Env) LiveMetrics(ctx context.Context, names []string) ([]HostMetrics, error) {
 	return e.liveCluster().Metrics(ctx, names)
 }
 
-// LocalMetrics asks the gateways of this host for some metrics, without the mount.
+// LocalMetrics fetches the named metrics from the gateways of this host. It does not use the mount.
 func LocalMetrics(ctx context.Context, c Config, names []string) []HostMetrics {
 	return live.Local(ctx, c.Run, names)
 }
@@ -148,16 +150,16 @@ func (e *Env) overviewOptions(t *discovery.Topology) overview.Options {
 		RecheckLosses: e.recheckLosses, Host: e.liveCluster().Self, HostName: e.Config.HostName, Fanout: e.fanoutHost}
 }
 
-// DamageLog tells people what the scrub and the repairs of one object server find.
+// DamageLog reports to the operator what the scrub and the repairs of one object server find.
 type DamageLog = damage.Log
 
-// ReadSpace returns the free and the whole size of the file system of a directory in bytes. Both
-// are 0 when the file system does not say it.
+// ReadSpace returns the free and the total size of a directory's file system, in bytes. Both are 0
+// if the file system does not report its size.
 func ReadSpace(dir string) (free, size uint64, err error) { return freespace.Of(dir) }
 
-// UsedSpace asks the servers of all volumes where the space of the store is. It returns within
-// seconds, even if servers or the mount hang. A figure is missing unless all servers that have a
-// part in it have answered.
+// UsedSpace asks the servers of all volumes what takes up the space of the store. It returns within
+// seconds, even if servers or the mount hang. A figure is missing unless all servers that
+// contribute to it have answered.
 func (e *Env) UsedSpace(ctx context.Context) admin.Space {
 	ctx, cancel := context.WithTimeout(ctx, usedspace.Timeout)
 	defer cancel()
@@ -169,8 +171,8 @@ func (e *Env) UsedSpace(ctx context.Context) admin.Space {
 	return s
 }
 
-// ImportDir is in a store that began as a drive of MinIO. It has the notes of the import, and
-// UnfinishedFile until the store has everything.
+// ImportDir is a directory in a store that was imported from a drive of MinIO. It has the records
+// of the import. UnfinishedFile exists in it until the import is complete.
 const (
 	ImportDir      = drivestore.ImportDir
 	UnfinishedFile = drivestore.UnfinishedFile
@@ -187,8 +189,9 @@ func BucketDirs(dir string) []string { return bucketdirs.List(dir) }
 
 var dirInAdvice = regexp.MustCompile(`\bDIR\b`)
 
-// AdviceFor puts the directory of a store into the commands of some advice. It also replaces the
-// word DIR in the name of a host or a file, so the advice of an [Env.Inquiry] does not need it.
+// AdviceFor replaces the placeholder DIR in some advice with the quoted directory of a store. It
+// would also replace the word DIR in the name of a host or a file. The advice of an [Env.Inquiry]
+// names the directory already, so do not use AdviceFor on it.
 func AdviceFor(advice, dir string) string {
 	return dirInAdvice.ReplaceAllLiteralString(advice, cli.Quote(dir))
 }

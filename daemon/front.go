@@ -22,9 +22,10 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// HostProxy is the nginx of this host, which ostor configure-nginx has put in front of its
-// gateways. They trust the programs of this host then, and use its domains. So the administrator
-// names the domains once, and no gateway must be restarted.
+// HostProxy describes the nginx that ostor configure-nginx has put in front of the gateways of this
+// host. While there is one, the gateways trust the programs of this host as proxies, and use the
+// domains given here. So the administrator names the domains only once, and no gateway needs a
+// restart.
 type HostProxy struct {
 	Domain   string   `json:"domain"`
 	Websites []string `json:"websites,omitempty"`
@@ -49,8 +50,8 @@ func WriteHostProxy(local string, p HostProxy) error {
 	return atomicfile.Replace(filepath.Join(local, hostProxyFile), append(b, '\n'), 0o600)
 }
 
-// RemoveHostProxy tells the gateways of this host that it has no nginx any more. They stop trusting
-// its programs within a second.
+// RemoveHostProxy tells the gateways of this host that its nginx is gone. Within a second, they
+// stop trusting the programs of this host as proxies.
 func RemoveHostProxy(local string) error {
 	err := os.Remove(filepath.Join(local, hostProxyFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -59,7 +60,9 @@ func RemoveHostProxy(local string) error {
 	return err
 }
 
-// front returns what is in front of the gateways of this process, for gateway.Options.
+// front returns the function for gateway.Options.Front, which gives the current domains and trusted
+// proxies. They come from the settings and from the HostProxy file, which is read again when it
+// changes.
 func (e *Env) front() (func() *gateway.Front, error) {
 	name := filepath.Join(e.Config.Local, hostProxyFile)
 	r := &reloaded[gateway.Front]{files: []string{name}, failed: func(err error) {
@@ -92,8 +95,8 @@ func (e *Env) front() (func() *gateway.Front, error) {
 	return r.get, r.open()
 }
 
-// https returns the TLS of the S3 endpoint, nil without --https-cert. New connections use new files
-// within a second.
+// https returns the TLS configuration of the S3 endpoint, or nil without --https-cert. If the
+// certificate files change, new connections use the new ones within a second.
 func (c *Config) https(log *slog.Logger) (*tls.Config, error) {
 	if c.HTTPSCert == "" {
 		return nil, nil
@@ -113,9 +116,9 @@ func (c *Config) https(log *slog.Logger) (*tls.Config, error) {
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return r.get(), nil }}, nil
 }
 
-// GatewaysOfHost returns the addresses of the S3 gateways that the agent of this host runs, from
-// the cluster's configuration and from --gateway. volume selects one volume; "" = the only
-// one that has gateways here.
+// GatewaysOfHost returns the addresses of the S3 gateways that the agent of this host runs. They
+// come from the cluster's configuration, or else from --gateway. volume selects the gateways of one
+// volume. It may be "" if only one volume has gateways on this host.
 func GatewaysOfHost(c Config, volume string) ([]string, error) {
 	all := map[cluster.ServiceID][]string{}
 	if m, err := ReadMembership(c.Local); err == nil && m.Mount != "" {

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// TestHTTPSReload replaces the certificate of the S3 endpoint by a new one, then by a bad one, and
-// by files that fit together again.
+// TestHTTPSReload checks that the S3 endpoint picks up a new certificate, keeps the last good one
+// while the file is invalid, and logs that error only once.
 func TestHTTPSReload(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -61,8 +61,8 @@ func TestHTTPSReload(t *testing.T) {
 	serves("three")
 }
 
-// TestHostProxy: the gateways notice ostor-configure-nginx while they run. They trust nginx only
-// in the header that it writes.
+// TestHostProxy checks that running gateways notice when nginx is configured or removed. They trust
+// only the header that nginx writes, whatever the setting proxy-header says.
 func TestHostProxy(t *testing.T) {
 	t.Parallel()
 	for _, header := range []string{"X-Forwarded-For", "Forwarded", "PROXY"} {
@@ -99,7 +99,8 @@ func TestHostProxy(t *testing.T) {
 	}
 }
 
-// TestHTTPSFromWindows reads a chain whose files had a byte order mark each.
+// TestHTTPSFromWindows checks that a certificate chain is read completely if it was joined from
+// files with a byte order mark and CRLF line endings.
 func TestHTTPSFromWindows(t *testing.T) {
 	t.Parallel()
 	cert, key := newCA(t, t.TempDir()).issue(t, "one")

@@ -40,8 +40,8 @@ import (
 // Gateway serves S3 on a listener.
 type Gateway struct {
 	*gateway.Server
-	URL       string // of the listener
-	Open      func() // lets clients in: see Env.Closed
+	URL       string // where the gateway listens
+	Open      func() // lets clients in if the gateway was started with Env.Closed
 	handler   *gateway.Gateway
 	front     func() *gateway.Front
 	log       *slog.Logger
@@ -50,7 +50,7 @@ type Gateway struct {
 	traffic   *traffic.Log
 	history   *history.Recorder
 	audit     *audit.Log
-	hook      *audit.Webhook // nil = none
+	hook      *audit.Webhook // nil without an audit webhook
 	keys      *keyservice.Monitor
 	alarms    *alarms
 	watch     *fileWatch
@@ -58,14 +58,16 @@ type Gateway struct {
 	files     *gatewayFiles
 	sockets   *GatewaySockets // may be nil
 
-	endRequests func() // see shareRequests
+	endRequests func() // stops sharing the recent requests with ostor trace (shareRequests)
 }
 
 // StartGateway serves S3 on a listener. The settings of the cluster (ostor ctl put-settings) apply
 // within seconds.
 func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l net.Listener,
 	reg prometheus.Registerer) (*Gateway, error) {
-	if !e.Closed { // the import itself uses a closed gateway
+	// Refuse to serve an unfinished import. A closed gateway is exempt, because the import itself
+	// uses one.
+	if !e.Closed {
 		if err := drivestore.CheckImported(e.Path); err != nil {
 			return nil, err
 		}
@@ -87,6 +89,8 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	if err != nil {
 		return nil, errors.Join(err, access.Close())
 	}
+
+	// Register the metrics that describe the volume.
 	reg = volumeRegisterer(reg, t.Volume().ID)
 	clusterKey := newKeyPresence(e)
 	if err := errors.Join(reg.Register(exporter.Settings(t.Settings)), reg.Register(keys),
@@ -95,6 +99,8 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		reg.Register(clusterKey), e.monitorConnectivity(t, reg)); err != nil {
 		return nil, errors.Join(err, access.Close())
 	}
+
+	// Open the logs that the handler writes to, and build the handler.
 	id := cluster.NewServiceID(cluster.TypeGateway, uint64(e.Host.ID)>>8)
 	counted := traffic.Open(traffic.Options{FS: e.FS, Gateway: id, Period: trafficPeriod, Logger: e.Log,
 		On: func() bool { return t.Settings().On(discovery.SettingUsage) },
@@ -143,6 +149,8 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		closeAudit(log, hook)
 		return nil, errors.Join(err, access.Close())
 	}
+
+	// Start the background jobs, and begin to serve.
 	url := "http://" + l.Addr().String()
 	if files.https != nil {
 		url = "https://" + l.Addr().String()
@@ -164,8 +172,11 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		g.Server = gateway.Serve(l, gw)
 		g.Open = func() {}
 	}
+
+	// Report the gateway's state and its jobs. A jobs.Collector describes no metric, so its
+	// registration cannot collide and panic.
 	e.facts.Add(e.gatewayFacts(g, t, clusterKey))
-	reg.MustRegister(jobs.Collector{Jobs: g.Jobs}) // it describes no metric, so none can collide
+	reg.MustRegister(jobs.Collector{Jobs: g.Jobs})
 	if e.jobRegistry != nil && e.Host != nil {
 		jobRegistry := volumeRegisterer(e.GatewayRegisterer(e.jobRegistry), t.Volume().ID)
 		jobRegistry.MustRegister(jobs.Collector{Jobs: g.Jobs})
@@ -173,7 +184,8 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	return g, nil
 }
 
-// Handler answers requests of this process, also while the gateway is closed.
+// Handler returns the S3 handler, for requests from within this process. It works even while the
+// gateway is closed.
 func (g *Gateway) Handler() http.Handler { return g.handler }
 
 // Jobs describes the background jobs of the gateway.
@@ -187,7 +199,8 @@ func (g *Gateway) Jobs() []worker.Status {
 	return append(all, g.watch.status()...)
 }
 
-// NewRecorder returns a recorder of the usage of the volume. gateway is its name for people.
+// NewRecorder returns a recorder of the volume's usage. gateway is the name that people see for the
+// recording gateway.
 func NewRecorder(e *Env, t *discovery.Topology, gateway string, clock func() time.Time) *history.Recorder {
 	return history.New(history.Options{Topology: t, Traffic: traffic.Periods{FS: e.FS}, Name: gateway, Clock: clock,
 		Logger: e.Log, Space: func() (free, size uint64, err error) { return freespace.Of(e.Path) }})
@@ -204,25 +217,30 @@ func (s ClusterSettings) PutSettings(changes ...discovery.Setting) (discovery.Se
 	return discovery.PutSettings(s.FS, changes...)
 }
 
-// trafficPeriod is how long a file with the traffic of a gateway grows.
+// trafficPeriod is how long a gateway appends to one traffic file before it begins the next.
 const trafficPeriod = 30 * time.Minute
 
-// mountLostAfter is how long a gateway counts as ready without the mount. If the whole file system
-// hangs, no service may answer after this time, so no other gateway is better. If only this host
-// has lost the mount, other hosts start the services that ran here.
+// mountLostAfter returns how long a gateway still counts as ready while its mount does not answer.
+// That is as long as a lease is valid. If the whole file system hangs, no service may answer after
+// this time, so clients gain nothing from another gateway before then. If only this host has lost
+// the mount, other hosts then start the services that ran here.
 func mountLostAfter(p lease.Profile) time.Duration {
-	const slowPoll = 5 * time.Second // on a busy host, which matters only with a very short lease
+	// A poll of the mount can take this long on a busy host. That matters only with a very short
+	// lease.
+	const slowPoll = 5 * time.Second
 	return max(p.Validity(), slowPoll)
 }
 
-// storeTime is what Shutdown leaves of its time for traffic and the last use of keys.
+// storeTime is the part of its deadline that Shutdown reserves for storing the traffic counters and
+// the last use of keys.
 const storeTime = 7 * time.Second
 
-// Shutdown ends the server (gateway.Server.Shutdown), then stores and closes what it has written.
-// If the mount hangs, it gives up when ctx ends.
+// Shutdown stops the server (gateway.Server.Shutdown), and then flushes and closes the gateway's
+// logs and counters. If the mount hangs, it gives up when ctx ends.
 func (g *Gateway) Shutdown(ctx context.Context) error {
 	serving := ctx
-	if end, ok := ctx.Deadline(); ok { // storing needs some time too
+	// Stop serving before the deadline, so that time is left for the flush.
+	if end, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
 		serving, cancel = context.WithDeadline(ctx, end.Add(-min(storeTime, time.Until(end)/2)))
 		defer cancel()

@@ -11,15 +11,15 @@ import (
 	"ostor/internal/iam/sso"
 )
 
-// gatewayFiles is what a gateway gets from the files that its settings name. It is kept from the
-// check until the start, because a pipe can be read only once.
+// gatewayFiles is what a gateway reads from the files that its settings name. It is kept from the
+// check of the settings until the start, because a file may be a pipe, which can be read only once.
 type gatewayFiles struct {
 	front  func() *gateway.Front
-	https  *tls.Config // nil = HTTP
+	https  *tls.Config // nil if the gateway serves plain HTTP
 	issuer webidentity.Private
-	signOn *stall.Pending[*sso.Config] // nil = none
+	signOn *stall.Pending[*sso.Config] // nil without single sign-on
 
-	signOnFile string // the source of signOn
+	signOnFile string // the file from which signOn was read
 }
 
 // ReadGatewayFiles reads and checks the files for StartGateway, so that a mistake shows before
@@ -63,8 +63,8 @@ func (e *Env) gatewayFiles() (_ *gatewayFiles, err error) {
 	return f, nil
 }
 
-// loadSignOn reads the sign-on file. It returns nil without that file, or without a console. If the
-// file hangs, the result comes later.
+// loadSignOn reads the file that describes single sign-on. It returns nil if there is no such file,
+// or no console. If the file hangs, it only warns, and the returned read is still pending.
 func (c *Config) loadSignOn(log *slog.Logger) (*stall.Pending[*sso.Config], error) {
 	if c.SignOn == "" || c.Console == "" || c.Console == NoConsole {
 		return nil, nil

@@ -9,15 +9,15 @@ import (
 	"ostor/internal/testkit/metricstest"
 )
 
-// TestCertificateEnd checks the end of the certificate for clients, and that a host without
-// certificates has no such metric.
+// TestCertificateEnd checks the metric for the expiry of the S3 certificate, also for a file in
+// which the key comes first. A host without certificates has no such metric.
 func TestCertificateEnd(t *testing.T) {
 	t.Parallel()
 	if got := metricstest.Values(t, metrics.Certificates{}); len(got) != 0 {
 		t.Errorf("without certificates: %v", got)
 	}
 	before := float64(time.Now().Add(time.Hour).Unix())
-	cert, key := newCA(t, t.TempDir()).issue(t, "s3") // for an hour
+	cert, key := newCA(t, t.TempDir()).issue(t, "s3") // The certificate is valid for an hour.
 	var both []byte
 	for _, name := range []string{key, cert} {
 		b, err := os.ReadFile(name)
@@ -38,7 +38,8 @@ func TestCertificateEnd(t *testing.T) {
 	}
 }
 
-// TestCertificateLifetime has a certificate with a very long life.
+// TestCertificateLifetime checks the lifetime metric of a certificate that has been valid since the
+// year 1, which is longer than a time.Duration can hold.
 func TestCertificateLifetime(t *testing.T) {
 	t.Parallel()
 	cert, _ := newCA(t, t.TempDir()).issue(t, "s3")

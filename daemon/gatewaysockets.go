@@ -14,9 +14,9 @@ import (
 )
 
 // When an agent restarts, the listening sockets of its gateways stay open, so that clients wait for
-// a moment and get no error. Each gateway sends its sockets to the agent, the agent passes them to
-// its next process, and that one passes them to the new gateways. At all other times only the
-// gateway has its sockets, so clients notice at once when it is gone.
+// a moment and get no error. Each gateway sends its sockets to the agent. The agent passes them to
+// its next process, which passes them to the new gateways. At all other times only the gateway has
+// its sockets, so that clients notice at once when the gateway is gone.
 
 // The kinds of a gateway's sockets. The name of a socket is its kind and its configured address.
 const (
@@ -27,7 +27,8 @@ const (
 // quietLimit is how long a gateway waits for long requests before a restart.
 const quietLimit = time.Minute
 
-// GatewaySockets is the side of a gateway's process. One goroutine uses it.
+// GatewaySockets holds the listening sockets in a gateway's process, and passes them to the agent
+// for a restart. It is not safe for concurrent use.
 type GatewaySockets struct {
 	inherited *listeners.Set
 	agent     *listeners.Link // nil = no agent has started this gateway
@@ -62,7 +63,9 @@ func (s *GatewaySockets) listen(config net.ListenConfig, kind, address string) (
 // Serve returns when ctx has ended. If the agent announces its restart before that, Serve drains
 // the gateway and sends its sockets.
 func (s *GatewaySockets) Serve(ctx context.Context, g *Gateway) {
-	s.inherited.Close() // such as the socket of a console that is now off
+	// Close the inherited sockets that nobody has taken, such as that of a console which is
+	// switched off.
+	s.inherited.Close()
 	if s.agent.AwaitRequest(ctx) {
 		g.Drain()
 		limited, cancel := context.WithTimeout(ctx, quietLimit)
@@ -75,25 +78,29 @@ func (s *GatewaySockets) Serve(ctx context.Context, g *Gateway) {
 	<-ctx.Done()
 }
 
-// gatewayLinks is the side of the agent.
+// gatewayLinks is the agent's counterpart of GatewaySockets. It has a link to each running gateway,
+// over which it collects their sockets for a restart.
 type gatewayLinks struct {
-	// The names in both sets begin with the address of their gateway, and a space.
-	inherited *listeners.Set // from the last process of the agent
-	kept      listeners.Set  // for the next one
+	// The name of each socket in these two sets begins with the address of its gateway and a space.
+	inherited *listeners.Set // the sockets from the agent's previous process
+	kept      listeners.Set  // the sockets for the agent's next process
 
 	mu    sync.Mutex
-	links map[*listeners.Link]string // of the running gateways, with the prefix of their sockets' names
+	links map[*listeners.Link]string // the link to each running gateway, and the prefix of its sockets' names
 }
 
-// prepare gives the command of a gateway its link, and the sockets that it inherits. Call
-// started after the attempt to start the command, and ended when no process of it runs any more.
+// prepare gives the command of a gateway its link to the agent, and the sockets that it inherits.
+// Call started after the attempt to start the command. Call ended when the process has exited, or
+// has failed to start.
 func (g *gatewayLinks) prepare(cmd *exec.Cmd, address string) (started, ended func(), err error) {
 	link, linked, err := listeners.LinkTo(cmd)
 	if err != nil {
 		return nil, nil, err
 	}
 	prefix := address + " "
-	if !g.inherited.Has(prefix) { // the address has changed, and an old socket may block its port
+	// If no inherited socket fits, the gateway's address has changed. Close the old sockets,
+	// because one of them may block the new port.
+	if !g.inherited.Has(prefix) {
 		g.inherited.Close()
 	}
 	given := g.inherited.Give(cmd, prefix)
@@ -116,7 +123,8 @@ func (g *gatewayLinks) prepare(cmd *exec.Cmd, address string) (started, ended fu
 	return started, ended, nil
 }
 
-// takeSockets asks all gateways for their sockets. They drain before they reply.
+// takeSockets asks all gateways for their sockets, and keeps them for the agent's next process.
+// Each gateway drains before it replies.
 func (g *gatewayLinks) takeSockets(ctx context.Context) error {
 	const slack = 10 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, quietLimit+slack)

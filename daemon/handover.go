@@ -11,14 +11,15 @@ const (
 	// prepareTimeout bounds the part of a handover in which the service still answers. It includes
 	// drainTimeout for uploads.
 	prepareTimeout = 20 * time.Second
-	// After a checkpoint that is so quick, another one would leave no shorter log.
+	// If a checkpoint takes no longer than quickCheckpoint, another one would not shorten the log
+	// any further.
 	quickCheckpoint = 100 * time.Millisecond
-	// cutAfter is how long running calls may go on while the service takes no new ones.
+	// abortCallsAfter is how long running calls may go on once the service takes no new ones.
 	cutAfter = 200 * time.Millisecond
 )
 
-// HandOver is Stop for a service whose clients are other processes, which go on with its next
-// owner. It keeps the time short in which nobody answers:
+// HandOver stops a service whose clients are other processes, which go on with the service's next
+// owner. Unlike Stop, it keeps the time in which nobody answers as short as possible:
 //
 //  1. The service answers as usual while long uploads finish, and while it makes its last
 //     checkpoint.
@@ -40,8 +41,9 @@ func (s *Service) HandOver(ctx context.Context) error {
 	return err
 }
 
-// prepareHandOver is step 1. Changes go on during a checkpoint, so it makes further ones while they
-// get quicker.
+// prepareHandOver waits for uploads and makes a checkpoint while the service still answers. New
+// changes arrive during a checkpoint, so it repeats the checkpoint as long as each one is clearly
+// quicker than the one before.
 func (s *Service) prepareHandOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
@@ -55,7 +57,8 @@ func (s *Service) prepareHandOver(ctx context.Context) {
 			return
 		}
 		took := time.Since(began)
-		if took <= quickCheckpoint || took > last*3/4 {
+		hasStoppedImproving := took > last*3/4
+		if took <= quickCheckpoint || hasStoppedImproving {
 			return
 		}
 		last = took

@@ -17,16 +17,18 @@ import (
 	"ostor/internal/space/freespace"
 )
 
-// The checks are in internal/health. This file connects them to an Env.
+// The checks of ostor status are in internal/health. This file connects them to an Env.
 
-// AskFor is how long processes may take to answer. An agent waits 2 s for a frozen server.
+// AskFor is how long processes may take to answer ostor status. It includes the 2 s that an agent
+// waits for a frozen server.
 const AskFor = report.AskFor
 
-// HeartbeatWait is how long a host that seems to be silent may take for its next heartbeat.
+// HeartbeatWait is how long ostor status waits for the next heartbeat of a host that seems to be
+// silent.
 const HeartbeatWait = 7 * time.Second
 
-// Inquiry returns an inquiry that asks all processes of the cluster. seen gets their metrics each
-// time, and may be nil.
+// Inquiry returns an inquiry that asks all processes of the cluster for their state. If seen is not
+// nil, it is called with their metrics after each round of questions.
 func (e *Env) Inquiry(wait time.Duration, seen func([]HostMetrics)) agent.Inquiry {
 	ask := func(ctx context.Context, beats []discovery.Heartbeat) []agent.Answer {
 		answers, replies := report.Ask(ctx, e.liveCluster(), beats)
@@ -41,7 +43,9 @@ func (e *Env) Inquiry(wait time.Duration, seen func([]HostMetrics)) agent.Inquir
 func (e *Env) askReplicas(ctx context.Context, s *configuration.State) []error {
 	security, err := MemberTLS(e.Config.Local)
 	if err != nil || security == nil {
-		return nil // then this host can't ask the agents either, which the inquiry reports
+		// Without certificates this host cannot ask the agents either, and the inquiry reports
+		// that.
+		return nil
 	}
 	return report.AskReplicas(ctx, security, s)
 }
@@ -55,17 +59,26 @@ func (e *Env) statusCollector() prometheus.Collector {
 // PackagedDir is where ostor.service of the packages keeps its store.
 const PackagedDir = "/var/lib/ostor/data"
 
-// Supervisor finds out what starts the processes of the store, also while none of them runs.
+// Supervisor finds out what starts the processes of the store: Kubernetes, systemd or a shell. It
+// works even while none of these processes runs.
 func (e *Env) Supervisor() agent.Supervisor {
-	_, notMember := ReadMembership(e.Config.localDir())
-	_, notEnabled := os.Lstat("/etc/systemd/system/multi-user.target.wants/ostor-agentd.service")
-	_, noSystemd := os.Stat("/run/systemd/system")
+	_, membershipErr := ReadMembership(e.Config.localDir())
+	_, agentUnitErr := os.Lstat("/etc/systemd/system/multi-user.target.wants/ostor-agentd.service")
+	_, systemdErr := os.Stat("/run/systemd/system")
+	isMember := membershipErr == nil
+	isAgentEnabled := agentUnitErr == nil
+	hasSystemd := systemdErr == nil
+
+	// A store that was imported from a drive of MinIO is in a subdirectory of that drive.
+	dir := strings.TrimSuffix(e.Path, "/")
+	dir = strings.TrimSuffix(dir, "/"+cli.DriveStore)
+
 	switch {
 	case os.Getenv("KUBERNETES_SERVICE_HOST") != "":
 		return health.Kubernetes
-	case noSystemd == nil && strings.TrimSuffix(strings.TrimSuffix(e.Path, "/"), "/"+cli.DriveStore) == PackagedDir:
+	case hasSystemd && dir == PackagedDir:
 		return health.SystemdServe
-	case notMember == nil || notEnabled == nil:
+	case isMember || isAgentEnabled:
 		return health.SystemdAgent
 	}
 	return health.Shell

@@ -17,7 +17,7 @@ import (
 // Host is the machine that this process runs on.
 type Host struct {
 	ID    cluster.HostID
-	Local fsbackend.FS // host-local directory: locks that prove the exit of a process
+	Local fsbackend.FS // host-local directory, with the lock files that prove the exit of a process
 	Run   string       // path of the directory for unix sockets
 }
 
@@ -53,7 +53,8 @@ func ReadHostID(local string) (cluster.HostID, error) {
 	return id, err
 }
 
-// RemoveHostID makes this host a new one for its next process. No process of ostor may run.
+// RemoveHostID deletes the id of this host, so that the next process creates a new one. No process
+// of ostor may run meanwhile.
 func RemoveHostID(local string) error { return os.RemoveAll(filepath.Join(local, hostIDFile)) }
 
 // hostID reads the id in a file, or creates it with a random id. Several processes may start at
@@ -84,13 +85,14 @@ func readHostID(name string) (cluster.HostID, error) {
 	return cluster.HostID(id), nil
 }
 
-// ReplaceFile writes a host-local file that others may read, whole or not at all.
+// ReplaceFile atomically writes a host-local file, so that a reader never sees a part of it.
 func ReplaceFile(name string, data []byte, mode fs.FileMode) error {
 	return atomicfile.Replace(name, data, mode)
 }
 
-// MakeDir makes a directory (0700) and its missing parents. Their names are durable: a power cut
-// would lose everything below a name that is not. It refuses the drive of a MinIO.
+// MakeDir creates a directory with mode 0700, and its missing parents. It syncs their names,
+// because a power cut would lose everything below a name that is not durable. It refuses a path in
+// a drive of MinIO.
 func MakeDir(path string) error {
 	if err := RefuseMinIO(path); err != nil {
 		return err
@@ -108,10 +110,11 @@ func MakeDir(path string) error {
 	if err := fsbackend.MakeHostDir(path); err != nil && !errors.Is(err, fs.ErrExist) {
 		return fault.Wrap(fault.Invalid, err, "make the directory")
 	}
-	// A directory that exists is synced too: its creator may have crashed before.
+	// Sync the name even if the directory existed, because its creator may have crashed before the
+	// sync.
 	err = fsbackend.SyncHostDir(parent)
 	if errors.Is(err, fs.ErrPermission) {
-		return nil // somebody else made the directory for us
+		return nil // Another user, who owns the parent, has made the directory for this one.
 	}
 	return err
 }

@@ -3,15 +3,16 @@ package daemon
 import (
 	"errors"
 	"os"
-	"ostor/internal/cluster"
-	"ostor/internal/fault"
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
 )
 
-// TestHostID starts several processes of a new host at once. They agree on one identity. A damaged
-// file is an error, and not a new host.
+// TestHostID checks that several processes that start at once on a new host agree on one id. It
+// also checks that a damaged id file is an error, and does not give the host a new id.
 func TestHostID(t *testing.T) {
 	t.Parallel()
 	name := filepath.Join(t.TempDir(), "host-id")
@@ -43,6 +44,8 @@ func TestHostID(t *testing.T) {
 	}
 }
 
+// TestPrivateDir checks that privateDir creates a new directory, but refuses a symbolic link, and
+// an open directory that has other files.
 func TestPrivateDir(t *testing.T) {
 	t.Parallel()
 	base := t.TempDir()

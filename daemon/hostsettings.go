@@ -16,9 +16,9 @@ import (
 	"ostor/internal/settings/stored"
 )
 
-// completePorts puts the address of this host before each port that stands alone. Outside of a
-// cluster, that address is the one on which the host serves S3. So the port of S3 stays alone
-// there.
+// completePorts adds a host address to each setting that has only a port. In a cluster, that is the
+// address of this host in the cluster. Outside of a cluster, the metrics and the console get the
+// address on which the host serves S3, and the settings for S3 itself stay as they are.
 func (c *Config) completePorts() {
 	complete := func(name, host string, address *string) {
 		if settings.IsPort(*address) {
@@ -53,7 +53,8 @@ func (c *Config) s3Address() string {
 	return host
 }
 
-// clusterAddress returns the address at which other hosts reach this one, or "" if they don't.
+// clusterAddress returns the address, without a port, at which other hosts reach this one. It
+// returns "" outside of a cluster.
 func (c *Config) clusterAddress() string {
 	if host, _, err := net.SplitHostPort(c.RPC); err == nil {
 		return host
@@ -67,8 +68,9 @@ func (c *Config) clusterAddress() string {
 	return host
 }
 
-// checkClusterSettings keeps a server from running without the settings of its cluster. It reads
-// them before it opens the store, and the file system may have been mounted in between.
+// checkClusterSettings keeps a server from running without the settings of its cluster. A process
+// reads these settings before it opens the store. If they were unreadable then, but exist now, the
+// file system was mounted in between, and the process must start again.
 func (e *Env) checkClusterSettings() error {
 	if !e.Config.Sources.Unread {
 		return nil
@@ -83,11 +85,13 @@ func (e *Env) checkClusterSettings() error {
 	return nil
 }
 
-// s3KeyVariable has the key for a repository in S3, unless an AWS profile has it.
+// s3KeyVariable is the environment variable with the access key for a backup repository in S3,
+// unless an AWS profile has that key.
 const s3KeyVariable = "AWS_ACCESS_KEY_ID"
 
-// reportSettings tells the cluster with which settings this agent runs. It tries until that has
-// worked, because the storage may be full. The returned function withdraws the report.
+// reportSettings publishes on the mount the settings with which this agent runs. It retries in the
+// background until that has worked, because the storage may be full. The returned function
+// withdraws the report.
 func (p *Process) reportSettings(ctx context.Context, hostname string) (withdraw func()) {
 	report := stored.Report{Host: p.Host.ID, Name: hostname,
 		Settings: stored.Describe(settings.FieldsOf(&p.Config), p.Config.Sources)}
@@ -103,7 +107,7 @@ func (p *Process) reportSettings(ctx context.Context, hostname string) (withdraw
 	var job worker.Group
 	job.Start(ctx, worker.Job{Name: "report-settings", Run: publish})
 	return func() {
-		// The mount may hang. A report that stays behind is replaced at the next start.
+		// Give up if the mount hangs. The next start replaces a report that stays behind.
 		_ = stall.Do(p.Path, func() error {
 			job.Stop()
 			return stored.Withdraw(p.FS, p.Host.ID)

@@ -29,7 +29,9 @@ func (e *Env) KMS() string {
 // ReadKMSFile returns the content of a file with KMS keys, for backups.
 func ReadKMSFile(name string) ([]byte, error) {
 	b, err := parse.ReadFile(name, parse.KMSLimit)
-	if wrong, lasts := errors.AsType[settingsError](wrongSettings(fault.Wrap(fault.Invalid, err, ""))); lasts {
+	// An error that will not go away by itself gets the exit code of wrong settings.
+	marked := wrongSettings(fault.Wrap(fault.Invalid, err, ""))
+	if wrong, ok := errors.AsType[settingsError](marked); ok {
 		return nil, wrong
 	}
 	return b, err

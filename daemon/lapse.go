@@ -11,11 +11,13 @@ import (
 	"ostor/internal/fault"
 )
 
-// stuckRenewals is for how many renewals a lease may stay lapsed on a mount that works.
+// stuckRenewals is the number of renewal intervals for which a lease may stay lapsed on a mount
+// that works.
 const stuckRenewals = 6
 
-// WatchLapse ends a service whose lease stays lapsed although the rest of the mount works: only its
-// own directory hangs. Its agent lives, so nobody would take it over. The watch ends with ctx.
+// WatchLapse ends a service whose lease stays lapsed although the rest of the mount works, which
+// means that only the service's own directory hangs. Otherwise no other host would take the service
+// over, because its agent is alive. The watch ends with ctx.
 func (e *Env) WatchLapse(ctx context.Context, s *Service) error {
 	profile, err := e.Config.LeaseProfile()
 	if err != nil {
@@ -25,6 +27,8 @@ func (e *Env) WatchLapse(ctx context.Context, s *Service) error {
 	return nil
 }
 
+// lapseJob returns the job that fails the lease l once it has stayed lapsed for stuckRenewals
+// checks in a row, while the mount answers.
 func lapseJob(l *lease.Lease, fsys fsbackend.FS, p lease.Profile) worker.Job {
 	mount := &discovery.MountProbe{FS: fsys}
 	stuck := 0

@@ -14,10 +14,12 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
-// TestLapseWatch lets listings hang for ten minutes: all of them, or only those of the service.
+// TestLapseWatch lets directory listings hang for ten minutes. It checks that the service ends if
+// only its own listings hang, and survives if the whole mount hangs.
 func TestLapseWatch(t *testing.T) {
 	t.Parallel()
-	const dir, hang = "services/0800000000000000", 10 * time.Minute
+	const dir = "services/0800000000000000"
+	const hang = 10 * time.Minute
 	for names, wantLost := range map[string]bool{"": false, dir + "/gen": true} {
 		synctest.Test(t, func(t *testing.T) {
 			fsys := faultfs.New(memfs.New(), 1)

@@ -17,8 +17,9 @@ func (c *Config) Logger(w io.Writer) (*slog.Logger, error) {
 	return slog.New(logHandler(w, c.LogJSON, &slog.HandlerOptions{Level: level})), nil
 }
 
-// logHandler returns a handler whose lines have no secrets, and are safe on a terminal. Package
-// slog lets some control characters pass, and clients choose keys and user agents.
+// logHandler returns a handler whose lines have no secrets, and are safe to show on a terminal. It
+// escapes control characters, because package slog lets some of them pass, and clients choose the
+// keys and user agents that are logged.
 func logHandler(w io.Writer, json bool, o *slog.HandlerOptions) slog.Handler {
 	w = escape.Writer(w)
 	if json {

@@ -22,14 +22,15 @@ func lossDirOf(fsys fsbackend.FS, volume cluster.ServiceID) loss.Dir {
 	return loss.In(fsys, discovery.VolumeDir(volume))
 }
 
-// RecheckLosses asks the running servers whether the objects that are marked as lost in any volume
-// still are. Call it before agent.ReadHealth. Marks stay if it cannot ask.
+// RecheckLosses asks the running servers whether the objects in the loss records of all volumes are
+// still lost, and removes the outdated records. A record stays if its servers cannot be asked. Call
+// it before agent.ReadHealth.
 func RecheckLosses(ctx context.Context, c Config, fsys fsbackend.FS) error {
 	volumes, err := discovery.Volumes(fsys)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, loss.RecheckFor) // for all volumes together
+	ctx, cancel := context.WithTimeout(ctx, loss.RecheckFor) // All volumes share this timeout.
 	defer cancel()
 	e := &Env{Config: c, FS: fsys, Log: slog.New(slog.DiscardHandler)}
 	for _, id := range volumes {
@@ -51,7 +52,8 @@ func (e *Env) recheckLosses(ctx context.Context, volume cluster.ServiceID) error
 	return errors.Join(err, t.Close())
 }
 
-// ObjectKey returns the key that encrypts the keys of objects, for fsck.Options.
+// ObjectKey returns a function for fsck.Options. That function looks up, by its id, a key that
+// encrypts the keys of objects.
 func (e *Env) ObjectKey() func(context.Context, [8]byte) ([]byte, error) {
 	open := sync.OnceValues(func() (*account.Accounts, error) { return OpenAccounts(e.FS, e.Config, nil) })
 	return func(ctx context.Context, id [8]byte) ([]byte, error) {
@@ -63,11 +65,12 @@ func (e *Env) ObjectKey() func(context.Context, [8]byte) ([]byte, error) {
 	}
 }
 
-// MarkRestored records that a name server gets names of an earlier time. From then on,
-// objects without a name are kept until fsck has searched them for objects that have moved.
+// MarkRestored records that a name server is being restored to an earlier state. Its old names may
+// refer to objects that have moved since. So from then on, objects without a name are kept until
+// fsck has searched them for such moved objects.
 func (e *Env) MarkRestored(id cluster.ServiceID) error { return e.recordLoss(loss.Restored, id) }
 
-// recordLoss adds a record for a service, whose files may be lost.
+// recordLoss adds a loss record for a service. It works even if the files of that service are lost.
 func (e *Env) recordLoss(kind loss.Kind, id cluster.ServiceID) error {
 	past, err := discovery.CheckFiles(e.FS, id)
 	if past.Volume == 0 {
@@ -76,8 +79,9 @@ func (e *Env) recordLoss(kind loss.Kind, id cluster.ServiceID) error {
 	return lossDirOf(e.FS, past.Volume).Add(loss.Record{Kind: kind, Service: id})
 }
 
-// checkSearched returns fault.Precondition while names of a volume may lack objects that have
-// moved. These objects look like orphans.
+// checkSearched returns fault.Precondition if a name server of the volume was restored, and fsck
+// has not yet searched for objects that have moved since the backup. Such objects look like
+// orphans, and must not be freed.
 func (e *Env) checkSearched(volume cluster.ServiceID) error {
 	losses, err := lossDirOf(e.FS, volume).List()
 	if i := slices.IndexFunc(losses, func(r loss.Record) bool { return r.Kind == loss.Restored }); i >= 0 {
@@ -87,7 +91,8 @@ func (e *Env) checkSearched(volume cluster.ServiceID) error {
 	return err
 }
 
-// NewDamageLog returns the log of an object server that this process owns. The caller closes it.
+// NewDamageLog returns the damage log of an object server that this process owns. The caller closes
+// it.
 func (e *Env) NewDamageLog(volume, server cluster.ServiceID) *DamageLog {
 	return damage.NewLog(damage.Options{FS: e.FS, Host: e.Host.ID, HostName: e.Config.HostName(),
 		Volume: volume, Server: server, HasBackups: e.Backups != nil, Logger: e.Log,

@@ -29,8 +29,8 @@ func volumeInMemory(t *testing.T) (*Env, discovery.Volume) {
 	return e, v
 }
 
-// TestOrphansWaitForSearch checks that no object counts as an orphan while it may have the bytes of
-// a restored name.
+// TestOrphansWaitForSearch checks that orphans are not counted after a name server was restored,
+// because an object without a name may then have the bytes of a restored name.
 func TestOrphansWaitForSearch(t *testing.T) {
 	t.Parallel()
 	e, v := volumeInMemory(t)
@@ -51,8 +51,8 @@ type silentServers struct{ loss.Servers }
 
 func (silentServers) EachNameServer(func(cluster.NameServer) error) error { return context.Canceled }
 
-// TestDamageIsCounted follows a damaged object from the scrub to the metric. It counts until a
-// whole scrub has found it intact.
+// TestDamageIsCounted checks that the metric counts an object that the scrub has found damaged,
+// until a complete scrub finds it intact.
 func TestDamageIsCounted(t *testing.T) {
 	t.Parallel()
 	e, v := volumeInMemory(t)

@@ -40,8 +40,8 @@ type documented struct {
 	histogram bool
 }
 
-// TestManualMetrics checks the table of all metrics against the registry of a process that has
-// every role. A metric that the source names and this registry lacks fails the test.
+// TestManualMetrics compares the manual's table of metrics with the registry of a process that has
+// every role. It also fails if the source defines a metric that this registry lacks.
 func TestManualMetrics(t *testing.T) {
 	t.Parallel()
 	reg := registryOfAllRoles(t)
@@ -62,15 +62,17 @@ func TestManualMetrics(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		m := all[name]
 		if strings.HasPrefix(name, "ostor_os_store_") {
-			continue // in the row of its twin
+			continue // It shares a row with the name server's metric of the same name.
 		}
 		name = strings.Replace(name, "ostor_ns_store_", "ostor_*_store_", 1)
 		if len(m.labels) > 0 {
 			name += "{" + strings.Join(m.labels, ",") + "}"
 		}
 		help := strings.TrimSuffix(m.help, ".")
-		if first, _, _ := strings.Cut(help, " "); first[1:] == strings.ToLower(first[1:]) && first != "S3" &&
-			first != "Unix" {
+		// Begin the help with a small letter, unless its first word is an acronym or a name.
+		first, _, _ := strings.Cut(help, " ")
+		keepsCapital := first[1:] != strings.ToLower(first[1:]) || first == "S3" || first == "Unix"
+		if !keepsCapital {
 			help = strings.ToLower(help[:1]) + help[1:]
 		}
 		if m.histogram {
@@ -82,7 +84,7 @@ func TestManualMetrics(t *testing.T) {
 }
 
 // registryOfAllRoles returns the registry of a process with a name server, an object server, a
-// gateway and the collector of an agent, without the names of 0.1.0.
+// gateway and the collector of an agent. It leaves out the old metric names of release 0.1.0.
 func registryOfAllRoles(t *testing.T) *prometheus.Registry {
 	t.Helper()
 	check := func(err error) {
@@ -117,6 +119,8 @@ func registryOfAllRoles(t *testing.T) *prometheus.Registry {
 	gateway, err := StartGateway(e, topology, accounts, l, reg)
 	check(err)
 	atEnd(gateway.Shutdown)
+
+	// Register the collectors that these servers do not bring along, with made-up data.
 	idle, err := agent.New(agent.Options{FS: e.FS, Host: e.Host.ID, Boot: e.Boot, Unit: time.Second,
 		Runner: struct{ agent.Runner }{}, Logger: e.Log})
 	check(err)
@@ -130,11 +134,11 @@ func registryOfAllRoles(t *testing.T) *prometheus.Registry {
 	return reg
 }
 
-// description matches prometheus.Desc.String, the only way to read a description.
+// description parses the result of prometheus.Desc.String, which is the only way to read a Desc.
 var description = regexp.MustCompile(`fqName: "(\w+)", help: ("(?:[^"\\]|\\.)*").*variableLabels: {(.*)}}$`)
 
-// metricsOf returns ostor's metrics in a registry. A vector without a series has only a
-// description, and some collectors have only series.
+// metricsOf returns ostor's metrics in a registry. It reads both the descriptions and the series,
+// because a vector without a series has only a description, and some collectors have only series.
 func metricsOf(t *testing.T, reg *prometheus.Registry) map[string]documented {
 	t.Helper()
 	all := map[string]documented{}
@@ -172,7 +176,7 @@ func metricsOf(t *testing.T, reg *prometheus.Registry) map[string]documented {
 	return all
 }
 
-// metricName matches a definition: a whole name, and then its help or other options.
+// metricName matches the full name of a metric where the source defines it.
 var metricName = regexp.MustCompile(`(?:[Nn]ame: +|NewDesc\(|counter\()"(ostor_\w+[a-z])"`)
 
 // metricsInSource returns the metrics that the product's source defines by their whole names.

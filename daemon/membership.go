@@ -20,22 +20,23 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Membership is what a host knows of the cluster that it was added to. Its commands and services
-// need no settings then.
+// Membership is what a host knows about the cluster to which it was added. With a membership, the
+// commands and services of the host need no settings.
 type Membership struct {
-	Name    string `json:"name"`            // of this host
-	Address string `json:"address"`         // of its agent: host:port
-	Mount   string `json:"mount,omitempty"` // its ostor directory; "" = it mounts no storage
-	// HasSystemName says that nobody has chosen Name. Then ostor cluster join follows a rename.
+	Name    string `json:"name"`            // name of this host
+	Address string `json:"address"`         // host:port of this host's agent
+	Mount   string `json:"mount,omitempty"` // the ostor directory on this host; "" if it mounts no storage
+	// HasSystemName says that Name is the system's host name, and that nobody has chosen it. If the
+	// system is renamed, ostor cluster join then changes Name too.
 	HasSystemName bool `json:"-"`
 }
 
-// The names in the host-local directory of a member, besides the host's identity.
+// The files in the host-local directory that a member of a cluster has, besides its host id.
 const (
 	memberFile          = "member.json"
 	memberIdentity      = "member.pem" // certificate and private key
 	memberAuthorityFile = "ca.crt"
-	systemNameFile      = "system-name" // is empty, and exists if Membership.HasSystemName
+	systemNameFile      = "system-name" // an empty file that exists if Membership.HasSystemName is true
 )
 
 // LocalDir returns the host-local directory of this user: OSTOR_LOCAL_DIR, or the default. systemd
@@ -68,8 +69,8 @@ func ReadMembership(local string) (m Membership, err error) {
 	if err == nil {
 		err = fault.Wrap(fault.Corrupt, json.Unmarshal(b, &m), "%s", name)
 	}
-	_, missing := os.Stat(filepath.Join(local, systemNameFile))
-	m.HasSystemName = err == nil && missing == nil
+	_, statErr := os.Stat(filepath.Join(local, systemNameFile))
+	m.HasSystemName = err == nil && statErr == nil
 	return m, err
 }
 
@@ -89,7 +90,7 @@ func (c *Config) HostName() string {
 	if m, err := ReadMembership(c.localDir()); err == nil && m.Name != "" {
 		return m.Name
 	}
-	name, _ := os.Hostname() // it is only shown
+	name, _ := os.Hostname() // The name is only for display, so it may be empty.
 	return name
 }
 
@@ -120,15 +121,16 @@ func RemoveMembership(local string) error {
 	return nil
 }
 
-// IsOfCluster reports whether the cluster of s has issued the certificate in a directory, which is
-// that of a replica or the host-local one. s may be nil.
+// IsOfCluster reports whether the certificate in dir comes from the cluster with the configuration
+// s. dir is the directory of a replica, or the host-local directory. s may be nil.
 func IsOfCluster(dir string, s *configuration.State) bool {
 	b, err := os.ReadFile(filepath.Join(dir, memberAuthorityFile))
 	return err == nil && s != nil && string(b) == s.Authority.Certificate
 }
 
-// checkMembership keeps the agent of a lost cluster away from the store that was restored in its
-// place. The hosts of the new cluster could not reach the services that it takes.
+// checkMembership returns an error if this host is a member of a lost cluster, and another store
+// was restored into the same directory. The agent must not run then, because the hosts of the new
+// cluster could not reach the services that it takes.
 func (e *Env) checkMembership() error {
 	m, err := ReadMembership(e.Config.Local)
 	isMember := err == nil && parse.SamePath(m.Mount, e.Path) &&
@@ -141,14 +143,15 @@ func (e *Env) checkMembership() error {
 		return fault.New(fault.Unavailable, "the store belongs to a new cluster: run ostor cluster join %s",
 			cli.Quote(e.Path))
 	}
-	if _, unnamed := OpenStorage(e.Path); errors.Is(err, fault.NotFound) && errors.Is(unnamed, fault.NotFound) {
+	if _, storageErr := OpenStorage(e.Path); errors.Is(err, fault.NotFound) && errors.Is(storageErr, fault.NotFound) {
 		return fault.New(fault.Unavailable, "%s belongs to no cluster: mount its file system, or after a restore, "+
 			"run ostor cluster create %[1]s", cli.Quote(e.Path))
 	}
 	return nil
 }
 
-// WriteMembership makes this host a member of a cluster. The file memberFile comes last.
+// WriteMembership makes this host a member of a cluster. It writes memberFile last, so that the
+// host counts as a member only once it has its certificates.
 func WriteMembership(local string, m Membership, k cfgd.HostKey) error {
 	b, err := json.MarshalIndent(m, "", "  ")
 	if err != nil {
@@ -196,7 +199,7 @@ func (c *Config) localDir() string {
 	if c.Local != "" {
 		return c.Local
 	}
-	local, _ := LocalDir() // without a home directory there is no membership
+	local, _ := LocalDir() // LocalDir returns "" for a user without a home directory.
 	return local
 }
 

@@ -5,9 +5,12 @@ import (
 	"testing"
 )
 
-// TestDefaultMemory: without a setting, buffers and caches stay small on a large machine.
-func TestDefaultMemory(t *testing.T) { // not parallel: it changes the environment
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(64 << 30))
+// TestDefaultMemory checks that the read cache and the memory for uploads stay small on a large
+// machine, unless the setting memory is given. It is not parallel, because it changes the
+// environment.
+func TestDefaultMemory(t *testing.T) {
+	formerLimit := debug.SetMemoryLimit(64 << 30)
+	defer debug.SetMemoryLimit(formerLimit)
 	t.Setenv("GOMEMLIMIT", "64GiB")
 	if c := (&Config{}); c.readCacheBytes() != 256<<20 || c.spoolBytes() != 160<<20 {
 		t.Errorf("%d bytes for the read cache, and %d for uploads", c.readCacheBytes(), c.spoolBytes())

@@ -42,11 +42,13 @@ type Metrics struct {
 	others   prometheus.Gatherer // metrics of other processes; nil = none
 }
 
-// maxMetricsConns bounds the open files that a stranger can take away from the services.
+// maxMetricsConns limits the connections to the metrics endpoint, so that strangers cannot use up
+// the file descriptors that the services need.
 const maxMetricsConns = 64
 
-// ServeMetrics registers metrics of the process, the mount and the services. It answers GET
-// /metrics and /targets at Config.Metrics. Without an address only LiveMetrics gets the metrics.
+// ServeMetrics registers the metrics of the process, the mount and the services. It answers GET
+// /metrics and /targets at the address Config.Metrics. If that is empty, the metrics are available
+// only through LiveMetrics.
 func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 	m := &Metrics{reg: reg}
 	e.facts = new(report.Sources)
@@ -58,20 +60,25 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 		jobs.Collector{Jobs: e.processJobs().Status}, hazardCollector{e}, e.facts)
 	e.jobRegistry = prometheus.NewRegistry()
 	e.jobRegistry.MustRegister(m, jobs.Collector{Jobs: e.processJobs().Status})
-	e.metrics, e.jobMetrics = m.all(reg), m.all(e.jobRegistry)
+	e.metrics = m.all(reg)
+	e.jobMetrics = m.all(e.jobRegistry)
 	addr := e.Config.Metrics
 	if addr == "" {
 		return m, nil
 	}
+
+	// Build the handler. The verdict of ostor status has a registry of its own, because its
+	// collector reads e.metrics.
 	limits := promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second}
-	status := prometheus.NewRegistry() // apart from e.metrics, which it reads
+	status := prometheus.NewRegistry()
 	if e.FS != nil {
 		status.MustRegister(e.statusCollector())
 	}
 	public := report.WithoutFacts(jobs.WithoutDetails(e.metrics))
 	handler := promhttp.HandlerFor(prometheus.Gatherers{public, status}, limits)
 	mux := http.NewServeMux()
-	if strings.HasPrefix(addr, "unix:") { // only the user of this process can open the socket
+	// A unix socket needs no token, because only the user of this process can open it.
+	if strings.HasPrefix(addr, "unix:") {
 		brief := promhttp.HandlerFor(e.facts.Brief(e.metrics), promhttp.HandlerOpts{Timeout: limits.Timeout})
 		handler = metrics.ForAgent(promhttp.HandlerFor(e.metrics, limits), brief, handler)
 	} else {
@@ -90,9 +97,12 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 		mux.Handle("GET /targets", handler)
 		addr = "tcp:" + addr
 	}
+
+	// Listen and serve. A unix socket is a file, so its file system may hang. In that case the
+	// start goes on, and the metrics are served once the listener is there.
 	wanted := addr
 	listening := stall.Begin(addr, func() (net.Listener, error) { return rpc.Listen(context.Background(), wanted) })
-	l, err := listening.Wait() // a unix socket is a file
+	l, err := listening.Wait()
 	if err == nil {
 		addr = l.Addr().String()
 	} else if stall.Optional(e.Log, "metrics", err) != nil {
@@ -109,7 +119,8 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 			e.Log.Error("cannot listen for metrics", logkey.Error, err)
 			return
 		}
-		_ = m.server.Serve(netutil.LimitListener(l, maxMetricsConns)) // ErrServerClosed: Close was called
+		// Serve returns ErrServerClosed after a call of Close.
+		_ = m.server.Serve(netutil.LimitListener(l, maxMetricsConns))
 	}()
 	return m, nil
 }
@@ -122,7 +133,8 @@ func buildInfo() prometheus.Collector {
 		func() float64 { return 1 })
 }
 
-// all returns a gatherer of reg and of SetOthers.
+// all returns a gatherer for the metrics of reg, together with the metrics that SetOthers has
+// added.
 func (m *Metrics) all(reg prometheus.Gatherer) prometheus.Gatherer {
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		m.mu.Lock()
@@ -153,15 +165,15 @@ func (m *Metrics) SetOthers(g prometheus.Gatherer) {
 	m.others = g
 }
 
-// Watch adds services whose metrics are exported.
+// Watch adds services to those whose metrics are exported.
 func (m *Metrics) Watch(s ...*Service) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.services = append(m.services, s...)
 }
 
-// Close ends the listener and waits for its goroutine, unless the file of its socket hangs. It
-// accepts nil.
+// Close closes the listener and waits for its goroutine. It does not wait if the file of a unix
+// socket hangs. m may be nil.
 func (m *Metrics) Close() error {
 	if m == nil || m.server == nil {
 		return nil
@@ -183,7 +195,8 @@ func (m *Metrics) shutdown() (struct{}, error) {
 	return struct{}{}, err
 }
 
-// Describe implements prometheus.Collector. It describes nothing: services start later.
+// Describe implements prometheus.Collector. It describes no metrics, because the services start
+// only after the registration.
 func (m *Metrics) Describe(chan<- *prometheus.Desc) {}
 
 // Collect exports the metrics of all services.
@@ -198,8 +211,8 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// GatewayRegisterer adds the label service to the metrics of a gateway that has no agent. Agents
-// add it themselves.
+// GatewayRegisterer returns a registerer that adds the label service to the metrics of a gateway
+// without an agent. An agent adds that label itself.
 func (e *Env) GatewayRegisterer(reg prometheus.Registerer) prometheus.Registerer {
 	labels := prometheus.Labels{metrics.ServiceLabel: gatewayID(e.Host.ID, 0).String()}
 	return prometheus.WrapRegistererWith(labels, reg)
@@ -227,7 +240,8 @@ func (e *Env) withMetrics(h rpc.Handler) rpc.Handler {
 	}
 }
 
-// liveCluster returns the cluster whose processes this one asks for metrics.
+// liveCluster returns the live.Cluster through which this process asks the others for their
+// metrics.
 func (e *Env) liveCluster() live.Cluster {
 	c := live.Cluster{FS: e.FS, TLS: e.Config.TLS}
 	if e.Host != nil {

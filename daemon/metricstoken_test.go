@@ -16,7 +16,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestMetricsToken asks for metrics with and without the token, and after the token has changed.
+// TestMetricsToken checks that only requests with the current token get the metrics, and that a
+// token file is refused if it is empty or readable for all users.
 func TestMetricsToken(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "token")
@@ -72,6 +73,8 @@ func TestMetricsToken(t *testing.T) {
 	for _, wrong := range []string{"", "Bearer", "Bearer secre", "Bearer secret2", "Basic secret", "secret"} {
 		ask(wrong, http.StatusUnauthorized)
 	}
+
+	// The server follows changes of the file.
 	write("other", 0o600)
 	ask("Bearer secret", http.StatusUnauthorized)
 	ask("Bearer other", http.StatusOK)

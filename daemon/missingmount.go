@@ -18,9 +18,10 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// An empty directory can be the place for a new store, or a mount point whose file system is not
-// mounted. To tell them apart, a host notes in its local directory which stores it has served and
-// on which file system each was, and it reads which file systems the host is configured to mount.
+// An empty directory can be meant for a new store, or it can be a mount point whose file system is
+// not mounted. To tell the two apart, a host records in its local directory which stores it has
+// served, and on which file system each store was. It also reads which file systems it is
+// configured to mount.
 
 // mountTables are the files in which the system describes mounts.
 type mountTables struct {
@@ -59,7 +60,7 @@ func checkMount(c Config, dir string, t mountTables) error {
 	if c.New {
 		return nil
 	}
-	noStore := IsStore(dir) // also triggers an automount
+	noStore := IsStore(dir) // This access also triggers an automount.
 	if noStore != nil && fault.KindOf(noStore) != fault.NotFound {
 		return fmt.Errorf("look for a store in %s: %w", dir, noStore)
 	}
@@ -94,7 +95,8 @@ func within(path, dir string) bool {
 	return path == dir || strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/")
 }
 
-// locate returns the result of parse.RealPath for a directory, and the result of mountPoints.
+// locate returns the path of dir without symbolic links, and the mount points of all mounted file
+// systems.
 func (t mountTables) locate(dir string) (real string, mounted []string, err error) {
 	real, err = parse.RealPath(dir)
 	if err != nil {
@@ -106,7 +108,7 @@ func (t mountTables) locate(dir string) (real string, mounted []string, err erro
 
 // OnOwnMount reports whether dir is on another mount than the root, such as a container's volume.
 func OnOwnMount(dir string) bool {
-	dir, mounted, _ := systemTables.locate(dir) // none after an error
+	dir, mounted, _ := systemTables.locate(dir) // After an error, mounted is empty.
 	return slices.ContainsFunc(mounted, func(point string) bool { return point != "/" && within(dir, point) })
 }
 
@@ -116,25 +118,28 @@ func (t mountTables) mountPoints() ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	points := []string{"/"} // the table of a process in a chroot lacks it
+	points := []string{"/"} // In a chroot, the mount table lacks the root.
 	for _, m := range all {
 		points = append(points, m.Point)
 	}
 	return points, nil
 }
 
+// mounts returns the mounted file systems.
 func (t mountTables) mounts() ([]mountinfo.Mount, error) {
 	table, err := os.ReadFile(t.mounted)
 	if err != nil {
 		return nil, fmt.Errorf("read what is mounted: %w", err)
 	}
 	return slices.DeleteFunc(mountinfo.Parse(string(table)), func(m mountinfo.Mount) bool {
-		return m.Type == "autofs" // it mounts nothing until a program opens the path
+		// An autofs entry is only a trigger. Nothing is mounted there until a program opens the
+		// path.
+		return m.Type == "autofs"
 	}), nil
 }
 
-// repeats reports whether m only binds a directory of its parent onto itself. The sandbox of a
-// systemd unit has such mounts, and a shell on the same host does not see them.
+// isSelfBind reports whether m is a bind mount of a directory onto itself. The sandbox of a systemd
+// unit has such mounts, but a shell on the same host does not see them.
 func repeats(m mountinfo.Mount, all []mountinfo.Mount) bool {
 	return slices.ContainsFunc(all, func(parent mountinfo.Mount) bool {
 		return m.Parent == parent.ID && m.Device == parent.Device &&
@@ -150,6 +155,7 @@ type expectedMount struct{ point, source string }
 func (t mountTables) expected() (all []expectedMount) {
 	table, _ := os.ReadFile(t.fstab)
 	for line := range strings.Lines(string(table)) {
+		// The fields of a line are the device, the mount point, the type, and more.
 		if f := strings.Fields(line); len(f) >= 3 && f[0][0] != '#' && f[1][0] == '/' {
 			all = append(all, expectedMount{filepath.Clean(mountinfo.Unescape(f[1])), t.fstab})
 		}
@@ -167,11 +173,13 @@ func (t mountTables) expected() (all []expectedMount) {
 	return all
 }
 
-// servedFile returns the host-local file which notes that this host has served the store in a
-// resolved path. It has one line, the mount point of the store's file system.
+// servedFile returns the host-local file which records that this host has served the store in path.
+// path must have no symbolic links. The file has one line, the mount point of the store's file
+// system.
 func servedFile(local, path string) string { return noteFile(local, "served", path) }
 
-// noteFile returns the host-local file for a note about the store in a resolved path.
+// noteFile returns the name of a host-local file about the store in path, below the subdirectory
+// what. path must have no symbolic links.
 func noteFile(local, what, path string) string {
 	sum := sha256.Sum256([]byte(path))
 	return filepath.Join(local, what, hex.EncodeToString(sum[:8]))
@@ -198,6 +206,8 @@ func (e *Env) rememberStore() {
 	}
 }
 
+// rememberStore records in the host-local directory the mount point of the file system that has
+// dir.
 func rememberStore(local, dir string, t mountTables) error {
 	dir, err := parse.RealPath(dir)
 	if err != nil {

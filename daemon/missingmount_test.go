@@ -9,7 +9,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// An empty directory is a place for a new store, unless a file system should be there.
+// TestCheckMount checks that a directory may get or have a store, unless a file system should be
+// mounted there and is not. --new overrides the check.
 func TestCheckMount(t *testing.T) {
 	t.Parallel()
 	const root = "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n"
@@ -81,12 +82,15 @@ func TestCheckMount(t *testing.T) {
 			write(filepath.Join(dir, "x.mount"), tc.unit)
 			err = checkMount(c, store, tables)
 			want := strings.ReplaceAll(tc.want, "MNT", disk)
-			if want == "" && err != nil {
-				t.Errorf("refused: %v", err)
-			}
-			if want != "" && (fault.KindOf(err) != fault.Unavailable || !strings.Contains(err.Error(), want) ||
-				!strings.Contains(err.Error(), "--new")) {
-				t.Errorf("got %v, want %q", err, want)
+			switch {
+			case want == "":
+				if err != nil {
+					t.Errorf("refused: %v", err)
+				}
+			case fault.KindOf(err) != fault.Unavailable:
+				t.Errorf("got %v, want fault.Unavailable", err)
+			case !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "--new"):
+				t.Errorf("got %v, want %q and the advice --new", err, want)
 			}
 			c.New = true
 			if err := checkMount(c, store, tables); err != nil {
@@ -96,8 +100,8 @@ func TestCheckMount(t *testing.T) {
 	}
 }
 
-// TestServedInChroot serves a store again where the table of mounts has no root. The second start
-// said that the root was not mounted.
+// TestServedInChroot checks that a store can be served a second time in a chroot. The mount table
+// has no entry for the root there, and the root must still count as mounted.
 func TestServedInChroot(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -118,10 +122,12 @@ func TestServedInChroot(t *testing.T) {
 	}
 }
 
-// TestCheckBackupDir looks at an empty directory for backups in several situations.
+// TestCheckBackupDir checks that an empty backup directory is refused only if its file system is
+// not mounted.
 func TestCheckBackupDir(t *testing.T) {
 	t.Parallel()
-	const root, disk = "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n", "23 22 0:5 / /backup rw - ext4 /dev/b rw\n"
+	const root = "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n"
+	const disk = "23 22 0:5 / /backup rw - ext4 /dev/b rw\n"
 	for _, tc := range []struct {
 		name, before, now, fstab string // before: the mounts at the last backup; "" = there was none
 		missing                  bool

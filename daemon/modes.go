@@ -16,12 +16,12 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// Volumes lose their modes: by the fsGroup of Kubernetes, by chmod -R, or in a copy. ostor then
-// makes private again what must be private, if it is its own.
+// Files on a volume can lose their modes: through the fsGroup of Kubernetes, through chmod -R, or
+// in a copy. ostor then restores the modes of files that must be private, if the files are its own.
 
-// privateDir makes a directory that only this user can enter, because the sockets in it would be
-// open to others. It refuses one that belongs to another user. Root may also use the directory of
-// the services.
+// privateDir makes sure that dir exists and that only this user can enter it, because others could
+// use the sockets in it. It refuses a directory that belongs to another user. As an exception, root
+// may use a directory of the services' user.
 func privateDir(dir string) error {
 	if err := RefuseMinIO(dir); err != nil {
 		return err
@@ -48,16 +48,19 @@ func privateDir(dir string) error {
 	return nil
 }
 
-// mayTrust reports whether a file in the run directory is of this user, or of the services if this
-// user is root.
+// mayTrust reports whether a file in the run directory belongs to this user. For root, a file of
+// the services' user counts too.
 func mayTrust(st fs.FileInfo) bool {
-	user := userOf(st)
-	return user == os.Getuid() || os.Getuid() == 0 && user == serviceUser()
+	owner := userOf(st)
+	if owner == os.Getuid() {
+		return true
+	}
+	return os.Getuid() == 0 && owner == serviceUser()
 }
 
-// closeRunDir gives the mode 0700 to the directory that seen describes. It refuses a directory that
-// serves other purposes too, such as /tmp or a home, and one in which another user has put a
-// socket.
+// restrictRunDir gives the run directory the mode 0700. seen is the caller's Lstat of dir, and dir
+// must still be that directory. It refuses a directory that serves other purposes too, such as /tmp
+// or a home directory. It also refuses a directory in which another user has put a socket.
 func closeRunDir(dir string, seen fs.FileInfo) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -79,15 +82,16 @@ func closeRunDir(dir string, seen fs.FileInfo) error {
 	if st, err := root.Stat("."); err != nil || st.Mode().Perm()&0o077 != 0 {
 		return errors.New("its file system keeps no modes")
 	}
-	// Others could add names until now. With the old mode, the next start looks again.
+	// Check the entries again, because other users could add some until the chmod. If they did,
+	// restore the old mode, so that the next start does not skip this check.
 	if err := onlyOurSockets(root); err != nil {
 		return errors.Join(err, chmod(root, ".", seen.Mode()))
 	}
 	return nil
 }
 
-// onlyOurSockets returns an error when a run directory has something else. A copy may have turned
-// sockets into empty files.
+// onlyOurSockets returns an error if a run directory has anything but ostor's sockets. It accepts
+// regular files with the names of sockets, because a copy may have turned sockets into empty files.
 func onlyOurSockets(dir *os.Root) error {
 	entries, err := fs.ReadDir(dir.FS(), ".")
 	if err != nil {
@@ -101,6 +105,7 @@ func onlyOurSockets(dir *os.Root) error {
 			return err
 		case !mayTrust(st) && userOf(st) != 0:
 			return fmt.Errorf("%q in it belongs to user %d", e.Name(), userOf(st))
+		// The type of a regular file is 0, so this accepts sockets and regular files.
 		case !strings.HasSuffix(e.Name(), ".sock") || st.Mode().Type()&^fs.ModeSocket != 0:
 			return fmt.Errorf("%q in it is not a socket of ostor", e.Name())
 		}
@@ -108,14 +113,14 @@ func onlyOurSockets(dir *os.Root) error {
 	return nil
 }
 
-// closeSecrets takes the rights of other users from the files with secrets in the store and in the
-// host-local directory. The group keeps its rights: services may get their access that way. Files
-// in other places are left to the administrator.
+// protectSecrets removes the permissions of other users from the secret files in the store and in
+// the host-local directory. The group keeps its permissions, because the services may get their
+// access through the group. Files in other directories are left to the administrator.
 func (e *Env) closeSecrets() {
 	c := &e.Config
 	files := []string{filepath.Join(c.Local, memberIdentity), c.Key, c.MetricsToken, c.HTTPSKey, c.TLSKey,
 		c.KMS, c.KMSToken, c.OIDCToken, c.RootPasswordFile}
-	keys, _ := c.keyStore(e.FS).NamesOnMount() // reading the keys reports an error
+	keys, _ := c.keyStore(e.FS).NamesOnMount() // The later read of the keys reports an error.
 	for _, name := range keys {
 		files = append(files, filepath.Join(e.Path, path.Dir(KeyFile), name))
 	}
@@ -136,7 +141,7 @@ func NameBelow(dir, file string) (string, bool) {
 	return name, file != "" && errors.Join(dirErr, fileErr, err) == nil && filepath.IsLocal(name)
 }
 
-// closeSecret is closeSecrets for one file. No link leads it out of dir.
+// protectSecret is protectSecrets for one file. It follows no symbolic link that leads out of dir.
 func closeSecret(dir, name string, log *slog.Logger) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestOpenRunDir checks that ostor closes a run directory only if all of it is its own.
+// TestOpenRunDir checks that ostor gives a world-writable run directory the mode 0700 only if the
+// directory and all its entries are ostor's own.
 func TestOpenRunDir(t *testing.T) {
 	t.Parallel()
 	file := func(name string) func(string) error {
@@ -46,8 +47,11 @@ func TestOpenRunDir(t *testing.T) {
 		if !tc.ok {
 			want = 0o777
 		}
-		if tc.ok && err != nil || !tc.ok && !errors.Is(err, fault.Invalid) {
+		if tc.ok && err != nil {
 			t.Errorf("%s: %v", name, err)
+		}
+		if !tc.ok && !errors.Is(err, fault.Invalid) {
+			t.Errorf("%s: got %v, want fault.Invalid", name, err)
 		}
 		if st, err := os.Stat(dir); err != nil || st.Mode().Perm() != want {
 			t.Errorf("%s: want the mode %o: %v, %v", name, want, st, err)

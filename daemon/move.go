@@ -21,14 +21,15 @@ import (
 	"ostor/internal/rpc"
 )
 
-// This file has the part that agents take when ostor cluster move gives the store another
-// directory. An agent stops for the last step, and its supervisor starts it again. The new agent
-// waits for the end of that step, and then serves whichever directory has the store.
+// This file has the agent's part of ostor cluster move, which gives the store another directory.
+// The agent exits for the last step of the move, and its supervisor starts it again. The new agent
+// waits until that step has ended, and then serves whichever directory has the store.
 
-// MoveStep is a call of ostor cluster move to an agent. The store's record says where it moves.
+// MoveStep is a step that ostor cluster move asks an agent to take. The request does not name the
+// new directory: the agent reads it from the move's record in the store.
 type MoveStep uint16
 
-// The steps. Their numbers are operations of the agent's RPC service.
+// The steps of a move. Their numbers are operations of the agent's RPC service.
 const (
 	CheckMove    MoveStep = 32 // the agent says whether it could serve the new directory
 	SealServer   MoveStep = 33 // the agent hands over the server that the request names
@@ -36,18 +37,18 @@ const (
 	StopAgent    MoveStep = 35 // the agent ends with ExitLost
 )
 
-// gatewaysStoppedFor is how long an agent waits for StopAgent after StopGateways. If the command
-// was killed in between, the agent must not go on without gateways.
+// gatewaysStoppedFor is how long an agent waits for StopAgent after StopGateways. Then it exits
+// anyway, because the command may have been killed, and an agent must not go on without gateways.
 const gatewaysStoppedFor = time.Minute
 
-// AskToMove lets the agent of a host take a step. Only SealServer uses id. An agent that knows no
-// moves returns fault.NotSupported.
+// AskToMove asks the agent of a host to take a step of a move. Only SealServer uses id. An agent of
+// a release without moves returns fault.NotSupported.
 func (c *Config) AskToMove(ctx context.Context, host discovery.Heartbeat, step MoveStep, id cluster.ServiceID) error {
 	_, err := c.callAgent(ctx, host, uint16(step), binary.LittleEndian.AppendUint64(nil, uint64(id)))
 	return err
 }
 
-// errStoppedForMove ends an agent in order.
+// errStoppedForMove is the cause with which an agent stops cleanly for the last step of a move.
 var errStoppedForMove = lostError{errors.New("the agent has stopped for the last step of ostor cluster move")}
 
 // withMove adds the steps of a move to the calls that an agent answers.
@@ -62,6 +63,7 @@ func (p *Process) withMove(a *agent.Agent, next rpc.Handler) rpc.Handler {
 			return err
 		}
 		switch {
+		// Refuse any step if no move has begun, and refuse to stop while the move is still copying.
 		case stage == move.NotMoving, step >= StopGateways && stage == move.Copying:
 			return fault.New(fault.Precondition, "its store in %s does not show the move", p.Path)
 		case step == CheckMove:
@@ -78,7 +80,7 @@ func (p *Process) withMove(a *agent.Agent, next rpc.Handler) rpc.Handler {
 	}
 }
 
-// checkDestination returns why this agent could not serve the store where it moves.
+// checkDestination returns an error if this agent could not serve the store in its new directory.
 func (p *Process) checkDestination(record move.Record) error {
 	if !p.FollowsMoves {
 		return fault.New(fault.Precondition, "its agent gets the store's directory from an argument or from "+
@@ -92,7 +94,7 @@ func (p *Process) checkDestination(record move.Record) error {
 		if arrival != record {
 			return errors.New("it has other files there")
 		}
-		scratch := "._probe-" + p.Host.ID.String() // a store ignores such names
+		scratch := "._probe-" + p.Host.ID.String() // A store ignores names that begin with "._".
 		if err := dir.MkdirAll(scratch); err != nil {
 			return err
 		}
@@ -115,8 +117,9 @@ func (p *Process) checkDestination(record move.Record) error {
 	return nil
 }
 
-// FollowMove returns when the store of this host's cluster may be served, or when ctx ends. If the
-// store has moved, the membership of this host names the new directory afterwards.
+// FollowMove waits until no move keeps the store of this host's cluster from being served, or until
+// ctx ends. If the store has moved, FollowMove writes the new directory into this host's
+// membership.
 func FollowMove(ctx context.Context, log *slog.Logger) error {
 	local, err := LocalDir()
 	if err != nil {
@@ -164,6 +167,7 @@ func nextDirectory(dir string) (string, error) {
 	if err != nil {
 		return "", fault.New(fault.Unavailable, "the store has moved to %s: mount its file system", record.To)
 	}
+	// Follow the store only if it is complete in the new directory, or is moving on from there.
 	if _, further := moveOf(record.To); further == move.NotMoving && IsStore(record.To) != nil {
 		return "", fault.New(fault.Unavailable, "the move of the store is not complete. If it does not run any more, "+
 			"run ostor cluster move %s --finish", cli.Quote(record.To))
@@ -184,7 +188,8 @@ func CheckNotMoved(dir string) error {
 			"interrupted, run ostor cluster move %s --finish", dir, record.To, cli.Quote(record.To))
 	}
 	var isCopy bool
-	_ = withDir(dir, func(fsys fsbackend.FS) error { // the caller's next step meets an error
+	// Ignore an error, because the caller's next use of dir runs into the same one.
+	_ = withDir(dir, func(fsys fsbackend.FS) error {
 		isCopy = move.IsUnfinishedCopy(fsys)
 		return nil
 	})
@@ -195,8 +200,9 @@ func CheckNotMoved(dir string) error {
 	return nil
 }
 
-// moveOf returns the move that leads away from dir. It ignores errors. The caller's next step meets
-// those of the mount, and a store that has moved cannot be served in any case.
+// moveOf returns the record and the stage of the move that leads away from dir. After an error, it
+// returns move.NotMoving. That is safe: the caller's next step runs into any error of the mount,
+// and a store that has moved cannot be served in any case.
 func moveOf(dir string) (record move.Record, stage move.Stage) {
 	err := withDir(dir, func(store fsbackend.FS) (err error) {
 		record, stage, err = move.Read(store)

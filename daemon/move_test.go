@@ -28,14 +28,15 @@ type movingStore struct {
 	objects        []cluster.ObjectID
 }
 
-// movedObjectBytes fills one block. The rest of an object would go to a small pool file, which the
-// janitor merges at a moment of its own choice.
+// movedObjectBytes is the size of the test's objects. It fills exactly one block. A remainder would
+// go to a small pool file, which the janitor merges at an unpredictable moment.
 const movedObjectBytes = 256 << 10
 
 func newMovingStore(t *testing.T) *movingStore {
 	s := newStoppedService(t, cluster.TypeObject)
 	m := &movingStore{stoppedService: s, source: s.fsys, target: memfs.New()}
-	// Real files have this note. Those in memory have no inodes, so the server cannot write it.
+	// A real store has a file identity. Files in memory have no inodes, so the server cannot write
+	// it, and the test does.
 	must.Succeed(t, discovery.PublishFileIdentity(m.source, m.id, 1, discovery.FileIdentity{Inode: 1, Changed: 1}))
 	return m
 }
@@ -85,7 +86,8 @@ func (m *movingStore) copySealed() (copied move.Copied) {
 	return copied
 }
 
-// finishMove takes what is missing of the last step.
+// finishMove runs the last step of a move, or the part of it that an earlier attempt has left
+// undone.
 func finishMove(ctx context.Context, source, target fsbackend.FS) (copied move.Copied, err error) {
 	err = withMove(source, target, func(mv *move.Move) error {
 		if mv.Stage() != move.Done {
@@ -107,16 +109,24 @@ func hasVolumes(fsys fsbackend.FS) bool {
 	return found
 }
 
-// TestLastStepOfAMoveDoesNotGrow counts the bytes of the last step for a small and a large store.
+// TestLastStepOfAMoveDoesNotGrow checks that the last step of a move copies about as many bytes for
+// a large store as for a small one.
 func TestLastStepOfAMoveDoesNotGrow(t *testing.T) {
 	t.Parallel()
 	lastStep := func(objects int) int64 {
 		m := newMovingStore(t)
 		m.run(m.source, objects)
-		first, again := m.copySealed(), m.copySealed()
-		isLarge := objects > 100 // the janitor may merge all files of the small store
-		if isLarge && (first.Bytes < int64(objects*movedObjectBytes) || again.Bytes > 4*movedObjectBytes) {
-			t.Errorf("two copies of %d objects have %d and %d bytes", objects, first.Bytes, again.Bytes)
+		first := m.copySealed()
+		again := m.copySealed()
+		// Compare the two passes only for the large store, because the janitor may merge all files
+		// of the small one.
+		if isLarge := objects > 100; isLarge {
+			if first.Bytes < int64(objects*movedObjectBytes) {
+				t.Errorf("the first copy of %d objects has only %d bytes", objects, first.Bytes)
+			}
+			if again.Bytes > 4*movedObjectBytes {
+				t.Errorf("the second copy of %d unchanged objects has %d bytes", objects, again.Bytes)
+			}
 		}
 		m.run(m.source, 2)
 		copied, err := finishMove(t.Context(), m.source, m.target)
@@ -124,20 +134,24 @@ func TestLastStepOfAMoveDoesNotGrow(t *testing.T) {
 		m.run(m.target, 1)
 		return copied.Bytes
 	}
-	if small, large := lastStep(40), lastStep(400); large > small+4*movedObjectBytes {
+	small := lastStep(40)
+	large := lastStep(400)
+	if large > small+4*movedObjectBytes {
 		t.Errorf("the last step copies %d bytes of a small store, and %d of a large one", small, large)
 	}
 }
 
-// TestMoveKeepsTheRedundancy checks that the record of a server's attributes is true of its copy,
-// also if the operator's wish or the attributes change between two passes.
+// TestMoveKeepsTheRedundancy checks that after a move, the attributes on record for a server are
+// the ones that its new directory really has. That must hold even if the attributes, or the
+// operator's wish to keep them, change between two passes of the move.
 func TestMoveKeepsTheRedundancy(t *testing.T) {
 	t.Parallel()
-	const two, three, ofFileSystem = "replicas=2", "replicas=3", ""
+	const two, three = "replicas=2", "replicas=3"
+	const ofFileSystem = "" // The copy gets no attributes, so the file system's default applies.
 	for _, wishes := range [][2]string{{two, two}, {two, three}, {ofFileSystem, two}, {two, ofFileSystem}} {
 		m := newMovingStore(t)
 		m.run(m.source, 3)
-		given := "" // to the directory that the copy has now
+		given := "" // the attributes that the copy's directory has got last
 		open := func(wish string) *move.Move {
 			must.Succeed(t, discovery.RecordAttributes(m.source, m.id, 1, cmp.Or(wish, two)))
 			o := move.Options{From: "/old", To: "/new", Source: m.source, Target: m.target}
@@ -167,14 +181,18 @@ func TestMoveKeepsTheRedundancy(t *testing.T) {
 		must.Succeed(t, last.Close())
 
 		recorded, err := discovery.AttributesOf(m.target, m.id)
-		if err != nil || recorded != wishes[1] || recorded != ofFileSystem && given != recorded {
-			t.Errorf("after the wishes %q, the copy has got %q, and records %q: %v", wishes, given, recorded, err)
+		if err != nil || recorded != wishes[1] {
+			t.Errorf("after the wishes %q, the copy records %q: %v", wishes, recorded, err)
+		}
+		if recorded != ofFileSystem && given != recorded {
+			t.Errorf("after the wishes %q, the copy has got %q, but records %q", wishes, given, recorded)
 		}
 		m.run(m.target, 1)
 	}
 }
 
-// TestMoveKnowsTheDirectories ties the names in package move to the packages that write there.
+// TestMoveKnowsTheDirectories checks that package move knows the directories in which the audit log
+// and the traffic are stored, and does not leave them behind.
 func TestMoveKnowsTheDirectories(t *testing.T) {
 	t.Parallel()
 	e, _ := volumeInMemory(t)
@@ -184,9 +202,10 @@ func TestMoveKnowsTheDirectories(t *testing.T) {
 	}
 }
 
-// TestMoveSurvivesPowerCuts ends the last step at each of its changes, and cuts the power of both
-// file systems. If the move is not done, the old store serves and changes again before the next
-// attempt. At no time are there two stores.
+// TestMoveSurvivesPowerCuts interrupts the last step of a move at each of its writes, and cuts the
+// power of both file systems. If the move is not done then, the old store serves and changes again
+// before the next attempt. The test checks that there are never two stores, and that no object is
+// lost.
 func TestMoveSurvivesPowerCuts(t *testing.T) {
 	t.Parallel()
 	step := longtest.Size(t, 5, 1)
@@ -226,11 +245,12 @@ func TestMoveSurvivesPowerCuts(t *testing.T) {
 	}
 }
 
-// TestMoveKeepsTheOldStoreAfterAFault causes what must keep the copy from replacing the store.
+// TestMoveKeepsTheOldStoreAfterAFault injects faults that make the copy differ from the store. It
+// checks that the move fails, and that the old store stays in place.
 func TestMoveKeepsTheOldStoreAfterAFault(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		rule   func(*movingStore) faultfs.Rule // for the target
+		rule   func(*movingStore) faultfs.Rule // returns the fault to inject into the target
 		wanted fault.Kind
 		says   string
 	}{
@@ -239,7 +259,7 @@ func TestMoveKeepsTheOldStoreAfterAFault(t *testing.T) {
 		}, fault.Corrupt, " in /new has other bytes"},
 		"a command changes the store meanwhile": {func(m *movingStore) faultfs.Rule {
 			return faultfs.Rule{Ops: faultfs.OpSyncDir, Name: "unfinished-move", Delay: 1, Count: 1, Then: func() {
-				_ = m.source.MkdirAll("control/new") // the test fails without it
+				_ = m.source.MkdirAll("control/new") // If this call fails, the test fails below.
 			}}
 		}, fault.Busy, "control has changed"},
 		"a server runs meanwhile": {func(m *movingStore) faultfs.Rule {

@@ -42,7 +42,8 @@ func serveObject(t *testing.T) *servedObject {
 	return s
 }
 
-// gateway returns another process, with the settings of the server's host after change.
+// gateway returns the environment and the topology of another process. Its settings are those of
+// the server's host, as modified by change.
 func (s *servedObject) gateway(change func(*Config)) (*Env, *discovery.Topology) {
 	c := s.host.Config
 	change(&c)
@@ -62,8 +63,8 @@ func (s *servedObject) read(topology *discovery.Topology) {
 	}
 }
 
-// TestWhoReadsTheFiles reads a large object through gateways on the server's host and on another
-// one.
+// TestWhoReadsTheFiles checks which gateways read a large object directly from the pool files:
+// those on the server's host, and those on other hosts only with mount-reads=all-hosts.
 func TestWhoReadsTheFiles(t *testing.T) {
 	t.Parallel()
 	s := serveObject(t)
@@ -85,7 +86,8 @@ func TestWhoReadsTheFiles(t *testing.T) {
 		})
 		before := e.Mount.ReadBytes.Load()
 		s.read(topology)
-		if read := e.Mount.ReadBytes.Load() - before; read >= int64(len(s.data)) != test.readsFiles {
+		read := e.Mount.ReadBytes.Load() - before
+		if hasReadFiles := read >= int64(len(s.data)); hasReadFiles != test.readsFiles {
 			t.Errorf("%+v: the gateway read %d bytes of the files", test, read)
 		}
 		if _, found := topology.PlaceNear(cluster.StandardClass, 0); found != test.sameHost {
@@ -94,7 +96,8 @@ func TestWhoReadsTheFiles(t *testing.T) {
 	}
 }
 
-// TestOwnHostNeedsNoTLS calls a server that has a port from a process without certificates.
+// TestOwnHostNeedsNoTLS checks that a process without certificates can call a server on its own
+// host, although that server listens on a port.
 func TestOwnHostNeedsNoTLS(t *testing.T) {
 	t.Parallel()
 	s := serveObject(t)
@@ -106,7 +109,8 @@ func TestOwnHostNeedsNoTLS(t *testing.T) {
 	s.read(topology)
 }
 
-// TestPortInsteadOfSocket has a process that cannot see the socket, as in another container.
+// TestPortInsteadOfSocket checks that a process calls the server's port if it cannot see the
+// server's unix socket, as in another container.
 func TestPortInsteadOfSocket(t *testing.T) {
 	t.Parallel()
 	s := serveObject(t)

@@ -14,16 +14,17 @@ import (
 	"ostor/internal/rpc"
 )
 
-// Each server has a unix socket in the run directory, also if it answers other hosts on a port. So
-// the processes of one host call each other without TLS, and see which servers run beside them.
+// Each server has a unix socket in the run directory, even if it also answers other hosts on a
+// port. Through these sockets, the processes of one host call each other without TLS, and see which
+// servers run on their host.
 
 // socketName returns the name of the socket of a server in this process.
 func (s *Service) socketName() string {
 	return fmt.Sprintf("%s-%d-%d.sock", s.ID, s.lease.Generation(), os.Getpid())
 }
 
-// listenNear opens the socket of a server that has a port. The socket only saves work, so it
-// returns nil after an error.
+// listenLocal opens the additional unix socket of a server that listens on a port. The socket is
+// only an optimisation, so after an error listenLocal warns and returns nil.
 func (s *Service) listenNear(ctx context.Context, host *Host) net.Listener {
 	addr, err := host.socketAddress(s.socketName())
 	var l net.Listener
@@ -46,10 +47,10 @@ func (s *Service) addresses() []string {
 	return []string{s.Addr, s.nearAddr}
 }
 
-// objectServers returns the object servers that have a socket on this host. A killed server leaves
-// its socket behind.
+// objectServers returns the object servers that have a socket on this host. The list may include a
+// killed server, which leaves its socket behind.
 func (h *Host) objectServers() (ids []cluster.ServiceID) {
-	files, _ := os.ReadDir(h.Run) // then no server is known
+	files, _ := os.ReadDir(h.Run) // An unreadable directory counts as empty.
 	for _, f := range files {
 		text, _, isServer := strings.Cut(f.Name(), "-")
 		id, err := cluster.ParseID(text)
@@ -63,9 +64,10 @@ func (h *Host) objectServers() (ids []cluster.ServiceID) {
 // isHere reports whether a server runs on the host of this process.
 func (e *Env) isHere(o discovery.Owner) bool { return e.Host != nil && o.Host == e.Host.ID }
 
-// readsFilesOfOtherHosts reports whether this process reads the pool files of all object servers
-// itself. Only on a local disk is that known not to slow down their writers. docs/design/objects.md
-// says what it does on each file system.
+// readsFilesOfOtherHosts reports whether this process directly reads the pool files of object
+// servers on other hosts. By default it does so only on a local disk, because on other file systems
+// such reads may slow down the writers. docs/design/objects.md has the details for each file
+// system.
 func (e *Env) readsFilesOfOtherHosts() bool {
 	switch e.Config.MountReads {
 	case "all-hosts":

@@ -16,7 +16,8 @@ import (
 	"ostor/objserver"
 )
 
-// noObjects keeps a name server from collecting garbage: it finds no object server.
+// noObjects is a source of object servers that never finds one. It keeps a name server from
+// collecting garbage.
 type noObjects struct{}
 
 func (noObjects) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer, error) {
@@ -37,8 +38,9 @@ func (e *Env) withLease(ctx context.Context, id cluster.ServiceID, fn func(l *le
 	return endLease(ctx, l, fn(l, uint64(past.Generation)))
 }
 
-// WithLostLease is withLease for a service whose directory is restored or given up: its present
-// files do not matter. The generation of the lease is later than after.
+// WithLostLease owns a service while fn runs, for a command that restores the service's directory
+// or gives it up. The present files of the service may be missing or damaged. The lease gets a
+// higher generation than after.
 func (e *Env) WithLostLease(ctx context.Context, id cluster.ServiceID, after cluster.Generation,
 	fn func(*lease.Lease) error) error {
 	past, err := discovery.CheckFiles(e.FS, id)
@@ -59,6 +61,8 @@ func (e *Env) WithLostLease(ctx context.Context, id cluster.ServiceID, after clu
 	return discovery.RestoreService(e.FS, id)
 }
 
+// endLease releases and closes a lease. If the work under the lease has failed with err, it
+// abandons the lease instead, and returns err too.
 func endLease(ctx context.Context, l *lease.Lease, err error) error {
 	if err != nil {
 		return errors.Join(err, l.Abandon(ctx, err))
@@ -66,7 +70,8 @@ func endLease(ctx context.Context, l *lease.Lease, err error) error {
 	return errors.Join(l.Release(context.WithoutCancel(ctx)), l.Close())
 }
 
-// closeServer closes a server, also when ctx has ended. After an error its lease gets no release.
+// closeServer closes a server, even if ctx has ended. If that fails, it also fails the lease, so
+// that no release is written.
 func closeServer(ctx context.Context, l *lease.Lease, s interface{ Close(context.Context) error }) error {
 	err := s.Close(context.WithoutCancel(ctx))
 	if err != nil {
@@ -75,7 +80,7 @@ func closeServer(ctx context.Context, l *lease.Lease, s interface{ Close(context
 	return err
 }
 
-// WithName opens a stopped name server.
+// WithName owns and opens a stopped name server, calls fn, and closes the server again.
 func (e *Env) WithName(ctx context.Context, id cluster.ServiceID, fn func(*nameserver.Server) error) error {
 	return e.withLease(ctx, id, func(l *lease.Lease, served uint64) error {
 		o := e.NameOptions(id, l)
@@ -94,7 +99,7 @@ func (e *Env) NameOptions(id cluster.ServiceID, l *lease.Lease) nameserver.Optio
 		Tool: true}
 }
 
-// WithObject opens a stopped object server.
+// WithObject owns and opens a stopped object server, calls fn, and closes the server again.
 func (e *Env) WithObject(ctx context.Context, id cluster.ServiceID, fn func(*objserver.Server) error) error {
 	return e.withLease(ctx, id, func(l *lease.Lease, served uint64) error {
 		o := e.objectOptions(id, l)
@@ -107,15 +112,15 @@ func (e *Env) WithObject(ctx context.Context, id cluster.ServiceID, fn func(*obj
 	})
 }
 
-// LeftObjects returns how many objects a stopped object server still has that was removed from its
-// volume. It counts at most limit.
+// LeftObjects counts the objects that are left on a stopped object server which was removed from
+// its volume. It stops counting at limit.
 func (e *Env) LeftObjects(ctx context.Context, id cluster.ServiceID, limit int) (n int, err error) {
 	past, err := discovery.CheckFiles(e.FS, id)
 	if err != nil && !errors.Is(err, fault.Precondition) {
 		return 0, err
 	}
 	env := *e
-	env.Config.Takeover = true // its owner may have been killed on another host
+	env.Config.Takeover = true // The server's last owner may have been killed on another host.
 	l, err := env.own(ctx, id, past)
 	if err != nil {
 		return 0, err
@@ -146,6 +151,9 @@ func (e *Env) AcceptLoss(ctx context.Context, id cluster.ServiceID) error {
 	if err := discovery.CheckRestoredOf(e.FS, id); err != nil {
 		return err
 	}
+
+	// First try to open the service with the files that it has. If a rebuild has kept old
+	// generations because it had to leave something out, it is enough to give those up.
 	err := e.withLease(ctx, id, func(l *lease.Lease, served uint64) error {
 		kept, err := store.KeepsOld(e.FS, dir)
 		if err != nil {
@@ -171,6 +179,8 @@ func (e *Env) AcceptLoss(ctx context.Context, id cluster.ServiceID) error {
 	case !errors.Is(err, fault.Precondition) && !errors.Is(err, fault.Corrupt) && !errors.As(err, &short):
 		return err
 	}
+
+	// Files are missing or damaged. Claim the service without them, and start from what is left.
 	e.Log.Warn("an administrator accepts the loss of files", logkey.Error, err)
 	err = e.WithLostLease(ctx, id, 0, func(l *lease.Lease) error {
 		if err := store.AcceptLoss(e.FS, dir); err != nil {
@@ -191,9 +201,11 @@ func (e *Env) AcceptLoss(ctx context.Context, id cluster.ServiceID) error {
 	return err
 }
 
+// errNothingMissing tells AcceptLoss that the service opens as it is.
 var errWhole = errors.New("nothing is missing")
 
-// open opens a service and closes it again.
+// openAndClose opens a service and closes it again. served is the newest generation that is known
+// to have served. lost says that an administrator has given up missing names.
 func (e *Env) open(ctx context.Context, id cluster.ServiceID, l *lease.Lease, served uint64, lost bool) error {
 	if id.Type() == cluster.TypeObject {
 		o := e.objectOptions(id, l)
@@ -211,7 +223,8 @@ func (e *Env) open(ctx context.Context, id cluster.ServiceID, l *lease.Lease, se
 	if err != nil {
 		return err
 	}
-	if lost && hasLinks(ctx, s) { // the names that are left can be older than a move of their objects
+	// The remaining names can be older than a move of their objects, just as after a restore.
+	if lost && hasLinks(ctx, s) {
 		err = e.MarkRestored(id)
 	}
 	return errors.Join(err, closeServer(ctx, l, s))

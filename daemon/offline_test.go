@@ -12,8 +12,9 @@ import (
 	"ostor/fsbackend/store"
 )
 
-// TestFailedAcceptLossKeepsMarks fails the first question of AcceptLoss. The high-water mark must
-// stay: nothing else stops a service with a short log from starting.
+// TestFailedAcceptLossKeepsMarks lets AcceptLoss fail when it looks for kept generations. It checks
+// that the log's high-water mark stays, because nothing else keeps a service with a truncated log
+// from starting.
 func TestFailedAcceptLossKeepsMarks(t *testing.T) {
 	t.Parallel()
 	e := testHost(t, t.TempDir(), filepath.Join(t.TempDir(), "local"))

@@ -5,8 +5,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// privateIssuer returns how gateways reach the identity provider that needs settings. It is
-// zero if there is none.
+// privateIssuer returns the settings with which gateways reach an OpenID Connect provider that is
+// not public. The result is zero if there is no such provider.
 func (c *Config) privateIssuer() (webidentity.Private, error) {
 	p := webidentity.Private{Issuer: c.OIDCIssuer, URL: c.OIDCURL, CAFile: c.OIDCCA, TokenFile: c.OIDCToken}
 	switch {

@@ -14,7 +14,7 @@ import (
 	"ostor/internal/cli"
 )
 
-// ownerError is a lack of permission, with the command that ends it.
+// ownerError is a permission error, together with advice that has the command to fix it.
 type ownerError struct {
 	cause  error
 	advice string
@@ -23,14 +23,16 @@ type ownerError struct {
 func (e *ownerError) Error() string { return e.cause.Error() + "\n" + e.advice }
 func (e *ownerError) Unwrap() error { return e.cause }
 
-// ExplainOwner adds the command that helps to an error, if permission was denied and files of the
-// store in dir or of this host belong to another user. It returns other errors as they are.
+// ExplainOwner adds advice to a permission error if files of the store in dir, or files of this
+// host, belong to another user. The advice has the command that fixes the owner. Other errors are
+// returned as they are.
 func ExplainOwner(err error, c Config, dir string) error {
 	if !errors.Is(err, fs.ErrPermission) {
 		return err
 	}
 	if earlier, ok := errors.AsType[*ownerError](err); ok {
-		err = earlier.cause // its advice may be for a part of the volume
+		// Drop the earlier advice, because it may cover only some of the directories.
+		err = earlier.cause
 	}
 	advice := ownerAdvice(os.Geteuid(), os.Getegid(), dir, c.Local, c.Run)
 	if advice == "" {
@@ -39,8 +41,8 @@ func ExplainOwner(err error, c Config, dir string) error {
 	return &ownerError{err, advice}
 }
 
-// AddSentence adds a sentence to an error. After advice that ends with a command, the sentence gets
-// a line of its own, so that the command can be copied.
+// AddSentence appends a sentence to the message of an error. A message with several lines ends with
+// a command. There the sentence gets a line of its own, so that the command can be copied.
 func AddSentence(err error, sentence string) error {
 	if strings.Contains(err.Error(), "\n") {
 		return fmt.Errorf("%w\n%s", err, sentence)
@@ -48,8 +50,8 @@ func AddSentence(err error, sentence string) error {
 	return fmt.Errorf("%w. %s", err, sentence)
 }
 
-// ownerAdvice says how a user gets the directories that belong to another user, or "" if there
-// are none.
+// ownerAdvice returns advice with the commands that give dirs to a user and a group. It returns ""
+// if no other user's ownership is in the way.
 func ownerAdvice(user, group int, dirs ...string) string {
 	var found []string
 	commands := ""
@@ -59,6 +61,7 @@ func ownerAdvice(user, group int, dirs ...string) string {
 		if dir == "" || err != nil || slices.ContainsFunc(found, func(d string) bool { return within(abs, d) }) {
 			continue
 		}
+		// For a directory that does not exist yet, the nearest existing parent decides.
 		if parent := hostdisk.NearestExisting(abs); parent != abs {
 			if owner := ownerOf(parent); owner != user && !mayCreateIn(parent) {
 				found = append(found, abs)
@@ -68,7 +71,7 @@ func ownerAdvice(user, group int, dirs ...string) string {
 			continue
 		}
 		if target, err := filepath.EvalSymlinks(abs); err == nil {
-			abs = target // chown -R does not follow a link
+			abs = target // chown -R does not follow a link, so name its target.
 		}
 		if owner := otherOwner(abs, user); owner >= 0 {
 			found = append(found, abs)
@@ -83,9 +86,9 @@ func ownerAdvice(user, group int, dirs ...string) string {
 		"root (for a container: on its host, with the path of the volume there):%s", user, other, commands)
 }
 
-// otherOwner returns the owner of the first file in or below dir that is not the user's, or -1. It
-// also returns -1 for a directory that all users share, such as /tmp: nobody should be told to take
-// that.
+// otherOwner returns the owner of the first file in or below dir that does not belong to user, or
+// -1 if there is none. It also returns -1 for a directory that all users share, such as /tmp,
+// because nobody should be advised to chown that.
 func otherOwner(dir string, user int) int {
 	other := -1
 	_ = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
@@ -94,7 +97,7 @@ func otherOwner(dir string, user int) int {
 		}
 		st, _ := e.Info()
 		switch {
-		case st == nil: // removed meanwhile
+		case st == nil: // The file was removed meanwhile.
 		case path == dir && st.Mode()&fs.ModeSticky != 0:
 			return fs.SkipAll
 		case path != dir && fsbackend.IsClutter(e.Name()):

@@ -27,11 +27,11 @@ func ownerOf(path string) int {
 	return userOf(st)
 }
 
-// mayCreateIn reports whether this user may make names in a directory.
+// mayCreateIn reports whether this user may create files in a directory.
 func mayCreateIn(dir string) bool { return unix.Access(dir, unix.W_OK|unix.X_OK) == nil }
 
-// serviceUser returns the user that the units in contrib give to the services, -1 if this host does
-// not have it.
+// serviceUser returns the id of the user ostor, as whom the systemd units in contrib run the
+// services. It returns -1 if this host has no such user.
 func serviceUser() int {
 	u, err := user.Lookup("ostor")
 	if err != nil {

@@ -13,20 +13,21 @@ import (
 	"ostor/internal/observe/loglevel"
 )
 
-// ExitLost is the exit code of a process that lost its ownership, its storage or its mount. It lost
-// nothing that it acknowledged: start it again.
+// ExitLost is the exit code of a process that has lost its ownership, its storage or its mount. No
+// acknowledged write is lost, and the process should be started again.
 const ExitLost = 3
 
-// lostError ends a process with ExitLost.
+// lostError is an error that gives the process the exit code ExitLost.
 type lostError struct{ error }
 
 func (e lostError) Unwrap() error { return e.error }
 func (e lostError) ExitCode() int { return ExitLost }
 
-// lostText is why a process with ExitLost ends.
+// lostText is the message with which a process exits with ExitLost.
 const lostText = "the process ends, because it may no longer reply"
 
-// ExitOnLoss is the OnLost of commands: it ends the process at once, without writing anything more.
+// ExitOnLoss is the Env.OnLost for commands. It ends the process at once, without writing anything
+// more.
 func ExitOnLoss(err error) {
 	fmt.Fprintf(os.Stderr, "%s: %v\n", lostText, err)
 	os.Exit(ExitLost)
@@ -41,13 +42,14 @@ type Process struct {
 	// FollowsMoves says that the next start of this agent calls FollowMove.
 	FollowsMoves bool
 
-	// stop ends the context of Run. It is a pointer, so that programs can still compare a Process.
+	// stop cancels the context of Run. It is a pointer, because a field of function type would keep
+	// other programs from comparing Process values.
 	stop *context.CancelCauseFunc
 }
 
-// Run opens the ostor directory dir and its metrics for run, which starts servers and stops them
-// when its context ends. The context also ends when the mount is replaced. If the old mount hangs,
-// nothing can stop cleanly, and the process exits with ExitLost.
+// Run opens the ostor directory dir, serves metrics, and calls run. run must start the servers, and
+// stop them when its context ends. That context also ends when the mount is replaced. If the old
+// mount hangs then, nothing can stop cleanly, and the process exits with ExitLost.
 func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 	run func(context.Context, *Process) error) (err error) {
 	defer func() { err = WithRescued(ExplainOwner(err, c, dir), dir) }()
@@ -64,10 +66,11 @@ func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 		return err
 	}
 	env.inCluster = true
-	if !loglevel.IsChild() { // its agent has warned
+	if !loglevel.IsChild() { // For a child, its agent has warned already.
 		env.WarnOfMount()
 	}
-	defer env.TuneRuntime()()
+	untune := env.TuneRuntime()
+	defer untune()
 	env.OnLost = func(err error) {
 		log.Error(lostText, logkey.Error, err)
 		os.Exit(ExitLost)
@@ -76,9 +79,13 @@ func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 	p := &Process{Env: env, Registry: prometheus.NewRegistry()}
 	p.Metrics, err = ServeMetrics(env, p.Registry)
 	if err != nil {
-		return errors.Join(env.checkAddress(), err) // a lost address is the likelier cause
+		// If this host has lost its address, that is the likely cause, so put it first.
+		return errors.Join(env.checkAddress(), err)
 	}
 	defer func() { err = errors.Join(err, p.Metrics.Close()) }()
+
+	// Stop when the mount is replaced. The watch uses the context running, which outlasts ctx, so
+	// that it also notices a mount that hangs during the stop.
 	running, ended := context.WithCancel(context.WithoutCancel(ctx))
 	defer ended()
 	ctx, stop := context.WithCancelCause(ctx)

@@ -8,8 +8,9 @@ import (
 	"ostor/fsbackend"
 )
 
-// HasProof implements cfgd.Options.HasProof. It looks only in the store with which this host was
-// added to the cluster. Other mounts may belong to local users, who could imitate a store there.
+// HasProof implements cfgd.Options.HasProof. It looks for the proof only in the store with which
+// this host was added to the cluster. Other mounts may belong to local users, who could imitate a
+// store there.
 func HasProof(ctx context.Context, s *configuration.State, name string) bool {
 	path := memberMount()
 	if path == "" {

@@ -13,16 +13,22 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// publishServed records in the volume that the generation of a service serves. For a generation
-// that was resumed, the record of an earlier one is enough: it writes the same files.
+// publishServed records in the volume that the current generation of a service serves. For a
+// resumed generation the record is optional: it writes the same files as an earlier generation,
+// whose record is enough.
 func (e *Env) publishServed(s *Service) error {
 	g := cluster.Generation(s.lease.Generation())
 	publish := func() error { return discovery.PublishServed(e.FS, s.past.Volume, s.ID, g) }
 	if s.lease.Resumed() == 0 {
 		return e.withRoom(discovery.ServiceDir(s.ID), publish)
 	}
-	if prior, _ := s.lease.Inherits(); prior != uint64(g) || s.past.Generation == g {
-		return nil // a record would promise a manifest of this generation, or it exists
+	prior, _ := s.lease.Inherits()
+	if prior != uint64(g) {
+		// This generation has no manifest of its own, but a record would promise one.
+		return nil
+	}
+	if s.past.Generation == g {
+		return nil // The record exists already.
 	}
 	if err := publish(); !errors.Is(err, fault.NoSpace) && !errors.Is(err, fs.ErrExist) {
 		return err
@@ -30,8 +36,8 @@ func (e *Env) publishServed(s *Service) error {
 	return nil
 }
 
-// publishHost notes which host runs a service. The file is only for people, so requests do not wait
-// for it, and a full storage may leave it as it is.
+// publishHost records which host runs a service. The file is only for people to read. So requests
+// do not wait for it, and it is no error if a full storage leaves it outdated.
 func (e *Env) publishHost(s *Service) error {
 	if err := discovery.PublishHost(e.FS, discovery.ServiceDir(s.ID), e.Host.ID); !errors.Is(err, fault.NoSpace) {
 		return err
@@ -40,8 +46,8 @@ func (e *Env) publishHost(s *Service) error {
 }
 
 // publishAddress tells other processes where a service answers. If the storage has no room for
-// that, the service starts all the same, because the gateway of this process needs no address.
-// Then a job tries again until the service is closed.
+// that, the service starts all the same, because the gateway of this process needs no address. A
+// job then retries until it succeeds or the service is closed.
 func (e *Env) publishAddress(s *Service) error {
 	dir := discovery.ServiceDir(s.ID)
 	owner := discovery.Owner{Service: s.ID, Host: e.Host.ID, Generation: cluster.Generation(s.lease.Generation()),

@@ -11,11 +11,13 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// Whoever connects to a server has just read its address, and so has a hold on its directory on
-// CephFS. The store takes such holds away every few seconds. This file does it at once, so that a
-// host that is lost a moment later blocks nothing.
+// A process that connects to a server has just read the server's address from its directory. On
+// CephFS, the host of that process then has a capability on the directory. If that host were lost,
+// the capability would block the server's next change of the directory. The engine reclaims such
+// capabilities every few seconds. This file reclaims them right after each new connection, so that
+// a host that is lost a moment later blocks nothing.
 
-// reclaimPause is the least time between two changes of the directory.
+// reclaimPause is the shortest time between two reclaims, each of which changes the directory.
 const reclaimPause = 250 * time.Millisecond
 
 // notifyingListener wakes a channel after each new connection.
@@ -32,8 +34,9 @@ func (l notifyingListener) Accept() (net.Conn, error) {
 	return c, err
 }
 
-// reclaimAfterConnections returns a listener for a service whose directory is reclaimed after new
-// connections. Its goroutine ends when the service no longer listens and the mount has answered.
+// reclaimAfterConnections wraps l, so that each new connection makes the service reclaim its
+// directory on CephFS. The goroutine for that ends when the service has stopped listening, and its
+// last call to the mount has returned.
 func (s *Service) reclaimAfterConnections(fsys fsbackend.FS, l net.Listener) net.Listener {
 	if !fsbackend.OnCephFS(fsys) {
 		return l

@@ -16,24 +16,29 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// An agent asks the configuration service for its newest state. It asks often when no replica is
-// known to mount the storage, and else in case the last one was lost.
+// An agent relays the newest state of the configuration service to its storage. If no replica is
+// known to mount that storage, the agent does so every relayEvery. Otherwise it does so only in one
+// of relaySeldom rounds, in case the last such replica was lost.
 const (
 	relayEvery  = 30 * time.Second
-	relaySeldom = 20 // times relayEvery
+	relaySeldom = 20
 )
 
-// relayJob publishes the configuration on the storage of this host when no replica of the
-// configuration service mounts it. It counts failed calls.
+// relayJob returns the job that publishes the configuration on the storage of this host when no
+// replica of the configuration service mounts it. The job counts its failed calls in failures.
 func (e *Env) relayJob(failures *atomic.Int64) worker.Job {
-	n := 0
+	round := 0
 	return worker.Job{Name: "configuration-relay", First: relayEvery,
 		Run: worker.Every(relayEvery, func(ctx context.Context) error {
-			n++
+			round++
 			s, err := discovery.LoadConfiguration(e.FS)
-			due := err == nil && (needsRelay(s, e.Host.ID) || n%relaySeldom == int(e.Host.ID%relaySeldom))
-			if !due {
-				return nil // also with damaged files: a replica or an administrator writes new ones
+			if err != nil {
+				return nil //nolint:nilerr // a replica or an administrator replaces damaged files
+			}
+			// The host's id spreads the rare rounds of different hosts over time.
+			isRareRound := round%relaySeldom == int(e.Host.ID%relaySeldom)
+			if !needsRelay(s, e.Host.ID) && !isRareRound {
+				return nil
 			}
 			err = e.relay(ctx, s)
 			if err != nil {

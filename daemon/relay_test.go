@@ -7,7 +7,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// TestNeedsRelay has two storages, and replicas only on hosts of the first one.
+// TestNeedsRelay checks that a host relays the configuration only if no replica is on a host with
+// the same storage.
 func TestNeedsRelay(t *testing.T) {
 	t.Parallel()
 	s := &configuration.State{

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -9,11 +10,11 @@ import (
 	"ostor/internal/base/stall"
 )
 
-// reloadCheck is how often a reloaded value looks whether its files have changed.
+// reloadCheck is how often a reloaded value checks whether its files have changed.
 const reloadCheck = time.Second
 
-// reloaded is a value that is read from local files, and read again when they change. A call of get
-// looks at the files, at most once in reloadCheck. While they hang, the value stays as it is.
+// reloaded is a value that is read from local files, and read again when they change. Calls of get
+// check the files, at most once per reloadCheck. While the files hang, the value stays as it is.
 type reloaded[T any] struct {
 	files  []string
 	read   func() (*T, error)
@@ -21,10 +22,10 @@ type reloaded[T any] struct {
 	now    func() time.Time
 
 	value   atomic.Pointer[T]
-	checked atomic.Int64 // ns since begin
+	checked atomic.Int64 // time of the last check, in nanoseconds since begin
 	begin   time.Time
 	mu      sync.Mutex
-	seen    []os.FileInfo // of files, before the last read; nil for a missing file
+	seen    []os.FileInfo // the state of each file before the last read; nil for a missing file
 	broken  bool          // the last read failed
 }
 
@@ -40,7 +41,7 @@ func (r *reloaded[T]) open() error {
 	return err
 }
 
-// get returns the value.
+// get returns the value. If a check is due and no other is running, it first reloads changed files.
 func (r *reloaded[T]) get() *T {
 	age := int64(r.now().Sub(r.begin))
 	if age-r.checked.Load() >= int64(reloadCheck) && r.mu.TryLock() {
@@ -54,8 +55,8 @@ func (r *reloaded[T]) get() *T {
 	return r.value.Load()
 }
 
-// refresh reads the files if they have changed. After a failure it tries again each time: a chmod
-// can repair a file, and changes neither its size nor its time.
+// refresh reads the files if they have changed. After a failure it reads them even if they seem
+// unchanged, because a chmod can repair a file without changing its size or its time.
 func (r *reloaded[T]) refresh() {
 	seen := r.look()
 	if !r.broken && sameFiles(seen, r.seen) {
@@ -71,6 +72,7 @@ func (r *reloaded[T]) refresh() {
 	r.broken = err != nil
 }
 
+// statFiles returns the state of each file, or nil for a file that it cannot stat.
 func (r *reloaded[T]) look() []os.FileInfo {
 	seen := make([]os.FileInfo, len(r.files))
 	for i, name := range r.files {
@@ -81,15 +83,12 @@ func (r *reloaded[T]) look() []os.FileInfo {
 	return seen
 }
 
-func sameFiles(a, b []os.FileInfo) bool {
-	for i := range a {
-		if a[i] == nil || b[i] == nil {
-			if a[i] != b[i] {
-				return false
-			}
-		} else if !os.SameFile(a[i], b[i]) || a[i].Size() != b[i].Size() || !a[i].ModTime().Equal(b[i].ModTime()) {
-			return false
-		}
+// sameFiles reports whether two results of statFiles show no change.
+func sameFiles(a, b []os.FileInfo) bool { return slices.EqualFunc(a, b, sameFile) }
+
+func sameFile(a, b os.FileInfo) bool {
+	if a == nil || b == nil {
+		return a == nil && b == nil
 	}
-	return true
+	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }

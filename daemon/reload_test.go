@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// TestReloadAfterFailure: a value is read again after a failure, even if its file looks the same,
-// as after a chmod. Only the first failure is reported.
+// TestReloadAfterFailure checks that a value is read again after a failure, even if its file looks
+// unchanged, as after a chmod. Only the first failure is reported.
 func TestReloadAfterFailure(t *testing.T) {
 	t.Parallel()
 	name := filepath.Join(t.TempDir(), "file")

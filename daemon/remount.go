@@ -19,21 +19,24 @@ import (
 )
 
 // A process opens the ostor directory once, when it starts. When the client of the file system dies
-// and starts again, the path leads to a new mount, but the open directory belongs to the old one
-// and never works again. Then the process ends, and its supervisor starts it on the new mount. It
-// also ends when the old mount still works: otherwise the old mount could never go away.
-// A lease that has lapsed waits for ever, so nothing else ends a process whose old mount hangs.
+// and starts again, the path leads to a new mount, but the open directory belongs to the old mount
+// and never works again. So a process ends when it finds a new mount, and its supervisor starts it
+// on that mount.
+//
+// The process ends even if the old mount still works, because its open files would keep that mount
+// from ever going away. If the old mount hangs, nothing but this watch ends the process, because a
+// lapsed lease waits for ever.
 
-// remountChecks is how many checks in a row, one every N, must see a new mount before a process
-// ends.
+// remountChecks is how many checks in a row must see a new mount before a process ends. There is
+// one check every N, the time unit of the lease profile.
 const remountChecks = 4
 
 // mountPoint is the mount that a process found when it started.
 type mountPoint struct {
 	volumes string // path of the directory volumes, which every cluster has
-	real    string // the same without links
-	device  uint64 // of the mount
-	table   string // file with the current mounts
+	real    string // the path in volumes, without symbolic links
+	device  uint64 // device number of the mount
+	table   string // the file that lists the current mounts
 }
 
 // findMount returns the mount of the ostor directory at path. It refuses a directory without
@@ -46,7 +49,9 @@ func findMount(path string) (mountPoint, error) {
 	if err := CheckNotMoved(path); err != nil {
 		return mountPoint{}, err
 	}
-	volumes, err := filepath.Abs(filepath.Join(path, "volumes")) // the working directory stays on its mount
+	// Use an absolute path. A relative one starts at the working directory, which stays on the old
+	// mount.
+	volumes, err := filepath.Abs(filepath.Join(path, "volumes"))
 	if err != nil {
 		return mountPoint{}, err
 	}
@@ -81,6 +86,8 @@ const (
 	mountRestored            // the store is gone, and a restore has begun in its place
 )
 
+// state checks whether the path still leads to the directory that the process has opened. It blocks
+// while the mount hangs.
 func (m mountPoint) state(opened fsbackend.FS) mountState {
 	device, err := deviceOf(m.volumes)
 	if errors.Is(err, fs.ErrNotExist) && isBeingRestored(filepath.Dir(m.volumes)) {
@@ -89,18 +96,22 @@ func (m mountPoint) state(opened fsbackend.FS) mountState {
 	if err != nil {
 		return mountKept // nothing is mounted now, or the mount does not work
 	}
-	if device != m.device { // don't look at the old mount, which may hang
+	// Compare the devices first, so that an old mount, which may hang, is not touched.
+	if device != m.device {
 		return mountReplaced
 	}
-	_, err = opened.Stat("volumes") // it needs a free descriptor
-	if err != nil && !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE) {
+	// Stat needs a free file descriptor. A lack of descriptors says nothing about the mount.
+	_, err = opened.Stat("volumes")
+	lacksDescriptors := errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+	if err != nil && !lacksDescriptors {
 		return mountReplaced
 	}
 	return mountKept
 }
 
-// mounts returns the mounts of the path and of the directories above it, as a text that changes
-// when they do. It does not touch these mounts. It returns "" on a system without the table.
+// mounts returns the lines of the mount table for the store's path and the directories above it.
+// The text changes whenever one of these mounts does. It does not touch the mounts themselves, so
+// it cannot hang. It returns "" on a system without a mount table.
 func (m mountPoint) mounts() string {
 	table, _ := os.ReadFile(m.table)
 	var found strings.Builder
@@ -112,9 +123,10 @@ func (m mountPoint) mounts() string {
 	return found.String()
 }
 
-// look is state for a mount that may hang for ever. While it waits, it reads the mount table,
-// and starts again if the mounts of the path have changed. So a mount that hangs keeps at most two
-// goroutines, and does not hide its successor. mounts is what the table said last.
+// awaitState calls state in a goroutine, because the mount may hang for ever. While it waits, it
+// polls the mount table, and calls state again if the mounts of the path have changed. In this way
+// a hanging mount blocks at most two goroutines, and does not hide the mount that replaces it.
+// mounts points to the last result of m.mounts, and is kept up to date.
 func (m mountPoint) look(ctx context.Context, opened fsbackend.FS, every time.Duration, mounts *string) mountState {
 	for {
 		answer := make(chan mountState, 1)
@@ -131,7 +143,8 @@ func (m mountPoint) look(ctx context.Context, opened fsbackend.FS, every time.Du
 	}
 }
 
-// errRestoredOver must end a process at once: a clean stop would write into the restored store.
+// errRestoredOver says that a restore is replacing the store of a running process. The process must
+// exit at once, because a clean stop would write into the restored store.
 var errRestoredOver = errors.New("the store is gone, and a restore has begun in its directory")
 
 // watch calls onReplaced once when the mount is replaced, with an error for the user. The job ends
@@ -176,12 +189,13 @@ func (e *Env) WatchMount(ctx context.Context, onReplaced func(error)) error {
 	return nil
 }
 
-// whenHung calls hung as soon as opened takes longer than timeout to answer. It returns when ctx
-// has ended, unless the mount hangs.
+// whenHung keeps probing the mount opened, and calls hung as soon as a probe takes longer than
+// timeout. It returns when ctx has ended, unless the mount hangs.
 func whenHung(ctx context.Context, opened fsbackend.FS, timeout time.Duration, hung func()) {
 	for pause.For(ctx, timeout/4) == nil {
 		timer := time.AfterFunc(timeout, hung)
-		_, _ = opened.Stat(fmt.Sprintf("absent-%d", time.Now().UnixNano())) // no cache has this name
+		// Ask for a new name each time, so that no cache can answer.
+		_, _ = opened.Stat(fmt.Sprintf("absent-%d", time.Now().UnixNano()))
 		timer.Stop()
 	}
 }

@@ -28,12 +28,14 @@ func (f failingStat) Stat(name string) (fsbackend.Info, error) {
 	return fsbackend.Info{}, &os.PathError{Op: "stat", Path: name, Err: f.err}
 }
 
-// TestMountReplaced has a path that leads to one directory, to none, and to another one, as when a
-// file system is unmounted and mounted again.
+// TestMountReplaced checks when a mount counts as replaced. A symbolic link stands for the mount
+// point. It leads to one directory, then to none, and then to another one, as when a file system is
+// unmounted and mounted again.
 func TestMountReplaced(t *testing.T) {
 	t.Parallel()
 	tmp := t.TempDir()
 	path := filepath.Join(tmp, "mnt")
+	// show points the link at dir, or removes the link if dir is "".
 	show := func(dir string) {
 		t.Helper()
 		_ = os.Remove(path)
@@ -70,7 +72,9 @@ func TestMountReplaced(t *testing.T) {
 			t.Errorf("replaced, because of %q", errno)
 		}
 	}
-	if err := os.RemoveAll(filepath.Join(tmp, "old")); err != nil { // the old descriptor is dead
+
+	// Remove the old directory, so that its open descriptor stops working.
+	if err := os.RemoveAll(filepath.Join(tmp, "old")); err != nil {
 		t.Fatal(err)
 	}
 	for _, dir := range []string{"", "old", "empty"} {
@@ -83,6 +87,8 @@ func TestMountReplaced(t *testing.T) {
 	if m.state(opened) != mountReplaced {
 		t.Error("the path leads to another directory, and nobody notices")
 	}
+
+	// If the old mount still works, only the device number shows the replacement.
 	other := m
 	other.device++
 	opened, err = fsbackend.NewOS(path)
@@ -94,7 +100,7 @@ func TestMountReplaced(t *testing.T) {
 	}
 }
 
-// TestMountWatch ends the context after four looks, and not before.
+// TestMountWatch checks that the watch reports a replaced mount after four checks, and not before.
 func TestMountWatch(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -116,13 +122,13 @@ func TestMountWatch(t *testing.T) {
 		time.Sleep(3500 * time.Millisecond)
 		synctest.Wait()
 		if ctx.Err() != nil {
-			t.Error("ended after three looks")
+			t.Error("ended after three checks")
 		}
 		time.Sleep(time.Second)
 		synctest.Wait()
 		var lost lostError
 		if !errors.As(context.Cause(ctx), &lost) {
-			t.Errorf("after four looks: %v", context.Cause(ctx))
+			t.Errorf("after four checks: %v", context.Cause(ctx))
 		}
 		if same.Err() != nil {
 			t.Error("a mount that stays ended the context")
@@ -130,7 +136,8 @@ func TestMountWatch(t *testing.T) {
 	})
 }
 
-// TestRestoreEndsSurvivors empties the directory of a running process, and begins a restore there.
+// TestRestoreEndsSurvivors checks that a running process ends as soon as a restore begins in its
+// emptied directory, and that no new process starts there.
 func TestRestoreEndsSurvivors(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -149,7 +156,7 @@ func TestRestoreEndsSurvivors(t *testing.T) {
 		ctx := watched(t, m, nil)
 		time.Sleep(1500 * time.Millisecond)
 		if err := context.Cause(ctx); !errors.Is(err, errRestoredOver) {
-			t.Errorf("after one look: %v", err)
+			t.Errorf("after one check: %v", err)
 		}
 	})
 	if err := os.Mkdir(volumes, 0o700); err != nil {
@@ -183,8 +190,8 @@ func (h *hungFS) Stat(name string) (fsbackend.Info, error) {
 	return h.FS.Stat(name)
 }
 
-// TestHungMountReplaced has a mount that never answers. Only a working mount in its place ends the
-// process.
+// TestHungMountReplaced checks that a process on a mount that never answers ends only when a
+// working mount replaces it. It also checks that few goroutines hang meanwhile.
 func TestHungMountReplaced(t *testing.T) {
 	t.Parallel()
 	tmp := t.TempDir()
@@ -201,7 +208,7 @@ func TestHungMountReplaced(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.volumes = path // so that the link can lead to any directory
+	m.volumes = path // The test changes the link to simulate other mounts.
 	m.table = filepath.Join(tmp, "mountinfo")
 	point := strings.ReplaceAll(filepath.Dir(m.real), " ", `\040`)
 	synctest.Test(t, func(t *testing.T) {
@@ -215,13 +222,15 @@ func TestHungMountReplaced(t *testing.T) {
 		mount(old)
 		hung := &hungFS{FS: opened, over: t.Context().Done()}
 		ctx := watched(t, m, hung)
-		time.Sleep(time.Second / 2) // so that the table changes between two looks
+		time.Sleep(time.Second / 2) // The table then changes between two polls, and not during one.
 		time.Sleep(time.Minute)
 		mount(old + "3 1 0:51 / " + point + "2 rw - tmpfs none rw\n")
 		time.Sleep(time.Minute)
 		if n := hung.waiting.Load(); ctx.Err() != nil || n != 1 {
-			t.Fatalf("a stall and an unrelated mount: %v, and %d looks hang", context.Cause(ctx), n)
+			t.Fatalf("a stall and an unrelated mount: %v, and %d checks hang", context.Cause(ctx), n)
 		}
+
+		// The file system is unmounted.
 		if err := os.Remove(path); err != nil {
 			t.Fatal(err)
 		}
@@ -230,15 +239,19 @@ func TestHungMountReplaced(t *testing.T) {
 		if ctx.Err() != nil {
 			t.Fatal("ended while nothing is mounted")
 		}
+
+		// It is mounted again, and hangs again.
 		if err := os.Symlink("m t", path); err != nil {
 			t.Fatal(err)
 		}
 		mount("4 1 0:52 / " + point + " rw - fuse fs rw\n")
 		time.Sleep(time.Minute)
 		if n := hung.waiting.Load(); ctx.Err() != nil || n < 2 || n > 3 {
-			t.Fatalf("a second mount that hangs: %v, and %d looks hang", context.Cause(ctx), n)
+			t.Fatalf("a second mount that hangs: %v, and %d checks hang", context.Cause(ctx), n)
 		}
-		if err := errors.Join(os.Remove(path), os.Symlink("/dev", path)); err != nil { // another device
+
+		// A mount that works takes its place. /dev stands for it, because it is on another device.
+		if err := errors.Join(os.Remove(path), os.Symlink("/dev", path)); err != nil {
 			t.Fatal(err)
 		}
 		mount("5 1 0:53 / " + point + " rw - fuse fs rw\n")
@@ -250,7 +263,8 @@ func TestHungMountReplaced(t *testing.T) {
 	})
 }
 
-// TestWhenHung lets a process stop in its own time only if its old mount answers.
+// TestWhenHung checks that whenHung reports a mount that hangs, and does not report one that
+// answers.
 func TestWhenHung(t *testing.T) {
 	t.Parallel()
 	opened, err := fsbackend.NewOS(t.TempDir())

@@ -17,7 +17,8 @@ import (
 var errRestoring = fault.New(fault.Unavailable, "the restore of this store from a backup is not finished. If it does "+
 	"not run any more, repeat ostor restore, which continues it")
 
-// isBeingRestored is false after an error, which the caller's next step meets too.
+// isBeingRestored reports whether a restore into dir is unfinished. It returns false after an
+// error, because the caller's next step runs into the same error.
 func isBeingRestored(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, discovery.UnfinishedRestore))
 	return err == nil
@@ -33,9 +34,10 @@ func HasServed(c Config, dir string) bool {
 	return err == nil && mount != ""
 }
 
-// MakeRestoreDir is MakeDir for a directory that is about to get a store. On a host with the
-// packages, root gives it to the user of the services, with the parents that it had to make. All
-// that root then makes in it gets that owner too.
+// MakeRestoreDir is MakeDir for a directory into which a store is about to be restored. If root
+// calls it on a host that has the services' user, that user becomes the owner of the directory and
+// of the parents that had to be created. All files that root then creates in the directory get the
+// same owner.
 func MakeRestoreDir(dir string) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -50,21 +52,26 @@ func MakeRestoreDir(dir string) error {
 		return err
 	}
 	user := serviceUser()
-	if user <= 0 || os.Geteuid() != 0 || isBeingRestored(dir) { // a restore that continues keeps its owner
+	// Change the owner only as root. A restore that is being continued keeps the owner that it has.
+	if user <= 0 || os.Geteuid() != 0 || isBeingRestored(dir) {
 		return nil
 	}
 	st, err := os.Lstat(dir)
 	if err == nil && userOf(st) == 0 && st.Mode()&fs.ModeSymlink != 0 {
-		dir += "/" // follow only a link of root: others must not choose what is given away
+		// Follow a symbolic link only if it belongs to root, so that other users cannot choose
+		// which directory is given away. The trailing slash makes Lstat and Lchown follow the link.
+		dir += "/"
 		st, err = os.Lstat(dir)
 	}
 	if err == nil && userOf(st) == 0 && st.Mode()&fs.ModeSticky == 0 {
-		_ = os.Lchown(dir, user, -1) // a file system without owners refuses it, and does not need it
+		// Ignore an error: a file system without owners refuses the call, and does not need it.
+		_ = os.Lchown(dir, user, -1)
 	}
 	return err
 }
 
-// HowToStart says how to start the store that was restored into dir, in the way of this host.
+// HowToStart returns advice on how to start the store that was restored into dir. The advice fits
+// what runs ostor on this host.
 func HowToStart(c Config, dir string) string {
 	serve := "ostor serve " + cli.Quote(dir)
 	if abs, err := filepath.Abs(dir); err == nil {
@@ -72,15 +79,17 @@ func HowToStart(c Config, dir string) string {
 	}
 	cluster := "  on this host:       ostor cluster create " + cli.Quote(dir) +
 		"\n  on each other host: ostor cluster join " + cli.Quote(dir)
-	member, notMember := ReadMembership(c.localDir())
+	member, membershipErr := ReadMembership(c.localDir())
+	isMember := membershipErr == nil
 	switch supervisor := (&Env{Config: c, Path: dir}).Supervisor(); {
 	case supervisor == agent.Kubernetes:
 		return "start the pods of ostor"
 	case supervisor == agent.SystemdServe:
-		return "start it: systemctl enable ostor && systemctl restart ostor" // it may be in a failing start
-	case notMember == nil && parse.SamePath(member.Mount, dir):
+		// The advice says restart, because the unit may be in the middle of a start that fails.
+		return "start it: systemctl enable ostor && systemctl restart ostor"
+	case isMember && parse.SamePath(member.Mount, dir):
 		return "make it a cluster again:\n" + cluster
-	case notMember != nil && supervisor == agent.SystemdAgent:
+	case !isMember && supervisor == agent.SystemdAgent:
 		return "start it on each host: systemctl start ostor-agentd"
 	case serviceUser() > 0 && os.Geteuid() == 0:
 		return "to make it a cluster:\n" + cluster + "\nto look at it without a cluster: " + serve

@@ -15,8 +15,9 @@ type fullDisk struct{ fsbackend.FS }
 
 func (fullDisk) Space() (fsbackend.Space, bool) { return fsbackend.Space{Local: true}, true }
 
-// TestResumedAndNotOpened resumes a killed service, and gives it up without opening it. A release
-// would let the next owner continue files that nobody has synced.
+// TestResumedAndNotOpened resumes a killed service on a full disk, and gives it up without opening
+// it. It checks that no release is written, because a release would let the next owner continue
+// files that nobody has synced.
 func TestResumedAndNotOpened(t *testing.T) {
 	t.Parallel()
 	e := testHost(t, t.TempDir(), filepath.Join(t.TempDir(), "local"))
@@ -32,7 +33,7 @@ func TestResumedAndNotOpened(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.lease.Close() // as after a kill, there is no release
+	s.lease.Close() // Close the lease without a release, as a kill would.
 	s.Stop(t.Context())
 	e.FS = fullDisk{e.FS}
 	if err := e.OwnAll(t.Context(), []cluster.ServiceID{id}); err != nil {

@@ -15,37 +15,44 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// With less room than this, a local disk counts as full: a new generation could not make its first
-// log segments and its reserve.
+// A local disk counts as full if it has fewer free bytes or inodes than these. A new generation
+// could not create its first log segments and its reserve there.
 const (
 	fullBelowBytes = 32 << 20
 	fullBelowFiles = 64
 )
 
-// startBytes is what a new generation needs at least, with a small first log segment.
+// startBytes is the least free space in which a new generation can start, with a small first log
+// segment.
 const startBytes = 512 << 10
 
-// onFullDisk reports whether dir is on a local file system that is full. There a service starts
-// without new files (rule 8 of package lease).
+// onFullDisk reports whether dir is on a local file system that is full. On such a disk a service
+// resumes its last generation, which needs no new files (rule 8 of package lease).
 func (e *Env) onFullDisk(dir string) bool {
 	space, ok := fsbackend.SpaceOf(e.FS)
 	if !ok || !space.OfThisKernel() {
 		return false
 	}
-	return space.FreeBytes < fullBelowBytes || space.FreeFiles < fullBelowFiles ||
-		errors.Is(discovery.TryRoom(e.FS, dir, e.Host.ID), fault.NoSpace) // a quota
+	if space.FreeBytes < fullBelowBytes || space.FreeFiles < fullBelowFiles {
+		return true
+	}
+	// The disk has room, but a quota may still refuse a write.
+	return errors.Is(discovery.TryRoom(e.FS, dir, e.Host.ID), fault.NoSpace)
 }
 
-// makeRoomToResume frees a little of a reserve on a full file system that copies on write. A
-// resumed service makes no new file, but there it needs room to overwrite its claim.
+// makeRoomToResume frees a little of a service's reserve if the full file system copies on write. A
+// resumed service creates no file, but on such a file system even the overwrite of its claim needs
+// free space.
 func (e *Env) makeRoomToResume(dir string) {
 	if space, _ := fsbackend.SpaceOf(e.FS); space.CopyOnWrite {
-		_ = e.withRoom(dir, func() error { return discovery.TryRoom(e.FS, dir, e.Host.ID) }) // the start reports it
+		// Ignore an error: if there is still no room, the start fails and reports that.
+		_ = e.withRoom(dir, func() error { return discovery.TryRoom(e.FS, dir, e.Host.ID) })
 	}
 }
 
-// maxLoans bounds what one call of withRoom takes from the reserves. A quota below the used space,
-// or another program that takes each free byte, would otherwise get all of them.
+// maxLoans limits how often one call of withRoom takes space from the reserves. Without a limit,
+// all reserves would be used up in vain if a quota is below the used space, or if another program
+// takes each free byte.
 const maxLoans = 3
 
 // withRoom calls write, which makes small files. While the storage is full, it takes some space
@@ -58,24 +65,26 @@ func (e *Env) withRoom(dir string, write func() error) error {
 	return err
 }
 
-// borrow frees some space of a reserve. It reports whether there was one.
+// borrow frees some space by shrinking the reserve of the service in dir, or else the reserve of
+// any other service. It reports whether it has found a reserve.
 func (e *Env) borrow(dir string) bool {
 	if store.LendReserve(e.FS, dir) {
 		return true
 	}
-	all, _ := discovery.Services(e.FS) // without them there is nothing to borrow
+	all, _ := discovery.Services(e.FS) // After an error the list is empty, and nothing is borrowed.
 	return slices.ContainsFunc(all, func(id cluster.ServiceID) bool {
 		return store.LendReserve(e.FS, discovery.ServiceDir(id))
 	})
 }
 
-// awaitSpace returns when the storage accepts new content in dir. Call it before a claim: on a full
-// storage the file of the claim can be created, but not written. An empty claim ends the present
-// owner. The next owner would then have to wait, because an empty claim does not say which process
-// made it.
+// awaitSpace returns when the storage accepts new content in dir. Call it before a claim. On a full
+// storage, the file of a claim can be created but not written. Such an empty claim still ends the
+// present owner. And the next owner would have to wait, because an empty claim does not say which
+// process made it.
 //
-// It takes the space from the reserves of the services. If that does not help, a service tries
-// again every N. A tool gets fault.NoSpace.
+// On a full storage, awaitSpace first takes space from the reserves of the services. If that does
+// not help, it returns fault.NoSpace. With Env.AwaitSpace, it instead tries again every N, the time
+// unit of the lease profile.
 func (e *Env) awaitSpace(ctx context.Context, dir string, log *slog.Logger) error {
 	profile, err := e.Config.LeaseProfile()
 	if err != nil {

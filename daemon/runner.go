@@ -37,10 +37,10 @@ var programs = map[cluster.ServiceType]string{
 // runner starts services as child processes. It implements agent.Runner.
 type runner struct {
 	env      *Env
-	programs map[cluster.ServiceType]string // paths
+	programs map[cluster.ServiceType]string // the path of the program for each type of service
 	metrics  *metrics.Children
-	gateways *gatewayLinks   // nil = gateways keep their sockets to themselves
-	level    *loglevel.Level // of the agent, which a reload changes; nil = it is fixed
+	gateways *gatewayLinks   // nil if gateways do not pass their sockets on at a restart
+	level    *loglevel.Level // the agent's log level, which a reload can change; nil if it is fixed
 }
 
 var _ agent.Runner = (*runner)(nil)
@@ -55,7 +55,9 @@ func newRunner(e *Env) (*runner, error) {
 	for t, name := range programs {
 		path := filepath.Join(filepath.Dir(self), name)
 		if _, err := os.Stat(path); err != nil && filepath.Base(self) == "ostor" {
-			path = self // the program with all commands, without its links
+			// The program ostor contains all commands, so it can run the services even if its links
+			// are missing.
+			path = self
 		} else if err != nil {
 			path, err = exec.LookPath(name)
 			if err != nil {
@@ -68,7 +70,8 @@ func newRunner(e *Env) (*runner, error) {
 	return r, nil
 }
 
-// nameCommand sets the name by which the program with all commands knows what to run.
+// nameCommand sets argv[0] of cmd to the command for a type of service. The program ostor, which
+// contains all commands, decides by that name what to run.
 func nameCommand(cmd *exec.Cmd, t cluster.ServiceType) {
 	cmd.Args[0] = filepath.Join(filepath.Dir(cmd.Path), programs[t])
 }
@@ -86,6 +89,8 @@ func (r *runner) Start(s agent.Start) (agent.Process, error) {
 	c.cmd.Stderr = os.Stderr
 	c.cmd.Env = append(os.Environ(), r.variables()...)
 	c.cmd.SysProcAttr = childAttributes(syscall.SIGTERM)
+
+	// Connect the child to the agent's log level. Connect a gateway to its sockets too.
 	release := func() {}
 	if r.level != nil {
 		release, err = r.level.Share(c.cmd)
@@ -105,7 +110,8 @@ func (r *runner) Start(s agent.Start) (agent.Process, error) {
 	}
 	out, err := c.cmd.StdoutPipe()
 	if err == nil {
-		stall.BeforeExec() // the backups of this agent may hang
+		// A backup in this agent may hang in a file, which the child must not inherit.
+		stall.BeforeExec()
 		err = startChild(c.cmd)
 	}
 	if err != nil {
@@ -130,7 +136,9 @@ func (r *runner) Try(ctx context.Context, id cluster.ServiceID) error {
 	cmd := exec.CommandContext(ctx, r.programs[id.Type()], append(args, "--metrics", "", "--dry-run")...)
 	nameCommand(cmd, id.Type())
 	cmd.Env = append(os.Environ(), r.variables()...)
-	cmd.Env = append(cmd.Env, loglevel.ChildEnv) // it must treat the configuration files as in Start
+	// Mark the process as a child, so that it treats the configuration files as a child of Start
+	// does.
+	cmd.Env = append(cmd.Env, loglevel.ChildEnv)
 	cmd.SysProcAttr = childAttributes(syscall.SIGKILL)
 	cmd.WaitDelay = time.Second
 	stall.BeforeExec()
@@ -162,29 +170,29 @@ type child struct {
 	cmd     *exec.Cmd
 	ready   chan string
 	ended   chan struct{}
-	addr    string        // written before ready gets a value
-	why     string        // the error that the process has told; only follow uses it
-	outcome agent.Outcome // written before ended is closed
+	addr    string        // where the process listens; written before ready gets a value
+	why     string        // the error that the process has printed; only follow uses it
+	outcome agent.Outcome // how the process has ended; written before ended is closed
 
 	mu     sync.Mutex
-	client *rpc.Client // for pings; nil before the first one and after the end
+	client *rpc.Client // the connection for pings; nil before the first ping and after the process has ended
 }
 
 var _ agent.Process = (*child)(nil)
 
-// What a child prints when it has done all but exit.
+// The lines that a child prints when it has finished its work and is about to exit.
 const (
 	endedWell  = "ended"
 	endedBadly = "ended with an error"
-	errorWord  = "error " // begins the line before endedBadly
+	errorWord  = "error " // prefix of the line with the error, which comes before endedBadly
 )
 
-// maxErrorBytes bounds the error that a child tells its agent.
+// maxErrorBytes limits the length of the error that a child reports to its agent.
 const maxErrorBytes = 1000
 
-// TellAgent is the last step of a child of an agent. The kernel does not let a process end while
-// one of its threads is stuck in a file system, such as that of the backups. The agent goes on
-// without such a child.
+// TellAgent prints the result of a child process for its agent. It must be the child's last step.
+// The kernel does not let a process exit while one of its threads is stuck in a file system, such
+// as the one with the backups. This message lets the agent go on without waiting for such a child.
 func TellAgent(err error) {
 	if err == nil {
 		fmt.Println(endedWell)
@@ -194,8 +202,9 @@ func TellAgent(err error) {
 	}
 }
 
-// follow reads the output of the process until the process ends, or has told of its end and is
-// stuck.
+// follow reads the output of the process, and records its outcome. It returns when the process has
+// exited. It also returns if the process has announced its end with TellAgent, but is stuck and
+// cannot exit.
 func (c *child) follow(out io.Reader) {
 	defer close(c.ended)
 	defer c.replaceClient(nil)
@@ -204,6 +213,7 @@ func (c *child) follow(out io.Reader) {
 		_, _ = io.Copy(io.Discard, out)
 		return outcomeOf(c.cmd.Wait()), nil
 	})
+	// Without the line of TellAgent, wait for the exit without a timeout.
 	if last == "" {
 		<-exit.Done()
 	}
@@ -215,12 +225,17 @@ func (c *child) follow(out io.Reader) {
 	c.outcome.Why = c.why
 }
 
-// readLines returns the line of TellAgent, or "" if the output ends without it.
+// readLines reads the child's output up to the last line of TellAgent, and returns that line. It
+// returns "" if the output ends without it. On the way, it picks up the child's address and its
+// error.
 func (c *child) readLines(out io.Reader) string {
-	for lines, first := bufio.NewScanner(out), true; lines.Scan(); first = false {
-		if line := lines.Text(); line == endedWell || line == endedBadly {
+	lines := bufio.NewScanner(out)
+	for first := true; lines.Scan(); first = false {
+		line := lines.Text()
+		if line == endedWell || line == endedBadly {
 			return line
-		} else if addr, ok := strings.CutPrefix(line, "ready "); ok && first {
+		}
+		if addr, ok := strings.CutPrefix(line, "ready "); ok && first {
 			c.addr = addr
 			c.ready <- addr
 		} else if why, ok := strings.CutPrefix(line, errorWord); ok {
@@ -243,15 +258,16 @@ func outcomeOf(err error) agent.Outcome {
 
 func (c *child) Ready() <-chan string   { return c.ready }
 func (c *child) Ended() <-chan struct{} { return c.ended }
-func (c *child) Stop()                  { _ = c.cmd.Process.Signal(syscall.SIGTERM) } // fails when it has ended
+func (c *child) Stop()                  { _ = c.cmd.Process.Signal(syscall.SIGTERM) } // fails only after the exit
 func (c *child) Kill()                  { _ = c.cmd.Process.Kill() }
 
 // Outcome implements agent.Process.
 func (c *child) Outcome() agent.Outcome { return c.outcome }
 
-// Ping implements agent.Process. Any reply shows that the process is alive, also the refusal of a
-// wrong generation. So Ping does not read the generation from the mount, which may hang. It learns
-// the generation from the first refusal. Later pings use the same connection.
+// Ping implements agent.Process. Any reply shows that the process is alive, even one that refuses
+// the call because of a wrong generation. So Ping need not read the generation from the mount,
+// which may hang. It learns the generation from the first refusal, and later pings share one
+// connection.
 func (c *child) Ping(ctx context.Context) error {
 	if c.id.Type() == cluster.TypeGateway {
 		req, err := http.NewRequestWithContext(ctx, http.MethodHead, c.addr+"/-/healthy", http.NoBody)
@@ -284,12 +300,12 @@ func (c *child) Ping(ctx context.Context) error {
 	return err
 }
 
-// pingClient asks gateways whether they are alive. Their certificate has another name than the
-// address on which they listen.
+// pingClient asks the gateways of this host whether they are alive. It does not verify their
+// certificate, because that has another name than the address on which they listen.
 var pingClient = &http.Client{Transport: &http.Transport{
 	TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, MaxIdleConnsPerHost: 1, IdleConnTimeout: time.Minute}}
 
-// connect makes a client for the next pings, which connects at the first one.
+// connect creates and stores the client for the next pings. The client dials at its first ping.
 func (c *child) connect(generation uint64) (*rpc.Client, error) {
 	security, err := c.env.Config.TLS()
 	if err != nil {

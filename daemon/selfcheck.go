@@ -14,22 +14,23 @@ import (
 	"ostor/internal/fault"
 )
 
-// exitUsage is the exit code for wrong settings. The unit of the agent does not start it again
-// then, so that it says once what is wrong.
+// exitUsage is the exit code for wrong settings. systemd does not restart the agent after this
+// code, so the error appears only once in the log.
 const exitUsage = 2
 
-// settingsError ends a process with exitUsage.
+// settingsError is an error that gives the process the exit code exitUsage.
 type settingsError struct{ error }
 
 func (e settingsError) Unwrap() error { return e.error }
 func (e settingsError) ExitCode() int { return exitUsage }
 
-// lasting are the errors of files that do not pass by themselves.
+// permanentErrors are the errors of file operations that do not go away by themselves.
 var lasting = []error{syscall.EACCES, syscall.EISDIR, syscall.ENOTDIR, syscall.ELOOP, syscall.ENAMETOOLONG}
 
-// wrongSettings marks an error that stays until somebody changes the settings, a file that they
-// name, or the mount. Other errors stay as they are. So does a file that is missing or fails: its
-// mount may be late, or the program that writes it.
+// wrongSettings gives err the exit code exitUsage if it will stay until somebody changes the
+// settings, a file that they name, or the mount. It returns other errors as they are. A missing
+// file or an I/O error does not count as a wrong setting, because the file's mount, or the program
+// that writes the file, may just be late.
 func wrongSettings(err error) error {
 	if file, ok := errors.AsType[*fs.PathError](err); ok && !slices.Contains(lasting, file.Err) {
 		return err
@@ -40,14 +41,15 @@ func wrongSettings(err error) error {
 	return err
 }
 
-// checkCertificate checks that other hosts accept the certificate of this one at its address.
-// Without this check services would start, and nobody could call them.
+// checkCertificate checks that other hosts will accept this host's certificate when they call it at
+// address. Without this check, services would start although nobody could call them.
 func checkCertificate(security *tls.Config, address string) error {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
 		return fault.New(fault.Invalid, "--rpc is %q: want unix or host:port", address)
 	}
-	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
+	isAllAddresses := host == "" || net.ParseIP(host).IsUnspecified()
+	if isAllAddresses {
 		return fault.New(fault.Invalid, "--rpc %s stands for all addresses, so other hosts don't learn where to call: "+
 			"name the internal address of this host", address)
 	}
@@ -72,14 +74,14 @@ func checkCertificate(security *tls.Config, address string) error {
 			now.Format(time.DateTime),
 		)
 	}
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, der := range security.Certificates[0].Certificate[1:] {
 		if c, err := x509.ParseCertificate(der); err == nil {
-			between.AddCert(c)
+			intermediates.AddCert(c)
 		}
 	}
 	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		if _, err := cert.Verify(x509.VerifyOptions{Roots: security.RootCAs, Intermediates: between,
+		if _, err := cert.Verify(x509.VerifyOptions{Roots: security.RootCAs, Intermediates: intermediates,
 			KeyUsages: []x509.ExtKeyUsage{use}}); err != nil {
 			return fault.Wrap(
 				fault.Invalid,

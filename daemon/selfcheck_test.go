@@ -14,8 +14,8 @@ import (
 	"ostor/internal/testkit/shortdir"
 )
 
-// TestAgentChecksItself starts an agent whose certificate nobody would accept. It must end before
-// it takes a service, with the exit code after which its unit does not start it again.
+// TestAgentChecksItself starts agents with certificates that no other host would accept. Each must
+// exit before it takes a service, with the exit code after which systemd does not restart it.
 func TestAgentChecksItself(t *testing.T) {
 	t.Parallel()
 	dir := shortdir.New(t)
@@ -41,19 +41,24 @@ func TestAgentChecksItself(t *testing.T) {
 			t.Fatal(err)
 		}
 		err = RunAgent(t.Context(), &Process{Env: e, Registry: prometheus.NewRegistry()})
+		if !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), tc.want) {
+			t.Errorf("%s: got %v, want %q", tc.name, err, tc.want)
+		}
 		var coded interface{ ExitCode() int }
-		if !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), tc.want) ||
-			!errors.As(err, &coded) || coded.ExitCode() != exitUsage {
-			t.Errorf("%s: got %v, want %q and exit code %d", tc.name, err, tc.want, exitUsage)
+		if !errors.As(err, &coded) || coded.ExitCode() != exitUsage {
+			t.Errorf("%s: got %v, want exit code %d", tc.name, err, exitUsage)
 		}
 	}
-	// A name in --rpc is fine when the certificate has its address.
+
+	// A host name in --rpc is fine if the certificate has the IP address of that name.
 	security := mustTLS(t, own, cert, key)
 	l, addr, err := listenRPC(t.Context(), "tcp:localhost:0", security)
 	if err != nil || !strings.HasPrefix(addr, "tcp:127.0.0.1:") {
 		t.Fatalf("published %s, %v", addr, err)
 	}
 	_ = l.Close()
+
+	// A missing file is not a wrong setting, because it may appear later.
 	missing := Config{TLSCert: cert, TLSKey: key, TLSCA: filepath.Join(dir, "missing")}
 	_, err = missing.TLS()
 	var coded settingsError
@@ -76,6 +81,8 @@ func mustTLS(t *testing.T, a *ca, cert, key string) *tls.Config {
 	return security
 }
 
+// TestWrongKindOfFile checks that a directory or a device in place of a file counts as a wrong
+// setting, and that a missing token file does not.
 func TestWrongKindOfFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

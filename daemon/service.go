@@ -43,26 +43,26 @@ type Service struct {
 	Bytes cluster.ObjectServer // nil for a name server
 	Addr  string               // unix:/path or tcp:host:port
 
-	nearAddr  string // of the socket beside a port; "" = there is none
+	nearAddr  string // the unix socket of a server that also has a port; else ""
 	past      discovery.Past
 	lease     *lease.Lease
 	exporter  exporter.Server
 	collect   func(chan<- prometheus.Metric) // sends the statistics of the server
-	latencies prometheus.Collector           // of requests
-	backups   atomic.Uint64                  // finished backups of a name server
-	close     func(context.Context) error    // drains, then makes a checkpoint
-	prepare   func(context.Context) error    // makes that checkpoint early
-	announce  func(context.Context)          // tells the partners of a name server that it stops; else nil
+	latencies prometheus.Collector           // exports the latencies of requests
+	backups   atomic.Uint64                  // counts the finished backups of a name server
+	close     func(context.Context) error    // drains the server, then makes a last checkpoint
+	prepare   func(context.Context) error    // makes a checkpoint ahead of close, so that close is quick
+	announce  func(context.Context)          // tells a name server's partners that it stops; nil for an object server
 	rpc       *rpc.Server
 	served    chan struct{} // closed when rpc no longer accepts connections
 	log       *slog.Logger
 
 	storeStats func() store.Stats
 	serverJobs func() []worker.Status
-	jobs       worker.Group // that this package adds to the jobs of the server
+	jobs       worker.Group // the jobs that this package adds to the server's own jobs
 
-	looks []func(context.Context) error // at files that the next start needs: see watchService
-	watch *fileWatch                    // nil = nobody looks at them
+	looks []func(context.Context) error // check files that the next start needs (watchService)
+	watch *fileWatch                    // runs these checks; nil if the files are not watched
 }
 
 // Jobs describes the background jobs of the service.
@@ -70,12 +70,12 @@ func (s *Service) Jobs() []worker.Status {
 	return slices.Concat(s.serverJobs(), s.jobs.Status(), s.watch.status())
 }
 
-// stallFor is how long requests wait for a checkpoint. Then clients get 503, and the header
-// Retry-After.
+// stallFor is how long a request waits for a checkpoint. After that, the client gets 503 with the
+// header Retry-After.
 const stallFor = time.Second
 
-// StartName owns a name server, opens it and answers at its address. It uses t to find its
-// partners, and the object servers whose garbage it collects.
+// StartName acquires the lease of a name server, opens the server and answers calls at its address.
+// The server uses t to find its partners, and the object servers whose garbage it collects.
 func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.Topology) (*Service, error) {
 	return e.start(ctx, id, cluster.TypeName, func(s *Service, dir string) (rpc.Handler, error) {
 		lifecycle := nameserver.LifecycleOf(t)
@@ -129,7 +129,8 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 	})
 }
 
-// lostChanges returns the problem that a check reports when nobody heard of some changes.
+// lostChanges returns the error with which a check of a name server reports n dropped events. It
+// returns nil if n is 0.
 func lostChanges(n uint64) error {
 	if n == 0 {
 		return nil
@@ -138,10 +139,11 @@ func lostChanges(n uint64) error {
 		"were waiting (%s): does a target not answer?", n, discovery.SettingMaxEvents))
 }
 
-// StartObject owns an object server, opens it and answers at its address.
+// StartObject acquires the lease of an object server, opens the server and answers calls at its
+// address.
 func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, error) {
 	return e.start(ctx, id, cluster.TypeObject, func(s *Service, dir string) (rpc.Handler, error) {
-		scrubEvery := time.Duration(0) // the server's default
+		scrubEvery := time.Duration(0) // 0 selects the server's default, and -1 turns the scrub off.
 		if e.Config.Scrub == 0 || e.Passive {
 			scrubEvery = -1
 		}
@@ -157,7 +159,7 @@ func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, e
 			ScrubFound: damage.ScrubFound, ScrubEnded: damage.ScrubEnded, Repairs: repairs,
 			MemtableBytes: e.Config.Memtable << 20, CacheBytes: e.Config.Cache << 20, LogBytes: e.Config.LogBytes << 20,
 			BufferBytes: e.bufferBytes(), ReadCache: e.reads,
-			StallFor: stallFor, CheckWorkers: 1, Logger: e.Log}) // it adds its id
+			StallFor: stallFor, CheckWorkers: 1, Logger: e.Log}) // The server adds its id to the logger itself.
 		if err != nil {
 			return nil, err
 		}
@@ -177,7 +179,8 @@ func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, e
 	})
 }
 
-// orNone returns the delay for options of servers, where zero means their default and -1 none.
+// orNone converts a configured delay for the options of a server. In the settings, 0 means no
+// delay. In the options, 0 means the default, and -1 means no delay.
 func orNone(d time.Duration) time.Duration {
 	if d == 0 {
 		return -1
@@ -185,10 +188,12 @@ func orNone(d time.Duration) time.Duration {
 	return d
 }
 
-// orphanCountAge is how old the count of another object server may be. Each counts once a day.
+// orphanCountAge is how old another object server's count of orphans may be. Each server counts
+// once a day.
 const orphanCountAge = 3 * 24 * time.Hour
 
-// countOrphans returns the function that adds the orphans of all object servers of the volume.
+// countOrphans returns the function for objserver.Options.Tally. That function publishes this
+// server's count of orphans, and returns the sum for all object servers of the volume.
 func (e *Env) countOrphans(s *Service) func(context.Context, cluster.OrphanCount) (cluster.OrphanCount, error) {
 	return func(_ context.Context, here cluster.OrphanCount) (cluster.OrphanCount, error) {
 		if err := e.checkSearched(s.past.Volume); err != nil {
@@ -199,8 +204,9 @@ func (e *Env) countOrphans(s *Service) func(context.Context, cluster.OrphanCount
 	}
 }
 
-// start is the common part of StartName and StartObject. No other process asks this one until its
-// address is published.
+// start is the common part of StartName and StartObject. open opens the server in the service's
+// directory, and returns the handler for its calls. No other process calls the service before start
+// has published its address.
 func (e *Env) start(ctx context.Context, id cluster.ServiceID, want cluster.ServiceType,
 	open func(*Service, string) (rpc.Handler, error)) (_ *Service, err error) {
 	if id.Type() != want {
@@ -219,10 +225,12 @@ func (e *Env) start(ctx context.Context, id cluster.ServiceID, want cluster.Serv
 	s.exporter = exporter.Server{ID: id, Volume: s.past.Volume, OldNames: allows(e.Config.OldMetricNames)}
 	handler, err := open(s, dir)
 	if err != nil {
-		_ = s.lease.Abandon(ctx, err) // the first error is the cause
+		_ = s.lease.Abandon(ctx, err) // The error of open is the one to report.
 		return nil, explainDamage(id, err)
 	}
 	handler = e.withMetrics(e.withRequests(e.withMountProbe(handler)))
+
+	// From here on, a failure must undo the earlier steps, in reverse order.
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.closeAndRelease(context.WithoutCancel(ctx)))
@@ -255,7 +263,7 @@ func (e *Env) start(ctx context.Context, id cluster.ServiceID, want cluster.Serv
 
 // explainDamage adds advice for administrators to the error of a service that cannot be opened.
 func explainDamage(id cluster.ServiceID, err error) error {
-	if !objserver.NoTree(err) { // also reports the damage of a name server
+	if !objserver.NoTree(err) { // Despite its package, NoTree also knows the errors of a name server.
 		return fmt.Errorf("service %s: %w", id, err)
 	}
 	repair := "stop ostor and run ostor fsck --rebuild, which makes its tables anew"
@@ -303,7 +311,7 @@ func (s *Service) serve(l net.Listener) {
 	}
 }
 
-// endReplies ends the RPC server. No reply goes out after it returned.
+// endReplies stops the RPC server. No reply goes out after it has returned.
 func (s *Service) endReplies(ctx context.Context) error {
 	err := s.rpc.Close(ctx)
 	<-s.served
@@ -313,11 +321,11 @@ func (s *Service) endReplies(ctx context.Context) error {
 	return err
 }
 
-// Stop ends the service in order: no more replies, then drain and checkpoint. Only if these went
-// well, a release lets the next owner inherit the files.
+// Stop stops the service cleanly: it stops replying, drains the server and makes a checkpoint. Only
+// if that went well does it release the lease, which lets the next owner inherit the files.
 //
-// A checkpoint that ctx cuts off has not failed: the log has everything. Then the lease is released
-// too, and the next owner need not wait.
+// A checkpoint that ctx interrupts does not count as a failure, because the log has everything. The
+// lease is released in that case too, so the next owner need not wait.
 func (s *Service) Stop(ctx context.Context) error {
 	s.lease.Hurry()
 	drain, cancel := context.WithTimeout(ctx, drainTimeout)
@@ -325,8 +333,9 @@ func (s *Service) Stop(ctx context.Context) error {
 	return errors.Join(s.endReplies(drain), s.closeAndRelease(ctx))
 }
 
-// closeAndRelease ends a service that has stopped replying. It leaves a release only if all I/O has
-// ended well (rule 6 of package lease).
+// closeAndRelease closes a service that has stopped replying. It releases the lease only if all I/O
+// has succeeded, because a write that is still in flight could overwrite the next owner's data
+// (rule 6 of package lease).
 func (s *Service) closeAndRelease(ctx context.Context) error {
 	err := s.close(ctx)
 	if err != nil {

@@ -13,7 +13,8 @@ import (
 	"ostor/internal/settings"
 )
 
-// TestSettingsOfChildren checks that an agent passes its settings on, and none as an argument.
+// TestSettingsOfChildren checks that an agent passes its settings to a child as environment
+// variables, and not as arguments.
 func TestSettingsOfChildren(t *testing.T) {
 	t.Parallel()
 	id := cluster.NewServiceID(cluster.TypeGateway, 1)
@@ -36,7 +37,8 @@ func TestSettingsOfChildren(t *testing.T) {
 	}
 }
 
-// TestFieldsOfSettings checks that the fields of Config and the rows of the table match.
+// TestFieldsOfSettings checks that the fields of Config match the rows of the table in
+// internal/settings.
 func TestFieldsOfSettings(t *testing.T) {
 	t.Parallel()
 	forms := map[string]settings.Form{"string": settings.FormText, "[]string": settings.FormList,
@@ -60,7 +62,7 @@ func TestFieldsOfSettings(t *testing.T) {
 	}
 }
 
-// TestPortAlone checks which address a port alone stands for.
+// TestPortAlone checks which host address is added to a setting that has only a port.
 func TestPortAlone(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {

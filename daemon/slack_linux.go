@@ -10,14 +10,15 @@ import (
 
 // timerSlack is how much later than asked the kernel may wake up a thread of a service.
 //
-// While a Go process works, one of its threads wakes up every 20 µs, and in fact every 70 µs with
-// the usual slack of 50 µs. It takes the processor from goroutines that are in a long system call.
-// A host has many processes that each work a little, and this thread was an eighth of their CPU
-// time. With 200 µs it wakes up a third as often. More would delay other goroutines while a slow
-// mount reads.
+// While a Go process works, the runtime's monitor thread asks to wake up every 20 µs. With the
+// usual slack of 50 µs, it really wakes up every 70 µs. Its task is to take the processor from
+// goroutines that are in a long system call. A host has many processes that each work a little, so
+// this thread used an eighth of their CPU time. With a slack of 200 µs, it wakes up a third as
+// often. A larger slack would delay other goroutines during the reads of a slow mount.
 const timerSlack = 200 * time.Microsecond
 
-// startChild starts cmd. The child inherits the timer slack of the thread that starts it.
+// startChild starts cmd with the timer slack timerSlack. A child inherits the slack of the thread
+// that starts it, so startChild changes the slack of its own thread for that moment.
 func startChild(cmd *exec.Cmd) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

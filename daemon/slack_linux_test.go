@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestChildSlack checks that a child starts with the larger timer slack, and that its parent keeps
-// its own.
+// TestChildSlack checks that a child starts with the larger timer slack, and that the slack of its
+// parent does not change.
 func TestChildSlack(t *testing.T) {
 	t.Parallel()
 	slack := func(start func(*exec.Cmd) error) string {

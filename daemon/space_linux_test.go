@@ -13,7 +13,7 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// fixedFigures is an empty FUSE file system.
+// fixedFigures is an empty FUSE file system that answers statfs with fixed figures.
 type fixedFigures struct {
 	fs.Inode
 	says fuse.StatfsOut

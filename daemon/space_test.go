@@ -20,8 +20,8 @@ import (
 
 const fullWarning = "the storage is full: waiting for free space"
 
-// TestAwaitSpace lets a service wait on a full storage, until there is room and until a signal. A
-// tool does not wait.
+// TestAwaitSpace checks that a service waits on a full storage until there is room or it is
+// stopped, and that a tool does not wait.
 func TestAwaitSpace(t *testing.T) {
 	t.Parallel()
 	full := 10 * lease.Default.N
@@ -60,14 +60,14 @@ func TestAwaitSpace(t *testing.T) {
 				if names, err := fsys.List("s"); err != nil || len(names) != 0 {
 					t.Errorf("left behind: %q, %v", names, err)
 				}
-				time.Sleep(full) // the timer has ended
+				time.Sleep(full) // Let the timer fire before the test ends.
 			})
 		})
 	}
 }
 
-// TestStartOnFullStorage starts a service whose storage is full at first. The service claims
-// nothing before there is space. A torn claim would end the old owner for nothing.
+// TestStartOnFullStorage checks that a service makes no claim until its storage has room. A torn
+// claim would end the old owner for nothing.
 func TestStartOnFullStorage(t *testing.T) {
 	t.Parallel()
 	e := testHost(t, t.TempDir(), filepath.Join(t.TempDir(), "local"))

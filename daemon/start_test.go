@@ -17,11 +17,12 @@ import (
 	"ostor/objserver"
 )
 
-// TestStepsOfStart counts the operations on the mount that a service makes one after the other when
-// it starts on another host after a release. Requests wait for each of them. Every operation takes
-// one tick of a simulated clock, so those that run at the same time count once.
+// TestStepsOfStart limits the number of sequential operations on the mount with which a service
+// starts on another host after a release. Requests wait for each of these operations. Every
+// operation takes one tick of a simulated clock, so operations that run in parallel count once.
 func TestStepsOfStart(t *testing.T) {
-	const tick, generations = time.Microsecond, 50
+	const tick = time.Microsecond
+	const generations = 50
 	for _, tc := range []struct {
 		name string
 		ops  faultfs.Op
@@ -86,8 +87,8 @@ func readAndCreate(t *testing.T, server cluster.ObjectServer, former cluster.Obj
 	return id
 }
 
-// startWithoutListener does the steps of Env.start that use the mount. A socket would stop the
-// simulated clock.
+// startWithoutListener takes the steps of Env.start that use the mount. It opens no socket, because
+// a goroutine that waits on one would stop the simulated clock.
 func startWithoutListener(t *testing.T, e *Env, id cluster.ServiceID) *Service {
 	t.Helper()
 	s := &Service{ID: id, Addr: "unix:/run/ostor/test.sock", log: e.Log}
@@ -109,7 +110,7 @@ func startWithoutListener(t *testing.T, e *Env, id cluster.ServiceID) *Service {
 	return s
 }
 
-// openSmall opens the server of s with small files.
+// openSmall opens the server of s with a small memtable and a small log.
 func openSmall(ctx context.Context, fsys fsbackend.FS, s *Service) error {
 	const memtableBytes, logBytes = 256 << 10, 2 << 20
 	dir := discovery.ServiceDir(s.ID)

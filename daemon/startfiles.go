@@ -22,40 +22,42 @@ import (
 )
 
 // A process reads some files only when it starts. If one of them is damaged later, the process may
-// have the last good copy. So each process looks at its files while it runs:
+// have the last good copy. So each process checks these files periodically while it runs:
 //
-//   - A service looks at its identity, its claim, its manifest and its engine's files.
-//   - The first name server of a volume also looks at the descriptor and the cluster's settings.
-//   - A gateway looks at the cluster keys (startfiles_keys.go).
-//   - Gateways and agents look at the files of their host (startfiles_host.go).
+//   - A service checks its identity, its claim, its manifest and its engine's files.
+//   - The first name server of a volume also checks the descriptor and the cluster's settings.
+//   - A gateway checks the cluster keys (startfiles_keys.go).
+//   - Gateways and agents check the files of their host (startfiles_host.go).
 //
-// The right content of a small file on the mount becomes a copy there, which ostor status and fsck
-// find (discovery.Rescued). All other damage appears as the failure of the job startFilesJob.
+// If a small file on the mount is damaged, the process saves the right content in a copy on the
+// mount, where ostor status and fsck find it (discovery.Rescued). All other damage appears as a
+// failure of the job startFilesJob.
 
 const startFilesJob = health.StartFilesJob
 
-// Times between two looks.
+// The intervals between two checks of the files.
 const (
 	serviceFilesEvery = 20 * time.Second
 	hostFilesEvery    = 10 * time.Second
-	lookAgainAfter    = time.Second // after the first look that has found something
+	lookAgainAfter    = time.Second // applies after the first check that has found damage
 )
 
-// fileWatch repeats a look. Only what two looks in a row have found is trouble, because an operator
-// or a checkpoint may be replacing a file.
+// fileWatch runs a check of files periodically. It reports a failure only after two failed checks
+// in a row, because an operator or a checkpoint may just be replacing a file.
 type fileWatch struct {
 	look  func(context.Context) error
 	every time.Duration
 	log   *slog.Logger
 	jobs  worker.Group
 
-	failures int // looks in a row
+	failures int // number of failed checks in a row
 
 	mu      sync.Mutex
 	trouble error
 }
 
-// startFileWatch makes the first look after a time. It ends with ctx, or with stop.
+// startFileWatch starts a watch that runs its first check after the time first. The watch ends with
+// ctx, or with stop.
 func startFileWatch(ctx context.Context, log *slog.Logger, first, every time.Duration,
 	look func(context.Context) error) *fileWatch {
 	w := &fileWatch{look: look, every: every, log: log}
@@ -63,10 +65,11 @@ func startFileWatch(ctx context.Context, log *slog.Logger, first, every time.Dur
 	return w
 }
 
+// round runs one check, and returns the time until the next one.
 func (w *fileWatch) round(ctx context.Context) (time.Duration, error) {
 	err := w.look(ctx)
 	if ctx.Err() != nil {
-		return worker.Done, nil //nolint:nilerr // the error of an interrupted look says nothing about the files
+		return worker.Done, nil //nolint:nilerr // the error of an interrupted check says nothing about the files
 	}
 	if err == nil {
 		w.failures = 0
@@ -88,7 +91,8 @@ func (w *fileWatch) setTrouble(err error) {
 	w.trouble = err
 }
 
-// status returns the job while it has trouble. w may be nil.
+// status returns the status of a failing job while the watch has found damage, and nil otherwise. w
+// may be nil.
 func (w *fileWatch) status() []worker.Status {
 	if w == nil {
 		return nil
@@ -98,17 +102,18 @@ func (w *fileWatch) status() []worker.Status {
 	return jobs.Failing(startFilesJob, w.trouble)
 }
 
-// stop waits for a running look, and so for the mount.
+// stop stops the watch. It waits for a running check, so it blocks while the mount hangs.
 func (w *fileWatch) stop() { w.jobs.Stop() }
 
-// mountFiles are the start files on the mount whose content a process knows.
+// mountFiles rescues damaged start files on the mount, whose right content the process knows.
 type mountFiles struct {
 	env    *Env
 	logged map[string]bool // files whose damage is in the log
 }
 
-// rescue saves a copy of each file that is damaged. It returns only the damage of which there is no
-// copy. mayWrite is called before each write.
+// rescue saves a copy of the right content of each damaged file. It returns an error only for files
+// that it could not check or save. It calls mayWrite before each write, and skips the write if that
+// fails.
 func (m *mountFiles) rescue(files []discovery.StartFile, mayWrite func() error) (errs error) {
 	for _, f := range files {
 		errs = errors.Join(errs, m.rescueOne(f, mayWrite))
@@ -142,7 +147,7 @@ func (m *mountFiles) rescueOne(f discovery.StartFile, mayWrite func() error) err
 
 func (e *Env) newMountFiles() *mountFiles { return &mountFiles{env: e, logged: map[string]bool{}} }
 
-// watchService begins to look at the files of a service that has just started.
+// watchService starts the periodic check of the files that the next start of a service needs.
 func (e *Env) watchService(s *Service) {
 	if e.Passive || e.Restores {
 		return
@@ -167,7 +172,8 @@ func (e *Env) watchService(s *Service) {
 	}
 }
 
-// engineLook adds advice to the damage that look finds in the log or the tree of a service.
+// engineCheck wraps a check of a service's log and tree, and adds advice to any damage that it
+// finds.
 func engineLook(id cluster.ServiceID, look func(context.Context) error) func(context.Context) error {
 	remedy := "Then stop ostor and run ostor fsck. If that finds damage, run ostor fsck --rebuild"
 	if id.Type() == cluster.TypeName {
@@ -183,12 +189,13 @@ func engineLook(id cluster.ServiceID, look func(context.Context) error) func(con
 	}
 }
 
-// volumeLook returns a look at the descriptor of the volume and at the settings of the cluster,
-// which does nothing unless s is the first name server. It also removes the copies that have become
-// needless.
+// volumeCheck returns a check of the volume's descriptor and of the cluster's settings. The check
+// also removes rescued copies that are not needed any more. It does nothing unless s is the first
+// name server of the volume.
 func (e *Env) volumeLook(s *Service, t *discovery.Topology) func(context.Context) error {
 	mount := e.newMountFiles()
-	// A topology may return to an older epoch when the newest file is damaged.
+	// Remember the newest descriptor and settings, because a topology may fall back to an older
+	// epoch when the newest file is damaged.
 	volume := t.Volume()
 	settings := t.Settings()
 	return func(context.Context) error {
@@ -209,8 +216,9 @@ func (e *Env) volumeLook(s *Service, t *discovery.Topology) func(context.Context
 	}
 }
 
-// CheckStartFiles returns the damage of start files of a running store that the servers' own checks
-// do not find. It adds what it can see at once to what the processes have found.
+// CheckStartFiles returns the damaged start files of a running store, which the servers' own checks
+// do not find. It reports what the running processes have found so far, and also checks the
+// settings and the cluster keys itself.
 func (e *Env) CheckStartFiles(ctx context.Context, volume cluster.ServiceID) (problems []error) {
 	add := func(err error) {
 		if err != nil {
@@ -222,12 +230,14 @@ func (e *Env) CheckStartFiles(ctx context.Context, volume cluster.ServiceID) (pr
 	for _, r := range damaged {
 		add(fault.New(fault.Corrupt, "%s: run %s", r, restoreFilesCommand(e.Path)))
 	}
-	if len(damaged) == 0 { // Otherwise these checks would only repeat the same damage.
+	// Skip these checks if damage is known already, because they would only report it again.
+	if len(damaged) == 0 {
 		_, err := discovery.LoadSettings(e.FS)
 		add(keepRunning(err))
 		add(keepRunning(e.checkClusterKeys(ctx, volume)))
 	}
-	jobs, _ := e.Jobs(ctx) // The check of the servers has reported those that do not answer.
+	// Ignore the error: the check of the servers has already reported those that do not answer.
+	jobs, _ := e.Jobs(ctx)
 	for _, j := range jobs.Jobs {
 		if j.Name == startFilesJob && j.State == worker.StateFailing {
 			add(fault.New(fault.Corrupt, "host %s: %s", cmp.Or(j.HostName, j.Host.String()), j.LastError))
@@ -244,13 +254,14 @@ func keepRunning(err error) error {
 	return fmt.Errorf("%w. Keep ostor running, and see ostor status in half a minute", err)
 }
 
-// WithRescued adds to an error that the store in dir has a damaged file which can be put back. It
-// returns err itself if there is none.
+// WithRescued adds advice to err if the store in dir has a damaged file of which a rescued copy
+// exists. Otherwise it returns err as it is.
 func WithRescued(err error, dir string) error {
 	if err == nil {
 		return nil
 	}
-	damaged, _ := stall.Call(dir, func() ([]discovery.Rescued, error) { // err says more than this error
+	// Ignore a failure of this look-up, because err is the more useful error.
+	damaged, _ := stall.Call(dir, func() ([]discovery.Rescued, error) {
 		fsys, err := fsbackend.NewOS(dir)
 		if err != nil {
 			return nil, err
@@ -264,8 +275,8 @@ func WithRescued(err error, dir string) error {
 		restoreFilesCommand(dir), err)
 }
 
-// refuseIfRescued returns fault.Exists if a damaged file whose name has a prefix can be put back.
-// It guards the steps that would give such a file up.
+// refuseIfRescued returns fault.Exists if there is a rescued copy of a damaged file whose name
+// begins with prefix. Call it before a step that would give such a file up.
 func refuseIfRescued(fsys fsbackend.FS, prefix string) error {
 	damaged, err := discovery.RescuedFiles(fsys)
 	if err != nil {

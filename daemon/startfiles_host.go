@@ -20,17 +20,18 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// goodSuffix ends the name of the copy of a host's file, which lies beside that file. The copy of
-// a key must not be on the mount, from which the operator has kept the key away.
+// goodSuffix is appended to the name of a damaged host file to name its rescued copy. The copy lies
+// beside the file and not on the mount, because it may be a key that the operator has deliberately
+// kept off the mount.
 const goodSuffix = ".good"
 
 // hostFiles are files of this host that a start reads together.
 type hostFiles struct {
 	paths []string
-	// check reads the files as a start does. It is called only when they have changed. nil = they
-	// must not change.
+	// validate reads the files as a start does. It is called only when they have changed. If it is
+	// nil, any change counts as damage.
 	check func() error
-	saves bool // a damaged file gets a copy of its last good content
+	saves bool // whether to save a copy of the last good content of a damaged file
 
 	known map[string][]byte // the last good contents; nil = the files have not been good yet
 	saved []string          // copies that this process has written
@@ -105,7 +106,7 @@ func (e *Env) startFilesOfGateway() (all []*hostFiles) {
 	return all
 }
 
-// watchGateway begins to look at the files that the next start of a gateway needs.
+// watchGateway starts the periodic check of the files that the next start of a gateway needs.
 func (e *Env) watchGateway(t cluster.Topology) *fileWatch {
 	keys := e.newKeyWatch(t)
 	files := slices.Concat(e.startFilesOfHost(), e.startFilesOfGateway())
@@ -114,8 +115,9 @@ func (e *Env) watchGateway(t cluster.Topology) *fileWatch {
 	})
 }
 
-// WatchHostFiles looks at the files of this host that the next start needs, until ctx ends. It is
-// for a process without a gateway. Nothing waits for it, because a file may hang.
+// WatchHostFiles periodically checks the files of this host that the next start needs, until ctx
+// ends. It is for a process without a gateway. Nothing waits for the check, because a file may
+// hang.
 func (p *Process) WatchHostFiles(ctx context.Context) {
 	files := p.startFilesOfHost()
 	w := startFileWatch(ctx, p.Log, 0, hostFilesEvery, func(context.Context) error { return lookAtAll(files) })
@@ -125,7 +127,7 @@ func (p *Process) WatchHostFiles(ctx context.Context) {
 
 func lookAtAll(all []*hostFiles) (errs error) {
 	for _, h := range all {
-		// A file that hangs does not keep a process from starting.
+		// A file that hangs is not damage, because it does not keep a process from starting.
 		if err := h.look(); !errors.Is(err, stall.ErrNoAnswer) {
 			errs = errors.Join(errs, err)
 		}
@@ -133,6 +135,8 @@ func lookAtAll(all []*hostFiles) (errs error) {
 	return errs
 }
 
+// check compares the files with their last good contents. If they have changed and are valid, it
+// remembers the new contents. If they are not valid, it returns an error with advice.
 func (h *hostFiles) look() error {
 	now, err := stall.Call(h.paths[0], h.read)
 	if err != nil {
@@ -144,7 +148,9 @@ func (h *hostFiles) look() error {
 	switch {
 	case errors.Is(err, stall.ErrNoAnswer):
 		return err
-	case err != nil && h.known == nil: // They are no regular files, or the process has started without them.
+	// The files have never been good: they are not regular files, or the process has started
+	// without them.
+	case err != nil && h.known == nil:
 		return nil
 	case err != nil:
 		return h.report(now, err)
@@ -155,7 +161,8 @@ func (h *hostFiles) look() error {
 	return h.removeCopies()
 }
 
-// read returns the contents of those files that are regular, and can be read.
+// read returns the contents of those files that can be read. It returns stall.ErrNoAnswer if one of
+// them is not a regular file.
 func (h *hostFiles) read() (map[string][]byte, error) {
 	contents := map[string][]byte{}
 	for _, name := range h.paths {
@@ -164,7 +171,7 @@ func (h *hostFiles) read() (map[string][]byte, error) {
 			continue
 		}
 		if !info.Mode().IsRegular() {
-			return nil, stall.ErrNoAnswer // A pipe can be read only once.
+			return nil, stall.ErrNoAnswer // It may be a pipe, which can be read only once.
 		}
 		if b, err := parse.ReadFile(name, parse.StateLimit); err == nil {
 			contents[name] = b
@@ -180,7 +187,8 @@ func (h *hostFiles) verify() error {
 	return stall.Do(h.paths[0], h.check)
 }
 
-// report saves the copies, and describes the files that have changed.
+// report returns an error for each file that differs from its last good content. It also saves that
+// content, if h.saves is set.
 func (h *hostFiles) report(now map[string][]byte, cause error) (errs error) {
 	for _, name := range slices.Sorted(maps.Keys(h.known)) {
 		content, exists := now[name]
@@ -196,7 +204,8 @@ func (h *hostFiles) report(now map[string][]byte, cause error) (errs error) {
 	return errs
 }
 
-// save returns the advice for a damaged file.
+// save writes a copy of the last good content of a damaged file, if h.saves is set. It returns the
+// advice for the operator.
 func (h *hostFiles) save(name string) string {
 	if !h.saves {
 		return "Put a good file there"

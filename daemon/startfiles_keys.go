@@ -18,20 +18,23 @@ import (
 	"ostor/internal/fault"
 )
 
-// keyWatch looks at the files of the cluster keys. A key has no checksum. So the watch remembers
-// the first content that it has read, and relies on it once the keys have opened a user's secret.
-// Otherwise a gateway that has started with a damaged key would defend it against the right one.
+// keyWatch checks the files of the cluster keys for damage. A key has no checksum. So the watch
+// remembers the first content that it has read, and trusts that content once the keys have
+// decrypted a user's secret. Without this proof, a gateway that has started with a damaged key
+// would report the right key as damage.
 type keyWatch struct {
 	env      *Env
 	topology cluster.Topology
 	mount    *mountFiles
 
-	unproven map[string][]byte // by the names of their files
+	// unproven and proven have the contents of the key files, by their names. A key is proven once
+	// the keys have decrypted a secret.
+	unproven map[string][]byte
 	proven   map[string][]byte
-	local    []*hostFiles // the proven keys of --cluster-key
+	local    []*hostFiles // the proven keys that are in the files of --cluster-key
 }
 
-// newKeyWatch reads the present keys.
+// newKeyWatch returns a watch that has read the present cluster keys.
 func (e *Env) newKeyWatch(t cluster.Topology) *keyWatch {
 	w := &keyWatch{env: e, topology: t, mount: e.newMountFiles(), unproven: map[string][]byte{},
 		proven: map[string][]byte{}}
@@ -52,7 +55,8 @@ func (w *keyWatch) look(ctx context.Context) error {
 	return errors.Join(errs, w.mount.rescue(files, func() error { return nil }))
 }
 
-// readNewKeys ignores errors. Those of known files show when the files are compared.
+// readNewKeys adds the key files that the watch has not seen before to w.unproven. It ignores
+// errors. Damage of a known file shows later, when the file is compared with its proven content.
 func (w *keyWatch) readNewKeys() {
 	files, _ := w.readFiles()
 	for name, content := range files {
@@ -71,15 +75,16 @@ func (w *keyWatch) readFiles() (map[string][]byte, error) {
 		return store.Files()
 	}
 	return stall.Call(store.Local, func() (map[string][]byte, error) {
-		if info, err := os.Stat(store.Local); err != nil || !info.Mode().IsRegular() { // A pipe is read only once.
+		// Skip a pipe, because it can be read only once.
+		if info, err := os.Stat(store.Local); err != nil || !info.Mode().IsRegular() {
 			return nil, err
 		}
 		return store.Files()
 	})
 }
 
-// prove makes the new keys proven if it can. It tries again at the next look if the name servers do
-// not answer.
+// prove moves the new keys to w.proven if they decrypt a user's secret. If the name servers do not
+// answer, the keys stay unproven, and the next check tries again.
 func (w *keyWatch) prove(ctx context.Context) error {
 	if len(w.unproven) == 0 {
 		return nil
@@ -109,9 +114,11 @@ func (w *keyWatch) prove(ctx context.Context) error {
 var errWrongKeys = fault.New(fault.Corrupt, "the files of the cluster key (%s, or the setting cluster-key) do not "+
 	"decrypt the secret keys of users", KeyFile)
 
-// openSomeSecret returns errWrongKeys if the first users have secrets, and the keys open none.
+// openSomeSecret tries to decrypt the secret keys of the first few users. It returns errWrongKeys
+// if these users have secrets, and keys decrypts none of them.
 func openSomeSecret(ctx context.Context, t cluster.Topology, keys [][]byte) error {
-	const someUsers, timeout = 16, 5 * time.Second
+	const someUsers = 16
+	const timeout = 5 * time.Second
 	ctx, cancel := context.WithTimeout(hold.Without(ctx), timeout)
 	defer cancel()
 	accounts, err := account.New(account.Options{Topology: t, Keys: func() ([][]byte, error) { return keys, nil }})
@@ -132,6 +139,8 @@ func openSomeSecret(ctx context.Context, t cluster.Topology, keys [][]byte) erro
 		switch {
 		case errors.Is(err, fault.Corrupt):
 			result = errWrongKeys
+		// A nil error ends the search too: one decrypted secret is enough. Skip a user who was
+		// deleted meanwhile.
 		case !errors.Is(err, fault.NotFound):
 			return err
 		}
@@ -139,13 +148,13 @@ func openSomeSecret(ctx context.Context, t cluster.Topology, keys [][]byte) erro
 	return result
 }
 
-// checkClusterKeys returns errWrongKeys if the keys that a start would read are not those of a
-// running volume. Keys that this command cannot read are no finding, because the store may have the
-// setting cluster-key.
+// checkClusterKeys returns errWrongKeys if the keys that a start would read do not decrypt the
+// secrets of a running volume. It is no error if this command cannot read the keys, because the
+// servers may get them from the setting cluster-key.
 func (e *Env) checkClusterKeys(ctx context.Context, volume cluster.ServiceID) error {
 	keys, err := ClusterKeys(e.FS, e.Config)
 	if err != nil {
-		return nil //nolint:nilerr // see above
+		return nil //nolint:nilerr // the servers may have their keys in other files
 	}
 	t, err := e.Topology(discovery.Volume{ID: volume})
 	if err != nil {

@@ -25,11 +25,12 @@ import (
 	"ostor/internal/testkit/shortdir"
 )
 
-// watchedStore is a running store whose looks the test makes by itself.
+// watchedStore is a running store whose file watches are stopped, so that the test can run their
+// checks itself.
 type watchedStore struct {
 	*testing.T
-	root string // with the directories store and local
-	key  string // the setting cluster-key
+	root string // the directory that contains "store" and "local"
+	key  string // the value of the setting cluster-key
 
 	env      *Env
 	topology *discovery.Topology
@@ -74,6 +75,7 @@ func (s *watchedStore) host() *Env {
 	return e
 }
 
+// start starts the servers and a gateway, and then stops their file watches.
 func (s *watchedStore) start() (err error) {
 	e := s.host()
 	v, err := FindVolume(e.FS, "")
@@ -97,7 +99,7 @@ func (s *watchedStore) start() (err error) {
 		}
 		return errors.Join(err, topology.Close(), StopAll(context.Background(), services))
 	}
-	s.Cleanup(func() { _ = stop() }) // Damage may make it fail.
+	s.Cleanup(func() { _ = stop() }) // The stop may fail in a damaged store.
 	objects, err := StartObject(s.Context(), e, v.Objects()[0])
 	if err != nil {
 		return err
@@ -130,7 +132,8 @@ func (s *watchedStore) start() (err error) {
 	return nil
 }
 
-// look makes two rounds of looks. It returns the copies on the mount, and the trouble of the jobs.
+// check runs each file watch twice, which is enough to report damage. It returns the rescued copies
+// on the mount, and the errors of the watches.
 func (s *watchedStore) look() (rescued []discovery.Rescued, trouble string) {
 	for _, w := range s.watches {
 		for range 2 {
@@ -155,19 +158,29 @@ func (s *watchedStore) wantNoReport() {
 // wantRestart checks that the next start works, and has lost nothing.
 func (s *watchedStore) wantRestart() {
 	s.Helper()
-	host, epoch := s.env.Host.ID, s.topology.Volume().Epoch
+	host := s.env.Host.ID
+	epoch := s.topology.Volume().Epoch
 	must.Succeed(s, s.stop())
 	must.Succeed(s, s.start())
 	u, err := s.accounts.Get(s.Context(), s.user.ID)
 	must.Succeed(s, err)
-	if u.Keys[0].Secret != s.user.Keys[0].Secret || s.env.Host.ID != host || s.topology.Volume().Epoch != epoch ||
-		!s.topology.Settings().On(discovery.SettingBlockPublic) {
-		s.Error("the store has started with another secret, host, descriptor or setting")
+	if u.Keys[0].Secret != s.user.Keys[0].Secret {
+		s.Error("the store has started with another secret")
+	}
+	if s.env.Host.ID != host {
+		s.Error("the store has started with another host id")
+	}
+	if s.topology.Volume().Epoch != epoch {
+		s.Error("the store has started with another descriptor")
+	}
+	if !s.topology.Settings().On(discovery.SettingBlockPublic) {
+		s.Error("the store has started without its setting")
 	}
 	s.wantNoReport()
 }
 
-// followAdvice puts the copies back, and reports whether there were any.
+// followAdvice restores the rescued copies, and runs the mv command that trouble recommends, if
+// any. It reports whether there was anything to restore.
 func (s *watchedStore) followAdvice(rescued []discovery.Rescued, trouble string) bool {
 	for _, r := range rescued {
 		_, err := r.Restore(s.env.FS)
@@ -196,6 +209,7 @@ func (s *watchedStore) files() (patterns []string) {
 	return slices.Compact(patterns)
 }
 
+// damages has the ways in which the tests damage a file, by their names.
 var damages = map[string]func(name string) error{
 	"removed": os.Remove,
 	"emptied": func(name string) error { return os.Truncate(name, 0) },
@@ -225,6 +239,8 @@ const (
 	volumeDir     = "store/volumes/01*/"
 )
 
+// TestDamagedStartFilesCanBePutBack damages each small file that a start needs. It checks that the
+// running store saves a copy, with which the store starts again.
 func TestDamagedStartFilesCanBePutBack(t *testing.T) {
 	t.Parallel()
 	s := newWatchedStore(t, false)
@@ -249,15 +265,15 @@ func TestDamagedStartFilesCanBePutBack(t *testing.T) {
 	s.wantRestart()
 }
 
-// TestDamageOfEachFile finds the files that a start needs by trying them all. Damage must be
-// harmless, or be reported.
+// TestDamageOfEachFile damages every file of a running store, one at a time. Either the watches
+// must report the damage, or the next start must work.
 func TestDamageOfEachFile(t *testing.T) {
 	longtest.Only(t, "starts a store three times for each of its files")
 	t.Parallel()
 	for _, pattern := range newWatchedStore(t, false).files() {
 		for how := range damages {
 			if strings.HasSuffix(pattern, ".claim") && how == "removed" {
-				continue // The lease ends the service.
+				continue // Without its claim, the lease ends the service.
 			}
 			t.Run(strings.ReplaceAll(pattern, "*", "X")+" "+how, func(t *testing.T) {
 				t.Parallel()
@@ -276,13 +292,15 @@ func TestDamageOfEachFile(t *testing.T) {
 	}
 }
 
+// TestRescuedKeyOutlastsItsProcess checks that the rescued copy of a damaged cluster key is
+// reported, blocks a replacement of the key, and can still be restored after a restart.
 func TestRescuedKeyOutlastsItsProcess(t *testing.T) {
 	t.Parallel()
 	s := newWatchedStore(t, false)
 	s.damage("store/control/cluster.key", "flipped")
 	volume := s.topology.Volume()
 	if err := s.env.checkClusterKeys(t.Context(), volume.ID); !errors.Is(err, errWrongKeys) {
-		t.Errorf("fsck before the first look: %v", err)
+		t.Errorf("fsck before the first check: %v", err)
 	}
 	s.look()
 	health, err := agent.ReadHealth(t.Context(), s.env.FS, volume.Created, 0)
@@ -298,7 +316,7 @@ func TestRescuedKeyOutlastsItsProcess(t *testing.T) {
 		t.Errorf("a new cluster key: %v", err)
 	}
 
-	// This gateway starts with the damaged key. It must not take the right one for damage.
+	// This gateway starts with the damaged key. It must not report the right key as damage.
 	must.Succeed(s, s.start())
 	rescued, trouble := s.look()
 	if len(rescued) != 1 || !strings.Contains(trouble, "do not decrypt") {
@@ -337,15 +355,17 @@ func TestLocalKeyStaysOffTheMount(t *testing.T) {
 	s.wantRestart()
 }
 
-// TestChangesAreNoDamage replaces each kind of start file in the regular way.
+// TestChangesAreNoDamage replaces each kind of start file in the regular way, and checks that the
+// watches report no damage.
 func TestChangesAreNoDamage(t *testing.T) {
 	t.Parallel()
 	s := newWatchedStore(t, false)
-	e, volume := s.env, s.topology.Volume().ID
+	e := s.env
+	volume := s.topology.Volume().ID
 	c := e.Config
 	c.Log = "error"
 	must.Succeed(s, RotateClusterKey(t.Context(), c, e.Path, false, func(string) {}))
-	for range 12 { // more than the epochs that stay
+	for range 12 { // Make more epochs than are kept, so that old files are removed.
 		_, err := discovery.ChangeVolume(e.FS, volume, func(*discovery.Volume) error { return nil })
 		must.Succeed(s, err)
 		_, err = discovery.PutSettings(e.FS, discovery.Setting{Key: discovery.SettingBlockPublic, Value: "1"})
@@ -353,7 +373,7 @@ func TestChangesAreNoDamage(t *testing.T) {
 	}
 	s.wantNoReport()
 
-	// The old key stays needed, and the new one is watched too.
+	// After the rotation the old key is still needed, so the watch must rescue both keys.
 	s.damage("store/control/cluster.key*", "removed")
 	rescued, _ := s.look()
 	if len(rescued) != 3 {
@@ -361,7 +381,8 @@ func TestChangesAreNoDamage(t *testing.T) {
 	}
 	s.followAdvice(rescued, "")
 
-	// A former owner finds its files removed by the next one.
+	// A later owner of a service removes the files of a former one. The former owner must not
+	// rescue them.
 	var former []discovery.StartFile
 	for _, service := range s.services {
 		files, err := discovery.ServiceStartFiles(e.FS, service.ID, service.past,

@@ -27,7 +27,7 @@ type stoppedService struct {
 	env    Env
 	fsys   *memfs.FS
 	id     cluster.ServiceID
-	object cluster.ObjectID // that an object server has
+	object cluster.ObjectID // the newest object, if the service is an object server
 }
 
 func newStoppedService(t *testing.T, kind cluster.ServiceType) *stoppedService {
@@ -43,7 +43,8 @@ func newStoppedService(t *testing.T, kind cluster.ServiceType) *stoppedService {
 	return s
 }
 
-// on returns the environment of a host that cannot prove the exit of any process.
+// on returns the environment of a host that uses fsys. Its host-local directory is new, so it
+// cannot prove the exit of any earlier process.
 func (s *stoppedService) on(host cluster.HostID, fsys fsbackend.FS) *Env {
 	e := s.env
 	e.FS = fsys
@@ -57,7 +58,8 @@ func (s *stoppedService) start(ctx context.Context, e *Env) (*Service, error) {
 	})
 }
 
-// serve starts without a takeover, which needs a release of every owner since the last manifest.
+// serve starts the service, uses it, and stops it. It permits no takeover, so it fails unless every
+// owner since the last manifest has left a release.
 func (s *stoppedService) serve(e *Env) {
 	s.Helper()
 	service, err := s.start(s.Context(), e)
@@ -72,7 +74,8 @@ func (s *stoppedService) serve(e *Env) {
 	}
 }
 
-// succeed checks that the same host and another one can go on at once, also after a power cut.
+// succeed checks that the service was released, and that the same host or another one can start it
+// at once, also after a power cut.
 func (s stoppedService) succeed(fsys *memfs.FS, host cluster.HostID, when string) {
 	s.Helper()
 	if status, err := lease.ReadStatus(fsys, discovery.ServiceDir(s.id), lease.Status{}); !status.Released {
@@ -84,10 +87,12 @@ func (s stoppedService) succeed(fsys *memfs.FS, host cluster.HostID, when string
 	s.serve(s.on(9, fsys.CrashClone(memfs.Nothing)))
 }
 
+// eachStart runs test for both types of server, each on the host that served last and on another
+// host.
 func eachStart(t *testing.T, test func(s *stoppedService, host cluster.HostID)) {
 	t.Parallel()
 	for _, kind := range []cluster.ServiceType{cluster.TypeName, cluster.TypeObject} {
-		for _, host := range []cluster.HostID{1, 2} { // the first one inherits the files
+		for _, host := range []cluster.HostID{1, 2} { // Only host 1 inherits the files.
 			t.Run(fmt.Sprint(kind, " on host ", host), func(t *testing.T) {
 				t.Parallel()
 				test(newStoppedService(t, kind), host)
@@ -96,8 +101,9 @@ func eachStart(t *testing.T, test func(s *stoppedService, host cluster.HostID)) 
 	}
 }
 
-// stopAtEachOperation ends the context of run at each of its operations on the mount, or at some of
-// them in a quick test.
+// stopAtEachOperation calls run again and again, and cancels its context at a later operation on
+// the mount each time. After each call, the service must be able to start at once. A quick test
+// tries only some of the operations.
 func (s *stoppedService) stopAtEachOperation(host cluster.HostID, run func(context.Context, *Env) error) {
 	step := 23
 	if longtest.On(s.T) {
@@ -138,7 +144,8 @@ func TestStopAtEachStepOfACommand(t *testing.T) {
 	})
 }
 
-// TestStopWhileFsckOpens stops the check when it has just claimed a service.
+// TestStopWhileFsckOpens cancels fsck when it has just claimed a service, and checks that fsck
+// releases the service.
 func TestStopWhileFsckOpens(t *testing.T) {
 	eachStart(t, func(s *stoppedService, host cluster.HostID) {
 		v, err := FindVolume(s.fsys, "")
@@ -196,15 +203,16 @@ func TestFailedStartReleases(t *testing.T) {
 	})
 }
 
-// TestFailedWriteOfAStartLeavesNoRelease keeps the next owner from inheriting a torn manifest.
+// TestFailedWriteOfAStartLeavesNoRelease checks that a start leaves no release if it cannot write
+// its manifest. With a release, the next owner would inherit a torn manifest.
 func TestFailedWriteOfAStartLeavesNoRelease(t *testing.T) {
 	eachStart(t, func(s *stoppedService, host cluster.HostID) {
 		for _, cause := range []error{syscall.EIO, syscall.ENOSPC} {
 			fsys := s.fsys.CrashClone(memfs.Nothing)
 			rule := faultfs.Rule{Ops: faultfs.OpWrite, Name: fsbackend.ManifestName, Err: cause}
 			_, err := s.start(s.Context(), s.on(host, faultfs.New(fsys, 1, rule)))
-			if status, _ := lease.ReadStatus(fsys, discovery.ServiceDir(s.id), lease.Status{}); err == nil ||
-				status.Released {
+			status, _ := lease.ReadStatus(fsys, discovery.ServiceDir(s.id), lease.Status{})
+			if err == nil || status.Released {
 				s.Errorf("after %v, the start returns %v, and leaves %+v", cause, err, status)
 			}
 		}

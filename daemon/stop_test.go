@@ -18,8 +18,9 @@ import (
 	"ostor/objserver/objrpc"
 )
 
-// TestCutOffStopReleases stops a name server without time for its last checkpoint. Another host can
-// take it over without waiting, because the log is complete and the owner released it.
+// TestCutOffStopReleases stops a name server without time for its last checkpoint. It checks that
+// another host can start the server without waiting, because the log is complete and the owner has
+// released the lease.
 func TestCutOffStopReleases(t *testing.T) {
 	t.Parallel()
 	tmp := t.TempDir()
@@ -52,7 +53,7 @@ func TestCutOffStopReleases(t *testing.T) {
 	}
 	late, cancel := context.WithCancel(t.Context())
 	cancel()
-	// A quick stop may end before it looks at the context.
+	// A quick stop may succeed before it notices the cancelled context.
 	if err := s.Stop(late); err != nil && !errors.Is(err, context.Canceled) {
 		t.Errorf("stopped without time: got %v", err)
 	}
@@ -65,7 +66,8 @@ func TestCutOffStopReleases(t *testing.T) {
 	}
 }
 
-// gate is a body or a reader that waits at its first use until open is closed.
+// gate is an io.Reader and io.Writer that blocks until open is closed. It closes reached at its
+// first use.
 type gate struct {
 	reached, open chan struct{}
 	once          sync.Once
@@ -87,9 +89,9 @@ func (g *gate) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// TestHandOver stops an object server during a download that never ends, and a slow upload. The
-// server answers while it waits for the upload. It cuts the download, which is no error, and
-// another host continues without a takeover.
+// TestHandOver hands an object server over during a slow upload and a download that never ends. It
+// checks that the server keeps answering while it waits for the upload, and that it aborts the
+// download without failing. Another host then continues without a takeover.
 func TestHandOver(t *testing.T) {
 	t.Parallel()
 	tmp := t.TempDir()
@@ -122,7 +124,8 @@ func TestHandOver(t *testing.T) {
 	late := cluster.NewObjectID()
 	must(create(old, len(content), http.NoBody))
 
-	reader, body := newGate(), newGate()
+	reader := newGate()
+	body := newGate()
 	downloaded := make(chan error)
 	uploaded := make(chan error)
 	stopped := make(chan error)
@@ -131,7 +134,8 @@ func TestHandOver(t *testing.T) {
 	<-reader.reached
 	<-body.reached
 	go func() { stopped <- s.HandOver(ctx) }()
-	time.Sleep(2 * cutAfter) // to show that nothing is cut or refused
+	// Wait long enough to show that no call is aborted or refused while the upload runs.
+	time.Sleep(2 * cutAfter)
 	must(create(late, 100, http.NoBody))
 	close(body.open)
 	must(<-uploaded)

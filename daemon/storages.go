@@ -24,13 +24,13 @@ import (
 
 // Files of a storage, relative to its ostor directory.
 const (
-	serviceNameFile = "control/name"    // address of the configuration service; people may edit it
-	storageFile     = "control/storage" // URI of the storage
+	serviceNameFile = "control/name"    // has the address of the configuration service; people may edit it
+	storageFile     = "control/storage" // has the URI of the storage
 )
 
 // MountedStorage is a storage of a cluster that this host mounts.
 type MountedStorage struct {
-	Path    string // of the ostor directory
+	Path    string // path of the ostor directory
 	URI     string
 	Service string // address of the configuration service
 }
@@ -38,7 +38,7 @@ type MountedStorage struct {
 // mountTimeout is how long a hanging mount can delay a command.
 const mountTimeout = 3 * time.Second
 
-// publishTimeout is for a slow mount that has to get a new configuration.
+// publishTimeout is how long a slow mount may take to store a new configuration.
 const publishTimeout = 20 * time.Second
 
 // OpenStorage reads which storage an ostor directory belongs to. It returns fault.NotFound for a
@@ -65,22 +65,24 @@ func OpenStorage(path string) (s MountedStorage, err error) {
 	return s, nil
 }
 
-// mountLocks has a channel for each mount point. Who is in it uses the mount. So a hanging mount
-// costs one goroutine, however often it is tried.
+// mountLocks has a lock for each mount point, in the form of a channel with capacity 1. Only the
+// holder of the lock uses the mount. So a hanging mount blocks one goroutine, however often it is
+// tried.
 var mountLocks sync.Map
 
 // onMount returns what f returns. It runs f in a goroutine, because the mount may hang. It returns
 // false when ctx ends first.
 func onMount[T any](ctx context.Context, point string, f func() T) (result T, ok bool) {
-	lock, _ := mountLocks.LoadOrStore(point, make(chan struct{}, 1))
+	stored, _ := mountLocks.LoadOrStore(point, make(chan struct{}, 1))
+	lock := stored.(chan struct{})
 	select {
-	case lock.(chan struct{}) <- struct{}{}:
+	case lock <- struct{}{}:
 	case <-ctx.Done():
 		return result, false
 	}
 	done := make(chan T, 1)
 	go func() {
-		defer func() { <-lock.(chan struct{}) }()
+		defer func() { <-lock }()
 		done <- f()
 	}()
 	select {
@@ -91,9 +93,9 @@ func onMount[T any](ctx context.Context, point string, f func() T) (result T, ok
 	}
 }
 
-// FindStorages returns the storages that this host mounts: the directories below the root of a
-// mounted file system that InitStorage has prepared, and the storage with which the host was added.
-// It skips mounts that do not answer.
+// FindStorages returns the storages that this host mounts. It finds the directories that
+// InitStorage has prepared directly below a mount point, and the storage with which the host was
+// added. It skips mounts that do not answer.
 func FindStorages(ctx context.Context) ([]MountedStorage, error) {
 	ctx, cancel := context.WithTimeout(ctx, mountTimeout)
 	defer cancel()
@@ -112,6 +114,8 @@ func findStorages(ctx context.Context) ([]MountedStorage, error) {
 	})
 	slices.Sort(points)
 	points = slices.Compact(points)
+
+	// Search all mounts in parallel, so that one that hangs does not delay the others.
 	found := make(chan []MountedStorage, len(points))
 	for _, p := range points {
 		go func() {
@@ -120,7 +124,9 @@ func findStorages(ctx context.Context) ([]MountedStorage, error) {
 		}()
 	}
 	var all []MountedStorage
-	if own := memberMount(); own != "" { // it can lie at any depth
+	// The search finds only directories right below a mount point, but this host's own storage can
+	// be at any depth.
+	if own := memberMount(); own != "" {
 		all, _ = onMount(ctx, own, func() []MountedStorage {
 			if s, err := OpenStorage(own); err == nil {
 				return []MountedStorage{s}
@@ -135,8 +141,8 @@ func findStorages(ctx context.Context) ([]MountedStorage, error) {
 	return slices.Compact(all), nil
 }
 
-// storagesOn returns the storages in a mounted file system. It skips directories of other users,
-// who could pretend to be the cluster.
+// storagesOn returns the storages in a mounted file system. It skips the directories of untrusted
+// users, who could pretend to be the cluster.
 func storagesOn(point string) (list []MountedStorage) {
 	names, _ := filepath.Glob(filepath.Join(point, "*", storageFile))
 	for _, n := range names {
@@ -152,14 +158,16 @@ func storagesOn(point string) (list []MountedStorage) {
 }
 
 // trusted reports whether a directory belongs to root, to this user, to the services' user, or to
-// the owner of the whole file system. NFS shows root's files as owned by another user.
+// the owner of the mount point. The last case is for NFS, which shows root's files as owned by
+// another user.
 func trusted(path, point string) bool {
 	owner := ownerOf(path)
 	return owner >= 0 && slices.Contains([]int{0, os.Geteuid(), serviceUser(), ownerOf(point)}, owner)
 }
 
-// PublishConfiguration writes the configuration to all its storages that this host mounts. It
-// returns the newest one that is there then, nil when this host mounts none.
+// PublishConfiguration writes the configuration s to each of its storages that this host mounts. It
+// returns the newest configuration that these storages have afterwards, or nil if this host mounts
+// none of them.
 func PublishConfiguration(ctx context.Context, s *configuration.State) (newest *configuration.State, err error) {
 	ctx, cancelAll := context.WithTimeout(ctx, publishTimeout)
 	defer cancelAll()
@@ -169,8 +177,10 @@ func PublishConfiguration(ctx context.Context, s *configuration.State) (newest *
 	if err != nil {
 		return nil, err
 	}
-	// An old copy of a storage can still be mounted, and belong to a former cluster. That is no
-	// error if the storage itself has taken the configuration.
+
+	// An old copy of a storage can still be mounted, with the same URI, and belong to a former
+	// cluster. It refuses the configuration with fault.Exists. Report that only if no other
+	// directory with this URI was found.
 	taken := map[string]bool{}
 	copies := map[string]error{}
 	for _, m := range mounted {
@@ -188,7 +198,10 @@ func PublishConfiguration(ctx context.Context, s *configuration.State) (newest *
 		}
 		taken[m.URI] = true
 		err = errors.Join(err, failure)
-		if p.newest != nil && (newest == nil || p.newest.Epoch > newest.Epoch) {
+		if p.newest == nil {
+			continue
+		}
+		if newest == nil || p.newest.Epoch > newest.Epoch {
 			newest = p.newest
 		}
 	}
@@ -228,11 +241,11 @@ func IsMountPoint(path string) (bool, error) {
 	return slices.Contains(points, path), nil
 }
 
-// SchemeOf returns the scheme for the storage in a directory.
+// SchemeOf returns the URI scheme for the storage in a directory, such as "cephfs" or "file".
 func SchemeOf(path string) string { return cmp.Or(mounts.Judge(path).Scheme, "file") }
 
-// GiveToServices gives a store to the user of the services, if this process is root's and the host
-// has that user. Other files in the directory keep their owners.
+// GiveToServices makes the services' user the owner of a store, if this process runs as root and
+// the host has that user. Other files in the directory keep their owners.
 func GiveToServices(path string) error {
 	user := serviceUser()
 	if user <= 0 || os.Geteuid() != 0 {
@@ -241,15 +254,22 @@ func GiveToServices(path string) error {
 	return fsbackend.GiveDir(path, []string{"control", "services", "volumes", audit.Dir, traffic.Dir}, user)
 }
 
-// InitStorage makes an ostor directory on a mounted file system a storage of a cluster. A new or
-// empty directory, and a store of root, go to the user of the services.
+// InitStorage turns an ostor directory on a mounted file system into a storage of a cluster. The
+// services' user becomes the owner if the directory is new. It also becomes the owner of a
+// directory of root that is empty or has a store.
 func InitStorage(path string, s MountedStorage) error {
-	entries, missing := os.ReadDir(path)
+	entries, readErr := os.ReadDir(path)
 	if err := MakeDir(path); err != nil {
 		return err
 	}
-	if isNew := missing != nil; isNew || ownerOf(path) == 0 && (len(entries) == 0 || IsStore(path) == nil) {
-		_ = GiveToServices(path) // a file system without owners refuses it, and does not need it
+	isNew := readErr != nil
+	giveAway := isNew
+	if !isNew && ownerOf(path) == 0 {
+		giveAway = len(entries) == 0 || IsStore(path) == nil
+	}
+	if giveAway {
+		// Ignore an error: a file system without owners refuses the change, and does not need it.
+		_ = GiveToServices(path)
 	}
 	fsys, err := fsbackend.NewOS(path)
 	if err != nil {
@@ -264,7 +284,8 @@ func InitStorage(path string, s MountedStorage) error {
 	return atomicfile.Replace(filepath.Join(path, storageFile), []byte(s.URI+"\n"), 0o600)
 }
 
-// NameService writes into an ostor directory where new hosts find the configuration service.
+// NameService records the address of the configuration service in an ostor directory, where new
+// hosts find it.
 func NameService(path, address string) error {
 	return atomicfile.Replace(filepath.Join(path, serviceNameFile), []byte(address+"\n"), 0o600)
 }

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestPlantedStorage makes the storage of a cluster and, as another user, a directory that looks
-// like one.
+// TestPlantedStorage checks that storagesOn finds the storage of a cluster, but ignores an
+// imitation that belongs to another user.
 func TestPlantedStorage(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {

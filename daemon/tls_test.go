@@ -30,7 +30,8 @@ import (
 	"ostor/internal/testkit/shortdir"
 )
 
-// Services on TCP with certificates of one CA serve a process that has one, and nobody else.
+// TestServicesOverTLS checks that services on TCP answer only processes with a certificate of the
+// same CA.
 func TestServicesOverTLS(t *testing.T) {
 	t.Parallel()
 	dir := shortdir.New(t)
@@ -62,7 +63,7 @@ func TestServicesOverTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	running = append(running, osrv)
-	way := func(c Config) *discovery.Topology {
+	topologyWith := func(c Config) *discovery.Topology {
 		t.Helper()
 		top, err := (&Env{Config: c, FS: e.FS, Log: e.Log}).Topology(v)
 		if err != nil {
@@ -71,7 +72,7 @@ func TestServicesOverTLS(t *testing.T) {
 		t.Cleanup(func() { _ = top.Close() })
 		return top
 	}
-	top := way(c)
+	top := topologyWith(c)
 	nsrv, err := StartName(t.Context(), e, v.Names[0], top)
 	if err != nil {
 		t.Fatal(err)
@@ -111,6 +112,8 @@ func TestServicesOverTLS(t *testing.T) {
 	if err := greeting(t, osrv.Addr, mustTLS(t, certs, c.TLSCert, c.TLSKey), false); err == nil {
 		t.Error("the object server accepts a connection without a certificate")
 	}
+
+	// A process with a certificate of another CA, or with none, cannot store an object.
 	stranger := newCA(t, filepath.Join(dir, "other"))
 	foreign := c
 	foreign.TLSCert, foreign.TLSKey = stranger.issue(t, "stranger")
@@ -120,14 +123,15 @@ func TestServicesOverTLS(t *testing.T) {
 	plain.TLSCA = ""
 	for name, c := range map[string]Config{"a certificate of another CA": foreign, "no TLS": plain} {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-		if err := put(ctx, way(c)); err == nil {
+		if err := put(ctx, topologyWith(c)); err == nil {
 			t.Errorf("%s: the object server took a request", name)
 		}
 		cancel()
 	}
 }
 
-// greeting connects to a service and waits a moment for an alert.
+// greeting makes a TLS handshake with a service, with or without a client certificate. It then
+// waits a moment for an alert with which the service refuses the connection.
 func greeting(t *testing.T, addr string, security *tls.Config, certificate bool) error {
 	t.Helper()
 	if !certificate {
@@ -138,7 +142,9 @@ func greeting(t *testing.T, addr string, security *tls.Config, certificate bool)
 		return err
 	}
 	defer func() { _ = conn.Close() }()
-	_ = conn.SetReadDeadline(time.Now().Add(time.Second)) // a service says nothing before the hello
+	// A service sends nothing before the client's hello, so a timeout means that it has accepted
+	// the connection.
+	_ = conn.SetReadDeadline(time.Now().Add(time.Second))
 	_, err = conn.Read(make([]byte, 1))
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return nil
@@ -146,8 +152,8 @@ func greeting(t *testing.T, addr string, security *tls.Config, certificate bool)
 	return err
 }
 
-// TestAddressNeedsTLS: without certificates no service answers on TCP, also not on loopback. The
-// error names the remedy.
+// TestAddressNeedsTLS checks that no service listens on TCP without certificates, not even on
+// loopback, and that the error names the remedy.
 func TestAddressNeedsTLS(t *testing.T) {
 	t.Parallel()
 	dir := shortdir.New(t)
@@ -174,7 +180,7 @@ func TestAddressNeedsTLS(t *testing.T) {
 			t.Errorf("an agent with --rpc %s: got %v", addr, err)
 		}
 	}
-	// The refusal gave everything back: the same service starts on a unix socket.
+	// The failed starts have released the service, so it starts on a unix socket.
 	e.Config.RPC = "unix"
 	s, err := StartObject(t.Context(), e, v.Objects()[0])
 	if err != nil {
@@ -211,6 +217,8 @@ func newCA(t *testing.T, dir string) *ca {
 	return a
 }
 
+// sign creates a key for cert, and signs cert with the CA's key. The CA's own certificate, which
+// comes first, signs itself.
 func (a *ca) sign(t *testing.T, cert *x509.Certificate) ([]byte, *ecdsa.PrivateKey) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -228,12 +236,13 @@ func (a *ca) sign(t *testing.T, cert *x509.Certificate) ([]byte, *ecdsa.PrivateK
 	return der, key
 }
 
+// issue issues a certificate for a host, and returns the names of its two files.
 func (a *ca) issue(t *testing.T, name string) (cert, key string) {
 	t.Helper()
 	return a.issueFor(t, name, role.Host.URI())
 }
 
-// issueFor issues a certificate with URIs that are not a host's URI.
+// issueFor issues a certificate with the given URIs as alternative names.
 func (a *ca) issueFor(t *testing.T, name string, uris ...*url.URL) (cert, key string) {
 	t.Helper()
 	der, k := a.sign(t, &x509.Certificate{SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: name},

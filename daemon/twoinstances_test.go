@@ -14,10 +14,10 @@ import (
 	"ostor/internal/testkit/shortdir"
 )
 
-// TestTwoInstancesOnOneDirectory starts the services of a directory a second time while they run:
-// on the same host, and as another host, which has local files of its own. The second one is
-// refused, and says by whom; the first one goes on as if nothing had happened, and after it has
-// ended the second one finds everything.
+// TestTwoInstancesOnOneDirectory starts the services of a directory a second time while they run,
+// both on the same host and on another one. It checks that the second instance is refused, and that
+// the first one goes on undisturbed. After the first instance has stopped, the second one finds all
+// data.
 func TestTwoInstancesOnOneDirectory(t *testing.T) {
 	t.Parallel()
 	tmp := t.TempDir()
@@ -55,13 +55,16 @@ func TestTwoInstancesOnOneDirectory(t *testing.T) {
 		return cluster.RecordChange{Name: fmt.Sprintf("/u/%d", n), Value: []byte("x")}
 	}
 	for n, e := range []*Env{env("one"), env("two"), env("one")} {
-		if second, err := start(e); err == nil {
+		second, err := start(e)
+		if err == nil {
 			_ = StopAll(context.Background(), second)
 			t.Fatalf("instance %d starts beside the first", n+2)
-		} else if k := fault.KindOf(err); k != fault.Exists && k != fault.Unavailable && k != fault.Precondition {
-			t.Errorf("instance %d: %v", n+2, err)
-		} else {
+		}
+		switch fault.KindOf(err) {
+		case fault.Exists, fault.Unavailable, fault.Precondition:
 			t.Logf("instance %d: %v", n+2, err)
+		default:
+			t.Errorf("instance %d: %v", n+2, err)
 		}
 		for _, s := range running {
 			if err := s.lease.Check(); err != nil {

@@ -31,8 +31,8 @@ const ConfigurationDir = "/var/lib/ostor/configuration"
 // KeyFile is the file of the cluster key on the mount, unless --cluster-key names another file.
 const KeyFile = clusterkey.FirstFile
 
-// InitVolume makes a volume with the directories of its services. It makes the cluster key when
-// there is none. The volume and its services get no id in taken.
+// InitVolume creates a volume with the directories of its services. It creates the cluster key if
+// there is none. The volume and its services get ids that are not in taken.
 func InitVolume(fs fsbackend.FS, c Config, taken ...cluster.ServiceID) (discovery.Volume, error) {
 	return InitVolumeWith(fs, c, discovery.VolumeSpec{Taken: taken})
 }
@@ -43,12 +43,14 @@ func InitVolumeWith(fs fsbackend.FS, c Config, spec discovery.VolumeSpec) (disco
 	if err := makeDirs(fs, "control", "volumes", "services"); err != nil {
 		return discovery.Volume{}, err
 	}
-	// A volume whose descriptor is missing looks like no volume, and a new one would hide it.
+	// Refuse if the descriptor of a volume is damaged but was rescued. Such a volume looks like no
+	// volume, and a new one would hide it.
 	if err := refuseIfRescued(fs, "volumes/"); err != nil {
 		return discovery.Volume{}, err
 	}
 	if spec.Once {
-		// A volume that exists has had its key. If that is lost, a new one would only hide it.
+		// If a volume exists, return it before a key is created. That volume has had a key, and a
+		// new key would only hide that the old one is lost.
 		if v, err := GatewayVolume(fs, ""); !errors.Is(err, fault.NotFound) {
 			return v, err
 		}
@@ -89,8 +91,8 @@ func FindVolume(fs fsbackend.FS, id string) (discovery.Volume, error) {
 		"there are %d volumes, choose one with --volume: %s", len(all), strings.Join(ids, ", "))
 }
 
-// GatewayVolume returns the volume with an id, or the first one when id is "". So a gateway without
-// --volume serves the same volume after another one was made.
+// GatewayVolume returns the volume with an id, or the first volume if id is "". In this way, a
+// gateway without --volume keeps serving the same volume after a second one was created.
 func GatewayVolume(fs fsbackend.FS, id string) (discovery.Volume, error) {
 	if all, err := discovery.Volumes(fs); id == "" && err == nil && len(all) > 1 {
 		return discovery.LoadVolume(fs, all[0])
@@ -98,7 +100,8 @@ func GatewayVolume(fs fsbackend.FS, id string) (discovery.Volume, error) {
 	return FindVolume(fs, id)
 }
 
-// A service that stays silent this long counts as unavailable. Then requests are held, or get 503.
+// A service that stays silent for these times counts as unavailable. Requests for it are then held,
+// or get 503.
 const (
 	dialTimeout    = 2 * time.Second
 	serviceTimeout = 5 * time.Second // for the first byte of a reply, and between two pieces of data
@@ -108,12 +111,13 @@ const (
 // servers of this process with SetLocalName and SetLocalObject.
 func (e *Env) Topology(v discovery.Volume) (*discovery.Topology, error) { return e.topology(v, false) }
 
-// ServerTopology is Topology for a process with one name server or object server. A cluster has
-// many of them, so they read the mount less often.
+// ServerTopology is Topology for a process with one name server or object server. It polls the
+// mount less often, because a cluster has many such processes.
 func (e *Env) ServerTopology(v discovery.Volume) (*discovery.Topology, error) {
 	return e.topology(v, true)
 }
 
+// topology implements Topology, or ServerTopology if relaxed is true.
 func (e *Env) topology(v discovery.Volume, relaxed bool) (*discovery.Topology, error) {
 	security, err := e.Config.TLS()
 	if err != nil {
@@ -132,6 +136,9 @@ func (e *Env) topology(v discovery.Volume, relaxed bool) (*discovery.Topology, e
 		},
 		DialObject: func(ctx context.Context, o discovery.Owner, id cluster.ServiceID) (cluster.ObjectServer, error) {
 			c, err := dialCheapest(ctx, e, o, options(o, id), objrpc.Dial)
+			// Choose how to read from the server: directly from its pool files where that is
+			// possible, or else over RPC through the read cache. A server's topology uses plain RPC
+			// for other hosts.
 			switch {
 			case err != nil || e.Host == nil:
 				return c, err
@@ -151,8 +158,8 @@ func (e *Env) topology(v discovery.Volume, relaxed bool) (*discovery.Topology, e
 	return discovery.New(opts)
 }
 
-// StartNames starts all name servers of a volume and adds them to t. With an error it also returns
-// the servers that run: the caller stops them.
+// StartNames starts all name servers of a volume and adds them to t. After an error it still
+// returns the servers that have started, and the caller must stop them.
 func (e *Env) StartNames(ctx context.Context, v discovery.Volume, t *discovery.Topology) ([]*Service, error) {
 	var running []*Service
 	for _, id := range v.Names {
@@ -182,6 +189,8 @@ type client interface {
 	Close() error
 }
 
+// dial connects to a running service and pings it. Its errors say what the user of a command should
+// do.
 func dial[C client](ctx context.Context, e *Env, id cluster.ServiceID,
 	connect func(context.Context, rpc.ClientOptions) (C, error)) (c C, err error) {
 	security, err := e.Config.TLS()
@@ -192,6 +201,7 @@ func dial[C client](ctx context.Context, e *Env, id cluster.ServiceID,
 	if err != nil {
 		return c, fault.Wrap(fault.Unavailable, err, "find service %s: is ostor running?", id)
 	}
+	// A running service on a port needs certificates. Say so, instead of reporting it as stopped.
 	if security == nil && strings.HasPrefix(o.Addresses[0], "tcp:") {
 		if s, err := lease.ReadStatus(e.FS, discovery.ServiceDir(id), lease.Status{}); err != nil || !s.Released {
 			return c, fault.New(fault.Invalid, "service %s answers at %s, and only with certificates: "+
@@ -215,8 +225,9 @@ func dial[C client](ctx context.Context, e *Env, id cluster.ServiceID,
 	return c, nil
 }
 
-// ExplainUnreachable returns a question instead of an error that says that no server listens.
-// Commands use it, because their users know nothing about sockets.
+// ExplainUnreachable replaces the error of a connection to which nobody listens with the question
+// whether ostor is running. It returns other errors as they are. Commands use it, because their
+// users know nothing about sockets.
 func ExplainUnreachable(err error, dir string) error {
 	if nobodyListens(err) {
 		return fault.New(fault.Unavailable, "the servers of %s do not answer: is ostor running?", dir)
@@ -226,7 +237,10 @@ func ExplainUnreachable(err error, dir string) error {
 
 // nobodyListens reports whether a connection failed because there is no process at its address.
 func nobodyListens(err error) bool {
-	return cannotConnect(err) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED))
+	if !cannotConnect(err) {
+		return false
+	}
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED)
 }
 
 // cannotConnect reports whether a call failed before it had a connection.

@@ -10,7 +10,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestInitOnceAndTheClusterKey runs `ostor init --once`, as each pod does when it starts.
+// TestInitOnceAndTheClusterKey checks that `ostor init --once`, which each pod runs when it starts,
+// never overwrites or replaces a cluster key.
 func TestInitOnceAndTheClusterKey(t *testing.T) {
 	t.Parallel()
 	m := memfs.New()
@@ -20,7 +21,7 @@ func TestInitOnceAndTheClusterKey(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// Another host has created the file of the key, and writes the key now.
+	// Another host has created the key's file, but has not written the key yet.
 	f, err := m.Create(KeyFile)
 	if err != nil {
 		t.Fatal(err)
@@ -43,7 +44,8 @@ func TestInitOnceAndTheClusterKey(t *testing.T) {
 		t.Error(err)
 	}
 
-	// A new key instead of a lost one would let gateways start that cannot read any secret.
+	// A lost key must not be replaced. With a new key, gateways would start that cannot read any
+	// secret.
 	if err := m.Remove(KeyFile); err != nil {
 		t.Fatal(err)
 	}
