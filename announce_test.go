@@ -13,11 +13,13 @@ import (
 	"ostor/internal/testkit/shortdir"
 )
 
-// TestFirstUserStaysNew lets first starts fail after they have made the user. The user is new for
-// the first start that succeeds, and for no later one.
+// TestFirstUserStaysNew lets the first starts of a store fail, or be killed, after they have
+// created the first user. It checks that the user is new for the first start that succeeds, and for
+// no later one.
 func TestFirstUserStaysNew(t *testing.T) {
 	const variable = "OSTOR_TEST_KILLED_START"
 	t.Parallel()
+	// The test runs itself as a child process, which is killed at the end of its start.
 	if dir := os.Getenv(variable); dir != "" {
 		c := oneVolume(t, dir)
 		_, err := Start(t.Context(), Options{Dir: dir, Config: &c,
@@ -60,7 +62,8 @@ func TestFirstUserStaysNew(t *testing.T) {
 	}
 }
 
-// oneVolume returns the settings of a store whose directory also has the files of the host.
+// oneVolume returns the settings of a small store whose host-local directory and run directory are
+// below dir.
 func oneVolume(t *testing.T, dir string) daemon.Config {
 	c, _ := smallStore(t)
 	c.Local = filepath.Join(dir, "local")

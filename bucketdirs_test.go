@@ -12,7 +12,7 @@ import (
 	"ostor/internal/s3client"
 )
 
-// answer returns the code of an error, or "" for success.
+// answer sends an S3 request for a bucket to s. It returns the S3 error code, or "" for success.
 func answer(t *testing.T, s *Server, method, bucket string) string {
 	t.Helper()
 	u, err := url.Parse(s.Endpoint)
@@ -33,6 +33,8 @@ func answer(t *testing.T, s *Server, method, bucket string) string {
 	return ""
 }
 
+// TestBucketDirs checks that empty directories become buckets, at the start and later, and that
+// deleted buckets do not come back. It tests a plain store, and a store inside a drive of MinIO.
 func TestBucketDirs(t *testing.T) {
 	t.Parallel()
 	for _, store := range []string{"", cli.DriveStore} {
@@ -70,8 +72,11 @@ func TestBucketDirs(t *testing.T) {
 				}
 			}
 		}
+		// awaitBucket creates a directory with an empty folder in it, and waits until it is a
+		// bucket.
 		awaitBucket := func(name string) {
-			for mkdir(name + "/folder"); answer(t, s, "GET", name) != ""; {
+			mkdir(name + "/folder")
+			for answer(t, s, "GET", name) != "" {
 				time.Sleep(10 * time.Millisecond)
 			}
 			if !exists(name + "/folder") {
@@ -90,13 +95,15 @@ func TestBucketDirs(t *testing.T) {
 		}
 		awaitBucket("later--table-s3")
 		wants("", "DELETE", "first", "later--table-s3")
-		for exists("later--table-s3") { // as with MinIO, it ends with its bucket
+		// As with MinIO, the directory disappears when its bucket is deleted.
+		for exists("later--table-s3") {
 			time.Sleep(10 * time.Millisecond)
 		}
 		awaitBucket("last")
 		wants("NoSuchBucket", "GET", "first", "later--table-s3", "logs", "known")
 		stop()
-		if exists("first") != (store != "") || exists("last") {
+		isDrive := store != ""
+		if exists("first") != isDrive || exists("last") {
 			t.Errorf("store %q: only the directories that a drive had must stay", store)
 		}
 
@@ -108,6 +115,8 @@ func TestBucketDirs(t *testing.T) {
 	}
 }
 
+// TestMinIONames checks that clients may create buckets with Amazon's reserved names only with
+// Options.MinIONames. Default buckets may always have such names.
 func TestMinIONames(t *testing.T) {
 	t.Parallel()
 	for asMinIO, want := range map[bool]string{false: "InvalidBucketName", true: ""} {

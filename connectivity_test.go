@@ -9,8 +9,9 @@ import (
 	"ostor/internal/rpc/wire"
 )
 
-// TestAskedInAFault makes the calls that only a fault of the mount leads to: a gateway asks a
-// server about its mount, and ostor status asks the gateways of its host without the mount.
+// TestAskedInAFault checks two calls that are normally made only when the mount fails. ostor status
+// asks the gateways of its host for their connectivity without using the mount, and a gateway asks
+// a server whether its mount works.
 func TestAskedInAFault(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)

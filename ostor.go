@@ -39,36 +39,37 @@ const FirstUser = "admin@ostor.local"
 // closeTimeout is how long Close waits for running requests and the last checkpoints.
 const closeTimeout = 30 * time.Second
 
-// Options say what [Start] serves. Only Dir is needed.
+// Options say what [Start] serves. Only Dir is required.
 type Options struct {
 	// Dir is the ostor directory. A directory that is empty or does not exist becomes a new store.
 	Dir string
-	// Listen is the host:port of the S3 endpoint. Empty: a free port of 127.0.0.1.
+	// Listen is the host:port of the S3 endpoint. The default is a free port of 127.0.0.1.
 	Listen string
-	// Log gets messages. Nil: none.
+	// Log receives the server's messages. If it is nil, nothing is logged.
 	Log *slog.Logger
-	// OnLost is called when a service lost its ownership or its storage. Requests that need it then
-	// fail. Nothing acknowledged is lost: close the server and start it again. A pause of the
-	// process or its storage is no loss, unless another process has taken over. It is also called
-	// when the file system of Dir was mounted again. May be nil.
+	// OnLost is called when a service has lost its ownership or its storage, or when the file
+	// system of Dir was mounted again. Requests that need the service then fail. No acknowledged
+	// write is lost: close the server and start it again. A pause of the process or of its storage
+	// does not count as a loss, unless another process has taken over. OnLost may be nil.
 	OnLost func(error)
-	// Config has all other settings. Nil: daemon.Defaults().
+	// Config has all other settings. If it is nil, daemon.Defaults() applies.
 	Config *daemon.Config
-	// TuneRuntime adjusts the Go runtime: garbage collection and threads. Set it in a program that
-	// does nothing else than to serve S3.
+	// TuneRuntime adjusts the garbage collection and the threads of the Go runtime. Set it in a
+	// program that does nothing but serve S3.
 	TuneRuntime bool
 	// MinIONames lets clients create buckets with the prefixes and suffixes that Amazon reserves,
 	// such as --table-s3.
 	MinIONames bool
-	// BucketDirs makes a bucket of FirstUser for each empty directory in Dir, at the start and
-	// later. For the store in a drive of MinIO, these are the directories in the drive.
+	// BucketDirs creates a bucket of FirstUser for each empty directory in Dir, at the start and
+	// later. If the store is inside a drive of MinIO, the directories of that drive count instead.
 	BucketDirs bool
-	// Fill runs before the first client is let in, and before the default buckets are made. It gets
-	// the handler of S3, and the Server with its keys. Meanwhile, liveness checks get 200 and other
-	// requests 503. If it fails, the start fails. May be nil.
+	// Fill can load data before the first client is let in, and before the default buckets are
+	// created. It gets the Server with its keys, and the S3 handler. While it runs, liveness checks
+	// get 200 and other requests get 503. If it fails, the start fails. Fill may be nil.
 	Fill func(context.Context, *Server, http.Handler) error
-	// Announce is the last step of the start, for a program that shows the keys of a new user once.
-	// If it fails, the start fails, except on a full disk when no user is new. May be nil.
+	// Announce is called as the last step of the start, for a program that shows the keys of a new
+	// user once. If it fails, the start fails. The exception is a failure from a full disk while no
+	// user is new. Announce may be nil.
 	Announce func(*Server) error
 }
 
@@ -79,7 +80,7 @@ type Server struct {
 	// AccessKey and SecretKey belong to FirstUser. They are empty when that user is disabled,
 	// deleted or has no keys.
 	AccessKey, SecretKey string
-	NewUser              bool   // no earlier start has succeeded since the user was made
+	NewUser              bool   // true until one start has succeeded after FirstUser was created
 	Volume               string // id of the served volume
 	NewVolume            bool   // this start made the volume
 
@@ -90,17 +91,17 @@ type Server struct {
 	topology *discovery.Topology
 	gateway  *daemon.Gateway
 	metrics  *daemon.Metrics
-	untune   func() // ends TuneRuntime
+	untune   func() // stops the job of Options.TuneRuntime
 	untrace  func() // sends the last traces
 
-	unschedule func() // ends the backups
-	unwatch    func() // ends Options.BucketDirs
+	unschedule func() // stops the scheduled backups
+	unwatch    func() // stops the watch of Options.BucketDirs
 
-	hurry     context.CancelFunc // from then on, nothing waits long for a mount that hangs
+	hurry     context.CancelFunc // after a call, nothing waits long for a mount that hangs
 	running   context.Context    // ends when Shutdown has stopped the gateway
-	stop      context.CancelFunc
-	mu        sync.Mutex     // guards services after Start
-	followers sync.WaitGroup // they stop services that are removed from the volume
+	stop      context.CancelFunc // cancels running
+	mu        sync.Mutex         // guards services after Start
+	followers sync.WaitGroup     // the goroutines that stop services which are removed from the volume
 }
 
 // Start serves S3 from a directory until Close. ctx bounds only the start.
@@ -119,6 +120,8 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	defer func() { err = daemon.WithRescued(daemon.ExplainOwner(err, c, o.Dir), o.Dir) }()
+
+	// Check the settings and the directory, and open the store.
 	if err := schedule.Check(c, o.Dir); err != nil {
 		return nil, err
 	}
@@ -140,12 +143,15 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	if err := env.Probe(ctx); err != nil {
 		return nil, err
 	}
+
+	// From here on, a failure must stop what has been started.
 	s = &Server{env: env, untune: func() {}, untrace: func() {}, unschedule: func() {}, unwatch: func() {}}
 	s.running, s.stop = context.WithCancel(context.WithoutCancel(ctx))
 	graceful, hurry := context.WithCancel(s.running)
 	s.hurry = hurry
 	env.SurvivePauses(graceful)
-	defer context.AfterFunc(ctx, hurry)()
+	stopHurryOnCancel := context.AfterFunc(ctx, hurry)
+	defer stopHurryOnCancel()
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.Shutdown(context.WithoutCancel(ctx)))
@@ -155,14 +161,15 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	if o.TuneRuntime {
 		s.untune = env.TuneRuntime()
 	}
-	// An address in use is found before anything starts.
+
+	// Listen first, so that an address in use is found before any service starts.
 	l, err := net.Listen("tcp", o.Listen)
 	if err != nil {
 		return s, fault.Wrap(fault.Invalid, err, "listen for S3; choose another address with --listen")
 	}
 	s.untrace = env.Trace("ostor", l.Addr().String())
 	defer func() {
-		if err != nil && s.gateway == nil { // a gateway closes its listener
+		if err != nil && s.gateway == nil { // Once a gateway exists, it closes the listener.
 			_ = l.Close()
 		}
 	}()
@@ -191,8 +198,9 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	return s, nil
 }
 
-// announce calls tell. Only then does the first user stop being new, so that a start that fails or
-// is killed does not use up the moment at which the secret key is shown.
+// announce calls tell, which may be nil. The first user stops being new only after that call.
+// Otherwise a start that fails or is killed would use up the one occasion on which the secret key
+// is shown.
 func (s *Server) announce(tell func(*Server) error) (err error) {
 	s.NewUser, err = s.unannounced.IsSet()
 	if err != nil {
@@ -200,8 +208,10 @@ func (s *Server) announce(tell func(*Server) error) (err error) {
 	}
 	if tell != nil {
 		err := tell(s)
-		// Its output may be a file on the full disk. Only the keys of a new user must not be lost.
-		if full := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT); full && !s.NewUser {
+		// The output of tell may be a file on a full disk. Start all the same, unless the keys of a
+		// new user would be lost.
+		isFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+		if isFull && !s.NewUser {
 			s.env.Log.Warn("cannot announce the endpoint", logkey.Error, err)
 		} else if err != nil {
 			return err
@@ -221,7 +231,7 @@ func (s *Server) stopWhenRemoved(service *daemon.Service) {
 	removed, cancel := s.topology.UntilRemoved(s.running, service.ID)
 	defer cancel()
 	<-removed.Done()
-	if s.running.Err() != nil { // Shutdown stops it
+	if s.running.Err() != nil { // The server is shutting down, and Shutdown stops the service.
 		return
 	}
 	if service.Name != nil {
@@ -264,7 +274,11 @@ func (s *Server) startServices(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if c := e.Config; c.Names > 1 && c.Names != len(v.Names) || c.Objects > 1 && c.Objects > len(v.Objects()) {
+
+	c := &e.Config
+	wantsOtherNames := c.Names > 1 && c.Names != len(v.Names)
+	wantsMoreObjects := c.Objects > 1 && c.Objects > len(v.Objects())
+	if wantsOtherNames || wantsMoreObjects {
 		e.Log.Warn("a setting has no effect", "setting", "ns, os", "advice",
 			"they apply to a new store; ostor ctl add-services adds servers to this one")
 	}
@@ -277,7 +291,8 @@ func (s *Server) startServices(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	e.Names, e.Backups = s.topology.NameServers, backup.NewFinder(e)
+	e.Names = s.topology.NameServers
+	e.Backups = backup.NewFinder(e)
 	if err := e.OwnAll(ctx, append(v.Objects(), v.Names...)); err != nil {
 		return err
 	}
@@ -294,7 +309,8 @@ func (s *Server) startServices(ctx context.Context) error {
 	return err
 }
 
-// loseMount gives up on a mount that was replaced: requests do not wait for it for ever.
+// loseMount handles a mount that was replaced. It makes requests fail instead of waiting for the
+// old mount for ever, and calls OnLost.
 func (s *Server) loseMount(err error) {
 	s.env.Log.Error("the mount was replaced", logkey.Error, err)
 	s.hurry()
@@ -346,15 +362,17 @@ func (s *Server) startGateway(ctx context.Context, l net.Listener, registry prom
 	return err
 }
 
-// findKeys finds the keys of FirstUser. It makes that user when there are no users. It never
-// returns the keys of other users, because these are customers.
+// findKeys sets s.AccessKey and s.SecretKey to the keys of FirstUser. It creates that user if the
+// store has no users. It never uses the keys of other users, because they are customers.
 func (s *Server) findKeys(ctx context.Context, accounts *account.Accounts) error {
 	u, err := accounts.FindEmail(ctx, FirstUser)
 	if errors.Is(err, fault.NotFound) {
 		var others []account.User
 		others, _, err = accounts.Page(ctx, 0, 1, false)
 		if err != nil || len(others) > 0 {
-			return err // an administrator has deleted the first user
+			// If there are other users, an administrator has deleted the first one. Do not create
+			// it again.
+			return err
 		}
 		u, err = s.makeFirstUser(ctx, accounts)
 	}
@@ -384,7 +402,7 @@ func (s *Server) Close() error {
 	return s.Shutdown(ctx)
 }
 
-// Shutdown is Close with another limit of time.
+// Shutdown is like Close, but gives up when ctx ends.
 func (s *Server) Shutdown(ctx context.Context) (err error) {
 	s.hurry()
 	s.unschedule()

@@ -31,8 +31,8 @@ func startStore(t *testing.T, c daemon.Config, dir string) *Server {
 	return s3
 }
 
-// TestStartWithoutItsFiles removes the files of a store that this host has served. A start then
-// fails, and makes no new store in their place.
+// TestStartWithoutItsFiles checks that a start fails if the files of a store that this host has
+// served are gone. It must not create a new store in their place, unless --new is given.
 func TestStartWithoutItsFiles(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
@@ -47,14 +47,15 @@ func TestStartWithoutItsFiles(t *testing.T) {
 	if fresh, err := serve(); err != nil || !fresh {
 		t.Fatalf("first start: fresh %t, %v", fresh, err)
 	}
-	if err := os.Rename(dir, dir+".away"); err != nil { // as an unmount does
+	// Leave an empty directory, as an unmount does.
+	if err := os.Rename(dir, dir+".away"); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := serve(); err == nil || !strings.Contains(err.Error(), "--new") {
-		t.Errorf("the store is away: %v", err)
+		t.Errorf("the store is missing: %v", err)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("%v was made in its place, %v", left, err)

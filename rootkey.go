@@ -12,16 +12,18 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// applyRootKey gives FirstUser the key pair that the settings choose. When the settings name
-// another key than before, the former one ends. Keys that an administrator has generated stay. It
-// returns the function that makes the default buckets.
+// applyRootKey gives FirstUser the key pair of the settings root-user and root-password. If the
+// settings name another key than before, the former key is revoked. Keys that an administrator has
+// generated stay. It returns the function that creates the default buckets.
 func (s *Server) applyRootKey(ctx context.Context, accounts *account.Accounts) (makeBuckets func() error, err error) {
 	c := &s.env.Config
 	key, err := c.RootKey()
-	if err != nil || key.AccessKey == "" && len(c.DefaultBuckets) == 0 {
+	nothingToDo := key.AccessKey == "" && len(c.DefaultBuckets) == 0
+	if err != nil || nothingToDo {
 		return func() error { return nil }, err
 	}
-	if parse.Unexpanded(key.Secret) { // no refusal: releases accept it, and clients may use it
+	// Only warn, because earlier releases accept such a password, and clients may be using it.
+	if parse.Unexpanded(key.Secret) {
 		s.env.Log.Warn("root-password looks like an unexpanded variable, which everybody can guess")
 	}
 	u, err := accounts.FindEmail(ctx, FirstUser)
@@ -43,7 +45,8 @@ func (s *Server) applyRootKey(ctx context.Context, accounts *account.Accounts) (
 		if err != nil {
 			return nil, fmt.Errorf("set the key of the first user: %w", err)
 		}
-		if made { // nobody knows the generated one
+		// A new user has got a generated key too. Revoke it, because nobody knows it.
+		if made {
 			if err := accounts.RevokeKey(ctx, u.ID, u.Keys[0].AccessKey); err != nil {
 				return nil, err
 			}
@@ -59,8 +62,8 @@ func (s *Server) applyRootKey(ctx context.Context, accounts *account.Accounts) (
 	}, nil
 }
 
-// isLocked reports whether the operator has disabled a key pair. It may have leaked, so a restart
-// must not bring it back.
+// isLocked reports whether the operator has disabled a key pair of u. The key may have leaked, so a
+// restart must not enable it again.
 func isLocked(u account.User, key account.NewKey) bool {
 	return slices.ContainsFunc(u.Keys, func(k account.KeyPair) bool {
 		return k.AccessKey == key.AccessKey && k.Secret == key.Secret && k.Locked

@@ -14,7 +14,8 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// TestRootKey starts a store several times with keys and buckets in its settings.
+// TestRootKey restarts a store with different values of root-user and root-password, and checks
+// each time which keys work.
 func TestRootKey(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
@@ -23,6 +24,8 @@ func TestRootKey(t *testing.T) {
 	if err := os.WriteFile(file, []byte("second-secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	// works checks whether a key pair is accepted, and that an accepted one sees the default
+	// buckets.
 	works := func(s *Server, key, secret string, want bool) {
 		t.Helper()
 		client := &s3api.Client{Endpoint: s.Endpoint, Region: c.Region, Send: testhttp.Client.Do,
@@ -31,10 +34,14 @@ func TestRootKey(t *testing.T) {
 		if (err == nil) != want {
 			t.Errorf("%s, %s: %v, want success: %t", key, secret, err, want)
 		}
-		if want && err == nil && (len(got.Buckets) != 2 || got.Buckets[0].Name != "pictures") {
+		if !want || err != nil {
+			return
+		}
+		if len(got.Buckets) != 2 || got.Buckets[0].Name != "pictures" {
 			t.Errorf("buckets %v", got.Buckets)
 		}
 	}
+	// start calls change to modify the settings, starts the store, calls use, and stops the store.
 	start := func(change func(), use func(s *Server)) {
 		t.Helper()
 		change()
@@ -70,6 +77,8 @@ func TestRootKey(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
+
+	// A new password or a new access key replaces the former one. A generated key stays.
 	start(func() {
 		c.RootPassword = ""
 		c.RootPasswordFile = file
@@ -82,7 +91,10 @@ func TestRootKey(t *testing.T) {
 		works(s, "other", "second-secret", true)
 		works(s, generated.AccessKey, generated.Secret, true)
 	})
-	for _, disabled := range []bool{true, false} { // a restart does not undo what the operator has disabled
+
+	// A restart does not enable a key that the operator has disabled. The first round finds the key
+	// working and disables it. The second round finds it disabled and enables it.
+	for _, disabled := range []bool{true, false} {
 		start(func() {}, func(s *Server) {
 			works(s, "other", "second-secret", disabled)
 			users, err := daemon.OpenAccounts(s.env.FS, c, s.topology)
@@ -98,7 +110,12 @@ func TestRootKey(t *testing.T) {
 			}
 		})
 	}
-	start(func() { c.RootUser, c.RootPasswordFile = "", "" }, func(s *Server) { // the key stays
+
+	// The key stays when the settings are removed.
+	start(func() {
+		c.RootUser = ""
+		c.RootPasswordFile = ""
+	}, func(s *Server) {
 		works(s, "other", "second-secret", true)
 	})
 }

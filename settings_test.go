@@ -13,8 +13,8 @@ import (
 	"ostor/internal/testkit/storetest"
 )
 
-// TestMistakesInFiles checks which files end a server with the exit code 2, after which systemd
-// does not restart it.
+// TestMistakesInFiles checks that a setting which names an unusable file ends a server with the
+// exit code 2, after which systemd does not restart it. A missing file must not get that code.
 func TestMistakesInFiles(t *testing.T) {
 	t.Parallel()
 	wrong := filepath.Join(t.TempDir(), "wrong")
@@ -40,20 +40,27 @@ func TestMistakesInFiles(t *testing.T) {
 			c.OIDCCA = file
 		},
 	} {
-		for file, lasts := range files {
+		for file, wantCode2 := range files {
 			c := storetest.Config(t)
 			c.Console = "127.0.0.1:0"
 			set(&c, file)
-			// A start goes on without some files if they take 2 s to read. Simulated time
-			// stands still during a read, however busy the machine is.
+			// A start goes on without some files if they take 2 s to read. Simulated time does not
+			// advance during a read, so that cannot happen here, however busy the machine is.
 			var err error
 			synctest.Test(t, func(t *testing.T) {
 				_, err = ostor.Start(t.Context(), ostor.Options{Dir: t.TempDir(), Config: &c})
 			})
+			if err == nil {
+				t.Errorf("%s %s: the server starts", flag, file)
+				continue
+			}
+			if !strings.Contains(err.Error(), flag) || strings.Contains(err.Error(), "closed") {
+				t.Errorf("%s %s: got %v; want an error that names the flag, and nothing closed", flag, file, err)
+			}
 			var coded interface{ ExitCode() int }
-			if err == nil || !strings.Contains(err.Error(), flag) || strings.Contains(err.Error(), "closed") ||
-				lasts != (errors.As(err, &coded) && coded.ExitCode() == 2) {
-				t.Errorf("%s %s: got %v and %v; want the exit code 2: %t", flag, file, err, coded, lasts)
+			hasCode2 := errors.As(err, &coded) && coded.ExitCode() == 2
+			if hasCode2 != wantCode2 {
+				t.Errorf("%s %s: got %v and %v; want the exit code 2: %t", flag, file, err, coded, wantCode2)
 			}
 		}
 	}
