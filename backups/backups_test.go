@@ -35,11 +35,11 @@ const day = 24 * time.Hour
 type volume struct {
 	*testing.T
 	rng     *rand.Rand
-	path    string // of the backups
+	path    string // the directory of the backups
 	desc    discovery.Volume
 	servers *testcluster.Cluster
 	now     time.Time
-	fail    map[cluster.ServiceID]int // how many bytes of its backup arrive before an error
+	fail    map[cluster.ServiceID]int // name servers whose backup fails, and after how many bytes
 	keys    map[string][]byte
 }
 
@@ -56,13 +56,15 @@ func newVolume(t *testing.T, names int) *volume {
 	return v
 }
 
-// change writes and removes records.
+// change changes n records of a name server, beginning with the record number from. It removes
+// about a third of them, and writes random values to the others. With n = 1000, which fills a new
+// server, it removes none.
 func (v *volume) change(id cluster.ServiceID, from, n int) {
 	v.Helper()
 	var changes []cluster.RecordChange
 	for i := range n {
 		c := cluster.RecordChange{Name: fmt.Sprintf("/r/%05d", from+i), Expect: cluster.AnyEpoch}
-		if len(changes) < n && n == 1000 || v.rng.IntN(3) > 0 {
+		if isFill := n == 1000; isFill || v.rng.IntN(3) > 0 {
 			c.Value = bytes.Repeat([]byte{byte(v.rng.Uint32())}, 100)
 		}
 		changes = append(changes, c)
@@ -74,7 +76,7 @@ func (v *volume) change(id cluster.ServiceID, from, n int) {
 
 var errLost = errors.New("the connection was lost")
 
-// run makes a backup with a time limit for old ones.
+// run makes a backup, and prunes the backups that are older than keep.
 func (v *volume) run(ctx context.Context, keep time.Duration) (Report, error) {
 	return Run(ctx, v.path, Source{
 		Volume: func() (discovery.Volume, error) { return v.desc, nil },
@@ -107,7 +109,7 @@ func (v *volume) mustRun() Report {
 	return r
 }
 
-// state returns what a name server has now.
+// state returns a digest of what a name server has now.
 func (v *volume) state(id cluster.ServiceID) string {
 	v.Helper()
 	var b bytes.Buffer
@@ -142,7 +144,7 @@ func (v *volume) open() *Dir {
 	return d
 }
 
-// restored returns the content of a state.
+// restored returns a digest of what a restore of s gives.
 func (v *volume) restored(s State) string {
 	v.Helper()
 	r, err := s.Open(func(int) {})
@@ -153,17 +155,24 @@ func (v *volume) restored(s State) string {
 	return content(v, r)
 }
 
-// TestEveryDay makes a backup on each of 50 days and keeps them for 15. Some runs are interrupted,
-// and sometimes a name server fails. Then each time of the last 15 days must give the newest state
-// before it, of all name servers and of each one.
+// TestEveryDay makes a backup on each of 50 days, and keeps backups for 15 days. Some runs are
+// interrupted, and sometimes a name server fails. It then checks that a restore to any time of the
+// last 15 days gives the newest state before that time, both for all name servers and for each one.
 func TestEveryDay(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "makes 50 backups and restores 200")
 	const keep = 15 * day
 	v := newVolume(t, 2)
+	// A run has one of these events, or none.
+	const (
+		serverFails = iota
+		runIsCancelled
+		lastRunWasKilled
+	)
+	// moment is what one run has saved.
 	type moment struct {
 		time time.Time
-		all  bool
+		all  bool // whether the run has saved all name servers
 		has  map[cluster.ServiceID]string
 	}
 	var past []moment
@@ -177,11 +186,11 @@ func TestEveryDay(t *testing.T) {
 		clear(v.fail)
 		failing := v.desc.Names[v.rng.IntN(2)]
 		switch event {
-		case 0:
+		case serverFails:
 			v.fail[failing] = v.rng.IntN(20_000)
-		case 1:
+		case runIsCancelled:
 			cancel()
-		case 2: // kill -9 left this
+		case lastRunWasKilled:
 			junk := filepath.Join(v.path, unfinished)
 			err := errors.Join(os.Mkdir(junk, 0o700), os.WriteFile(junk+"/0800000000000000.all", nil, 0o600))
 			if err != nil {
@@ -190,14 +199,16 @@ func TestEveryDay(t *testing.T) {
 		}
 		r, err := v.run(ctx, keep)
 		cancel()
-		if (event == 1) != (err != nil) || (event == 0) != (len(r.Failed) == 1) {
+		wantError := event == runIsCancelled
+		wantFailedServer := event == serverFails
+		if wantError != (err != nil) || wantFailedServer != (len(r.Failed) == 1) {
 			t.Fatalf("event %d: %v, %v", event, err, r.Failed)
 		}
-		if event != 1 {
+		if event != runIsCancelled {
 			if r.Point.Time.Before(v.now) {
 				t.Fatalf("a backup from %s is said to be from %s", v.now, r.Point.Time)
 			}
-			m := moment{r.Point.Time, event != 0, map[cluster.ServiceID]string{}}
+			m := moment{r.Point.Time, event != serverFails, map[cluster.ServiceID]string{}}
 			for _, f := range r.Point.Files {
 				m.has[f.Service] = v.state(f.Service)
 				sizes[filepath.Ext(f.Path)] += f.Bytes
@@ -206,8 +217,11 @@ func TestEveryDay(t *testing.T) {
 		}
 		v.now = v.now.Add(day + time.Duration(v.rng.IntN(1000))*time.Second)
 	}
+
+	// The points of 15 days stay, and also the newest one before them, and the points on which
+	// these build.
 	d := v.open()
-	if n := len(d.Points()); n > 24 { // 15, the newest one before, and the points they depend on
+	if n := len(d.Points()); n > 24 {
 		t.Errorf("%d points in time are left", n)
 	}
 	for age := time.Duration(0); age < keep; age += 7 * time.Hour {
@@ -242,12 +256,14 @@ func TestEveryDay(t *testing.T) {
 	t.Logf("%d points in time, bytes by kind: %v", len(d.Points()), sizes)
 }
 
-// TestOldBackups lets each name server fail once before the limit. To go back to the limit, one
-// needs the newest backup of each of them, and the newest one of both.
+// TestOldBackups lets each name server fail once before the retention limit. It checks that pruning
+// keeps what a restore to that limit needs: the newest backup of each server, and the newest point
+// that has both.
 func TestOldBackups(t *testing.T) {
 	t.Parallel()
 	v := newVolume(t, 2)
-	one, other := v.desc.Names[0], v.desc.Names[1]
+	one := v.desc.Names[0]
+	other := v.desc.Names[1]
 	var points []Point
 	has := map[int]string{}
 	for i := range 6 {
@@ -265,9 +281,9 @@ func TestOldBackups(t *testing.T) {
 		points = append(points, r.Point)
 		has[i] = v.state(one)
 		v.change(one, 1+100*i, 50)
-		v.now = v.now.Add(8 * day) // each backup has everything
+		v.now = v.now.Add(8 * day) // After more than a week, the next backup is a full one.
 	}
-	limit := v.now.Add(-20 * day) // the backups 4 and 5 are newer
+	limit := v.now.Add(-20 * day) // Only the points 4 and 5 are newer than the limit.
 	clear(v.fail)
 	if _, err := v.run(t.Context(), 20*day); err != nil {
 		t.Fatal(err)
@@ -285,8 +301,8 @@ func TestOldBackups(t *testing.T) {
 	}
 }
 
-// TestWrongClock makes one backup with a clock that is years ahead, and sets it back. The history
-// must stay, and each later run must say that its time is wrong.
+// TestWrongClock makes backups with a clock that is years ahead, and then sets the clock back. It
+// checks that no old backup is removed, and that the later run reports its wrong time.
 func TestWrongClock(t *testing.T) {
 	t.Parallel()
 	v := newVolume(t, 1)
@@ -306,7 +322,7 @@ func TestWrongClock(t *testing.T) {
 	}
 	right := v.now
 	v.now = v.now.Add(3000 * day)
-	run(false) // nothing shows yet that this is wrong
+	run(false) // The run cannot know yet that the clock is wrong.
 	v.now = v.now.Add(day)
 	run(false)
 	v.now = right
@@ -314,21 +330,22 @@ func TestWrongClock(t *testing.T) {
 	if n := len(v.open().Points()); n != days+3 {
 		t.Errorf("%d backups are left", n)
 	}
-	// When the later clock was right, the old backups go as soon as the new ones cover the time.
+	// If the later time turns out to be right, the old backups are removed as soon as the new ones
+	// cover the retention period.
 	v.now = right.Add(3000*day + keep + 2*day)
 	if r, err := v.run(t.Context(), keep); err != nil || r.Removed < days {
 		t.Errorf("%d backups were removed, %v", r.Removed, err)
 	}
 }
 
-// TestFullFileSystem fills the file system of the backups. A run removes the backups that are too
-// old, and tries again. When that does not help, the error says what to do, and the others stay.
+// TestFullFileSystem checks that a run on a full file system removes the expired backups and tries
+// again. If no backup has expired, all stay, and the error says what to do.
 func TestFullFileSystem(t *testing.T) {
 	t.Parallel()
 	v := newVolume(t, 1)
 	for range 3 {
 		v.mustRun()
-		v.now = v.now.Add(8 * day) // each backup has everything
+		v.now = v.now.Add(8 * day) // After more than a week, the next backup is a full one.
 	}
 	before := v.open().Points()
 	full := &fs.PathError{Op: "write", Path: "x", Err: syscall.ENOSPC}
@@ -357,8 +374,8 @@ func TestFullFileSystem(t *testing.T) {
 	}
 }
 
-// TestDamagedFile damages and removes files. Restores say what is still possible, and the next run
-// backs up everything.
+// TestDamagedFile damages or removes an incremental backup. It checks that a restore then lists the
+// times that are still possible, and that the next run makes a full backup.
 func TestDamagedFile(t *testing.T) {
 	t.Parallel()
 	v := newVolume(t, 1)
@@ -375,12 +392,18 @@ func TestDamagedFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	text := func(i int) string { return points[i].Time.Format(time.RFC3339) }
-	possible := func(what string, err error) {
+	// wantPossible checks that err offers only the two points before the damaged one.
+	wantPossible := func(what string, err error) {
 		t.Helper()
-		if !errors.Is(err, fault.Corrupt) ||
-			!strings.Contains(err.Error(), "possible with --at: "+text(1)+", "+text(0)) ||
-			strings.Contains(err.Error(), text(2)) || strings.Contains(err.Error(), text(3)) {
-			t.Errorf("%s: %v", what, err)
+		if !errors.Is(err, fault.Corrupt) {
+			t.Errorf("%s: got %v, want fault.Corrupt", what, err)
+			return
+		}
+		if !strings.Contains(err.Error(), "possible with --at: "+text(1)+", "+text(0)) {
+			t.Errorf("%s: the error lacks the possible times: %v", what, err)
+		}
+		if strings.Contains(err.Error(), text(2)) || strings.Contains(err.Error(), text(3)) {
+			t.Errorf("%s: the error offers a damaged point: %v", what, err)
 		}
 	}
 	flipped := bytes.Clone(b)
@@ -391,10 +414,10 @@ func TestDamagedFile(t *testing.T) {
 		}
 		d := v.open()
 		_, states, err := d.All(v.now)
-		if err == nil { // only reading the whole file shows this damage
+		if err == nil { // Some damage shows only when the whole file is read.
 			_, err = d.Verify(t.Context(), &states[0], 0, func(int) {})
 		}
-		possible(what, err)
+		wantPossible(what, err)
 		if _, _, err := v.open().All(points[1].Time); err != nil {
 			t.Errorf("%s: a time before the damage: %v", what, err)
 		}
@@ -403,14 +426,14 @@ func TestDamagedFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = v.open().One(id, v.now)
-	possible("removed", err)
+	wantPossible("removed", err)
 	if f := v.mustRun().Point.Files[0]; f.Base != (nameserver.BackupID{}) {
 		t.Error("the next run continues a backup that cannot be restored")
 	}
 }
 
-// TestRemovedFile removes the file of one of two name servers. A restore of all must not leave this
-// one as it is.
+// TestRemovedFile removes the backup of one of two name servers. It checks that a restore of all
+// name servers fails, instead of skipping that server.
 func TestRemovedFile(t *testing.T) {
 	t.Parallel()
 	v := newVolume(t, 2)
@@ -429,8 +452,9 @@ func TestRemovedFile(t *testing.T) {
 	}
 }
 
-// TestMovedNames changes the volume during a run, which begins again. Such a point in time has some
-// names twice, or not at all.
+// TestMovedNames moves a slot during a run. It checks that the run leaves that point incomplete,
+// because the point may have some names twice or not at all, and that it adds a second point. It
+// also checks that a directory refuses the backups of another volume.
 func TestMovedNames(t *testing.T) {
 	t.Parallel()
 	v := newVolume(t, 2)
@@ -465,7 +489,7 @@ func TestMovedNames(t *testing.T) {
 	}
 }
 
-// TestKeysStay replaces a key by another one with the same name.
+// TestKeysStay checks that the former cluster key is kept when another key gets the same file name.
 func TestKeysStay(t *testing.T) {
 	t.Parallel()
 	v := newVolume(t, 1)
@@ -486,7 +510,8 @@ func TestKeysStay(t *testing.T) {
 	}
 }
 
-// TestOneRunAtATime begins a second run, and a restore, during a run.
+// TestOneRunAtATime checks that a run locks out other runs and restores, and that a restore locks
+// out runs.
 func TestOneRunAtATime(t *testing.T) {
 	t.Parallel()
 	v := newVolume(t, 1)
@@ -506,7 +531,9 @@ func TestOneRunAtATime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Remove(filepath.Join(v.path, lockName)); err != nil { // as in a copy
+
+	// The lock must also work in a copy of the directory that lacks the lock file.
+	if err := os.Remove(filepath.Join(v.path, lockName)); err != nil {
 		t.Fatal(err)
 	}
 	release, err := Lock(v.path)

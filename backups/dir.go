@@ -23,7 +23,8 @@ import (
 )
 
 const (
-	timeLayout    = "2006-01-02T15-04-05Z" // of directories: some file systems allow no colons
+	// timeLayout formats the name of a point's directory. Some file systems allow no colons.
+	timeLayout    = "2006-01-02T15-04-05Z"
 	volumeName    = "volume"
 	lockName      = "lock"
 	unfinished    = "unfinished"
@@ -32,14 +33,14 @@ const (
 	changesSuffix = ".changes"
 )
 
-// Point is a point in time.
+// Point is a point in time: the backups of the name servers that one run has made.
 type Point struct {
 	Time  time.Time
 	Files []File // ascending by name server
 	// Volume is the volume's descriptor; nil when the point does not have all name servers.
 	Volume *discovery.Volume
-	// Newer says which file a newer ostor wrote; nil when there is none. Such a point cannot be
-	// restored by this program, and must stay.
+	// Newer is an error that names a file which a newer ostor wrote, or nil if there is none. This
+	// program cannot restore such a point, and must not remove it.
 	Newer error
 
 	dir string
@@ -58,10 +59,10 @@ type File struct {
 	nameserver.BackupHeader
 	Bytes int64
 	Path  string
-	Err   error // why it cannot be read
+	Err   error // why the file cannot be used; nil if no damage is known
 
-	time time.Time // of its point
-	read bool      // readChains has checked all its bytes
+	time time.Time // the time of the point that has the file
+	read bool      // true once readChains has verified all bytes of the file
 }
 
 // Dir is a directory of backups.
@@ -95,7 +96,7 @@ func IsEmpty(path string) (bool, error) {
 	return len(all) == 0, err
 }
 
-// listPoints returns the names of the directories of all points in time, and these times.
+// listPoints returns the time of each point in time, by the name of its directory.
 func listPoints(path string) (map[string]time.Time, error) {
 	entries, err := os.ReadDir(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -114,6 +115,7 @@ func listPoints(path string) (map[string]time.Time, error) {
 	return all, nil
 }
 
+// index sorts the points by time, and rebuilds byID from the files without known damage.
 func (d *Dir) index() {
 	slices.SortFunc(d.points, func(a, b Point) int { return a.Time.Compare(b.Time) })
 	d.byID = make(map[nameserver.BackupID]*File)
@@ -126,6 +128,8 @@ func (d *Dir) index() {
 	}
 }
 
+// readPoint reads the headers of the files in the directory of a point in time, and its descriptor.
+// A damaged file is no error: it gets a File with Err set.
 func readPoint(dir string, t time.Time) (p Point, err error) {
 	p = Point{Time: t, dir: dir}
 	entries, err := os.ReadDir(dir)
@@ -141,21 +145,26 @@ func readPoint(dir string, t time.Time) (p Point, err error) {
 			p.Files = append(p.Files, f)
 		}
 	}
+
+	// A point whose descriptor is missing or damaged counts as incomplete, and Volume stays nil.
 	b, err := parse.ReadFile(filepath.Join(dir, volumeName), parse.StateLimit)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return p, fmt.Errorf("backups: %w", err)
+	}
 	if err == nil {
-		if v, err := discovery.DecodeVolume(b); err == nil { // otherwise the point is not complete
+		v, err := discovery.DecodeVolume(b)
+		if err == nil {
 			p.Volume = &v
 		} else if fault.IsNewer(err) {
 			p.Newer = fmt.Errorf("%s: %w", filepath.Join(dir, volumeName), err)
 		}
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		return p, fmt.Errorf("backups: %w", err)
 	}
 	p.noteMissing()
 	return p, nil
 }
 
-// noteMissing adds a damaged file for each name server whose file was removed.
+// noteMissing adds a File with Err set for each name server that is in the descriptor but has no
+// file.
 func (p *Point) noteMissing() {
 	if p.Volume == nil {
 		return
@@ -172,8 +181,8 @@ func (p *Point) noteMissing() {
 	}
 }
 
-// readFile reads the header of a backup, and looks whether its end is there. The id of the name
-// server is in the name too, for a file that cannot be read.
+// readFile reads the header of a backup, and checks that the file is not truncated. It takes the id
+// of the name server from the file's name, so that the id is known even if the file cannot be read.
 func readFile(path string, t time.Time) File {
 	f := File{Path: path, time: t}
 	name, _, _ := strings.Cut(filepath.Base(path), ".")
@@ -223,8 +232,8 @@ func (d *Dir) newer() error {
 	return nil
 }
 
-// chain returns the files that are necessary to restore f: one with everything, and the changes up
-// to f.
+// chain returns the files that a restore of f needs, the oldest first: a full backup, followed by
+// the changes up to f.
 func (d *Dir) chain(f *File) ([]*File, error) {
 	var files []*File
 	for {
@@ -238,6 +247,8 @@ func (d *Dir) chain(f *File) ([]*File, error) {
 		}
 		base := d.byID[f.Base]
 		if base == nil || !base.time.Before(f.time) {
+			// The base may only seem to be missing, because a newer ostor wrote it and its id
+			// cannot be read. Report that instead of damage.
 			if before := d.newest(f.Service, f.time.Add(-1)); before != nil && fault.IsNewer(before.Err) {
 				return nil, before.Err
 			}
@@ -268,15 +279,17 @@ func (p *Point) file(id cluster.ServiceID) *File {
 	return &p.Files[at]
 }
 
-// lock returns fault.Busy when another process holds a lock that excludes this one.
+// lock takes the lock of a directory of backups without waiting. how is syscall.LOCK_SH or
+// syscall.LOCK_EX. It returns fault.Busy if another process holds a conflicting lock.
 func lock(path string, how int) (unlock func(), err error) {
 	name := filepath.Join(path, lockName)
 	open := fsbackend.OpenHostFile
 	if how == syscall.LOCK_SH {
-		open = os.Open // the directory may be read-only
+		open = os.Open // Do not create the file, because the directory may be read-only.
 	}
 	f, err := open(name)
-	if errors.Is(err, fs.ErrNotExist) { // a copy of the directory
+	// A copy of the directory may lack the lock file. Go on without a lock then.
+	if errors.Is(err, fs.ErrNotExist) {
 		return func() {}, nil
 	}
 	if err != nil {
@@ -293,19 +306,26 @@ func lock(path string, how int) (unlock func(), err error) {
 	return func() { _ = f.Close() }, nil
 }
 
-// prune removes the points in time before a limit that no other one needs. To go back to the limit,
-// one needs the newest backup before it. So that stays, too. period is the time since the
-// limit.
+// prune removes the points in time that are older than limit and that no remaining point needs. The
+// newest backup before the limit stays too, because a restore to the time of the limit needs it.
+// period is the time from the limit until now.
 func (d *Dir) prune(ctx context.Context, limit time.Time, period time.Duration) (removed int, err error) {
-	// When there was no backup for very long, the clock is probably wrong. Then all history would
-	// be lost. So it stays until the later backups cover the whole time.
+	// A very long gap between the backups on both sides of the limit probably means that the clock
+	// is wrong, and pruning would then delete the whole history. So remove nothing until the
+	// backups after the gap cover the whole period.
 	at, _ := slices.BinarySearchFunc(d.points, limit, func(p Point, t time.Time) int { return p.Time.Compare(t) })
-	if at > 0 && at < len(d.points) && d.points[at].Time.Sub(d.points[at-1].Time) >= 2*period {
-		return 0, nil
+	if at > 0 && at < len(d.points) {
+		gap := d.points[at].Time.Sub(d.points[at-1].Time)
+		if gap >= 2*period {
+			return 0, nil
+		}
 	}
+
+	// Verify the backups that will replace the removed ones. If one is damaged, choose again
+	// without it. The loop ends, because each round but the last marks a file as damaged.
 	var needed map[string]bool
 	obsolete := func(p Point) bool { return p.Time.Before(limit) && !needed[p.dir] }
-	for damaged := true; damaged; { // each round but the last one marks a file
+	for damaged := true; damaged; {
 		var fallbacks []*File
 		needed, fallbacks = d.needed(limit)
 		if !slices.ContainsFunc(d.points, obsolete) {
@@ -322,7 +342,8 @@ func (d *Dir) prune(ctx context.Context, limit time.Time, period time.Duration) 
 	}
 	for _, p := range d.points {
 		if obsolete(p) {
-			// After an interruption, the rest must not look like a point in time.
+			// Rename first, so that an interrupted removal leaves nothing that looks like a point
+			// in time.
 			err := os.Rename(p.dir, gone)
 			if err == nil {
 				err = os.RemoveAll(gone)
@@ -338,33 +359,42 @@ func (d *Dir) prune(ctx context.Context, limit time.Time, period time.Duration) 
 	return removed, fsbackend.SyncHostDir(d.path)
 }
 
-// needed returns the directories that must stay. fallbacks are the newest usable backups before
-// the limit, which take the place of all older ones.
+// needed returns the directories of the points in time that must stay. It also returns the
+// fallbacks, which are the newest usable backups before the limit. They take the place of all older
+// backups. There are fallbacks of two kinds: all files of the newest complete point, and the newest
+// usable file of each name server.
 func (d *Dir) needed(limit time.Time) (needed map[string]bool, fallbacks []*File) {
 	needed = make(map[string]bool)
-	complete := false                        // a complete point before the limit was seen
-	seen := make(map[cluster.ServiceID]bool) // name servers with a usable backup before the limit
+	foundComplete := false                          // whether a complete point before the limit was seen
+	hasFallback := make(map[cluster.ServiceID]bool) // name servers with a usable backup before the limit
 	for i := range slices.Backward(d.points) {
 		p := &d.points[i]
-		old := p.Time.Before(limit)
-		whole := p.Volume != nil && d.usable(p) == nil
+		isOld := p.Time.Before(limit)
+		isComplete := p.Volume != nil && d.usable(p) == nil
+		isNewestComplete := isOld && isComplete && !foundComplete
 		for j := range p.Files {
 			f := &p.Files[j]
 			chain, err := d.chain(f)
-			isFallback := old && (whole && !complete || err == nil && !seen[f.Service])
+			isNewestOfServer := isOld && err == nil && !hasFallback[f.Service]
+			isFallback := isNewestComplete || isNewestOfServer
 			if isFallback {
 				fallbacks = append(fallbacks, f)
-				seen[f.Service] = true
+				hasFallback[f.Service] = true
 			}
-			// Until a complete fallback is seen, an unreadable file may be the last good one.
-			needed[p.dir] = needed[p.dir] || err != nil && !complete
-			if !old || isFallback {
+			// Keep an unreadable file until a complete fallback is found. The error may be
+			// temporary, and the file may be the last good backup.
+			if err != nil && !foundComplete {
+				needed[p.dir] = true
+			}
+			if !isOld || isFallback {
 				for _, part := range chain {
 					needed[filepath.Dir(part.Path)] = true
 				}
 			}
 		}
-		complete = complete || old && whole
+		if isNewestComplete {
+			foundComplete = true
+		}
 	}
 	return needed, fallbacks
 }

@@ -12,7 +12,7 @@ import (
 // clockSlack is how much the clocks of hosts may differ before a time counts as wrong.
 const clockSlack = time.Hour
 
-// explain adds to an error of the file system what an administrator can do. path is the directory
+// explain adds advice for the administrator to an error of the file system. path is the directory
 // of the backups.
 func explain(path string, err error) error {
 	switch {
@@ -30,9 +30,9 @@ func explain(path string, err error) error {
 
 func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// checkClock returns fault.Invalid when a backup is newer than the present time. Then either this
-// clock is wrong, or it was wrong when that backup was made. Later backups get later times, so that
-// their order is right, but these times are not.
+// checkClock returns fault.Invalid if the newest backup lies in the future. Then either this host's
+// clock is wrong, or it was wrong when that backup was made. New backups still get later times than
+// all existing ones, so their order is right although their times are wrong.
 func (d *Dir) checkClock(now time.Time) error {
 	if len(d.points) == 0 {
 		return nil

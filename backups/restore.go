@@ -22,27 +22,32 @@ import (
 // State is what a name server had at a point in time.
 type State struct {
 	Time  time.Time
-	Bytes int64 // of all files that Open reads
+	Bytes int64 // total size of the files that Open reads
 	// Volume is the descriptor of that time; nil when the point does not have all name servers.
 	Volume *discovery.Volume
-	// Moved has the slots that the name server needs besides: see OneIn and AllIn.
+	// Moved has the slots that the name server must also have after a restore, and that come from
+	// the backups of other name servers. OneIn and AllIn set it.
 	Moved nameserver.MovedSlots
 
 	files []*File
-	needs []*State // of removed name servers: Verify reads them too
+	needs []*State // the states of removed name servers that Moved reads; Verify checks them too
 }
 
-// Lock keeps runs from changing the directory until release is called.
+// Lock takes a shared lock, which keeps runs from changing the directory until release is called.
 func Lock(path string) (release func(), err error) {
-	if empty, _ := IsEmpty(path); !empty { // a copy may lack the file, which the next run would make
-		_ = fsbackend.MakeHostFile(filepath.Join(path, lockName)) // it exists, or the directory is read-only
+	// A copy of the directory may lack the lock file. Create it, because otherwise the next run
+	// would create it and not see this lock. An error only means that the file exists, or that the
+	// directory is read-only.
+	if empty, _ := IsEmpty(path); !empty {
+		_ = fsbackend.MakeHostFile(filepath.Join(path, lockName))
 	}
 	return lock(path, syscall.LOCK_SH)
 }
 
-// All returns the newest point in time up to at that has all name servers, and their states in the
-// same order as its files. Its descriptor gives the slots to the files that have them. When a
-// file is missing or damaged, the error says which other times are possible.
+// All returns the newest point in time, not later than at, that has all name servers. It also
+// returns their states, in the order of the point's files. The point's descriptor gives each slot
+// to the name server whose file has it. If a file is missing or damaged, the error says which other
+// times can be restored.
 func (d *Dir) All(at time.Time) (*Point, []State, error) {
 	for i := len(d.points) - 1; i >= 0; i-- {
 		p := &d.points[i]
@@ -60,7 +65,9 @@ func (d *Dir) All(at time.Time) (*Point, []State, error) {
 			}
 			states = append(states, s)
 		}
-		owners, err := d.owners(p.Files, p.Volume) // 0.2.0 stored it as it was
+		// Correct the descriptor by what the files have. Release 0.2.0 stored it uncorrected, so it
+		// may be behind a move of slots.
+		owners, err := d.owners(p.Files, p.Volume)
 		if err == nil {
 			err = p.Volume.SetOwners(owners)
 		}
@@ -73,7 +80,7 @@ func (d *Dir) All(at time.Time) (*Point, []State, error) {
 		at.UTC().Format(time.RFC3339)), 0)
 }
 
-// One returns the newest state of a name server up to at.
+// One returns the newest state of a name server that is not later than at.
 func (d *Dir) One(id cluster.ServiceID, at time.Time) (s State, err error) {
 	f := d.newest(id, at)
 	if f == nil {
@@ -87,6 +94,7 @@ func (d *Dir) One(id cluster.ServiceID, at time.Time) (s State, err error) {
 	return s, nil
 }
 
+// state returns the state that a restore of the backup f gives.
 func (d *Dir) state(f *File) (s State, err error) {
 	s = State{Time: f.time}
 	s.files, err = d.chain(f)
@@ -102,7 +110,8 @@ func (d *Dir) state(f *File) (s State, err error) {
 	return s, err
 }
 
-// usable returns why a point in time cannot be restored.
+// usable returns nil if all files of a point in time can be restored, and otherwise the reason why
+// not.
 func (d *Dir) usable(p *Point) error {
 	for i := range p.Files {
 		if _, err := d.chain(&p.Files[i]); err != nil {
@@ -112,11 +121,11 @@ func (d *Dir) usable(p *Point) error {
 	return nil
 }
 
-// mostTimes is how many times an error lists.
+// mostTimes is the largest number of times that an error message lists.
 const mostTimes = 8
 
-// possible adds to an error the times to which one can go back: with one name server, or with all
-// when id is 0.
+// withPossibleTimes adds to an error the times to which the name server id can be restored. If id
+// is 0, it adds the times to which all name servers can be restored together.
 func (d *Dir) possible(err error, id cluster.ServiceID) error {
 	var times []string
 	for i := range d.points {
@@ -138,8 +147,8 @@ func (d *Dir) possible(err error, id cluster.ServiceID) error {
 	return fmt.Errorf("%w; possible with --at: %s", err, strings.Join(times, ", "))
 }
 
-// Open returns a backup with everything that the name server had. progress gets the number of bytes
-// that were read. The reader must be closed.
+// Open returns a full backup of the state, which it merges from the state's files. progress is
+// called with the number of bytes of each read from these files. The reader must be closed.
 func (s *State) Open(progress func(int)) (io.ReadCloser, error) {
 	var chain []io.Reader
 	var opened []*os.File
@@ -163,7 +172,8 @@ func (s *State) Open(progress func(int)) (io.ReadCloser, error) {
 	}
 	r, w := io.Pipe()
 	ended := make(chan struct{})
-	go func() { // ends with the pipe
+	// The goroutine ends when the merge is done or the reader is closed.
+	go func() {
 		defer close(ended)
 		_ = w.CloseWithError(nameserver.MergeBackups(w, chain))
 		closeAll()
@@ -175,7 +185,8 @@ type readerFunc func([]byte) (int, error)
 
 func (r readerFunc) Read(b []byte) (int, error) { return r(b) }
 
-// merged is the output of the goroutine in Open.
+// merged is the reader that State.Open returns. Its Close waits for the goroutine that merges the
+// files.
 type merged struct {
 	*io.PipeReader
 	ended chan struct{}
@@ -187,8 +198,9 @@ func (m *merged) Close() error {
 	return err
 }
 
-// Verify reads everything that Open returns. When something is damaged, the error names the file,
-// and says which other times are possible: for this name server, or for all when id is 0.
+// Verify reads everything that s.Open returns. If something is damaged, the error names the file.
+// It also says to which other times the name server id can be restored, or all name servers if id
+// is 0.
 func (d *Dir) Verify(ctx context.Context, s *State, id cluster.ServiceID, progress func(int)) (
 	h nameserver.BackupHeader, err error) {
 	for _, other := range s.needs {
@@ -210,6 +222,8 @@ func (d *Dir) Verify(ctx context.Context, s *State, id cluster.ServiceID, progre
 	if !errors.Is(err, fault.Corrupt) {
 		return h, err
 	}
+
+	// Find out which of the merged files is damaged.
 	for _, f := range s.files {
 		f.Err = verifyFile(f.Path)
 		if f.Err != nil {

@@ -39,24 +39,27 @@ type Source struct {
 // Report says what a run has done.
 type Report struct {
 	Point   Point
-	Failed  map[cluster.ServiceID]error
-	Removed int // old points in time
-	// Clock says that the time of the point is wrong, because the clock of this host is or was.
+	Failed  map[cluster.ServiceID]error // the name servers that could not be backed up
+	Removed int                         // number of old points in time that were removed
+	// Clock is not nil if the time of the point is wrong, because this host's clock is wrong now or
+	// was wrong during an earlier run.
 	Clock error
 }
 
 const (
-	// everythingAfter is a week. One hour is for the schedule, which is not exact.
+	// everythingAfter is the age of the last full backup at which a run makes a new one. It is an
+	// hour less than a week, because scheduled runs do not start at exactly the same time.
 	everythingAfter = 7*24*time.Hour - time.Hour
-	// mostMoves is how often a run begins again because names have moved to another name server.
+	// mostMoves is how many attempts a run makes while names keep moving between name servers.
 	mostMoves = 3
 )
 
-// Run makes a point in time in the directory path, and removes older points than keepSince that no
-// other one needs. A zero keepSince keeps all. progress gets the number of bytes that were written.
+// Run adds a point in time to the directory path. It then removes the points that are older than
+// keepSince and that no other point needs. A zero keepSince keeps all points. progress is called
+// with the number of bytes of each write.
 //
-// One name server that fails does not stop the others: see Report.Failed. After an error there is
-// no new point in time. It returns fault.Busy while another run works.
+// A name server that fails does not stop the others, and appears in Report.Failed. After an error
+// there is no new point in time. Run returns fault.Busy while another run is in progress.
 func Run(ctx context.Context, path string, src Source, keepSince time.Time, progress func(int)) (r Report, err error) {
 	defer func() { err = explain(path, err) }()
 	if src.Now == nil {
@@ -70,18 +73,26 @@ func Run(ctx context.Context, path string, src Source, keepSince time.Time, prog
 		return r, err
 	}
 	defer unlock()
-	d, err := Open(path) // again: another run may have ended
+	// Read the directory again under the lock, because another run may have ended in between.
+	d, err := Open(path)
 	if err != nil {
 		return r, err
 	}
-	if err := d.newer(); err != nil { // nobody can tell which other backups that one needs
+	// Refuse a directory with backups of a newer ostor, because this program cannot tell which
+	// other backups those need.
+	if err := d.newer(); err != nil {
 		return r, fmt.Errorf("%w, or use another directory for backups", err)
 	}
+
 	clock := d.checkClock(src.Now())
 	r, full, err := d.addStable(ctx, src, progress)
-	if keep := src.Now().Sub(keepSince); !keepSince.IsZero() && (err == nil || full) {
+
+	// Prune after a success, and also if the file system is full, because that may make room.
+	keep := src.Now().Sub(keepSince)
+	mayPrune := err == nil || full
+	if !keepSince.IsZero() && mayPrune {
 		removed, perr := d.prune(ctx, keepSince, keep)
-		if full && removed > 0 && perr == nil { // there is space now
+		if hasMadeRoom := full && removed > 0 && perr == nil; hasMadeRoom {
 			r, _, err = d.addStable(ctx, src, progress)
 		}
 		r.Removed = removed
@@ -94,16 +105,19 @@ func Run(ctx context.Context, path string, src Source, keepSince time.Time, prog
 	return r, err
 }
 
-// addStable makes a point in time while no names move to other name servers, if that is possible.
-// full reports that the file system is full.
+// addStable saves the cluster's keys and adds a point in time. If names move between name servers
+// during an attempt, that point is incomplete, and addStable adds another one, up to mostMoves
+// times. full reports that the file system is full.
 func (d *Dir) addStable(ctx context.Context, src Source, progress func(int)) (r Report, full bool, err error) {
 	if err := d.saveKeys(src.Keys, src.Now()); err != nil {
 		return r, isFull(err), fmt.Errorf("backups: save the cluster's keys: %w", err)
 	}
 	for try := range mostMoves {
-		r, err = d.add(ctx, src, try == mostMoves-1, progress)
-		if errors.Is(err, errUnreadable) { // the damaged files are marked, so this attempt does without them
-			r, err = d.add(ctx, src, try == mostMoves-1, progress)
+		isLastTry := try == mostMoves-1
+		r, err = d.add(ctx, src, isLastTry, progress)
+		if errors.Is(err, errUnreadable) {
+			// The damaged files are marked now, so a second attempt does not build on them.
+			r, err = d.add(ctx, src, isLastTry, progress)
 		}
 		if err != nil || r.Point.Volume != nil || len(r.Failed) > 0 {
 			break
@@ -119,7 +133,8 @@ func (d *Dir) addStable(ctx context.Context, src Source, progress func(int)) (r 
 
 var errUnreadable = errors.New("the new backup cannot be read back")
 
-// add makes one point in time. last says that there will be no other attempt.
+// add makes one point in time. last says that there will be no other attempt, so slots that no file
+// has are reported in Report.Failed.
 func (d *Dir) add(ctx context.Context, src Source, last bool, progress func(int)) (r Report, err error) {
 	before, err := src.Volume()
 	if err != nil {
@@ -135,10 +150,11 @@ func (d *Dir) add(ctx context.Context, src Source, last bool, progress func(int)
 	if err := errors.Join(os.RemoveAll(dir), fsbackend.MakeHostDir(dir)); err != nil {
 		return r, fmt.Errorf("backups: %w", err)
 	}
-	defer func() { _ = os.RemoveAll(dir) }() // unless it has its final name
+	defer func() { _ = os.RemoveAll(dir) }() // After publish, there is nothing left to remove.
 
+	// Back up all name servers in parallel.
 	r.Failed = make(map[cluster.ServiceID]error)
-	var mu sync.Mutex // guards the next line, and Failed
+	var mu sync.Mutex // guards taken and r.Failed
 	var taken time.Time
 	var wg sync.WaitGroup
 	for _, id := range before.Names {
@@ -161,6 +177,8 @@ func (d *Dir) add(ctx context.Context, src Source, last bool, progress func(int)
 		return r, fault.Wrap(fault.KindOf(r.Failed[before.Names[0]]), r.Failed[before.Names[0]],
 			"no name server could be backed up")
 	}
+
+	// Read the new files back, together with the files that they build on.
 	damage := d.readUnfinished(ctx, dir, len(before.Names)-len(r.Failed))
 	if err := ctx.Err(); err != nil {
 		return r, err
@@ -168,6 +186,8 @@ func (d *Dir) add(ctx context.Context, src Source, last bool, progress func(int)
 	if damage != nil {
 		return r, fmt.Errorf("%w: %w", errUnreadable, damage)
 	}
+
+	// The point gets a descriptor only if it has all name servers, and no slots have moved.
 	after, err := src.Volume()
 	if err == nil && len(r.Failed) == 0 && len(after.Names) == len(before.Names) && after.SameSlots(&before) {
 		var lacking map[cluster.ServiceID]error
@@ -182,9 +202,10 @@ func (d *Dir) add(ctx context.Context, src Source, last bool, progress func(int)
 	return r, err
 }
 
-// addVolume completes a point in time with the descriptor, which gives each slot to the file that
-// has its names. If there is a slot that no file has, it returns an error for its name server
-// instead. That happens when a move ends between the backups of its two name servers.
+// addVolume completes a point in time with a descriptor that gives each slot to the name server
+// whose file has its names. If some slots are in no file, it writes no descriptor, and returns an
+// error in lacking for each name server that should have them. That happens if a move ends between
+// the backups of its two name servers.
 func (d *Dir) addVolume(dir string, v discovery.Volume) (lacking map[cluster.ServiceID]error, err error) {
 	p, err := readPoint(dir, afterAll)
 	if err != nil {
@@ -212,9 +233,11 @@ func (d *Dir) addVolume(dir string, v discovery.Volume) (lacking map[cluster.Ser
 	return lacking, nil
 }
 
-// publish gives a complete directory its final name: the first free one at or after a time.
+// publish gives a complete directory its final name. That name is the time taken, rounded up to a
+// second, or else one second after the newest existing point.
 func (d *Dir) publish(dir string, taken time.Time) (p Point, err error) {
-	if err := fsbackend.InheritOwner(dir); err != nil { // root may run the command for the owner
+	// Give the files to the owner of the backups, because root may be running the command.
+	if err := fsbackend.InheritOwner(dir); err != nil {
 		return p, fmt.Errorf("backups: %w", err)
 	}
 	t := taken.UTC().Add(time.Second - 1).Truncate(time.Second)
@@ -240,7 +263,8 @@ func (d *Dir) publish(dir string, taken time.Time) (p Point, err error) {
 	return p, err
 }
 
-// addFile writes the backup of one name server, and verifies it. taken is not before its state.
+// addFile writes the backup of one name server, and verifies it. taken is the time of its first
+// bytes, so it is not earlier than the state in the backup.
 func (d *Dir) addFile(ctx context.Context, dir string, id cluster.ServiceID, src Source, progress func(int)) (
 	taken time.Time, err error) {
 	f, err := os.OpenFile(filepath.Join(dir, id.String()), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -248,17 +272,18 @@ func (d *Dir) addFile(ctx context.Context, dir string, id cluster.ServiceID, src
 		return taken, err
 	}
 	base := d.base(id, src.Now())
-	var written error
+	var writeErr error
 	w := writerFunc(func(b []byte) (n int, err error) {
 		if taken.IsZero() {
 			taken = src.Now()
 		}
 		progress(len(b))
-		n, written = f.Write(b)
-		return n, written
+		n, writeErr = f.Write(b)
+		return n, writeErr
 	})
 	report, err := Verified(w, func(w io.Writer) error { return src.Backup(ctx, id, base, w) })
-	err = cmp.Or(written, err) // the name server only knows that nobody reads any more
+	// Prefer the error of the file. The name server's error only says that the reader has gone.
+	err = cmp.Or(writeErr, err)
 	if err == nil {
 		err = f.Sync()
 	}
@@ -266,11 +291,14 @@ func (d *Dir) addFile(ctx context.Context, dir string, id cluster.ServiceID, src
 	if err != nil {
 		return taken, err
 	}
-	if report.Service != id || report.Base != (nameserver.BackupID{}) && report.Base != base {
+
+	isIncremental := report.Base != (nameserver.BackupID{})
+	hasWrongBase := isIncremental && report.Base != base
+	if report.Service != id || hasWrongBase {
 		return taken, fault.New(fault.Corrupt, "got the backup of name server %s, or of another time", report.Service)
 	}
 	suffix := allSuffix
-	if report.Base != (nameserver.BackupID{}) {
+	if isIncremental {
 		suffix = changesSuffix
 	}
 	return taken, os.Rename(f.Name(), f.Name()+suffix)
@@ -280,11 +308,13 @@ type writerFunc func([]byte) (int, error)
 
 func (w writerFunc) Write(b []byte) (int, error) { return w(b) }
 
-// Verified writes a backup to w while it arrives, and verifies it at the same time.
+// Verified calls receive, which must write a backup. It passes the bytes on to w, and verifies them
+// at the same time.
 func Verified(w io.Writer, receive func(io.Writer) error) (r nameserver.BackupReport, err error) {
 	pr, pw := io.Pipe()
 	done := make(chan error, 1)
-	go func() { // ends with the pipe
+	// The goroutine ends when the backup is damaged or the pipe is closed.
+	go func() {
 		var err error
 		r, err = nameserver.VerifyBackup(pr)
 		pr.CloseWithError(cmp.Or(err, io.ErrClosedPipe))
@@ -298,9 +328,11 @@ func Verified(w io.Writer, receive func(io.Writer) error) (r nameserver.BackupRe
 	return r, err
 }
 
-// base returns the backup that the next one of a name server continues. It is zero when that must
-// have everything: see the package comment.
+// base returns the backup on which the next backup of a name server builds. It returns zero if the
+// next one must be a full backup: if the last full one is too old, if the changes have outgrown it,
+// or if a file is damaged.
 func (d *Dir) base(id cluster.ServiceID, now time.Time) (none nameserver.BackupID) {
+	// Take the newest backup even if a wrong clock has dated it in the future.
 	f := d.newest(id, now.AddDate(100, 0, 0))
 	if f == nil || f.ID == none {
 		return none
@@ -319,7 +351,8 @@ func (d *Dir) base(id cluster.ServiceID, now time.Time) (none nameserver.BackupI
 	return f.ID
 }
 
-// saveKeys copies the cluster's keys. It never loses one: a file with other bytes is moved away.
+// saveKeys copies the cluster's keys into the directory. It never loses a key: if a file of the
+// same name has other bytes, these are first saved in the directory replacedKeys.
 func (d *Dir) saveKeys(keys map[string][]byte, now time.Time) error {
 	for name, key := range keys {
 		to := filepath.Join(d.path, name)
@@ -350,8 +383,9 @@ func (d *Dir) saveKeys(keys map[string][]byte, now time.Time) error {
 	return fsbackend.SyncHostDir(d.path)
 }
 
-// keepKey writes a key under a new name. Unlike atomicfile.Create it needs no hard links, which
-// some disks for backups lack. The lock of the directory keeps other writers out.
+// keepKey writes a key under a name that must not exist yet. Unlike atomicfile.Create, it needs no
+// hard links, which some file systems for backups lack. The lock of the directory keeps other
+// writers from racing with it.
 func keepKey(name string, key []byte) error {
 	if _, err := os.Lstat(name); err == nil {
 		return &fs.PathError{Op: "create", Path: name, Err: fs.ErrExist}

@@ -13,11 +13,12 @@ import (
 	"ostor/nameserver"
 )
 
-// The files of a point in time are some moments apart, and the descriptor can be behind a move for
-// any time. So the files themselves decide which name server had which slots.
+// The files of a point in time are made at slightly different moments, and the descriptor can lag
+// behind a move of slots for any time. So the files themselves decide which name server had which
+// slots.
 
-// owners returns who had the slots, according to the files and a descriptor. A damaged file says
-// nothing: who verifies it reports the damage.
+// owners works out from the files and the descriptor v which name server had each slot. It ignores
+// damaged files, because their damage is reported when they are verified.
 func (d *Dir) owners(files []File, v *discovery.Volume) (*discovery.SlotOwners, error) {
 	reports := make(map[cluster.ServiceID]*cluster.SlotReport)
 	for i := range files {
@@ -32,7 +33,8 @@ func (d *Dir) owners(files []File, v *discovery.Volume) (*discovery.SlotOwners, 
 	return v.Owners(reports), nil
 }
 
-// slotsOf returns which slots a backup has.
+// slotsOf returns which slots a backup has. An incremental backup says that only if the slots have
+// changed, so slotsOf searches the chain backwards.
 func (d *Dir) slotsOf(f *File) (*cluster.SlotReport, error) {
 	chain, err := d.chain(f)
 	if err != nil {
@@ -52,9 +54,10 @@ func (d *Dir) slotsOf(f *File) (*cluster.SlotReport, error) {
 	return nil, fault.New(fault.Corrupt, "%s needs an earlier backup", chain[0].Path)
 }
 
-// OneIn is One for a volume that has the descriptor now. If slots have moved to the name server
-// since, State.Moved takes their names from the other files of the same point in time. It
-// verifies these files, and counts the slots of damaged ones as incomplete.
+// OneIn is like One, for a restore into a volume whose current descriptor is now. If slots have
+// moved to the name server since the backup, State.Moved takes their names from the other files of
+// the same point in time. OneIn verifies these files, and counts the slots of damaged files as
+// incomplete.
 func (d *Dir) OneIn(ctx context.Context, now *discovery.Volume, id cluster.ServiceID, at time.Time) (State, error) {
 	s, err := d.One(id, at)
 	if err != nil {
@@ -74,7 +77,8 @@ func (d *Dir) OneIn(ctx context.Context, now *discovery.Volume, id cluster.Servi
 		if err == nil {
 			_, err = d.Verify(ctx, &other, f.Service, func(int) {})
 		}
-		if err != nil && (f.Err != nil || fault.KindOf(err) == fault.Corrupt) {
+		isDamaged := f.Err != nil || fault.KindOf(err) == fault.Corrupt
+		if err != nil && isDamaged {
 			return nil, nil //nolint:nilerr // the other slots can still be restored
 		}
 		return &other, err
@@ -82,8 +86,9 @@ func (d *Dir) OneIn(ctx context.Context, now *discovery.Volume, id cluster.Servi
 	return s, err
 }
 
-// AllIn is All for a volume that has the descriptor now. If a name server was removed since, the
-// descriptor of the result gives its slots to one that stays, and State.Moved has their names.
+// AllIn is like All, for a restore into a volume whose current descriptor is now. If a name server
+// was removed since the backup, the returned descriptor gives its slots to a name server that still
+// exists. The State.Moved of that server has the names of these slots.
 func (d *Dir) AllIn(now *discovery.Volume, at time.Time) (*Point, []State, error) {
 	p, states, err := d.All(at)
 	if err != nil || p.Volume.ID != now.ID || now.CanRestoreSlots(p.Volume) == nil {
@@ -93,6 +98,8 @@ func (d *Dir) AllIn(now *discovery.Volume, at time.Time) (*Point, []State, error
 	if err != nil {
 		return nil, nil, err
 	}
+
+	// The first name server that still exists inherits the slots of all removed ones.
 	stays := func(id cluster.ServiceID) bool { return slices.Contains(now.Names, id) }
 	heir := slices.IndexFunc(p.Volume.Names, stays)
 	if heir < 0 {
@@ -119,8 +126,9 @@ func (d *Dir) AllIn(now *discovery.Volume, at time.Time) (*Point, []State, error
 	return &point, states, err
 }
 
-// borrow sets s.Moved to the slots that a descriptor gives to a name server, and that others owned
-// at a point in time. state returns the state of one of their files, or nil if it is unusable.
+// borrow sets s.Moved to the slots that the descriptor v gives to the name server id, but that
+// other name servers had at the point p. The function state returns the state in another server's
+// file, or nil if that file is unusable.
 func (s *State) borrow(id cluster.ServiceID, v *discovery.Volume, p *Point, owners *discovery.SlotOwners,
 	state func(*File) (*State, error)) error {
 	wanted := v.KeySlotsOf(id)

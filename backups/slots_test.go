@@ -19,20 +19,20 @@ import (
 	"ostor/nameserver"
 )
 
-// The moments of a move.
+// The stages of a move of slots, at which the test takes backups.
 const (
 	beforeMove = iota
-	copying    // the receiver has a copy, and the source has closed the slots
-	taken      // the source does not know that yet
-	ended      // the move is not published
-	swept
-	moments
+	copying    // The receiver has a copy of the names, and the source has closed the slots.
+	taken      // The receiver has taken the slots, but the source does not know that yet.
+	ended      // The source has given the slots up, but the move is not published.
+	swept      // The move is published, and the source has removed the names.
+	moments    // the number of stages
 )
 
 const movedKeys = 16
 
-// move has backups of both name servers from each moment of a move. The source gives all its slots
-// to the receiver.
+// move has backups of both name servers from each stage of a move, in which the source gives all
+// its slots to the receiver.
 type move struct {
 	*testing.T
 	before, after discovery.Volume
@@ -41,6 +41,7 @@ type move struct {
 
 func movedKey(i int) (cluster.BucketID, string) { return cluster.BucketID(1 + i), "dir/key" }
 
+// newMove runs a move between two name servers, and backs both up at each stage.
 func newMove(t *testing.T) *move {
 	m := &move{T: t}
 	ctx := t.Context()
@@ -54,7 +55,7 @@ func newMove(t *testing.T) *move {
 			m.files[moment][i] = b.Bytes()
 		}
 	}
-	room := make(chan struct{})
+	mayPublish := make(chan struct{})
 	interrupt := func(o *nameserver.Options) {
 		o.Partners = nil
 		o.Moves.Send = func(_ context.Context, to cluster.ServiceID, msg cluster.SlotMessage) (
@@ -68,7 +69,7 @@ func newMove(t *testing.T) *move {
 		publish := o.Moves.Publish
 		o.Moves.Publish = func(slots cluster.SlotSet, check func() error) error {
 			select {
-			case <-room:
+			case <-mayPublish:
 			case <-ctx.Done():
 			}
 			return publish(slots, check)
@@ -90,16 +91,18 @@ func newMove(t *testing.T) *move {
 		time.Sleep(time.Millisecond)
 	}
 	backUp(ended)
-	close(room)
+	close(mayPublish)
 	for !c.Names[0].SlotReport().Rest.Empty() || !c.Names[1].SlotReport().Unpublished.Empty() {
 		time.Sleep(time.Millisecond)
 	}
 	backUp(swept)
-	m.before, m.after = v, c.Topology.Volume()
+	m.before = v
+	m.after = c.Topology.Volume()
 	return m
 }
 
-// run makes a point in time whose two files are of these moments.
+// run makes a point in time in which the backups of the source and of the receiver are from the
+// given stages of the move.
 func (m *move) run(source, receiver int) (*Dir, Report) {
 	m.Helper()
 	path := m.TempDir()
@@ -120,12 +123,13 @@ func (m *move) run(source, receiver int) (*Dir, Report) {
 	return d, r
 }
 
-// restore restores a name server as a command does, starts it in a volume, and counts its keys.
+// restore restores a name server as a command does, starts it in the volume v, and counts its keys.
+// lacks says whether the restore has reported missing slots.
 func (m *move) restore(v *discovery.Volume, id cluster.ServiceID, s *State) (keys int, lacks bool) {
 	m.Helper()
 	ctx := m.Context()
 	slots := v.KeySlotsOf(id)
-	var moves *nameserver.Moves // a command has none
+	var moves *nameserver.Moves // It stays nil during the restore, as in a command.
 	c := testcluster.New(m, testcluster.Options{FakeObjects: clustertest.NewLinks(), Generation: 2,
 		Name: func(o *nameserver.Options) {
 			o.Moves = moves
@@ -164,7 +168,7 @@ func (m *move) restoreAll(d *Dir) (keys int, lacks bool) {
 	return keys, lacks
 }
 
-// TestBackupDuringMove combines the backups of two name servers from different moments of a move.
+// TestBackupDuringMove combines the backups of two name servers from different stages of a move.
 // Each point in time must have all keys, or be reported as incomplete.
 func TestBackupDuringMove(t *testing.T) {
 	t.Parallel()
@@ -174,8 +178,10 @@ func TestBackupDuringMove(t *testing.T) {
 		t.Run(fmt.Sprint(at), func(t *testing.T) {
 			m := *recorded
 			m.T = t
-			d, r := m.run(at[0], at[1])
-			complete := at[0] < ended || at[1] >= taken
+			source, receiver := at[0], at[1]
+			d, r := m.run(source, receiver)
+			// The point is complete if the source still has the slots, or the receiver has them.
+			complete := source < ended || receiver >= taken
 			if (r.Point.Volume != nil) != complete || (len(r.Failed) == 0) != complete {
 				t.Fatalf("the point is complete: %t, want %t; %v", r.Point.Volume != nil, complete, r.Failed)
 			}
@@ -186,19 +192,24 @@ func TestBackupDuringMove(t *testing.T) {
 					t.Errorf("the receiver alone has %d keys after the move; it lacks slots: %t", keys, lacks)
 				}
 			}
-			// Releases have stored the descriptor as it was, and called such a point complete.
+
+			// Earlier releases stored the descriptor without correcting it, even for an incomplete
+			// point. A restore of such a point must report the slots that it lacks.
 			must.Succeed(t, os.WriteFile(filepath.Join(r.Point.dir, volumeName), m.before.Append(nil), 0o600))
 			d, err := Open(d.path)
 			must.Succeed(t, err)
 			keys, lacks := m.restoreAll(d)
-			if lost := at == [2]int{swept, beforeMove}; (keys < movedKeys) != lost || lacks == complete {
+			wantLostKeys := source == swept && receiver == beforeMove
+			wantLacks := !complete
+			if (keys < movedKeys) != wantLostKeys || lacks != wantLacks {
 				t.Errorf("%d of %d keys are restored; slots are reported as lacking: %t", keys, movedKeys, lacks)
 			}
 		})
 	}
 }
 
-// TestRestoreAfterRemoval returns to a time at which a name server had names that is gone since.
+// TestRestoreAfterRemoval restores a backup of two name servers after one of them was removed from
+// the volume. It checks that the remaining server gets all keys.
 func TestRestoreAfterRemoval(t *testing.T) {
 	t.Parallel()
 	m := newMove(t)

@@ -14,8 +14,9 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// readChains reads all bytes of some backups and of the files that they continue, each file once.
-// It sets Err of the damaged files, and returns the first of these errors.
+// readChains verifies all bytes of some backups, and of the earlier files on which they build. It
+// reads each file only once. It sets Err of the damaged files, and returns the first of these
+// errors.
 func (d *Dir) readChains(ctx context.Context, files []*File) (damage error) {
 	for _, f := range files {
 		chain, err := d.chain(f)
@@ -36,7 +37,8 @@ func (d *Dir) readChains(ctx context.Context, files []*File) (damage error) {
 	return damage
 }
 
-// readUnfinished is readChains for the point in time that a run has written to dir.
+// readUnfinished is readChains for the point in time that a run has just written to dir. written is
+// the number of files that must be there.
 func (d *Dir) readUnfinished(ctx context.Context, dir string, written int) error {
 	p, err := readPoint(dir, afterAll)
 	if err != nil {
@@ -52,19 +54,25 @@ func (d *Dir) readUnfinished(ctx context.Context, dir string, written int) error
 	return d.readChains(ctx, files)
 }
 
-// afterAll is the time of an unfinished point: it is later than the files that it continues.
+// afterAll is the time that an unfinished point has. It is far in the future, so that the point is
+// later than all files on which it builds.
 var afterAll = time.Unix(1<<40, 0)
 
-// checkPresent returns an error unless path still has a new point in time, the files that it
-// continues, and the keys.
+// checkPresent returns an error unless path still has the new point in time p, the earlier files on
+// which it builds, and the keys.
 func checkPresent(path string, p *Point, keys map[string][]byte) error {
 	d, err := Open(path)
 	if err != nil {
 		return err
 	}
 	at := slices.IndexFunc(d.points, func(found Point) bool { return found.dir == p.dir })
-	present := at >= 0 && len(d.points[at].Files) == len(p.Files) &&
-		(d.points[at].Volume == nil) == (p.Volume == nil) && d.usable(&d.points[at]) == nil
+	present := false
+	if at >= 0 {
+		found := &d.points[at]
+		hasAllFiles := len(found.Files) == len(p.Files)
+		isEquallyComplete := (found.Volume == nil) == (p.Volume == nil)
+		present = hasAllFiles && isEquallyComplete && d.usable(found) == nil
+	}
 	for name, key := range keys {
 		saved, err := parse.ReadFile(filepath.Join(path, name), parse.SecretLimit)
 		present = present && err == nil && bytes.Equal(saved, key)
@@ -76,11 +84,12 @@ func checkPresent(path string, p *Point, keys map[string][]byte) error {
 	return nil
 }
 
-// surveyBytes bounds the time of Survey.
+// surveyBytes limits how many bytes Survey reads, so that it stays quick.
 const surveyBytes = 256 << 20
 
-// Survey returns Points with Err set for each file that cannot be restored, also because of a file
-// that it continues. It finds changed bytes only in the newest 256 MiB.
+// Survey is like Points, but sets Err for each file that cannot be restored, even if the damage is
+// in an earlier file on which it builds. It verifies the contents of only the newest 256 MiB of
+// files.
 func (d *Dir) Survey() []Point {
 	left := int64(surveyBytes)
 	for _, p := range slices.Backward(d.points) {
@@ -102,7 +111,8 @@ func (d *Dir) Survey() []Point {
 	return d.points
 }
 
-// IsOwn reports whether an entry of a directory of backups has names or keys.
+// IsOwn reports whether an entry in a directory of backups belongs to this package, and so contains
+// names or keys.
 func IsOwn(e fs.DirEntry) bool {
 	_, err := time.Parse(timeLayout, e.Name())
 	return err == nil || e.Name() == unfinished || e.Name() == replacedKeys ||

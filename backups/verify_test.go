@@ -29,7 +29,8 @@ func flip(name string) error {
 var harms = map[string]func(string) error{"flipped": flip, "removed": os.Remove,
 	"truncated": func(name string) error { return os.Truncate(name, 1000) }}
 
-// runAfter calls step in each attempt of a run, once the base is chosen.
+// runAfter is like run, but calls step before each backup of a name server, once the base of that
+// backup is chosen.
 func (v *volume) runAfter(keep time.Duration, step func() error) (Report, error) {
 	return Run(v.Context(), v.path, Source{
 		Volume: func() (discovery.Volume, error) { return v.desc, nil },
@@ -45,12 +46,14 @@ func (v *volume) runAfter(keep time.Duration, step func() error) (Report, error)
 	}, v.now.Add(-keep), func(int) {})
 }
 
-// TestSuccessCanBeRestored harms the file that a run continues.
+// TestSuccessCanBeRestored damages the full backup on which a running backup builds. It checks that
+// the run notices that and makes a new full backup, so that its success can be restored.
 func TestSuccessCanBeRestored(t *testing.T) {
 	t.Parallel()
 	for what, harm := range harms {
 		v := newVolume(t, 1)
-		id, first := v.desc.Names[0], v.mustRun().Point.Files[0].Path
+		id := v.desc.Names[0]
+		first := v.mustRun().Point.Files[0].Path
 		v.now = v.now.Add(time.Hour)
 		v.mustRun()
 		v.change(id, 5, 5)
@@ -93,8 +96,9 @@ func TestFilesVanishDuringRun(t *testing.T) {
 	}
 }
 
-// TestOwnerCanFollowRoot: wherever root's run is killed, the owner's next run can take the lock and
-// remove what is unfinished.
+// TestOwnerCanFollowRoot checks that during a run of root, the lock file and the unfinished
+// directory belong to the owner of the backups. If root's run is killed, the owner's next run can
+// then take the lock and remove what is left.
 func TestOwnerCanFollowRoot(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
@@ -118,7 +122,8 @@ func TestOwnerCanFollowRoot(t *testing.T) {
 	}
 }
 
-// TestLastGoodBackupStays fills the disk while only the oldest backup is intact.
+// TestLastGoodBackupStays checks that a run on a full disk does not prune the oldest backup while
+// it is the only intact one.
 func TestLastGoodBackupStays(t *testing.T) {
 	t.Parallel()
 	for what, harm := range harms {
@@ -126,7 +131,7 @@ func TestLastGoodBackupStays(t *testing.T) {
 		want := v.state(v.desc.Names[0])
 		first := v.mustRun().Point
 		for range 2 {
-			v.now = v.now.Add(8 * day) // each backup has everything
+			v.now = v.now.Add(8 * day) // After more than a week, the next backup is a full one.
 			if err := harm(v.mustRun().Point.Files[0].Path); err != nil {
 				t.Fatal(err)
 			}
