@@ -18,24 +18,25 @@ type Source string
 
 // The sources.
 const (
-	FromDefault Source = "default" // also what the package or ostor cluster has chosen for the host
+	FromDefault Source = "default" // includes values that the OS package or ostor cluster has chosen for the host
 	FromCluster Source = "cluster"
-	FromHost    Source = "host" // a flag, a variable or a file
+	FromHost    Source = "host" // a flag, a variable or a file of the host
 )
 
 // Sources says where the settings of a process come from.
 type Sources struct {
-	Own     []string          // the names of the settings that the host has made
-	Cluster map[string]string // the values that the cluster has for hosts, by name
-	Unread  bool              // the store was missing or could not be read, so Cluster is not known
-	Ports   []string          // the names of the settings that were a port alone, and have got an address
+	Own     []string          // the names of the settings that the host has set itself
+	Cluster map[string]string // the values that the cluster has set for all hosts, by name
+	Unread  bool              // true if the store was missing or unreadable, so that Cluster is not known
+	Ports   []string          // the names of the settings that had only a port, to which an address was added
 }
 
-// maxStoredBytes bounds a value that is made for the whole cluster.
+// maxStoredBytes limits the length of a value that is set for the whole cluster.
 const maxStoredBytes = 4096
 
-// Stored checks a value for the whole cluster, and returns it as the store keeps it. Such a value
-// must be right on each host, and must have no secret. The errors are fault.Invalid.
+// Stored checks a value for the whole cluster, and returns it in the form in which the store keeps
+// it. Such a value must be valid on every host, and must contain no secret. The errors are
+// fault.Invalid.
 func (s *Setting) Stored(text string) (string, error) {
 	stored, err := s.stored(text)
 	return stored, fault.Wrap(fault.Invalid, err, "%s", s.Name)
@@ -67,6 +68,7 @@ func (s *Setting) stored(text string) (string, error) {
 	return v.Text, nil
 }
 
+// errOfHost returns the error for an attempt to set a setting of hosts for the whole cluster.
 func (s *Setting) errOfHost() error {
 	what := "each host has its own value"
 	if s.Hide == HideValue {
@@ -78,7 +80,8 @@ func (s *Setting) errOfHost() error {
 	return fault.New(fault.Invalid, "%s: write it into /etc/ostor/ostor.yaml there", what)
 }
 
-// storedNumber returns a plain number, which every release reads.
+// storedNumber parses the value of a setting with the scope Cluster. It returns a plain number,
+// because every release can read that.
 func (s *Setting) storedNumber(text string) (string, error) {
 	v, err := s.Parse(text)
 	if err != nil {
@@ -91,8 +94,9 @@ func (s *Setting) storedNumber(text string) (string, error) {
 	return strconv.FormatInt(v.Number, 10), nil
 }
 
-// checkText looks at a text before it is parsed, because parsing looks at the files of this host.
-// Its errors do not repeat the text, which may be a misplaced secret.
+// checkText checks a value for the whole cluster before it is parsed. It must come first, because
+// the parser looks at the files of this host. The errors of checkText do not repeat the text, which
+// may be a misplaced secret.
 func (s *Setting) checkText(text string) error {
 	line := parse.Trim(text)
 	switch {
@@ -103,11 +107,17 @@ func (s *Setting) checkText(text string) error {
 	case HasCredentials(line):
 		return fault.New(fault.Invalid, "a URL with a user or a query may have a secret, and secrets stay on each "+
 			"host: write it into a file in /etc/ostor/conf.d there")
-	case s.Type != Path && s.Type != SidePath, line == "", filepath.IsAbs(line):
+	}
+
+	// A path must be absolute. A few values of such settings are not paths at all.
+	isPathSetting := s.Type == Path || s.Type == SidePath
+	if !isPathSetting || line == "" || filepath.IsAbs(line) {
 		return nil
-	case s.CanBeOff && parse.IsOff(line), s.Hide == HideCredentials && strings.Contains(line, "://"):
-		return nil
-	case s.Name == "access-log" && line == "-":
+	}
+	isOff := s.CanBeOff && parse.IsOff(line)
+	isURL := s.Hide == HideCredentials && strings.Contains(line, "://")
+	isStderr := s.Name == "access-log" && line == "-"
+	if isOff || isURL || isStderr {
 		return nil
 	}
 	return fault.New(fault.Invalid, "all hosts must understand the value: write a whole path, such as %s", s.Example)
@@ -124,9 +134,7 @@ func checkSharedAddress(address string) error {
 			return fault.New(fault.Invalid, "%.80q is no port; write one such as 9110", address)
 		}
 	}
-	ip, err := netip.ParseAddr(host)
-	onEachHost := host == "" || host == "localhost" || err == nil && (ip.IsUnspecified() || ip.IsLoopback())
-	if !onEachHost {
+	if !existsOnEachHost(host) {
 		return fault.New(fault.Invalid, "%.80q is the address of one host; write only the port, %s, which stands for "+
 			"the address of each host", address, port)
 	}
@@ -136,7 +144,20 @@ func checkSharedAddress(address string) error {
 	return nil
 }
 
-// Shareable returns the value of one host as all hosts can use it: an address becomes its port.
+// existsOnEachHost reports whether the host part of an address means all interfaces or loopback.
+func existsOnEachHost(host string) bool {
+	if host == "" || host == "localhost" {
+		return true
+	}
+	ip, err := netip.ParseAddr(host)
+	if err != nil {
+		return false
+	}
+	return ip.IsUnspecified() || ip.IsLoopback()
+}
+
+// Shareable converts one host's value into a value that all hosts can use. An address of that host
+// is reduced to its port, and other values stay as they are.
 func (s *Setting) Shareable(text string) string {
 	if port := PortOf(text); s.Type == Address && port != "" && checkSharedAddress(text) != nil {
 		return port

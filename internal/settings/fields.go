@@ -7,8 +7,8 @@ import (
 	"ostor/internal/base/invariant"
 )
 
-// Fields are the fields of the struct in which a program finds the settings of its host. The tag
-// mapstructure of each field is the name of its setting.
+// Fields gives access by setting to the struct in which a program keeps its settings. The
+// mapstructure tag of each field is the name of its setting.
 type Fields struct{ byName map[string]reflect.Value }
 
 // FieldsOf returns the fields of a struct such as daemon.Config.
@@ -26,7 +26,8 @@ func (f Fields) of(s *Setting) reflect.Value {
 	return field
 }
 
-// Set gives a setting a value. A text that is switched off becomes empty.
+// Set stores a value in the field of a setting. A text setting that is switched off gets the empty
+// string.
 func (f Fields) Set(s *Setting, v Value) {
 	switch field := f.of(s); {
 	case s.Type.Form == FormText && v.Off:
@@ -35,7 +36,7 @@ func (f Fields) Set(s *Setting, v Value) {
 		field.SetString(v.Text)
 	case s.Type.Form == FormList:
 		field.Set(reflect.ValueOf(v.Items))
-	case field.Kind() == reflect.Pointer:
+	case field.Kind() == reflect.Pointer: // a switch whose field is a *bool
 		field.Set(reflect.ValueOf(new(v.Number != 0)))
 	case s.Type.Form == FormSwitch:
 		field.SetBool(v.Number != 0)
@@ -46,7 +47,8 @@ func (f Fields) Set(s *Setting, v Value) {
 	}
 }
 
-// Reset gives a setting its default. A pointer stands for its default by being nil.
+// Reset sets the field of a setting to its default. A pointer field becomes nil, which stands for
+// the default.
 func (f Fields) Reset(s *Setting) {
 	if field := f.of(s); field.Kind() == reflect.Pointer {
 		field.SetZero()
@@ -58,7 +60,7 @@ func (f Fields) Reset(s *Setting) {
 // Get returns the value of a setting.
 func (f Fields) Get(s *Setting) Value {
 	switch field := reflect.Indirect(f.of(s)); {
-	case !field.IsValid():
+	case !field.IsValid(): // The field is a nil pointer.
 		return s.DefaultValue()
 	case s.Type.Form == FormText:
 		return Value{Text: field.String()}

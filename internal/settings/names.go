@@ -6,7 +6,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Spelled returns a key of a file, or the end of a variable, as the settings of a host are spelled.
+// Spelled converts a key of a file, or a variable's name without its prefix, to the spelling of a
+// host's settings: lower case, with hyphens.
 func Spelled(key string) string { return strings.ReplaceAll(strings.ToLower(key), "_", "-") }
 
 // ClusterSettingFor returns the setting with the scope [Cluster] that a name stands for, or nil.
@@ -23,21 +24,28 @@ func ClusterSettingFor(name string) *Setting {
 	return nil
 }
 
-// Similar returns the name that somebody probably meant: one with few other letters, or else one
-// with more or fewer words at its end.
+// Similar returns the name in names that somebody probably meant by wrong. It prefers the name with
+// the fewest differing letters. If none is close, it takes the longest name that has more or fewer
+// words at its end.
 func Similar(wrong string, names []string) (meant string, ok bool) {
-	best := 3
+	const tooFar = 3 // an edit distance
+	best := tooFar
 	for _, name := range names {
-		if d := parse.Distance(wrong, name); d < best && (d <= len(name)/4 || wrong == name+"s") {
+		distance := parse.Distance(wrong, name)
+		isTypo := distance <= len(name)/4
+		isPlural := wrong == name+"s"
+		isClose := isTypo || isPlural
+		if isClose && distance < best {
 			meant = name
-			best = d
+			best = distance
 		}
 	}
 	if meant != "" {
 		return meant, true
 	}
 	for _, name := range names {
-		if (strings.HasPrefix(wrong, name+"-") || strings.HasPrefix(name, wrong+"-")) && len(name) > len(meant) {
+		differsAtEnd := strings.HasPrefix(wrong, name+"-") || strings.HasPrefix(name, wrong+"-")
+		if differsAtEnd && len(name) > len(meant) {
 			meant = name
 		}
 	}

@@ -9,25 +9,27 @@ import (
 // Hiding says which part of a value is secret.
 type Hiding int
 
-// The parts that can be secret. The user and the query of a URL are secret in each setting.
+// The ways to hide a value. In every setting, the user and the query of a URL are hidden too.
 const (
 	// HideValue is for a password or a token.
 	HideValue Hiding = iota + 1
-	// HideUnlessFile is for the file of a secret. By mistake it may be the secret itself.
+	// HideUnlessFile is for the name of a file with a secret. The value is hidden if it is a
+	// relative path that does not exist, because somebody may have written the secret itself there.
 	HideUnlessFile
-	// HideCredentials is for a URL, which people may write without its scheme.
+	// HideCredentials is for a URL. It hides the user and the query even if the URL lacks its
+	// scheme.
 	HideCredentials
-	// HidePath is for a URL whose path can be a token.
+	// HidePath is like HideCredentials, but also hides the URL's path, which can be a token.
 	HidePath
 )
 
-// Hidden stands in the place of a secret.
+// Hidden is the text that is shown in place of a secret.
 const Hidden = "(hidden)"
 
-// IsSecret reports whether the setting is a secret, or names the file of one.
+// IsSecret reports whether the setting is a secret, or names a file with a secret.
 func (s *Setting) IsSecret() bool { return s.Hide == HideValue || s.Hide == HideUnlessFile }
 
-// Shown returns what may be shown of a value.
+// Shown returns a value for display, with its secret parts hidden.
 func (s *Setting) Shown(text string) string {
 	switch {
 	case text == "":
@@ -54,18 +56,22 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// withoutCredentials hides the user, the query and perhaps the path of a URL. It does not use
-// package url, which takes a password with a slash for a port and a path.
+// withoutCredentials hides the user and the query of a URL. With hidePath, it hides the path too.
+// It does not use package url, which would mistake a password with a slash for a port and a path.
 func withoutCredentials(url string, hidePath bool) string {
 	shown := ""
 	if at := strings.Index(url, "://"); at >= 0 && !strings.ContainsAny(url[:at], ":/?#@") {
-		shown, url = url[:at+3], url[at+3:]
+		schemeEnd := at + len("://")
+		shown = url[:schemeEnd]
+		url = url[schemeEnd:]
 	}
 	if at := strings.LastIndex(url, "@"); at >= 0 {
-		if strings.ContainsAny(url[:at], "/?#") { // nobody can tell which part is the host
+		// With one of these characters before the @, it is unclear which part is the host. Hide
+		// everything then.
+		if strings.ContainsAny(url[:at], "/?#") {
 			return shown + Hidden
 		}
-		shown = shown + Hidden + "@"
+		shown += Hidden + "@"
 		url = url[at+1:]
 	}
 	ends := "?#"

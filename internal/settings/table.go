@@ -6,10 +6,10 @@ import (
 	"ostor/internal/base/hold"
 )
 
-// table has all settings. A row that a host can make has a field in daemon.Config, from which the
-// code reads its value. `make docs` copies the rows to docs/reference/configuration.md.
+// table has all settings. Each setting that a host can set has a field in daemon.Config, from which
+// the code reads its value. `make docs` copies the rows to docs/reference/configuration.md.
 var table = []*Setting{
-	// This host and its processes.
+	// Settings of this host and its processes.
 	{
 		Name: "local-dir", Type: Path, Example: "/var/lib/ostor/local",
 		Scope: Host, UsedBy: Processes,
@@ -123,7 +123,7 @@ var table = []*Setting{
 		Help: "bearer token for --audit-webhook",
 	},
 
-	// Where clients reach S3 and the console.
+	// Settings for the addresses and names at which clients reach S3 and the console.
 	{
 		Name: "listen", Type: Address, Default: "127.0.0.1:9000", Example: "127.0.0.1:9000",
 		Scope: Host, UsedBy: Serve | S3GW,
@@ -190,7 +190,7 @@ var table = []*Setting{
 		Help: "YAML `FILE` with the identity provider and the rules for single sign-on to the console",
 	},
 
-	// How gateways answer.
+	// Settings for how gateways answer requests.
 	{
 		Name: "hold-for", Type: Duration, Default: "50s", Range: Range{0, int64(hold.MaxLimit)},
 		Scope: Shared, Equal: true, UsedBy: Gateways,
@@ -204,7 +204,7 @@ var table = []*Setting{
 			"auto chooses all-hosts where that is known to be faster and safe",
 	},
 	{
-		// An agent kills a gateway that takes much longer than a minute to stop.
+		// The limit is a minute, because an agent kills a gateway that takes much longer to stop.
 		Name: "shutdown-delay", Type: Duration, Range: Range{0, int64(time.Minute)},
 		Scope: Shared, UsedBy: Agentd | S3GW,
 		Help: "how long a gateway of a cluster goes on serving after SIGTERM. Meanwhile it reports that it " +
@@ -223,7 +223,7 @@ var table = []*Setting{
 			"applies it",
 	},
 
-	// Services that gateways call.
+	// Settings for the external services that gateways call.
 	{
 		Name: "kms", Type: SidePath, NamesFile: true, Example: "https://vault:8200/v1/transit", CanBeOff: true,
 		Scope: SharedByCommand, Equal: true, UsedBy: Gateways, Hide: HideCredentials,
@@ -323,7 +323,8 @@ var table = []*Setting{
 		Help: "how many `READS` a second each object server makes at most to find damage",
 	},
 
-	// Backups. If one host makes them with a timer, the others need none of these settings.
+	// Settings for backups. If one host makes the backups with a systemd timer, the other hosts
+	// need none of these. So the hosts must agree on most of them only if backup-every is set.
 	{
 		Name: "backup-dir", Type: SidePath, Example: "/backup/ostor",
 		Scope: SharedByCommand, Equal: true, UsedBy: ObjectServers, Hide: HideCredentials,
@@ -377,7 +378,7 @@ var table = []*Setting{
 			"command makes only a name backup",
 	},
 
-	// What ostor serve creates or imports.
+	// Settings for what ostor serve creates or imports.
 	{
 		Name: "ns", Type: Number, Default: "1", Range: Range{1, 1024},
 		Scope: Host, UsedBy: Serve,
@@ -433,7 +434,7 @@ var table = []*Setting{
 			"afterwards",
 	},
 
-	// What one start of a process serves.
+	// Settings that choose which volume or service a process serves, and how it takes that over.
 	{
 		Name: "volume", Type: Text,
 		Scope: Host, UsedBy: Gateways | NS,
@@ -463,7 +464,7 @@ var table = []*Setting{
 		Help: "only check that the service could start on this host, and leave it with its present owner",
 	},
 
-	// The whole cluster. Package discovery has constants for these names.
+	// Settings of the whole cluster. Package discovery has constants for these names.
 	{
 		Name: "OS.max_count", Type: Number, Default: "100", Range: Range{1, 1024},
 		Scope: Cluster, Reloads: true,

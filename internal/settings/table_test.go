@@ -8,7 +8,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestRows names what a new row lacks.
+// TestRows checks that each row of the table is complete and consistent, and says what a new row
+// lacks.
 func TestRows(t *testing.T) {
 	t.Parallel()
 	for i, s := range sorted {
@@ -24,19 +25,28 @@ func TestRows(t *testing.T) {
 		if again, err := s.Parse(preset.Text); err != nil || again.Text != preset.Text || !s.Allows(preset) {
 			mistake("its default is not allowed")
 		}
-		if names := s.Type.Form == FormText && s.Type != Text && s.Type != Password; names && s.Example == "" {
+		namesSomething := s.Type.Form == FormText && s.Type != Text && s.Type != Password
+		if namesSomething && s.Example == "" {
 			mistake("it names something, so it needs an Example")
 		}
-		if s.Hide == HideValue && (s.Scope != Host || !s.NoFlag) {
+		staysOnHost := s.Scope == Host && s.NoFlag
+		if s.Hide == HideValue && !staysOnHost {
 			mistake("a secret needs the scope Host, and NoFlag")
 		}
-		if (s.Type == Path || s.Type == SidePath || s.Type == Webhook) && s.Scope == Shared {
+		isFileOrReceiver := s.Type == Path || s.Type == SidePath || s.Type == Webhook
+		if isFileOrReceiver && s.Scope == Shared {
 			mistake("a key must not choose a file or a receiver for the hosts: use SharedByCommand")
 		}
-		if s.Scope == Cluster && (!s.Reloads || s.Type.Form != FormSwitch && s.Range == Range{}) {
-			mistake("the scope Cluster needs Reloads, and a switch or a number with a Range")
+		if s.Scope == Cluster && !s.Reloads {
+			mistake("the scope Cluster needs Reloads")
 		}
-		if s.UsedBy&(S3GW|NS|OS) != 0 && s.UsedBy&Agentd == 0 && s.IsShared() {
+		isBounded := s.Type.Form == FormSwitch || s.Range != Range{}
+		if s.Scope == Cluster && !isBounded {
+			mistake("the scope Cluster needs a switch, or a number with a Range")
+		}
+		isUsedByChildren := s.UsedBy&(S3GW|NS|OS) != 0
+		isUsedByAgent := s.UsedBy&Agentd != 0
+		if s.IsShared() && isUsedByChildren && !isUsedByAgent {
 			mistake("a cluster would ignore it, because only what Agentd uses reaches its children")
 		}
 		for _, other := range []string{s.Needs, s.SecretFor, s.EqualIf} {
@@ -47,7 +57,9 @@ func TestRows(t *testing.T) {
 	}
 }
 
-// TestStored checks what a cluster accepts for all its hosts. An error follows a "!".
+// TestStored checks which values a cluster accepts for all its hosts, and in which form it stores
+// them. If want begins with "!", the value must be refused, and the rest of want is a part of the
+// error.
 func TestStored(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, text, want string }{
@@ -101,11 +113,13 @@ func TestStored(t *testing.T) {
 		got, err := Get(tc.name).Stored(tc.text)
 		part, refused := strings.CutPrefix(tc.want, "!")
 		switch {
-		case !refused && (err != nil || got != tc.want):
-			t.Errorf("%s=%.40q: got %q, %v; want %q", tc.name, tc.text, got, err, tc.want)
-		case refused && (!errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), part)):
+		case !refused:
+			if err != nil || got != tc.want {
+				t.Errorf("%s=%.40q: got %q, %v; want %q", tc.name, tc.text, got, err, tc.want)
+			}
+		case !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), part):
 			t.Errorf("%s=%.40q: got %q, %v; want an error with %q", tc.name, tc.text, got, err, part)
-		case refused && strings.Contains(err.Error(), "hush"):
+		case strings.Contains(err.Error(), "hush"):
 			t.Errorf("%s: the error shows the secret: %v", tc.name, err)
 		}
 	}

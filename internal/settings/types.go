@@ -15,16 +15,16 @@ import (
 
 // Type says how the values of a setting are written.
 type Type struct {
-	Name string // for people, and in the management API
+	Name string // the name that people and the management API see
 	Form Form
-	Unit string // of Value.Number, with a space before it; "" = it needs none
+	Unit string // the unit of Value.Number, with a leading space; "" if it needs none
 
 	parse  func(text string) (Value, error)
-	suffix string                  // of Value.Text, if the number is not 0
-	check  func(item string) error // of a list; nil = any item is good
+	suffix string                  // is appended to the number in Value.Text, unless the number is 0
+	check  func(item string) error // checks one item of a list; nil if any item is allowed
 }
 
-// Form is the kind of flag, and of field, that the values of a type need.
+// Form says which kind of flag and which Go type of field the values of a Type need.
 type Form int
 
 // The forms.
@@ -36,30 +36,31 @@ const (
 	FormDuration
 )
 
-// The types of texts.
+// The types of settings whose values are texts.
 var (
 	Text = textType("text", func(text string) (string, error) { return parse.Trim(text), nil })
-	// Password keeps the white space at its ends.
+	// Password is a text whose leading and trailing white space is kept.
 	Password = textType("text", func(text string) (string, error) { return text, nil })
 	Path     = textType("path", parse.Path)
-	// SidePath is a path that serving does not need, so its file system may hang. It can be a URL.
+	// SidePath is a path that serving does not need, so a start goes on if its file system hangs.
+	// It can also be a URL.
 	SidePath = textType("path", sidePath)
 	// Address is where a server listens. A port alone stands for the address of the host.
 	Address = textType("address", address)
 	Webhook = textType("url", webhook)
-	// Age is how old something becomes.
+	// Age is how long something is kept, such as 30d.
 	Age  = textType("duration", age)
 	Rate = textType("rate", rate)
 )
 
-// The types of lists. A single text has commas between the items.
+// The types of settings whose values are lists. In a single text, commas separate the items.
 var (
 	List    = listType(nil)
 	Domains = listType(checkDomain)
 )
 
-// The types of numbers. A number without a unit counts in the unit of its type, except that a
-// Duration needs a unit.
+// The types of settings whose values are numbers. A number that is written without a unit counts in
+// the unit of its type. Only a Duration must be written with a unit.
 var (
 	Switch             = numberType(Type{Name: "switch", Form: FormSwitch}, onOrOff)
 	Number             = numberType(Type{Name: "number", Form: FormNumber}, parse.Whole[int64])
@@ -88,11 +89,12 @@ func listType(check func(item string) error) *Type {
 	return t
 }
 
-// list returns the value of some items. It returns that value with an error too.
+// list returns the Value of a list with these items. If an item is invalid, it returns the complete
+// Value together with the error.
 func (t *Type) list(items []string) (v Value, err error) {
 	for _, item := range items {
 		item = parse.Trim(item)
-		if item == "" { // as after a last comma
+		if item == "" { // An item is empty after a trailing comma, for example.
 			continue
 		}
 		if t.check != nil && err == nil {
@@ -112,7 +114,7 @@ func numberType(t Type, read func(string) (int64, error)) *Type {
 	return &t
 }
 
-// number returns the value of a number in the unit of the type.
+// number returns the Value for the number n, which counts in the unit of the type.
 func (t *Type) number(n int64) Value {
 	switch {
 	case t.Form == FormSwitch:
@@ -125,7 +127,7 @@ func (t *Type) number(n int64) Value {
 	return Value{Text: t.digits(n) + t.suffix, Number: n}
 }
 
-// digits spells a number for a message that names the Unit.
+// digits formats a number without the type's Unit, for a message that adds the Unit itself.
 func (t *Type) digits(n int64) string {
 	if t.Form == FormDuration && n != 0 {
 		return parse.FormatDuration(time.Duration(n))
@@ -152,7 +154,7 @@ func sizeIn(unit parse.Unit) func(string) (int64, error) {
 	return func(text string) (int64, error) { return parse.SizeIn(text, unit) }
 }
 
-// perSecond lets a number end in "/s".
+// perSecond wraps a parser of numbers, so that it also accepts the suffix "/s".
 func perSecond(read func(string) (int64, error)) func(string) (int64, error) {
 	return func(text string) (int64, error) { return read(strings.TrimSuffix(strings.TrimSpace(text), "/s")) }
 }
@@ -162,7 +164,8 @@ func nanoseconds(text string) (int64, error) {
 	return int64(d), err
 }
 
-// timeIn reads a time as a whole number of a unit. A fraction becomes -1, which no range allows.
+// timeIn returns a parser that reads a duration as a whole number of a unit. For a duration that is
+// not a multiple of the unit, the parser returns -1, which no range allows.
 func timeIn(unit time.Duration) func(string) (int64, error) {
 	return func(text string) (int64, error) {
 		d, err := parse.DurationIn(text, unit)
@@ -173,6 +176,7 @@ func timeIn(unit time.Duration) func(string) (int64, error) {
 	}
 }
 
+// sidePath parses a path. If its file system hangs, it only cleans the path.
 func sidePath(text string) (string, error) {
 	path, err := stall.Call(text, func() (string, error) { return parse.Path(text) })
 	if errors.Is(err, stall.ErrNoAnswer) {
@@ -181,7 +185,8 @@ func sidePath(text string) (string, error) {
 	return path, err
 }
 
-// address reads where a server listens. Only the attempt shows whether it can listen there.
+// address parses the address on which a server listens. It refuses only a URL. Other mistakes show
+// when the server tries to listen.
 func address(text string) (string, error) {
 	text = parse.Trim(text)
 	if port, err := parse.Whole[uint16](text); err == nil {
@@ -199,13 +204,21 @@ func IsPort(text string) bool {
 	return err == nil
 }
 
-// webhook reads a URL that may contain a secret, so its error does not repeat the URL.
+// webhook parses an HTTP URL. The URL may contain a secret, so the error does not repeat it.
 func webhook(text string) (string, error) {
 	text = parse.Trim(text)
-	if u, err := url.Parse(text); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+	if !isHTTPURL(text) {
 		return "", fault.New(fault.Invalid, "this is not a URL; write one such as https://logs.example.com/ostor")
 	}
 	return text, nil
+}
+
+func isHTTPURL(text string) bool {
+	u, err := url.Parse(text)
+	if err != nil || u.Host == "" {
+		return false
+	}
+	return u.Scheme == "http" || u.Scheme == "https"
 }
 
 func age(text string) (string, error) {
@@ -221,7 +234,7 @@ func rate(text string) (string, error) {
 
 var hostName = regexp.MustCompile(`^\.*[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*\.*$`)
 
-// checkDomain refuses a domain that the Host header of no request could match.
+// checkDomain refuses a domain that can never match the Host header of a request.
 func checkDomain(domain string) error {
 	switch base, wildcard := strings.CutPrefix(domain, "*."); {
 	case wildcard:

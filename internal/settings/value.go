@@ -11,13 +11,13 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Value is what a text means for a setting.
+// Value is the parsed value of a setting.
 type Value struct {
 	// Text is the value in its usual spelling. Parsing it gives the same Value.
 	Text   string
-	Number int64    // of a number, a size or a duration, in the unit of its type; 1 for a switch that is on
-	Items  []string // of a list
-	Off    bool     // a setting that names something is switched off
+	Number int64    // a number, a size or a duration, in the unit of its type; 1 for a switch that is on
+	Items  []string // the items of a list
+	Off    bool     // true if a text setting is switched off, as with "off"
 }
 
 // Parse reads a value as people type it. It does not check the range.
@@ -31,12 +31,14 @@ func (s *Setting) Parse(text string) (Value, error) {
 	return s.Type.parse(text)
 }
 
-// parseText is Parse for a setting that is a word, or names something.
+// parseText is Parse for a setting whose value is a text.
 func (s *Setting) parseText(text string) (Value, error) {
 	line := parse.Line(text)
 	switch {
 	case line == "":
 		return Value{}, nil
+	// A setting without an example takes any text. The checks below are for settings that name
+	// something, such as a file.
 	case s.Example == "":
 		return s.Type.parse(line)
 	case s.Type == Age && parse.Trim(line) == "0":
@@ -58,7 +60,7 @@ func isBoolean(text string) bool {
 	return strings.EqualFold(text, "true") || strings.EqualFold(text, "false")
 }
 
-// ParseItems is Parse for a list whose items are apart already.
+// ParseItems is Parse for a list that is already split into items.
 func (s *Setting) ParseItems(items []string) (Value, error) {
 	if s.Type.Form != FormList {
 		return Value{}, fault.New(fault.Invalid, "this is a list; write one value, without brackets or a dash")
@@ -66,7 +68,7 @@ func (s *Setting) ParseItems(items []string) (Value, error) {
 	return s.Type.list(items)
 }
 
-// DefaultValue returns the value of Default.
+// DefaultValue returns Default as a parsed Value.
 func (s *Setting) DefaultValue() Value {
 	if s.Default == "" && s.Type.Form != FormText && s.Type.Form != FormList {
 		return s.Type.number(0)
@@ -76,7 +78,8 @@ func (s *Setting) DefaultValue() Value {
 	return v
 }
 
-// Range has the lowest and the highest Value.Number of a setting. The zero Range allows all.
+// Range has the lowest and the highest allowed Value.Number of a setting. The zero Range allows all
+// numbers.
 type Range struct{ Min, Max int64 }
 
 // noMax is the Max of a range that has only a lower end.
@@ -112,7 +115,7 @@ func (s *Setting) Allowed() string {
 	return text
 }
 
-// CheckRange returns the error of a host's setting whose number is out of range.
+// CheckRange returns an error that names the setting's flag if the number in v is out of range.
 func (s *Setting) CheckRange(v Value) error {
 	if s.Range == (Range{}) || s.Allows(v) {
 		return nil

@@ -10,13 +10,15 @@ import (
 	"ostor/internal/settings"
 )
 
-// Store is where a command or a gateway changes the settings of the cluster.
+// Store checks the changes that a command or a gateway wants to make to the settings of the
+// cluster.
 type Store struct {
 	FS fsbackend.FS
 	// ByCommand says that the caller runs on a host and can write to the store. It may then change
 	// the settings with the scope settings.SharedByCommand.
 	ByCommand bool
-	// Listen is where this process serves S3. A store of ostor serve does not know that by itself.
+	// Listen is the address on which this process serves S3, so that no other setting gets its
+	// port. The store of ostor serve has no configuration from which that address could be read.
 	Listen string
 }
 
@@ -26,8 +28,9 @@ type Change struct {
 	Unset []string
 }
 
-// Check returns a change as the store keeps it. It changes nothing. It returns fault.Invalid for a
-// mistake, and fault.Denied for a setting that only a command may change.
+// Check validates a change, and returns it in the form in which the store keeps it. It writes
+// nothing. It returns fault.Invalid for a mistake, and fault.Denied for a setting that only a
+// command may change.
 func (st *Store) Check(c Change) (discovery.SettingsChange, error) {
 	checked, err := st.checkEach(c)
 	if err != nil {
@@ -43,7 +46,8 @@ func (st *Store) Check(c Change) (discovery.SettingsChange, error) {
 	after := *before
 	after.Settings = checked.Apply(before.Settings)
 	for _, row := range settings.Where((*settings.Setting).IsShared) {
-		// A mistake that the change does not touch must not keep the operator from mending another.
+		// Check only the settings that the change touches. An existing mistake in another setting
+		// must not keep the operator from fixing this one.
 		if touches(checked, row.Name) || touches(checked, row.Needs) {
 			if err := after.checkNeeds(row); err != nil {
 				return checked, err
@@ -91,7 +95,8 @@ func (st *Store) checkEach(c Change) (discovery.SettingsChange, error) {
 	return checked, nil
 }
 
-// find returns the row of a setting that the caller may add to a change.
+// find returns the setting that name stands for. It returns an error if the caller may not change
+// that setting, or if the change c already has it.
 func (st *Store) find(name string, c discovery.SettingsChange) (*settings.Setting, error) {
 	row, err := Find(name)
 	switch {
@@ -106,8 +111,8 @@ func (st *Store) find(name string, c discovery.SettingsChange) (*settings.Settin
 	return row, nil
 }
 
-// Find returns the setting of the cluster that somebody means by a name. It returns fault.Invalid
-// if there is none, also for a setting that only a host can make.
+// Find returns the setting of the cluster that name stands for, in any of its spellings. It returns
+// fault.Invalid if there is none, or if the setting can only be set on a host.
 func Find(name string) (*settings.Setting, error) {
 	row := settings.Find(settings.Spelled(name))
 	if row != nil && row.OfCluster() {
@@ -117,6 +122,7 @@ func Find(name string) (*settings.Setting, error) {
 		return ofCluster, nil
 	}
 	if row != nil {
+		// Stored returns the error that says where to set a setting of hosts.
 		_, err := row.Stored("")
 		return nil, err
 	}
@@ -126,8 +132,8 @@ func Find(name string) (*settings.Setting, error) {
 	return nil, fault.New(fault.Invalid, "there is no setting %.60q; ostor config list --all shows the settings", name)
 }
 
-// checkNeeds refuses a setting without the one that it needs, in the cluster or on one of its
-// hosts.
+// checkNeeds returns an error if a setting is set while the setting that it needs is not. It checks
+// the cluster's values, and the values that hosts have set themselves.
 func (s *State) checkNeeds(row *settings.Setting) error {
 	if row.Needs == "" {
 		return nil
@@ -150,7 +156,7 @@ func (s *State) checkNeeds(row *settings.Setting) error {
 	return nil
 }
 
-// checkPort refuses a port on which something else of ostor listens.
+// checkPort returns an error if another part of ostor listens on the port that a setting has.
 func (s *State) checkPort(row *settings.Setting) error {
 	text, _ := s.Value(row)
 	port := settings.PortOf(text)

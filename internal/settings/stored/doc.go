@@ -5,6 +5,6 @@
 // host could use it, as far as the store shows that. Each agent publishes a [Report] when it
 // starts, and a [State] finds the hosts that differ or that still need a restart.
 //
-// A report is a hint, so it is not synced, and one that cannot be read counts as missing. The
-// package has no goroutines or locks.
+// A report is only a hint. So it is not synced, and a report that cannot be read counts as missing.
+// The package has no goroutines or locks.
 package stored

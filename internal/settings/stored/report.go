@@ -17,7 +17,8 @@ import (
 	"ostor/internal/settings"
 )
 
-// ReportPrefix begins the name of a report in the directory of its host. A number follows.
+// ReportPrefix is the start of a report's file name in the directory of its host. A number follows
+// it.
 const ReportPrefix = "settings."
 
 var reportKind = control.Kind{Name: "host-settings", Version: 1}
@@ -28,7 +29,8 @@ type Report struct {
 	Name string         `json:"hostname"`
 	// Settings has each setting that can be shared, or that should be equal on all hosts.
 	Settings map[string]Running `json:"settings"`
-	// Variables names the agent's variables that have a secret and are no settings.
+	// Variables has the names of the agent's environment variables that hold a secret but are not
+	// settings of ostor.
 	Variables []string `json:"variables,omitempty"`
 }
 
@@ -38,14 +40,14 @@ type Running struct {
 	Source settings.Source `json:"origin"`
 }
 
-// Describe returns the Settings of a report.
+// Describe returns the Settings for the report of an agent, with their secrets hidden.
 func Describe(fields settings.Fields, sources settings.Sources) map[string]Running {
 	all := map[string]Running{}
 	for _, s := range settings.UsedBy(settings.Agentd) {
 		shared, isSet := sources.Cluster[s.Name]
 		shown := s.Shown(fields.Get(s).Text)
 		switch {
-		case !s.IsShared() && !s.Equal:
+		case !s.IsShared() && !s.Equal: // Each host has its own value, so there is nothing to compare.
 		case slices.Contains(sources.Own, s.Name):
 			all[s.Name] = Running{shown, settings.FromHost}
 		case isSet:
@@ -59,8 +61,8 @@ func Describe(fields settings.Fields, sources settings.Sources) map[string]Runni
 
 func hostDir(host cluster.HostID) string { return discovery.HostsDir + "/" + host.String() }
 
-// Publish replaces the report of its host. A name is never used twice, because other hosts may
-// have cached its content.
+// Publish replaces the report of the host r.Host. Each report gets a new file name, because other
+// hosts may have cached the content under an old name.
 func (r *Report) Publish(fsys fsbackend.FS, now time.Time) error {
 	old, err := reportNumbers(fsys, r.Host)
 	if err != nil {
@@ -81,8 +83,8 @@ func (r *Report) Publish(fsys fsbackend.FS, now time.Time) error {
 	return removeReports(fsys, r.Host, old)
 }
 
-// Withdraw removes the report of a host whose agent ends. The next agent there may be of a release
-// that writes none.
+// Withdraw removes the report of a host whose agent stops. Otherwise a stale report would stay if
+// the next agent is of a release that writes no reports.
 func Withdraw(fsys fsbackend.FS, host cluster.HostID) error {
 	numbers, err := reportNumbers(fsys, host)
 	if err != nil {

@@ -14,18 +14,18 @@ import (
 	"ostor/internal/settings"
 )
 
-// State has the settings of a cluster, and those with which its hosts run.
+// State has the settings of a cluster, and the settings with which its hosts run.
 type State struct {
 	Settings discovery.Settings
-	Reports  Hosts // by name
-	// Silent has the hosts of the cluster that have no report. Their agent is stopped, or it is of
-	// a release that ignores the cluster's values for hosts.
+	Reports  Hosts // sorted by host name
+	// Silent has the names of the cluster's hosts that have no report. The agent of such a host is
+	// stopped, or is of an older release, which ignores the values that the cluster sets for hosts.
 	Silent []string
 	// WithoutGateway has the hosts that run no gateway, if the caller knows them. They may differ
 	// in the settings that only gateways use.
 	WithoutGateway []cluster.HostID
 
-	ports map[string]string // says what listens on a port, according to the cluster's configuration
+	ports map[string]string // what listens on each port, according to the cluster's configuration
 }
 
 // Hosts are the reports of some hosts.
@@ -53,7 +53,7 @@ func (h Hosts) sortByName() {
 	slices.SortStableFunc(h, func(a, b *Report) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// Read reads the state of a store.
+// Read reads the settings of a cluster and the reports of its hosts.
 func Read(fsys fsbackend.FS) (*State, error) {
 	made, err := discovery.LoadSettings(fsys)
 	if err != nil {
@@ -70,12 +70,12 @@ func Read(fsys fsbackend.FS) (*State, error) {
 	if err := s.readConfiguration(fsys); err != nil {
 		return nil, err
 	}
-	s.Reports.sortByName() // the configuration may have renamed some hosts
+	s.Reports.sortByName() // Sort again, because the configuration may have renamed some hosts.
 	return s, nil
 }
 
-// ReadHosts is Read for a caller that has the settings and the hosts already. The state knows no
-// silent hosts.
+// ReadHosts is like Read, for a caller that has already loaded the settings and the list of hosts.
+// It leaves State.Silent empty.
 func ReadHosts(fsys fsbackend.FS, made discovery.Settings, hosts []cluster.HostID) (*State, error) {
 	s := &State{Settings: made, ports: map[string]string{}}
 	for _, host := range hosts {
@@ -92,7 +92,8 @@ func ReadHosts(fsys fsbackend.FS, made discovery.Settings, hosts []cluster.HostI
 	return s, nil
 }
 
-// readConfiguration adds what the list of hosts says, if the cluster has one.
+// readConfiguration adds the host names, the silent hosts and the used ports from the cluster's
+// configuration. It does nothing if that configuration is missing or damaged.
 func (s *State) readConfiguration(fsys fsbackend.FS) error {
 	plan, err := discovery.LoadConfiguration(fsys)
 	if errors.Is(err, fault.NotFound) || errors.Is(err, fault.Corrupt) {
@@ -123,7 +124,8 @@ func (s *State) readConfiguration(fsys fsbackend.FS) error {
 // Value returns the cluster's value of a setting as people write it, or else the default.
 func (s *State) Value(row *settings.Setting) (text string, isSet bool) {
 	if row.Scope == settings.Cluster {
-		// The number can be one that only a newer program allows.
+		// Parse does not check the range, so a number that only a newer release allows is shown
+		// too.
 		v, _ := row.Parse(strconv.Itoa(s.Settings.Number(row.Name)))
 		return v.Text, s.Settings.IsSet(row.Name)
 	}
@@ -146,7 +148,8 @@ func (s *State) Overrides(row *settings.Setting) (all []HostValue) {
 	return all
 }
 
-// Waiting returns the hosts on which a change of a setting applies only after their next restart.
+// Waiting returns the hosts that need a restart to pick up the cluster's current value of a
+// setting.
 func (s *State) Waiting(row *settings.Setting) (hosts Hosts) {
 	for _, r := range s.Reports {
 		if s.waits(r, row) {
@@ -156,6 +159,7 @@ func (s *State) Waiting(row *settings.Setting) (hosts Hosts) {
 	return hosts
 }
 
+// waits reports whether the host of r needs a restart to pick up the cluster's value of a setting.
 func (s *State) waits(r *Report, row *settings.Setting) bool {
 	running, isReported := r.Settings[row.Name]
 	if !isReported || row.Reloads || !row.IsShared() {
@@ -205,11 +209,11 @@ type Difference struct {
 type Group struct {
 	Value string // as it may be shown; "" = none
 	Hosts Hosts
-	Own   Hosts // those of the hosts that have made the setting themselves
+	Own   Hosts // the hosts in Hosts that have set the value themselves
 }
 
-// Differences returns the settings in which the hosts differ, by name. A difference that the next
-// restart will end is not among them.
+// Differences returns the settings that should be equal on all hosts and are not, sorted by name.
+// It leaves out a difference that the next restart will remove.
 func (s *State) Differences() (all []Difference) {
 	for _, row := range settings.All() {
 		if !s.mustBeEqual(row) {
@@ -222,6 +226,8 @@ func (s *State) Differences() (all []Difference) {
 	return all
 }
 
+// mustBeEqual reports whether all hosts should have the same value for a setting. With EqualIf,
+// that is so only if some host has a value other than the default for that other setting.
 func (s *State) mustBeEqual(row *settings.Setting) bool {
 	if !row.Equal || row.EqualIf == "" {
 		return row.Equal
@@ -231,10 +237,13 @@ func (s *State) mustBeEqual(row *settings.Setting) bool {
 	return slices.ContainsFunc(s.groups(condition), func(g Group) bool { return g.Value != unused })
 }
 
+// groups groups the hosts by the value that they will have for a setting after their next restart.
+// The largest group comes first.
 func (s *State) groups(row *settings.Setting) (groups []Group) {
 	for _, r := range s.Reports {
 		running, isReported := r.Settings[row.Name]
-		if !isReported || row.IsOnlyForGateways() && slices.Contains(s.WithoutGateway, r.Host) {
+		isUnused := row.IsOnlyForGateways() && slices.Contains(s.WithoutGateway, r.Host)
+		if !isReported || isUnused {
 			continue
 		}
 		if s.waits(r, row) {
@@ -255,12 +264,13 @@ func (s *State) groups(row *settings.Setting) (groups []Group) {
 	return groups
 }
 
-// essence returns the part of a value that should be equal on all hosts.
+// essence returns the part of a value that should be equal on all hosts. For a secret or an
+// address, that is only whether it is set.
 func essence(row *settings.Setting, text string) string {
 	switch {
 	case text == "", row.CanBeOff && text == "off":
 		return ""
-	case row.IsSecret(), row.Type == settings.Address: // A host may have its own file, or its own port.
+	case row.IsSecret(), row.Type == settings.Address: // A host may have its own file or port.
 		return "set"
 	case row.Type.Form == settings.FormList:
 		return strings.Join(slices.Sorted(strings.SplitSeq(text, ",")), ",")

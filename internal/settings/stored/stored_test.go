@@ -36,6 +36,8 @@ func newStore(t *testing.T, values map[string]string, hosts ...map[string]Runnin
 	return &Store{FS: fsys, ByCommand: true}
 }
 
+// TestCompareHosts checks which hosts count as different in a setting, and which need a restart.
+// differ has "{value [hosts] [hosts with their own value]}" for each group of hosts.
 func TestCompareHosts(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -92,7 +94,8 @@ func TestEqualGroupsFollowTheNames(t *testing.T) {
 	}
 }
 
-// TestBackupsByTimer has one host that makes the backups with the timer of the packages.
+// TestBackupsByTimer checks that hosts may differ in backup-dir if no agent makes backups, as when
+// one host makes them with the systemd timer of the packages.
 func TestBackupsByTimer(t *testing.T) {
 	t.Parallel()
 	never := settings.Get("backup-every").DefaultValue().Text
@@ -140,7 +143,11 @@ func TestCheck(t *testing.T) {
 		{Change{Unset: []string{"run-dir"}}, "each host has its own"},
 	} {
 		_, err := store.Check(tc.change)
-		if tc.want == "" && err != nil || tc.want != "" && (err == nil || !strings.Contains(err.Error(), tc.want)) {
+		if tc.want == "" {
+			if err != nil {
+				t.Errorf("%+v: %v", tc.change, err)
+			}
+		} else if err == nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%+v: got %v, want %q", tc.change, err, tc.want)
 		}
 	}
@@ -163,8 +170,8 @@ func TestKeyIsNotEnough(t *testing.T) {
 	}
 }
 
-// TestLongValue checks that a value can be longer than releases allow for one key, and that their
-// list of settings stays as it was.
+// TestLongValue checks that a value for hosts can be longer than earlier releases allow for one
+// key. It also checks that such values do not appear among the cluster's own settings.
 func TestLongValue(t *testing.T) {
 	t.Parallel()
 	long := "/" + strings.Repeat("ü", 400)
