@@ -10,23 +10,24 @@ import (
 	"time"
 )
 
-// cephMaps are the files in which the kernel's CephFS client shows the settings of its file
-// systems. Only root can read them.
+// cephMaps is the pattern of the files in which the kernel's CephFS client shows the settings of
+// its file systems. Only root can read them.
 const cephMaps = "/sys/kernel/debug/ceph/*/mdsmap"
 
 // longestSession is the session_timeout that docs/file-systems.md recommends.
 const longestSession = 30 * time.Second
 
-// cephCommand shows the settings to an administrator of Ceph.
+// cephCommand is the command with which an administrator of Ceph can look up session_timeout.
 const cephCommand = "ceph fs get NAME | grep session_timeout"
 
-// LogCephSession logs how long CephFS blocks this host after another one has died. ceph-fuse does
-// not show the setting, so the line then has a command for the administrator.
+// LogCephSession logs Ceph's session_timeout if it is longer than recommended. That setting says
+// how long CephFS blocks this host after another host has died. If the setting cannot be read, as
+// with ceph-fuse, it logs a command with which an administrator can check it.
 func LogCephSession(log *slog.Logger) { logCephFS(log, cephMaps) }
 
 func logCephFS(log *slog.Logger, maps string) {
 	longest := time.Duration(0)
-	files, _ := filepath.Glob(maps) // the pattern is valid
+	files, _ := filepath.Glob(maps) // Glob fails only for an invalid pattern.
 	for _, name := range files {
 		longest = max(longest, sessionTimeout(name))
 	}

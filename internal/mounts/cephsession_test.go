@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// TestCephSessions reads the setting as the kernel shows it, and warns when it is too long.
+// TestCephSessions checks that a session_timeout that is too long causes a warning, and that an
+// unreadable one causes a hint.
 func TestCephSessions(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, mdsmap, want string }{

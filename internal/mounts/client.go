@@ -14,18 +14,19 @@ import (
 // mount is what this host shows about a mount.
 type mount struct {
 	mountinfo.Mount
-	proc string // the directory with the processes
+	proc string // the path of the proc file system; tests replace it
 }
 
 // clientArguments returns the words in the command line of the FUSE program that serves the mount.
-// Such a program keeps its own options from the kernel, so only its command line shows them. The
-// result is nil if this process cannot see the program, as in a container or a systemd unit.
+// Such a program does not pass its own options to the kernel, so only its command line shows them.
+// The result is nil if this process cannot see the program, as in a container or a systemd unit.
 //
 // The words can contain passwords. Never print them.
 func (m mount) clientArguments(program string) []string {
-	files, _ := filepath.Glob(m.proc + "/[0-9]*/comm") // the pattern is valid
+	files, _ := filepath.Glob(m.proc + "/[0-9]*/comm") // Glob fails only for an invalid pattern.
 	for _, file := range files {
-		// The name comes first, because reading the command line of a process that hangs can hang.
+		// Check the name of the process first. Reading the command line of a process that hangs can
+		// hang too.
 		name, err := os.ReadFile(file)
 		if err != nil || !strings.Contains(string(name), program) || !m.isOwner(file) {
 			continue
@@ -42,8 +43,8 @@ func (m mount) clientArguments(program string) []string {
 	return nil
 }
 
-// isOwner reports whether a file belongs to the user who has made the mount. Other users could
-// start a program of the same name with any arguments.
+// isOwner reports whether a file in /proc belongs to the user who has mounted m. Processes of other
+// users do not count, because anybody can start a program of the same name with any arguments.
 func (m mount) isOwner(file string) bool {
 	info, err := os.Stat(file)
 	return err == nil && m.Has(fmt.Sprintf("user_id=%d", info.Sys().(*syscall.Stat_t).Uid))
@@ -56,14 +57,16 @@ func (m mount) isNamedIn(words []string) bool {
 	return strings.Contains(line, point+" ") || strings.Contains(line, point+"/ ")
 }
 
-// splitWords splits a command line, and the lists of its options. A program that rewrites its
-// command line to hide a password puts spaces between the arguments.
+// splitWords splits a command line into its arguments, and splits lists of options at their commas.
+// It also splits at spaces, because a program that rewrites its command line to hide a password
+// separates the arguments with spaces.
 func splitWords(line string) []string {
 	return strings.FieldsFunc(line, func(r rune) bool { return r == 0 || r == ' ' || r == ',' })
 }
 
 // optionValue returns the last value of a program's option, which may be written --NAME=VALUE,
-// --NAME VALUE, -o NAME=VALUE or -oNAME=VALUE. For a switch, the value is the next word, if any.
+// --NAME VALUE, -o NAME=VALUE or -oNAME=VALUE. It cannot tell a switch from an option with a value,
+// so for a switch it returns the next word, if there is one.
 func optionValue(words []string, name string) (value string, found bool) {
 	for i, word := range slices.Backward(words) {
 		key, value, hasValue := strings.Cut(word, "=")
@@ -78,10 +81,12 @@ func optionValue(words []string, name string) (value string, found bool) {
 	return "", false
 }
 
-// switchedOn returns the condition that a program has an option, with any value but false or zero.
+// switchedOn returns a condition that is true if the FUSE program of a mount has an option, with
+// any value except false or zero.
 func switchedOn(program, option string) func(mount) bool {
 	return func(m mount) bool {
 		value, found := optionValue(m.clientArguments(program), option)
+		// This matches numbers and durations such as 0, 0s and 0.0s.
 		isZero := strings.HasPrefix(value, "0") && strings.Trim(value, "0.smh") == ""
 		return found && value != "false" && !isZero
 	}

@@ -1,7 +1,7 @@
 // Package mounts knows on which file systems, and with which options, ostor can keep its promises.
-// [FileSystems] is the one table of that knowledge. ostor serve, the agents, ostor cluster and the
-// reference all follow it.
+// [FileSystems] is the single table of that knowledge. ostor serve, the agents, ostor cluster and
+// the reference manual all use it.
 //
-// The package judges a mount by what this host shows about it, and tries nothing on it. It has no
-// goroutines and no locks.
+// The package judges a mount only by its type and options, as this host shows them. It runs no
+// tests on the mount. It has no goroutines and no locks.
 package mounts

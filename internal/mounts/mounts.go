@@ -6,22 +6,23 @@ import (
 	"ostor/internal/base/mountinfo"
 )
 
-// FileSystem is a row of the table.
+// FileSystem is what ostor knows about one kind of file system. It is a row of [FileSystems].
 type FileSystem struct {
 	Name   string
-	Types  []string // as the kernel's table of mounts has them
+	Types  []string // its type names in the kernel's mount table
 	Basis  Basis
-	Scheme string // begins the URI of a storage; "" = file
+	Scheme string // the scheme in the URI of a storage on it; "" means "file"
 
 	// FreshListings is set if a listing always shows the names that other hosts have just made,
 	// unless one of the hazards says otherwise. That holds for every local file system.
 	FreshListings bool
-	// BlocksFiles is set if the loss of a host can block files for so long that a takeover outlasts
-	// the default of hold-for.
+	// BlocksFiles is set if the loss of a host can block files for so long that a takeover takes
+	// longer than the default of the setting hold-for.
 	BlocksFiles bool
 
 	Hazards []Hazard
-	// Unseen is a condition for safety that no mount shows, so that the operator must check it.
+	// Unseen describes a condition for safety that ostor cannot see on the mount, so the operator
+	// must check it.
 	Unseen string
 }
 
@@ -37,12 +38,12 @@ const (
 
 // Hazard is a property of a mount that breaks a promise of ostor.
 type Hazard struct {
-	ID     string // stays the same in all releases, because hosts tell it to each other
+	ID     string // must not change between releases, because hosts send it to each other
 	Risk   Risk
 	Cause  string // a clause that names the file system
 	Remedy string
 
-	applies func(mount) bool // nil = always
+	applies func(mount) bool // reports whether a mount has the hazard; nil if every mount has it
 }
 
 // String says what is wrong, and what that can lead to.
@@ -53,14 +54,14 @@ type Risk int
 
 // The risks.
 const (
-	LostAtReboot   Risk = iota + 1 // nothing is meant to last
-	LostInPowerCut                 // syncs return before the data is on a disk
-	StaleListings                  // an owner may not see the claim of its successor
-	StaleLookups                   // a name that was absent seems absent for a while
-	FailsInOutage                  // calls fail, instead of waiting for the server
+	LostAtReboot   Risk = iota + 1 // The file system is not meant to survive a reboot.
+	LostInPowerCut                 // Syncs return before the data is on a disk.
+	StaleListings                  // Listings are cached, so an owner may not see the claim of its successor.
+	StaleLookups                   // A new file can seem absent for a while, because failed look-ups are cached.
+	FailsInOutage                  // While the file server is down, calls fail instead of waiting.
 )
 
-// String returns a clause for the operator.
+// String describes the risk for the operator, as a clause that can follow "so".
 func (r Risk) String() string {
 	switch r {
 	case LostAtReboot:
@@ -77,21 +78,22 @@ func (r Risk) String() string {
 
 // Verdict is what ostor knows about one mount.
 type Verdict struct {
-	// Type is the type of the file system. It is "" where the system does not say it, as on macOS.
+	// Type is the type of the file system. It is "" on a system without a mount table, such as
+	// macOS.
 	Type string
 	// FileSystem has only the hazards that apply to this mount.
 	FileSystem
 
-	id string // of the mount
+	id string // the id of the mount in the kernel's mount table
 }
 
-// Judge returns the verdict on the mount that has a path.
+// Judge returns the verdict on the mount that contains path.
 func Judge(path string) Verdict {
 	return judge(mount{Mount: mountinfo.Of(path), proc: "/proc"})
 }
 
-// Again returns the present verdict on the same mount, whose options a remount can change. It does
-// not touch the mount, so it cannot hang with it.
+// Again judges the same mount again, because a remount can change its options. It reads only the
+// mount table, so it does not block if the mount hangs.
 func (v Verdict) Again() Verdict {
 	m := mountinfo.ByID(v.id)
 	if m.ID == "" {
@@ -118,7 +120,7 @@ func judge(m mount) Verdict {
 	return v
 }
 
-// Find returns the first hazard of the mount that has a risk.
+// Find returns the mount's first hazard with the risk r.
 func (v Verdict) Find(r Risk) (h Hazard, found bool) {
 	for _, h := range v.Hazards {
 		if h.Risk == r {
@@ -131,12 +133,13 @@ func (v Verdict) Find(r Risk) (h Hazard, found bool) {
 // IsUntested reports whether the type of the mount is known, and no test has run ostor on it.
 func (v Verdict) IsUntested() bool { return v.Type != "" && v.Basis != Tested }
 
-// MayCacheListings reports whether a listing may lack the new names of other hosts. It is false for
-// a mount without a type, because macOS permits only local disks.
+// MayCacheListings reports whether a listing may lack files that other hosts have just created. It
+// is false if the type of the mount is not known. That happens on macOS, where ostor supports only
+// local disks.
 func (v Verdict) MayCacheListings() bool { return v.Type != "" && !v.FreshListings }
 
-// HazardByID returns a hazard of the table. A host of a later release may report one that the table
-// lacks.
+// HazardByID looks up a hazard in the table. It may find none, because a host with a later release
+// can report a hazard that this release does not know.
 func HazardByID(id string) (h Hazard, found bool) {
 	for _, f := range FileSystems {
 		for _, h := range f.Hazards {

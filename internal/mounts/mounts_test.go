@@ -11,7 +11,8 @@ import (
 	"ostor/internal/testkit/manualtest"
 )
 
-// judgeLine judges a mount on "/mnt/a b". client is the command line of a process of its user.
+// judgeLine judges a made-up mount on "/mnt/a b" with a type and options. If client is not empty,
+// it is the command line of a made-up process of the current user.
 func judgeLine(t *testing.T, kind, options, client string) Verdict {
 	t.Helper()
 	proc := t.TempDir()
@@ -30,6 +31,7 @@ func judgeLine(t *testing.T, kind, options, client string) Verdict {
 	return judge(mount{Mount: mountinfo.Parse(line)[0], proc: proc})
 }
 
+// TestHazards checks which hazards ostor finds for the types and options of many mounts.
 func TestHazards(t *testing.T) {
 	t.Parallel()
 	const noAttributes = "acregmin=0,acregmax=0,acdirmin=0,acdirmax=0,"

@@ -101,7 +101,7 @@ var noBarrier = Hazard{ID: "nobarrier", Risk: LostInPowerCut,
 	Cause:   "the option nobarrier leaves synced data in the cache of the disk",
 	Remedy:  "mount it without nobarrier"}
 
-// has returns the condition that a mount has one of some options.
+// has returns a condition that is true if a mount has at least one of the options.
 func has(options ...string) func(mount) bool {
 	return func(m mount) bool { return m.Has(options...) }
 }
@@ -110,17 +110,19 @@ func lacks(option string) func(mount) bool {
 	return func(m mount) bool { return !m.Has(option) }
 }
 
-// nfsCachesListings is false without nocto, because opening a directory then asks the server
-// whether the directory has changed.
+// nfsCachesListings reports whether an NFS mount may return stale listings. That needs the option
+// nocto. Without it, each open of a directory asks the server whether the directory has changed.
 func nfsCachesListings(m mount) bool { return m.Has("nocto") && !m.Has("acdirmax=0") }
 
-// nfsCachesNames looks at the four options as which the kernel shows actimeo, and also noac.
+// nfsCachesNames reports whether an NFS mount caches names or attributes. The kernel shows
+// actimeo=0 and noac as four separate options, so this checks the two that set the maximum times.
 func nfsCachesNames(m mount) bool {
 	keepsNoAttributes := m.Has("acdirmax=0") && m.Has("acregmax=0")
 	return !keepsNoAttributes || !m.Has("lookupcache=none")
 }
 
-// smbCachesNames knows that the kernel shows actimeo in two parts only if these differ.
+// smbCachesNames reports whether an SMB mount caches names or attributes. It need not check
+// acregmax and acdirmax, because the kernel shows these instead of actimeo only if they differ.
 func smbCachesNames(m mount) bool {
 	return !m.Has("actimeo=0") || m.Has("cache=loose", "cache=singleclient", "cache=ro")
 }
