@@ -14,19 +14,19 @@ import (
 	"ostor/internal/fault"
 )
 
-// MaxBytes bounds a control file. The owner of a kind limits its lists and texts, so that no
-// content comes near it.
+// MaxBytes is the largest size of a control file. The package that owns a kind must limit its lists
+// and texts, so that no content comes near this size.
 const MaxBytes = 4 << 20
 
 // Kind is a kind of control file, in the only version that this program reads and writes.
 type Kind struct {
 	Name    string // lower-case letters and hyphens
-	Version int    // from 1; a new field needs a new version
+	Version int    // starts at 1; a new field needs a new version
 }
 
 // The errors of [Decode]. They name the problem and the remedy. ErrVersion is a fault.NotSupported,
-// all others are fault.Corrupt. Who reads several versions of a kind tries the next one after
-// ErrVersion.
+// and all others are fault.Corrupt. A caller that reads several versions of a kind should try the
+// next version after ErrVersion.
 var (
 	ErrEmpty = fault.New(fault.Corrupt, "it is empty: its writer is still writing or was interrupted; "+
 		"try again in a few seconds, and restore the file from a backup if it stays empty")
@@ -42,9 +42,9 @@ var (
 
 const (
 	magic       = "ostor "
-	noSum       = "00000000"
+	noSum       = "00000000" // stands in the header until the checksum is known
 	headerField = " crc32c "
-	end         = "\n}\n" // the last line; indented JSON has no such line before
+	end         = "\n}\n" // ends each file; indented JSON has this line nowhere else
 )
 
 // Append adds a control file with the fields of v to b. v must be a struct that encoding/json can
@@ -52,7 +52,7 @@ const (
 func Append(b []byte, k Kind, v any) []byte {
 	start := len(b)
 	buf := bytes.NewBuffer(fmt.Appendf(b, "%s%s v%d%s", magic, k.Name, k.Version, headerField))
-	at := buf.Len() - start
+	at := buf.Len() - start // the offset of the checksum in the file
 	buf.WriteString(noSum + "\n")
 	e := json.NewEncoder(buf)
 	e.SetEscapeHTML(false)
@@ -70,10 +70,12 @@ func Append(b []byte, k Kind, v any) []byte {
 // kind k. A field that v does not have is an error.
 func Decode(b []byte, k Kind, v any) error {
 	switch {
-	case len(b) == 0, b[0] == 0: // a mount may show the size of a new file before its bytes
+	// A mount may show the size of a new file before its bytes, which then read as zeros.
+	case len(b) == 0, b[0] == 0:
 		return ErrEmpty
 	case len(b) > MaxBytes:
 		return fault.New(fault.Corrupt, "it has %d bytes: want at most %d", len(b), MaxBytes)
+	// A file that is cut within the magic still counts as a control file.
 	case !bytes.HasPrefix(b, []byte(magic)[:min(len(b), len(magic))]):
 		return ErrKind
 	}
@@ -81,7 +83,9 @@ func Decode(b []byte, k Kind, v any) error {
 	header, sum, _ := strings.Cut(string(line), headerField)
 	at := len(header) + len(headerField)
 	intact := at+len(noSum) == len(line) && sum == sumOf(b, at)
-	if intact && header != fmt.Sprintf("%s%s v%d", magic, k.Name, k.Version) { // whatever its content looks like
+	// Check the kind and the version before the content, because another version may end in a
+	// different way.
+	if intact && header != fmt.Sprintf("%s%s v%d", magic, k.Name, k.Version) {
 		return otherKind(strings.TrimPrefix(header, magic), k)
 	}
 	if !bytes.HasSuffix(b, []byte(end)) {
@@ -101,7 +105,8 @@ func Decode(b []byte, k Kind, v any) error {
 	return nil
 }
 
-// otherKind returns the error for an intact file whose header says is, and not want.
+// otherKind returns the error for an intact file of an unexpected kind or version. is has the kind
+// and the version from the file's header, such as "owner v2".
 func otherKind(is string, want Kind) error {
 	name, version, _ := strings.Cut(is, " v")
 	if name != want.Name {
@@ -113,8 +118,8 @@ func otherKind(is string, want Kind) error {
 	return fmt.Errorf("it is %s: %w", is, ErrVersion)
 }
 
-// sumOf returns the CRC32C of a control file without the eight digits at offset at, as these
-// digits.
+// sumOf returns the CRC32C of the control file b as eight hex digits. It leaves out the eight bytes
+// at the offset at, where the checksum itself stands.
 func sumOf(b []byte, at int) string {
 	return fmt.Sprintf("%08x", checksum.Update(checksum.CRC32C(b[:at]), b[at+len(noSum):]))
 }

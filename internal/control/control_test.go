@@ -85,14 +85,18 @@ func TestDecodeErrors(t *testing.T) {
 			t.Parallel()
 			var s sample
 			err := Decode(tc.file, sampleKind, &s)
-			if tc.want != nil && !errors.Is(err, tc.want) || fault.KindOf(err) != tc.kind {
-				t.Errorf("got %v of kind %v, want %v of kind %v", err, fault.KindOf(err), tc.want, tc.kind)
+			if tc.want != nil && !errors.Is(err, tc.want) {
+				t.Errorf("got %v, want %v", err, tc.want)
+			}
+			if fault.KindOf(err) != tc.kind {
+				t.Errorf("got %v of kind %v, want kind %v", err, fault.KindOf(err), tc.kind)
 			}
 		})
 	}
 }
 
-// TestDecodeRefusesDamage changes each byte and cuts the file at each length.
+// TestDecodeRefusesDamage checks that Decode refuses a file in which any byte is changed, or that
+// is cut at any length.
 func TestDecodeRefusesDamage(t *testing.T) {
 	t.Parallel()
 	good := Append(nil, sampleKind, aSample())
@@ -110,7 +114,8 @@ func TestDecodeRefusesDamage(t *testing.T) {
 	}
 }
 
-// FuzzDecode gives the decoder any content under a correct header, and any bytes.
+// FuzzDecode decodes each input twice: as a whole file, and as the content below a correct header.
+// What decodes must survive a round trip.
 func FuzzDecode(f *testing.F) {
 	good := string(Append(nil, sampleKind, aSample()))
 	_, content, _ := strings.Cut(good, "\n")
@@ -129,7 +134,7 @@ func FuzzDecode(f *testing.F) {
 				continue
 			}
 			if _, err := first.Created.MarshalJSON(); err != nil {
-				continue // years that RFC 3339 does not have
+				continue // The year is outside of RFC 3339, so the value cannot be encoded again.
 			}
 			if err := Decode(Append(nil, sampleKind, first), sampleKind, &second); err != nil ||
 				!reflect.DeepEqual(first, second) {

@@ -16,7 +16,7 @@ import (
 // Limits of a volume.
 const (
 	slots       = 4096
-	slotsPerRow = 64 // in the control file
+	slotsPerRow = 64 // how many slots one line of the translated control file has
 	maxServers  = 1024
 	maxClasses  = 16
 )
@@ -49,7 +49,8 @@ func readVolume(b []byte) (any, error) {
 	}
 	r.check(uint64(r.uint32()) == uint64(len(b)), "length")
 	v := volume{ID: r.id(), Epoch: r.uint64(), Created: r.time()}
-	names, classes := r.count(maxServers), r.count(maxClasses)
+	names := r.count(maxServers)
+	classes := r.count(maxClasses)
 	r.check(r.uint16() == slots && r.uint16() == 0, "number of slots")
 	v.Names = r.ids(names)
 	table := make([]string, slots)
@@ -74,7 +75,7 @@ const (
 	userDisabled = 1 << 1
 	maxEmail     = 254
 	suffixBytes  = 4
-	sealedBytes  = 12 + 40 + 16 // nonce, secret, tag
+	sealedBytes  = 12 + 40 + 16 // the nonce, the encrypted secret and the authentication tag
 )
 
 type user struct {
@@ -144,14 +145,15 @@ func readIntent(b []byte) (any, error) {
 	return i, r.end()
 }
 
-// fields reads the fields of a binary file in their order. It keeps the first error for end. Fields
-// behind the end of the file are zero.
+// fields reads the fields of a binary file in their order. It remembers the first error, which its
+// method end returns. Fields beyond the end of the file read as zero.
 type fields struct {
 	rest []byte
 	verdict
 }
 
-// newFields verifies the CRC32C in the last four bytes of b.
+// newFields verifies the CRC32C in the last four bytes of b, and returns a reader for the bytes
+// before it.
 func newFields(b []byte) (*fields, error) {
 	at := len(b) - 4
 	if at < 0 || binary.LittleEndian.Uint32(b[at:]) != checksum.CRC32C(b[:at]) {

@@ -3,10 +3,10 @@ package format1
 // FirstEmail is the address of the user that `ostor serve` of 0.1.0 made in a volume without users.
 const FirstEmail = "admin@ostor.local"
 
-// MayBeFirstUser reports whether a user record is one of 0.1.0 with the address of the first user,
-// and no system user. 0.1.0 had no management API, so it did not make its first user a system user.
-// It is the first user unless the volume has an older one: then an administrator has given the
-// address to somebody.
+// MayBeFirstUser reports whether a user record may be the first user that release 0.1.0 created.
+// Such a record has the format of 0.1.0 and the address FirstEmail. It is not a system user,
+// because 0.1.0 had no management API. The caller must still check that the volume has no older
+// user. If it has one, an administrator has given the address to somebody else.
 func MayBeFirstUser(record []byte) bool {
 	if Kind(record) != "user" {
 		return false

@@ -4,8 +4,9 @@
 //
 // [Translate] turns such a file into version 1 of its kind in package control, in memory. The
 // package that owns the kind then decodes it and checks its values, as for any other file.
-// Nothing on the mount is converted. So no crash can interrupt a conversion, a full or read-only
-// storage opens, and so does a backup. An old file goes when the next change replaces it.
+// Nothing on the mount is converted. So no crash can interrupt a conversion, and a full or
+// read-only storage can be opened, as can a backup. An old file disappears when the next change
+// replaces it.
 //
 // Only one file is written in an old format: the [Fence], which keeps programs of 0.1.0 out of a
 // volume that a later release has served. The package does no I/O.
@@ -22,7 +23,7 @@ import (
 // format is the format of one kind of file.
 type format struct {
 	magic string
-	kind  string // in package control
+	kind  string // the name of the kind in package control
 	// read returns a struct with the fields of version 1 of the kind.
 	read func(b []byte) (any, error)
 }
@@ -39,12 +40,13 @@ var formats = [...]format{
 // maxBytes is the size of the largest file that 0.1.0 read.
 const maxBytes = 1 << 20
 
-// Translate returns the control file that says the same as b, if b is a file of 0.1.0. It returns
-// other bytes as they are. Its errors are control.ErrCut, control.ErrChecksum,
+// Translate returns the control file with the same content as b, if b is a file of release 0.1.0.
+// It returns any other bytes as they are. Its errors are control.ErrCut, control.ErrChecksum,
 // control.ErrVersion and control.ErrContent.
 func Translate(b []byte) ([]byte, error) {
 	for _, f := range formats {
-		if len(b) > 0 && len(b) < len(f.magic) && f.magic[:len(b)] == string(b) {
+		isCutInMagic := len(b) > 0 && len(b) < len(f.magic) && f.magic[:len(b)] == string(b)
+		if isCutInMagic {
 			return nil, control.ErrCut
 		}
 		if !bytes.HasPrefix(b, []byte(f.magic)) {
@@ -77,16 +79,18 @@ func impossible(what string) error {
 	return fmt.Errorf("impossible %s in a file of ostor 0.1.0: %w", what, control.ErrContent)
 }
 
-// verdict has the first error of a reader.
+// verdict remembers the first error of a reader, so that the reader need not stop after each field.
 type verdict struct{ err error }
 
+// check records an error if ok is false. what names the field that is impossible.
 func (v *verdict) check(ok bool, what string) {
 	if !ok && v.err == nil {
 		v.err = impossible(what)
 	}
 }
 
-// version accepts version 1.
+// version records an error unless n is 1. Version 0 is damage, and a higher version is from a newer
+// ostor.
 func (v *verdict) version(n uint64) {
 	v.check(n != 0, "version")
 	if n != 1 && v.err == nil {

@@ -29,7 +29,7 @@ func golden(t testing.TB, name string) []byte {
 	return b
 }
 
-// decode reads a file as the owner of a kind does.
+// decode translates and decodes a file, as the package that owns its kind does.
 func decode(b []byte, kind string) error {
 	b, err := Translate(b)
 	if err != nil {
@@ -38,7 +38,7 @@ func decode(b []byte, kind string) error {
 	return control.Decode(b, control.Kind{Name: kind, Version: 1}, new(map[string]any))
 }
 
-// withSum returns a file with the checksum that its content needs.
+// withSum returns a copy of a file of 0.1.0 whose checksum is corrected to fit its content.
 func withSum(b []byte) []byte {
 	if at := bytes.LastIndex(b, []byte("crc32c ")); at >= 0 && b[0] == 'o' {
 		return fmt.Appendf(slices.Clone(b[:at]), "crc32c %08x\n", checksum.CRC32C(b[:at]))
@@ -66,7 +66,8 @@ func TestGoldenFiles(t *testing.T) {
 
 func TestFence(t *testing.T) {
 	t.Parallel()
-	volume, fence := golden(t, "volume"), golden(t, "fence")
+	volume := golden(t, "volume")
+	fence := golden(t, "fence")
 	if !bytes.Equal(Fence(volume, 2), fence) || !bytes.Equal(Fence(fence, 2), fence) {
 		t.Error("the fence differs from the golden file")
 	}
@@ -76,6 +77,7 @@ func TestFence(t *testing.T) {
 	}
 }
 
+// TestDamage checks that a changed byte or a truncation is detected in each golden file.
 func TestDamage(t *testing.T) {
 	t.Parallel()
 	for name, kind := range goldenKinds {
@@ -86,10 +88,13 @@ func TestDamage(t *testing.T) {
 			if err := decode(flipped, kind); !errors.Is(err, fault.Corrupt) {
 				t.Errorf("%s with another byte %d: %v", name, at, err)
 			}
-			// Readers skip a file whose writer was interrupted. Records are written whole.
+			// A truncated file must give ErrCut, so that readers can skip a file whose writer was
+			// interrupted. Records are written atomically, so for them ErrChecksum is right too.
 			err := decode(b[:at], kind)
 			isRecord := kind == "user" || kind == "intent"
-			if !errors.Is(err, control.ErrCut) && (!isRecord || !errors.Is(err, control.ErrChecksum)) {
+			isCut := errors.Is(err, control.ErrCut)
+			isDamagedRecord := isRecord && errors.Is(err, control.ErrChecksum)
+			if !isCut && !isDamagedRecord {
 				t.Errorf("the first %d bytes of %s: %v", at, name, err)
 			}
 		}

@@ -68,7 +68,7 @@ func readHeartbeat(b []byte) (any, error) {
 	return h, r.end()
 }
 
-// optional returns the value of a field that has a hyphen when it is empty.
+// optional returns the value of an optional field. In the file, a hyphen stands for an empty value.
 func optional(word string) string {
 	if word == "-" {
 		return ""
@@ -95,12 +95,12 @@ func readSettings(b []byte) (any, error) {
 	return s, r.end()
 }
 
-// maxLines is the number of lines of the longest heartbeat: its fields, 8 addresses and 4096
+// maxLines is the number of lines in the longest possible heartbeat: 7 fields, 8 addresses and 4096
 // services.
 const maxLines = 7 + 8 + 4096
 
-// lines reads the lines of a text file in their order. Each is a name, a space and a value. It
-// keeps the first error for end.
+// lines reads the lines of a text file in their order. Each line has a name, a space and a value.
+// The reader remembers the first error, which its method end returns.
 type lines struct {
 	rest []string
 	verdict
@@ -114,15 +114,22 @@ func newLines(b []byte) (*lines, error) {
 	if !complete || !hasSum {
 		return nil, control.ErrCut
 	}
-	if sum != fmt.Sprintf("%08x", checksum.CRC32C(b[:strings.LastIndexByte(text, '\n')+1])) {
+	beforeLastLine := b[:strings.LastIndexByte(text, '\n')+1]
+	if sum != fmt.Sprintf("%08x", checksum.CRC32C(beforeLastLine)) {
 		return nil, control.ErrChecksum
 	}
 	r := &lines{rest: all[1 : len(all)-1]}
 	_, version, _ := strings.Cut(all[0], " ")
 	r.version(r.number(version))
 	r.check(len(r.rest) <= maxLines, "number of lines")
-	r.check(!strings.ContainsFunc(text, func(c rune) bool { return c != '\n' && c < ' ' || c > '~' }), "character")
+	r.check(!strings.ContainsFunc(text, isForbidden), "character")
 	return r, r.err
+}
+
+// isForbidden reports whether c is neither printable ASCII nor a line break.
+func isForbidden(c rune) bool {
+	isPrintable := ' ' <= c && c <= '~'
+	return !isPrintable && c != '\n'
 }
 
 // end returns the first error, or an error when lines are left.
@@ -144,7 +151,7 @@ func (r *lines) all(name string) (values []string) {
 	return values
 }
 
-// one is all for a line that must be there once.
+// one returns the value of the next line, which must have this name and must not be repeated.
 func (r *lines) one(name string) string {
 	values := r.all(name)
 	r.check(len(values) == 1, name)
