@@ -1,7 +1,7 @@
 // Package du measures the space of a directory as the command du does.
 //
-// A Meter runs at most one goroutine, which only reads. It ends with Meter.Life, but nobody waits
-// for it: a cluster file system can block the files of a dead host for minutes.
+// A Meter runs at most one goroutine, which only reads. That goroutine ends with Meter.Life. Nobody
+// waits for it, because a cluster file system can block the files of a dead host for minutes.
 package du
 
 import (
@@ -18,30 +18,35 @@ import (
 )
 
 const (
-	fewFiles = 1000 // so many files are measured for each reader
-	rest     = 100  // after more files, the meter rests so many times as long as it has worked
+	// A directory with at most fewFiles files is measured anew for each call of Read.
+	fewFiles = 1000
+	// After measuring a larger directory, the meter rests this many times as long as the
+	// measurement took.
+	rest = 100
 )
 
 // Meter measures a directory when it is asked. Set its fields before the first call of Read.
 type Meter struct {
 	FS   fsbackend.FS
 	Dir  string
-	Life context.Context
+	Life context.Context // a running measurement stops when this context ends
 	// Except returns the paths that are left out. It may be nil.
 	Except func() (map[string]bool, error)
-	// Expected returns the space that the files should take, apart from a constant. Its change
-	// brings an earlier measurement up to date. It may be nil.
+	// Expected returns how much space the files should take at this moment, apart from a constant
+	// overhead. The meter adds the change of this figure to an earlier measurement, to bring it up
+	// to date. sparse is Reading.Sparse of that measurement. Expected may be nil.
 	Expected func(sparse bool) int64
 
 	mu      sync.Mutex
-	running *walk // nil = none
-	last    *walk // that has succeeded; nil = none
+	running *walk // the measurement in progress, or nil
+	last    *walk // the last successful measurement, or nil
 }
 
 // Reading is the result of a Meter.
 type Reading struct {
 	cluster.Files
-	// Sparse says that some file takes less than its length. CephFS and MooseFS never say so.
+	// Sparse says that some file takes less space than its length. On CephFS and MooseFS it is
+	// never true, because they do not report holes.
 	Sparse bool
 }
 
@@ -49,19 +54,22 @@ type Reading struct {
 type walk struct {
 	Reading
 	files        int
-	expected     int64
+	expected     int64 // the result of Meter.Expected at the end of the measurement
 	begun, ended time.Time
 	err          error
 	done         chan struct{}
 }
 
-// Read measures a small directory, and waits for that until ctx ends. Otherwise it answers from the
-// last measurement, which it renews in the background. It returns fault.Busy if there is none yet.
+// Read returns the space that the directory takes. For a small directory, it makes a new
+// measurement, and waits for it until ctx ends. For a large directory, or after ctx has ended, it
+// answers from the last measurement, and renews that in the background from time to time. It
+// returns fault.Busy if no measurement has finished yet.
 func (m *Meter) Read(ctx context.Context) (Reading, error) {
 	m.mu.Lock()
 	last := m.last
 	small := last == nil || last.files <= fewFiles
-	if m.running == nil && (small || time.Since(last.ended) > rest*last.ended.Sub(last.begun)) {
+	isDue := small || last.hasRested()
+	if m.running == nil && isDue {
 		m.running = &walk{begun: time.Now(), done: make(chan struct{})}
 		go m.run(m.running)
 	}
@@ -83,6 +91,12 @@ func (m *Meter) Read(ctx context.Context) (Reading, error) {
 		r.Bytes += m.Expected(r.Sparse) - last.expected
 	}
 	return r, nil
+}
+
+// hasRested reports whether enough time has passed since w to begin the next measurement.
+func (w *walk) hasRested() bool {
+	took := w.ended.Sub(w.begun)
+	return time.Since(w.ended) > rest*took
 }
 
 func (m *Meter) run(w *walk) {
@@ -114,7 +128,7 @@ func (m *Meter) measure(w *walk) (err error) {
 	return nil
 }
 
-// add adds a file, or a directory with all below it.
+// add adds the space of a file to w. For a directory, it also adds everything below it.
 func (m *Meter) add(w *walk, name string, except map[string]bool) error {
 	if err := m.Life.Err(); err != nil || except[name] {
 		return err
@@ -126,7 +140,9 @@ func (m *Meter) add(w *walk, name string, except map[string]bool) error {
 	w.files++
 	w.Bytes += info.Alloc
 	if !info.Dir {
-		w.Sparse = w.Sparse || !info.Link && info.Alloc < info.Size
+		if !info.Link && info.Alloc < info.Size {
+			w.Sparse = true
+		}
 		return nil
 	}
 	names, err := m.FS.List(name)
@@ -134,7 +150,8 @@ func (m *Meter) add(w *walk, name string, except map[string]bool) error {
 		return err
 	}
 	for _, n := range names {
-		// Files come and go meanwhile, and lost+found belongs to root.
+		// Skip files that have disappeared since the listing, and those that this user may not
+		// read, such as lost+found.
 		err := m.add(w, path.Join(name, n), except)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
 			return err

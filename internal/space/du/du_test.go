@@ -34,6 +34,8 @@ func (f *flat) List(string) (names []string, err error) {
 	return names, nil
 }
 
+// TestMeter checks that Read measures a small directory anew each time, and that it answers for a
+// large one without waiting, from the last measurement and the change of Expected.
 func TestMeter(t *testing.T) {
 	t.Parallel()
 	dir := &flat{files: 3}

@@ -12,12 +12,14 @@ import (
 	"ostor/internal/mounts"
 )
 
-// Of returns the free and the whole size of the file system of a directory in bytes. Both
-// are 0 when the file system does not say it. A quota of CephFS counts if it leaves less room.
+// Of returns the free and the total size of a directory's file system, in bytes. Both are 0 if the
+// file system does not report its size. If a quota of CephFS leaves less room, Of returns the
+// figures of that quota.
 func Of(dir string) (free, size uint64, err error) {
 	disk, err := hostdisk.Of(dir)
 	if err != nil {
-		return 0, 0, errors.Unwrap(err) // callers name the directory, and may compare the errno
+		// Return the bare errno. Callers name the directory themselves, and may compare the errno.
+		return 0, 0, errors.Unwrap(err)
 	}
 	if disk.Size == 0 {
 		return 0, 0, nil
@@ -39,15 +41,19 @@ func Of(dir string) (free, size uint64, err error) {
 	return free, size, nil
 }
 
-// withinCephQuotas returns the room and the size of the tightest quota on dir or above it, or else
-// free and size. statfs shows only a quota on the root of the mount. attribute is numberAttribute.
+// withinCephQuotas returns the room and the size of the tightest quota on dir or above it. If no
+// quota leaves less room than free, it returns free and size. These quotas must be read from
+// attributes, because statfs shows only a quota on the root of the mount. attribute is
+// numberAttribute, except in tests.
 func withinCephQuotas(dir string, free, size uint64, attribute func(dir, name string) uint64) (uint64, uint64) {
+	// Walk up to the root, which is its own parent.
 	for below := ""; dir != below; below, dir = dir, filepath.Dir(dir) {
 		quota := attribute(dir, "ceph.quota.max_bytes")
 		if quota == 0 {
 			continue
 		}
-		if room := quota - min(quota, attribute(dir, "ceph.dir.rbytes")); room < free {
+		used := attribute(dir, "ceph.dir.rbytes")
+		if room := quota - min(quota, used); room < free {
 			free = room
 			size = quota
 		}

@@ -1,5 +1,6 @@
 // Package tally keeps a sum over the entries of a store in memory. The first reader starts a
-// goroutine that counts a snapshot. From then on, each batch adds its change.
+// goroutine that computes the sum in a snapshot. From then on, each batch adds its change to the
+// sum.
 //
 // Lock order: the store's locks, then count.mu. Tally.mu is held alone.
 package tally
@@ -16,30 +17,33 @@ import (
 // Tally is a sum of type T. Set its fields before the first call of Get.
 type Tally[T any] struct {
 	Store *store.Store
-	// View is Store.View of the server, whose Close waits for it.
+	// View calls a function with a snapshot. It is the server's wrapper of Store.View, so that the
+	// server's Close waits for a running count.
 	View func(func(*store.Snapshot) error) error
 	// Count returns the sum in a snapshot. It must end soon when the server closes.
 	Count func(*store.Snapshot) (T, error)
 	Add   func(a, b T) T
 
-	mu      sync.Mutex // for replacing current
+	mu      sync.Mutex // serialises the replacement of current
 	current atomic.Pointer[count[T]]
 }
 
-// count is one count with the changes after it.
+// count is the sum in one snapshot, plus the changes since that snapshot.
 type count[T any] struct {
-	epoch any
+	epoch any // the epoch that Get was given when it started this count
 	done  chan struct{}
 	err   error // set before done is closed
 
 	mu  sync.Mutex
 	sum T
-	// early has the changes by log record, until the snapshot shows which of them it contains. That
-	// takes one commit. Then early is nil.
+	// early collects the changes, by the LSN of their log record, until the snapshot is taken. Only
+	// then is it known which of them the snapshot already contains. That takes about one commit.
+	// Afterwards early is nil.
 	early map[uint64][]T
 }
 
-// Change adds to the sum if the batch of tx gets into the log.
+// Change adds change to the sum once the batch of tx is appended to the log. It does nothing before
+// the first call of Get.
 func (t *Tally[T]) Change(tx *store.Tx, change T) {
 	c := t.current.Load()
 	if c == nil {
@@ -56,9 +60,9 @@ func (t *Tally[T]) Change(tx *store.Tx, change T) {
 	})
 }
 
-// Get returns the sum. It counts again if epoch differs from that of the last call, which is for
-// changes that Change was not told of. If ctx ends first, Get returns fault.Busy, and the count
-// goes on.
+// Get returns the sum. It counts from scratch if epoch differs from the epoch of the last call. So
+// a caller changes the epoch when entries have changed without a call of Change. If ctx ends before
+// the count is done, Get returns fault.Busy, and the count goes on.
 func (t *Tally[T]) Get(ctx context.Context, epoch any) (sum T, err error) {
 	t.mu.Lock()
 	c := t.current.Load()
@@ -81,9 +85,11 @@ func (t *Tally[T]) Get(ctx context.Context, epoch any) (sum T, err error) {
 	return c.sum, nil
 }
 
+// run computes the sum for c. After a failure it drops c, so that the next Get counts again.
 func (t *Tally[T]) run(c *count[T]) {
 	defer close(c.done)
-	// The snapshot must contain each batch that has not seen c.
+	// Wait for the batches that began before c was installed. They have not added their changes to
+	// c, so the snapshot must contain them.
 	c.err = t.Store.Settle(context.Background())
 	if c.err == nil {
 		c.err = t.View(func(sn *store.Snapshot) error { return t.countFrom(c, sn) })
@@ -93,6 +99,7 @@ func (t *Tally[T]) run(c *count[T]) {
 	}
 }
 
+// countFrom adds the early changes that the snapshot lacks to c, and then the sum in the snapshot.
 func (t *Tally[T]) countFrom(c *count[T], sn *store.Snapshot) error {
 	c.mu.Lock()
 	for lsn, changes := range c.early {

@@ -11,20 +11,23 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Abandoned uploads take much space from muchAbandoned on. In a small store, they do so from
-// someAbandoned on, if they are also a tenth of all contents.
+// Abandoned uploads are worth a notice if they take at least muchAbandoned bytes. In a small store,
+// someAbandoned bytes are enough, if they are also a tenth of all contents.
 const (
 	muchAbandoned = 1 << 30
 	someAbandoned = 10 << 20
 )
 
 func isMuchSpace(abandoned, contents int64) bool {
-	return abandoned >= muchAbandoned || abandoned >= someAbandoned && abandoned >= contents/10
+	if abandoned >= muchAbandoned {
+		return true
+	}
+	return abandoned >= someAbandoned && abandoned >= contents/10
 }
 
 // noticeAbandoned returns a notice if uploads that nothing will abort take much space. names has
-// the answers of the name servers ids, or is nil. The servers look at their uploads only if their
-// counters show enough of them.
+// the answers of the name servers in ids, in the same order, or is nil. The servers are asked to
+// scan their uploads only if their counters show enough bytes in uploads.
 func (store Store) noticeAbandoned(ctx context.Context, ids []cluster.ServiceID,
 	names []cluster.NameSpace) []admin.Notice {
 	var usage cluster.ClassUsage
@@ -41,7 +44,8 @@ func (store Store) noticeAbandoned(ctx context.Context, ids []cluster.ServiceID,
 	counts, _ := askServers(ctx, "name server", servers,
 		func(ctx context.Context, id cluster.ServiceID) (cluster.AbandonedUploads, error) {
 			n, err := store.countAbandoned(ctx, id)
-			// A server that is slow, or runs an older release, must not hide the other counts.
+			// Treat a failure as an incomplete count. A server that is slow, or runs an older
+			// release, must not hide the counts of the others.
 			n.More = n.More || err != nil
 			return n, nil
 		})

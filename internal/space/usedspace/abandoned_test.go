@@ -23,11 +23,18 @@ func TestAbandonedNotices(t *testing.T) {
 			{Uploads: 2, Bytes: 512 * mib}}, 1 << 50, "at least 1.0 GiB, and nothing removes them (3 uploads"},
 	} {
 		got := abandonedNotices(c.counts, c.contents, "/my store")
-		switch {
-		case c.want == "" && len(got) == 0:
-		case c.want == "" || len(got) != 1 || !strings.Contains(got[0].What, c.want) ||
-			!strings.HasSuffix(got[0].Advice, "put-settings '/my store' ostor.abandoned_uploads.seconds=1d"):
+		if c.want == "" {
+			if len(got) != 0 {
+				t.Errorf("%s: got %+v, want no notice", name, got)
+			}
+			continue
+		}
+		if len(got) != 1 || !strings.Contains(got[0].What, c.want) {
 			t.Errorf("%s: got %+v, want %q", name, got, c.want)
+			continue
+		}
+		if !strings.HasSuffix(got[0].Advice, "put-settings '/my store' ostor.abandoned_uploads.seconds=1d") {
+			t.Errorf("%s: the advice is %q", name, got[0].Advice)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-// Package usedspace asks all servers where the space of a store is, and adds up their answers.
+// Package usedspace asks all servers what takes up the space of a store, and adds up their answers.
 //
 // [Store.Ask] waits for its goroutines.
 package usedspace
@@ -22,23 +22,23 @@ import (
 )
 
 const (
-	spaceTimeout = 3 * cluster.SpaceWait // for all servers of one type
-	spaceAtOnce  = 128
+	spaceTimeout = 3 * cluster.SpaceWait // the time for all servers of one type to answer
+	spaceAtOnce  = 128                   // how many servers are asked in parallel
 )
 
 // Timeout is enough for [Store.Ask], unless the mount hangs.
 const Timeout = 2*spaceTimeout + cluster.SpaceWait
 
-// Store is a store whose servers run.
+// Store describes how to reach the running servers of a store.
 type Store struct {
-	Path       string // for advice
+	Path       string // the store's directory, which appears in advice
 	FS         fsbackend.FS
 	DialName   func(context.Context, cluster.ServiceID) (*namerpc.Client, error)
 	DialObject func(context.Context, cluster.ServiceID) (*objrpc.Client, error)
 }
 
-// Ask asks the servers of all volumes. A figure is missing unless all servers that have a part in
-// it have answered.
+// Ask asks the servers of all volumes what takes up their space, and adds up the answers. A figure
+// is missing unless all servers that contribute to it have answered.
 func (store Store) Ask(ctx context.Context) admin.Space {
 	nameIDs, objectIDs, err := discovery.Servers(store.FS)
 	if err != nil {
@@ -54,9 +54,13 @@ func (store Store) Ask(ctx context.Context) admin.Space {
 			return c.NameSpace(ctx, cluster.NameSpaceRequest{GarbageLimit: cluster.MaxSpaceGarbage / len(nameIDs),
 				CommonFiles: id == nameIDs[0]})
 		})
+
+	// Count abandoned uploads while the object servers are asked, so that this adds little time.
 	var notices []admin.Notice
-	var noticing sync.WaitGroup // beside the object servers, so that it adds little to the time
+	var noticing sync.WaitGroup
 	noticing.Go(func() { notices = store.noticeAbandoned(ctx, nameIDs, names) })
+
+	// The name servers know which objects are garbage, and the object servers know their sizes.
 	garbage := map[cluster.ServiceID][]cluster.ObjectID{}
 	for _, n := range names {
 		for _, l := range n.Garbage {
@@ -115,8 +119,9 @@ func askServers[T any](ctx context.Context, kind string, ids []cluster.ServiceID
 	return answers, nil
 }
 
-// addUpSpace makes the account from the answers of all servers. Either list is nil if it is not
-// known. The overhead is the part of the files that no other figure explains.
+// addUpSpace computes the figures of a store from the answers of all servers. A list is nil if not
+// all servers of its type have answered. The overhead is the part of the files that no other figure
+// explains.
 func addUpSpace(names []cluster.NameSpace, objects []cluster.ObjectSpace) (s admin.Space) {
 	var named cluster.ClassUsage
 	var all cluster.ObjectSpace
@@ -138,7 +143,9 @@ func addUpSpace(names []cluster.NameSpace, objects []cluster.ObjectSpace) (s adm
 		all.Spare += o.Spare
 		all.Holes += o.Holes
 	}
-	shared := max(0, all.Shared) // a short copy can keep a whole block of its deleted source
+
+	// The sum can be negative, because a short copy can keep a whole block of its deleted source.
+	shared := max(0, all.Shared)
 	if names != nil {
 		s.Current = &named.Bytes
 		s.Old = &named.OldBytes
@@ -154,10 +161,12 @@ func addUpSpace(names []cluster.NameSpace, objects []cluster.ObjectSpace) (s adm
 
 	s.MoreWaiting = all.MoreGarbage
 	if s.MoreWaiting {
-		// The object servers have this much more than the names could need, even if all contents
-		// were encrypted, and none were stored with its name.
+		// There is more garbage than the servers could list, so estimate a lower bound for it.
+		// Whatever the object servers have beyond what the names could need must be garbage. The
+		// names need most if all contents are encrypted, and none is embedded in a name server.
 		needed := cluster.StoredBytes(named.TotalBytes()) + (named.Objects+named.OldVersions)*cluster.EncryptionBytes
-		all.Garbage = max(all.Garbage, all.Live+all.Shared-all.Trash-needed)
+		stored := all.Live + all.Shared - all.Trash
+		all.Garbage = max(all.Garbage, stored-needed)
 	}
 	uploads := named.UploadBytes + all.Arriving
 	waiting := all.Garbage + all.Spare

@@ -11,6 +11,8 @@ import (
 	"ostor/internal/fault"
 )
 
+// TestAddUpSpace checks the figures of a store, in the order of admin.Space.Lines, for complete and
+// incomplete answers of its servers.
 func TestAddUpSpace(t *testing.T) {
 	t.Parallel()
 	type names = []cluster.NameSpace
@@ -40,15 +42,23 @@ func TestAddUpSpace(t *testing.T) {
 			sizes = append(sizes, l.Size)
 		}
 		notes := strings.Join(s.Notes, "")
-		if strings.Join(sizes, " ") != c.sizes || !strings.Contains(notes, c.note) || c.note == "" && notes != "" {
-			t.Errorf("%s: %v and %q, want %s and %q", c.name, sizes, notes, c.sizes, c.note)
+		if strings.Join(sizes, " ") != c.sizes {
+			t.Errorf("%s: the sizes are %v, want %s", c.name, sizes, c.sizes)
 		}
-		if (s.Total != nil) != (c.names != nil && c.objects != nil) || s.MoreWaiting != (c.name == "much garbage") {
+		hasUnwantedNotes := c.note == "" && notes != ""
+		if !strings.Contains(notes, c.note) || hasUnwantedNotes {
+			t.Errorf("%s: the notes are %q, want %q", c.name, notes, c.note)
+		}
+		wantTotal := c.names != nil && c.objects != nil
+		wantMoreWaiting := c.name == "much garbage"
+		if (s.Total != nil) != wantTotal || s.MoreWaiting != wantMoreWaiting {
 			t.Errorf("%s: %+v", c.name, s)
 		}
 	}
 }
 
+// TestSpaceNeedsEachServer checks that askServers returns no answers if one server fails, and that
+// its error names that server and the cause.
 func TestSpaceNeedsEachServer(t *testing.T) {
 	t.Parallel()
 	for want, failure := range map[string]error{"runs an older release": fault.NotSupported,
