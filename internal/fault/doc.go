@@ -1,8 +1,8 @@
-// Package fault defines the kinds of errors that callers distinguish. Kinds also work across
-// processes.
+// Package fault defines the kinds of errors that callers distinguish. An error keeps its kind when
+// it travels to another process.
 //
 // A [Kind] is an error itself, so callers use errors.Is(err, fault.NotFound). RPC replies contain
-// its number. A [Corruption] says which data is damaged. Its kind is Corrupt.
+// the number of the kind. A [Corruption] says which data is damaged, and has the kind Corrupt.
 //
 // Only kinds belong here. The errors of S3 are in gateway/s3.
 package fault

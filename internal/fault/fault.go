@@ -13,9 +13,9 @@ type Kind uint16
 const (
 	Other            Kind = iota
 	NotFound              // the object, key, version or record does not exist
-	Exists                // it exists already
+	Exists                // what the request would create exists already
 	Stale                 // the generation or epoch is old, or ownership was lost: look up the owner again
-	Denied                // not allowed
+	Denied                // the caller is not allowed to do this
 	Invalid               // the request is wrong, and a retry cannot succeed
 	NoSpace               // the file system or a quota is full
 	Corrupt               // a checksum or an identity does not match
@@ -32,9 +32,9 @@ const (
 	GuardGone             // the guard of a create has expired or was removed
 	Truncated             // the body is shorter than announced
 	NotSupported          // this build or mount does not have the feature
-	MethodNotAllowed      // for example a read of a delete marker by its version
+	MethodNotAllowed      // the operation does not apply to its target, such as a read of a delete marker
 	Elsewhere             // another server is responsible now, and this one did nothing
-	Busy                  // too much to do: nothing was done, and a later retry may succeed
+	Busy                  // the server is overloaded and did nothing; a later retry may succeed
 	Repairing             // the bytes are damaged, and are being fetched from a backup: ask again soon
 	kindCount
 )
@@ -67,7 +67,7 @@ var names = [...]string{
 	Repairing:        "repairing",
 }
 
-// The compiler checks that every kind has a name.
+// These lines fail to compile unless names has exactly kindCount entries.
 const _ = uint(len(names) - int(kindCount))
 const _ = uint(int(kindCount) - len(names))
 
@@ -115,7 +115,8 @@ func New(k Kind, format string, args ...any) error {
 }
 
 // Wrap returns an error with a kind whose cause is err. The message says what failed. Wrap returns
-// nil if err is nil. Data of a newer ostor is never Corrupt: such an error keeps its kind.
+// nil if err is nil. Data of a newer ostor never counts as damage, so for such an err the kind
+// Corrupt is replaced by NotSupported.
 func Wrap(k Kind, err error, format string, args ...any) error {
 	if err == nil {
 		return nil
@@ -126,8 +127,8 @@ func Wrap(k Kind, err error, format string, args ...any) error {
 	return &Error{Kind: k, Msg: fmt.Sprintf(format, args...), Err: err}
 }
 
-// KindOf returns the first kind in the chain of err, from the outside. It returns Unavailable if a
-// context has ended, and Other if there is no kind.
+// KindOf returns the outermost kind in the chain of err. If there is none, it returns Unavailable
+// for the error of a cancelled or expired context, and Other for any other error.
 func KindOf(err error) Kind {
 	for e := err; e != nil; e = errors.Unwrap(e) {
 		switch v := e.(type) {
@@ -145,10 +146,10 @@ func KindOf(err error) Kind {
 	return Other
 }
 
-// Corruption describes damaged data and its place. An operator can examine it there, while ostor
-// still serves other data.
+// Corruption describes damaged data and its location. With that, an operator can examine the damage
+// while ostor still serves other data.
 type Corruption struct {
-	File   string // name in the file system of the reader
+	File   string // name of the file in the reader's file system
 	Offset int64  // bytes from the start of the file
 	What   string // what was read, such as "page 17" or "record of LSN 12"
 	Want   string // expected value

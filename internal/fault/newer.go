@@ -28,8 +28,9 @@ func UnknownVersion[V uint8 | uint16 | uint32 | int](what string, version V) err
 	return Newer(what, version)
 }
 
-// UnknownTable returns the error for a key whose first byte names no table that this program knows.
-// The names of tables are letters, so any other byte is damage.
+// UnknownTable returns the error for a key whose first byte, tag, names no table that this program
+// knows. Tables are named by letters, so a letter means a table of a newer ostor, and any other
+// byte is damage.
 func UnknownTable(tag byte) error {
 	if lower := tag | 0x20; 'a' <= lower && lower <= 'z' {
 		return fmt.Errorf("unknown table %q: %w", tag, ErrNewer)
@@ -37,11 +38,12 @@ func UnknownTable(tag byte) error {
 	return New(Corrupt, "unknown table %q", tag)
 }
 
-// maxValueVersion is the highest version that a value will ever have in its first byte. So most
-// bytes that are no value at all are not taken for data of a newer ostor.
+// maxValueVersion is the highest version that a value will ever have in its first byte. With this
+// limit, most random bytes count as damage, and not as data of a newer ostor.
 const maxValueVersion = 99
 
-// CheckValue returns [Newer] if the first byte of a value, its version, is a later one than newest.
+// CheckValue returns the error of [Newer] if the version in the first byte of a value is higher
+// than newest.
 func CheckValue(what string, value []byte, newest byte) error {
 	if len(value) > 0 && newest < value[0] && value[0] <= maxValueVersion {
 		return Newer(what, value[0])

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// Tag returns an error with the text and the kind of err, for which errors.Is also reports tag. So
-// a caller can tell one cause from the others of its kind without reading the text. A tag does not
-// travel over RPC. Tag returns nil if err is nil.
+// Tag returns an error with the text and the kind of err, for which errors.Is(result, tag) is also
+// true. With it, a caller can recognise one cause among others of the same kind without reading the
+// text. A tag does not travel over RPC. Tag returns nil if err is nil.
 func Tag(err, tag error) error {
 	if err == nil {
 		return nil

@@ -6,15 +6,18 @@ import (
 	"time"
 )
 
-// Number is the release that this source is. Between releases it is the next one, with "-dev".
+// Number is the version of this source. Between releases it is the next version, with "-dev".
 // contrib/packages/version.sh reads this line.
 const Number = "0.6.0-dev"
 
-// Of returns the version of a program. Between releases it has the time and the hash of the commit
-// if Go has noted them, as in 0.6.0-dev.20261226132600.gdf382ff, so that later builds sort later.
-// Uncommitted changes add "+dirty". contrib/packages/version.sh gives the same answer.
+// Of returns the version of a program. Between releases, it appends the time and the hash of the
+// commit if Go has recorded them, as in 0.6.0-dev.20261226132600.gdf382ff. With the time in it,
+// later builds sort later. Uncommitted changes add "+dirty". contrib/packages/version.sh gives the
+// same answer.
 func Of(program *debug.BuildInfo) string {
-	if program == nil || program.Main.Path != "ostor" { // the commit of another module says nothing
+	// If ostor is a library in another program, the recorded commit is that program's, so leave it
+	// out.
+	if program == nil || program.Main.Path != "ostor" {
 		return Number
 	}
 	settings := map[string]string{}
