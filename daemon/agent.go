@@ -102,15 +102,15 @@ func (ap *AgentProcess) Run(ctx context.Context, p *Process) (err error) {
 	for i, listen := range p.Config.Gateways {
 		gateways[i] = configuration.Gateway{ID: gatewayID(p.Host.ID, i), Host: p.Host.ID, Address: listen}
 	}
-	lines := &contactLines{config: &p.Config, round: contact.Round(profile.N), lines: map[contactPeer]*contactLine{}}
-	defer lines.close()
+	contacts := &contactConns{config: &p.Config, round: contact.Round(profile.N), conns: map[contactPeer]*contactConn{}}
+	defer contacts.close()
 	fencer := &fencer{env: p.Env}
 	a, err := agent.New(agent.Options{
 		FS: p.FS, Host: p.Host.ID, Boot: p.Boot, Unit: profile.N, Runner: runner, Gateways: gateways,
 		Hostname: printableName(p.Config.HostName()), Addresses: []string{addr},
 		Ping: p.pingAgent, Reach: p.reachAgent, NoLink: func() bool { return noLink(addr) },
 		Overwrite: p.askOverwrite, Offer: p.offerService, Logger: p.Log,
-		Contact: lines.call, Quick: p.Config.Profile == autoProfile, Fencer: fencer, Trader: trader{p.Env}})
+		Contact: contacts.call, Quick: p.Config.Profile == autoProfile, Fencer: fencer, Trader: trader{p.Env}})
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}

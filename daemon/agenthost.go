@@ -192,7 +192,7 @@ func (h *agentHost) Check(ctx context.Context) error {
 		return errors.New("the agent cannot find its own program")
 	}
 	cmd := exec.CommandContext(ctx, h.program)
-	cmd.Args = append(slices.Clone(h.line), "--"+CheckFlag+"="+strings.Join(h.ownPorts(), ","))
+	cmd.Args = append(slices.Clone(h.commandLine), "--"+CheckFlag+"="+strings.Join(h.ownPorts(), ","))
 	cmd.SysProcAttr = childAttributes(syscall.SIGKILL)
 	cmd.WaitDelay = time.Second
 	stall.BeforeExec()

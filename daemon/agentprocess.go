@@ -41,9 +41,9 @@ func (e exitError) ExitCode() int { return e.code }
 
 // AgentProcess is the process of an agent, from before it reads its settings until its end.
 type AgentProcess struct {
-	program  string   // path of the program that a restart starts; "" if it is not known
-	line     []string // the command line of this process, which a restart uses again
-	gateways gatewayLinks
+	program     string   // path of the program that a restart starts; "" if it is not known
+	commandLine []string // the command line of this process, which a restart uses again
+	gateways    gatewayLinks
 
 	// before is the note that the agent's previous process has left. It is zero if there is none.
 	before agentNote
@@ -85,7 +85,7 @@ func agentNoteFile() string {
 func BeginAgent() *AgentProcess {
 	ap := &AgentProcess{gateways: gatewayLinks{inherited: listeners.Inherited()}}
 	// If the program cannot be found, program stays empty, and a later restart reports that.
-	ap.program, ap.line, _ = cli.StartedAs()
+	ap.program, ap.commandLine, _ = cli.StartedAs()
 	text := []byte(os.Getenv(noteVariable))
 	_ = os.Unsetenv(noteVariable) // Unsetenv fails only for an invalid name.
 	if file := agentNoteFile(); file != "" && len(text) == 0 {
@@ -123,7 +123,7 @@ func (ap *AgentProcess) startNext(stopError error) error {
 	if err != nil {
 		return err
 	}
-	err = ap.gateways.kept.Exec(ap.program, ap.line, append(os.Environ(), noteVariable+"="+string(text)))
+	err = ap.gateways.kept.Exec(ap.program, ap.commandLine, append(os.Environ(), noteVariable+"="+string(text)))
 	ap.next.publishError(err)
 	return errors.Join(stopError, err)
 }

@@ -17,12 +17,12 @@ import (
 // contactConns are the connections over which an agent exchanges reports with other agents. They
 // stay open, because a handshake twice a second would cost far more than the calls. Also, one lost
 // packet would delay a new connection for a whole second.
-type contactLines struct {
+type contactConns struct {
 	config *Config
 	round  time.Duration // time between two rounds of calls (contact.Round)
 
 	mu    sync.Mutex
-	lines map[contactPeer]*contactLine
+	conns map[contactPeer]*contactConn
 }
 
 // contactPeer identifies another agent. It includes the address, because a host may get a new one.
@@ -31,7 +31,7 @@ type contactPeer struct {
 	address string
 }
 
-type contactLine struct {
+type contactConn struct {
 	client *rpc.Client
 	used   time.Time
 }
@@ -40,7 +40,7 @@ type contactLine struct {
 const contactIdleFor = 5 * time.Minute
 
 // call implements agent.Options.Contact.
-func (l *contactLines) call(ctx context.Context, last discovery.Heartbeat, own contact.Report) (contact.Report, error) {
+func (l *contactConns) call(ctx context.Context, last discovery.Heartbeat, own contact.Report) (contact.Report, error) {
 	request, err := own.Encode()
 	if err != nil {
 		return contact.Report{}, err
@@ -61,7 +61,7 @@ func (l *contactLines) call(ctx context.Context, last discovery.Heartbeat, own c
 	}
 	if err != nil {
 		// Drop the connection, so that the next call reads the certificates again. They may be new.
-		l.closeWhere(func(p contactPeer, _ *contactLine) bool { return p == peer })
+		l.closeWhere(func(p contactPeer, _ *contactConn) bool { return p == peer })
 		return contact.Report{}, err
 	}
 	return contact.Decode(reply)
@@ -69,19 +69,19 @@ func (l *contactLines) call(ctx context.Context, last discovery.Heartbeat, own c
 
 // clientOf returns the client for a peer. isNew is true if it had to create the client. It then
 // also closes idle clients, and a client for a former address of the same host.
-func (l *contactLines) clientOf(peer contactPeer) (_ *rpc.Client, isNew bool, _ error) {
+func (l *contactConns) clientOf(peer contactPeer) (_ *rpc.Client, isNew bool, _ error) {
 	l.mu.Lock()
-	line := l.lines[peer]
-	if line != nil {
-		line.used = time.Now()
+	conn := l.conns[peer]
+	if conn != nil {
+		conn.used = time.Now()
 	}
 	l.mu.Unlock()
-	if line != nil {
-		return line.client, false, nil
+	if conn != nil {
+		return conn.client, false, nil
 	}
 
-	l.closeWhere(func(p contactPeer, line *contactLine) bool {
-		return p.host == peer.host || time.Since(line.used) > contactIdleFor
+	l.closeWhere(func(p contactPeer, other *contactConn) bool {
+		return p.host == peer.host || time.Since(other.used) > contactIdleFor
 	})
 	client, err := l.config.agentClient(peer.host, peer.address)
 	if err != nil {
@@ -89,22 +89,22 @@ func (l *contactLines) clientOf(peer contactPeer) (_ *rpc.Client, isNew bool, _ 
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.lines[peer] = &contactLine{client, time.Now()}
+	l.conns[peer] = &contactConn{client, time.Now()}
 	return client, true, nil
 }
 
-func (l *contactLines) closeWhere(isDue func(contactPeer, *contactLine) bool) {
+func (l *contactConns) closeWhere(isDue func(contactPeer, *contactConn) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for peer, line := range l.lines {
-		if isDue(peer, line) {
-			_ = line.client.Close() // An error does not matter, because no data is pending.
-			delete(l.lines, peer)
+	for peer, conn := range l.conns {
+		if isDue(peer, conn) {
+			_ = conn.client.Close() // An error does not matter, because no data is pending.
+			delete(l.conns, peer)
 		}
 	}
 }
 
-func (l *contactLines) close() { l.closeWhere(func(contactPeer, *contactLine) bool { return true }) }
+func (l *contactConns) close() { l.closeWhere(func(contactPeer, *contactConn) bool { return true }) }
 
 // answerContact answers the call opContact.
 func answerContact(a *agent.Agent, c *rpc.Call) error {

@@ -143,7 +143,7 @@ func OpenEnv(c Config, path string, log *slog.Logger) (_ *Env, err error) {
 		return nil, err
 	}
 	var secrets sync.WaitGroup
-	secrets.Go(e.closeSecrets)
+	secrets.Go(e.protectSecrets)
 	defer secrets.Wait()
 	e.Boot, err = registerBoot(counted, hosts, c.Local, path, log)
 	if err != nil {

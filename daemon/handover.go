@@ -15,7 +15,7 @@ const (
 	// any further.
 	quickCheckpoint = 100 * time.Millisecond
 	// abortCallsAfter is how long running calls may go on once the service takes no new ones.
-	cutAfter = 200 * time.Millisecond
+	abortCallsAfter = 200 * time.Millisecond
 )
 
 // HandOver stops a service whose clients are other processes, which go on with the service's next
@@ -33,11 +33,11 @@ func (s *Service) HandOver(ctx context.Context) error {
 		s.announce(ctx)
 	}
 	began := time.Now()
-	grace, cancel := context.WithTimeout(ctx, cutAfter)
+	grace, cancel := context.WithTimeout(ctx, abortCallsAfter)
 	defer cancel()
-	cut := s.endReplies(grace) != nil
+	aborted := s.endReplies(grace) != nil
 	err := s.closeAndRelease(ctx)
-	s.log.Debug("stopped", "calls_cut", cut, logkey.Duration, time.Since(began))
+	s.log.Debug("stopped", "calls_cut", aborted, logkey.Duration, time.Since(began))
 	return err
 }
 

@@ -140,7 +140,7 @@ func (t mountTables) mounts() ([]mountinfo.Mount, error) {
 
 // isSelfBind reports whether m is a bind mount of a directory onto itself. The sandbox of a systemd
 // unit has such mounts, but a shell on the same host does not see them.
-func repeats(m mountinfo.Mount, all []mountinfo.Mount) bool {
+func isSelfBind(m mountinfo.Mount, all []mountinfo.Mount) bool {
 	return slices.ContainsFunc(all, func(parent mountinfo.Mount) bool {
 		return m.Parent == parent.ID && m.Device == parent.Device &&
 			m.Root == filepath.Join(parent.Root, strings.TrimPrefix(m.Point, parent.Point))
@@ -219,7 +219,7 @@ func rememberStore(local, dir string, t mountTables) error {
 	}
 	on := "/"
 	for _, m := range mounted {
-		if within(dir, m.Point) && len(m.Point) > len(on) && !repeats(m, mounted) {
+		if within(dir, m.Point) && len(m.Point) > len(on) && !isSelfBind(m, mounted) {
 			on = m.Point
 		}
 	}

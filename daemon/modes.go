@@ -41,7 +41,7 @@ func privateDir(dir string) error {
 	case st.Mode().Perm()&0o077 == 0:
 		return nil
 	}
-	if err := closeRunDir(dir, st); err != nil {
+	if err := restrictRunDir(dir, st); err != nil {
 		return fault.New(fault.Invalid, "other users can enter %s, the directory for sockets, and ostor cannot give "+
 			"it the mode 0700: %v; choose another with --run-dir", dir, err)
 	}
@@ -61,7 +61,7 @@ func mayTrust(st fs.FileInfo) bool {
 // restrictRunDir gives the run directory the mode 0700. seen is the caller's Lstat of dir, and dir
 // must still be that directory. It refuses a directory that serves other purposes too, such as /tmp
 // or a home directory. It also refuses a directory in which another user has put a socket.
-func closeRunDir(dir string, seen fs.FileInfo) error {
+func restrictRunDir(dir string, seen fs.FileInfo) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
@@ -116,7 +116,7 @@ func onlyOurSockets(dir *os.Root) error {
 // protectSecrets removes the permissions of other users from the secret files in the store and in
 // the host-local directory. The group keeps its permissions, because the services may get their
 // access through the group. Files in other directories are left to the administrator.
-func (e *Env) closeSecrets() {
+func (e *Env) protectSecrets() {
 	c := &e.Config
 	files := []string{filepath.Join(c.Local, memberIdentity), c.Key, c.MetricsToken, c.HTTPSKey, c.TLSKey,
 		c.KMS, c.KMSToken, c.OIDCToken, c.RootPasswordFile}
@@ -127,7 +127,7 @@ func (e *Env) closeSecrets() {
 	for _, file := range files {
 		for _, dir := range []string{e.Path, c.Local} {
 			if name, ok := NameBelow(dir, file); ok {
-				closeSecret(dir, name, e.Log)
+				protectSecret(dir, name, e.Log)
 			}
 		}
 	}
@@ -142,7 +142,7 @@ func NameBelow(dir, file string) (string, bool) {
 }
 
 // protectSecret is protectSecrets for one file. It follows no symbolic link that leads out of dir.
-func closeSecret(dir, name string, log *slog.Logger) {
+func protectSecret(dir, name string, log *slog.Logger) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return

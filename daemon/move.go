@@ -125,13 +125,13 @@ func FollowMove(ctx context.Context, log *slog.Logger) error {
 	if err != nil {
 		return nil //nolint:nilerr // without that directory there is no membership
 	}
-	told := ""
+	logged := ""
 	for {
 		next, obstacle := nextDirectory(memberMount())
 		switch {
 		case obstacle != nil:
-			if obstacle.Error() != told {
-				told = obstacle.Error()
+			if obstacle.Error() != logged {
+				logged = obstacle.Error()
 				log.Warn("waiting for the move of the store", logkey.Error, obstacle)
 			}
 			if err := pause.For(ctx, time.Second/4); err != nil {

@@ -114,7 +114,7 @@ func TestOwnHostNeedsNoTLS(t *testing.T) {
 func TestPortInsteadOfSocket(t *testing.T) {
 	t.Parallel()
 	s := serveObject(t)
-	removeSocket(s.service.nearAddr)
+	removeSocket(s.service.localAddr)
 	_, topology := s.gateway(func(*Config) {})
 	s.read(topology)
 }

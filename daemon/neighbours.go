@@ -25,7 +25,7 @@ func (s *Service) socketName() string {
 
 // listenLocal opens the additional unix socket of a server that listens on a port. The socket is
 // only an optimisation, so after an error listenLocal warns and returns nil.
-func (s *Service) listenNear(ctx context.Context, host *Host) net.Listener {
+func (s *Service) listenLocal(ctx context.Context, host *Host) net.Listener {
 	addr, err := host.socketAddress(s.socketName())
 	var l net.Listener
 	if err == nil {
@@ -35,16 +35,16 @@ func (s *Service) listenNear(ctx context.Context, host *Host) net.Listener {
 		s.log.Warn("no socket for the processes of this host, so they use the port", logkey.Error, err)
 		return nil
 	}
-	s.nearAddr = addr
+	s.localAddr = addr
 	return l
 }
 
 // addresses returns where a server answers. Other hosts use only the first address.
 func (s *Service) addresses() []string {
-	if s.nearAddr == "" {
+	if s.localAddr == "" {
 		return []string{s.Addr}
 	}
-	return []string{s.Addr, s.nearAddr}
+	return []string{s.Addr, s.localAddr}
 }
 
 // objectServers returns the object servers that have a socket on this host. The list may include a

@@ -163,18 +163,18 @@ func (e *Env) AcceptLoss(ctx context.Context, id cluster.ServiceID) error {
 			if err := store.AcceptLoss(e.FS, dir); err != nil {
 				return err
 			}
-			return e.open(ctx, id, l, served, false)
+			return e.openAndClose(ctx, id, l, served, false)
 		}
-		if err := e.open(ctx, id, l, served, false); err != nil {
+		if err := e.openAndClose(ctx, id, l, served, false); err != nil {
 			return err
 		}
-		return errWhole
+		return errNothingMissing
 	})
 	var short *store.ShortLog
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, errWhole):
+	case errors.Is(err, errNothingMissing):
 		return fault.New(fault.Precondition, "nothing is missing from service %s in %s: it can start as it is", id, dir)
 	case !errors.Is(err, fault.Precondition) && !errors.Is(err, fault.Corrupt) && !errors.As(err, &short):
 		return err
@@ -191,7 +191,7 @@ func (e *Env) AcceptLoss(ctx context.Context, id cluster.ServiceID) error {
 				return err
 			}
 		}
-		return e.open(ctx, id, l, 0, true)
+		return e.openAndClose(ctx, id, l, 0, true)
 	})
 	if errors.Is(err, fault.Corrupt) {
 		return fmt.Errorf("the remaining files in %s are damaged, too: restore a backup of a name server, "+
@@ -202,11 +202,11 @@ func (e *Env) AcceptLoss(ctx context.Context, id cluster.ServiceID) error {
 }
 
 // errNothingMissing tells AcceptLoss that the service opens as it is.
-var errWhole = errors.New("nothing is missing")
+var errNothingMissing = errors.New("nothing is missing")
 
 // openAndClose opens a service and closes it again. served is the newest generation that is known
 // to have served. lost says that an administrator has given up missing names.
-func (e *Env) open(ctx context.Context, id cluster.ServiceID, l *lease.Lease, served uint64, lost bool) error {
+func (e *Env) openAndClose(ctx context.Context, id cluster.ServiceID, l *lease.Lease, served uint64, lost bool) error {
 	if id.Type() == cluster.TypeObject {
 		o := e.objectOptions(id, l)
 		o.Served = served

@@ -35,7 +35,7 @@ func (r *reloaded[T]) open() error {
 		r.now = time.Now
 	}
 	r.begin = r.now()
-	r.seen = r.look()
+	r.seen = r.statFiles()
 	v, err := r.read()
 	r.value.Store(v)
 	return err
@@ -58,7 +58,7 @@ func (r *reloaded[T]) get() *T {
 // refresh reads the files if they have changed. After a failure it reads them even if they seem
 // unchanged, because a chmod can repair a file without changing its size or its time.
 func (r *reloaded[T]) refresh() {
-	seen := r.look()
+	seen := r.statFiles()
 	if !r.broken && sameFiles(seen, r.seen) {
 		return
 	}
@@ -73,7 +73,7 @@ func (r *reloaded[T]) refresh() {
 }
 
 // statFiles returns the state of each file, or nil for a file that it cannot stat.
-func (r *reloaded[T]) look() []os.FileInfo {
+func (r *reloaded[T]) statFiles() []os.FileInfo {
 	seen := make([]os.FileInfo, len(r.files))
 	for i, name := range r.files {
 		if info, err := os.Stat(name); err == nil {

@@ -127,7 +127,8 @@ func (m mountPoint) mounts() string {
 // polls the mount table, and calls state again if the mounts of the path have changed. In this way
 // a hanging mount blocks at most two goroutines, and does not hide the mount that replaces it.
 // mounts points to the last result of m.mounts, and is kept up to date.
-func (m mountPoint) look(ctx context.Context, opened fsbackend.FS, every time.Duration, mounts *string) mountState {
+func (m mountPoint) awaitState(ctx context.Context, opened fsbackend.FS, every time.Duration,
+	mounts *string) mountState {
 	for {
 		answer := make(chan mountState, 1)
 		go func() { answer <- m.state(opened) }()
@@ -155,7 +156,7 @@ func (m mountPoint) watch(ctx context.Context, jobs *worker.Group, opened fsback
 	seen := 0
 	jobs.Start(ctx, worker.Job{Name: "mount-watch", First: every,
 		Run: func(ctx context.Context) (time.Duration, error) {
-			switch m.look(ctx, opened, every, &mounts) {
+			switch m.awaitState(ctx, opened, every, &mounts) {
 			case mountKept:
 				seen = 0
 			case mountReplaced:

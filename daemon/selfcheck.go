@@ -25,14 +25,14 @@ func (e settingsError) Unwrap() error { return e.error }
 func (e settingsError) ExitCode() int { return exitUsage }
 
 // permanentErrors are the errors of file operations that do not go away by themselves.
-var lasting = []error{syscall.EACCES, syscall.EISDIR, syscall.ENOTDIR, syscall.ELOOP, syscall.ENAMETOOLONG}
+var permanentErrors = []error{syscall.EACCES, syscall.EISDIR, syscall.ENOTDIR, syscall.ELOOP, syscall.ENAMETOOLONG}
 
 // wrongSettings gives err the exit code exitUsage if it will stay until somebody changes the
 // settings, a file that they name, or the mount. It returns other errors as they are. A missing
 // file or an I/O error does not count as a wrong setting, because the file's mount, or the program
 // that writes the file, may just be late.
 func wrongSettings(err error) error {
-	if file, ok := errors.AsType[*fs.PathError](err); ok && !slices.Contains(lasting, file.Err) {
+	if file, ok := errors.AsType[*fs.PathError](err); ok && !slices.Contains(permanentErrors, file.Err) {
 		return err
 	}
 	if errors.Is(err, fault.Invalid) || errors.Is(err, fault.NotSupported) {

@@ -43,7 +43,7 @@ type Service struct {
 	Bytes cluster.ObjectServer // nil for a name server
 	Addr  string               // unix:/path or tcp:host:port
 
-	nearAddr  string // the unix socket of a server that also has a port; else ""
+	localAddr string // the unix socket of a server that also has a port; else ""
 	past      discovery.Past
 	lease     *lease.Lease
 	exporter  exporter.Server
@@ -61,8 +61,8 @@ type Service struct {
 	serverJobs func() []worker.Status
 	jobs       worker.Group // the jobs that this package adds to the server's own jobs
 
-	looks []func(context.Context) error // check files that the next start needs (watchService)
-	watch *fileWatch                    // runs these checks; nil if the files are not watched
+	fileChecks []func(context.Context) error // check files that the next start needs (watchService)
+	watch      *fileWatch                    // runs these checks; nil if the files are not watched
 }
 
 // Jobs describes the background jobs of the service.
@@ -109,7 +109,7 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 		s.serverJobs = srv.Jobs
 		s.prepare = srv.PrepareClose
 		s.announce = srv.AnnounceClose
-		s.looks = append(s.looks, engineLook(id, srv.WatchFiles().Look), e.volumeLook(s, t))
+		s.fileChecks = append(s.fileChecks, engineCheck(id, srv.WatchFiles().Look), e.volumeCheck(s, t))
 		s.collect = func(ch chan<- prometheus.Metric) { s.exporter.CollectName(ch, new(srv.Stats()), s.backups.Load()) }
 		s.storeStats = func() store.Stats { return srv.Stats().Store }
 		handler := rpc.WithCheck(namerpc.Handler(names), wire.OpCheck, func(ctx context.Context) error {
@@ -168,7 +168,7 @@ func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, e
 		s.Bytes = objects
 		s.prepare = srv.PrepareClose
 		s.serverJobs = srv.Jobs
-		s.looks = append(s.looks, engineLook(id, srv.WatchFiles().Look))
+		s.fileChecks = append(s.fileChecks, engineCheck(id, srv.WatchFiles().Look))
 		s.close = func(ctx context.Context) error {
 			defer damage.Close()
 			return srv.Close(ctx)
@@ -294,8 +294,8 @@ func (s *Service) listen(ctx context.Context, e *Env, handler rpc.Handler) error
 	var serving sync.WaitGroup
 	serving.Go(func() { s.serve(s.reclaimAfterConnections(e.FS, l)) })
 	if security != nil {
-		if near := s.listenNear(ctx, e.Host); near != nil {
-			serving.Go(func() { s.serve(near) })
+		if local := s.listenLocal(ctx, e.Host); local != nil {
+			serving.Go(func() { s.serve(local) })
 		}
 	}
 	go func() {

@@ -39,13 +39,13 @@ const startFilesJob = health.StartFilesJob
 const (
 	serviceFilesEvery = 20 * time.Second
 	hostFilesEvery    = 10 * time.Second
-	lookAgainAfter    = time.Second // applies after the first check that has found damage
+	recheckAfter      = time.Second // applies after the first check that has found damage
 )
 
 // fileWatch runs a check of files periodically. It reports a failure only after two failed checks
 // in a row, because an operator or a checkpoint may just be replacing a file.
 type fileWatch struct {
-	look  func(context.Context) error
+	check func(context.Context) error
 	every time.Duration
 	log   *slog.Logger
 	jobs  worker.Group
@@ -59,15 +59,15 @@ type fileWatch struct {
 // startFileWatch starts a watch that runs its first check after the time first. The watch ends with
 // ctx, or with stop.
 func startFileWatch(ctx context.Context, log *slog.Logger, first, every time.Duration,
-	look func(context.Context) error) *fileWatch {
-	w := &fileWatch{look: look, every: every, log: log}
+	check func(context.Context) error) *fileWatch {
+	w := &fileWatch{check: check, every: every, log: log}
 	w.jobs.Start(ctx, worker.Job{Name: startFilesJob, First: first, Run: w.round})
 	return w
 }
 
 // round runs one check, and returns the time until the next one.
 func (w *fileWatch) round(ctx context.Context) (time.Duration, error) {
-	err := w.look(ctx)
+	err := w.check(ctx)
 	if ctx.Err() != nil {
 		return worker.Done, nil //nolint:nilerr // the error of an interrupted check says nothing about the files
 	}
@@ -79,7 +79,7 @@ func (w *fileWatch) round(ctx context.Context) (time.Duration, error) {
 	w.failures++
 	if w.failures == 1 {
 		w.log.Warn("a file that the next start needs seems to be damaged", logkey.Error, err)
-		return lookAgainAfter, err
+		return recheckAfter, err
 	}
 	w.setTrouble(err)
 	return w.every / 2, err
@@ -160,8 +160,8 @@ func (e *Env) watchService(s *Service) {
 	s.watch = startFileWatch(context.Background(), s.log, serviceFilesEvery, serviceFilesEvery,
 		func(ctx context.Context) error {
 			errs := mount.rescue(files, s.lease.Check)
-			for _, look := range s.looks {
-				errs = errors.Join(errs, look(ctx))
+			for _, check := range s.fileChecks {
+				errs = errors.Join(errs, check(ctx))
 			}
 			return errs
 		})
@@ -174,14 +174,14 @@ func (e *Env) watchService(s *Service) {
 
 // engineCheck wraps a check of a service's log and tree, and adds advice to any damage that it
 // finds.
-func engineLook(id cluster.ServiceID, look func(context.Context) error) func(context.Context) error {
+func engineCheck(id cluster.ServiceID, check func(context.Context) error) func(context.Context) error {
 	remedy := "Then stop ostor and run ostor fsck. If that finds damage, run ostor fsck --rebuild"
 	if id.Type() == cluster.TypeName {
 		remedy = "Then make a name backup too, stop ostor and run ostor fsck. If that finds damage, restore " +
 			"this name server from the name backup, as docs/reference/repair.md says"
 	}
 	return func(ctx context.Context) error {
-		err := look(ctx)
+		err := check(ctx)
 		if !errors.Is(err, fault.Corrupt) {
 			return err
 		}
@@ -192,7 +192,7 @@ func engineLook(id cluster.ServiceID, look func(context.Context) error) func(con
 // volumeCheck returns a check of the volume's descriptor and of the cluster's settings. The check
 // also removes rescued copies that are not needed any more. It does nothing unless s is the first
 // name server of the volume.
-func (e *Env) volumeLook(s *Service, t *discovery.Topology) func(context.Context) error {
+func (e *Env) volumeCheck(s *Service, t *discovery.Topology) func(context.Context) error {
 	mount := e.newMountFiles()
 	// Remember the newest descriptor and settings, because a topology may fall back to an older
 	// epoch when the newest file is damaged.

@@ -30,8 +30,8 @@ type hostFiles struct {
 	paths []string
 	// validate reads the files as a start does. It is called only when they have changed. If it is
 	// nil, any change counts as damage.
-	check func() error
-	saves bool // whether to save a copy of the last good content of a damaged file
+	validate func() error
+	saves    bool // whether to save a copy of the last good content of a damaged file
 
 	known map[string][]byte // the last good contents; nil = the files have not been good yet
 	saved []string          // copies that this process has written
@@ -44,11 +44,11 @@ func (e *Env) startFilesOfHost() []*hostFiles {
 	id := local(hostIDFile)
 	all := []*hostFiles{
 		{paths: []string{id}, saves: true, known: map[string][]byte{id: []byte(e.Host.ID.String() + "\n")},
-			check: func() error { return hasHostID(id, e.Host.ID) }},
+			validate: func() error { return hasHostID(id, e.Host.ID) }},
 	}
 	if store, err := parse.RealPath(e.Path); err == nil {
 		boots := noteFile(c.Local, "boots", store)
-		all = append(all, &hostFiles{paths: []string{boots}, saves: true, check: func() error {
+		all = append(all, &hostFiles{paths: []string{boots}, saves: true, validate: func() error {
 			_, err := readBoot(boots)
 			return err
 		}})
@@ -57,9 +57,9 @@ func (e *Env) startFilesOfHost() []*hostFiles {
 	case "":
 	case local(memberIdentity):
 		all = append(all, &hostFiles{paths: []string{local(memberFile), c.TLSCert, c.TLSCA}, saves: true,
-			check: c.checkMemberFiles})
+			validate: c.checkMemberFiles})
 	default:
-		all = append(all, &hostFiles{paths: []string{c.TLSCert, c.TLSKey, c.TLSCA}, check: func() error {
+		all = append(all, &hostFiles{paths: []string{c.TLSCert, c.TLSKey, c.TLSCA}, validate: func() error {
 			_, err := c.TLS()
 			return err
 		}})
@@ -92,13 +92,13 @@ func (c *Config) checkMemberFiles() error {
 func (e *Env) startFilesOfGateway() (all []*hostFiles) {
 	c := e.Config
 	if c.HTTPSCert != "" {
-		all = append(all, &hostFiles{paths: []string{c.HTTPSCert, c.HTTPSKey}, check: func() error {
+		all = append(all, &hostFiles{paths: []string{c.HTTPSCert, c.HTTPSKey}, validate: func() error {
 			_, err := parse.KeyPair(c.HTTPSCert, c.HTTPSKey)
 			return err
 		}})
 	}
 	if c.SignOn != "" && c.Console != "" && c.Console != NoConsole {
-		all = append(all, &hostFiles{paths: []string{c.SignOn}, check: func() error {
+		all = append(all, &hostFiles{paths: []string{c.SignOn}, validate: func() error {
 			_, err := sso.Load(c.SignOn)
 			return err
 		}})
@@ -111,7 +111,7 @@ func (e *Env) watchGateway(t cluster.Topology) *fileWatch {
 	keys := e.newKeyWatch(t)
 	files := slices.Concat(e.startFilesOfHost(), e.startFilesOfGateway())
 	return startFileWatch(context.Background(), e.Log, 0, hostFilesEvery, func(ctx context.Context) error {
-		return errors.Join(lookAtAll(files), keys.look(ctx))
+		return errors.Join(checkAll(files), keys.check(ctx))
 	})
 }
 
@@ -120,15 +120,15 @@ func (e *Env) watchGateway(t cluster.Topology) *fileWatch {
 // hang.
 func (p *Process) WatchHostFiles(ctx context.Context) {
 	files := p.startFilesOfHost()
-	w := startFileWatch(ctx, p.Log, 0, hostFilesEvery, func(context.Context) error { return lookAtAll(files) })
+	w := startFileWatch(ctx, p.Log, 0, hostFilesEvery, func(context.Context) error { return checkAll(files) })
 	p.Registry.MustRegister(jobs.Collector{Jobs: w.status})
 	p.jobRegistry.MustRegister(jobs.Collector{Jobs: w.status})
 }
 
-func lookAtAll(all []*hostFiles) (errs error) {
+func checkAll(all []*hostFiles) (errs error) {
 	for _, h := range all {
 		// A file that hangs is not damage, because it does not keep a process from starting.
-		if err := h.look(); !errors.Is(err, stall.ErrNoAnswer) {
+		if err := h.check(); !errors.Is(err, stall.ErrNoAnswer) {
 			errs = errors.Join(errs, err)
 		}
 	}
@@ -137,7 +137,7 @@ func lookAtAll(all []*hostFiles) (errs error) {
 
 // check compares the files with their last good contents. If they have changed and are valid, it
 // remembers the new contents. If they are not valid, it returns an error with advice.
-func (h *hostFiles) look() error {
+func (h *hostFiles) check() error {
 	now, err := stall.Call(h.paths[0], h.read)
 	if err != nil {
 		return err
@@ -181,10 +181,10 @@ func (h *hostFiles) read() (map[string][]byte, error) {
 }
 
 func (h *hostFiles) verify() error {
-	if h.check == nil {
+	if h.validate == nil {
 		return fault.New(fault.Corrupt, "it must never change")
 	}
-	return stall.Do(h.paths[0], h.check)
+	return stall.Do(h.paths[0], h.validate)
 }
 
 // report returns an error for each file that differs from its last good content. It also saves that

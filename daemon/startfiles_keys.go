@@ -42,11 +42,11 @@ func (e *Env) newKeyWatch(t cluster.Topology) *keyWatch {
 	return w
 }
 
-func (w *keyWatch) look(ctx context.Context) error {
+func (w *keyWatch) check(ctx context.Context) error {
 	w.readNewKeys()
 	errs := w.prove(ctx)
 	if w.env.Config.Key != "" {
-		return errors.Join(errs, lookAtAll(w.local))
+		return errors.Join(errs, checkAll(w.local))
 	}
 	var files []discovery.StartFile
 	for name, content := range w.proven {

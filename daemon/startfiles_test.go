@@ -134,7 +134,7 @@ func (s *watchedStore) start() (err error) {
 
 // check runs each file watch twice, which is enough to report damage. It returns the rescued copies
 // on the mount, and the errors of the watches.
-func (s *watchedStore) look() (rescued []discovery.Rescued, trouble string) {
+func (s *watchedStore) check() (rescued []discovery.Rescued, trouble string) {
 	for _, w := range s.watches {
 		for range 2 {
 			_, _ = w.round(s.Context())
@@ -150,7 +150,7 @@ func (s *watchedStore) look() (rescued []discovery.Rescued, trouble string) {
 
 func (s *watchedStore) wantNoReport() {
 	s.Helper()
-	if rescued, trouble := s.look(); len(rescued) > 0 || trouble != "" {
+	if rescued, trouble := s.check(); len(rescued) > 0 || trouble != "" {
 		s.Fatalf("a false alarm: %v %s", rescued, trouble)
 	}
 }
@@ -249,7 +249,7 @@ func TestDamagedStartFilesCanBePutBack(t *testing.T) {
 		nameServerDir + "gen/0000000002/owner"} {
 		for how := range damages {
 			s.damage(pattern, how)
-			if rescued, trouble := s.look(); !s.followAdvice(rescued, trouble) {
+			if rescued, trouble := s.check(); !s.followAdvice(rescued, trouble) {
 				t.Fatalf("%s is %s, and there is no copy: %s", pattern, how, trouble)
 			}
 			s.wantNoReport()
@@ -258,7 +258,7 @@ func TestDamagedStartFilesCanBePutBack(t *testing.T) {
 	for pattern, how := range map[string]string{volumeDir + "served/*": "removed",
 		nameServerDir + "gen/0000000002.claim": "flipped"} {
 		s.damage(pattern, how)
-		if !s.followAdvice(s.look()) {
+		if !s.followAdvice(s.check()) {
 			t.Fatalf("%s is %s, and there is no copy", pattern, how)
 		}
 	}
@@ -279,7 +279,7 @@ func TestDamageOfEachFile(t *testing.T) {
 				t.Parallel()
 				s := newWatchedStore(t, false)
 				s.damage(pattern, how)
-				rescued, trouble := s.look()
+				rescued, trouble := s.check()
 				if !s.followAdvice(rescued, trouble) && trouble != "" {
 					if !strings.Contains(trouble, filepath.Base(pattern)) || !strings.Contains(trouble, "backup") {
 						t.Errorf("the report lacks the file or the advice: %s", trouble)
@@ -302,7 +302,7 @@ func TestRescuedKeyOutlastsItsProcess(t *testing.T) {
 	if err := s.env.checkClusterKeys(t.Context(), volume.ID); !errors.Is(err, errWrongKeys) {
 		t.Errorf("fsck before the first check: %v", err)
 	}
-	s.look()
+	s.check()
 	health, err := agent.ReadHealth(t.Context(), s.env.FS, volume.Created, 0)
 	must.Succeed(s, err)
 	if !slices.ContainsFunc(health.Problems, func(p agent.Problem) bool {
@@ -318,7 +318,7 @@ func TestRescuedKeyOutlastsItsProcess(t *testing.T) {
 
 	// This gateway starts with the damaged key. It must not report the right key as damage.
 	must.Succeed(s, s.start())
-	rescued, trouble := s.look()
+	rescued, trouble := s.check()
 	if len(rescued) != 1 || !strings.Contains(trouble, "do not decrypt") {
 		t.Fatalf("after the restart: %v, %s", rescued, trouble)
 	}
@@ -331,7 +331,7 @@ func TestMissingDescriptorGetsNoNewVolume(t *testing.T) {
 	t.Parallel()
 	s := newWatchedStore(t, false)
 	s.damage(volumeDir+"0*", "removed")
-	rescued, _ := s.look()
+	rescued, _ := s.check()
 	if _, err := InitVolume(s.env.FS, s.env.Config); !errors.Is(err, fault.Exists) {
 		t.Errorf("a new volume: %v", err)
 	}
@@ -345,7 +345,7 @@ func TestLocalKeyStaysOffTheMount(t *testing.T) {
 	key, err := os.ReadFile(s.key)
 	must.Succeed(s, err)
 	s.damage("cluster.key", "flipped")
-	rescued, trouble := s.look()
+	rescued, trouble := s.check()
 	if len(rescued) > 0 || !s.followAdvice(nil, trouble) {
 		t.Fatalf("the copies are %v, and the trouble is %q", rescued, trouble)
 	}
@@ -375,7 +375,7 @@ func TestChangesAreNoDamage(t *testing.T) {
 
 	// After the rotation the old key is still needed, so the watch must rescue both keys.
 	s.damage("store/control/cluster.key*", "removed")
-	rescued, _ := s.look()
+	rescued, _ := s.check()
 	if len(rescued) != 3 {
 		t.Fatalf("there are copies of %v, want both keys and the mark of the second", rescued)
 	}
@@ -408,7 +408,7 @@ func TestRemovedStoreGetsNoCopies(t *testing.T) {
 	for _, dir := range []string{"control", "services", "volumes"} {
 		must.Succeed(s, os.Rename(s.path("store/"+dir), s.path(dir)))
 	}
-	s.look()
+	s.check()
 	if _, err := os.Stat(s.path("store/control/rescued")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the directory of copies: %v", err)
 	}

@@ -74,9 +74,9 @@ func (s *stoppedService) serve(e *Env) {
 	}
 }
 
-// succeed checks that the service was released, and that the same host or another one can start it
-// at once, also after a power cut.
-func (s stoppedService) succeed(fsys *memfs.FS, host cluster.HostID, when string) {
+// wantQuickRestart checks that the service was released, and that the same host or another one can
+// start it at once, also after a power cut.
+func (s stoppedService) wantQuickRestart(fsys *memfs.FS, host cluster.HostID, when string) {
 	s.Helper()
 	if status, err := lease.ReadStatus(fsys, discovery.ServiceDir(s.id), lease.Status{}); !status.Released {
 		s.Fatalf("%s, generation %d has no release (%v)", when, status.Generation, err)
@@ -121,7 +121,7 @@ func (s *stoppedService) stopAtEachOperation(host cluster.HostID, run func(conte
 		if err != nil && !errors.Is(err, context.Canceled) {
 			s.Fatalf("a stop at operation %d: %v", n, err)
 		}
-		s.succeed(fsys, host, fmt.Sprint("after a stop at operation ", n))
+		s.wantQuickRestart(fsys, host, fmt.Sprint("after a stop at operation ", n))
 	}
 }
 
@@ -165,7 +165,7 @@ func TestStopWhileFsckOpens(t *testing.T) {
 		if !errors.Is(err, context.Canceled) {
 			s.Errorf("the check returns %v", err)
 		}
-		s.succeed(s.fsys, host, "after the check")
+		s.wantQuickRestart(s.fsys, host, "after the check")
 	})
 }
 
@@ -191,14 +191,14 @@ func TestFailedStartReleases(t *testing.T) {
 				return err
 			},
 			"of a command": func(e *Env) error {
-				return e.withLease(s.Context(), s.id, func(*lease.Lease, uint64) error { return errWhole })
+				return e.withLease(s.Context(), s.id, func(*lease.Lease, uint64) error { return errNothingMissing })
 			},
 		} {
 			fsys := s.fsys.CrashClone(memfs.Nothing)
 			if fail(s.on(host, fsys)) == nil {
 				s.Fatalf("a start %s succeeds", name)
 			}
-			s.succeed(fsys, host, "after a start "+name)
+			s.wantQuickRestart(fsys, host, "after a start "+name)
 		}
 	})
 }

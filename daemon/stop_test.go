@@ -135,7 +135,7 @@ func TestHandOver(t *testing.T) {
 	<-body.reached
 	go func() { stopped <- s.HandOver(ctx) }()
 	// Wait long enough to show that no call is aborted or refused while the upload runs.
-	time.Sleep(2 * cutAfter)
+	time.Sleep(2 * abortCallsAfter)
 	must(create(late, 100, http.NoBody))
 	close(body.open)
 	must(<-uploaded)

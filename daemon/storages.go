@@ -171,9 +171,9 @@ func trusted(path, point string) bool {
 func PublishConfiguration(ctx context.Context, s *configuration.State) (newest *configuration.State, err error) {
 	ctx, cancelAll := context.WithTimeout(ctx, publishTimeout)
 	defer cancelAll()
-	looking, cancel := context.WithTimeout(ctx, publishTimeout/2)
+	searching, cancel := context.WithTimeout(ctx, publishTimeout/2)
 	defer cancel()
-	mounted, err := findStorages(looking)
+	mounted, err := findStorages(searching)
 	if err != nil {
 		return nil, err
 	}
