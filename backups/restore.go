@@ -52,7 +52,7 @@ func (d *Dir) All(at time.Time) (*Point, []State, error) {
 	for i := len(d.points) - 1; i >= 0; i-- {
 		p := &d.points[i]
 		if p.Newer != nil && !p.Time.After(at) {
-			return nil, nil, d.possible(p.Newer, 0)
+			return nil, nil, d.withPossibleTimes(p.Newer, 0)
 		}
 		if p.Volume == nil || p.Time.After(at) {
 			continue
@@ -61,7 +61,7 @@ func (d *Dir) All(at time.Time) (*Point, []State, error) {
 		for j := range p.Files {
 			s, err := d.state(&p.Files[j])
 			if err != nil {
-				return nil, nil, d.possible(err, 0)
+				return nil, nil, d.withPossibleTimes(err, 0)
 			}
 			states = append(states, s)
 		}
@@ -76,20 +76,22 @@ func (d *Dir) All(at time.Time) (*Point, []State, error) {
 		}
 		return p, states, nil
 	}
-	return nil, nil, d.possible(fault.New(fault.NotFound, "%s has no backup of all name servers up to %s", d.path,
-		at.UTC().Format(time.RFC3339)), 0)
+	err := fault.New(fault.NotFound, "%s has no backup of all name servers up to %s", d.path,
+		at.UTC().Format(time.RFC3339))
+	return nil, nil, d.withPossibleTimes(err, 0)
 }
 
 // One returns the newest state of a name server that is not later than at.
 func (d *Dir) One(id cluster.ServiceID, at time.Time) (s State, err error) {
 	f := d.newest(id, at)
 	if f == nil {
-		return s, d.possible(fault.New(fault.NotFound, "%s has no backup of name server %s up to %s", d.path, id,
-			at.UTC().Format(time.RFC3339)), id)
+		err := fault.New(fault.NotFound, "%s has no backup of name server %s up to %s", d.path, id,
+			at.UTC().Format(time.RFC3339))
+		return s, d.withPossibleTimes(err, id)
 	}
 	s, err = d.state(f)
 	if err != nil {
-		return s, d.possible(err, id)
+		return s, d.withPossibleTimes(err, id)
 	}
 	return s, nil
 }
@@ -126,7 +128,7 @@ const mostTimes = 8
 
 // withPossibleTimes adds to an error the times to which the name server id can be restored. If id
 // is 0, it adds the times to which all name servers can be restored together.
-func (d *Dir) possible(err error, id cluster.ServiceID) error {
+func (d *Dir) withPossibleTimes(err error, id cluster.ServiceID) error {
 	var times []string
 	for i := range d.points {
 		p := &d.points[len(d.points)-1-i]
@@ -231,7 +233,7 @@ func (d *Dir) Verify(ctx context.Context, s *State, id cluster.ServiceID, progre
 		}
 	}
 	d.index()
-	return h, d.possible(err, id)
+	return h, d.withPossibleTimes(err, id)
 }
 
 func verifyFile(path string) error {
