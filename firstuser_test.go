@@ -1,10 +1,12 @@
 package ostor
 
 import (
+	"errors"
 	"testing"
 
 	"ostor/daemon"
 	"ostor/gateway/account"
+	"ostor/internal/fault"
 )
 
 // TestFirstUser checks that Start returns the keys of the first user only, and makes that user only
@@ -30,8 +32,11 @@ func TestFirstUser(t *testing.T) {
 		if err := again.findKeys(t.Context(), users); err != nil {
 			t.Fatal(err)
 		}
-		if again.NewUser || again.AccessKey != want || (again.SecretKey == "") != (want == "") {
-			t.Errorf("%s: new user %t, access key %q, want %q", state, again.NewUser, again.AccessKey, want)
+		if again.AccessKey != want {
+			t.Errorf("%s: access key %q, want %q", state, again.AccessKey, want)
+		}
+		if hasSecret := again.SecretKey != ""; hasSecret != (want != "") {
+			t.Errorf("%s: there is a secret key: %t", state, hasSecret)
 		}
 	}
 	must := func(err error) {
@@ -50,4 +55,7 @@ func TestFirstUser(t *testing.T) {
 	must(err)
 	must(users.Delete(t.Context(), first.ID))
 	check("the first user is deleted, and there is a customer", "")
+	if _, err := users.FindEmail(t.Context(), FirstUser); !errors.Is(err, fault.NotFound) {
+		t.Errorf("the deleted first user: got %v, want fault.NotFound", err)
+	}
 }
