@@ -16,11 +16,12 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// managed is a site with something of each kind that administrators manage. Alice is the customer.
+// managed is a site with one of each thing that administrators manage, such as a bucket, a key set
+// and a group. Alice is the customer.
 type managed struct {
 	*site
-	till  *account.User // a user in her account
-	names *strings.Replacer
+	till  *account.User     // an IAM user in alice's account
+	names *strings.Replacer // fills in placeholders such as {user} in a request
 }
 
 func newManaged(t *testing.T) *managed {
@@ -38,8 +39,8 @@ func newManaged(t *testing.T) *managed {
 	return m
 }
 
-// as sends "METHOD PATH BODY". A path without a question mark after its first slash belongs to the
-// JSON API.
+// as sends a request of the form "METHOD PATH BODY", signed by who. A path that begins with "/?"
+// belongs to the older management API. All other paths belong to the JSON API.
 func (m *managed) as(who *account.User, request string) answer {
 	m.t.Helper()
 	method, rest, _ := strings.Cut(strings.ReplaceAll(m.names.Replace(request), "{self}", who.ID.String()), " ")
@@ -55,7 +56,8 @@ func (m *managed) as(who *account.User, request string) answer {
 }
 
 // operations returns a request for each operation of the JSON API, and for each method of the older
-// API. Most of them lack their bodies, so only a refusal is sure to be their answer.
+// management API. Most of these requests lack a body and may fail for that reason, so a test can
+// only check whether access is denied.
 func (m *managed) operations() (all []string) {
 	doc, _ := manage[struct {
 		Paths map[string]map[string]json.RawMessage
@@ -80,12 +82,14 @@ func (m *managed) operations() (all []string) {
 	return all
 }
 
-// changes counts the entries of the audit log that are no refusal.
+// changes counts the entries of the audit log, except those of refused requests.
 func (m *managed) changes() int {
 	page, _ := manage[admin.AuditPage](m.site, 200, "GET", "/audit?limit=1000", "")
 	return len(slices.DeleteFunc(page.Entries, func(e admin.AuditEntry) bool { return e.State == "refused" }))
 }
 
+// refuses checks that each request of who is denied for lack of an admin action, and that the audit
+// log shows no new change.
 func (m *managed) refuses(who *account.User, requests ...string) {
 	m.t.Helper()
 	before := m.changes()
@@ -101,7 +105,8 @@ func (m *managed) refuses(who *account.User, requests ...string) {
 	}
 }
 
-// TestPolicyOfSystemAccountCounts gives a system account policies that allow no management.
+// TestPolicyOfSystemAccountCounts checks that a system account is refused all management requests
+// if its policies do not allow them.
 func TestPolicyOfSystemAccountCounts(t *testing.T) {
 	t.Parallel()
 	m := newManaged(t)
@@ -124,7 +129,8 @@ func TestPolicyOfSystemAccountCounts(t *testing.T) {
 	m.want(200, "", ask{method: "GET", target: "/invoices/a"})
 }
 
-// partsOfRequests has the requests whose actions depend on what they say, each with all of these.
+// partsOfRequests lists management requests whose required admin actions depend on the body or the
+// query. Each entry names all actions that its request needs.
 var partsOfRequests = []struct{ request, actions string }{
 	{`POST /users {"email":"a@example.com"}`, "CreateAccount"},
 	{`POST /users {"email":"b@example.com","groups":["readers"]}`, "CreateAccount PutAccountPolicy"},
@@ -192,7 +198,8 @@ func TestActionsOfRequests(t *testing.T) {
 	}
 }
 
-// TestAdministratorOfOneAccount names a customer as the resource of a policy.
+// TestAdministratorOfOneAccount checks that an administrator whose policy names one customer as its
+// resource can manage only that customer.
 func TestAdministratorOfOneAccount(t *testing.T) {
 	t.Parallel()
 	m := newManaged(t)
@@ -212,7 +219,8 @@ func TestAdministratorOfOneAccount(t *testing.T) {
 		`POST /apply {"account":{"email":"bob@example.com"},"dryRun":true}`)
 }
 
-// TestDenyOfOneTarget checks that a Deny holds on each way to what it names.
+// TestDenyOfOneTarget checks that a Deny statement for one user or account applies to every kind of
+// request that reaches this target.
 func TestDenyOfOneTarget(t *testing.T) {
 	t.Parallel()
 	m := newManaged(t)
@@ -240,7 +248,7 @@ func TestDenyOfOneTarget(t *testing.T) {
 // waysUp are requests that would lead an administrator to objects, to secret keys, or to more
 // rights.
 var waysUp = []string{
-	// Keys.
+	// These requests would give the administrator an access key.
 	`POST /users/{user}/keys {}`, `POST /users/{till}/keys {}`, `POST /users/{root}/keys {}`,
 	`POST /users/{self}/keys {}`, `PUT /users/{user}/keys/{key} {"secretKey":"12345678"}`,
 	`POST /users/{user}/accounts {"name":"mine"}`, `PATCH /users/{user}/accounts/backup {"disabled":false}`,
@@ -248,16 +256,17 @@ var waysUp = []string{
 	`POST /?ostor-accounts&id={user}&accountName=mine`,
 	`POST /apply {"account":{"email":"alice@example.com","ownerKeys":[{"name":"mine","secretKey":"12345678"}]}}`,
 	`PATCH /users/{user}/keys/{key} {"disabled":false}`, `POST /users/{user}/keys/{key}/reissue {}`,
-	// Policies.
+	// These requests would grant rights through a policy.
 	`PATCH /users/{self} {"policy":{policy}}`, `PATCH /users/{self} {"groups":["readers"]}`,
 	`PATCH /users/{till} {"policy":{policy}}`, `PUT /groups/readers {"policy":{policy}}`,
 	`POST /apply {"account":{"email":"alice@example.com","users":[{"name":"mine","read":["invoices"]}]}}`,
-	// Roles.
+	// These requests would grant a role, or create an administrator.
 	`PATCH /users/{self} {"roles":["customers","read-only"]}`, `PATCH /users/{bob} {"roles":["read-only"]}`,
 	`PATCH /users/{user} {"trusts":[{"user":"{self}"}]}`, `POST /users {"email":"mine@example.com","system":true}`,
 	`POST /users {"email":"mine@example.com","roles":["customers"]}`,
 	`POST /apply {"account":{},"createFirstUser":true}`, `POST /users {"email":"Admin@ostor.local"}`,
-	// Other administrators, buckets, replication, events and the cluster.
+	// These requests would change other administrators, buckets, replication, events or the
+	// cluster.
 	`PATCH /users/{root} {"disabled":true}`, `DELETE /users/{root}`, `PATCH /buckets/invoices {"owner":"{bob}"}`,
 	`DELETE /buckets/invoices?locked=true`, `POST /buckets/invoices/replicate`,
 	`PUT /buckets/invoices/replication-target {"bucket":"mine","endpoint":"http://127.0.0.1:1","accessKey":"a",` +
@@ -266,7 +275,8 @@ var waysUp = []string{
 	`PATCH /defaults {"user":{"get":1}}`,
 }
 
-// TestRolesLeadNowhere tries each way in which the holder of a role could get more.
+// TestRolesLeadNowhere checks that an administrator with a role cannot gain more rights, read
+// objects or see secret keys.
 func TestRolesLeadNowhere(t *testing.T) {
 	t.Parallel()
 	m := newManaged(t)
@@ -344,8 +354,8 @@ func TestCustomersRole(t *testing.T) {
 	m.refuses(who, "GET /cluster", "GET /settings", "GET /backups", "GET /targets")
 }
 
-// TestWhoGetsNoRole gives roles to a customer, who would lose S3, and to a user in an account,
-// whose keys others can make.
+// TestWhoGetsNoRole checks that two kinds of users cannot get an administrator's role: a customer,
+// who would lose access to S3, and an IAM user, for whom other people can create keys.
 func TestWhoGetsNoRole(t *testing.T) {
 	t.Parallel()
 	m := newManaged(t)

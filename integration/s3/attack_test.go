@@ -19,12 +19,17 @@ import (
 // attack changes a valid request, either before it is signed or after.
 type attack struct {
 	name    string
-	fits    func(w way, sm *sample) bool // nil means all
-	prepare func(a *ask)
-	who     func(s *site) *account.User // nil means alice
-	at      time.Duration               // the time of the signature, from now
-	change  func(s *site, w way, r *http.Request)
-	codes   string // the possible codes; "malformed" stands for the one of the signature type
+	fits    func(w way, sm *sample) bool // selects the requests to attack; nil selects all
+	prepare func(a *ask)                 // changes the request before it is signed
+	who     func(s *site) *account.User  // returns the signer; nil keeps the sample's user
+	at      time.Duration                // the time of the signature, relative to now
+
+	// change alters the request after it is signed.
+	change func(s *site, w way, r *http.Request)
+
+	// codes lists the acceptable error codes. The word "malformed" stands for the code that the
+	// request's type of signature gets for malformed credentials.
+	codes string
 }
 
 func v4Only(w way, _ *sample) bool        { return w.version == 4 }
@@ -32,12 +37,13 @@ func headerOnly(w way, _ *sample) bool    { return !w.presigned }
 func presignedOnly(w way, _ *sample) bool { return w.presigned }
 func withBody(_ way, sm *sample) bool     { return sm.body != "" }
 
-// notDeleteObjects leaves out an operation that has a result for each key.
+// notDeleteObjects excludes DeleteObjects, which reports a denial for each key in its reply instead
+// of failing as a whole.
 func notDeleteObjects(_ way, sm *sample) bool { return sm.op != "DeleteObjects" }
 
 func isBob(s *site) *account.User     { return &s.bob }
-func isIAMUser(s *site) *account.User { return &s.iamUser } // of alice, without policies
-func isCarol(s *site) *account.User   { return &s.carol }   // her account is disabled
+func isIAMUser(s *site) *account.User { return &s.iamUser } // alice's IAM user, who has no policies
+func isCarol(s *site) *account.User   { return &s.carol }   // carol's account is disabled
 
 // signatureAttacks change the sender or the content of a request. The reply must be the documented
 // error. The servers must not write anything.
@@ -104,7 +110,8 @@ var signatureAttacks = []attack{
 			setExpires("604801")(s, w, r)
 			return
 		}
-		addQuery(r, "X-Amz-Expires=604801") // with a signature in the header this is an unsigned parameter
+		// If the signature is in the header, X-Amz-Expires is just a parameter that was not signed.
+		addQuery(r, "X-Amz-Expires=604801")
 	}, codes: "AccessDenied malformed SignatureDoesNotMatch"},
 	{name: "Expires overflows", fits: presignedOnly, change: setExpires("99999999999999999999"),
 		codes: "malformed AccessDenied"},
@@ -161,7 +168,8 @@ var signatureAttacks = []attack{
 	{name: "Content-MD5 of another body", fits: withBody, prepare: digest(md5Header("another")), codes: "BadDigest"},
 	{name: "Content-MD5 malformed", fits: withBody, prepare: digest("Content-MD5: bm90IGl0"), codes: "InvalidDigest"},
 	{name: "checksum of another body", fits: func(w way, sm *sample) bool {
-		return withBody(w, sm) && sm.op != "CompleteMultipartUpload" // has the checksum of the object
+		// In CompleteMultipartUpload, the checksum header describes the object and not the body.
+		return withBody(w, sm) && sm.op != "CompleteMultipartUpload"
 	},
 		prepare: addHeader("X-Amz-Checksum-Crc32: " + crc32Of("another")), codes: "BadDigest"},
 	{name: "unsigned chunks with a garbage signature",
@@ -179,8 +187,8 @@ var signatureAttacks = []attack{
 		}, codes: "InvalidRequest"},
 }
 
-// extraHeaders are headers that would change a request, or for whom it is made. They are added to a
-// signed request.
+// extraHeaders are headers that would change what a request does, or for whom it is made.
+// unsignedHeaders adds each of them to a request that is already signed.
 var extraHeaders = []string{
 	"X-Amz-Copy-Source: bobs/secret", "X-Amz-Copy-Source: box/key", "X-Amz-Copy-Source-Range: bytes=0-1",
 	"X-Amz-Acl: public-read", "X-Amz-Grant-Read: uri=http://acs.amazonaws.com/groups/global/AllUsers",
@@ -191,6 +199,7 @@ var extraHeaders = []string{
 	"X-Amz-Object-Ownership: ObjectWriter", "X-Amz-Date: 20300101T000000Z", "X-Amz-New: 1",
 }
 
+// unsignedHeaders returns one attack for each of extraHeaders.
 func unsignedHeaders() []attack {
 	list := make([]attack, len(extraHeaders))
 	for i, h := range extraHeaders {
@@ -215,7 +224,9 @@ func TestAttacks(t *testing.T) {
 			}
 			s := newSite(t, 2, 1)
 			samples := s.samples()
-			if w.version == 4 && !w.hosted && !w.presigned { // other requests to manage the cluster are never accepted
+			// The management API accepts only path-style requests with a version 4 signature in the
+			// header.
+			if w.version == 4 && !w.hosted && !w.presigned {
 				samples = append(samples, sample{op: "Management",
 					ask: ask{method: "GET", target: "/?ostor-users", who: &s.root}, status: 200})
 			}
@@ -225,21 +236,26 @@ func TestAttacks(t *testing.T) {
 			try := longtest.Sample(t, 8)
 			for i := range samples {
 				sm := &samples[i]
-				if sm.unsigned || sm.onlyV4 && w.version == 2 {
+				if !sm.canBeSignedWith(w) {
 					continue
 				}
 				for j := range attacks {
-					if a := &attacks[j]; (a.fits == nil || a.fits(w, sm)) && try() {
+					a := &attacks[j]
+					applies := a.fits == nil || a.fits(w, sm)
+					if applies && try() {
 						s.try(w, sm, a)
 						tried++
 					}
 				}
 			}
 			unchanged()
+
+			// After all attacks, each valid request must still succeed.
 			for i := range samples {
 				sm := &samples[i]
 				var got answer
-				if sm.unsigned || sm.onlyV4 && w.version == 2 || sm.noURL && w.presigned {
+				needsHeaderSignature := sm.noURL && w.presigned
+				if !sm.canBeSignedWith(w) || needsHeaderSignature {
 					got = s.do(sm.ask)
 				} else {
 					got = s.send(w.sign(s, sm.ask, cmp.Or(sm.who, &s.alice), time.Now()))
@@ -252,6 +268,15 @@ func TestAttacks(t *testing.T) {
 			t.Logf("%d attacks", tried)
 		})
 	}
+}
+
+// canBeSignedWith reports whether the test signs the sample, and whether its operation accepts the
+// signature version of w.
+func (sm *sample) canBeSignedWith(w way) bool {
+	if sm.unsigned {
+		return false
+	}
+	return !sm.onlyV4 || w.version != 2
 }
 
 // try makes one attack. It checks the reply, and that the servers wrote nothing.
@@ -277,6 +302,8 @@ func (s *site) try(w way, sm *sample, a *attack) {
 	}
 }
 
+// wantCodes splits the codes of an attack, and replaces "malformed" with the code for the signature
+// type of w.
 func wantCodes(w way, codes string) []string {
 	malformed := "AuthorizationHeaderMalformed"
 	switch {
@@ -291,7 +318,9 @@ func wantCodes(w way, codes string) []string {
 // refused checks the status, the code and the headers of an error, and that it shows no secrets.
 func (s *site) refused(what string, got answer, method string, codes []string) {
 	s.t.Helper()
-	if got.status < 400 || got.status >= 500 || method != "HEAD" && !slices.Contains(codes, got.code()) {
+	isClientError := got.status >= 400 && got.status < 500
+	hasWantedCode := method == "HEAD" || slices.Contains(codes, got.code()) // a reply to HEAD has no body
+	if !isClientError || !hasWantedCode {
 		s.t.Errorf("%s: got %d %s, want %s", what, got.status, got.body, codes)
 	}
 	shown := got.body + fmt.Sprint(got.header)
@@ -307,7 +336,8 @@ func (s *site) refused(what string, got answer, method string, codes []string) {
 	}
 }
 
-// contents lists what the users have. The function that it returns checks that nothing has changed.
+// contents lists the buckets, versions and uploads of alice and bob. It returns a function that
+// lists them again, and checks that nothing has changed.
 func (s *site) contents() (unchanged func()) {
 	s.t.Helper()
 	list := func() string {
@@ -334,10 +364,11 @@ func (s *site) contents() (unchanged func()) {
 	}
 }
 
-// writes returns how many transactions the servers have made. It is always the same after joinSite.
+// writes describes how many transactions the servers have made. On a site from joinSite, whose
+// servers run in another process, the result never changes.
 func (s *site) writes() string {
-	// A valid signature makes the gateway store the last use of its key in the background, once
-	// in each minute. That write belongs to no request, so it is turned off.
+	// After a valid signature, the gateway stores the last use of the key in the background, once a
+	// minute. That write belongs to no request, so Close turns it off.
 	s.accounts.Close()
 	var names, objects uint64
 	for _, n := range s.cluster.Names {
@@ -352,10 +383,12 @@ func (s *site) writes() string {
 // allServed checks that every operation of the gateway has a sample that succeeded.
 func (s *site) allServed(samples []sample) {
 	s.t.Helper()
-	if s.metrics == nil { // after joinSite
+	// A site from joinSite has no access to the gateway's metrics.
+	if s.metrics == nil {
 		return
 	}
-	// A request that listens is counted only when the gateway has noticed that its client is gone.
+	// Poll, because the gateway counts a request that listens for events only after it has noticed
+	// that the client is gone.
 	var problems []string
 	soon.Reached(func() bool {
 		problems = s.notServed(samples)
@@ -366,6 +399,8 @@ func (s *site) allServed(samples []sample) {
 	}
 }
 
+// notServed compares the samples with the gateway's metrics. It reports each operation that has no
+// successful sample, and any panics.
 func (s *site) notServed(samples []sample) (problems []string) {
 	families, err := s.metrics.Gather()
 	must.Succeed(s.t, err)
@@ -381,8 +416,9 @@ func (s *site) notServed(samples []sample) (problems []string) {
 			case "ostor_s3gw_req_total":
 				class := m.GetLabel()[0].GetValue()
 				op := m.GetLabel()[1].GetValue()
-				if class == "2xx" || op == "NotImplemented" || op == "GetObjectTorrent" ||
-					op == "GetObjectAnnotation" || op == "RestoreObject" || op == "UpdateObjectEncryption" {
+				alwaysFails := slices.Contains([]string{"NotImplemented", "GetObjectTorrent", "GetObjectAnnotation",
+					"RestoreObject", "UpdateObjectEncryption"}, op)
+				if class == "2xx" || alwaysFails {
 					served[op] += m.GetCounter().GetValue()
 				}
 			case "ostor_s3gw_panics_total":
@@ -391,7 +427,10 @@ func (s *site) notServed(samples []sample) (problems []string) {
 		}
 	}
 	for op, n := range served {
-		if (n == 0 || !sampled[op]) && (op != "Management" || sampled[op]) {
+		if op == "Management" && !sampled[op] {
+			continue // only one type of signature has a sample of the management API
+		}
+		if n == 0 || !sampled[op] {
 			problems = append(problems, "operation "+op+" has no sample that succeeds")
 		}
 	}
@@ -412,6 +451,7 @@ func stripCredentials(_ *site, _ way, r *http.Request) {
 	r.URL.RawQuery = q.Encode()
 }
 
+// breakSignature changes the first character of the request's signature.
 func breakSignature(_ *site, w way, r *http.Request) {
 	bend := func(v string) string {
 		digit := "0"
@@ -435,6 +475,7 @@ func breakSignature(_ *site, w way, r *http.Request) {
 	}
 }
 
+// bothMechanisms gives a request credentials both in the Authorization header and in the query.
 func bothMechanisms(s *site, w way, r *http.Request) {
 	if w.presigned {
 		r.Header.Set("Authorization", "AWS "+s.bob.Keys[0].AccessKey+":"+
@@ -448,7 +489,7 @@ func replaceAuth(r *http.Request, from, to string) {
 	r.Header.Set("Authorization", strings.Replace(r.Header.Get("Authorization"), from, to, 1))
 }
 
-// replaceKey replaces the access key of alice.
+// replaceKey replaces the access key of alice or root in a signed request with key.
 func replaceKey(s *site, r *http.Request, key string) {
 	for _, who := range [...]*account.User{&s.alice, &s.root} {
 		old := who.Keys[0].AccessKey
@@ -459,6 +500,8 @@ func replaceKey(s *site, r *http.Request, key string) {
 	}
 }
 
+// replaceScope returns a change that replaces text in the credential scope of a version 4
+// signature.
 func replaceScope(from, to string) func(*site, way, *http.Request) {
 	return func(_ *site, w way, r *http.Request) {
 		if w.presigned {

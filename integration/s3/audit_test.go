@@ -39,9 +39,13 @@ func TestAudit(t *testing.T) {
 				t.Errorf("a secret in %s", line)
 			}
 		}
-		if e.State == "done" && e.Action == "change-user" && (!strings.Contains(string(e.After), `"quotaBytes":5`) ||
-			strings.Contains(string(e.Before), `"quotaBytes":5`) || e.User != s.root.ID.String() || e.Address == "") {
-			t.Errorf("%s", line)
+		if e.State == "done" && e.Action == "change-user" {
+			const quota = `"quotaBytes":5`
+			showsChange := strings.Contains(string(e.After), quota) && !strings.Contains(string(e.Before), quota)
+			namesCaller := e.User == s.root.ID.String() && e.Address != ""
+			if !showsChange || !namesCaller {
+				t.Errorf("%s", line)
+			}
 		}
 		return err
 	})

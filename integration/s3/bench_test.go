@@ -47,7 +47,7 @@ func BenchmarkGet4K(b *testing.B)  { benchmark(b, "GET", "/box/key", 4096) }
 func BenchmarkGet16M(b *testing.B) { benchmark(b, "GET", "/box/key", 16<<20) }
 func BenchmarkList94(b *testing.B) { benchmark(b, "GET", "/box?list-type=2&prefix=dir/", 0) }
 
-// BenchmarkListTree lists page by page in directories of several name servers.
+// BenchmarkListTree lists pages of a bucket whose directories are spread over several name servers.
 func BenchmarkListTree(b *testing.B) {
 	s := newSite(b, 4, 1)
 	s.bucket("box")

@@ -8,8 +8,8 @@ import (
 	"ostor/integration/conform"
 )
 
-// TestNothingIsPublic switches the public access block of the cluster on and off. It tries each way
-// in which a bucket can be public.
+// TestNothingIsPublic switches the cluster-wide public access block on and off. While the block is
+// on, no ACL, policy or website may give public access.
 func TestNothingIsPublic(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -55,7 +55,12 @@ func TestNothingIsPublic(t *testing.T) {
 	all := func(allowed bool) {
 		t.Helper()
 		for _, a := range requests {
-			if got := s.do(a); allowed != (got.status/100 == 2) || !allowed && got.status != 403 {
+			got := s.do(a)
+			asExpected := got.status == 403
+			if allowed {
+				asExpected = got.status/100 == 2
+			}
+			if !asExpected {
 				t.Errorf("%s %s%s, blocked %t: %d %s", a.method, a.host, a.target, !allowed, got.status, got.body)
 			}
 		}
@@ -67,7 +72,8 @@ func TestNothingIsPublic(t *testing.T) {
 		s.want(403, "AccessDenied", a)
 	}
 	s.want(403, "AccessDenied", put("/new", "", "X-Amz-Acl: public-read"))
-	// Owners keep their access, and buckets show only settings of their own.
+	// Owners keep their access. A bucket does not report the cluster's block as its own
+	// configuration.
 	s.want(200, "", put("/acl?acl", "", "X-Amz-Acl: private"))
 	s.want(200, "", put("/acl/k2", "", "X-Amz-Acl: private"))
 	s.want(200, "", ask{method: "GET", target: "/acl/k"})

@@ -9,13 +9,14 @@ import (
 	"ostor/internal/cluster/overflow"
 )
 
-// TestSettingsTooLarge: the error names the limit of a bucket's settings, not the size of objects.
+// TestSettingsTooLarge checks that the error for oversized bucket settings names their limit, and
+// not the size limit of objects.
 func TestSettingsTooLarge(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	s.bucket("box")
 	rules := element("NotificationConfiguration", times(100, func(i int) string {
-		escapes := filled(i, ">", 1024) // each takes 6 bytes as it is stored
+		escapes := filled(i, ">", 1024) // each ">" takes 6 bytes in the stored form
 		return "<QueueConfiguration><Queue>arn:aws:sqs:::q</Queue><Event>s3:ObjectCreated:*</Event><Filter><S3Key>" +
 			"<FilterRule><Name>prefix</Name><Value>" + escapes + "</Value></FilterRule>" +
 			"<FilterRule><Name>suffix</Name><Value>" + escapes + "</Value></FilterRule></S3Key></Filter>" +
@@ -31,8 +32,9 @@ func TestSettingsTooLarge(t *testing.T) {
 	}
 }
 
-// TestLargeRecordCountsAsMemory gives a gateway too little memory for requests that each keep large
-// settings alive. Requests for other buckets still work.
+// TestLargeRecordCountsAsMemory checks that a bucket's large settings count towards the memory of
+// each request for that bucket. A gateway with little memory refuses these requests, but still
+// serves other buckets.
 func TestLargeRecordCountsAsMemory(t *testing.T) {
 	t.Parallel()
 	s := newLargeSite(t)

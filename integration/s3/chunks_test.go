@@ -19,13 +19,14 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// minioSHA256 has the type that the signer needs.
+// minioSHA256 adds the Close method that minio-go's signer requires of a hash.
 type minioSHA256 struct{ hash.Hash }
 
 func (minioSHA256) Close() {}
 
-// streamed returns a request with an aws-chunked body in signed chunks of 64 KiB, and the parts of
-// the body: the chunks, and then the end.
+// streamed returns a PUT request with an aws-chunked body in signed chunks of 64 KiB. It also
+// returns the encoded body in pieces: one for each chunk with data, and a last one with the empty
+// chunk and any trailer.
 func (s *site) streamed(target string, content []byte, trailer bool) (*http.Request, []string) {
 	s.t.Helper()
 	req := s.request(ask{method: "PUT", target: target})
@@ -47,6 +48,8 @@ func (s *site) streamed(target string, content []byte, trailer bool) (*http.Requ
 	req.URL.Opaque = opaque
 	wire, err := io.ReadAll(req.Body)
 	must.Succeed(s.t, err)
+
+	// Split the encoded body. A chunk is a header line, CRLF, the data and CRLF.
 	var parts []string
 	for rest := string(wire); rest != ""; {
 		line, _, _ := strings.Cut(rest, "\r\n")
@@ -62,8 +65,9 @@ func (s *site) streamed(target string, content []byte, trailer bool) (*http.Requ
 	return req, parts
 }
 
-// sendStream sends a request with another body. It uses the chunked transfer encoding of HTTP. With
-// a Content-Length, a body shorter than x-amz-decoded-content-length would be refused unread.
+// sendStream replaces the body of a request, and sends it with HTTP's chunked transfer encoding. It
+// sends no Content-Length, because the gateway would then refuse a body shorter than
+// x-amz-decoded-content-length without reading it.
 func (s *site) sendStream(req *http.Request, body string) answer {
 	req.Body = io.NopCloser(strings.NewReader(body))
 	req.ContentLength = -1
@@ -72,8 +76,9 @@ func (s *site) sendStream(req *http.Request, body string) answer {
 	return s.send(req)
 }
 
-// TestChunkAttacks changes aws-chunked bodies of objects and parts. Some are small, and others
-// stream to the object servers while they are verified. No bytes may remain.
+// TestChunkAttacks tampers with the aws-chunked bodies of objects and parts. The gateway buffers
+// the small bodies, and streams the large ones to the object servers while it verifies them. It
+// must refuse each body, and leave no bytes behind.
 func TestChunkAttacks(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 2)
@@ -173,7 +178,8 @@ func TestChunkAttacks(t *testing.T) {
 	tried := 0
 	try := longtest.Sample(t, 4)
 	for _, target := range []string{"/box/key", "/box/parts?partNumber=1&uploadId=" + upload} {
-		for _, size := range []int{100_000, 300_000} { // the small one is read before it is stored
+		// The gateway reads the whole of the smaller body before it stores anything.
+		for _, size := range []int{100_000, 300_000} {
 			for _, trailer := range []bool{false, true} {
 				good := content(size)
 				for _, a := range attacks {
@@ -199,8 +205,8 @@ func TestChunkAttacks(t *testing.T) {
 		}
 	}
 	s.want(404, "NoSuchKey", ask{method: "GET", target: "/box/key"})
-	if got := s.want(200, "", ask{method: "GET", target: "/box/parts?uploadId=" + upload}); strings.Contains(got.body,
-		"<Part>") {
+	got := s.want(200, "", ask{method: "GET", target: "/box/parts?uploadId=" + upload})
+	if strings.Contains(got.body, "<Part>") {
 		t.Errorf("a part was stored: %s", got.body)
 	}
 	s.nothingLeft()

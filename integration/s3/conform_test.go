@@ -55,7 +55,8 @@ func TestConformanceDuringMoves(t *testing.T) {
 			}
 		}
 	}()
-	cleanup.Register(t, func() { // the table runs in parallel subtests
+	// The table runs in parallel subtests that outlive this function, so a cleanup stops the moves.
+	cleanup.Register(t, func() {
 		cancel()
 		if n := <-moved; n < 10 {
 			t.Errorf("slots moved only %d times", n)

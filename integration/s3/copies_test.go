@@ -73,7 +73,7 @@ func TestCopyOutlivesItsSource(t *testing.T) {
 }
 
 // TestCopyLargestObject copies an object of nearly 5 GiB with 1001 parts, the last of which is
-// empty. All parts are copies of one, so that it needs little memory.
+// empty. The other parts are all copies of one object, so the test needs little memory.
 func TestCopyLargestObject(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "copies 1,000 parts")

@@ -11,8 +11,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestCORSWithoutDefault has a gateway whose buckets allow no pages without a CORS configuration.
-// It asks about presigned URLs.
+// TestCORSWithoutDefault turns the default CORS rule off. The gateway must then refuse preflight
+// requests, also for presigned URLs, unless the bucket has a CORS configuration.
 func TestCORSWithoutDefault(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -30,8 +30,7 @@ func TestCORSWithoutDefault(t *testing.T) {
 	for _, method := range []string{"GET", "PUT"} {
 		req := s.request(ask{method: method, target: "/box/foo?X-Amz-Expires=1000"})
 		signed, _, err := signer().PresignHTTP(t.Context(), credentials(&s.alice), req, "UNSIGNED-PAYLOAD", "s3",
-			"us-east-1",
-			time.Now())
+			"us-east-1", time.Now())
 		must.Succeed(t, err)
 		_, query, _ := strings.Cut(signed, "?")
 		page := []string{"Origin: example", "Access-Control-Request-Method: " + method}
@@ -54,7 +53,8 @@ func TestCORSWithoutDefault(t *testing.T) {
 	allowed(s.want(404, "NoSuchBucket", ask{method: "GET", target: "/none", header: page[:1]}), "", "")
 }
 
-// TestManagementClosedToPages checks that the default rule ends at the management API.
+// TestManagementClosedToPages checks that the default CORS rule does not apply to the management
+// API.
 func TestManagementClosedToPages(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -75,8 +75,9 @@ func TestManagementClosedToPages(t *testing.T) {
 	}
 }
 
-// TestSTSForPages lets a page read temporary keys, unless the address of its visitor may have
-// earned them.
+// TestSTSForPages checks that CORS lets a web page read temporary keys from STS, except if the
+// role's trust policy depends on the client's address. Any page could then use its visitor's
+// address to get the keys.
 func TestSTSForPages(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)

@@ -16,28 +16,39 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// Limits of what a request may cost when it stores nothing. CPU time depends on the machine, so
-// that the test checks these in its place.
+// These are the limits of what a request may cost when it stores nothing. The test checks them
+// instead of CPU time, which depends on the machine.
 const (
-	mostMemory    = 1 << 20  // in use at the same time, besides the body
-	mostMerged    = 3 << 19  // the same, when two name servers have long keys of a page
-	mostAllocated = 24 << 20 // in total; a document of 10,000 parts needs 21 MB and takes 50 ms
-	mostRecords   = 55_000   // that name servers read
+	// mostMemory limits the bytes in use at one time, not counting the request's body.
+	mostMemory = 1 << 20
+
+	// mostMerged replaces mostMemory for a listing that merges long keys from two name servers.
+	mostMerged = 3 << 19
+
+	// mostAllocated limits the bytes allocated in total. A document of 10,000 parts needs 21 MB,
+	// and takes 50 ms.
+	mostAllocated = 24 << 20
+
+	// mostRecords limits the records that the name servers read.
+	mostRecords = 55_000
 )
 
 // mostTries is how often a cost is measured before it counts as too high.
 const mostTries = 5
 
-// expensive is the most expensive request of its kind that was found.
+// expensive is a case of TestCosts: the most expensive known request of one kind, and its expected
+// reply.
 type expensive struct {
 	name string
 	ask
 	status int
-	code   string // of the error; "" = none
-	policy string // of the bucket "ruled"
+	code   string // the expected error code; "" for no error
+	policy string // the policy that the bucket "ruled" gets before the request
 	shows  string // the reply contains this text
-	merges bool   // mostMerged is the limit
-	// markers is how many delete markers a listing must pass. It may read each of them once.
+	merges bool   // the memory limit is mostMerged instead of mostMemory
+
+	// markers is the number of delete markers that a listing must skip. It may read each marker
+	// once.
 	markers uint64
 }
 
@@ -53,15 +64,16 @@ func (e *expensive) mostMemory() uint64 {
 	return mostMemory
 }
 
-// cost is what a request took.
+// cost is the CPU time, memory and number of records that one request used.
 type cost struct {
 	cpu                        time.Duration
 	memory, allocated, records uint64
 }
 
 // TestCosts sends expensive requests to the gateway, in this process and without a connection, and
-// checks what they cost. With OSTOR_COSTS=1 and -v it prints them, for the limits in
-// docs/reference/security.md. It is not parallel, so that no other test takes memory meanwhile.
+// checks what they cost. With OSTOR_COSTS=1 and -v it prints the costs, from which the limits in
+// docs/reference/security.md come. It does not run in parallel, because other tests would add to
+// the measured memory.
 func TestCosts(t *testing.T) {
 	longtest.Only(t, "collects garbage thousands of times")
 	s := newSite(t, 2, 1)
@@ -79,10 +91,10 @@ func TestCosts(t *testing.T) {
 	}
 }
 
-// costOf sends a request until its costs are known.
+// costOf checks the reply to a request, and then repeats the request to measure its costs.
 func (s *site) costOf(e *expensive) (c cost) {
 	s.t.Helper()
-	got := s.handle(s.direct(&e.ask), nil) // it also fills the caches
+	got := s.handle(s.direct(&e.ask), nil) // this first request also fills the caches
 	if got.status != e.status || got.code() != e.code || !strings.Contains(got.body, e.shows) {
 		s.t.Errorf("%s: got %d %.500s", e.name, got.status, got.body)
 	}
@@ -97,7 +109,8 @@ func (s *site) costOf(e *expensive) (c cost) {
 	}
 	// The counters include what the servers do in the background, such as a checkpoint. That can
 	// only add to a cost, so each cost that is too high is measured again.
-	for try := 1; try < mostTries && (c.allocated > mostAllocated || c.records > e.mostRecords()); try++ {
+	tooHigh := func() bool { return c.allocated > mostAllocated || c.records > e.mostRecords() }
+	for try := 1; try < mostTries && tooHigh(); try++ {
 		c = s.workOf(e)
 	}
 	slices.Sort(times)
@@ -113,7 +126,8 @@ func (s *site) costOf(e *expensive) (c cost) {
 func (s *site) workOf(e *expensive) (c cost) {
 	r := s.direct(&e.ask)
 	var before, after runtime.MemStats
-	runtime.GC() // the next one should not come in the middle
+	// Collect garbage now, so that no collection starts in the middle of the request.
+	runtime.GC()
 	records := s.recordsRead()
 	runtime.ReadMemStats(&before)
 	begun := processTime()
@@ -128,21 +142,26 @@ func (s *site) workOf(e *expensive) (c cost) {
 // memoryOf sends a request once, and returns the most memory that it used besides its body.
 func (s *site) memoryOf(e *expensive) uint64 {
 	r := s.direct(&e.ask)
-	inUse() // the first collection leaves what is in pools
+	// Collect garbage once before the baseline is taken: a sync.Pool keeps its items until the
+	// second collection.
+	inUse()
 	m := &memory{base: inUse(), step: len(e.body) / 4}
 	s.handle(r, m)
 	return m.most - min(m.most, m.base+uint64(len(e.body)))
 }
 
-// memory measures how much memory is in use at most while a request is answered. It collects
-// garbage while the request waits for its body or for the client, so that the result is exact.
+// memory measures the peak of live heap memory during a request. It collects garbage whenever it
+// measures. This happens while the request is blocked in reading its body or writing its reply, so
+// the result is exact.
 type memory struct {
 	base, most uint64
 	step       int // bytes between two measurements
-	left       int // bytes until the next one
+	left       int // bytes until the next measurement
 	off        bool
 }
 
+// passed counts n bytes of the request or the reply, and measures the memory if a measurement is
+// due.
 func (m *memory) passed(n int) {
 	if m == nil || m.off {
 		return
@@ -154,7 +173,7 @@ func (m *memory) passed(n int) {
 	}
 }
 
-// now lets the next call of passed measure.
+// now makes the next call of passed take a measurement.
 func (m *memory) now() {
 	if m != nil {
 		m.left = 0
@@ -184,7 +203,8 @@ func (s *site) recordsRead() (n uint64) {
 	return n
 }
 
-// directReply is a client in this process. It keeps the reply unless something is measured.
+// directReply is an http.ResponseWriter without a connection. It keeps the body of the reply only
+// if m is nil, so that the body does not count in a measurement.
 type directReply struct {
 	header http.Header
 	status int
@@ -207,6 +227,7 @@ func (w *directReply) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// directBody is a request body that lets m measure the memory while the gateway reads.
 type directBody struct {
 	io.ReadCloser
 	m *memory

@@ -17,7 +17,7 @@ import (
 )
 
 // TestManyDeletedKeys lists a bucket in which a folder has more delete markers than a name server
-// passes in one call. No page may be empty, because many clients would stop there.
+// skips in one call. No page may be empty, because many clients stop at an empty page.
 func TestManyDeletedKeys(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "writes many keys")

@@ -16,7 +16,9 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// TestAddressNeedsOwnKey: what a user gives to other people does not show them the user's address.
+// TestAddressNeedsOwnKey checks that only an unrestricted key of the account shows its email
+// address as the display name. Credentials that are given to other people, such as presigned URLs
+// and temporary keys, show the account's id instead.
 func TestAddressNeedsOwnKey(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -67,7 +69,8 @@ func TestAddressNeedsOwnKey(t *testing.T) {
 	}
 }
 
-// TestGrantToAddress grants with the SDK, and reads the grant also when its user is gone.
+// TestGrantToAddress uses the SDK to grant access to an email address. The grant must stay readable
+// after the grantee is deleted.
 func TestGrantToAddress(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -104,7 +107,8 @@ func TestGrantToAddress(t *testing.T) {
 	wantCode(t, "a deleted user", grant(friend.Email), "UnresolvableGrantByEmailAddress")
 }
 
-// TestGranteeAddressForMembers: a member sees the address in a grant only if they may revoke it.
+// TestGranteeAddressForMembers checks that an IAM user sees the email address in a grant only if
+// they may revoke the grant.
 func TestGranteeAddressForMembers(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)

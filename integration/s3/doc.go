@@ -2,7 +2,7 @@
 // the conformance table (integration/conform). The other tests cover cases that the table cannot
 // express: attacks, concurrency, crashes and client libraries.
 //
-// Beside the signatures of each operation, the tests of attacks here and elsewhere cover:
+// The tests of attacks, here and in other packages, cover the signatures of each operation, and:
 //
 //   - forged tokens, revoked keys, and users who exceed their rights;
 //   - hostile keys, broken chunks, request smuggling and random requests;

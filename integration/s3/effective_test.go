@@ -14,8 +14,8 @@ import (
 	"ostor/internal/testkit/testgateway"
 )
 
-// another returns the site behind the gateway of another host. It has its own caches and a clock
-// that the test sets.
+// another returns a copy of the site with a second gateway, as if on another host. That gateway has
+// its own caches, and takes its time from clock.
 func (s *site) another(clock *fake.Clock) *site {
 	s.t.Helper()
 	accounts, err := testgateway.Accounts(s.topology, clock.Now)
@@ -26,7 +26,7 @@ func (s *site) another(clock *fake.Clock) *site {
 }
 
 // TestChangesAreEffective changes permissions at one gateway. That gateway must apply them
-// immediately, and every other one within five seconds. Until then others may use their caches.
+// immediately. Every other gateway may use its caches for at most five seconds.
 func TestChangesAreEffective(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1)
@@ -42,7 +42,8 @@ func TestChangesAreEffective(t *testing.T) {
 		return request("PUT", "/{b}?publicAccessBlock",
 			"<PublicAccessBlockConfiguration><"+setting+">true</"+setting+"></PublicAccessBlockConfiguration>")
 	}
-	dave := func() *account.User { // a user for one case
+	// dave creates a new user, for a case that revokes the user's key or disables the user.
+	dave := func() *account.User {
 		email := fmt.Sprintf("dave-%d@example.com", time.Now().UnixNano())
 		u, err := s.accounts.Create(ctx, account.CreateOptions{Email: email})
 		must.Succeed(t, err)
@@ -50,10 +51,10 @@ func TestChangesAreEffective(t *testing.T) {
 	}
 	for i, tc := range []struct {
 		name    string
-		before  func(b, _ string) ask // allows the request
-		who     *account.User         // nil means anonymous
-		change  func(b, _ string) ask
-		account func(u *account.User) error // a change of the user instead
+		before  func(b, _ string) ask       // returns the request that grants the access
+		who     *account.User               // nil means anonymous
+		change  func(b, _ string) ask       // returns the request that takes the access away
+		account func(u *account.User) error // if set, changes the user and replaces change
 	}{
 		{"a policy is deleted", policy("Allow", fmt.Sprintf(`{"AWS":"arn:aws:iam::%s:root"}`, s.bob.ID)), &s.bob,
 			request("DELETE", "/{b}?policy", ""), nil},
@@ -92,7 +93,7 @@ func TestChangesAreEffective(t *testing.T) {
 		if got := s.do(get); got.status != 403 {
 			t.Errorf("%s: at the gateway that made the change: got %d, want 403", tc.name, got.status)
 		}
-		other.do(get) // may use the caches
+		other.do(get) // this request may still succeed because of the caches
 		clock.Advance(account.MaxTTL)
 		if got := other.do(get); got.status != 403 {
 			t.Errorf("%s: at another gateway %v later: got %d, want 403", tc.name, account.MaxTTL, got.status)

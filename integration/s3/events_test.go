@@ -14,8 +14,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// heardEvents is a changes.Handler that sends the events to a channel. Nobody wants events of keys
-// that begin with "quiet".
+// heardEvents is a changes.Handler that sends the events to a channel. It declines the events of
+// keys that begin with "quiet".
 type heardEvents chan heardEvent
 
 type heardEvent struct {
@@ -40,7 +40,8 @@ func (h heardEvents) Deliver(_ context.Context, b *cluster.Bucket, all []cluster
 	return make([][]byte, len(all)), nil
 }
 
-// notify lets a changes.Handler hear of all events of a bucket.
+// notify sets AttrNotification on a bucket, so that the gateway's changes.Handler gets all events
+// of that bucket.
 func (s *site) notify(bucket string) {
 	s.t.Helper()
 	ns, err := s.topology.NameServerOfBucket(bucket)
@@ -52,8 +53,9 @@ func (s *site) notify(bucket string) {
 	must.Succeed(s.t, err)
 }
 
-// TestEvents makes every kind of change through S3. The handler of the gateway must get the event
-// of each, with what belongs to the request. Buckets without AttrNotification have none.
+// TestEvents makes every kind of change through S3. The gateway's handler must get an event for
+// each change, with the request's id, source address and principal. Buckets without
+// AttrNotification produce no events.
 func TestEvents(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1)
@@ -63,12 +65,15 @@ func TestEvents(t *testing.T) {
 	heard := make(heardEvents, 100)
 	s = s.with(gateway.Options{Events: heard})
 
+	// next receives one event, and checks that it belongs to the request with the reply a.
 	next := func(a answer, event, key string) heardEvent {
 		t.Helper()
 		select {
 		case e := <-heard:
-			if e.Event != event || e.Key != key || e.bucket != "box" || e.SourceIP != "127.0.0.1" ||
-				e.RequestID != a.header.Get("X-Amz-Request-Id") || !strings.Contains(e.Principal, s.alice.ID.String()) {
+			rightChange := e.Event == event && e.Key == key && e.bucket == "box"
+			rightRequest := e.SourceIP == "127.0.0.1" && e.RequestID == a.header.Get("X-Amz-Request-Id") &&
+				strings.Contains(e.Principal, s.alice.ID.String())
+			if !rightChange || !rightRequest {
 				t.Errorf("got %+v, want %s of %s", e, event, key)
 			}
 			return e
@@ -79,6 +84,8 @@ func TestEvents(t *testing.T) {
 	}
 	const tags = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
 	const versions = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+
+	// None of these four requests may produce an event.
 	s.want(200, "", ask{method: "PUT", target: "/silent/k", body: "x"})
 	s.want(200, "", ask{method: "PUT", target: "/box/quiet", body: "x"})
 	s.want(204, "", ask{method: "DELETE", target: "/box/missing"})

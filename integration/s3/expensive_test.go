@@ -10,7 +10,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// expensive returns the requests of TestCosts. It stores what they need.
+// expensive returns the requests of TestCosts, and creates the buckets and objects that they need.
 func (s *site) expensive() []expensive {
 	for _, name := range []string{"box", "deleted", "ruled"} {
 		s.bucket(name)
@@ -37,7 +37,7 @@ func (s *site) expensiveListings() []expensive {
 	s.fill("box", 2000, func(i int) string { return fmt.Sprintf("%04d/%s", i, strings.Repeat("a", 1000)) }, object)
 	s.bucketOn(1, "long")
 	s.bucketOn(2, "spread")
-	// Each character of these keys needs five in XML.
+	// XML escapes each "&" in these keys with five characters.
 	s.fill("long", 2000, func(i int) string { return fmt.Sprintf("%04d", i) + strings.Repeat("&", 1020) }, object)
 	inDirectories := func(i int) string { return fmt.Sprintf("%04d/", i) + strings.Repeat("&", 1000) }
 	s.fill("long", 2000, inDirectories, s.startUpload)
@@ -133,8 +133,8 @@ func (s *site) expensiveDocuments() []expensive {
 	}
 }
 
-// longPolicy returns a policy with as many values between before and after as fit. "#" in a value
-// stands for its number.
+// longPolicy returns a Deny policy that repeats value between before and after, as often as fits
+// into 20 KiB. A "#" in value is replaced with the number of the repetition.
 func longPolicy(before, value, after string) string {
 	var b strings.Builder
 	b.WriteString(`{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*",` + before)

@@ -15,16 +15,16 @@ import (
 type sample struct {
 	op string // the name of the operation in metrics
 	ask
-	status    int    // of the reply
+	status    int    // the expected status of the reply
 	shows     string // the reply contains this text
-	everybody bool   // every user may send it
-	unsigned  bool   // it has no signature in header or query
-	onlyV4    bool   // signature version 2 is refused
-	noURL     bool   // a presigned URL is refused
+	everybody bool   // every user may send this request
+	unsigned  bool   // TestAttacks neither signs nor attacks this request
+	onlyV4    bool   // the operation refuses signature version 2
+	noURL     bool   // the operation refuses presigned URLs
 }
 
-// samples returns the samples in the order in which alice sends them at the end of a test. Put
-// deleting requests last.
+// samples returns a sample of each operation, in the order in which alice sends them at the end of
+// a test. A request that deletes something must come after the requests that need it.
 func (s *site) samples() []sample {
 	f := s.setUp()
 	get := func(op, target string) sample {
@@ -210,10 +210,11 @@ func (s *site) samples() []sample {
 		sample{op: "SecurityToken", ask: s.signedSTS("Action=GetCallerIdentity&Version=2011-06-15"), status: 200,
 			unsigned: true},
 		sample{op: "IAM", ask: s.signedFor("iam", "Action=ListUsers&Version=2010-05-08"), status: 200, unsigned: true},
-		sample{op: "MinIOAdmin", ask: ask{method: "GET", target: "/minio/admin/v3/groups", // TestMinIOAdminSignature
+		// TestMinIOAdminSignature attacks the signature of this API.
+		sample{op: "MinIOAdmin", ask: ask{method: "GET", target: "/minio/admin/v3/groups",
 			header: []string{"User-Agent: MinIO madmin-go/3"}}, status: 200, unsigned: true},
-		sample{op: "PostObject", ask: s.goodForm("V4", &s.alice).ask("/box"), status: 204,
-			unsigned: true}) // TestFormAttacks changes it
+		// TestFormAttacks attacks forms.
+		sample{op: "PostObject", ask: s.goodForm("V4", &s.alice).ask("/box"), status: 204, unsigned: true})
 }
 
 const (
@@ -283,6 +284,8 @@ func (s *site) setUp() fixture {
 // signedSTS returns a request of alice to the Security Token Service, with its signature.
 func (s *site) signedSTS(form string) ask { return s.signedFor("sts", form) }
 
+// signedFor returns a request that posts a form, with alice's signature for a service such as
+// "iam". The request is marked as anonymous, so that do does not sign it again.
 func (s *site) signedFor(service, form string) ask {
 	a := ask{method: "POST", target: "/", body: form, anonymous: true,
 		header: []string{"Content-Type: application/x-www-form-urlencoded"}}

@@ -20,8 +20,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// recordedDocuments is the input of gateway.TestDocumentsOfSDK, which so needs no SDK. Each line
-// has the name of an operation and a document.
+// recordedDocuments is the file that gateway.TestDocumentsOfSDK reads, so that it need not import
+// the SDK. Each line has the name of an operation and a document.
 const recordedDocuments = "../../gateway/testdata/sdk-documents.txt"
 
 // TestRecordedDocuments lets the AWS SDK write each request document with every member of its
@@ -33,8 +33,9 @@ func TestRecordedDocuments(t *testing.T) {
 	var written bytes.Buffer
 	for _, d := range []struct {
 		operation string
-		variants  int // one for each member of a union
-		send      sender
+		// variants is the number of documents to write: one for each member of a union.
+		variants int
+		send     sender
 	}{
 		{"CompleteMultipartUpload", 1, senderOf(client.CompleteMultipartUpload)},
 		{"CreateBucket", 1, senderOf(client.CreateBucket)},
@@ -84,16 +85,18 @@ func TestRecordedDocuments(t *testing.T) {
 	}
 }
 
-// sender calls an operation of the SDK with a full document. Unions get their member of that index.
+// sender calls an operation of the SDK with a document in which every field is set. member is the
+// index of the member to choose in each union.
 type sender func(ctx context.Context, member int) error
 
 func senderOf[In, Out any](operation func(context.Context, *In, ...func(*awss3.Options)) (Out, error)) sender {
 	return func(ctx context.Context, member int) error {
 		in := new(In)
 		for f, v := range reflect.ValueOf(in).Elem().Fields() {
-			isBody := f.Type.Kind() == reflect.Interface ||
-				f.Type.Kind() == reflect.Pointer && f.Type.Elem().Kind() == reflect.Struct
-			if isBody || slices.Contains([]string{"Bucket", "Key", "Id", "UploadId"}, f.Name) {
+			isUnion := f.Type.Kind() == reflect.Interface
+			isStruct := f.Type.Kind() == reflect.Pointer && f.Type.Elem().Kind() == reflect.Struct
+			isRequired := slices.Contains([]string{"Bucket", "Key", "Id", "UploadId"}, f.Name)
+			if isUnion || isStruct || isRequired {
 				fill(v, member)
 			}
 		}
@@ -110,7 +113,8 @@ var unionsOfSDK = map[reflect.Type][]any{
 	reflect.TypeFor[types.ObjectEncryption](): {types.ObjectEncryptionMemberSSEKMS{}},
 }
 
-// fill sets everything in v. Lists get two items, and enumerations all values with "|" between.
+// fill sets every field in v, recursively. A list gets two items, an enumeration gets all its
+// values joined with "|", and a union gets the member with the given index.
 func fill(v reflect.Value, member int) {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -145,7 +149,7 @@ func fill(v reflect.Value, member int) {
 	}
 }
 
-// bodyCatcher is an HTTP client that sends nothing.
+// bodyCatcher is an HTTP client that keeps the body of a request instead of sending it.
 type bodyCatcher struct{ body []byte }
 
 func (c *bodyCatcher) Do(r *http.Request) (_ *http.Response, err error) {

@@ -29,19 +29,23 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// sizes are near the limits of blocks and of bodies that the gateway buffers.
+// sizes are object sizes around the boundary of a block, and around the largest body that the
+// gateway buffers.
 var sizes = []int{0, 1, 4095, 4096, 4097, 128 << 10, 128<<10 + 1, 5 << 20}
 
+// aws returns a client of the AWS SDK that signs as alice.
 func (s *site) aws(options ...func(*s3.Options)) *s3.Client {
 	key := s.alice.Keys[0]
 	return s3.New(s3.Options{
 		BaseEndpoint: aws.String(s.gateway.URL), Region: "us-east-1", UsePathStyle: true,
-		Credentials:                awscredentials.NewStaticCredentialsProvider(key.AccessKey, key.Secret, ""),
+		Credentials: awscredentials.NewStaticCredentialsProvider(key.AccessKey, key.Secret, ""),
+		// These two values are the defaults of the SDK's config.Load.
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenSupported,
-		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenSupported, // the defaults of config.Load
+		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenSupported,
 	}, options...)
 }
 
+// content returns pseudo-random bytes, which are always the same for one size.
 func content(size int) []byte {
 	b := make([]byte, size)
 	rng := rand.NewChaCha8([32]byte{byte(size)})
@@ -72,7 +76,8 @@ func TestAWS(t *testing.T) {
 			var src io.Reader = bytes.NewReader(body)
 			via := client
 			if stream {
-				via, src = trailing, io.MultiReader(bytes.NewReader(body)) // not seekable
+				via = trailing
+				src = io.MultiReader(bytes.NewReader(body)) // hides the Seek method
 			}
 			put, err := via.PutObject(ctx,
 				&s3.PutObjectInput{Bucket: aws.String("box"), Key: key, Body: src,
@@ -118,7 +123,7 @@ func TestAWS(t *testing.T) {
 	if aws.ToString(given.ChecksumXXHASH128) != "MxGUd+3l3NXpcWQnaB1YYA==" {
 		t.Errorf("a put with XXHASH128 gave %+v", given)
 	}
-	// The SDK has types for some errors.
+	// The SDK must recognise the errors, some of which have their own Go type.
 	_, err = client.GetObject(ctx, &s3.GetObjectInput{Bucket: aws.String("box"), Key: aws.String("none")})
 	if e := new(types.NoSuchKey); !errors.As(err, &e) {
 		t.Errorf("a missing key: %v", err)

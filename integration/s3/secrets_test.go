@@ -49,7 +49,8 @@ func TestSecretsStayInside(t *testing.T) {
 		for _, w := range ways {
 			for _, change := range []func(*site, way, *http.Request){nil, breakSignature, addCopySource} {
 				if samples[i].method == "DELETE" && change == nil {
-					continue // other requests need it
+					// Skip a valid DELETE, because other samples need what it would delete.
+					continue
 				}
 				req := w.sign(s, samples[i].ask, &s.alice, time.Now())
 				if change != nil {
@@ -58,7 +59,9 @@ func TestSecretsStayInside(t *testing.T) {
 				q := req.URL.Query()
 				for _, v := range []string{q.Get("X-Amz-Signature"), q.Get("Signature"),
 					req.Header.Get("Authorization")} {
-					if i := strings.LastIndexAny(strings.TrimRight(v, "="), "=:"); len(v) > 20 {
+					if len(v) > 20 {
+						// The signature follows the last "=" or ":" that is not base64 padding.
+						i := strings.LastIndexAny(strings.TrimRight(v, "="), "=:")
 						signatures = append(signatures, v[i+1:])
 					}
 				}
@@ -67,6 +70,8 @@ func TestSecretsStayInside(t *testing.T) {
 		}
 	}
 	s.do(s.goodForm("V4", &s.alice).ask("/box"))
+
+	// Search all metrics and logs for the secrets.
 	families, err := s.metrics.Gather()
 	must.Succeed(t, err)
 	var text bytes.Buffer
@@ -94,7 +99,7 @@ func TestSecretsStayInside(t *testing.T) {
 func addCopySource(_ *site, _ way, r *http.Request) { r.Header.Add("X-Amz-Copy-Source", "bobs/secret") }
 
 // TestRevokedKeys uses a revoked key, and the key of a disabled user. The gateway that made the
-// change must refuse them immediately. For others see account.TestRevokedWithin5s.
+// change must refuse them immediately. account.TestRevokedWithin5s covers the other gateways.
 func TestRevokedKeys(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -129,6 +134,7 @@ func TestRevokedKeys(t *testing.T) {
 func TestUnknownKeyLooksLikeBadSignature(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
+	// shape returns the status, the header names and the XML tags of a reply, without any values.
 	shape := func(got answer) string {
 		elements := slices.Sorted(maps.Keys(got.header))
 		for part := range strings.SplitSeq(got.body, "<") {

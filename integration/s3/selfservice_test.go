@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// These APIs have their own forms of errors, so TestAttacks does not change their requests.
+// MinIO's admin API and the IAM API have their own error formats, so TestAttacks leaves them out.
+// The tests in this file attack their signatures.
 
 func TestMinIOAdminSignature(t *testing.T) {
 	t.Parallel()
@@ -22,14 +23,17 @@ func TestIAMSignature(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	const form = "Action=CreateUser&Version=2010-05-08&UserName=one"
-	body, query := s.signedFor("iam", form), s.signedFor("iam", form)
-	body.body = strings.Replace(form, "one", "two", 1)
-	query.target = "/?Path=%2Fx%2F"
+	changedBody := s.signedFor("iam", form)
+	changedBody.body = strings.Replace(form, "one", "two", 1)
+	changedQuery := s.signedFor("iam", form)
+	changedQuery.target = "/?Path=%2Fx%2F"
 	for _, c := range []struct {
 		ask
 		want string
 	}{
-		{body, "SignatureDoesNotMatch"}, {query, "SignatureDoesNotMatch"}, {s.signedSTS(form), "InvalidAction"},
+		{changedBody, "SignatureDoesNotMatch"},
+		{changedQuery, "SignatureDoesNotMatch"},
+		{s.signedSTS(form), "InvalidAction"},
 		{ask{method: "GET", target: "/?Action=AssumeRoleWithWebIdentity&Version=2010-05-08", anonymous: true},
 			"ValidationError"},
 		{s.signedFor("iam", form), ""},

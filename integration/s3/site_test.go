@@ -42,24 +42,26 @@ import (
 	"ostor/nameserver"
 )
 
-// site is a cluster on a file system in memory, with an HTTP server and three users.
+// site is a cluster on a file system in memory, with a gateway, three customers and a system
+// account.
 type site struct {
 	t                 testing.TB
-	cluster           *testcluster.Cluster // has no servers with OSTOR_SITE
+	cluster           *testcluster.Cluster // has no servers if OSTOR_SITE is set
 	topology          *discovery.Topology
 	accounts          *account.Accounts
 	gateway           *testgateway.Server
 	metrics           *prometheus.Registry
 	alice, bob, carol account.User
 	root              account.User // may use the management API
-	iamUser           account.User // of alice, after setUp
+	iamUser           account.User // an IAM user in alice's account, which setUp creates
 	traffic           *traffic.Log
 	kms               kms.File
 }
 
 const domain = "s3.example.com"
 
-// newSite starts a cluster in this process. With OSTOR_SITE it joins one that runs.
+// newSite starts a cluster in this process, with the given numbers of name servers and object
+// servers. If OSTOR_SITE is set, it joins a running server instead.
 func newSite(t testing.TB, names, objects int) *site {
 	t.Helper()
 	if dir := os.Getenv("OSTOR_SITE"); dir != "" {
@@ -75,12 +77,12 @@ func serversOfSite(names, objects int) testcluster.Options {
 		Name: func(o *nameserver.Options) { o.Partners = nil }}
 }
 
-// sent counts the requests of this process.
+// sent counts the requests that the tests in this process have sent.
 var sent atomic.Int64
 
-// joinSite joins the `ostor serve` that has its store and its sockets in dir, and answers at
-// OSTOR_ENDPOINT. So integration/attack runs the tests of attacks. They cannot look into the
-// servers.
+// joinSite connects to a running `ostor serve` that has its store and its sockets in dir, and
+// answers at OSTOR_ENDPOINT. This is how integration/attack runs this package's attack tests
+// against a real process. The tests then cannot inspect the servers.
 func joinSite(t testing.TB, dir string) *site {
 	t.Helper()
 	s := &site{t: t, cluster: &testcluster.Cluster{}}
@@ -132,8 +134,8 @@ func newSiteWithoutGateway(t testing.TB, o testcluster.Options) *site {
 	return s
 }
 
-// with returns the site behind a new gateway. The gateway has the accounts of s, and its topology
-// unless o has one.
+// with returns a copy of the site with a new gateway. The gateway uses the accounts of s. It also
+// uses the topology of s, unless o.Topology is set.
 func (s *site) with(o gateway.Options) *site {
 	s.t.Helper()
 	if o.Topology == nil {
@@ -145,7 +147,8 @@ func (s *site) with(o gateway.Options) *site {
 	return &other
 }
 
-// withJobs returns the site behind the same gateway, served as the commands do.
+// withJobs returns a copy of the site that serves the same gateway as ostor's commands do, with its
+// background jobs.
 func (s *site) withJobs() *site {
 	s.t.Helper()
 	other := *s
@@ -204,12 +207,14 @@ func (a answer) code() string {
 		Wrapped string `xml:"Error>Code"`
 	}
 	switch {
-	case a.status >= 400 && json.Unmarshal([]byte(a.body), &e) == nil: // of MinIO's admin API
+	case a.status >= 400 && json.Unmarshal([]byte(a.body), &e) == nil: // MinIO's admin API answers in JSON
 		return e.Code
 	case !strings.Contains(a.body, "<Error"), xml.Unmarshal([]byte(a.body), &e) != nil:
 	case e.XMLName.Local == "Error":
 		return e.Code
-	case e.XMLName == xml.Name{Local: "ErrorResponse"}: // of S3 Control; an STS error has a namespace
+		// S3 Control wraps its errors in ErrorResponse. STS does too, but its namespace keeps it
+		// from matching here.
+	case e.XMLName == xml.Name{Local: "ErrorResponse"}:
 		return e.Wrapped
 	}
 	return ""
@@ -225,13 +230,14 @@ func (a answer) between(element string) string {
 	return v
 }
 
+// request returns the unsigned HTTP request for a.
 func (s *site) request(a ask) *http.Request {
 	s.t.Helper()
 	req, err := http.NewRequestWithContext(s.t.Context(), a.method, s.gateway.URL, bytes.NewReader([]byte(a.body)))
 	must.Succeed(s.t, err)
 	path, query, _ := strings.Cut(a.target, "?")
 	host := strings.TrimPrefix(s.gateway.URL, "http://")
-	req.URL.Opaque = "//" + host + path // for the signer; send removes the host
+	req.URL.Opaque = "//" + host + path // the signer needs the host here; send removes it
 	req.URL.RawQuery = query
 	if a.host != "" {
 		req.Host = a.host
