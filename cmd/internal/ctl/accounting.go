@@ -4,7 +4,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// addAccCommand exists because other object stores with the same commands need it.
+// addAccCommand returns ostor ctl add-acc, which does nothing. It exists for scripts that were
+// written for other object stores with the same commands, where add-acc is a necessary step.
 func addAccCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add-acc -V VOLUME -s STORAGE",

@@ -114,7 +114,8 @@ func printStatus(w io.Writer, rows []agent.Row) error {
 	return err
 }
 
-// printWideStatus is printStatus for people.
+// printWideStatus prints the table of --wide, which is meant for people. Unlike printStatus, it
+// shows the names and versions of the hosts.
 func printWideStatus(w io.Writer, rows []agent.Row, hosts map[cluster.HostID]agent.HostVersion) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "TYPE\tSERVICE\tSTATUS\tUPTIME\tHOST\tVERSION\tADDRESS")
@@ -137,13 +138,13 @@ func printStatusJSON(w io.Writer, rows []agent.Row, hosts map[cluster.HostID]age
 		Type     string   `json:"type"`
 		Service  string   `json:"svc_id"`
 		Status   string   `json:"status"`
-		Uptime   int64    `json:"uptime"` // seconds
+		Uptime   int64    `json:"uptime"` // in seconds
 		Host     string   `json:"host_id,omitempty"`
 		Hostname string   `json:"hostname,omitempty"`
-		Version  string   `json:"version,omitempty"` // of the host, with --wide
+		Version  string   `json:"version,omitempty"` // the host's version of ostor; only with --wide
 		Addrs    []string `json:"addrs"`
 		Restarts uint64   `json:"restarts"`
-		Trouble  string   `json:"trouble,omitempty"` // of the type HOST: why it cannot start services
+		Trouble  string   `json:"trouble,omitempty"` // why a row of the type HOST cannot start services
 	}
 	list := make([]row, 0, len(rows))
 	for _, r := range rows {

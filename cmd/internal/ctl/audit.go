@@ -117,7 +117,7 @@ either still be the last hash, or appear in the log:
 	return cmd
 }
 
-// selectPeople adds the ids of the sender and of the subject to a query.
+// selectPeople resolves the flags --user and --subject to ids, and adds these ids to the query.
 func selectPeople(ctx context.Context, q *auditquery.Query, people *auditNames, user string) error {
 	if isID(user) {
 		q.Users = []string{user}
@@ -130,26 +130,37 @@ func selectPeople(ctx context.Context, q *auditquery.Query, people *auditNames, 
 			q.Users = append(q.Users, w.ID)
 		}
 	}
-	if q.Subject == "" || people.subjects[q.Subject] && !strings.Contains(q.Subject, "@") && !isID(q.Subject) {
-		return nil // it names a bucket or the like
+
+	if q.Subject == "" {
+		return nil
+	}
+	looksLikeUser := strings.Contains(q.Subject, "@") || isID(q.Subject)
+	if people.subjects[q.Subject] && !looksLikeUser {
+		// The log has entries with exactly this subject, so it names a bucket or the like.
+		return nil
 	}
 	var err error
 	q.About, err = people.find(ctx, q.Subject)
 	if errors.Is(err, fault.Invalid) {
 		return err
 	}
-	return nil // a stopped store has a log too
+	// Ignore other errors of the lookup, so that the log of a stopped store can be searched too.
+	return nil
 }
 
-// named returns an entry with names in place of ids. An entry about a deleted account or user has
-// their address.
+// named returns a copy of an audit entry with names in place of ids. If the entry is about a
+// deleted account or user, the subject becomes the e-mail address that the entry has recorded.
 func named(e audit.Entry, names admin.Names) *audit.Entry {
 	var was struct{ ID, Email string }
 	if names[e.Subject].ID == "" && json.Unmarshal(e.Before, &was) == nil && was.ID == e.Subject {
 		e.Subject = cmp.Or(was.Email, e.Subject)
 	}
-	e.User, e.Subject = names.Of(e.User), names.Of(e.Subject)
-	var keys []string // the list of a user's keys is too long to show which of them has changed
+	e.User = names.Of(e.User)
+	e.Subject = names.Of(e.Subject)
+
+	// Name the changed access keys behind the subject. The user's whole list of keys is too long
+	// for the line to show which key has changed.
+	var keys []string
 	for _, effect := range e.Effects {
 		if effect.Kind == "key" {
 			keys = append(keys, effect.Name)
@@ -162,24 +173,18 @@ func named(e audit.Entry, names admin.Names) *audit.Entry {
 	return &e
 }
 
-// printEntry prints an entry in one line, with the fields that the change has changed.
+// printEntry prints an audit entry in one line, with the old and new value of each changed field.
 func printEntry(w io.Writer, e *audit.Entry) error {
 	by := e.Address
 	if e.User != "" {
 		by = e.User + " " + by
 	}
 	line := fmt.Sprintf("%s  %-7s  %s %s  by %s", e.Time.Format(time.RFC3339), e.State, e.Action, e.Subject, by)
-	var before, after map[string]json.RawMessage
 	var repair struct{ Files []string }
 	if e.Via == audit.ViaRepair && json.Unmarshal(e.After, &repair) == nil {
 		line += "  in " + strings.Join(repair.Files, ", ")
-	} else if json.Unmarshal(e.Before, &before) == nil || json.Unmarshal(e.After, &after) == nil {
-		_ = json.Unmarshal(e.After, &after) // nil after a deletion
-		for _, name := range slices.Sorted(maps.Keys(merged(before, after))) {
-			if was, is := before[name], after[name]; !bytes.Equal(was, is) && e.State == audit.Done {
-				line += fmt.Sprintf("  %s: %s -> %s", name, short(was), short(is))
-			}
-		}
+	} else if e.State == audit.Done {
+		line += changedFields(e)
 	}
 	if e.Error != "" {
 		line += "  " + e.Error
@@ -197,6 +202,26 @@ func printEntry(w io.Writer, e *audit.Entry) error {
 	return err
 }
 
+// changedFields returns "  NAME: OLD -> NEW" for each field that an audit entry has changed.
+func changedFields(e *audit.Entry) string {
+	// A creation has no value before, and a deletion has no value after. That map stays nil.
+	var before, after map[string]json.RawMessage
+	beforeErr := json.Unmarshal(e.Before, &before)
+	afterErr := json.Unmarshal(e.After, &after)
+	if beforeErr != nil && afterErr != nil {
+		return ""
+	}
+
+	var text string
+	for _, name := range slices.Sorted(maps.Keys(merged(before, after))) {
+		if !bytes.Equal(before[name], after[name]) {
+			text += fmt.Sprintf("  %s: %s -> %s", name, short(before[name]), short(after[name]))
+		}
+	}
+	return text
+}
+
+// merged returns a new map with the entries of both a and b.
 func merged(a, b map[string]json.RawMessage) map[string]json.RawMessage {
 	all := maps.Clone(b)
 	if all == nil {
@@ -206,14 +231,14 @@ func merged(a, b map[string]json.RawMessage) map[string]json.RawMessage {
 	return all
 }
 
-// short returns the beginning of a JSON value.
+// short cuts a long JSON value off for a line of output. It returns "-" for a missing value.
 func short(v json.RawMessage) string {
-	const most = 100
+	const maxRunes = 100
 	if len(v) == 0 {
 		return "-"
 	}
-	if text := []rune(string(v)); len(text) > most {
-		return string(text[:most]) + "..."
+	if text := []rune(string(v)); len(text) > maxRunes {
+		return string(text[:maxRunes]) + "..."
 	}
 	return string(v)
 }

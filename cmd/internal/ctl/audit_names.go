@@ -17,15 +17,16 @@ import (
 	"ostor/internal/iam/former"
 )
 
-// auditNames knows the names of the running store, and those in the audit log. So it also knows
-// deleted accounts, users and keys.
+// auditNames translates between ids and names. It asks the running store, and also uses the names
+// in the audit log, so it knows deleted accounts, users and keys too.
 type auditNames struct {
 	store    *nameBook
 	logged   former.Register
-	subjects map[string]bool // of all entries
+	subjects map[string]bool // the subjects of all entries in the log
 }
 
-// read reads the names in the log. Damage is no error here, because the caller reads the log again.
+// read collects the names in the audit log. It ignores damage to the log, because the caller reads
+// the log again, and reports the damage then.
 func (n *auditNames) read(fs fsbackend.FS) error {
 	n.subjects = map[string]bool{}
 	_, err := audit.Read(fs, func(_ string, e *audit.Entry) error {
@@ -44,6 +45,7 @@ func (n *auditNames) namesOf(ctx context.Context, ids ...string) admin.Names {
 	names := n.store.namesOf(ctx, ids...)
 	for _, id := range ids {
 		if e := n.logged.Entity(id); names[id].ID == "" && e != nil && e.Kind.IsPrincipal() {
+			// Skip a principal whose account has no known name. Its Account is only an id.
 			if w := n.who(ctx, e); w.Account != w.AccountID {
 				names[id] = w
 			}
@@ -52,6 +54,8 @@ func (n *auditNames) namesOf(ctx context.Context, ids ...string) admin.Names {
 	return names
 }
 
+// who describes an entity from the log. It takes the name of the entity's account from the log, or
+// else from the store. If neither knows the account, its id stands for the name.
 func (n *auditNames) who(ctx context.Context, e *former.Entity) admin.Who {
 	w := admin.Who{ID: e.ID, AccountID: e.AccountID, Account: e.Name}
 	if e.IsAccount() {
@@ -67,21 +71,24 @@ func (n *auditNames) who(ctx context.Context, e *former.Entity) admin.Who {
 	return w
 }
 
-// find returns whom a text names. That is several if a name was given again after a deletion. It
-// returns fault.Invalid if the text fits different names.
+// find returns the accounts or users that a text names. There are several if a name was reused
+// after a deletion. It returns fault.Invalid if the text matches users with different names.
 func (n *auditNames) find(ctx context.Context, text string) ([]admin.Who, error) {
 	living, storeErr := n.store.find(ctx, text)
 	if errors.Is(storeErr, fault.Invalid) {
 		return nil, storeErr
 	}
-	if storeErr == nil && (isID(text) || n.logged.Key(text) != nil) {
-		return []admin.Who{living}, nil
-	}
 	if storeErr == nil {
+		isUnique := isID(text) || n.logged.Key(text) != nil
+		if isUnique {
+			return []admin.Who{living}, nil
+		}
 		namesakes := n.named(ctx, living.String())
 		namesakes = slices.DeleteFunc(namesakes, func(w admin.Who) bool { return w.ID == living.ID })
 		return append(namesakes, living), nil
 	}
+
+	// The store does not know the text, or does not run. Search the log.
 	found := n.named(ctx, text)
 	if k := n.logged.Key(text); found == nil && k != nil && k.Owner != "" {
 		keyOwner := n.namesOf(ctx, k.Owner)[k.Owner]
@@ -102,8 +109,9 @@ func (n *auditNames) find(ctx context.Context, text string) ([]admin.Who, error)
 		slices.Sorted(maps.Keys(names)))
 }
 
-// named returns those in the log who have an id, an address or a name. As in admin.FindWho, no name
-// that a customer chooses can stand for an address.
+// named returns the accounts and users in the log whose id, e-mail address or name is text. As in
+// admin.FindWho, an id or an account's address wins over a name, so a customer cannot choose a name
+// that stands for somebody else's address.
 func (n *auditNames) named(ctx context.Context, text string) []admin.Who {
 	var exact, users []admin.Who
 	for _, e := range n.logged.People() {
@@ -111,7 +119,9 @@ func (n *auditNames) named(ctx context.Context, text string) []admin.Who {
 		case e.ID == text, e.IsAccount() && strings.EqualFold(e.Name, text):
 			exact = append(exact, n.who(ctx, e))
 		case !e.IsAccount() && strings.Contains(strings.ToLower(text), strings.ToLower(e.Name)):
-			if w := n.who(ctx, e); w.IsQualified(text) || strings.EqualFold(e.Name, text) && isOwnName(e) {
+			w := n.who(ctx, e)
+			matchesAlone := strings.EqualFold(e.Name, text) && isOwnName(e)
+			if w.IsQualified(text) || matchesAlone {
 				users = append(users, w)
 			}
 		}
@@ -122,7 +132,8 @@ func (n *auditNames) named(ctx context.Context, text string) []admin.Who {
 	return users
 }
 
-// isOwnName reports whether a name may stand without its account.
+// isOwnName reports whether a user's name may be given without the account. A name with an @ may
+// not, because it could imitate an e-mail address, unless the operator has created that user.
 func isOwnName(e *former.Entity) bool { return e.Provided || !strings.Contains(e.Name, "@") }
 
 func isID(text string) bool {

@@ -54,8 +54,8 @@ func backupCommand() *cobra.Command {
 	return cmd
 }
 
-// newBackupCommand also returns the function that reads the command's settings. With newDir, a new
-// repository gets a directory of its own.
+// newBackupCommand returns ostor ctl backup, and the function that reads its settings. With newDir,
+// the command creates the directory of a new repository, and refuses one that has other files.
 func newBackupCommand(newDir bool) (*cobra.Command, func() (daemon.Config, error)) {
 	var output, sample string
 	var all, contents, list, verify, running, newRepository, forget bool
@@ -97,14 +97,19 @@ func newBackupCommand(newDir bool) (*cobra.Command, func() (daemon.Config, error
 			return err
 		}
 		defer func() { err = explainOwner(err, c, args) }()
-		whole := all && (contents || c.BackupContents && !flags.Changed("contents"))
-		for _, err := range []error{needs(cmd, "--all", all || list || verify, "contents"),
+		// The flag --contents overrides the setting backup-contents.
+		withContents := contents || (c.BackupContents && !flags.Changed("contents"))
+		whole := all && withContents
+		onlyReads := list || verify
+		for _, err := range []error{
+			needs(cmd, "--all", all || onlyReads, "contents"),
 			needs(cmd, "--verify", verify, "sample"),
-			needs(cmd, "--list or --verify, and an s3:// repository", (list || verify) && backend.IsURL(c.BackupDir),
+			needs(cmd, "--list or --verify, and an s3:// repository", onlyReads && backend.IsURL(c.BackupDir),
 				repositoryAt),
 			needs(cmd, "--all --contents", whole, "every", "new-repository"),
 			needs(cmd, "an interval of 1s or more", every >= time.Second, "every"),
-			needs(cmd, "--contents", whole || list || verify, "backup-profile", "backup-rate")} {
+			needs(cmd, "--contents", whole || onlyReads, "backup-profile", "backup-rate"),
+		} {
 			if err != nil {
 				return err
 			}
@@ -126,6 +131,8 @@ func newBackupCommand(newDir bool) (*cobra.Command, func() (daemon.Config, error
 		case all:
 			return backupAll(cmd, args, settings, out, running)
 		}
+
+		// What remains is the name backup of one name server to a single file.
 		e, id, err := nameServerOf(cmd, args, settings, output, "back up all name servers with --all, or name the "+
 			"file for one of them with --output")
 		if err != nil {
@@ -148,13 +155,15 @@ func newBackupCommand(newDir bool) (*cobra.Command, func() (daemon.Config, error
 
 const forgetUsage = "make ostor status forget a repository that you no longer use; its files stay"
 
-// onlyNames says what a backup lacks.
+// onlyNames tells the user what a name backup lacks.
 const onlyNames = "a backup has names and metadata, but not the contents of objects larger than 2 KiB"
 
-// explainOwner is daemon.ExplainOwner for the store that the arguments name, or for the repository
-// if that has refused.
+// explainOwner adds advice to a permission error, with daemon.ExplainOwner. The advice is about the
+// repository if the error comes from one of its files, and otherwise about the store that args
+// name.
 func explainOwner(err error, c daemon.Config, args []string) error {
-	dir, _ := config.DirArg(args) // without one, only the directories of the host count
+	// If args name no store, ExplainOwner examines only the directories of this host.
+	dir, _ := config.DirArg(args)
 	if file, ok := errors.AsType[*fs.PathError](err); ok && c.BackupDir != "" && !backend.IsURL(c.BackupDir) {
 		if _, below := daemon.NameBelow(c.BackupDir, file.Path); below || parse.SamePath(c.BackupDir, file.Path) {
 			dir = c.BackupDir
@@ -163,8 +172,9 @@ func explainOwner(err error, c daemon.Config, args []string) error {
 	return daemon.ExplainOwner(err, c, dir)
 }
 
-// nameServerOf opens the ostor directory of the arguments and reads --service. If file, the name of
-// the backup, is empty, it returns the error missing.
+// nameServerOf opens the store that args name, and returns the name server that --service names.
+// file is the path of the backup. If it is empty, nameServerOf returns a usage error with the text
+// in missing.
 func nameServerOf(cmd *cobra.Command, args []string, settings func() (daemon.Config, error), file,
 	missing string) (*daemon.Env, cluster.ServiceID, error) {
 	if file == "" {

@@ -25,7 +25,7 @@ import (
 	"ostor/nameserver"
 )
 
-// backupDir returns --backup-dir.
+// backupDir returns the value of --backup-dir, or a usage error if it is not set.
 func backupDir(c daemon.Config) (string, error) {
 	if c.BackupDir == "" {
 		return "", cli.Usage(fault.New(fault.Invalid, "name the directory of the backups with --backup-dir, or "+
@@ -67,6 +67,8 @@ func backupAll(cmd *cobra.Command, args []string, settings func() (daemon.Config
 	})
 }
 
+// printRun prints the result of a name backup. It returns an error if the backup is incomplete, or
+// if its time is wrong.
 func printRun(out result, dir string, r *backups.Report) error {
 	var problems []string
 	failed := map[string]string{}
@@ -85,7 +87,8 @@ func printRun(out result, dir string, r *backups.Report) error {
 	if err == nil && len(problems) > 0 {
 		err = fault.New(fault.Unavailable, "the backup is not complete: %s", strings.Join(problems, "; "))
 	}
-	if err == nil && r.Clock != nil { // a timer must not try again
+	if err == nil && r.Clock != nil {
+		// Exit as for wrong usage, so that systemd does not retry the backup.
 		err = cli.Usage(fmt.Errorf("the backup is complete, but its time is wrong: %w", r.Clock))
 	}
 	return err
@@ -94,10 +97,10 @@ func printRun(out result, dir string, r *backups.Report) error {
 // snapshotInfo is a snapshot or a name backup, as the commands show it.
 type snapshotInfo struct {
 	Time     string     `json:"time"`
-	Complete bool       `json:"complete"`           // restore --all can use it
-	Newer    bool       `json:"newer,omitempty"`    // a newer ostor wrote it
-	Contents bool       `json:"contents,omitempty"` // of the whole store
-	Lost     int64      `json:"lost,omitempty"`     // objects whose contents the store had lost
+	Complete bool       `json:"complete"`           // true if restore --all can use it
+	Newer    bool       `json:"newer,omitempty"`    // true if a newer release of ostor wrote it
+	Contents bool       `json:"contents,omitempty"` // true for a snapshot, false for a name backup
+	Lost     int64      `json:"lost,omitempty"`     // counts the objects whose contents the store had lost
 	Bytes    int64      `json:"bytes"`
 	Files    []fileInfo `json:"name_servers"`
 }
@@ -105,7 +108,7 @@ type snapshotInfo struct {
 type fileInfo struct {
 	Service    cluster.ServiceID `json:"service"`
 	Bytes      int64             `json:"bytes"`
-	Everything bool              `json:"everything"` // all names; otherwise the changes since an earlier backup
+	Everything bool              `json:"everything"` // false if the file has only the changes since a backup
 	Error      string            `json:"error,omitempty"`
 }
 
@@ -124,7 +127,7 @@ func newSnapshotInfo(p *backups.Point) snapshotInfo {
 	return info
 }
 
-// what describes a snapshot or a name backup in a list.
+// what returns the column CONTENT of backup --list for a snapshot or a name backup.
 func (p *snapshotInfo) what() string {
 	switch {
 	case p.Newer:
@@ -139,7 +142,7 @@ func (p *snapshotInfo) what() string {
 	return p.files() + " (only names, no contents)"
 }
 
-// files describes the files of a backup of names.
+// files summarises the files of a name backup, for example as "3 name servers, changes".
 func (p *snapshotInfo) files() string {
 	everything := 0
 	damaged := 0
@@ -199,7 +202,9 @@ func listBackups(c daemon.Config, out result) error {
 		if !unused || !*out.asJSON {
 			return cause
 		}
-		progressOf(out)(escape.Sprintf("warning: %v", cause)) // scripts ask before the first backup
+		// With --json an unused directory is no error, because scripts also ask for the list before
+		// the first backup.
+		progressOf(out)(escape.Sprintf("warning: %v", cause))
 	}
 	var text bytes.Buffer
 	t := tabwriter.NewWriter(&text, 0, 8, 2, ' ', 0)
@@ -211,7 +216,8 @@ func listBackups(c daemon.Config, out result) error {
 	return out.print(fields{"backups": snapshots}, "%s", text.String())
 }
 
-// listWhole returns the snapshots of a repository. Their size is what each has added.
+// listWhole returns the snapshots of a repository. The size of a snapshot is the number of bytes
+// that it has added to the repository.
 func listWhole(cmd *cobra.Command, c daemon.Config) ([]snapshotInfo, error) {
 	a, err := openRepository(cmd, c)
 	if err != nil {

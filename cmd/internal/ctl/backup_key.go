@@ -16,8 +16,8 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// refusePlainNames returns an error if the user expects encryption in a directory that is about to
-// get a backup of names.
+// refusePlainNames refuses to write a name backup, which is never encrypted, where the user expects
+// encryption: if a backup key is set, or if dir has encrypted snapshots.
 func refusePlainNames(ctx context.Context, c daemon.Config, dir string) error {
 	const lead = "a backup without --contents cannot be encrypted, and would reveal names and keys"
 	var set string
@@ -45,7 +45,8 @@ func refusePlainNames(ctx context.Context, c daemon.Config, dir string) error {
 	return nil
 }
 
-// warnOfPlainNames tells the user who encrypts backups what a directory reveals anyway.
+// warnOfPlainNames warns a user who encrypts backups if dir also has unencrypted name backups or a
+// cluster key.
 func warnOfPlainNames(dir string, warn func(string)) {
 	entries, _ := os.ReadDir(dir) // the backup reports a directory that it cannot read
 	if at := slices.IndexFunc(entries, backups.IsOwn); at >= 0 {
@@ -55,8 +56,9 @@ func warnOfPlainNames(dir string, warn func(string)) {
 	}
 }
 
-// blameKey makes a wrong, missing or needless passphrase a wrong setting, so that systemd does not
-// restart a continuous backup. A backend that denies access may allow it later.
+// blameKey turns the error for a wrong, missing or needless passphrase into a usage error, so that
+// systemd does not restart a continuous backup. A backend's denial of access stays an ordinary
+// error, because the backend may allow access later.
 func blameKey(err error) error {
 	if errors.Is(err, repository.ErrUnfitPassphrase) || errors.Is(err, repository.ErrEncrypted) {
 		return cli.Usage(err)

@@ -17,8 +17,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// whyNoBackups explains an empty list. unused is true if nothing suggests a wrong name: it is an
-// empty directory, or its first backup has not ended.
+// whyNoBackups returns an error that explains why --backup-dir has no backups. unused is true if
+// nothing suggests a mistyped path: the directory is empty, or its first backup has not finished.
 func whyNoBackups(ctx context.Context, c daemon.Config) (unused bool, cause error) {
 	dir := c.BackupDir
 	if hasBackups(ctx, c, dir) {
@@ -45,7 +45,9 @@ func whyNoBackups(ctx context.Context, c daemon.Config) (unused bool, cause erro
 		"mounted?", dir)
 }
 
-// findBackups returns a backend with backups above --backup-dir, or up to two directories below it.
+// findBackups searches near --backup-dir for the backups that the user may have meant. For a bucket
+// it tries all shorter prefixes. For a directory it tries two levels below it, and its parent. It
+// returns the location, or "" if it finds no backups.
 func findBackups(ctx context.Context, c daemon.Config) string {
 	var near []string
 	if backend.IsURL(c.BackupDir) {
@@ -69,6 +71,7 @@ func findBackups(ctx context.Context, c daemon.Config) string {
 	return ""
 }
 
+// hasBackups reports whether the directory or URL in text has name backups or a repository.
 func hasBackups(ctx context.Context, c daemon.Config, text string) bool {
 	if !backend.IsURL(text) {
 		if empty, err := backups.IsEmpty(text); err == nil && !empty {

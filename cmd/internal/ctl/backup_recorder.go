@@ -22,7 +22,9 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// recorderOf returns what tells ostor status about this command. flags choose its task.
+// recorderOf returns the recorder that stores the result of this command for ostor status. flags
+// are the ones that choose the command's task, such as --verify. They become a part of the command
+// line that ostor status suggests for a retry.
 func recorderOf(out result, fsys fsbackend.FS, dir string, c daemon.Config, every time.Duration,
 	flags ...string) *backup.Recorder {
 	flags = append(flags, flagsToRepeat(out.cmd.Flags(), c)...)
@@ -33,16 +35,19 @@ func recorderOf(out result, fsys fsbackend.FS, dir string, c daemon.Config, ever
 	return backup.NewRecorder(fsys, dir, c.BackupDir, c.BackupProfile, log).OfCommand(every, flags...)
 }
 
-// notRepeated are the flags that choose the store, the repository, the task or the output, and
-// those that must apply only once.
+// notRepeated are the flags that flagsToRepeat leaves out. They choose the store, the repository,
+// the task or the output, or they must apply only once.
 var notRepeated = []string{cli.MountFlag, "backup-dir", "all", "contents", "verify", "forget", "every", "json",
 	"service", "takeover", "new-repository", repositoryAt}
 
-// flagsToRepeat returns the flags with which another shell, in another directory, does the same as
-// this command. Variables become flags. The passphrase has no flag, so it is never among them.
+// flagsToRepeat returns the flags with which the user can repeat this command in another shell and
+// another directory. For that, it turns environment variables into flags, and makes paths absolute.
+// The passphrase has no flag, so it is never in the result.
 func flagsToRepeat(flags *pflag.FlagSet, c daemon.Config) (words []string) {
 	resolved := map[string]string{"key-file": c.BackupKeyFile, "cluster-key": c.Key, "backup-profile": c.BackupProfile}
 	flags.VisitAll(func(f *pflag.Flag) {
+		// Three flags also have a short name without "backup-". name is the flag as it is printed,
+		// and setting is the full name, from which the name of the variable is made.
 		name := f.Name
 		setting := f.Name
 		if short := strings.TrimPrefix(name, "backup-"); short == "keep" || short == "key-file" || short == "rate" {
@@ -68,7 +73,8 @@ func flagsToRepeat(flags *pflag.FlagSet, c daemon.Config) (words []string) {
 		case name == "keep":
 			value = cmp.Or(value, "never")
 		case strings.Contains(value, "://"):
-			if strings.ContainsAny(value, "@?#") { // it may have a secret
+			if strings.ContainsAny(value, "@?#") {
+				// Leave out a URL with a user, a query or a fragment, which may hold a secret.
 				return
 			}
 		case isPath && value != "" && !filepath.IsAbs(value):
@@ -76,7 +82,8 @@ func flagsToRepeat(flags *pflag.FlagSet, c daemon.Config) (words []string) {
 			if err != nil {
 				return
 			}
-			if _, err := os.Stat(abs); err != nil && strings.Contains(name, "key") { // it may be the key itself
+			if _, err := os.Stat(abs); err != nil && strings.Contains(name, "key") {
+				// The value names no file, so it may be the key itself, given by mistake.
 				return
 			}
 			value = abs
@@ -114,6 +121,7 @@ func forgetRepository(args []string, c daemon.Config, out result) error {
 // lookAtBackups lets ostor status notice at once that the directory of a repository is gone.
 func lookAtBackups(ctx context.Context, fsys fsbackend.FS, dir string) {
 	const limit = 5 * time.Second
-	// A user who may not write to the store sees what a server has recorded.
+	// Ignore the error. A user who may not write to the store still sees what a server has
+	// recorded.
 	_ = backup.NewRecorder(fsys, dir, "", "", slog.New(slog.DiscardHandler)).Glance(ctx, limit)
 }

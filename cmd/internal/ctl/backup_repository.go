@@ -21,10 +21,11 @@ import (
 	"ostor/internal/fault"
 )
 
-// repositoryFlags are the settings that open backups.
+// repositoryFlags are the settings that a command needs to open a repository.
 var repositoryFlags = []string{"backup-dir", "backup-key-file", "backup-profile"}
 
-// openBackend returns --backup-dir, and the passphrase with which a backup writes to it.
+// openBackend returns the backend that --backup-dir names, and the passphrase with which a backup
+// writes to it. With newDir, it refuses a flawed passphrase before the directory is created.
 func openBackend(cmd *cobra.Command, c daemon.Config, newDir bool) (p backend.Backend, text string, err error) {
 	p, key, err := findBackend(cmd, c)
 	if err != nil {
@@ -41,10 +42,12 @@ func openBackend(cmd *cobra.Command, c daemon.Config, newDir bool) (p backend.Ba
 	return p, text, err
 }
 
-// maxBackupMemory keeps a command with its garbage below the 512 MiB that the manual promises.
+// maxBackupMemory is the soft memory limit of the Go runtime in backup commands. It keeps the
+// process, with its uncollected garbage, below the 512 MiB that the manual promises.
 const maxBackupMemory = 384 << 20
 
-// findBackend returns --backup-dir, and its key.
+// findBackend returns the backend that --backup-dir names, and the key from the settings. It also
+// limits the memory of the process, unless GOMEMLIMIT is set.
 func findBackend(cmd *cobra.Command, c daemon.Config) (p backend.Backend, key passphrase.Key, err error) {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(maxBackupMemory)
@@ -62,7 +65,8 @@ func findBackend(cmd *cobra.Command, c daemon.Config) (p backend.Backend, key pa
 
 const repositoryAt = "repository-at"
 
-// formerFlags has the names that some flags had in releases. They work, and no help shows them.
+// formerFlags maps the names that some flags had in earlier releases to their current names. The
+// old names still work, but the help does not show them.
 var formerFlags = map[string]string{"place-at": repositoryAt, "new-place": "new-repository"}
 
 func currentFlag(_ *pflag.FlagSet, name string) pflag.NormalizedName {
@@ -75,7 +79,8 @@ func addRepositoryAt(cmd *cobra.Command) {
 		"its files were overwritten or deleted")
 }
 
-// openRepository opens the repository, as of --repository-at.
+// openRepository opens the repository in --backup-dir. With --repository-at, it reads the
+// repository as it was at that time.
 func openRepository(cmd *cobra.Command, c daemon.Config) (*repository.Repository, error) {
 	at, err := cli.ParseTime(repositoryAt, cmd.Flag(repositoryAt).Value.String(), time.Now())
 	if err != nil {
@@ -94,7 +99,8 @@ func openRepository(cmd *cobra.Command, c daemon.Config) (*repository.Repository
 	return unlock(cmd, c, p, key)
 }
 
-// adviseRepositoryAt is for an error that an attack on the backend can cause.
+// adviseRepositoryAt adds the advice to try --repository-at to an error, if the repository is in a
+// bucket, and somebody may have overwritten or deleted its files.
 func adviseRepositoryAt(cmd *cobra.Command, c daemon.Config, err error) error {
 	if !looksAttacked(err) || !backend.IsURL(c.BackupDir) || cmd.Flags().Changed(repositoryAt) {
 		return err
@@ -107,7 +113,8 @@ func looksAttacked(err error) bool {
 		errors.Is(err, backup.ErrNoSnapshot)
 }
 
-// unlock asks for a missing passphrase on a terminal.
+// unlock opens a repository with its key. If the repository is encrypted and no passphrase is set,
+// it asks for one, provided that the standard input is a terminal.
 func unlock(cmd *cobra.Command, c daemon.Config, p backend.Backend, key passphrase.Key) (*repository.Repository,
 	error) {
 	warn := warningsOf(result{cmd: cmd})
@@ -127,7 +134,11 @@ func unlock(cmd *cobra.Command, c daemon.Config, p backend.Backend, key passphra
 	return a, nil
 }
 
-// mayHaveContents is false for a directory that has at most backups of names.
+// mayHaveContents reports whether dir may have snapshots of the whole store. It is false for a
+// directory without a repository, which has at most name backups.
 func mayHaveContents(cmd *cobra.Command, dir string) bool {
-	return backend.IsURL(dir) || dir != "" && repository.Exists(cmd.Context(), backend.Dir(dir))
+	if backend.IsURL(dir) {
+		return true
+	}
+	return dir != "" && repository.Exists(cmd.Context(), backend.Dir(dir))
 }

@@ -20,7 +20,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// parseSample wants the percent sign, because 1 could mean all or a hundredth.
+// parseSample turns the value of --sample into a share from 0 to 1. It requires the percent sign,
+// because a bare 1 could mean everything or one percent.
 func parseSample(text string) (share float64, err error) {
 	number, ok := strings.CutSuffix(parse.Trim(text), "%")
 	share, err = parse.Decimal(number)
@@ -31,7 +32,8 @@ func parseSample(text string) (share float64, err error) {
 	return share / 100, nil
 }
 
-// verifyBackups needs no store. If there is one, its status shows the result.
+// verifyBackups runs backup --verify. It works without a store. If args name a store, it records
+// the result there for ostor status.
 func verifyBackups(args []string, c daemon.Config, out result, sample string) error {
 	share, err := parseSample(sample)
 	if err != nil {
@@ -43,7 +45,8 @@ func verifyBackups(args []string, c daemon.Config, out result, sample string) er
 	}
 	_ = rec.Attempt(out.cmd.Context(), discovery.TaskVerify, func() error {
 		err = verifyRepository(args, c, out, share)
-		if errors.As(err, new(damageError)) || errors.Is(err, backend.ErrArchived) { // these have their own record
+		if errors.As(err, new(damageError)) || errors.Is(err, backend.ErrArchived) {
+			// verifyRepository has recorded these as damage, so do not record a failed task too.
 			return nil
 		}
 		return err
@@ -51,11 +54,13 @@ func verifyBackups(args []string, c daemon.Config, out result, sample string) er
 	return err
 }
 
-// damageError is the result of a verification that has come to its end.
+// damageError is the error of a verification that has run to its end, and has found damage.
 type damageError struct{ error }
 
 func (e damageError) Unwrap() error { return e.error }
 
+// verifyRepository checks the snapshots of the repository, reads a share of their contents, and
+// prints the findings. If it finds damage, it asks the next backup to heal it.
 func verifyRepository(args []string, c daemon.Config, out result, share float64) error {
 	ctx := out.cmd.Context()
 	a, err := openRepository(out.cmd, c)
@@ -83,33 +88,45 @@ func verifyRepository(args []string, c daemon.Config, out result, share float64)
 		}}
 	found, err := v.Run(ctx, a)
 	bar.Finish()
+
+	// Record the result for ostor status, unless it is about a past state of the repository.
 	isPast := out.cmd.Flags().Changed(repositoryAt)
-	if store != nil && !isPast && (err == nil || errors.Is(err, backend.ErrArchived)) {
-		recording := backup.RecordDamage(store, a, err != nil || !found.Clean())
-		if recording == nil && err == nil {
-			recording = discovery.RecordVerificationOf(store, a.ID(), time.Now())
+	hasResult := err == nil || errors.Is(err, backend.ErrArchived)
+	if store != nil && !isPast && hasResult {
+		isDamaged := err != nil || !found.Clean()
+		recordErr := backup.RecordDamage(store, a, isDamaged)
+		if recordErr == nil && err == nil {
+			recordErr = discovery.RecordVerificationOf(store, a.ID(), time.Now())
 		}
-		if recording != nil {
-			progressOf(out)(escape.Sprintf("ostor status will not know of this result: %v", recording))
+		if recordErr != nil {
+			progressOf(out)(escape.Sprintf("ostor status will not know of this result: %v", recordErr))
 		}
 	}
 	if err != nil {
 		return err
 	}
-	if err := printFindings(out, a, found, share, affected); found.Clean() {
+
+	err = printFindings(out, a, found, share, affected)
+	if found.Clean() {
 		return err
 	}
+
 	next := "the next backup heals what the store still has"
 	if isPast {
 		next = "try an earlier --repository-at"
-	} else if err := a.Note(ctx, found); err != nil && (store == nil || backup.AskToRead(store, a) != nil) {
-		next = fmt.Sprintf("verify again with the right to write there, so that the next backup heals them (%v)", err)
+	} else if err := a.Note(ctx, found); err != nil {
+		// The note of damage could not be written to the repository. Try to leave it in the store.
+		askedInStore := store != nil && backup.AskToRead(store, a) == nil
+		if !askedInStore {
+			next = fmt.Sprintf("verify again with the right to write there, so that the next backup heals them (%v)",
+				err)
+		}
 	}
 	return damageError{fault.New(fault.Corrupt, "the backups in %s are damaged: %s", a, next)}
 }
 
-// storeOf returns nil unless the arguments name the store of the backups. The repository can then
-// keep its pins there.
+// storeOf returns the store that args name, if the repository belongs to it, and otherwise nil. It
+// also lets the repository keep its pins in that store.
 func storeOf(args []string, a *repository.Repository) fsbackend.FS {
 	fsys, err := openCluster(args)
 	if err != nil || backup.CheckStore(fsys, a) != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"ostor/discovery"
@@ -17,7 +18,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// backupWhole makes one backup, or one in each interval.
+// backupWhole saves one snapshot of the whole store. If b.Every is set, it saves one in each
+// interval until the command is stopped.
 func backupWhole(out result, b *backup.Backup, newDir bool) (err error) {
 	ctx := out.cmd.Context()
 	e := b.Env
@@ -28,6 +30,8 @@ func backupWhole(out result, b *backup.Backup, newDir bool) (err error) {
 	}
 	rec := recorderOf(out, e.FS, e.Path, e.Config, b.Every)
 	b.Runner = &rec.Runner
+
+	// Open the backend inside of an attempt, so that ostor status learns of a failure.
 	err = rec.Attempt(ctx, discovery.TaskBackup, func() (err error) {
 		b.Backend, b.Passphrase, err = openBackend(out.cmd, e.Config, newDir)
 		if err != nil {
@@ -36,7 +40,8 @@ func backupWhole(out result, b *backup.Backup, newDir bool) (err error) {
 		if newDir {
 			err = b.PrepareDir(ctx, progressOf(out), warningsOf(out))
 		}
-		return cmp.Or(err, backup.ErrSkipped) // the backup is still to come
+		// ErrSkipped keeps the recorder from recording a success before the backup has run.
+		return cmp.Or(err, backup.ErrSkipped)
 	})
 	if !errors.Is(err, backup.ErrSkipped) {
 		return err
@@ -54,9 +59,11 @@ func backupWhole(out result, b *backup.Backup, newDir bool) (err error) {
 	return err
 }
 
-// backupEvery goes on after failures, unless the first backup shows that the settings are wrong.
+// backupEvery makes a backup in each interval. It retries a failed backup after a minute at most.
+// It gives up only if no backup has worked yet, and the error shows that the settings are wrong.
 func backupEvery(ctx context.Context, b *backup.Backup, rec *backup.Recorder, out result) error {
-	for worked := false; ; {
+	worked := false
+	for {
 		begun := time.Now()
 		wait := b.Every
 		keepSince, err := cli.ParseTime("backup-keep", b.Env.Config.BackupKeep, begun)
@@ -65,11 +72,9 @@ func backupEvery(ctx context.Context, b *backup.Backup, rec *backup.Recorder, ou
 		}
 		saved, err := backupOnce(ctx, b, rec, out, keepSince)
 		worked = worked || saved
-		switch kind := fault.KindOf(err); {
+		switch {
 		case err == nil || ctx.Err() != nil:
-		case !worked && (kind == fault.Denied || kind == fault.Exists || kind == fault.Invalid ||
-			kind == fault.NoBucket ||
-			errors.Is(err, repository.ErrEncrypted)):
+		case !worked && suggestsWrongSettings(err):
 			return err
 		default:
 			progressOf(out)(escape.Sprintf("backup failed, will retry: %v", err))
@@ -83,6 +88,14 @@ func backupEvery(ctx context.Context, b *backup.Backup, rec *backup.Recorder, ou
 	}
 }
 
+// suggestsWrongSettings reports whether the error of a backup is one that wrong settings cause.
+func suggestsWrongSettings(err error) bool {
+	wrongKinds := []fault.Kind{fault.Denied, fault.Exists, fault.Invalid, fault.NoBucket}
+	return slices.Contains(wrongKinds, fault.KindOf(err)) || errors.Is(err, repository.ErrEncrypted)
+}
+
+// backupOnce makes one backup, records its result, and prints it. saved is true if a snapshot was
+// saved, which is possible despite an error.
 func backupOnce(ctx context.Context, b *backup.Backup, rec *backup.Recorder, out result, keepSince time.Time) (
 	saved bool, err error) {
 	var r backup.Report
@@ -99,8 +112,8 @@ func backupOnce(ctx context.Context, b *backup.Backup, rec *backup.Recorder, out
 	if r.Snapshot == nil {
 		return false, err
 	}
-	printing := printBackup(out, b, &r)
-	return true, cmp.Or(printing, err)
+	printErr := printBackup(out, b, &r)
+	return true, cmp.Or(printErr, err)
 }
 
 func printBackup(out result, b *backup.Backup, r *backup.Report) error {

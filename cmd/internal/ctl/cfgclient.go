@@ -38,10 +38,10 @@ func addCfgFlags(cmd *cobra.Command) *cfgFlags {
 
 func (f *cfgFlags) client() *provision.Client { return &f.service }
 
-// state returns the configuration.
+// state reads the cluster's configuration from the configuration service.
 func (f *cfgFlags) state() (*configuration.State, error) { return f.service.State(f.cmd.Context()) }
 
-// change makes a change.
+// change asks the configuration service to apply c, and returns the new configuration.
 func (f *cfgFlags) change(c *configuration.Change) (*configuration.State, error) {
 	return f.service.Change(f.cmd.Context(), c)
 }

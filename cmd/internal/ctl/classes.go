@@ -81,7 +81,8 @@ object's class, the client copies the object.
 	return cmd
 }
 
-// volumeIn finds a volume of the configuration by its id. "" is the only one.
+// volumeIn returns the volume of the configuration whose id is in text. If there is only one
+// volume, text may be empty.
 func volumeIn(s *configuration.State, text string) (v configuration.Volume, err error) {
 	if text == "" && len(s.Volumes) == 1 {
 		return s.Volumes[0], nil

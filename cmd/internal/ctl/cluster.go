@@ -171,9 +171,12 @@ If the cluster has no configuration service, name the store with DIR or OSTOR_MO
 	settings := config.Add(cmd, "local-dir")
 	out := addPlanOutput(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		dir, host := args[:len(args)-1], args[len(args)-1]
-		if len(dir) == 1 && !isStore(dir[0]) && isStore(host) { // the order of ostor ctl remove-host
-			dir, host = args[1:], args[0]
+		dir := args[:len(args)-1]
+		host := args[len(args)-1]
+		if len(dir) == 1 && !isStore(dir[0]) && isStore(host) {
+			// Also accept HOST DIR, which is the order of ostor ctl remove-host.
+			host = args[0]
+			dir = args[1:]
 		}
 		if host == "" {
 			return usagef("HOST is empty: ostor cluster hosts lists the hosts")
@@ -198,7 +201,8 @@ If the cluster has no configuration service, name the store with DIR or OSTOR_MO
 
 const repeatHelp = "If the command is interrupted, run it again.\n\n" + exitCodes
 
-// planLimit is for the checks of a command, which can wait for heartbeats and for closed ports.
+// planLimit is the timeout for making the plan of a command. It is long, because the checks for a
+// plan can wait for heartbeats and for closed ports.
 const planLimit = 2 * time.Minute
 
 func clusterOptions(cmd *cobra.Command, args []string, settings func() (daemon.Config, error)) (
@@ -223,7 +227,9 @@ func addPlanOutput(cmd *cobra.Command) planOutput {
 	return planOutput{addResult(cmd), dryRun}
 }
 
-// run calls done after the last step, for the text and the facts of the result.
+// run prints the plan's choices, and runs and prints its steps. After the last step it calls done,
+// which returns the text of the result, and may add fields for --json. With --dry-run it only
+// prints.
 func (o planOutput) run(plan *hosts.Plan, dir string, done func(fields) string) error {
 	w := o.cmd.OutOrStdout()
 	if *o.asJSON {
@@ -259,6 +265,7 @@ func (o planOutput) run(plan *hosts.Plan, dir string, done func(fields) string) 
 	for _, note := range plan.Notes {
 		notes = append(notes, cli.Hint(note))
 	}
-	facts["steps"], facts["notes"] = steps, notes
+	facts["steps"] = steps
+	facts["notes"] = notes
 	return o.print(facts, "\n%s%s", text, strings.Join(notes, "\n"))
 }

@@ -38,7 +38,8 @@ ostor cluster hosts shows all of them, and the audit log has each change.
 	lasts := cmd.Flags().String("for", "", "how long the work lasts from now on: a `TIME` such as 30m or 2h, up to 7d")
 	end := cmd.Flags().Bool("end", false, "end the maintenance now")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		dir, host := args[:len(args)-1], args[len(args)-1]
+		dir := args[:len(args)-1]
+		host := args[len(args)-1]
 		if host == "" {
 			return usagef("HOST is empty: ostor cluster hosts lists the hosts")
 		}
@@ -67,7 +68,8 @@ ostor cluster hosts shows all of them, and the audit log has each change.
 	return cmd
 }
 
-// maintenanceTime reads --for and --end. It returns 0 for --end.
+// maintenanceTime returns how long the maintenance lasts, from the flags --for and --end. It
+// returns 0 for --end.
 func maintenanceTime(lasts string, end bool) (time.Duration, error) {
 	switch {
 	case end && lasts != "":
@@ -87,7 +89,7 @@ func maintenanceTime(lasts string, end bool) (time.Duration, error) {
 	return d, nil
 }
 
-// maintenanceColumn is the end of a host's maintenance, as one word of a table.
+// maintenanceColumn formats the end of a host's maintenance for a table, without a space.
 func maintenanceColumn(until time.Time) string {
 	if until.IsZero() {
 		return "-"

@@ -47,7 +47,8 @@ The guide is docs/move.md.
 	cancel := flags.Bool("cancel", false, "end an unfinished move, and delete its copy")
 	cmd.MarkFlagsMutuallyExclusive("finish", "cancel")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if !*cancel && (len(args) == 0 || args[0] == "") {
+		hasNewDir := len(args) > 0 && args[0] != ""
+		if !*cancel && !hasNewDir {
 			return usagef("name the new directory, as in: %s /mnt/new/ostor", cmd.CommandPath())
 		}
 		o, err := clusterOptions(cmd, []string{""}, settings)
@@ -87,6 +88,7 @@ func cancelMove(ctx context.Context, out planOutput, o hosts.Options) error {
 	})
 }
 
+// describeMove returns the text for the result of a move, and adds its fields for --json to facts.
 func describeMove(r *hosts.Relocation, facts fields) string {
 	facts["from"] = r.Dir
 	facts["to"] = r.To

@@ -57,9 +57,11 @@ Exit codes: 0 all chosen hosts have restarted; 1 not all have, the message says 
 		if err != nil || r.Timeout < time.Second {
 			return usagef("--timeout is %q: want a time of at least 1s, such as 10m", *timeout)
 		}
+		// The first argument is DIR if it looks like a path or names a store. The others are hosts.
 		var dir []string
-		if len(args) > 0 && (strings.Contains(args[0], "/") || isStore(args[0])) {
-			dir, args = args[:1], args[1:]
+		if len(args) > 0 && isPathOrStore(args[0]) {
+			dir = args[:1]
+			args = args[1:]
 		}
 		r.Hosts = args
 		o, err := clusterOptions(cmd, dir, settings)
@@ -85,6 +87,8 @@ Exit codes: 0 all chosen hosts have restarted; 1 not all have, the message says 
 	}
 	return cmd
 }
+
+func isPathOrStore(arg string) bool { return strings.Contains(arg, "/") || isStore(arg) }
 
 // runRollout runs a rollout, and prints its progress and its result.
 func runRollout(r *restart.Rollout, out result) error {
@@ -141,7 +145,7 @@ func withRestartAdvice(err error, results []restart.Result) error {
 	return errors.Join(err, errors.Join(advice...))
 }
 
-// hostsWith returns the names of the hosts with an outcome, quoted for a shell.
+// hostsWith returns the names of the hosts that have the given outcome, quoted for a shell.
 func hostsWith(results []restart.Result, outcome restart.Outcome) (names []string) {
 	for _, r := range results {
 		if r.Outcome == outcome {

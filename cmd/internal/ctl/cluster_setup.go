@@ -91,12 +91,15 @@ func withSetup(cmd *cobra.Command, settings func() (daemon.Config, error),
 	for _, name := range []string{"listen", "console"} {
 		must(flags.SetAnnotation(name, config.Other, nil))
 	}
-	for _, name := range []string{"local-dir", "run-dir", "config"} { // the units would not get them
+	// Hide these flags, because the systemd units would not get their values.
+	for _, name := range []string{"local-dir", "run-dir", "config"} {
 		cmd.Flag(name).Hidden = true
 	}
 	cmd.Args = cobra.MaximumNArgs(1)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 && os.Getenv("OSTOR_MOUNT") == "" || len(args) == 1 && args[0] == "" {
+		noneGiven := len(args) == 0 && os.Getenv("OSTOR_MOUNT") == ""
+		isEmpty := len(args) == 1 && args[0] == ""
+		if noneGiven || isEmpty {
 			return usagef("name the store's directory, as in: %s /mnt/cluster/ostor", cmd.CommandPath())
 		}
 		o, err := clusterOptions(cmd, args, settings)
@@ -105,9 +108,11 @@ func withSetup(cmd *cobra.Command, settings func() (daemon.Config, error),
 		}
 		limit := planLimit
 		if in, ok := cmd.InOrStdin().(*os.File); ok && term.IsTerminal(int(in.Fd())) {
-			limit *= 30 // somebody may have to look the answer up
+			// The plan may ask the user for a network, and they may have to look the answer up.
+			limit *= 30
 			w.Ask = func(all []hosts.Network) (hosts.Network, error) { return askForNetwork(cmd, all) }
 		}
+		// Read the directory first, so that a hanging mount is reported after the short timeout.
 		if _, err := awaitMount(cmd.Context(), statusLimit, func(context.Context) (bool, error) {
 			return isStore(o.Dir), nil
 		}); err != nil {
@@ -124,10 +129,15 @@ func withSetup(cmd *cobra.Command, settings func() (daemon.Config, error),
 	return cmd
 }
 
+// describeSetup returns the text for the result of create or join, and adds its fields for --json
+// to facts.
 func describeSetup(s *hosts.Setup, facts fields) string {
-	facts["host"], facts["address"], facts["endpoint"] = s.Name, s.Address, s.URL(s.Listen)
+	facts["host"] = s.Name
+	facts["address"] = s.Address
+	facts["endpoint"] = s.URL(s.Listen)
 	text := escape.Sprintf("%s serves S3 from %s\n\n  endpoint    %s\n", s.Name, s.Dir, s.URL(s.Listen))
-	if public := s.Settings.PublicURL; public != "" { // a certificate covers this name, and not the address
+	// Also show the public URL, because a certificate covers that name, and not the address.
+	if public := s.Settings.PublicURL; public != "" {
 		text += escape.Sprintf("  public URL  %s\n", public)
 	}
 	if console := s.URL(s.Console); console != "" {

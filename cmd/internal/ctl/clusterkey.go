@@ -54,7 +54,7 @@ file, and name it with --cluster-key.
 			text += fmt.Sprintf("user %s has a new key pair: access key %s, secret key %s\n", u.Email, k.AccessKey,
 				k.Secret)
 		}
-		// After an error, too: nobody can read these secret keys later.
+		// Print the new keys even after an error, because nobody can read the secret keys later.
 		return errors.Join(err, out.print(fields{"users": users}, "%s", text))
 	}
 	return cmd

@@ -18,14 +18,15 @@ import (
 	"ostor/internal/cluster"
 )
 
-// completer returns values for the shell, each with a description after a tab.
+// completer returns the values that a shell offers for completion. A value can be followed by a tab
+// and a description.
 type completer func(args []string) []string
 
 // completionTimeout is how long a completion may take.
 var completionTimeout = time.Second
 
-// within returns a completer that gives nothing when complete takes too long, because a mount
-// hangs. The goroutine then ends with the process.
+// within adds a timeout to a completer, for the case that a mount hangs. After the timeout it
+// returns no values, and leaves its goroutine to end with the process.
 func within(limit time.Duration, complete completer) completer {
 	return func(args []string) []string {
 		done := make(chan []string, 1)
@@ -39,7 +40,8 @@ func within(limit time.Duration, complete completer) completer {
 	}
 }
 
-// flagCompleters complete the flags of these names, in all commands or in one.
+// flagCompleters has the completer for each flag, by the flag's name. A key of the form "COMMAND
+// --FLAG" overrides the completer for one command.
 var flagCompleters = map[string]completer{
 	"service": services(cluster.TypeName, cluster.TypeObject), "to": services(cluster.TypeName),
 	"object-server": services(cluster.TypeObject), "volume": volumes, "host": hostNames,
@@ -52,7 +54,7 @@ var flagCompleters = map[string]completer{
 	},
 }
 
-// argumentCompleters complete the first argument of commands whose usage has it.
+// argumentCompleters complete the arguments of the commands whose usage line matches a pattern.
 var argumentCompleters = []struct {
 	usage    *regexp.Regexp
 	complete completer
@@ -63,8 +65,9 @@ var argumentCompleters = []struct {
 	{regexp.MustCompile(`^put-settings `), settingKeys},
 }
 
-// addCompletion lets the shell complete ids. They come from the files on the mount, so that it
-// needs no password and no running service. All other arguments are files and directories.
+// addCompletion lets the shell complete ids for cmd and its subcommands. The ids come from files on
+// the mount, so completion needs no password and no running service. All other arguments are
+// completed as files and directories.
 func addCompletion(cmd *cobra.Command) {
 	for name, complete := range flagCompleters {
 		if cmd.Flags().Lookup(name) == nil {
@@ -124,7 +127,7 @@ func settingKeys([]string) (list []string) {
 	return list
 }
 
-// directory opens the ostor directory of the arguments, or this host's directory.
+// directory opens the store that the first argument names, or else this host's store.
 func directory(args []string) (fsbackend.FS, bool) {
 	if len(args) > 1 {
 		args = args[:1]
@@ -150,7 +153,7 @@ func volumes(args []string) (list []string) {
 	return list
 }
 
-// services completes the ids of services of some types.
+// services returns a completer for the ids of all services of the given types.
 func services(types ...cluster.ServiceType) completer {
 	return func(args []string) (list []string) {
 		fsys, ok := directory(args)

@@ -34,9 +34,12 @@ is actually running, use ostor ctl agent-status.
 	onlyVolumes := cmd.Flags().BoolP("volumes", "V", false, "show only the volumes")
 	asJSON := cmd.Flags().Bool("json", false, "print a JSON object")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if len(args) == 1 && (strings.Contains(args[0], "/") || isStore(args[0]) && !cmd.Flags().Changed("name")) {
-			return usagef("get-config takes no directory, but -n with the address of a replica of the configuration " +
-				"service; for the services of a store, see ostor ctl agent-status DIR")
+		if len(args) == 1 {
+			namesStore := strings.Contains(args[0], "/") || (isStore(args[0]) && !cmd.Flags().Changed("name"))
+			if namesStore {
+				return usagef("get-config takes no directory, but -n with the address of a replica of the " +
+					"configuration service; for the services of a store, see ostor ctl agent-status DIR")
+			}
 		}
 		flags.service.Address = strings.TrimSpace(flags.service.Address)
 		if len(args) == 1 {

@@ -61,9 +61,10 @@ Then start the service: systemctl start ostor-cfgd.service
 	return cmd
 }
 
-// startReplica says how to start the replica in a directory.
+// startReplica returns the advice on how to start the configuration replica that is in dir.
 func startReplica(dir string) string {
-	if dir != daemon.ConfigurationDir { // the unit serves only that
+	if dir != daemon.ConfigurationDir {
+		// The systemd unit serves only the default directory.
 		return cli.Hint("start ostor cfgd ") + escape.Word(dir) + " now"
 	}
 	return "start ostor-cfgd.service now"
@@ -85,7 +86,7 @@ func newPassword(cmd *cobra.Command) (string, error) {
 	return first, nil
 }
 
-// replicaHere returns the replica that this host gets at an address.
+// replicaHere describes the configuration replica that this host would run at the given address.
 func replicaHere(settings func() (daemon.Config, error), address string) (r configuration.Replica, err error) {
 	c, err := settings()
 	if err != nil {

@@ -93,7 +93,7 @@ usage. Some commands have their own exit codes, which their help lists.`,
 		"new-cluster-key rotate-cluster-key")
 	cli.Group(cmd, "For scripts that were written for other stores", "add-acc")
 	for _, path := range []string{"top", "jobs", "agent-status", "audit", "get-settings", "slots list", "trash list"} {
-		reader, _, _ := cmd.Find(strings.Fields(path)) // each is added above
+		reader, _, _ := cmd.Find(strings.Fields(path)) // cannot fail: all these commands are added above
 		guessDir(reader)
 	}
 	addCompletion(cli.TakeMount(cmd))

@@ -32,8 +32,8 @@ var allFlags = append([]string{"tls-cert", "tls-key", "tls-ca"}, serviceFlags...
 // serviceFlags are the settings of commands that open a service.
 var serviceFlags = []string{"local-dir", "run-dir", "profile", "takeover", "service", "volume", "log", "log-json"}
 
-// openEnv opens the ostor directory of the arguments. It logs only errors, unless --log is given,
-// because the command prints the rest.
+// openEnv opens the store that args name. Unless --log is given, it logs only errors, because the
+// command itself prints what the user needs to know.
 func openEnv(cmd *cobra.Command, args []string, settings func() (daemon.Config, error)) (*daemon.Env, error) {
 	c, err := settings()
 	if err != nil {
@@ -58,6 +58,8 @@ func openEnv(cmd *cobra.Command, args []string, settings func() (daemon.Config, 
 	return e, nil
 }
 
+// quietLog returns the logger for a command. Unless --log is given, it sets the level in c to
+// error.
 func quietLog(cmd *cobra.Command, c *daemon.Config) (*slog.Logger, error) {
 	if !cmd.Flags().Changed("log") {
 		c.Log = "error"
@@ -65,7 +67,8 @@ func quietLog(cmd *cobra.Command, c *daemon.Config) (*slog.Logger, error) {
 	return c.Logger(cmd.ErrOrStderr())
 }
 
-// needs refuses flags that would have no effect, because something else is not given.
+// needs returns the usage error "--FLAG needs WHAT" if the user has set one of flags although its
+// precondition is not met. what describes the precondition, and given says whether it is met.
 func needs(cmd *cobra.Command, what string, given bool, flags ...string) error {
 	for _, name := range flags {
 		if !given && cmd.Flags().Changed(name) {
@@ -75,7 +78,7 @@ func needs(cmd *cobra.Command, what string, given bool, flags ...string) error {
 	return nil
 }
 
-// openCluster opens the ostor directory of the arguments.
+// openCluster opens the directory of the store that args name. It fails if that has no volume.
 func openCluster(args []string) (fsbackend.FS, error) {
 	dir, err := config.DirArg(args)
 	if err != nil {
@@ -92,7 +95,8 @@ func openCluster(args []string) (fsbackend.FS, error) {
 	return fs, err
 }
 
-// servicesOf returns the service of --service, or all services of a type in the volume.
+// servicesOf returns the service that --service names, or else all services of type t in the
+// volume.
 func servicesOf(e *daemon.Env, t cluster.ServiceType) ([]cluster.ServiceID, error) {
 	if e.Config.Service != "" {
 		id, err := config.ParseService(e.Config.Service, t)
@@ -108,8 +112,8 @@ func servicesOf(e *daemon.Env, t cluster.ServiceType) ([]cluster.ServiceID, erro
 	return v.Names, nil
 }
 
-// maintenance returns the cluster of an environment, for changes while it runs. flags is nil for
-// commands that do not change the configuration.
+// maintenance returns the maintain.Cluster with which a command changes the running store of e.
+// flags is nil for commands that do not change the configuration.
 func maintenance(e *daemon.Env, flags *cfgFlags) *maintain.Cluster {
 	c := &maintain.Cluster{FS: e.FS, Path: e.Path, Servers: e}
 	if flags != nil {
@@ -118,8 +122,8 @@ func maintenance(e *daemon.Env, flags *cfgFlags) *maintain.Cluster {
 	return c
 }
 
-// awaitMount calls read, and gives up after a limit or when ctx ends. read may never return when
-// the mount hangs. Its goroutine ends with the program then.
+// awaitMount calls read, and gives up when limit has passed, ctx is cancelled, or a signal arrives.
+// If the mount hangs, read may never return. Its goroutine then ends with the program.
 func awaitMount[T any](ctx context.Context, limit time.Duration, read func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := signal.NotifyContext(ctx, os.Interrupt, unix.SIGTERM)
 	defer cancel()
@@ -147,11 +151,12 @@ func awaitMount[T any](ctx context.Context, limit time.Duration, read func(conte
 	}
 }
 
-// errMountHangs marks the error of an awaitMount whose time is over.
+// errMountHangs tags the error that awaitMount returns after its timeout.
 var errMountHangs = errors.New("the mount hangs")
 
-// maxCheckMemory is the soft limit of the heap of checks. Their data needs less, whatever the size
-// of the volume. Without a limit there could be as much garbage again.
+// maxCheckMemory is the soft memory limit of the Go runtime during a check. The live data of a
+// check needs less, whatever the size of the volume. Without a limit, uncollected garbage could
+// double the size of the heap.
 const maxCheckMemory = 400 << 20
 
 func limitMemory() {
@@ -160,7 +165,7 @@ func limitMemory() {
 	}
 }
 
-// must is for errors that only a wrong program can cause.
+// must panics if err is not nil. It is for errors that only a programming mistake can cause.
 func must(err error) {
 	if err != nil {
 		panic(err)

@@ -31,7 +31,7 @@ func Status() *cobra.Command {
 	return cli.TakeMount(cmd)
 }
 
-// Direct returns the commands that ostor has just as ostor ctl has them.
+// Direct returns the commands of ostor ctl that ostor also offers unchanged, such as ostor fsck.
 func Direct() []*cobra.Command {
 	all := []*cobra.Command{fsckCommand(), guessDir(auditCommand()), guessDir(topCommand()), guessDir(jobsCommand())}
 	for _, cmd := range all {
@@ -131,7 +131,7 @@ terminal it asks before it changes anything.
 		"ns": "how many name servers the restored store gets (default: as many as it had)",
 		"os": "how many object servers the restored store gets (default: as many as it had)"})
 	for _, name := range []string{"ns", "os"} {
-		cmd.Flag(name).DefValue = "0" // the help leaves that out
+		cmd.Flag(name).DefValue = "0" // the help does not print a default of 0
 	}
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -157,8 +157,10 @@ backup-key-file are the defaults of the flags.
 
 The guide is docs/backup.md. For rarely needed flags, see the help of ostor ctl `
 
-// shorten gives a command two arguments and the short names of flags. Its help shows the flags of
-// usages, with another text if there is one, and those that backup and restore share.
+// shorten adapts backup or restore of ostor ctl for everyday use. The command then takes two
+// arguments, and accepts short names such as --keep for --backup-keep. Its help shows only the
+// flags in usages, and the flags that backup and restore share. A text in usages replaces the help
+// of its flag, unless it is empty.
 func shorten(cmd *cobra.Command, usages map[string]string) {
 	cmd.Args = cobra.MaximumNArgs(2)
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
@@ -179,13 +181,15 @@ func shorten(cmd *cobra.Command, usages map[string]string) {
 
 func isOn(cmd *cobra.Command, flag string) bool { return cmd.Flag(flag).Value.String() == "true" }
 
-// takeRepository moves the argument REPOSITORY into --backup-dir, and returns the argument DIR if
-// there is one.
+// takeRepository moves the argument REPOSITORY into the flag --backup-dir. It returns the argument
+// DIR, if there is one. repositoryFirst gives the order of two arguments. A single argument can be
+// either of the two, so takeRepository looks at what it names, and refuses it if that stays
+// unclear.
 func takeRepository(cmd *cobra.Command, args []string, settings func() (daemon.Config, error),
 	repositoryFirst bool) (dir []string, err error) {
 	flags := cmd.Flags()
-	if flags.Changed("service") || flags.Changed("input") || flags.Changed("output") ||
-		flags.Changed("contents") && !isOn(cmd, "contents") {
+	withoutContents := flags.Changed("contents") && !isOn(cmd, "contents")
+	if flags.Changed("service") || flags.Changed("input") || flags.Changed("output") || withoutContents {
 		return nil, usagef("these flags are for name backups: see ostor ctl %s --help", cmd.Name())
 	}
 	if slices.ContainsFunc(args, func(arg string) bool { return strings.TrimSpace(arg) == "" }) {
@@ -195,25 +199,33 @@ func takeRepository(cmd *cobra.Command, args []string, settings func() (daemon.C
 	if err != nil {
 		return nil, err
 	}
+
 	var repo string
 	switch {
 	case len(args) == 2:
-		dir, repo = args[:1], args[1]
 		if repositoryFirst {
-			dir, repo = args[1:], args[0]
+			repo = args[0]
+			dir = args[1:]
+		} else {
+			dir = args[:1]
+			repo = args[1]
 		}
 		if err := checkOrder(cmd, dir[0], repo, args); err != nil {
 			return nil, err
 		}
 	case len(args) == 0, isStore(args[0]), flags.Changed("backup-dir") && !parse.SamePath(args[0], c.BackupDir):
+		// The argument, if there is one, is a store, or --backup-dir names another repository.
 		dir = args
 	case c.BackupDir == "", flags.Changed(cli.MountFlag), mayHaveContents(cmd, args[0]),
 		parse.SamePath(args[0], c.BackupDir):
+		// No setting names a repository, --mount names the store, or the argument is a repository.
 		repo = args[0]
-	default: // a new repository, a new store, or either of them without its mount
+	default:
+		// The argument could be a new repository or a new store, or one whose mount is missing.
 		return nil, usagef("%s can be DIR or REPOSITORY, because the setting backup-dir names a repository too: "+
 			"write both, as in ostor %s", cli.Quote(args[0]), cmd.Use)
 	}
+
 	switch {
 	case repo == "" && c.BackupDir == "":
 		return nil, usagef("name the repository, a directory or s3://BUCKET/PREFIX: ostor %s", cmd.Use)
@@ -225,7 +237,7 @@ func takeRepository(cmd *cobra.Command, args []string, settings func() (daemon.C
 	return dir, flags.Set("backup-dir", repo)
 }
 
-// checkOrder refuses a repository as DIR, and a store as REPOSITORY.
+// checkOrder refuses arguments that are mixed up: a repository as DIR, or a store as REPOSITORY.
 func checkOrder(cmd *cobra.Command, dir, repo string, args []string) error {
 	switch {
 	case isStore(dir) && isStore(repo):
@@ -244,7 +256,7 @@ func usagef(format string, args ...any) error {
 	return cli.Usage(fault.New(fault.Invalid, format, args...))
 }
 
-// whyNoSnapshots explains the error of a restore that has found no repository.
+// whyNoSnapshots explains why a restore has found no repository. none is the restore's error.
 func whyNoSnapshots(ctx context.Context, settings func() (daemon.Config, error), none error) error {
 	c, err := settings()
 	if err != nil || backend.IsURL(c.BackupDir) {

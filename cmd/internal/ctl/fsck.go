@@ -113,7 +113,8 @@ failed; 2 wrong usage.`,
 	f.DurationVar(&o.OrphanAge, "orphan-age", 48*time.Hour,
 		"ignore younger objects without a name: their upload may still run")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if (len(only) > 0 || o.SkipUnreadable) && !o.Rebuild {
+		hasRebuildFlags := len(only) > 0 || o.SkipUnreadable
+		if hasRebuildFlags && !o.Rebuild {
 			return cli.Usage(fault.New(fault.Invalid, "--object-server and --skip-unreadable need --rebuild"))
 		}
 		for _, text := range only {
@@ -156,6 +157,8 @@ failed; 2 wrong usage.`,
 	return cmd
 }
 
+// runFsck checks a whole volume. It lets the servers do the check if they run, and otherwise opens
+// their files itself.
 func runFsck(cmd *cobra.Command, e *daemon.Env, o fsck.Options, online onlineFlags, asJSON bool) error {
 	v, err := daemon.FindVolume(e.FS, e.Config.Volume)
 	if err != nil {
@@ -165,21 +168,24 @@ func runFsck(cmd *cobra.Command, e *daemon.Env, o fsck.Options, online onlineFla
 	if e.Config.Takeover && !online.only {
 		return checkStopped(cmd, e, o, asJSON)
 	}
-	running, unasked := repair.IsRunning(cmd.Context(), e, v)
+	running, askErr := repair.IsRunning(cmd.Context(), e, v)
 	switch {
 	case running && !o.Repair && !o.Rebuild:
 		return checkRunning(cmd, e, o, online, asJSON)
 	case running:
 		return fault.New(fault.Exists, "volume %s is running, and --repair and --rebuild need a stopped volume: "+
 			"stop ostor on all hosts, or check without these flags", v.ID)
-	case online.only && unasked != nil:
-		return unasked
+	case online.only && askErr != nil:
+		return askErr
 	case online.only:
 		return fault.New(fault.Unavailable, "no server of volume %s answers: is ostor running?", v.ID)
 	}
+
+	// If the files cannot be opened, a server that could not be asked may be running after all.
 	err = checkStopped(cmd, e, o, asJSON)
-	if unasked != nil && (errors.Is(err, fault.Exists) || errors.Is(err, fault.Unavailable)) {
-		return fmt.Errorf("%w\nIf the volume is running: %w", err, unasked)
+	mayBeInUse := errors.Is(err, fault.Exists) || errors.Is(err, fault.Unavailable)
+	if askErr != nil && mayBeInUse {
+		return fmt.Errorf("%w\nIf the volume is running: %w", err, askErr)
 	}
 	return err
 }
@@ -194,7 +200,8 @@ func checkStopped(cmd *cobra.Command, e *daemon.Env, o fsck.Options, asJSON bool
 	}
 	out := printer(bar.Above(cmd.OutOrStdout()), asJSON)
 	o.Rebuilt = out.rebuilt
-	e.Config.BackupRate = cmp.Or(e.Config.BackupRate, "unlimited") // no client waits
+	// Repairs may read the backups at full speed, because a stopped volume has no clients.
+	e.Config.BackupRate = cmp.Or(e.Config.BackupRate, "unlimited")
 	e.Backups = backup.NewFinder(e)
 	s, err := repair.CheckVolume(cmd.Context(), e, o, bar, out.problem)
 	if s != nil {
@@ -203,7 +210,8 @@ func checkStopped(cmd *cobra.Command, e *daemon.Env, o fsck.Options, asJSON bool
 	return err
 }
 
-// checkService checks one service, which may run.
+// checkService checks the files and tables of the service that --service names. The service may be
+// running or stopped.
 func checkService(cmd *cobra.Command, e *daemon.Env, asJSON bool) error {
 	n, err := cluster.ParseID(e.Config.Service)
 	if err != nil {
@@ -231,7 +239,7 @@ func checkService(cmd *cobra.Command, e *daemon.Env, asJSON bool) error {
 // fsckPrinter prints problems as text or JSON.
 type fsckPrinter struct {
 	w    io.Writer
-	json *json.Encoder // nil = text
+	json *json.Encoder // nil if the output is text
 }
 
 func printer(w io.Writer, asJSON bool) *fsckPrinter {
@@ -297,7 +305,7 @@ func (p *fsckPrinter) service(id cluster.ServiceID, state string, problems int) 
 
 func (p *fsckPrinter) summary(volume cluster.ServiceID, s fsck.Summary) {
 	if p.json != nil {
-		// orphans_freed is the name in 0.1.0 for the objects that the repair has removed.
+		// orphans_freed repeats orphans_trashed under the name that it had in release 0.1.0.
 		_ = p.json.Encode(map[string]any{"kind": "summary", "volume": volume.String(), "services": s.Services,
 			"links": s.Links, "objects": s.Objects, "trash": s.Trash, "orphans_trashed": s.Orphans.Trashed,
 			"orphans_freed": s.Orphans.Trashed, "problems": s.Problems, "repaired": s.Repaired})
@@ -308,8 +316,8 @@ func (p *fsckPrinter) summary(volume cluster.ServiceID, s fsck.Summary) {
 		volume, s.Services, s.Links, s.Objects, s.Trash, s.Problems, s.Repaired)
 }
 
-// printNewer writes a line of JSON if data of a newer ostor has ended a check, so that scripts can
-// tell that from other failures. It returns err.
+// printNewer writes a line of JSON if, with --json, a check has failed on data that a newer ostor
+// wrote. Scripts can then tell that case from other failures. It returns err unchanged.
 func printNewer(w io.Writer, asJSON bool, err error) error {
 	if asJSON && fault.IsNewer(err) {
 		_ = json.NewEncoder(w).Encode(map[string]string{"kind": "newer", "error": err.Error()})

@@ -18,7 +18,7 @@ import (
 type onlineFlags struct {
 	share   int
 	restart bool
-	only    bool // never open the files of a stopped volume
+	only    bool // --running: never open the files of a stopped volume
 }
 
 func checkRunning(cmd *cobra.Command, e *daemon.Env, o fsck.Options, flags onlineFlags, asJSON bool) error {
@@ -41,12 +41,14 @@ type fsckProgress struct {
 	bar     *progress.Bar
 	step    int
 	done    int64
-	worked  time.Time // when a round has last succeeded
-	printed time.Time
+	worked  time.Time // when the check last made progress without waiting
+	printed time.Time // when the last line was written
 }
 
 const fsckLineEvery = 10 * time.Second
 
+// show updates the progress bar. At most once in fsckLineEvery it also writes a line: if the check
+// is waiting for a server, or if there is no terminal for the bar.
 func (p *fsckProgress) show(now fsck.Progress) {
 	title := fmt.Sprintf("step %d of %d, %s", now.Step, now.Steps, now.What)
 	if now.Step != p.step {

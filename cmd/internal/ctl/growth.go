@@ -48,7 +48,7 @@ servers.
 	cmd.Flags().IntVar(&g.Objects, "os-count", 0, "`NUMBER` of object servers to add")
 	cmd.Flags().IntVar(&g.Names, "ns-count", 0, "`NUMBER` of name servers to add")
 	cmd.Flags().Uint8VarP(&g.Class, "class", "C", 0, "`CLASS` of the object servers: 0 to 3")
-	keep := cmd.Flags().Bool("no-balance", false, "move no names now; run ostor ctl slots balance later")
+	noBalance := cmd.Flags().Bool("no-balance", false, "move no names now; run ostor ctl slots balance later")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if g.Names < 0 || g.Objects < 0 || g.Names+g.Objects == 0 {
 			return cli.Usage(fault.New(fault.Invalid,
@@ -72,7 +72,7 @@ servers.
 		progressOf(out)("the volume has these new servers: " + strings.ReplaceAll(idLines(added), "\n", " "))
 		facts := fields{"volume": v.ID, "services": added}
 		text := idLines(added)
-		next, err := balanceNew(out, e, v.ID, added[:g.Names], *keep, facts)
+		next, err := balanceNew(out, e, v.ID, added[:g.Names], *noBalance, facts)
 		if err != nil {
 			return fault.Wrap(fault.KindOf(err), err, "the servers are added, but some names have not moved yet; "+
 				"continue with ostor ctl slots balance")
@@ -97,7 +97,7 @@ func idLines(ids []cluster.ServiceID) string {
 
 // balanceNew gives new name servers their share of the names. It returns what the operator
 // should do next, or "".
-func balanceNew(out result, e *daemon.Env, volume cluster.ServiceID, names []cluster.ServiceID, keep bool,
+func balanceNew(out result, e *daemon.Env, volume cluster.ServiceID, names []cluster.ServiceID, noBalance bool,
 	facts fields) (next string, err error) {
 	agents, err := agent.AnyRuns(e.FS, time.Now())
 	if err != nil {
@@ -112,7 +112,7 @@ func balanceNew(out result, e *daemon.Env, volume cluster.ServiceID, names []clu
 			"can't be deleted. Then " + balance, nil
 	case len(names) == 0:
 		return "", nil
-	case keep:
+	case noBalance:
 		return balance, nil
 	}
 	r, err := maintenance(e, nil).BalanceSlots(out.cmd.Context(), volume, names, progressOf(out))

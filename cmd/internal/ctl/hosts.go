@@ -94,8 +94,8 @@ comes back, it joins again.
 	return cmd
 }
 
-// removeHost removes a host from the configuration, or from an ostor directory that is named or has
-// no configuration.
+// removeHost removes a host through the configuration service. If dir names a store, or if this
+// host's store has no configuration, it removes the host's heartbeats from the store instead.
 func removeHost(ctx context.Context, flags *cfgFlags, host string, dir []string) (h configuration.Host, err error) {
 	if len(dir) == 0 {
 		h, err = flags.client().FindHost(ctx, host)
@@ -118,7 +118,7 @@ func removeHost(ctx context.Context, flags *cfgFlags, host string, dir []string)
 	return configuration.Host{ID: beats[0].Host, Name: beats[0].Hostname}, nil
 }
 
-// lacksConfiguration reports whether this host has an ostor directory without a configuration.
+// lacksConfiguration reports whether this host has a store, and that store has no configuration.
 func lacksConfiguration() bool {
 	fs, err := openCluster(nil)
 	if err != nil {
@@ -194,7 +194,8 @@ While the host is down, other hosts run its services. --remove ends a binding.
 			if err != nil {
 				return err
 			}
-			b.Host, to = h.ID, "host "+h.ID.String()
+			b.Host = h.ID
+			to = "host " + h.ID.String()
 		}
 		if _, err := flags.change(&configuration.Change{Bind: b}); err != nil {
 			return err

@@ -80,8 +80,8 @@ others hold current names. Objects whose names moved between these name servers 
 	return cmd
 }
 
-// giveUpRestore lets the services of a volume start although some of its name servers have names of
-// an earlier time.
+// giveUpRestore abandons an interrupted restore --all. The services of the volume can then start,
+// although some name servers have restored names, and others have current names.
 func giveUpRestore(e *daemon.Env, out result) error {
 	v, err := daemon.FindVolume(e.FS, e.Config.Volume)
 	if err != nil {
@@ -95,7 +95,7 @@ func giveUpRestore(e *daemon.Env, out result) error {
 		"  %s", v.ID, cli.Hint(thenRebuild), confirmCommand(e))
 }
 
-// unconfirmed explains that a name server that may lack names needs a confirmation.
+// unconfirmed returns the advice to run confirm-names for a name server that may lack names.
 func unconfirmed(e *daemon.Env, id cluster.ServiceID) string {
 	return fmt.Sprintf(
 		"The space of deleted and orphaned objects is not freed until you confirm the names of this name server:\n  "+

@@ -13,15 +13,16 @@ import (
 	"ostor/internal/fault"
 )
 
-// namesLimit is how long a report waits for names. It must also appear while a name server is down.
+// namesLimit is how long a report waits for the names of users. It is short, because the report
+// must also appear while a name server is down.
 const namesLimit = 2 * time.Second
 
-// nameBook knows the names of the accounts and users of all volumes in a running store.
+// nameBook looks up and caches the names of accounts and users, in all volumes of a running store.
 type nameBook struct {
 	settings func() (daemon.Config, error)
 	dir      string
 	known    admin.Names
-	failed   time.Time // when the store last did not answer
+	failed   time.Time // when the last lookup failed
 }
 
 // namesOf returns the names of some ids. It leaves out the names that it cannot get.
@@ -49,6 +50,7 @@ func (d *nameBook) namesOf(ctx context.Context, ids ...string) admin.Names {
 	return names
 }
 
+// learn looks ids up, and adds them to the cache. It caches an empty entry for an unknown id.
 func (d *nameBook) learn(ctx context.Context, ids []cluster.UserID) error {
 	found, err := d.ask(ctx, namesLimit, func(ctx context.Context, m *admin.Manager) (found []admin.Who, _ error) {
 		for _, id := range ids {
@@ -93,7 +95,7 @@ func (d *nameBook) find(ctx context.Context, text string) (none admin.Who, _ err
 	return found[0], nil
 }
 
-// ask returns what f finds in all volumes.
+// ask calls f with the manager of each volume, and joins the results. It gives up after limit.
 func (d *nameBook) ask(ctx context.Context, limit time.Duration,
 	f func(context.Context, *admin.Manager) ([]admin.Who, error)) ([]admin.Who, error) {
 	c, err := d.settings()

@@ -94,15 +94,16 @@ func removeService(out result, e *daemon.Env, flags *cfgFlags, r maintain.Remova
 	}
 	r.Profile = profile
 	r.Progress = progressOf(out)
-	tell := maintain.WithoutRepeats(r.Progress)
-	r.Moving = func(p removal.Progress) { tell(progressText(p)) }
+	report := maintain.WithoutRepeats(r.Progress)
+	r.Moving = func(p removal.Progress) { report(progressText(p)) }
 	r.Moved = func(p removal.Progress) { printDamaged(out.cmd.ErrOrStderr(), p) }
 	p, err := maintenance(e, flags).RemoveService(out.cmd.Context(), r)
 	if err != nil {
 		return err
 	}
 	text := fmt.Sprintf("removed service %s", r.Service)
-	if r.Service.Type() == cluster.TypeName { // restore --all needs every name server that had names then
+	if r.Service.Type() == cluster.TypeName {
+		// restore --all needs every name server that had names at the time of the backup.
 		text += "; make new backups of the name servers now"
 	}
 	if p.Lost > 0 {

@@ -78,7 +78,7 @@ of the space. The ids of removed volumes and services are never used again.
 // shownBuckets is how many buckets contentOf names.
 const shownBuckets = 10
 
-// contentOf says which buckets a volume has.
+// contentOf returns a sentence that tells the user which buckets a volume has.
 func contentOf(ctx context.Context, c *maintain.Cluster, id cluster.ServiceID) string {
 	v, err := discovery.LoadVolume(c.FS, id)
 	if err != nil {

@@ -79,8 +79,8 @@ func restoreCommand() *cobra.Command {
 	return cmd
 }
 
-// newRestoreCommand also returns the function that reads the command's settings. With noNames,
-// --all never uses a name backup.
+// newRestoreCommand returns ostor ctl restore, and the function that reads its settings. With
+// noNames, --all never uses a name backup.
 func newRestoreCommand(noNames bool) (*cobra.Command, func() (daemon.Config, error)) {
 	var input, at string
 	var all bool
@@ -155,7 +155,8 @@ func restoreAll(cmd *cobra.Command, args []string, settings func() (daemon.Confi
 		return err
 	}
 	if at == "" {
-		limit = now.AddDate(100, 0, 0) // clocks of hosts differ
+		// Use the newest backup, even if a host whose clock is ahead has dated it in the future.
+		limit = now.AddDate(100, 0, 0)
 	}
 	o := names.Options{Dir: dir, At: limit, Terminal: cmd.ErrOrStderr()}
 	if !all {
@@ -182,7 +183,8 @@ func restoreAll(cmd *cobra.Command, args []string, settings func() (daemon.Confi
 	return errors.Join(err, r.CheckSlots(e))
 }
 
-// movedSince returns a line about the n slots that a restore has taken from other name servers.
+// movedSince returns a line that says that a restore has taken the names of n slots from the
+// backups of other name servers. It returns "" if n is 0.
 func movedSince(n int) string {
 	if n == 0 {
 		return ""
@@ -191,17 +193,19 @@ func movedSince(n int) string {
 		"the name servers that had them\n", n, discovery.Slots)
 }
 
-// findMoved follows the restore of the name server id, or of all in its volume. It gives the names
-// the objects that have moved since the backup. It adds the result to facts, and returns a text
-// that says what to do next.
+// findMoved runs after name servers were restored. In the volume of the name server id, it finds
+// the objects that have moved since the backup, and points their names to the new location. It adds
+// the result to facts, and returns a text that says what to do next.
 //
-// The restore has succeeded by then. So a search that is not possible is no error: ostor fsck
-// --rebuild makes it later, and the objects are kept until then.
+// The restore itself has succeeded, so a failed search is no error. ostor fsck --rebuild repeats
+// the search later, and the objects are kept until then.
 func findMoved(cmd *cobra.Command, e *daemon.Env, id cluster.ServiceID, facts fields) string {
 	bar := progress.Start(cmd.ErrOrStderr(), "comparing the names with the objects", progress.Bytes)
 	found, err := repair.FindMoved(cmd.Context(), e, id, bar.Title)
 	bar.Finish()
-	facts["compared"], facts["moved"], facts["lost"] = err == nil, found.Moved, found.Lost
+	facts["compared"] = err == nil
+	facts["moved"] = found.Moved
+	facts["lost"] = found.Lost
 	text := ""
 	if found.Moved > 0 {
 		text = fmt.Sprintf("found the bytes of %s that ostor has moved since\n", parse.FormatCount(int(found.Moved),

@@ -33,7 +33,9 @@ overwrites in control/rescued. You may remove those files when all is well again
 		if err != nil {
 			return err
 		}
-		fsys, err := fsbackend.NewOS(dir) // The descriptor of the volume may be the damaged file.
+		// Do not use openCluster here. It looks for a volume, whose descriptor may be the damaged
+		// file.
+		fsys, err := fsbackend.NewOS(dir)
 		if err != nil {
 			return err
 		}

@@ -16,16 +16,17 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// hasPerson reports whether somebody can answer a question. A command whose output goes to a
-// program is a part of a script, which must not wait.
+// hasPerson reports whether somebody is at the terminal to answer a question. If the output goes to
+// a program, the command is a part of a script, and must not wait for an answer.
 func hasPerson(out result) bool {
 	in, ok := out.cmd.InOrStdin().(*os.File)
 	return ok && term.IsTerminal(int(in.Fd())) && !*out.asJSON &&
 		progress.IsTerminal(out.cmd.OutOrStdout()) && progress.IsTerminal(out.cmd.ErrOrStderr())
 }
 
-// warnOfNeighbours says on w what a prefix selects besides the folder of its name. With asks, a
-// restore that may change existing objects goes on only if the user agrees.
+// warnOfNeighbours warns on w that a prefix selects more than the folder of that name, as run1 also
+// selects run10/. If asks is true and the restore may change existing objects, it asks the user,
+// and returns an error unless they agree.
 func warnOfNeighbours(cmd *cobra.Command, w io.Writer, part *backup.Part, n backup.Neighbours, asks bool) error {
 	var names []string
 	for _, name := range n.Names {
@@ -52,9 +53,10 @@ func warnOfNeighbours(cmd *cobra.Command, w io.Writer, part *backup.Part, n back
 	}
 	escape.Printf(w, "Restore all of them? [y/N] ")
 	answer, err := parse.Await(parse.Stdin, func() (string, error) { return readLine(cmd) })
-	escape.Printf(w, "\n") // the progress bar waits for the end of the line
+	escape.Printf(w, "\n") // the progress bar stays hidden until the line is complete
 	answer = strings.ToLower(parse.Trim(answer))
-	if err != nil || answer != "y" && answer != "yes" {
+	isYes := answer == "y" || answer == "yes"
+	if err != nil || !isYes {
 		return fault.New(fault.Precondition, "the restore was not confirmed, so nothing was changed")
 	}
 	return nil

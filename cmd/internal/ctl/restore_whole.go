@@ -27,7 +27,7 @@ import (
 type contentFlags struct {
 	bucket, as                     string
 	dryRun, keepNewer, skipDamaged bool
-	yes                            bool // never ask
+	yes                            bool // never ask for a confirmation
 	noNames                        bool // --all never uses a name backup
 }
 
@@ -47,8 +47,9 @@ func (f *contentFlags) add(cmd *cobra.Command) {
 	cmd.MarkFlagsMutuallyExclusive("bucket", "service")
 }
 
-// wantsContents decides between the two kinds of backups, which can share a directory. A store
-// returns to a backup of names only if that is the newest backup up to the time.
+// wantsContents reports whether restore --all uses a snapshot, and not a name backup. One directory
+// can have both kinds. A name backup is used only for an existing store, and only if it is the
+// newest backup up to the time at.
 func wantsContents(cmd *cobra.Command, c daemon.Config, dir string, at time.Time) bool {
 	if !mayHaveContents(cmd, c.BackupDir) {
 		return false
@@ -64,8 +65,9 @@ func wantsContents(cmd *cobra.Command, c daemon.Config, dir string, at time.Time
 
 type restoreFunc func(*backup.Restore) (*backup.Result, error)
 
-// restore opens the repository, and runs a restore. If damage stops that, and the backend has
-// versions, the same snapshot may be intact in it as it was at the time of --at.
+// restore opens the repository, and calls run. If that fails because files are damaged or missing,
+// the same snapshot may be intact in older versions of these files. So if --at is given, and the
+// backend keeps versions, restore tries again with the repository as it was at that time.
 func (f *contentFlags) restore(c daemon.Config, out result, at time.Time, run restoreFunc) (
 	done *backup.Result, err error) {
 	cmd := out.cmd
@@ -84,8 +86,8 @@ func (f *contentFlags) restore(c daemon.Config, out result, at time.Time, run re
 	return f.restoreFrom(a, out, at, run)
 }
 
-// sameInThePast returns the backups as they were at a time. It returns nil if that view lacks the
-// newest one up to then, which was still being written.
+// sameInThePast opens the repository as it was at the time at. It returns nil if that is not
+// possible, or if that view lacks the newest snapshot up to at, which was still being written then.
 func sameInThePast(cmd *cobra.Command, c daemon.Config, at time.Time) *repository.Repository {
 	now, key, err := findBackend(cmd, c)
 	if err != nil {
@@ -106,6 +108,7 @@ func sameInThePast(cmd *cobra.Command, c daemon.Config, at time.Time) *repositor
 	return a
 }
 
+// restoreFrom calls run with a restore from the repository a, and shows its progress.
 func (f *contentFlags) restoreFrom(a *repository.Repository, out result, at time.Time, run restoreFunc) (
 	*backup.Result, error) {
 	bar := progress.Start(out.cmd.ErrOrStderr(), "restoring", progress.Bytes)
@@ -115,7 +118,9 @@ func (f *contentFlags) restoreFrom(a *repository.Repository, out result, at time
 	out.cmd.SetOut(bar.Above(stdout))
 	return run(&backup.Restore{Repository: a, At: at, SkipDamaged: f.skipDamaged, Bar: bar,
 		Reader: backup.Reader{Unprotected: func(err error) {
-			if !errors.Is(err, backend.ErrPast) { // a prune removes no versions
+			// A view of the past cannot be pinned. It needs no pin, because a prune removes no
+			// versions.
+			if !errors.Is(err, backend.ErrPast) {
 				progressOf(out)(escape.Sprintf("a backup that removes old snapshots will not know of this restore: %v",
 					err))
 			}
@@ -148,7 +153,8 @@ func (f *contentFlags) restoreStore(dir string, c daemon.Config, out result, at 
 	text := escape.Sprintf("%s is the store as of %s: %s, %s", dir, done.Snapshot, parse.FormatCount(done.Buckets,
 		"bucket"),
 		parse.FormatCount(int(done.Objects[backup.Added]+done.Objects[backup.Unchanged]), "object"))
-	if c.Key != "" || c.KMS != "" && !backend.IsURL(c.KMS) {
+	keepsKeysElsewhere := c.Key != "" || (c.KMS != "" && !backend.IsURL(c.KMS))
+	if keepsKeysElsewhere {
 		text += "\nits keys are in its directory control: move them to where the settings cluster-key and kms " +
 			"expect them, or remove these settings"
 	}
@@ -210,7 +216,8 @@ func (f *contentFlags) print(out result, r *backup.Result, text string) error {
 	return err
 }
 
-// run restores from a repository, and reports false if the command is about names.
+// run restores a bucket or the whole store from a repository. It returns done = false if the flags
+// ask for a restore from a name backup instead, which is left to the caller.
 func (f *contentFlags) run(args []string, settings func() (daemon.Config, error), out result, all bool, at string) (
 	done bool, err error) {
 	cmd := out.cmd
@@ -233,13 +240,17 @@ func (f *contentFlags) run(args []string, settings func() (daemon.Config, error)
 		}
 		return true, err
 	}
+
 	dir, err := config.DirArg(args)
-	switch {
-	case err != nil:
+	if err != nil {
 		return true, err
-	case all && (f.noNames || wantsContents(cmd, c, dir, limit)):
+	}
+	fromSnapshot := all && (f.noNames || wantsContents(cmd, c, dir, limit))
+	if fromSnapshot {
 		return true, f.restoreStore(dir, c, out, limit)
-	case all && c.BackupDir != "" && fault.KindOf(daemon.IsStore(dir)) == fault.NotFound:
+	}
+	storeIsLost := all && c.BackupDir != "" && fault.KindOf(daemon.IsStore(dir)) == fault.NotFound
+	if storeIsLost {
 		if _, err := os.ReadDir(c.BackupDir); err != nil {
 			return true, fault.Wrap(fault.NotFound, err, "the backup directory does not exist or cannot be read")
 		}

@@ -14,7 +14,7 @@ type result struct {
 	asJSON *bool
 }
 
-// fields are the content of a result for programs.
+// fields are the keys and values of the JSON object that a command prints with --json.
 type fields map[string]any
 
 func addResult(cmd *cobra.Command) result {
@@ -32,13 +32,14 @@ func (r result) print(facts fields, format string, args ...any) error {
 	return err
 }
 
-// progressOf returns a function that prints what happens. The result of the command is on the
-// standard output, and this is not.
+// progressOf returns a function that prints a line of progress to the standard error. The standard
+// output is kept for the result of the command.
 func progressOf(out result) func(string) {
 	return func(text string) { _, _ = fmt.Fprintln(out.cmd.ErrOrStderr(), text) }
 }
 
-// stateText says whether a command has called a service, or opened its files.
+// stateText returns the word for a service that a command has called ("running"), or whose files it
+// has opened ("stopped").
 func stateText(running bool) string {
 	if running {
 		return "running"
@@ -46,7 +47,7 @@ func stateText(running bool) string {
 	return "stopped"
 }
 
-// warningsOf is progressOf for warnings.
+// warningsOf returns a function that prints a warning to the standard error.
 func warningsOf(out result) func(string) {
 	say := progressOf(out)
 	return func(text string) { say("warning: " + text) }

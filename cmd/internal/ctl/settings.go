@@ -106,10 +106,14 @@ all settings. All gateways use them within seconds, without a restart.
 	return cmd
 }
 
-// settingsArgs reads [DIR] KEY=VALUE...
+// settingsArgs parses the arguments of put-settings, which are [DIR] KEY=VALUE...
 func settingsArgs(args []string) (dir []string, changes []discovery.Setting, err error) {
-	if len(args) > 0 && (!strings.Contains(args[0], "=") || strings.Contains(args[0], "/")) {
-		dir, args = args[:1], args[1:]
+	if len(args) > 0 {
+		isDir := !strings.Contains(args[0], "=") || strings.Contains(args[0], "/")
+		if isDir {
+			dir = args[:1]
+			args = args[1:]
+		}
 	}
 	if len(args) == 0 {
 		return nil, nil, fault.New(fault.Invalid, "name a setting as KEY=VALUE, for example %s=0",
