@@ -25,9 +25,10 @@ func TestAcceptShortLog(t *testing.T) {
 	if err := os.WriteFile(mark, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	h.refused(fault.Precondition, "", "accept-loss", dir, "--service", osID) // it lacks nothing
+	h.refused(fault.Precondition, "", "accept-loss", dir, "--service", osID) // the object server has lost nothing
 	h.refused(fault.Corrupt, "record 999999 was durable", "fsck", dir)
 	h.must("can start", "accept-loss", dir, "--service", nsID)
 	h.must("", "fsck", dir)
-	h.refused(fault.Invalid, "want the id of a", "accept-loss", dir, "--service", "8000000000000000") // of a gateway
+	// This is the id of a gateway.
+	h.refused(fault.Invalid, "want the id of a", "accept-loss", dir, "--service", "8000000000000000")
 }

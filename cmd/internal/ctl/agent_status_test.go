@@ -14,8 +14,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestAgentStatus prints a cluster of three hosts: one lives and serves, one was last heard of long
-// ago, and one has no agent.
+// TestAgentStatus checks the table and the JSON of agent-status for three hosts: one serves, one
+// has sent its last heartbeat an hour ago, and one has no agent.
 func TestAgentStatus(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -31,7 +31,11 @@ func TestAgentStatus(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const here, gone, byHand = cluster.HostID(0xfcbf5602197245da), cluster.HostID(0x4f0038db65274507), cluster.HostID(7)
+	const (
+		here   = cluster.HostID(0xfcbf5602197245da)
+		gone   = cluster.HostID(0x4f0038db65274507)
+		byHand = cluster.HostID(7)
+	)
 	own := func(host cluster.HostID, id cluster.ServiceID) *lease.Lease {
 		l, err := lease.Acquire(t.Context(), lease.Options{FS: fsys, Dir: discovery.ServiceDir(id), Host: uint64(host),
 			Boot: 1, Local: local})
@@ -89,18 +93,24 @@ func TestAgentStatus(t *testing.T) {
 			t.Fatalf("only %d lines", len(lines))
 		}
 		got := strings.Fields(lines[i])
-		if len(got) > 3 && got[3] == "3601" || len(got) > 3 && got[3] == "61" { // a second has passed
-			got[3] = want[3]
+		if len(got) > 3 {
+			// The uptime is a second longer if a second has passed since the heartbeat.
+			if uptime := got[3]; uptime == "3601" || uptime == "61" {
+				got[3] = want[3]
+			}
 		}
 		if strings.Join(got, " ") != strings.Join(want, " ") {
 			t.Errorf("line %d: %q, want %v", i, lines[i], want)
 		}
 	}
 	var rows []map[string]any
-	if err := json.Unmarshal([]byte(run("--json")), &rows); err != nil || len(rows) != 7 ||
-		rows[6]["trouble"] != "unknown key" || rows[5]["restarts"] != 3.0 || rows[2]["host_id"] != nil {
-		t.Errorf("%v, %v", rows, err)
+	if err := json.Unmarshal([]byte(run("--json")), &rows); err != nil || len(rows) != 7 {
+		t.Fatalf("want 7 rows of JSON: %v, %v", rows, err)
 	}
+	if rows[6]["trouble"] != "unknown key" || rows[5]["restarts"] != 3.0 || rows[2]["host_id"] != nil {
+		t.Errorf("wrong trouble, restarts or host id: %v", rows)
+	}
+
 	cmd := root()
 	cmd.SilenceErrors = true
 	cmd.SilenceUsage = true

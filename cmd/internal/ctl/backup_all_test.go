@@ -15,8 +15,8 @@ import (
 	"ostor/internal/testkit/storetest"
 )
 
-// TestBackupAll backs up a stopped volume. Then the volume gets another name server, to which some
-// names move. A restore returns to the time before.
+// TestBackupAll makes name backups of a stopped volume, adds a name server, and gives it slots. It
+// checks that a restore brings back the names, and the slot table from the time of the backup.
 func TestBackupAll(t *testing.T) {
 	t.Parallel()
 	dir := storetest.Copy(t)
@@ -69,8 +69,9 @@ func TestBackupAll(t *testing.T) {
 	h.must("name server "+nsID+" is as of", "restore", dir, "--service", nsID, "--backup-dir", to)
 	h.must("80 names with bytes", "fsck", dir)
 
-	// After a backup, names move back to the only name server that had some before.
-	give := func(server uint16) {
+	// Back up while the added name server has one slot, and then give that slot back to the first
+	// server. The restore of the first server must notice the move.
+	giveSlotTo := func(server uint16) {
 		t.Helper()
 		if _, err := discovery.ChangeVolume(fsys, before.ID, func(v *discovery.Volume) error {
 			v.KeySlots = slices.Clone(v.KeySlots)
@@ -80,14 +81,15 @@ func TestBackupAll(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	give(1)
+	giveSlotTo(1)
 	h.must("2 name servers, everything", "backup", dir, "--all", "--backup-dir", to)
-	give(0)
+	giveSlotTo(0)
 	h.must("1 of 4096 slots have moved", "restore", dir, "--service", nsID, "--backup-dir", to)
 }
 
-// TestBackupWithoutOne backs up two running name servers, and then only one, because the other one
-// has stopped. Its files are left alone, so that it can start again.
+// TestBackupWithoutOne backs up two running name servers, stops one, and checks that the next
+// backup saves only the other. It must not open the stopped server's files, which would block its
+// start.
 func TestBackupWithoutOne(t *testing.T) {
 	t.Parallel()
 	st := startNames(t, 2)

@@ -12,6 +12,7 @@ import (
 
 const ageRecipient = "age1k0y4hfla44s3j9ygtjragw5rmqcmsqckantzrms3ufsnr9dn234qhw3zdt"
 
+// saved writes text to a new temporary file with the given name, and returns its path.
 func saved(t *testing.T, name, text string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), name)
@@ -46,6 +47,8 @@ func TestNewRepositoryRefusesFlawedKey(t *testing.T) {
 	}
 }
 
+// TestNamesAreNotRevealed checks that no unencrypted name backup is written if a key is set, or if
+// the directory has encrypted snapshots.
 func TestNamesAreNotRevealed(t *testing.T) {
 	t.Parallel()
 	dir := storetest.Copy(t)
@@ -69,6 +72,8 @@ func TestNamesAreNotRevealed(t *testing.T) {
 	h.must("is cut or changed", append(all, "--contents", cut)...)
 }
 
+// TestListOfWrongRepository checks what backup --list says about a directory that is empty or next
+// to the right one, and about name backups whose full backup is missing.
 func TestListOfWrongRepository(t *testing.T) {
 	t.Parallel()
 	dir := storetest.Copy(t)

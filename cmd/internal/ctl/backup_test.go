@@ -21,14 +21,14 @@ import (
 	"ostor/nameserver"
 )
 
-// ctl runs a command on a directory whose services were killed, on the host that ran them.
+// ctl runs a command as the host that has run the fixture's services until they were killed.
 func ctl(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	return host(t).run(args...)
 }
 
-// ctlHost runs commands one after the other on the host that ran the services: each sees that the
-// earlier commands have ended.
+// ctlHost runs commands as the host that has run the fixture's services. Its commands share one
+// local directory, from which each command learns that the earlier ones have ended.
 type ctlHost struct {
 	*testing.T
 	local string
@@ -43,7 +43,8 @@ func host(t *testing.T) *ctlHost {
 
 func (h *ctlHost) run(args ...string) (string, error) { return runOn(h.T, h.local, args) }
 
-// must runs a command that succeeds and prints want, and returns all that it prints.
+// must runs a command, and stops the test unless it succeeds and prints want. It returns the
+// output.
 func (h *ctlHost) must(want string, args ...string) string {
 	h.Helper()
 	out, err := h.run(args...)
@@ -53,7 +54,8 @@ func (h *ctlHost) must(want string, args ...string) string {
 	return out
 }
 
-// refused runs a command that fails with an error of a kind. want is in its output or in the error.
+// refused checks that a command fails with an error of the given kind, and that want is in its
+// output or in its error.
 func (h *ctlHost) refused(kind fault.Kind, want string, args ...string) {
 	h.Helper()
 	if out, err := h.run(args...); !errors.Is(err, kind) || !strings.Contains(out+err.Error(), want) {
@@ -86,7 +88,8 @@ func TestBackupRestore(t *testing.T) {
 		"nothing is there":    func() error { return os.RemoveAll(filepath.Join(dir, "services", nsID)) },
 		"an empty folder":     func() error { return emptyDir(filepath.Join(dir, "services", nsID)) },
 		"without generations": func() error { return emptyDir(filepath.Join(dir, "services", nsID, "gen")) },
-		"without its tree": func() error { // earlier generations may still have theirs
+		"without its tree": func() error {
+			// Remove the trees of all generations, because earlier ones may still have theirs.
 			trees, err := filepath.Glob(filepath.Join(dir, "services", nsID, "gen/*/tree-*"))
 			for _, name := range trees {
 				err = errors.Join(err, os.Remove(name))
@@ -124,13 +127,13 @@ func TestBackupRestore(t *testing.T) {
 	}
 }
 
-// emptyDir makes a directory anew, as if nothing were mounted there.
+// emptyDir replaces a directory with an empty one, as if nothing were mounted there.
 func emptyDir(name string) error {
 	return errors.Join(os.RemoveAll(name), os.Mkdir(name, 0o700))
 }
 
-// liveStore is a store of a name server and an object server. The name server runs in this process.
-// runOn finds it with tmp.
+// liveStore is a store whose name servers run in this process. Its object server is not started. To
+// run commands on it, pass tmp to runOn.
 type liveStore struct {
 	tmp, dir string
 	env      *daemon.Env
@@ -150,7 +153,8 @@ func (s *liveStore) stop(t *testing.T, service *daemon.Service) {
 
 func startName(t *testing.T) *liveStore { return startNames(t, 1) }
 
-// startNames starts several name servers. names is the first one.
+// startNames creates a store, and starts its n name servers. The field names of the result is the
+// volume's first name server.
 func startNames(t *testing.T, n int) *liveStore {
 	t.Helper()
 	tmp := shortdir.New(t)
@@ -173,7 +177,8 @@ func startNames(t *testing.T, n int) *liveStore {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { // a service that ran on would write its lease while the directory is removed
+	t.Cleanup(func() {
+		// Stop the services, or they would renew their leases while the directory is removed.
 		if err := errors.Join(daemon.StopAll(context.Background(), s.running), top.Close()); err != nil {
 			t.Error(err)
 		}
@@ -189,8 +194,8 @@ func startNames(t *testing.T, n int) *liveStore {
 	return s
 }
 
-// TestBackupOfRunning backs a name server up that runs in this process, as ostor-ctl finds it by
-// its directory, and once more when it has stopped.
+// TestBackupOfRunning backs up a name server while it runs, and again after it has stopped. It
+// checks that both backups have the same entries.
 func TestBackupOfRunning(t *testing.T) {
 	t.Parallel()
 	st := startName(t)
@@ -231,7 +236,9 @@ func TestBackupOfRunning(t *testing.T) {
 	if !strings.Contains(out, "of the stopped name server") {
 		t.Errorf("said: %s", out)
 	}
-	if l, s := entries(live), entries(stopped); len(l) == 0 || !slices.Equal(l, s) {
-		t.Errorf("running: %q, stopped: %q", l, s)
+	liveEntries := entries(live)
+	stoppedEntries := entries(stopped)
+	if len(liveEntries) == 0 || !slices.Equal(liveEntries, stoppedEntries) {
+		t.Errorf("running: %q, stopped: %q", liveEntries, stoppedEntries)
 	}
 }

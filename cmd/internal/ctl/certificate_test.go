@@ -15,7 +15,8 @@ import (
 // TestMakeCertificate makes the certificate of a host, and uses it as a service does.
 func TestMakeCertificate(t *testing.T) {
 	t.Parallel()
-	from, to := t.TempDir(), filepath.Join(t.TempDir(), "tls")
+	from := t.TempDir()
+	to := filepath.Join(t.TempDir(), "tls")
 	a, key, err := authority.New("password", time.Now())
 	if err != nil {
 		t.Fatal(err)
@@ -45,7 +46,7 @@ func TestMakeCertificate(t *testing.T) {
 
 	for _, tc := range []struct{ authority, address, want string }{
 		{from, "10.244.0.7:2530", "without a port"},
-		{to, "10.244.0.7", "certificate of an authority"}, // that is the certificate of a host
+		{to, "10.244.0.7", "certificate of an authority"}, // to has the certificate of a host
 	} {
 		cmd := root()
 		cmd.SetArgs([]string{"make-certificate", "--authority", tc.authority, "-a", tc.address, t.TempDir()})

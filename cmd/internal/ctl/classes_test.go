@@ -8,7 +8,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestChangeNeedsClass checks that a change without a class does not go to class 0.
+// TestChangeNeedsClass checks that cfg-storage refuses a change without --class, instead of
+// applying it to class 0.
 func TestChangeNeedsClass(t *testing.T) {
 	t.Parallel()
 	cmd := root()

@@ -14,8 +14,8 @@ import (
 	require "ostor/internal/testkit/must"
 )
 
-// TestMaintenance has a host that is switched off. Its maintenance makes that a note, until clients
-// miss a server.
+// TestMaintenance checks the status of a host that is switched off. During announced maintenance
+// the host is only a note, unless one of its servers runs nowhere.
 func TestMaintenance(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -77,7 +77,8 @@ func TestMaintenance(t *testing.T) {
 	}
 }
 
-// TestStatusWithoutMount has a directory that is missing, and an empty mount point.
+// TestStatusWithoutMount checks that the status is unknown, with the problem mount-missing, for a
+// missing directory and for an empty mount point.
 func TestStatusWithoutMount(t *testing.T) {
 	t.Parallel()
 	for _, dir := range []string{t.TempDir() + "/not mounted", t.TempDir()} {

@@ -8,7 +8,8 @@ import (
 	"ostor/internal/testkit/storetest"
 )
 
-func init() { completionTimeout = time.Minute } // the machine can be busy
+// Give completions more time in tests, because the machine can be busy.
+func init() { completionTimeout = time.Minute }
 
 // TestCompletion completes ids of services and volumes, and the keys of settings.
 func TestCompletion(t *testing.T) {

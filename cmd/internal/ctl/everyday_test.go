@@ -91,7 +91,8 @@ func TestEveryday(t *testing.T) {
 		"--backup-dir", "names")
 	fails("restore names data", "has only name backups")
 	fails("restore names newer", "has only name backups")
-	h.must("warning", "backup", "data", "--all", "--backup-dir", "backup") // newer than each snapshot
+	// Add a name backup that is newer than all snapshots. ostor restore must not use it.
+	h.must("warning", "backup", "data", "--all", "--backup-dir", "backup")
 	fails("restore backup data", "is not empty")
 	fails("restore backup data --service "+nsID, "for name backups")
 

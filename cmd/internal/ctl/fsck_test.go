@@ -19,7 +19,7 @@ import (
 	"ostor/pools"
 )
 
-// fsckOf runs the command on a copy of the fixture, whose services were killed.
+// fsckOf runs ostor ctl fsck on dir, which is usually a copy of the fixture.
 func fsckOf(t *testing.T, dir string, args ...string) (string, error) {
 	t.Helper()
 	return ctl(t, append([]string{"fsck", dir}, args...)...)
@@ -32,7 +32,8 @@ func TestFsck(t *testing.T) {
 	if err != nil || !strings.Contains(out, ": 0 problems, 0 repaired") || !strings.Contains(out, "2 services") {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	// A byte in the middle of a payload.
+
+	// Flip a bit in the middle of an object's contents.
 	files, err := filepath.Glob(filepath.Join(dir, "services", osID, "gen", "*", "pool-05.*"))
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no pool file of the large object: %v", err)
@@ -67,7 +68,8 @@ func TestFsckUsage(t *testing.T) {
 	if out, err := fsckOf(t, storetest.Copy(t), "--orphan-age", "-1s"); !errors.Is(err, fault.Invalid) {
 		t.Errorf("%v\n%s", err, out)
 	}
-	// A check that did not come to its end has no result.
+
+	// A check that fails halfway must print no summary, and must not report damage.
 	dir := storetest.Copy(t)
 	gen := filepath.Join(dir, "services", osID, "gen")
 	if err := errors.Join(os.RemoveAll(gen), os.WriteFile(gen, nil, 0o600)); err != nil {
@@ -81,8 +83,8 @@ func TestFsckUsage(t *testing.T) {
 	}
 }
 
-// TestFsckRebuild runs the command on an empty volume of its own; package fsck tests it on a full
-// one.
+// TestFsckRebuild checks the flags and the output of fsck --rebuild on an empty volume. The package
+// fsck tests the rebuild of a volume with objects.
 func TestFsckRebuild(t *testing.T) {
 	t.Parallel()
 	tmp := t.TempDir()
@@ -110,7 +112,8 @@ func TestFsckRebuild(t *testing.T) {
 		err := cmd.ExecuteContext(t.Context())
 		return out.String(), err
 	}
-	if out, err := fsck(); err != nil { // makes the first files
+	// The first check creates the files of the services.
+	if out, err := fsck(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	id := v.Objects()[0].String()
@@ -149,7 +152,8 @@ func TestFsckRebuild(t *testing.T) {
 	}
 }
 
-// TestFsckService checks single services: first they are stopped, then they run.
+// TestFsckService runs fsck --service on each service, first while it is stopped, and then while it
+// runs.
 func TestFsckService(t *testing.T) {
 	t.Parallel()
 	dir := storetest.Copy(t)

@@ -9,8 +9,10 @@ import (
 func TestAddServices(t *testing.T) {
 	t.Parallel()
 	st := startNames(t, 2)
-	a, b := st.volume.Names[0].String(), st.volume.Names[1].String()
-	for _, tc := range []struct{ args, want string }{ // "!" before the text of an error
+	a := st.volume.Names[0].String()
+	b := st.volume.Names[1].String()
+	// A want that begins with "!" is the text of an expected error.
+	for _, tc := range []struct{ args, want string }{
 		{"add-services " + st.dir + " --os-count 2", "1000000100000000\n1000000100000001\nno agent runs"},
 		{"add-services " + st.dir, "!say how many"},
 		{"add-services " + st.dir + " --os-count 1 -C 1", "!has no storage class 1"},
@@ -20,9 +22,12 @@ func TestAddServices(t *testing.T) {
 		{"add-services " + st.dir + " --ns-count 1 --json", `"services":["0800000100000000"]`},
 	} {
 		out, err := runOn(t, st.tmp, strings.Fields(tc.args))
-		text, refused := strings.CutPrefix(tc.want, "!")
-		if refused != (err != nil) || !refused && !strings.Contains(out, text) ||
-			refused && !strings.Contains(err.Error(), text) {
+		text, wantsError := strings.CutPrefix(tc.want, "!")
+		got := out
+		if err != nil {
+			got = err.Error()
+		}
+		if wantsError != (err != nil) || !strings.Contains(got, text) {
 			t.Errorf("%s: %v, want %q\n%s", tc.args, err, tc.want, out)
 		}
 	}

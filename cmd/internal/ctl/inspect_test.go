@@ -16,7 +16,7 @@ func TestMain(m *testing.M) { storetest.Main(m) }
 
 const nsID, osID = storetest.NameServer, storetest.ObjectServer
 
-// inspectOf runs the command. An error means exit code 1.
+// inspectOf runs ostor ctl inspect, and returns its output. An error stands for exit code 1.
 func inspectOf(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	var out bytes.Buffer
@@ -75,7 +75,7 @@ func TestUsage(t *testing.T) {
 	}
 }
 
-// idOf reads the id of a service of the store.
+// idOf parses the id of a service, and panics if it is malformed.
 func idOf(text string) cluster.ServiceID {
 	id, err := cluster.ParseID(text)
 	must(err)

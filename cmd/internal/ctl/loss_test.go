@@ -14,8 +14,9 @@ import (
 	"ostor/internal/testkit/storetest"
 )
 
-// TestAcceptLoss gives up an object server and a name server whose directories are lost. The
-// orphans are then in the trash, where they can be listed, read, restored and deleted.
+// TestAcceptLoss accepts the loss of a name server's directory, and checks that the orphans reach
+// the trash, where they can be listed, read, restored and deleted. Then it accepts the loss of an
+// object server's files.
 func TestAcceptLoss(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "starts a store many times")
@@ -40,8 +41,8 @@ func TestAcceptLoss(t *testing.T) {
 	}
 	object := strings.Fields(list[1])
 	read := h.must("", "trash", "read", dir, "--service", object[1], object[0])
-	if want := strings.Repeat(read[:1], len(read)); read != want || !strings.Contains(list[1], "  "+object[2]+"  ") ||
-		len(read) < 3000 {
+	isOneRepeatedByte := read == strings.Repeat(read[:1], len(read))
+	if !isOneRepeatedByte || !strings.Contains(list[1], "  "+object[2]+"  ") || len(read) < 3000 {
 		t.Errorf("%q reads as %d bytes", list[1], len(read))
 	}
 	h.must("restore: 1 objects", "trash", "restore", dir, object[0])
@@ -60,8 +61,8 @@ func TestAcceptLoss(t *testing.T) {
 	h.must("0 names with bytes, 0 objects, 0 in the trash: 0 problems", "fsck", dir)
 }
 
-// TestRunningServices lists the trash and confirms the names of services that run in this process,
-// as ostor-ctl finds them by their directory.
+// TestRunningServices checks that confirm-names and the trash commands work on running services,
+// which they find through the store's directory.
 func TestRunningServices(t *testing.T) {
 	t.Parallel()
 	st := startName(t)

@@ -46,7 +46,7 @@ func TestAuditByName(t *testing.T) {
 		t.Errorf("a script gets names:\n%s", forScripts)
 	}
 
-	// Deleted accounts, users and keys keep their names, also if somebody takes them again.
+	// Deleted accounts, users and keys can still be found by name, even if the name was reused.
 	run("account create gone@example.com")
 	for range 2 {
 		run("user create till --account gone@example.com")

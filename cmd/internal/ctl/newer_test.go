@@ -27,7 +27,8 @@ import (
 	"ostor/pools"
 )
 
-// newerStore is a stopped store with a backup, of which a test gives one part a later version.
+// newerStore is a stopped store with a name backup. A test raises the format version of one of its
+// files or records, as if a newer ostor had written it.
 type newerStore struct {
 	*ctlHost
 	dir, backups string
@@ -40,7 +41,7 @@ func newNewerStore(t *testing.T) *newerStore {
 	return s
 }
 
-// copy returns a store of its own, on a host of its own. They share the backups.
+// copy returns a copy of the store and of its host. The copy shares the backups with s.
 func (s *newerStore) copy(t *testing.T) *newerStore {
 	c := &newerStore{&ctlHost{t, t.TempDir()}, t.TempDir(), s.backups}
 	if err := errors.Join(os.CopyFS(c.dir, os.DirFS(s.dir)),
@@ -50,16 +51,18 @@ func (s *newerStore) copy(t *testing.T) *newerStore {
 	return c
 }
 
-// blames matches what no command may say about data of a newer ostor.
+// blames matches talk of damage or loss, which no command may print about data of a newer ostor.
 var blames = regexp.MustCompile(`(?i)damage([^s]|s"?[=:][1-9])|corrupt|malformed|\blost\b|remove it|restore (it|the)`)
 
-// refuses runs a command that must stop at the newer data, and returns what it prints.
+// refuses checks that a command fails because of data of a newer ostor, and does not call that data
+// damaged. It returns the command's output.
 func (s *newerStore) refuses(args ...string) string {
 	s.Helper()
 	var out string
 	var err error
 	switch args[0] {
-	case "inspect", "get-settings", "put-settings", "status": // they own no service
+	case "inspect", "get-settings", "put-settings", "status":
+		// These commands open no service, so run them without the flags of the host.
 		var b bytes.Buffer
 		cmd := root()
 		cmd.SilenceUsage = true
@@ -82,10 +85,11 @@ func (s *newerStore) refuses(args ...string) string {
 	return out
 }
 
-// newerChange gives something a later version, and returns a function that takes that back.
+// newerChange raises the format version of a file or record, and returns a function that undoes
+// that.
 type newerChange func(s *newerStore) (undo func())
 
-// newerFile changes the last file of a pattern.
+// newerFile returns a change that edits the bytes of the last file that matches pattern.
 func newerFile(pattern string, change func(b []byte)) newerChange {
 	return func(s *newerStore) func() {
 		all := storetest.Glob(s.T, filepath.Join(s.dir, pattern))
@@ -96,7 +100,8 @@ func newerFile(pattern string, change func(b []byte)) newerChange {
 	}
 }
 
-// rewrite changes or makes a file. undo checks that nobody has touched it since.
+// rewrite changes or creates a file. undo checks that nobody has touched the file since, and puts
+// its old state back.
 func (s *newerStore) rewrite(name string, change func(b []byte) []byte) (undo func()) {
 	old, missing := os.ReadFile(name)
 	changed := change(bytes.Clone(old))
@@ -123,7 +128,7 @@ func newerControlFile(kind string) func([]byte) []byte {
 	}
 }
 
-// newerRecord changes the first value of a table.
+// newerRecord returns a change that sets the version of the first record in a service's table to 9.
 func newerRecord(service string, table byte) newerChange {
 	return func(s *newerStore) func() {
 		var key, value []byte
@@ -131,7 +136,8 @@ func newerRecord(service string, table byte) newerChange {
 			it := tx.Iter([]byte{table}, []byte{table + 1})
 			found := it.Next()
 			if found {
-				key, value = bytes.Clone(it.Key()), bytes.Clone(it.Value())
+				key = bytes.Clone(it.Key())
+				value = bytes.Clone(it.Value())
 			}
 			err := it.Err()
 			it.Close()
@@ -160,6 +166,7 @@ func newerRecord(service string, table byte) newerChange {
 	}
 }
 
+// update opens the engine of a stopped service, and runs fn in a transaction.
 func (s *newerStore) update(service string, fn func(*store.Tx) error) {
 	s.Helper()
 	must := func(err error) {
@@ -180,7 +187,7 @@ func (s *newerStore) update(service string, fn func(*store.Tx) error) {
 	must(errors.Join(st.Update(ctx, fn), st.Close(ctx), owner.Release(ctx), owner.Close()))
 }
 
-// sumAtEnd corrects the checksum in the last four bytes of b, which covers all others.
+// sumAtEnd writes the checksum of the rest of b into its last four bytes.
 func sumAtEnd(b []byte) {
 	binary.LittleEndian.PutUint32(b[len(b)-4:], checksum.CRC32C(b[:len(b)-4]))
 }
@@ -207,18 +214,19 @@ func newerPages(b []byte) {
 	}
 }
 
-// newerHeader changes the header of the first block of a pool file.
+// newerHeader raises the version in the header of a pool file's first block, and fixes its
+// checksum.
 func newerHeader(b []byte) {
 	sys, _ := pools.DecodeSystem(b[:pools.SystemBytes])
 	h := b[sys.Geometry.HeaderOffset(sys.File.Pool, 0):][:64]
-	h[2] = 3 // 2 is of hollow blocks
+	h[2] = 3 // version 2 is known: it marks hollow blocks
 	file := binary.LittleEndian.AppendUint64(nil, uint64(sys.Service))
 	file = binary.LittleEndian.AppendUint32(file, sys.File.Number)
 	binary.LittleEndian.PutUint32(h[60:], checksum.Update(checksum.CRC32C(h[:60]), file))
 }
 
-// TestNewerServiceData gives each kind of file and record of a service a later version. No command
-// may take it for damage, and afterwards everything must still be there.
+// TestNewerServiceData raises the version of each kind of file and record of a service in turn. It
+// checks that no command takes that for damage, and that no data is lost.
 func TestNewerServiceData(t *testing.T) {
 	t.Parallel()
 	type row struct {
@@ -244,7 +252,7 @@ func TestNewerServiceData(t *testing.T) {
 			"*/manifest": func(b []byte) { b[8]++ }, "*/log-00000001": func(b []byte) { b[8]++ }, "*/roots": newerRoots,
 			"*/tree-001": newerPages} {
 			if id == nsID && pattern != "*.claim" && pattern != "*/manifest" {
-				continue // both kinds of servers have the same engine
+				continue // the object server's rows cover the engine, which both servers share
 			}
 			rows = append(rows, row{strings.Trim(pattern, "*./") + " of " + id[:2], id,
 				newerFile("services/"+id+"/gen/"+pattern, change)})
@@ -278,7 +286,8 @@ func TestNewerServiceData(t *testing.T) {
 	}
 }
 
-// TestPlaceOfNewerPage checks the offset at which docs/reference/repair.md resets a version.
+// TestPlaceOfNewerPage checks that inspect prints the offset of a page with a newer version.
+// docs/reference/repair.md tells the operator to reset the version at that offset.
 func TestPlaceOfNewerPage(t *testing.T) {
 	t.Parallel()
 	s := &newerStore{ctlHost: &ctlHost{t, t.TempDir()}, dir: storetest.Copy(t), backups: t.TempDir()}
@@ -292,8 +301,8 @@ func TestPlaceOfNewerPage(t *testing.T) {
 	}
 }
 
-// TestNewerTables adds a table that this program does not know. A restore or a rebuild would drop
-// it.
+// TestNewerTables adds a table that this program does not know. It checks that a restore and a
+// rebuild refuse to run, because they would drop the table.
 func TestNewerTables(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "it restores and rebuilds a store")
@@ -309,7 +318,8 @@ func TestNewerTables(t *testing.T) {
 	s.refuses("fsck", s.dir, "--rebuild", "--object-server", osID)
 }
 
-// TestNewerControlFiles adds a control file of a later version, next to the older ones of its kind.
+// TestNewerControlFiles adds a control file with a later version, of each kind in turn. It checks
+// that the commands which read the file refuse it as newer, and not as damaged.
 func TestNewerControlFiles(t *testing.T) {
 	t.Parallel()
 	const host = "000000000000feed"
@@ -319,7 +329,7 @@ func TestNewerControlFiles(t *testing.T) {
 	owner, _ := filepath.Rel(s.dir, storetest.First(t, s.dir, "services/"+nsID+"/gen/0000000002/owner"))
 	for _, c := range []struct {
 		kind, file string
-		commands   []string // besides inspect
+		commands   []string // the commands that read the file, besides inspect
 	}{
 		{"volume", descriptors + "/0000000009", []string{"status", "fsck"}},
 		{"settings", "control/settings/0000000009", []string{"status", "get-settings", "put-settings"}},
@@ -342,7 +352,8 @@ func TestNewerControlFiles(t *testing.T) {
 		}
 		undo()
 
-		undo = s.rewrite(name, func([]byte) []byte { // one bit of the version, and the checksum tells
+		// Flip one bit of the version. The checksum shows that this is damage, and no newer file.
+		undo = s.rewrite(name, func([]byte) []byte {
 			return bytes.Replace(newerControlFile(c.kind)(nil), []byte(" v9 "), []byte(" v8 "), 1)
 		})
 		if out, err := inspectOf(t, "check", name); !errors.Is(err, fault.Corrupt) {
@@ -352,7 +363,8 @@ func TestNewerControlFiles(t *testing.T) {
 	}
 }
 
-// TestNewerBackups checks that a point in time of a newer ostor is neither skipped nor removed.
+// TestNewerBackups checks that a name backup that a newer ostor wrote is neither skipped by a
+// restore, nor removed by a backup.
 func TestNewerBackups(t *testing.T) {
 	t.Parallel()
 	s := newNewerStore(t)

@@ -8,7 +8,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// TestPipedPassword gives a new password twice, as shells and editors write it.
+// TestPipedPassword checks that a piped password is read correctly with the line ends, byte order
+// marks and encodings that shells and editors write.
 func TestPipedPassword(t *testing.T) {
 	t.Parallel()
 	for input, want := range map[string]string{

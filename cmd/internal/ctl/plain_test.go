@@ -12,7 +12,8 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// TestForeignText prints names and errors that others have chosen. Each stays in its line.
+// TestForeignText checks that names and errors with control characters are escaped in the output,
+// so that they cannot forge a line.
 func TestForeignText(t *testing.T) {
 	t.Parallel()
 	const evil = "a\x1b[31m\nforged\u009b\u202e"

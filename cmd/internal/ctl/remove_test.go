@@ -9,7 +9,8 @@ import (
 	"ostor/internal/testkit/storetest"
 )
 
-// TestRemove removes a stopped volume. It must be hard to do that by accident.
+// TestRemove checks that remove-service and remove-vol refuse dangerous or unconfirmed removals,
+// and that a confirmed remove-vol deletes a stopped volume.
 func TestRemove(t *testing.T) {
 	t.Parallel()
 	dir := storetest.Copy(t)
@@ -22,12 +23,18 @@ func TestRemove(t *testing.T) {
 	h.refused(fault.Invalid, "want "+volume, "remove-vol", dir, volume, "--delete-everything-in", "1")
 	h.refused(fault.NotFound, "no volume", "remove-vol", dir, "0100000000000002", "--delete-everything-in",
 		"0100000000000002")
-	h.must("0 problems", "fsck", dir) // it releases the services, so the removal need not wait for their leases
-	for range 2 {                     // the second time there is nothing left to do
+
+	// fsck releases the services, so the removal need not wait for their leases.
+	h.must("0 problems", "fsck", dir)
+
+	// The second removal must succeed too, although nothing is left to do.
+	for range 2 {
 		h.must("removed volume "+volume, "remove-vol", dir, volume, "--delete-everything-in", volume)
 		for _, d := range []string{"services", "volumes/" + volume} {
 			left, err := os.ReadDir(filepath.Join(dir, d))
-			if err != nil || len(left) > 1 || len(left) == 1 && left[0].Name() != "removed" {
+			hasOnlyMarker := len(left) == 1 && left[0].Name() == "removed"
+			isCleared := len(left) == 0 || hasOnlyMarker
+			if err != nil || !isCleared {
 				t.Errorf("%s has %v, %v", d, left, err)
 			}
 		}

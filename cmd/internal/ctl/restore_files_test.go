@@ -13,7 +13,8 @@ import (
 	"ostor/internal/testkit/storetest"
 )
 
-// TestRestoreFiles has a stopped store whose last process has saved the descriptor of its volume.
+// TestRestoreFiles damages the descriptor of a volume, of which a process has rescued a copy. It
+// checks that status and fsck advise restore-files, and that this command puts the descriptor back.
 func TestRestoreFiles(t *testing.T) {
 	t.Parallel()
 	dir := storetest.Copy(t)
@@ -56,7 +57,7 @@ func TestRestoreFiles(t *testing.T) {
 	restore(`"restored":[]`, "--json")
 }
 
-// withoutHost runs a command that has no flags for the host.
+// withoutHost runs a command without --profile, --local-dir and --run-dir, which runOn would add.
 func withoutHost(t *testing.T, args ...string) (string, error) {
 	var out strings.Builder
 	cmd := root()

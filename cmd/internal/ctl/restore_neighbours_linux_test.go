@@ -15,7 +15,8 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// onTerminal runs a command on a terminal at which somebody has typed, and returns the screen.
+// onTerminal runs a command on a pseudo-terminal with typed as its input. It returns all that the
+// terminal has shown.
 func (s *servedStore) onTerminal(typed string, args ...string) (string, error) {
 	window, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
 	s.no(err)
@@ -29,7 +30,7 @@ func (s *servedStore) onTerminal(typed string, args ...string) (string, error) {
 	s.no(err)
 	screen := make(chan []byte)
 	go func() {
-		text, _ := io.ReadAll(window) // it ends with an error when the terminal is closed
+		text, _ := io.ReadAll(window) // the read ends with an error when the terminal is closed
 		screen <- text
 	}()
 	cmd := root()
@@ -43,6 +44,8 @@ func (s *servedStore) onTerminal(typed string, args ...string) (string, error) {
 	return string(<-screen), err
 }
 
+// TestRestoreOfFolderWithoutSlash checks that restore warns of a prefix that selects more than one
+// folder, and when it asks for a confirmation on a terminal.
 func TestRestoreOfFolderWithoutSlash(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "restores many times")
@@ -73,14 +76,20 @@ func TestRestoreOfFolderWithoutSlash(t *testing.T) {
 		flags          []string
 		asks, replaces bool
 	}{
-		{"n\n", nil, true, false}, {"\n", nil, true, false}, {endOfInput, nil, true, false}, {"y\n", nil, true, true},
-		{"n\n", []string{"--yes"}, false, true}, {"n\n", []string{"--json"}, false, true},
-		{"n\n", []string{"--dry-run"}, false, false}, {"n\n", []string{"--as", "copy"}, false, false},
+		{typed: "n\n", asks: true},
+		{typed: "\n", asks: true},
+		{typed: endOfInput, asks: true},
+		{typed: "y\n", asks: true, replaces: true},
+		{typed: "n\n", flags: []string{"--yes"}, replaces: true},
+		{typed: "n\n", flags: []string{"--json"}, replaces: true},
+		{typed: "n\n", flags: []string{"--dry-run"}},
+		{typed: "n\n", flags: []string{"--as", "copy"}},
 	} {
 		s.put("run10/a", []byte("newer"), nil)
 		screen, err := s.onTerminal(c.typed, restore("run1", c.flags...)...)
-		if !strings.Contains(screen, "run10/") || strings.Contains(screen, "[y/N]") != c.asks ||
-			(err != nil) != (c.asks && !c.replaces) {
+		hasAsked := strings.Contains(screen, "[y/N]")
+		wantsError := c.asks && !c.replaces
+		if !strings.Contains(screen, "run10/") || hasAsked != c.asks || (err != nil) != wantsError {
 			t.Errorf("%+v: %v\n%s", c, err, screen)
 		}
 		info, err := s.s3.StatObject(t.Context(), servedBucket, "run10/a", minio.StatObjectOptions{})

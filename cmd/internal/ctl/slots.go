@@ -128,7 +128,7 @@ At the end of the move, requests for these slots wait briefly, usually for less 
 	return cmd
 }
 
-// moveSlots moves slots, and shows the progress.
+// moveSlots moves count slots from one name server to another, and prints progress and result.
 func moveSlots(out result, e *daemon.Env, from, to cluster.ServiceID, count int) error {
 	ctx := out.cmd.Context()
 	v, err := daemon.FindVolume(e.FS, e.Config.Volume)

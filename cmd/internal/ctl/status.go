@@ -29,19 +29,24 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Exit codes of status besides the common codes.
+// The exit codes that status has in addition to those of all commands.
 const (
 	exitDegraded = 1
 	exitDown     = 3
 	exitUnknown  = 4
 )
 
-// Limits of status.
 const (
+	// shownRepairs and shownProblems limit the lists in the report, so that it fits on one screen.
 	shownRepairs  = 3
-	shownProblems = 8                // so that the status fits on one screen
-	statusLimit   = 25 * time.Second // a host that seems to be silent takes 7 s, and one that does not answer 9 s
-	// detachedLimit ends a status that hangs outside of statusLimit, as on its settings.
+	shownProblems = 8
+
+	// statusLimit is the timeout for reading the status. It leaves room to wait 7 s for the
+	// heartbeat of a host that seems to be silent, and 9 s for a host that does not answer.
+	statusLimit = 25 * time.Second
+
+	// detachedLimit is the timeout of the whole command. It covers hangs that statusLimit does not,
+	// for example while the settings are read.
 	detachedLimit = statusLimit + daemon.AskFor + 10*time.Second
 )
 
@@ -134,7 +139,8 @@ or service does not answer, or the mount hangs.`,
 // remoteStore says how to reach a store without its directory.
 type remoteStore struct{ url, profile string }
 
-// findStatus returns the status from where the command line says, or an error with an exit code.
+// findStatus gets the status from the endpoint or the directory that the command line names. If the
+// store cannot be read, the error carries the exit code for an unknown state.
 func findStatus(cmd *cobra.Command, args []string, remote remoteStore, settings func() (daemon.Config, error)) (
 	*status.Report, error) {
 	ctx := cmd.Context()
@@ -144,7 +150,10 @@ func findStatus(cmd *cobra.Command, args []string, remote remoteStore, settings 
 		}
 		return askStatus(ctx, remote)
 	}
-	var dir atomic.Pointer[string] // finding it can hang too
+
+	// Look the directory up inside of awaitMount, because that can hang too. dir is atomic, because
+	// the goroutine may still run after the timeout.
+	var dir atomic.Pointer[string]
 	s, err := awaitMount(ctx, statusLimit, func(ctx context.Context) (*status.Report, error) {
 		found, err := config.DirArg(config.OrDefaultDir(args))
 		if err != nil {
@@ -170,7 +179,8 @@ func findStatus(cmd *cobra.Command, args []string, remote remoteStore, settings 
 	return s, nil
 }
 
-// askStatus asks a gateway. Without its answer the state is unknown, whatever the reason is.
+// askStatus gets the status from a gateway. If the gateway gives no report, for whatever reason,
+// the error carries the exit code for an unknown state.
 func askStatus(ctx context.Context, remote remoteStore) (*status.Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusLimit)
 	defer cancel()
@@ -189,7 +199,8 @@ func askStatus(ctx context.Context, remote remoteStore) (*status.Report, error) 
 // errNoStore marks the error of a directory that is missing, or has no volume.
 var errNoStore = errors.New("there is no store")
 
-// explainUnread adds the advice to an error that has kept status from reading the store in dir.
+// explainUnread wraps the error that has kept status from reading the store in dir. The result says
+// what the problem is, and what to do about it.
 func explainUnread(err error, dir string) error {
 	env := health.Environment{Dir: dir, Spell: cli.Hint}
 	unread := &status.UnreadError{Dir: dir, Cause: err}
@@ -223,7 +234,8 @@ func readStatus(ctx context.Context, dir string, settings func() (daemon.Config,
 	}
 	lookAtBackups(ctx, fs, dir)
 	c, err := settings()
-	if err != nil { // wrong settings of this host must not hide the state of the cluster
+	if err != nil {
+		// Wrong settings of this host must not hide the state of the cluster.
 		c = daemon.Defaults()
 	}
 	report, err := status.Read(ctx, status.Options{FS: fs, Dir: dir, Config: &c, HeartbeatWait: heartbeatLimit,
@@ -231,13 +243,13 @@ func readStatus(ctx context.Context, dir string, settings func() (daemon.Config,
 	return report, daemon.WithRescued(err, dir)
 }
 
-// withHeldHere adds to the error of a mount that hangs what the gateways of this host hold. Only
-// the mount knows the other hosts.
+// withHeldHere extends the error for a hanging mount by the requests that wait in the gateways of
+// this host. It cannot ask the other hosts, because their addresses are on the mount.
 func withHeldHere(ctx context.Context, err error, settings func() (daemon.Config, error)) error {
 	if !errors.Is(err, fault.Unavailable) {
 		return err
 	}
-	// The local directory can be on the mount too.
+	// Use awaitMount here too, because this host's local directory can be on the hanging mount.
 	held, _ := awaitMount(ctx, daemon.AskFor, func(ctx context.Context) (status.Held, error) {
 		c, err := settings()
 		if err != nil {
@@ -251,7 +263,7 @@ func withHeldHere(ctx context.Context, err error, settings func() (daemon.Config
 	return fmt.Errorf("%w (held requests on this host: %s)", err, held)
 }
 
-// heartbeatLimit is how long a host may take for its next heartbeat. Tests replace it.
+// heartbeatLimit is how long status waits for the next heartbeat of a host. Tests replace it.
 var heartbeatLimit = 7 * time.Second
 
 // readSpace returns the free and the whole size of a file system in bytes. Tests replace it.
@@ -279,8 +291,10 @@ func printReport(w io.Writer, s *status.Report) error {
 		}
 	}
 	switch {
-	case s.Remote: // only a host knows what restarts its services
-	case s.Unmanaged > 0 && s.Hosts.All == 0: // a single host has no agents
+	case s.Remote:
+	// Print nothing, because only a host itself knows what restarts its services.
+	case s.Unmanaged > 0 && s.Hosts.All == 0:
+		// The store runs on a single host, where it is normal that services have no agent.
 		line("", s.Supervisor.Restarts())
 	case s.Unmanaged > 0:
 		line("", parse.FormatCount(s.Unmanaged, "service")+" without an agent: "+s.Supervisor.Restarts())
@@ -332,7 +346,7 @@ func printReport(w io.Writer, s *status.Report) error {
 	return err
 }
 
-// printSpace prints where the space of the store is.
+// printSpace prints how much space the store uses, and for what.
 func printSpace(w io.Writer, s admin.Space) {
 	total := "unknown"
 	if s.Total != nil {
@@ -375,7 +389,7 @@ func versionsOf(s *status.Report) string {
 	return strings.Join(parts, "; ")
 }
 
-// printRepairs prints the newest rows.
+// printRepairs prints the most recently repaired files, and the objects that could not be repaired.
 func printRepairs(w io.Writer, r *discovery.Repairs) {
 	more := func(all int, what string) {
 		if all > shownRepairs {

@@ -61,14 +61,14 @@ and exits.
 		if err != nil {
 			return withHeldHere(cmd.Context(), err, settings)
 		}
-		look := func(ctx context.Context) ([]daemon.HostMetrics, error) {
+		readMetrics := func(ctx context.Context) ([]daemon.HostMetrics, error) {
 			hosts, err := awaitMount(ctx, statusLimit, func(ctx context.Context) ([]daemon.HostMetrics, error) {
 				return e.LiveMetrics(ctx, top.Metrics)
 			})
 			return hosts, withHeldHere(ctx, err, settings)
 		}
 		names := &nameBook{settings: settings, dir: e.Path}
-		o := top.Options{Look: look, Names: names.namesOf, Dir: e.Path, Every: every, Sort: by}
+		o := top.Options{Look: readMetrics, Names: names.namesOf, Dir: e.Path, Every: every, Sort: by}
 		in := int(os.Stdin.Fd())
 		out := int(os.Stdout.Fd())
 		if once || asJSON || !term.IsTerminal(in) || !term.IsTerminal(out) {
@@ -80,7 +80,9 @@ and exits.
 		}
 		defer func() { _ = term.Restore(in, state) }()
 		keys := make(chan byte)
-		go func() { // it ends with the program, because nothing ends a read of a terminal
+		// This goroutine ends only with the program, because a read of a terminal cannot be
+		// cancelled.
+		go func() {
 			for b := make([]byte, 1); ; {
 				if n, err := os.Stdin.Read(b); n == 0 || err != nil {
 					close(keys)

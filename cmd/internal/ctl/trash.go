@@ -92,7 +92,8 @@ it was moved to the trash, and one of these reasons:
 }
 
 func printTrashed(w io.Writer, asJSON bool, id cluster.ServiceID, t cluster.TrashedObject) error {
-	since := "-" // it will be deleted now
+	// An object has no time if it is about to be deleted.
+	since := "-"
 	if !t.Since.IsZero() {
 		since = t.Since.Format(time.RFC3339)
 	}
@@ -156,7 +157,8 @@ func trashChangeCommand(name, short, long string, change repair.TrashChange) *co
 			}
 			ids = append(ids, id)
 		}
-		if all == (len(ids) > 0) {
+		hasIDs := len(ids) > 0
+		if all == hasIDs { // exactly one of the two is required
 			return cli.Usage(fault.New(fault.Invalid, "name the objects, or add --all"))
 		}
 		e, err := openEnv(cmd, args[:1], settings)
