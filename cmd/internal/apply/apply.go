@@ -24,7 +24,7 @@ import (
 type Options struct {
 	DryRun          bool
 	CreateFirstUser bool
-	Progress        io.Writer // gets a bar if it is a terminal
+	Progress        io.Writer // shows a progress bar if it is a terminal
 }
 
 // Report says what has changed, or would change.
@@ -48,6 +48,8 @@ func (f *File) Apply(ctx context.Context, send admin.Sender, o Options) (Report,
 		return r, err
 	}
 	report := Report{DryRun: o.DryRun, Changes: []declared.Change{}, Kept: []declared.Item{}}
+
+	// First a dry run of every account, so that a mistake anywhere in the file changes nothing.
 	var plans [][]declared.Change
 	bar := progress.Start(o.Progress, "comparing accounts", progress.Items)
 	defer func() { bar.Finish() }()
@@ -66,12 +68,19 @@ func (f *File) Apply(ctx context.Context, send admin.Sender, o Options) (Report,
 		report.Changes = append(report.Changes, planned...)
 		return report, nil
 	}
+
+	// Then the changes. The store makes a batch of them in each request, and says whether more
+	// remain.
 	bar.Finish()
 	bar = progress.Start(o.Progress, "applying changes", progress.Items)
 	bar.SetTotal(int64(len(planned)), true)
 	for i, a := range f.accounts {
-		for done, more := 0, len(plans[i]) > 0; more; {
-			if done > 2*len(plans[i])+declared.Batch {
+		// Far more changes than were planned mean that somebody undoes them, and the loop would
+		// never end.
+		maxChanges := 2*len(plans[i]) + declared.Batch
+		done := 0
+		for more := len(plans[i]) > 0; more; {
+			if done > maxChanges {
 				return report, fault.New(fault.Busy, "%s: somebody undoes the changes: is another file being applied?",
 					f.name)
 			}

@@ -27,7 +27,9 @@ type File struct {
 	accounts []declared.Account
 }
 
-const maxAccountBytes = admin.MaxBodyBytes - 100 // the rest of the request has two flags
+// maxAccountBytes is the largest size of an account as JSON. It leaves room in the request for the
+// two flags that are sent with the account.
+const maxAccountBytes = admin.MaxBodyBytes - 100
 
 // Read reads a file in YAML or JSON, or stdin for the name "-". The error has a line for each
 // mistake.
@@ -47,8 +49,8 @@ func Read(name string, stdin io.Reader) (*File, error) {
 // reader reads one file.
 type reader struct {
 	*yamldoc.Reader
-	dir      string // of the file
-	included int64  // bytes from other files and from variables
+	dir      string // the directory of the file, where relative paths begin
+	included int64  // how many bytes have been read from other files and from variables
 }
 
 type fields = yamldoc.Fields
@@ -76,7 +78,8 @@ func (f *File) check() []error {
 		return []error{errors.New("it declares nothing; write a line such as buckets: [photos]")}
 	}
 	for _, a := range f.accounts {
-		if body, _ := json.Marshal(a); len(body) > maxAccountBytes { // its policies are valid JSON
+		body, _ := json.Marshal(a) // It cannot fail, because the account's policies are valid JSON.
+		if len(body) > maxAccountBytes {
 			return []error{fmt.Errorf("line %d: the account needs more than %s as JSON; split it into several files",
 				max(a.Line, 1), parse.FormatSize(admin.MaxBodyBytes))}
 		}
@@ -84,7 +87,8 @@ func (f *File) check() []error {
 	return declared.Check(f.accounts...)
 }
 
-// file reads the top level, which is the account of the first user, and has the customers.
+// file reads the top level of the file. The top level declares the account of the first user, and
+// its field customers declares the other accounts.
 func (r *reader) file(n *yaml.Node) (accounts []declared.Account) {
 	var first declared.Account
 	r.Object(n, r.account(&first), fields{"customers": list(r, &accounts, r.customer)})
@@ -175,7 +179,8 @@ func optional[T any](r *reader, to **T, read func(string) (T, error)) func(*yaml
 	}
 }
 
-// path returns where a file is that the file names. Above the limit of all files, it names none.
+// path resolves a file name that the declarations contain, relative to their own directory. It
+// fails once the included files and variables exceed maxIncludedBytes.
 func (r *reader) path(name string) (string, error) {
 	if err := r.include(name); err != nil {
 		return "", err
@@ -184,10 +189,12 @@ func (r *reader) path(name string) (string, error) {
 	if err != nil || filepath.IsAbs(name) || r.dir == "." {
 		return name, err
 	}
-	return r.dir + string(filepath.Separator) + name, nil // Join would resolve .. without following links
+	// filepath.Join would resolve .. without following symbolic links.
+	return r.dir + string(filepath.Separator) + name, nil
 }
 
-// quota wants a unit, because a bare number is GB for set-quotas, and bytes for the API.
+// quota parses a quota in bytes. It requires a unit, because a bare number is ambiguous: it means
+// GB for set-quotas, and bytes for the API.
 func quota(text string) (int64, error) {
 	if limits.IsNoLimit(text) {
 		return 0, nil
@@ -198,7 +205,8 @@ func quota(text string) (int64, error) {
 	return parse.Size(text, parse.Byte)
 }
 
-// expiry takes no duration, because each run would move it.
+// expiry parses the time at which a key expires, or "never". It accepts no duration, because each
+// run of apply would then move the expiry.
 func expiry(text string) (time.Time, error) {
 	if strings.EqualFold(text, "never") {
 		return time.Time{}, nil

@@ -27,13 +27,16 @@ func (r *reader) key(n *yaml.Node) (k declared.Key) {
 	} else if secretInFile != "" {
 		r.Fail(n.Line, "write secretKey or secretFile, not both")
 	}
-	if !k.Delete && (parse.Unexpanded(keyInFile) || parse.Unexpanded(k.SecretKey)) { // a store may have such a key
+	// A key with a placeholder may still be deleted, because the store may already have such a key.
+	hasPlaceholder := parse.Unexpanded(keyInFile) || parse.Unexpanded(k.SecretKey)
+	if hasPlaceholder && !k.Delete {
 		r.Fail(n.Line, "a file or variable of this key has a placeholder such as ${NAME}, which everybody can guess")
 	}
 	return k
 }
 
-// secretVariable reads ${NAME} and nothing else, because a file to apply is no place for a secret.
+// secretVariable reads a secret that is written as ${NAME}. It refuses all else, because the file
+// of declarations must not contain the secret itself.
 func (r *reader) secretVariable(to *string) func(*yaml.Node) {
 	return func(n *yaml.Node) {
 		if text := parse.Trim(n.Value); text == "" || variable.FindString(text) != text {
@@ -44,12 +47,14 @@ func (r *reader) secretVariable(to *string) func(*yaml.Node) {
 	}
 }
 
-// secretFile reads the line in a named file.
+// secretFile reads a field that names a file, and stores the file's only line in to.
 func (r *reader) secretFile(to *string) func(*yaml.Node) {
 	return func(n *yaml.Node) {
 		value(r, to, func(name string) (string, error) {
 			secret, err := r.readSecret(name)
-			if err != nil && name != parse.Trim(n.Value) { // the variable may have the secret, not the name of a file
+			// If the name came from a variable, that variable may hold the secret itself by
+			// mistake. So the error shows the field as it was written.
+			if err != nil && name != parse.Trim(n.Value) {
 				//nolint:gocritic // it hides a secret, whatever the words are
 				err = errors.New(strings.ReplaceAll(err.Error(), name, parse.Trim(n.Value)))
 			}

@@ -16,7 +16,7 @@ import (
 	"ostor/internal/text/yamldoc"
 )
 
-// document returns the two fields that can have a policy.
+// document returns the readers of the fields policy and policyFile. Only one of the two may be set.
 func (r *reader) document(to *json.RawMessage) fields {
 	once := func(read func(*yaml.Node)) func(*yaml.Node) {
 		return func(n *yaml.Node) {
@@ -72,8 +72,8 @@ func (r *reader) inlinePolicy(n *yaml.Node) json.RawMessage {
 	return doc
 }
 
-// checkPolicy returns a policy with its ${NAME} expanded and without its spaces, or a mistake and
-// its line.
+// checkPolicy expands each ${NAME} in a policy, validates the policy, and returns it as compact
+// JSON. With an error, it returns the line of the mistake.
 func (r *reader) checkPolicy(text string) (_ json.RawMessage, line int, err error) {
 	var expanded strings.Builder
 	for part := range strings.Lines(text) {
@@ -91,10 +91,13 @@ func (r *reader) checkPolicy(text string) (_ json.RawMessage, line int, err erro
 	return json.RawMessage(doc.Text), 1, err
 }
 
-// jsonText is YAML as JSON. Each node begins a line, so that a mistake leads back to its node.
+// jsonText converts YAML to JSON. Each YAML node begins a new line of JSON, so that the line of a
+// mistake in the JSON identifies the node.
 type jsonText struct {
 	strings.Builder
-	lines map[int]int // the line in the file for each line of the text, from the second one
+	// lines maps each line number of the JSON to the line of its node in the YAML file. The first
+	// line of the JSON is empty, so the keys begin at 2.
+	lines map[int]int
 }
 
 func (j *jsonText) write(n *yaml.Node) {
@@ -125,9 +128,12 @@ func (j *jsonText) write(n *yaml.Node) {
 			j.write(item)
 		}
 		j.WriteByte(']')
-	case yamldoc.IsNull(n) || yamldoc.HasTag(n): // such as CloudFormation's !Sub; no policy has null
+	case yamldoc.IsNull(n) || yamldoc.HasTag(n):
+		// A node with a tag, such as CloudFormation's !Sub, becomes null. No valid policy contains
+		// null, so the validation reports the node.
 		j.WriteString("null")
-	default: // policies take numbers and booleans as strings
+	default:
+		// Policies accept numbers and booleans as strings, so every scalar becomes a string.
 		text, _ := json.Marshal(n.Value)
 		j.Write(text)
 	}

@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// read reads a text as the file f, beside some secrets and policies.
+// read writes text to the file f, in a directory that also has some secrets and policies, and reads
+// that file.
 func read(t *testing.T, text string) (*File, error) {
 	t.Helper()
 	dir := t.TempDir()
@@ -25,6 +26,7 @@ func read(t *testing.T, text string) (*File, error) {
 	return Read(filepath.Join(dir, "f"), nil)
 }
 
+// TestSpellings checks that many ways to write the same declarations give the same result.
 func TestSpellings(t *testing.T) {
 	t.Parallel()
 	const want = `[{"users":[{"name":"007","read":["box"],"policy":{"Version":"2012-10-17","Statement":` +
@@ -170,7 +172,8 @@ func TestVariables(t *testing.T) {
 	}
 }
 
-// checkMistake checks that a text is refused with an error that has no secret.
+// checkMistake checks that a text is refused with an error that matches want. The error must not
+// contain "hush", which is a part of every secret in these tests.
 func checkMistake(t *testing.T, text, want string) {
 	t.Helper()
 	_, err := read(t, text)

@@ -15,18 +15,20 @@ import (
 // variable of a policy: these are ${*}, ${?} and ${$}, or have a word after a colon.
 var variable = regexp.MustCompile(`\$\{([A-Za-z_]\w*)(:?[-=?+][^}:]*|:[-=?+][^}]*)?\}`)
 
-// expand replaces each ${NAME} by that variable of the environment, as spell writes it. A value is
-// not expanded again. No error has a value or a default.
+// expand replaces each ${NAME} by the value of that environment variable, escaped by spell. A value
+// is not expanded again. Errors never show a value or a default, which may be secret.
 func (r *reader) expand(text string, spell func(string) string) (_ string, err error) {
 	if !strings.Contains(text, "${") {
 		return text, nil
 	}
 	text = variable.ReplaceAllStringFunc(text, func(match string) string {
 		m := variable.FindStringSubmatch(match)
-		name, value := m[1], parse.Trim(os.Getenv(m[1]))
+		name := m[1]
+		hasDefault := m[2] != ""
+		value := parse.Trim(os.Getenv(name))
 		switch {
-		case err != nil:
-		case m[2] != "":
+		case err != nil: // Keep the first error.
+		case hasDefault:
 			err = fmt.Errorf("a variable has no default here; write ${%.80s}, and set it", name)
 		case value == "":
 			err = fmt.Errorf("the variable %.80s is not set, or is empty", name)
@@ -45,16 +47,18 @@ func (r *reader) expand(text string, spell func(string) string) (_ string, err e
 
 func asItIs(value string) string { return value }
 
-// inJSON escapes a value for the inside of a string.
+// inJSON escapes a value so that it can stand inside a JSON string.
 func inJSON(value string) string {
-	quoted, _ := json.Marshal(value) // a string cannot fail
+	quoted, _ := json.Marshal(value) // Marshalling a string cannot fail.
 	return string(quoted[1 : len(quoted)-1])
 }
 
-// maxIncludedBytes bounds the files and variables that a file names, each as often as it is named.
+// maxIncludedBytes limits the total size of the files and variables that a file refers to. Each of
+// them counts as often as it is referred to.
 const maxIncludedBytes = 256 << 20
 
-// include counts a text that comes from outside the file.
+// include adds a text from another file or from a variable to the total, and fails if the total
+// exceeds maxIncludedBytes.
 func (r *reader) include(text string) error {
 	r.included += int64(len(text))
 	if r.included > maxIncludedBytes {
@@ -64,7 +68,8 @@ func (r *reader) include(text string) error {
 	return nil
 }
 
-// foreign matches what shells, Kubernetes and engines for templates would have replaced.
+// foreign matches the placeholders of shells, Kubernetes and template engines. Such a placeholder
+// in the file means that the other tool has not filled it in.
 var foreign = regexp.MustCompile(`\$[{(]|\{\{|\{%|<%|^\$[A-Za-z_]|^<.+>$`)
 
 var errForeign = errors.New("nothing has filled in this variable or template; write ${NAME} for a variable of the " +
@@ -78,7 +83,8 @@ func word(text string) (string, error) {
 	return text, nil
 }
 
-// folder reads BUCKET or BUCKET/FOLDER. Package declared refuses each $, and says why.
+// folder reads BUCKET or BUCKET/FOLDER. It need not check for $, because package declared refuses
+// every $ with a better message.
 func folder(text string) (string, error) {
 	if strings.Contains(text, "{{") {
 		return "", errForeign

@@ -11,13 +11,16 @@ import (
 	"ostor/internal/fault"
 )
 
-// interval is the time between two tries, and between two looks at a file.
+// interval is the time between two retries, and between two polls of a file.
 const interval = time.Second
 
-// Wait repeats try for some time while the store is away, or lacks its volume or its first user. It
-// tells waiting why, when the cause changes.
+// Wait retries try for at most longest while it fails with an error that may be temporary: the
+// store is unreachable, or does not have its volume or its first user yet. It calls waiting with
+// the error whenever the error's text changes.
 func Wait(ctx context.Context, longest time.Duration, try func() error, waiting func(error)) error {
-	for end, last := time.Now().Add(longest), ""; ; {
+	end := time.Now().Add(longest)
+	last := ""
+	for {
 		err := try()
 		if err == nil || !mayPass(err) || !time.Now().Before(end) {
 			return err
@@ -32,6 +35,7 @@ func Wait(ctx context.Context, longest time.Duration, try func() error, waiting 
 	}
 }
 
+// mayPass reports whether an error may be temporary.
 func mayPass(err error) bool {
 	switch fault.KindOf(err) {
 	case fault.Invalid, fault.TooLarge, fault.Exists, fault.NotEmpty, fault.Denied:
@@ -40,14 +44,16 @@ func mayPass(err error) bool {
 	return true
 }
 
-// retryAfter is when Watch tries a file again that has failed: the store may have changed.
+// retryAfter is how long Watch waits before it retries an unchanged file that has failed. The retry
+// may succeed, because the store may have changed meanwhile.
 const retryAfter = time.Minute
 
-// Watch calls apply with a file, and again whenever it, or a file that it names, says something
-// else. The context of apply ends at that moment, so that nobody waits with an outdated file.
+// Watch calls apply with a file, and again whenever the content of the file, or of a file that it
+// refers to, changes. Such a change cancels the context of a running apply, so that it does not go
+// on waiting with an outdated file.
 //
-// failed gets the errors of reading and applying. Watch ends when that returns an error, and with
-// nil when ctx ends.
+// Watch passes the errors of reading and applying to failed. If failed returns an error, Watch
+// returns that error. It returns nil when ctx is cancelled.
 func Watch(ctx context.Context, name string, apply func(context.Context, *File) error, failed func(error) error) error {
 	for ctx.Err() == nil {
 		if err := applyVersion(ctx, name, apply, failed); err != nil {
@@ -83,7 +89,7 @@ func applyVersion(ctx context.Context, name string, apply func(context.Context, 
 	return nil
 }
 
-// version is what one look at a file has found.
+// version is the result of reading a file once.
 type version struct {
 	file *File
 	err  error
@@ -98,8 +104,8 @@ func (v version) equal(o version) bool {
 	return reflect.DeepEqual(v.file, o.file) && fmt.Sprint(v.err) == fmt.Sprint(o.err)
 }
 
-// awaitChange waits until two looks in a row have found the same other version, so that it skips a
-// file that is being written.
+// awaitChange polls the file until it differs from v. Two polls in a row must agree, so that a
+// half-written file is not applied.
 func (v version) awaitChange(ctx context.Context, name string) {
 	for last := v; pause.For(ctx, interval) == nil; {
 		next := readVersion(name)
