@@ -17,20 +17,21 @@ import (
 // Query selects entries. Its zero value selects each change and each refusal once.
 type Query struct {
 	Since   time.Time
-	Subject string // id or address of a user, or a bucket, that the entry is about
-	// About has users whose entries count as about Subject too.
+	Subject string // selects the entries about a user (id or e-mail address) or a bucket
+	// About widens Subject: entries about one of these users are selected too.
 	About     []admin.Who
-	Users     []string // the ids of users, of whom one has sent the request
-	AccessKey string   // that has signed the request, itself or through a temporary key
-	// BothLines also selects the line that begins a change. Without it, that line is only selected
-	// if the change has not ended, after all other entries.
+	Users     []string // selects the requests that one of these users has sent, by id
+	AccessKey string   // selects the requests signed with this key, or with a temporary key from it
+	// BothLines selects both lines that the log has for a change, its beginning and its end.
+	// Without BothLines, a beginning is only selected if the change has no end, and comes after all
+	// other entries.
 	BothLines bool
 }
 
 // Each verifies the whole log, and calls fn for the selected entries. It returns the end of each
 // host's hash chain.
 func (q Query) Each(fsys fsbackend.FS, fn func(*audit.Entry) error) ([]*audit.Chain, error) {
-	begun := map[string]*audit.Entry{} // changes without a second line
+	begun := map[string]*audit.Entry{} // by id, the changes whose end has not been read
 	chains, err := audit.Read(fsys, func(_ string, e *audit.Entry) error {
 		if !q.matches(e) {
 			return nil
@@ -64,7 +65,8 @@ func (q Query) matches(e *audit.Entry) bool {
 	})
 }
 
-// affects also finds a user in a large change, whose subject is shortened.
+// affects reports whether a user is among the effects of an entry. It is needed for large changes,
+// whose subject is shortened and may omit the user.
 func affects(e *audit.Entry, id string) bool {
 	for i := range e.Effects {
 		if e.Effects[i].ID == id {
@@ -84,19 +86,23 @@ func hasARN(e *audit.Entry, w admin.Who) bool {
 		}
 		kind, _, _ := strings.Cut(resource, "/")
 		isNamed := strings.HasSuffix(resource, "/"+w.User) || strings.HasSuffix(resource, "/"+w.ID)
-		return isNamed && (kind == "user" || kind == "role")
+		isUserOrRole := kind == "user" || kind == "role"
+		return isNamed && isUserOrRole
 	})
 }
 
-// isAbout reports whether an entry is about a user or a bucket. A user who is being created has no
-// id yet.
+// isAbout reports whether an entry is about a user or a bucket. Besides the entry's subject, it
+// checks the states before and after the change, because a user who is being created has no id yet.
 func isAbout(e *audit.Entry, subject string) bool {
 	if strings.EqualFold(e.Subject, subject) {
 		return true
 	}
 	for _, v := range []json.RawMessage{e.Before, e.After} {
-		var is struct{ ID, Email string }
-		if json.Unmarshal(v, &is) == nil && (is.ID == subject || strings.EqualFold(is.Email, subject)) {
+		var state struct{ ID, Email string }
+		if json.Unmarshal(v, &state) != nil {
+			continue
+		}
+		if state.ID == subject || strings.EqualFold(state.Email, subject) {
 			return true
 		}
 	}
