@@ -22,7 +22,8 @@ const (
 	gatewayName = "s3gw"
 )
 
-// programs says which settings the servers use.
+// programs maps the name of a server to the bit by which the table of settings says which settings
+// that server uses.
 var programs = map[string]settings.Programs{serveName: settings.Serve, serverName: settings.Serve,
 	agentName: settings.Agentd, gatewayName: settings.S3GW}
 
@@ -50,13 +51,15 @@ func (r *reader) loadFor(server string, layers *layers) (*loader, error) {
 	return r.load(layers)
 }
 
+// isMember reports whether this host has been added to a cluster.
 func isMember(c *daemon.Config) bool {
 	_, err := daemon.ReadMembership(c.Local)
 	return c.Local != "" && err == nil
 }
 
-// checkStart returns the error with which a server refuses its settings. It changes nothing. dir is
-// the ostor directory, or "" if it is not known. named says that it is an argument.
+// checkStart returns the error with which a server would refuse its settings. It changes nothing.
+// dir is the ostor directory, or "" if it is not known. named is true if the server gets dir as an
+// argument on its command line.
 func checkStart(server string, c daemon.Config, dir string, named bool, log *slog.Logger) error {
 	listens := map[string][]string{"listen": {c.Listen}}
 	switch server {
@@ -70,14 +73,18 @@ func checkStart(server string, c daemon.Config, dir string, named bool, log *slo
 		if err := c.CheckFirstSteps(); err != nil {
 			return err
 		}
-		// A drive of MinIO is imported by server, and in the image by serve without arguments.
-		if imports := daemon.IsDrive(dir) && (server == serverName || !named); dir != "" && !imports {
+		// A drive of MinIO has foreign content, which is fine if the server will import the drive.
+		// ostor server does that, and so does ostor serve without arguments in the image.
+		mayImport := server == serverName || !named
+		imports := daemon.IsDrive(dir) && mayImport
+		if dir != "" && !imports {
 			err := c.CheckContent(dir, server == serverName)
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
 		}
-		if c.Console == "" { // it finds a free port
+		// Without an address, the server finds a free port for the console.
+		if c.Console == "" {
 			c.Console = "127.0.0.1:0"
 		}
 	}

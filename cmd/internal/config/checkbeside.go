@@ -12,14 +12,15 @@ import (
 	"ostor/internal/fault"
 )
 
-// AddCheckFlag gives the command of the agent the flag with which a running agent lets the next
-// one check its settings.
+// AddCheckFlag adds a hidden flag to the agent's command. A running agent starts its successor with
+// this flag, to learn whether the successor would accept its settings.
 func AddCheckFlag(cmd *cobra.Command) {
 	cmd.Flags().StringSlice(daemon.CheckFlag, nil, "only check the settings, beside an agent that has these `PORTS`")
 	cmd.Flags().Lookup(daemon.CheckFlag).Hidden = true
 }
 
-// checkBeside returns why the agent would not start after the running one has ended.
+// checkBeside runs while another agent is still running. It returns the error with which this agent
+// would refuse to start once the other one has stopped.
 func checkBeside(cmd *cobra.Command, c daemon.Config, dir string, log *slog.Logger) error {
 	if err := checkStart(agentName, c, dir, true, log); err != nil {
 		return err
@@ -43,7 +44,8 @@ func checkBeside(cmd *cobra.Command, c daemon.Config, dir string, log *slog.Logg
 	return nil
 }
 
-// checkPortFree listens on an address for a moment, unless it has no port or one of the own ports.
+// checkPortFree checks that an address is free, by listening on it for a moment. It skips addresses
+// without a port, and the ports in own, which the running agent will release.
 func checkPortFree(ctx context.Context, address string, own []string) error {
 	host, port, _ := net.SplitHostPort(address)
 	if port == "" || host == "unix" || slices.Contains(own, port) {

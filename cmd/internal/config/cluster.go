@@ -26,8 +26,9 @@ const commandWait = 10 * time.Second
 var errMountHangs = fault.New(fault.Unavailable, "the storage has not answered for %v: does the mount hang?",
 	commandWait)
 
-// withCluster returns the cluster's value for a setting, unless the operator has made it on this
-// host. So the cluster also wins over what the package or ostor cluster has chosen.
+// withCluster chooses between the host's value of a setting and the cluster's value. The host's
+// value wins if the operator has set it. The cluster's value wins over defaults, and over values
+// that the package or ostor cluster has written on the host.
 func (r *reader) withCluster(s *settings.Setting, ofHost value) value {
 	text, isSet := r.cluster[s.Name]
 	if !isSet || !s.IsShared() {
@@ -39,13 +40,17 @@ func (r *reader) withCluster(s *settings.Setting, ofHost value) value {
 	return value{Kind: fromCluster, text: text}
 }
 
-// readClusterOfCommand reads the settings of the store that a command works on. A store that is
-// missing or damaged has none, because the commands that restore and repair it must run.
+// readClusterOfCommand reads the cluster's settings from the store that a command works on. A
+// missing or damaged store counts as having no settings, because the commands that restore and
+// repair a store must still run.
 func (r *reader) readClusterOfCommand() error {
 	flags := r.cmd.Flags()
 	needsStore := flags.Lookup(cli.MountFlag) != nil
 	usesShared := slices.ContainsFunc(r.own, func(name string) bool { return settings.Get(name).IsShared() })
-	if flags.Changed("endpoint-url") || !needsStore && !usesShared {
+	if flags.Changed("endpoint-url") {
+		return nil
+	}
+	if !needsStore && !usesShared {
 		return nil
 	}
 	err := r.awaitCluster(commandWait, func() (map[string]string, error) { return readForHosts(r.storeOfCommand()) })
@@ -76,12 +81,14 @@ func (r *reader) storeOfCommand() string {
 	return dir
 }
 
-// readCluster reads the settings of the store in dir, if there is one. A limit of 0 is none.
+// readCluster reads the settings of the store in dir, if there is one. limit is the timeout, and 0
+// means no timeout.
 func (r *reader) readCluster(dir string, limit time.Duration) error {
 	return r.awaitCluster(limit, func() (map[string]string, error) { return readForHosts(dir) })
 }
 
-// awaitCluster sets r.cluster to the result of read, which goes on by itself if the mount hangs.
+// awaitCluster calls read, and stores its result in r.cluster. If the mount hangs for longer than
+// limit, it returns errMountHangs and leaves read running in the background.
 func (r *reader) awaitCluster(limit time.Duration, read func() (map[string]string, error)) error {
 	ctx := r.cmd.Context()
 	if ctx == nil {
@@ -123,12 +130,13 @@ func readForHosts(dir string) (map[string]string, error) {
 	return s.ForHosts(), nil
 }
 
-// clusterEvery is how often a server looks whether the settings of the cluster have changed.
+// clusterEvery is how often a server checks whether the settings of the cluster have changed.
 const clusterEvery = 10 * time.Second
 
-// followCluster calls adopt with the values for hosts after each change of a store's settings,
-// until ctx ends. While nothing changes, a look costs one listing. After an error the next look
-// tries again, and ostor status reports what is wrong with the store.
+// followCluster polls the settings of a store until ctx is cancelled. After each change, it calls
+// adopt with the values that are meant for hosts. While nothing changes, a poll costs one listing
+// of a directory. Errors are ignored: the next poll retries, and ostor status reports what is wrong
+// with the store.
 func followCluster(ctx context.Context, dir string, adopt func(map[string]string)) {
 	var fsys fsbackend.FS
 	var seen cluster.Epoch

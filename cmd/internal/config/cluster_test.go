@@ -36,7 +36,8 @@ func newStore(t *testing.T) string {
 	return dir
 }
 
-// expectOutput runs ostor config, and looks for patterns in its output or its error.
+// expectOutput runs ostor config with the arguments in line, and checks that its output or its
+// error matches each pattern.
 func expectOutput(t *testing.T, line string, patterns ...string) {
 	t.Helper()
 	out, err := run(Command(), strings.Fields(line)...)
@@ -79,7 +80,7 @@ func TestChangeIsChecked(t *testing.T) {
 		"set backup-every=1h backup-dir=" + dir + "/b": "is in the ostor directory",
 		"set https-cert=/missing https-key=/missing":   "would not start on this host.*/missing",
 		"set trusted-proxy=nonsense":                   "trusted-proxy in the settings of the cluster",
-		"set public-url=s3.example":                    "want a URL", // The other hosts would get it.
+		"set public-url=s3.example":                    "want a URL", // This host overrides it, but others do not.
 		"set region=eu region=us":                      "named twice",
 		"set region":                                   "has no value",
 		"unset":                                        "name a setting",
@@ -89,8 +90,7 @@ func TestChangeIsChecked(t *testing.T) {
 	expectOutput(t, "list", "All settings have their defaults")
 }
 
-// TestMendMistakes checks that an operator can remove settings with which the host no longer
-// starts.
+// TestMendMistakes checks that an operator can unset settings that keep the host from starting.
 func TestMendMistakes(t *testing.T) {
 	asSystemDir(t, nil)
 	newStore(t)
@@ -122,7 +122,8 @@ func TestCommandsReadCluster(t *testing.T) {
 	}
 }
 
-// TestServiceFollowsCluster checks that only the log level changes in a server that runs.
+// TestServiceFollowsCluster checks that a running server applies the cluster's new log level, logs
+// that other new settings need a restart, and does not read the host's files for that.
 func TestServiceFollowsCluster(t *testing.T) {
 	system := asSystemDir(t, nil)
 	r, log := startService(t, Service{Program: settings.Agentd})
@@ -148,8 +149,8 @@ func TestStoreAppearsLate(t *testing.T) {
 	}
 }
 
-// TestChildKeepsAgentsValues checks that a file which was edited after the start of an agent does
-// not reach its children, not even where the agent has no value.
+// TestChildKeepsAgentsValues checks that the children of an agent ignore a file that was edited
+// after the agent's start, even for settings that are empty in the agent.
 func TestChildKeepsAgentsValues(t *testing.T) {
 	asSystemDir(t, map[string]string{mainFile: "region: edited\ndomain: [edited.example]"})
 	for _, variable := range []string{"_OSTOR_CHILD", settings.FromAgentVariable} {

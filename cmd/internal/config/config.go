@@ -1,7 +1,7 @@
 // Package config reads the settings of ostor's programs, whose table is in internal/settings. Flags
-// win over the environment, the environment wins over the configuration files, and those over the
-// defaults (layers.go). The settings of the cluster come between the defaults and what the operator
-// has written on the host (cluster.go).
+// win over the environment, the environment wins over the configuration files, and the files win
+// over the defaults (layers.go). The settings of the cluster win over the defaults, but not over
+// what the operator has written on the host (cluster.go).
 //
 // Each source gives the text that its author wrote. Only the setting decides what the text means,
 // so a value is the same in a flag, a variable and a file of any format.
@@ -25,11 +25,11 @@ import (
 	"ostor/internal/settings"
 )
 
-// Other marks a flag that has the name of a setting and another meaning.
+// Other is the annotation for a flag that has the name of a setting, but means something else.
 const Other = "ostor_other"
 
 // Add adds the named settings as flags, and --config, to a command. It returns the function that
-// reads the settings when the command runs. Mistakes in them are wrong usage.
+// reads the settings when the command runs. That function reports a bad setting as a usage error.
 func Add(cmd *cobra.Command, names ...string) func() (daemon.Config, error) {
 	r := newReader(cmd, names)
 	return r.forCommand(r.readClusterOfCommand)
@@ -41,6 +41,8 @@ func AddOfHost(cmd *cobra.Command, names ...string) func() (daemon.Config, error
 	return newReader(cmd, names).forCommand(func() error { return nil })
 }
 
+// forCommand returns the function with which a command reads its settings. After its first success,
+// that function does not read the cluster's settings again, and logs no more warnings.
 func (r *reader) forCommand(readCluster func() error) func() (daemon.Config, error) {
 	warned := false
 	return func() (daemon.Config, error) {
@@ -62,11 +64,12 @@ func (r *reader) forCommand(readCluster func() error) func() (daemon.Config, err
 type reader struct {
 	cmd  *cobra.Command
 	own  []string // the settings that the command uses
-	file string   // of --config
+	file string   // the value of --config
 	// cluster has the values that the cluster has for its hosts, by name. It is nil while no store
 	// has been read.
 	cluster map[string]string
-	// forced names the settings for which the cluster wins even over the host, for a trial.
+	// forced names the settings for which the cluster's value wins even over the operator's value
+	// on this host. It serves to try out a value.
 	forced []string
 }
 
@@ -76,7 +79,9 @@ func newReader(cmd *cobra.Command, names []string) *reader {
 		if s := settings.Get(name); s.HasFlag() {
 			addFlag(cmd.Flags(), s)
 		}
-		if name == "profile" { // to other commands, --profile is a profile of the AWS tools
+		// The flag gets a second name, because to other commands --profile is a profile of the AWS
+		// tools.
+		if name == "profile" {
 			Rename(cmd.Flags(), name, "lease-profile")
 		}
 	}
@@ -85,14 +90,15 @@ func newReader(cmd *cobra.Command, names []string) *reader {
 	return r
 }
 
-// read reads all settings. It returns a loader also with an error.
+// read reads all settings. The loader that it returns is never nil, even with an error.
 func (r *reader) read() (*loader, error) { return r.loadUnless(r.layers()) }
 
-// readFrom is read with the files in some directories, and further files.
+// readFrom is like read, but takes the configuration files from dirs, followed by files.
 func (r *reader) readFrom(dirs []string, files ...string) (*loader, error) {
 	return r.loadUnless(r.layersFrom(dirs, files...))
 }
 
+// loadUnless calls load, unless reading the layers has failed with err.
 func (r *reader) loadUnless(layers *layers, err error) (*loader, error) {
 	if err != nil {
 		return &loader{}, err
@@ -125,7 +131,8 @@ func (r *reader) layersFrom(dirs []string, files ...string) (*layers, error) {
 	return layers, nil
 }
 
-// load parses the values that win. It returns a loader also with an error.
+// load parses, for each setting, the value of the source that wins. The loader that it returns is
+// never nil, even with an error.
 func (r *reader) load(layers *layers) (*loader, error) {
 	l := &loader{own: r.own, sources: map[string]source{}}
 	l.config.Sources.Cluster = r.cluster
@@ -141,8 +148,9 @@ func (r *reader) load(layers *layers) (*loader, error) {
 		}
 		l.noteWritten(s.Name, v)
 	}
-	// The package's size is for the package's log. It must not delete lines from a file that the
-	// operator has named, and that another program may rotate.
+	// The access-log-size that the package has set is meant for the package's own log. Ignore it if
+	// the operator has named another file: ostor must not delete lines from that file, and another
+	// program may rotate it.
 	if l.config.AccessLog != "" && isChosenForUser(l.sources["access-log-size"].File) {
 		l.config.AccessLogSize = 0
 		l.sources["access-log-size"] = source{Kind: fromDefault}
@@ -157,16 +165,16 @@ func (r *reader) load(layers *layers) (*loader, error) {
 type value struct {
 	source
 	written
-	text   string   // unless it is a list
-	items  []string // if it is a list
+	text   string   // the value, unless it is a list
+	items  []string // the value, if it is a list
 	isList bool
 	// isNumber is true for a number without quotes in a file.
 	isNumber bool
-	// isDefault is true if nobody has made the setting, or if its key in a file has no value.
+	// isDefault is true if no source sets the setting, or if its key in a file has no value.
 	isDefault bool
 }
 
-// isOwn reports whether the operator has made the setting on this host.
+// isOwn reports whether the operator has set the value on this host.
 func (v value) isOwn() bool { return !v.isDefault && v.Kind != fromCluster && !isChosenForUser(v.File) }
 
 // source is where a value comes from.
@@ -174,7 +182,7 @@ type source struct {
 	Kind     string `json:"source"`
 	Variable string `json:"variable,omitempty"`
 	File     string `json:"file,omitempty"`
-	Line     int    `json:"line,omitempty"` // 0 = unknown
+	Line     int    `json:"line,omitempty"` // 0 if the line is unknown
 }
 
 // The kinds of sources.
@@ -212,10 +220,10 @@ func (s source) where(name string) string {
 	return s.location()
 }
 
-// loader parses the values of one reading, and has its result.
+// loader parses the values of all settings once, and keeps the result.
 type loader struct {
 	config   daemon.Config
-	sources  map[string]source // of all settings
+	sources  map[string]source // where each setting comes from, by name
 	own      []string          // the settings that the command uses
 	warnings []warning
 }
@@ -225,8 +233,9 @@ type warning struct{ message, where, advice string }
 
 var flagName = regexp.MustCompile(`--[a-z0-9-]+`)
 
-// locate adds files and variables to an error of Config.Complete, which calls each setting a flag.
-// It reads only the names of the flags, which never change, and skips the quoted values.
+// locate adds to an error of Config.Complete where each setting in it was set, if that was not on
+// the command line. Complete names every setting as a flag, so locate searches the error's text for
+// flags, outside of quoted values. The names of flags never change.
 func (l *loader) locate(err error) error {
 	if err == nil {
 		return nil

@@ -62,7 +62,8 @@ func TestConfigPrecedence(t *testing.T) {
 	}
 }
 
-// TestNamesOfMinIO checks that the settings of the first user also have their names in MinIO.
+// TestNamesOfMinIO checks that MinIO's variables also set the first user and buckets, and that
+// ostor's variables win over them.
 func TestNamesOfMinIO(t *testing.T) {
 	t.Setenv("MINIO_ROOT_USER", "root")
 	t.Setenv("MINIO_ROOT_PASSWORD", "from-minio")
@@ -77,8 +78,8 @@ func TestNamesOfMinIO(t *testing.T) {
 	}
 }
 
-// TestSampleFile checks that every setting in the sample of the packages exists and has a good
-// value.
+// TestSampleFile checks that every setting in contrib/ostor.yaml, the sample in the packages,
+// exists and has a valid value.
 func TestSampleFile(t *testing.T) {
 	t.Parallel()
 	sample, err := os.ReadFile("../../../contrib/ostor.yaml")

@@ -10,8 +10,8 @@ import (
 // DefaultDir is the store of an ostor serve that was given none.
 const DefaultDir = "ostor-data"
 
-// DirArg is cli.DirArg, but it knows the directory of the cluster that this host was added to,
-// and the directory of ostor.service.
+// DirArg is like cli.DirArg, but has two more fallbacks: the directory of the cluster that this
+// host was added to, and then the directory of ostor.service.
 func DirArg(args []string) (string, error) {
 	dir, err := cli.DirArg(args)
 	if !errors.Is(err, cli.ErrNoDir) {
@@ -22,14 +22,15 @@ func DirArg(args []string) (string, error) {
 			return m.Mount, nil
 		}
 	}
-	if dir := cli.StoreIn(daemon.PackagedDir); daemon.IsStore(dir) == nil { // it may be an imported drive
+	// The service's directory may be an imported drive of MinIO, with the store inside of it.
+	if dir := cli.StoreIn(daemon.PackagedDir); daemon.IsStore(dir) == nil {
 		return dir, nil
 	}
 	return "", err
 }
 
-// OrDefaultDir returns the arguments of a command that changes nothing. They name DefaultDir if it
-// is a store, and nothing else names one.
+// OrDefaultDir returns DefaultDir as the only argument if that directory is a store, and nothing
+// else names a store. Otherwise it returns args. It is for commands that change nothing.
 func OrDefaultDir(args []string) []string {
 	if _, err := DirArg(args); len(args) == 0 && errors.Is(err, cli.ErrNoDir) && daemon.IsStore(DefaultDir) == nil {
 		return []string{DefaultDir}

@@ -18,21 +18,24 @@ import (
 type entry struct {
 	value
 	key       string
-	line      int  // 0 = unknown
-	isNull    bool // there is no value
-	isSection bool // the value has keys, or lists, of its own
+	line      int  // 0 if the line is unknown
+	isNull    bool // the key has no value
+	isSection bool // the value is nested: it contains keys or lists
 }
 
-// errUnknownKey tags the error about a key that is no setting. Its text has no value.
+// errUnknownKey tags the error about a key that is not a setting. That error quotes only the key
+// and no value, so it is safe to log.
 var errUnknownKey = errors.New("unknown key")
 
 // decodeFile returns the settings in the content of a configuration file, by their names. A file
-// may have settings of other commands, but none that no command knows.
+// may have settings of other commands, but a key that no command knows is an error.
 func decodeFile(file string, content []byte) (map[string]value, error) {
 	text := parse.Text(content)
 	entries, err := parseFile(filepath.Ext(file), text)
 	if err != nil {
-		at := bytes.IndexRune(text, '\u00a0') // from a web page, and invisible in an editor
+		// A no-break space gets into a file by pasting from a web page, and is invisible in an
+		// editor.
+		at := bytes.IndexRune(text, '\u00a0')
 		if at >= 0 && !errors.Is(err, yamldoc.ErrNoBreakSpace) {
 			err = fmt.Errorf("%w; line %d has a no-break space: type a normal one", err, lineAt(text, int64(at)))
 		}
@@ -45,6 +48,9 @@ func decodeFile(file string, content []byte) (map[string]value, error) {
 		location := e.location()
 		known := slices.Contains(hostNames, name)
 		former, twice := values[name]
+		isEmptyText := !e.isNull && !e.isList && e.text == ""
+		emptyMeansFalse := name == "sigv2" || name == "default-cors"
+		differs := former.text != e.text || !slices.Equal(former.items, e.items)
 		switch {
 		case !known:
 			err := fault.New(fault.Invalid, "%s: unknown key %.60q; %s", location, e.key, adviceForKey(name))
@@ -52,16 +58,21 @@ func decodeFile(file string, content []byte) (map[string]value, error) {
 		case e.isSection:
 			return nil, fault.New(fault.Invalid, "%s: settings are not nested; write the value right after the key",
 				e.where(name))
-		case !e.isNull && !e.isList && e.text == "" && (name == "sigv2" || name == "default-cors"):
-			e.text = "false" // as 0.1.0 read it: the default would allow more
-		case e.isNull && e.readings != nil && !twice: // it has no effect, but its author may think so
+		case isEmptyText && emptyMeansFalse:
+			// Release 0.1.0 read an empty text as false. Falling back to the default, which is
+			// true, would allow more requests.
+			e.text = "false"
+		case e.isNull && e.readings != nil && !twice:
+			// The parser has found no value, but the line looks as if it had one. Keep the entry,
+			// so that noteWritten can report the doubt.
 			e.isDefault = true
-		case e.isNull, !e.isList && e.text == "" && !takesText(name): // as in a template that is not filled in
+		case e.isNull, isEmptyText && !takesText(name):
+			// Skip a key without a value, such as one in a template that was not filled in.
 			continue
 		case name == "root-password":
 			return nil, fault.New(fault.Invalid, "%s: everybody may be able to read this file: write root-password "+
 				"into a file of its own, and name that in root-password-file", location)
-		case twice && !former.isDefault && (former.text != e.text || !slices.Equal(former.items, e.items)):
+		case twice && !former.isDefault && differs:
 			return nil, fault.New(fault.Invalid, "%s is set again, after %s; remove one of them", e.where(name),
 				former.where(name))
 		}
@@ -70,8 +81,8 @@ func decodeFile(file string, content []byte) (map[string]value, error) {
 	return values, nil
 }
 
-// takesText reports whether an empty text is a value of a setting. For ostor serve, an empty listen
-// is any free port.
+// takesText reports whether a setting's value is text, so that the empty text is a valid value. For
+// example, an empty listen makes ostor serve take any free port.
 func takesText(name string) bool { return settings.Get(name).Type.Form == settings.FormText }
 
 // adviceForKey says what to write instead of a key that is not a setting.
@@ -100,7 +111,8 @@ func parseFile(extension string, text []byte) ([]entry, error) {
 	case ".env", ".dotenv":
 		return parseVariables(text)
 	}
-	// A text with settings is valid in only one of these, or means the same in both JSON and YAML.
+	// The extension is unknown, so try each format. The order does not matter: a text with settings
+	// is valid in only one of them, or means the same in JSON and in YAML.
 	for _, parse := range []func([]byte) ([]entry, error){parseJSON, parseTOML, parseYAML} {
 		if entries, err := parse(text); err == nil {
 			return entries, nil

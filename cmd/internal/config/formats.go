@@ -24,7 +24,8 @@ import (
 // The parsers keep each value as it is written. The types of the formats would change it: for YAML,
 // 012345 is an octal number.
 
-// maxKeys is many times the number of settings. The work for one key may grow with the whole text.
+// maxKeys limits the keys in a file to many times the number of settings. Without a limit, parsing
+// could take quadratic time, because the work for one key may grow with the whole text.
 const maxKeys = 1000
 
 var errManyKeys = fault.New(fault.Invalid, "it has more than %d keys, the limit for settings; is it the right file?",
@@ -101,7 +102,8 @@ func parseJSON(text []byte) (entries []entry, err error) {
 	} else if err != nil {
 		return nil, fault.New(fault.Invalid, `it is not a JSON object; write one such as {"region": "eu"}`)
 	}
-	d := json.NewDecoder(bytes.NewReader(text)) // the map hides keys that are there twice
+	// Decode again, key by key, because the map hides duplicate keys.
+	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	if _, err := d.Token(); err != nil {
 		return nil, err
@@ -153,7 +155,9 @@ func jsonEntry(v any) (e entry) {
 func parseTOML(text []byte) (entries []entry, err error) {
 	var p unstable.Parser
 	keys := 0
-	for p.Reset(text); p.NextExpression(); { // Unmarshal compares each key with all earlier ones
+	// Count the keys first. Unmarshal takes quadratic time: it compares each key with all earlier
+	// ones.
+	for p.Reset(text); p.NextExpression(); {
 		keys += tomlKeys(p.Expression())
 		if keys > maxKeys {
 			return nil, errManyKeys
@@ -173,7 +177,9 @@ func parseTOML(text []byte) (entries []entry, err error) {
 		e := entry{isSection: true}
 		if n.Kind == unstable.KeyValue {
 			e = tomlEntry(n.Value())
-			if v := n.Value(); e.isNumber { // a word such as 2026#winter is a number and a comment
+			// TOML reads a word such as 2026#winter as a number and a comment. Keep the whole word
+			// as another reading.
+			if v := n.Value(); e.isNumber {
 				line, _, _ := bytes.Cut(text[v.Raw.Offset:], []byte("\n"))
 				if bytes.HasPrefix(line, []byte(e.text+"#")) {
 					e.readings = []string{string(bytes.TrimSpace(line))}
@@ -191,7 +197,7 @@ func parseTOML(text []byte) (entries []entry, err error) {
 	return entries, p.Error()
 }
 
-// tomlKeys counts the keys in a node, and their parts between dots.
+// tomlKeys counts the keys in a node. Each part of a dotted key counts as one.
 func tomlKeys(n *unstable.Node) (keys int) {
 	if n.Kind == unstable.Key {
 		return 1
@@ -202,7 +208,8 @@ func tomlKeys(n *unstable.Node) (keys int) {
 	return keys
 }
 
-// tomlCause returns the cause of an error without the functions that failed on the way.
+// tomlCause returns the text of an error of package toml, without the package's prefix and without
+// the details of strconv.
 func tomlCause(err error) string {
 	//nolint:gocritic // package toml has no types for its causes
 	cause, _, _ := strings.Cut(strings.TrimPrefix(err.Error(), "toml: "), ": strconv.")
@@ -226,14 +233,15 @@ func tomlEntry(n *unstable.Node) (e entry) {
 	return e
 }
 
-// parseVariables reads lines such as REGION=eu or OSTOR_REGION=eu. As in a shell, the last one
-// wins.
+// parseVariables reads lines such as REGION=eu or OSTOR_REGION=eu. If a variable is set twice, the
+// last line wins, as in a shell.
 func parseVariables(text []byte) (entries []entry, err error) {
 	if err := checkVariables(text); err != nil {
 		return nil, err
 	}
 	variables, err := gotenv.StrictParse(bytes.NewReader(text))
-	if err != nil { // which has the line, and so perhaps a secret
+	if err != nil {
+		// The error of gotenv is not shown, because it quotes the line, which may have a secret.
 		return nil, fault.New(fault.Invalid, "a line is not a variable, or a quote is not closed; write lines such as "+
 			"OSTOR_REGION=eu")
 	}
@@ -244,23 +252,25 @@ func parseVariables(text []byte) (entries []entry, err error) {
 	return entries, nil
 }
 
-// maxVariablesBytes is the limit for a file of variables. After a quote that is not closed, the
-// time of gotenv grows with the square of the rest.
+// maxVariablesBytes limits the size of a file of variables. After a quote that is not closed,
+// gotenv takes time quadratic in the length of the remaining text.
 const maxVariablesBytes = 64 << 10
 
 var (
-	// keyAndValue has a key, and a value that may go on over several lines in quotes.
+	// keyAndValue matches a key and its value. A value in quotes may go on over several lines.
 	keyAndValue  = regexp.MustCompile(`(?m)^[^#\n=:]*?([\w.]+)\s*[=:][ \t]*((?:"(?:\\.|[^"])*"|'[^']*')?.*)`)
 	usedVariable = regexp.MustCompile(`\$\{?([A-Z0-9_]+)`)
 )
 
-// checkVariables bounds the work of gotenv, in which each line A=$A$A doubles a value.
+// checkVariables refuses a file that gotenv would take too long to expand. For example, each line
+// A=$A$A doubles the size of a value.
 func checkVariables(text []byte) error {
 	if len(text) > maxVariablesBytes {
 		return fault.New(fault.Invalid, "it is larger than %s, the limit for a file of variables",
 			parse.FormatSize(maxVariablesBytes))
 	}
-	copies, total := map[string]int{}, 0 // copies counts the other values that a value contains
+	copies := map[string]int{} // for each variable, how many other values are expanded into it
+	total := 0
 	for _, m := range keyAndValue.FindAllStringSubmatch(lineEnds.Replace(string(text)), -1) {
 		contained := 0
 		for _, used := range usedVariable.FindAllStringSubmatch(m[2], -1) {

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// TestLargeFiles has files that would take minutes or gigabytes without their limits.
+// TestLargeFiles checks the limits on configuration files, with files that would otherwise take
+// minutes or gigabytes to parse.
 func TestLargeFiles(t *testing.T) {
 	many := func(format string) string {
 		var b strings.Builder

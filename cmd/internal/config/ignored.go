@@ -15,8 +15,8 @@ import (
 	"ostor/internal/settings"
 )
 
-// warnOfIgnored logs the files and settings that somebody has meant for a server, and that have no
-// effect. Like the warnings about variables, they show at every log level.
+// warnOfIgnored logs the files and settings that are meant for a server but have no effect on it.
+// Like the warnings about unknown variables, these warnings show at every log level.
 func (r *reader) warnOfIgnored(l *loader, server string, w io.Writer) error {
 	c := l.config
 	c.Log = "warn"
@@ -42,12 +42,14 @@ func (r *reader) warnOfIgnored(l *loader, server string, w io.Writer) error {
 	return nil
 }
 
-// whyIdle says why a setting has no effect on a server, or returns "". Files and variables are
-// shared, so it is silent about one that another program of the same host may use.
+// whyIdle returns advice for a setting that has no effect on a server, or "" if there is nothing to
+// say. All programs of a host share its files and variables, so whyIdle does not complain about a
+// setting in them that another program may use.
 func whyIdle(name string, s source, c *daemon.Config, server string) string {
 	alone := server == serveName || server == serverName
-	noConsole := c.Console == daemon.NoConsole || c.Console == "" && !alone
+	noConsole := c.Console == daemon.NoConsole || (c.Console == "" && !alone)
 	isFlag := s.Kind == fromFlag
+	isFirstStep := strings.HasPrefix(name, "root-") || name == "default-buckets"
 	switch {
 	case !alone && server != agentName && server != gatewayName:
 	case isChosenForUser(s.File), name == "listen" && slices.Contains(c.Gateways, c.Listen):
@@ -57,7 +59,7 @@ func whyIdle(name string, s source, c *daemon.Config, server string) string {
 		return "an agent takes the addresses of its gateways from the setting gateway"
 	case name == "gateway" && alone:
 		return "only ostor agentd reads it; this server has the setting listen"
-	case !alone && (strings.HasPrefix(name, "root-") || name == "default-buckets"):
+	case !alone && isFirstStep:
 		return "only ostor serve makes a first user and buckets; in a cluster, use ostor apply"
 	case name == "backup-every" && server == gatewayName && !isMember(c):
 		return "only ostor serve and ostor agentd make backups"

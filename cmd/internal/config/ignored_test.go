@@ -8,10 +8,12 @@ import (
 	"testing"
 )
 
+// TestNothingIsIgnoredWithoutAWord checks that ostor config warns of each file and setting that has
+// no effect, and of nothing else.
 func TestNothingIsIgnoredWithoutAWord(t *testing.T) {
 	for _, c := range []struct{ file, text, server, want string }{
 		{"ostor.yaml", "region: eu", "serve", ""},
-		{"ostor.yaml", "backup-keep: 30d", "serve", ""}, // for the timer
+		{"ostor.yaml", "backup-keep: 30d", "serve", ""}, // The backup timer uses it.
 		{"ostor.yml", "region: eu", "serve", "ostor.yml"},
 		{"conf.d/10-region.toml", "region = 'eu'", "serve", "10-region.toml"},
 		{"../ostor.yaml", "region: eu", "serve", "name it with --config"},
@@ -40,8 +42,12 @@ func TestNothingIsIgnoredWithoutAWord(t *testing.T) {
 			cmd.SetErr(&log)
 			cmd.SetArgs([]string{"--for", c.server})
 			err := cmd.Execute()
-			if got := log.String(); err != nil || !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			got := log.String()
+			if err != nil || !strings.Contains(got, c.want) {
 				t.Errorf("got %q and %v, want %q", got, err, c.want)
+			}
+			if c.want == "" && got != "" {
+				t.Errorf("got %q, want no warning", got)
 			}
 		})
 	}

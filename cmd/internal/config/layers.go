@@ -12,11 +12,12 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// layers has the flags, variables, files and defaults of one reading. viper decides which of them
-// wins. It converts nothing: its own decoders and getters would read 012345 as 5349, and a duration
-// of 3600 as nanoseconds.
+// layers has the flags, variables, files and defaults from one reading of the settings. viper only
+// decides which of them wins. It must not convert any value: its decoders and getters would read
+// 012345 as 5349, and a duration of 3600 as nanoseconds.
 //
-// Only this file knows viper. A Viper has no lock, so each reading makes its own.
+// Only this file uses viper. A Viper is not safe for concurrent use, so each reading creates its
+// own.
 type layers struct {
 	viper *viper.Viper
 	// texts has the source of each flag and variable, because viper returns only their text.
@@ -35,7 +36,7 @@ func newLayers(flags *pflag.FlagSet) (*layers, error) {
 			}
 			l.texts[name] = source{Kind: fromVariable, Variable: variable}
 		}
-		// The command may have defined the flag by itself.
+		// The flag may also be one that the command has defined itself.
 		if f := flags.Lookup(name); f != nil && f.Changed {
 			if _, other := f.Annotations[Other]; other {
 				continue
@@ -49,7 +50,7 @@ func newLayers(flags *pflag.FlagSet) (*layers, error) {
 	return l, nil
 }
 
-// mergeDir adds the files of a directory of settings. Those in conf.d come last.
+// mergeDir adds the configuration files of a directory. The files in conf.d come last, and so win.
 func (l *layers) mergeDir(dir string) error {
 	for _, name := range []string{packageFile, clusterFile, mainFile} {
 		if err := l.mergeFile(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -68,7 +69,8 @@ func (l *layers) mergeDir(dir string) error {
 	return nil
 }
 
-// mergeFile adds a file, which wins over all earlier ones. viper would read it without a limit.
+// mergeFile adds a file, which wins over all earlier files. It reads the file itself, because viper
+// has no limit on the size.
 func (l *layers) mergeFile(file string) error {
 	content, err := parse.ReadFile(file, parse.SettingsLimit)
 	if err != nil {
@@ -80,8 +82,10 @@ func (l *layers) mergeFile(file string) error {
 	}
 	layer := map[string]any{}
 	for name, v := range values {
-		if !v.isDefault || !l.viper.InConfig(name) { // a key without a value replaces none
-			layer[name] = v // viper replaces a struct as a whole, so it keeps its file and line
+		// A key without a value must not replace a value from an earlier file.
+		if !v.isDefault || !l.viper.InConfig(name) {
+			// viper merges a struct as a whole, so the value keeps its file and line.
+			layer[name] = v
 		}
 	}
 	return l.viper.MergeConfigMap(layer)

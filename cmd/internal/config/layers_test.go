@@ -108,8 +108,8 @@ func TestMistakesInDirectory(t *testing.T) {
 	}
 }
 
-// TestUnreadableDirectory checks that settings which may exist are not skipped. A link to itself
-// stops root too.
+// TestUnreadableDirectory checks that a file or directory of settings that cannot be read is an
+// error, and is not skipped. It uses a symbolic link to itself, which even root cannot read.
 func TestUnreadableDirectory(t *testing.T) {
 	for _, name := range []string{mainFile, dropInDir} {
 		if err := os.Symlink(name, filepath.Join(asSystemDir(t, nil), name)); err != nil {
@@ -181,7 +181,8 @@ func TestUserDir(t *testing.T) {
 	}
 }
 
-// TestSizeOfPackagesLog checks that only the operator bounds a log that they have named.
+// TestSizeOfPackagesLog checks that the package's access-log-size does not apply to a log file that
+// the operator has named.
 func TestSizeOfPackagesLog(t *testing.T) {
 	for settings, want := range map[string]string{
 		"":                                 "1024",

@@ -20,7 +20,7 @@ import (
 
 const minioPrefix = "MINIO_"
 
-// fromMinIO are the settings that people bring along from MinIO, with its prefix.
+// fromMinIO are the settings that can also be set by a variable with MinIO's prefix.
 var fromMinIO = []string{"root-user", "root-user-file", "root-password", "root-password-file", "default-buckets"}
 
 // secretsDir is where MinIO's image looks for the files of keys, and where Compose puts secrets.
@@ -34,10 +34,10 @@ var usualFiles = map[string]string{"CONFIG_ENV": "config.env",
 // MinIOVariables reads the variables of MinIO that are not just another name of a setting. It
 // remembers them, so that it can warn of all others.
 type MinIOVariables struct {
-	used     []string
+	used     []string // the variables that have an effect, without the prefix
 	fromFile []string // the variables that ReadFile has set
-	// UsualFileError says why ReadFile could not read a config.env that no variable names. A store
-	// that has served must start all the same.
+	// UsualFileError says why ReadFile could not read the default config.env, which no variable
+	// names. ReadFile does not fail then, because a store that has served before must still start.
 	UsualFileError error
 }
 
@@ -47,11 +47,14 @@ func (m *MinIOVariables) Get(name string) string {
 	return parse.Line(os.Getenv(minioPrefix + name))
 }
 
-// ReadFile puts the variables of MinIO in the file MINIO_CONFIG_ENV_FILE into the environment. As
-// in MinIO, they win over those that are there, and a dollar sign is a character like any other.
+// ReadFile copies MinIO's variables from the file MINIO_CONFIG_ENV_FILE into the environment. As in
+// MinIO, the file wins over the environment, and a dollar sign has no special meaning.
 func (m *MinIOVariables) ReadFile(inImage bool) error {
-	for name, usual := range usualFiles { // people copy these from the image, where the files need not exist
-		if variable := minioPrefix + name + "_FILE"; inImage && os.Getenv(variable) == usual && findFile(name) == "" {
+	// MinIO's image sets the variables MINIO_*_FILE to names of files that need not exist, and
+	// people copy these variables. Unset each one whose file is missing.
+	for name, usual := range usualFiles {
+		variable := minioPrefix + name + "_FILE"
+		if inImage && os.Getenv(variable) == usual && findFile(name) == "" {
 			if err := os.Unsetenv(variable); err != nil {
 				return err
 			}
@@ -69,14 +72,15 @@ func (m *MinIOVariables) ReadFile(inImage bool) error {
 		file = cmp.Or(findFile("CONFIG_ENV"), file)
 	}
 	err := m.readFile(file)
-	if errors.Is(err, fs.ErrNotExist) { // MinIO starts too
+	// A missing file is no error, because MinIO starts without it too.
+	if errors.Is(err, fs.ErrNotExist) {
 		m.Ignore("CONFIG_ENV_FILE")
 		return nil
 	}
 	return err
 }
 
-// readFile sets all variables of a file, or none.
+// readFile sets MinIO's variables from a file. It sets none if a line is malformed.
 func (m *MinIOVariables) readFile(file string) error {
 	text, err := parse.TextFile(file, parse.SettingsLimit)
 	if err != nil {
@@ -92,16 +96,14 @@ func (m *MinIOVariables) readFile(file string) error {
 		if !ok {
 			return fault.New(fault.Invalid, "line %d of %s is not NAME=VALUE", i+1, file)
 		}
-		if n := len(value); n >= 2 && value[0] == value[n-1] && (value[0] == '"' || value[0] == '\'') {
-			value = value[1 : n-1]
-		}
 		if name, ok := strings.CutPrefix(strings.TrimSpace(name), minioPrefix); ok {
-			values[name] = value
+			values[name] = unquote(value)
 		}
 	}
 	for name, value := range values {
 		m.fromFile = append(m.fromFile, name)
 		err := os.Setenv(minioPrefix+name, value)
+		// A root user or password in this file wins over a MINIO_ROOT_*_FILE from the environment.
 		if err == nil && strings.HasPrefix(name, "ROOT_") && value != "" && values[name+"_FILE"] == "" {
 			err = os.Unsetenv(minioPrefix + name + "_FILE")
 		}
@@ -112,8 +114,21 @@ func (m *MinIOVariables) readFile(file string) error {
 	return nil
 }
 
-// findFile returns the file that MinIO's image would read for MINIO_name_FILE, or "". That image
-// works in /, and our usual one does not.
+// unquote removes one pair of matching single or double quotes around a value.
+func unquote(value string) string {
+	n := len(value)
+	if n < 2 || value[0] != value[n-1] {
+		return value
+	}
+	if value[0] != '"' && value[0] != '\'' {
+		return value
+	}
+	return value[1 : n-1]
+}
+
+// findFile returns the file that MinIO's image would read for MINIO_name_FILE, or "". It also tries
+// a relative name below /, which is the working directory in MinIO's image, but not in our usual
+// image.
 func findFile(name string) string {
 	file := cmp.Or(parse.Line(os.Getenv(minioPrefix+name+"_FILE")), usualFiles[name])
 	paths := []string{filepath.Join(secretsDir, file), file, filepath.Join("/", file)}
@@ -126,7 +141,7 @@ func findFile(name string) string {
 	return ""
 }
 
-// KMSKey returns the keys with which MinIO may have encrypted, each on a line.
+// KMSKey returns the keys with which MinIO may have encrypted its data, one key on each line.
 func (m *MinIOVariables) KMSKey(inImage bool) (string, error) {
 	var keys []string
 	var failed error
@@ -135,7 +150,8 @@ func (m *MinIOVariables) KMSKey(inImage bool) (string, error) {
 			keys = append(keys, key)
 		}
 		file := findSecret(m.Get(name + "_FILE"))
-		if usual := filepath.Join(secretsDir, usualFiles[name]); inImage {
+		usual := filepath.Join(secretsDir, usualFiles[name])
+		if inImage {
 			file = cmp.Or(findFile(name), file)
 		} else if file == "" && exists(usual) {
 			file = usual
@@ -155,13 +171,15 @@ func (m *MinIOVariables) KMSKey(inImage bool) (string, error) {
 	return strings.Join(keys, "\n"), nil
 }
 
-// Ignore makes a variable that Get has returned one of those without effect.
+// Ignore notes that a variable has no effect although Get has read it, so that WarnOfOthers reports
+// it.
 func (m *MinIOVariables) Ignore(name string) {
 	m.used = slices.DeleteFunc(m.used, func(used string) bool { return used == name })
 }
 
-// TakeOlderKeys takes the first user's keys from MinIO's older variables, unless a setting has
-// any part of them. Applications use these names too, so half a pair counts for nothing.
+// TakeOlderKeys takes the first user's keys from MinIO's older variables MINIO_ACCESS_KEY and
+// MINIO_SECRET_KEY, unless a setting already has one of the keys. It needs both variables, because
+// applications use these names too, and one alone may be theirs.
 func (m *MinIOVariables) TakeOlderKeys(c *daemon.Config) {
 	if c.RootUser+c.RootUserFile+c.RootPassword+c.RootPasswordFile == "" &&
 		hasKeyVariable("ACCESS_KEY") && hasKeyVariable("SECRET_KEY") {
@@ -172,16 +190,18 @@ func (m *MinIOVariables) TakeOlderKeys(c *daemon.Config) {
 	}
 }
 
-// TakeKeyFiles takes the first user's keys from the files that MinIO's image reads. As there, each
-// file wins over a variable, but not over the file MINIO_CONFIG_ENV_FILE.
+// TakeKeyFiles takes the first user's keys from the files that MinIO's image reads. As in that
+// image, such a file wins over a variable of the environment, but not over a variable in
+// MINIO_CONFIG_ENV_FILE.
 func (m *MinIOVariables) TakeKeyFiles(c *daemon.Config) {
 	take := func(text, file *string, name, older string) {
 		found := cmp.Or(findFile(name), findFile(older))
 		if found != "" && !slices.Contains(m.fromFile, name) {
-			*text, *file = "", found
+			*text = ""
+			*file = found
 			m.used = append(m.used, older+"_FILE")
 		} else if *text != "" {
-			*file = "" // MinIO ignores a missing file
+			*file = "" // MinIO ignores a missing file.
 		}
 	}
 	take(&c.RootUser, &c.RootUserFile, "ROOT_USER", "ACCESS_KEY")
@@ -200,11 +220,15 @@ func HasOwnKeys(c *daemon.Config) bool {
 	return false
 }
 
-// FindKeyFiles also looks for the files of the first user's keys where MinIO's image does.
+// FindKeyFiles looks in /run/secrets, as MinIO's image does, for those files of the first user's
+// keys that do not exist under their relative names. It updates the names in c.
 func FindKeyFiles(c *daemon.Config) {
-	c.RootUserFile, c.RootPasswordFile = findSecret(c.RootUserFile), findSecret(c.RootPasswordFile)
+	c.RootUserFile = findSecret(c.RootUserFile)
+	c.RootPasswordFile = findSecret(c.RootPasswordFile)
 }
 
+// findSecret returns the path of a file in secretsDir if the file exists only there. Otherwise it
+// returns file.
 func findSecret(file string) string {
 	if secret := filepath.Join(secretsDir, file); filepath.IsLocal(file) && !exists(file) && exists(secret) {
 		return secret
@@ -212,12 +236,18 @@ func findSecret(file string) string {
 	return file
 }
 
-// MayChooseKeys reports whether a variable would give MinIO other keys than its default ones.
+// MayChooseKeys reports whether a variable or a file might give MinIO other keys than its default
+// ones.
 func (m *MinIOVariables) MayChooseKeys() bool {
+	if slices.ContainsFunc([]string{"ACCESS_KEY", "SECRET_KEY", "CONFIG"}, hasKeyVariable) {
+		return true
+	}
+	hasUnreadEnvFile := hasKeyVariable("CONFIG_ENV") && !slices.Contains(m.used, "CONFIG_ENV_FILE")
+	if hasUnreadEnvFile {
+		return true
+	}
 	_, err := os.Stat(filepath.Join(secretsDir, usualFiles["ROOT_USER"]))
-	return slices.ContainsFunc([]string{"ACCESS_KEY", "SECRET_KEY", "CONFIG"}, hasKeyVariable) ||
-		hasKeyVariable("CONFIG_ENV") && !slices.Contains(m.used, "CONFIG_ENV_FILE") ||
-		!errors.Is(err, fs.ErrNotExist)
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 func hasKeyVariable(name string) bool {
@@ -234,8 +264,12 @@ func (m *MinIOVariables) WarnOfOthers(log *slog.Logger) {
 	for _, pair := range slices.Sorted(slices.Values(os.Environ())) {
 		variable, value, _ := strings.Cut(pair, "=")
 		name, ok := strings.CutPrefix(variable, minioPrefix)
-		if ok && value != "" && !slices.Contains(m.used, name) && !slices.Contains(fromMinIO, settings.Spelled(name)) &&
-			!slices.Contains(ignored(), variable) && !ofPlatform.MatchString(pair) {
+		if !ok || value == "" {
+			continue
+		}
+		hasEffect := slices.Contains(m.used, name) || slices.Contains(fromMinIO, settings.Spelled(name))
+		isForeign := slices.Contains(ignored(), variable) || ofPlatform.MatchString(pair)
+		if !hasEffect && !isForeign {
 			log.Warn("ignoring a variable of MinIO", "variable", variable, "advice", adviceForMinIO(name))
 		}
 	}
@@ -250,7 +284,7 @@ func adviceForMinIO(name string) string {
 	return "ostor has no such setting"
 }
 
-// minioAdvice says what takes the place of a variable. The first row that matches counts.
+// minioAdvice says what to use instead of a variable of MinIO. The first row that matches counts.
 var minioAdvice = []struct{ names, advice string }{
 	{"(ACCESS|SECRET)_KEY(_FILE)?", "for the first user's keys, set OSTOR_ROOT_USER and OSTOR_ROOT_PASSWORD"},
 	{"ADDRESS|API_PORT_NUMBER", "set OSTOR_LISTEN"},

@@ -2,8 +2,8 @@ package config
 
 import "testing"
 
-// TestOldMetricNames checks that the switch is on by default, and that turning it off is no reason
-// for a warning.
+// TestOldMetricNames checks that old-metric-names is on by default, and that turning it off causes
+// no warning.
 func TestOldMetricNames(t *testing.T) {
 	if c, _, err := load(); err != nil || c.OldMetricNames != nil {
 		t.Errorf("by default: %v, %v", c.OldMetricNames, err)

@@ -16,8 +16,8 @@ import (
 )
 
 // Process makes cmd the command of a program that serves a part of a cluster. Its argument is the
-// ostor directory, or OSTOR_MOUNT. run starts the servers, prints "ready", and returns when ctx has
-// ended and they have stopped.
+// ostor directory, or OSTOR_MOUNT. run starts the servers, prints "ready", and returns when ctx is
+// cancelled and the servers have stopped.
 func Process(cmd *cobra.Command, program settings.Programs,
 	run func(ctx context.Context, p *daemon.Process) error) *cobra.Command {
 	cmd.Args = cobra.MaximumNArgs(1)
@@ -46,7 +46,7 @@ func nameOf(cmd *cobra.Command, c *daemon.Config) string {
 	return name
 }
 
-// ParseService reads the id of --service, which must be of a type.
+// ParseService parses the value of --service, which must be the id of a service of type want.
 func ParseService(s string, want cluster.ServiceType) (cluster.ServiceID, error) {
 	n, err := cluster.ParseID(s)
 	if err != nil || cluster.ServiceID(n).Type() != want {

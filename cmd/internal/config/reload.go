@@ -30,12 +30,14 @@ log names each changed setting that needs a restart. If a file has a mistake, th
 
 // Service describes a command that runs until it is stopped, and reloads its settings at SIGHUP.
 type Service struct {
-	Program settings.Programs // chooses its settings in the table
-	// Store returns the store from which it takes the settings of the cluster. nil = it takes none.
+	Program settings.Programs // selects the command's settings from the table of all settings
+	// Store returns the store from which the command takes the settings of the cluster. If Store is
+	// nil, the command uses no settings of a cluster.
 	Store func(args []string) (string, error)
 	// Adjust, if not nil, lets the command's own flags change the settings after each reading.
 	Adjust func(*daemon.Config) error
-	// Run serves until the context of the command ends. log follows the setting log.
+	// Run serves until the context of the command is cancelled. The level of log follows the
+	// setting log, also after a reload.
 	Run func(args []string, c daemon.Config, log *slog.Logger) error
 }
 
@@ -43,8 +45,8 @@ type Service struct {
 func (s Service) Attach(cmd *cobra.Command) {
 	r := s.newReloader(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		// A SIGHUP waits here until the settings are read. It is caught until the process ends, so
-		// that it cannot cut a clean stop short either.
+		// A SIGHUP that comes before the settings are read waits in the channel. The signal is
+		// caught until the process ends, so that it cannot interrupt a clean stop either.
 		terminal := outputTerminal()
 		hangups := make(chan os.Signal, 1)
 		signal.Notify(hangups, syscall.SIGHUP)
@@ -60,7 +62,7 @@ func (s Service) Attach(cmd *cobra.Command) {
 		cmd.SetContext(ctx)
 		// Nothing waits for these goroutines, because their reads can hang.
 		if loglevel.IsChild() {
-			go r.level.Follow(os.Stdin) // the agent reloads for its children
+			go r.level.Follow(os.Stdin) // The agent reloads, and sends the level to its children.
 		} else {
 			go r.watch(ctx, hangups, terminal, stop)
 		}
@@ -79,13 +81,13 @@ func (s Service) Attach(cmd *cobra.Command) {
 type reloader struct {
 	Service
 	*reader
-	store   string        // "" = it takes no settings from a cluster
-	running daemon.Config // as at the start
+	store   string        // "" if the service uses no settings of a cluster
+	running daemon.Config // the settings with which the service has started
 	level   loglevel.Level
-	log     *slog.Logger // for the result of a reload, which shows at every level
+	log     *slog.Logger // logs the result of a reload, whatever the log level is
 
 	mu   sync.Mutex // orders reloads, and guards reader.cluster and host
-	host *layers    // of the last reading that had no mistake
+	host *layers    // the flags, variables and files of the last valid reading
 }
 
 func (s Service) newReloader(cmd *cobra.Command) *reloader {
@@ -121,7 +123,8 @@ func (r *reloader) start() (*slog.Logger, error) {
 	if err := r.adjust(&l.config); err != nil {
 		return nil, err
 	}
-	if !loglevel.IsChild() { // the agent has warned
+	// A child does not repeat the warnings that its agent has logged.
+	if !loglevel.IsChild() {
 		if err := r.warnOfIgnored(l, serverOf(r.cmd), r.cmd.ErrOrStderr()); err != nil {
 			return nil, err
 		}
@@ -164,8 +167,9 @@ func (r *reloader) adjust(c *daemon.Config) error {
 	return r.Adjust(c)
 }
 
-// watch reloads at each SIGHUP until ctx ends. A terminal that closes sends the same signal. If the
-// output of the process went to that terminal, watch calls stop: nobody can see or stop it there.
+// watch reloads at each SIGHUP until ctx is cancelled. A terminal that closes also sends SIGHUP. If
+// the output of the process went to that terminal, watch calls stop, because nobody could see or
+// stop the process there any more.
 func (r *reloader) watch(ctx context.Context, hangups <-chan os.Signal, terminal *os.File, stop func()) {
 	var lookAgain <-chan time.Time
 	for {
@@ -184,13 +188,15 @@ func (r *reloader) watch(ctx context.Context, hangups <-chan os.Signal, terminal
 		}
 		if signalled {
 			r.reload()
-			lookAgain = time.After(time.Second) // a shell can pass the signal on before its terminal closes
+			// A shell can forward the signal before its terminal closes, so check the terminal
+			// again a moment later.
+			lookAgain = time.After(time.Second)
 		}
 	}
 }
 
-// outputTerminal returns the output of the process that is a terminal. It returns nil if there is
-// none, or if the process was told to outlive its terminal, as by nohup.
+// outputTerminal returns stderr or stdout, whichever is a terminal. It returns nil if neither is,
+// or if the process was told to outlive its terminal, as by nohup.
 func outputTerminal() *os.File {
 	for _, f := range []*os.File{os.Stderr, os.Stdout} {
 		if isTerminal(f) && !signal.Ignored(syscall.SIGHUP) {
@@ -222,8 +228,8 @@ func (r *reloader) reload() {
 	r.apply(r.readAgain())
 }
 
-// apply sets the log level of a reading, and names the other settings that differ from those in
-// force.
+// apply makes the result of a reload take effect. It sets the log level, and logs each other
+// changed setting as needing a restart. After an error it only logs the error.
 func (r *reloader) apply(l *loader, err error) {
 	if err == nil {
 		err = r.adjust(&l.config)
@@ -247,7 +253,8 @@ func (r *reloader) apply(l *loader, err error) {
 }
 
 func (r *reloader) readAgain() (*loader, error) {
-	// A pipe would now be empty, which means all defaults, or its open would block.
+	// A pipe cannot be read twice. It would be empty, which would reset all settings to their
+	// defaults, or opening it would block.
 	if info, err := os.Stat(r.file); err == nil && !info.Mode().IsRegular() {
 		return nil, errors.New("--config names a pipe or a device, which cannot be read again")
 	}
@@ -257,7 +264,8 @@ func (r *reloader) readAgain() (*loader, error) {
 // quoted matches a value in an error.
 var quoted = regexp.MustCompile(`"(\\.|[^"\\])*"`)
 
-// withoutValues returns the text of an error for the log. A wrong value may be a misplaced secret.
+// withoutValues returns the text of an error with all quoted values hidden, for the log. A wrong
+// value may be a misplaced secret.
 func withoutValues(err error) string {
 	if errors.Is(err, errUnknownKey) {
 		return err.Error()

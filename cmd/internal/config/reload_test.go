@@ -38,7 +38,8 @@ func TestReload(t *testing.T) {
 		want  []string // in the log, in this order
 	}{
 		{"log: error\nregion: eu", slog.LevelError, []string{"need_restart=0"}},
-		// The same values in other words, a setting of others, and one that a flag has chosen.
+		// Nothing needs a restart here: the values are only spelled differently, over is a setting
+		// of another program, and the flag wins over profile.
 		{"log: debug\nregion: 'eu'\ncache: 32MiB\nsigv2: yes\nover: 3\nprofile: fast", slog.LevelDebug,
 			[]string{"need_restart=0"}},
 		{"log: error\naudit-token: hush\nroot-user: hush", slog.LevelError, []string{"setting=audit-token",
@@ -70,6 +71,8 @@ func TestReload(t *testing.T) {
 	}
 }
 
+// TestReloadKeepsLevel checks that a reload keeps the log level if the file cannot be read again,
+// or if a flag or Adjust has chosen the level.
 func TestReloadKeepsLevel(t *testing.T) {
 	t.Parallel()
 	quiet := func(c *daemon.Config) error {

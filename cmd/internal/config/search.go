@@ -13,7 +13,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// What a directory of settings has.
+// The names in a directory of settings, such as /etc/ostor.
 const (
 	mainFile  = "ostor.yaml"
 	dropInDir = "conf.d"
@@ -27,7 +27,8 @@ const (
 // ClusterFile returns the file for the settings that ostor cluster chooses.
 func ClusterFile() string { return filepath.Join(systemDir, clusterFile) }
 
-// isChosenForUser reports whether ostor, and not the operator, has written a file.
+// isChosenForUser reports whether a file was written by ostor cluster or the package, and not by
+// the operator.
 func isChosenForUser(file string) bool {
 	return file == ClusterFile() || file == filepath.Join(systemDir, packageFile)
 }
@@ -53,11 +54,11 @@ func Overrides() (map[string]string, error) {
 // systemDir has the settings of the host. Only tests change it.
 var systemDir = "/etc/ostor"
 
-// noUserDir is a variable that keeps a developer's own settings out of tests. Package longtest sets
-// it.
+// noUserDir names the variable that makes ostor ignore ~/.config/ostor. Package longtest sets it,
+// to keep a developer's own settings out of tests.
 const noUserDir = "_OSTOR_NO_USER_SETTINGS"
 
-// searchDirs returns the directories that are read without --config. A later one wins.
+// searchDirs returns the directories that are read without --config. A later directory wins.
 func searchDirs() []string {
 	if dir, ok := userDir(os.Geteuid()); ok {
 		return []string{systemDir, dir}
@@ -65,8 +66,9 @@ func searchDirs() []string {
 	return []string{systemDir}
 }
 
-// userDir returns a user's own directory of settings. It must belong to the user: after su or sudo,
-// HOME can be somebody else's. A service may have no home, or a sandbox that hides it.
+// userDir returns a user's own directory of settings. The directory must belong to the user,
+// because after su or sudo, HOME can be somebody else's. ok is false for root, and if the directory
+// is out of reach: a service may have no home, or a sandbox that hides it.
 func userDir(uid int) (dir string, ok bool) {
 	base, err := os.UserConfigDir()
 	if uid == 0 || err != nil || os.Getenv(noUserDir) != "" {
@@ -81,8 +83,8 @@ func userDir(uid int) (dir string, ok bool) {
 	return dir, ok && int(stat.Uid) == uid
 }
 
-// dropIns returns the YAML files of a directory, sorted by name. What editors and package managers
-// leave there is hidden or has another extension.
+// dropIns returns the YAML files of a directory, sorted by name. It skips hidden files and other
+// extensions, and so the leftovers of editors and package managers.
 func dropIns(dir string) (files []string, err error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
@@ -93,7 +95,8 @@ func dropIns(dir string) (files []string, err error) {
 	}
 	for _, e := range entries {
 		extension := strings.ToLower(filepath.Ext(e.Name()))
-		if (extension == ".yaml" || extension == ".yml") && !strings.HasPrefix(e.Name(), ".") {
+		isYAML := extension == ".yaml" || extension == ".yml"
+		if isYAML && !strings.HasPrefix(e.Name(), ".") {
 			files = append(files, filepath.Join(dir, e.Name()))
 		}
 	}

@@ -76,14 +76,18 @@ func readAssignments(args []string) (stored.Change, error) {
 	return c, nil
 }
 
-// cutDir takes the optional DIR from the start of some arguments. No name of a setting has a slash.
+// cutDir splits the optional DIR from the start of args. The first argument is DIR if it has a
+// slash, which no name of a setting has, or if it names a store and no setting.
 func cutDir(args []string) (dir, rest []string) {
 	if len(args) == 0 {
 		return nil, nil
 	}
 	name, _, _ := strings.Cut(args[0], "=")
+	if strings.Contains(name, "/") {
+		return args[:1], args[1:]
+	}
 	isName := settings.Find(settings.Spelled(name)) != nil || settings.ClusterSettingFor(name) != nil
-	if strings.Contains(name, "/") || !isName && daemon.IsStore(cli.StoreIn(args[0])) == nil {
+	if !isName && daemon.IsStore(cli.StoreIn(args[0])) == nil {
 		return args[:1], args[1:]
 	}
 	return nil, args
@@ -105,7 +109,8 @@ func (r *reader) openStore(arg []string) (dir string, fsys fsbackend.FS, err err
 	return dir, fsys, err
 }
 
-// changeCommand completes set or unset.
+// changeCommand adds to cmd the flags and the action that set and unset share. read turns the
+// arguments into a change.
 func changeCommand(cmd *cobra.Command, read func(args []string) (stored.Change, error)) *cobra.Command {
 	r := newReader(cmd, []string{"local-dir"})
 	cmd.Flags().Lookup("local-dir").Hidden = true
@@ -139,7 +144,7 @@ func changeCommand(cmd *cobra.Command, read func(args []string) (stored.Change, 
 // changed is the result of set or unset.
 type changed struct {
 	config admin.Config // has only the settings that were named
-	server string       // that runs on this host
+	server string       // the name of the server that runs on this host
 }
 
 // change checks a change, makes it, and records it in the audit log.
@@ -160,9 +165,10 @@ func (r *reader) change(dir string, fsys fsbackend.FS, change stored.Change) (*c
 	if err != nil {
 		return nil, err
 	}
-	// The webhook of the audit log must hear of its own change, so it comes from the former
-	// settings.
-	before, _ := r.load(host) // The change may be the one that mends a mistake.
+	// The audit log uses the settings from before the change, so that its webhook also learns of a
+	// change of the webhook itself. An error is ignored, because this change may be the one that
+	// fixes it.
+	before, _ := r.load(host)
 	if err := (trial{*r, server, dir, host}).checkChange(checked); err != nil {
 		return nil, cli.Usage(err)
 	}

@@ -14,7 +14,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// hostSettings are the rows that a host can make, and hostNames are their names. Both are sorted.
+// hostSettings are the settings that a host can set, and hostNames are their names. Both are
+// sorted.
 var (
 	hostSettings = settings.Where((*settings.Setting).OfHost)
 	hostNames    = settings.Names(hostSettings)
@@ -36,7 +37,7 @@ func addFlag(flags *pflag.FlagSet, s *settings.Setting) {
 	}
 }
 
-// textFlag keeps the text of a flag for loader.set.
+// textFlag is a flag that keeps its text unparsed, so that loader.set can parse it.
 type textFlag struct{ kind, text string }
 
 func (f *textFlag) Type() string   { return f.kind }
@@ -58,7 +59,8 @@ func (l *loader) set(fields settings.Fields, s *settings.Setting, v value) error
 		return err
 	}
 	l.warnOfDoubts(s, v, parsed)
-	// For these three, "off" means more than that nobody has made the setting.
+	// For most settings, "off" is the same as not set. For these three, it turns off what ostor
+	// would do by default.
 	switch {
 	case parsed.Off && s.Name == "console":
 		parsed = settings.Value{Text: daemon.NoConsole}
@@ -71,8 +73,8 @@ func (l *loader) set(fields settings.Fields, s *settings.Setting, v value) error
 	return nil
 }
 
-// parse reads a value. The files are shared, so a command does not judge the texts and lists of
-// settings that only other commands use.
+// parse parses a value. All commands share the configuration files, so a bad text or list is only
+// an error if this command uses the setting.
 func (l *loader) parse(s *settings.Setting, v value) (settings.Value, error) {
 	if d, ok := asNanoseconds(s, v); ok {
 		l.note(s.Name, v, "a duration without a unit counts as nanoseconds", "write "+parse.FormatDuration(d))
@@ -96,8 +98,9 @@ func (l *loader) parse(s *settings.Setting, v value) (settings.Value, error) {
 	return parsed, err
 }
 
-// asNanoseconds reads a duration that a program in Go has written into a file as a number. Whole
-// seconds can have no other unit: a billion seconds are 31 years.
+// asNanoseconds recognises a duration that a Go program has written into a file as a number of
+// nanoseconds. It accepts only multiples of a billion, which cannot be meant as seconds: a billion
+// seconds are 31 years.
 func asNanoseconds(s *settings.Setting, v value) (d time.Duration, ok bool) {
 	if s.Type != settings.Duration || !v.isNumber {
 		return 0, false
@@ -137,8 +140,9 @@ func isMinutes(text string) bool {
 	return err == nil && d < time.Hour
 }
 
-// refusePortsAlone refuses a port of S3 that is still alone, because this host is in no cluster.
-// Nobody can tell whether such a port is meant for the network.
+// refusePortsAlone refuses an S3 address that is only a port. In a cluster, the host's address has
+// been added by now. Outside of a cluster, nobody can tell whether the port is meant to be open to
+// the network.
 func (l *loader) refusePortsAlone() error {
 	for name, addresses := range map[string][]string{"listen": {l.config.Listen}, "gateway": l.config.Gateways} {
 		if at := slices.IndexFunc(addresses, settings.IsPort); at >= 0 && l.uses(name) {

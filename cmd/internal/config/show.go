@@ -20,7 +20,8 @@ import (
 // Command returns ostor config.
 func Command() *cobra.Command { return newCommand(checkStart) }
 
-// startCheck is checkStart. Tests of the output and the warnings leave it out.
+// startCheck is the type of checkStart. Tests of the output and the warnings pass a function that
+// checks nothing.
 type startCheck func(server string, c daemon.Config, dir string, named bool, log *slog.Logger) error
 
 func newCommand(checkStart startCheck) *cobra.Command {

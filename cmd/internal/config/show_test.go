@@ -96,7 +96,7 @@ func TestWithoutSecret(t *testing.T) {
 			t.Errorf("%s %s: got %s, want %s", tc.name, tc.text, got, tc.want)
 		}
 	}
-	// A new setting with such a name must say what it is.
+	// Each setting whose name suggests a secret must hide its value. This catches new settings.
 	for _, s := range hostSettings {
 		if regexp.MustCompile(`token|pass|secret|key`).MatchString(s.Name) && s.Shown("hush") != settings.Hidden {
 			t.Errorf("the row of %s does not hide its value", s.Name)

@@ -12,23 +12,24 @@ import (
 	"ostor/internal/settings/stored"
 )
 
-// trial makes the checks of a server's start on this host, with other values of the cluster.
+// trial checks whether a server would start on this host if the cluster had other settings.
 type trial struct {
-	reader // a copy, whose values of the cluster the trial replaces
+	reader // a copy, so that the trial can replace the cluster's values
 	server string
 	dir    string
 	host   *layers
 }
 
-// checkChange returns the error that a change of the cluster's settings would cause in the start.
-// It tries the new values even where this host has its own, because other hosts get them.
+// checkChange returns the error with which the server would refuse to start after a change of the
+// cluster's settings. It tries a new value even if this host overrides it, because other hosts get
+// that value.
 func (t trial) checkChange(change discovery.SettingsChange) error {
 	isShared := func(name string) bool { return settings.Get(name).IsShared() }
 	if !slices.ContainsFunc(stored.Names(change), isShared) {
 		return nil
 	}
-	// A host that cannot start may unset anything, so that the operator can remove one mistake
-	// after the other.
+	// If the server already cannot start, any setting may be unset. This lets the operator remove
+	// several mistakes one by one.
 	if len(change.Set) == 0 && !t.canStart() {
 		return nil
 	}
@@ -56,7 +57,7 @@ func (t trial) checkChange(change discovery.SettingsChange) error {
 
 func (t trial) canStart() bool { return t.start(slog.New(slog.DiscardHandler)) == nil }
 
-// start returns the error of the start, and logs the warnings about the settings.
+// start makes the checks of the server's start, and logs the warnings about the settings.
 func (t trial) start(log *slog.Logger) error {
 	l, err := t.loadFor(t.server, t.host)
 	if err != nil {

@@ -16,16 +16,19 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// ignoreVariable lists variables with our prefix that belong to somebody else, such as a script.
+// ignoreVariable names a variable that lists other OSTOR_ variables about which ostor must not
+// warn, because they belong to somebody else, such as a script.
 const ignoreVariable = prefix + "IGNORE_VARIABLES"
 
-// notSettings are the other variables that some program of ostor reads, spelled like settings.
+// notSettings are the OSTOR_ variables that ostor reads although they are not settings. Their names
+// are spelled like the names of settings.
 var notSettings = []string{"fuse-control", "ignore-variables", "mount"}
 
 // WarnOfVariables makes each command of a program warn of the variables with our prefix that no
 // program reads. It returns root.
 //
-// A command with settings warns when it has read them, because they choose the format of its log.
+// A command that has settings warns only after reading them, because they choose the format of its
+// log.
 func WarnOfVariables(root *cobra.Command) *cobra.Command {
 	if run := root.RunE; run != nil {
 		root.RunE = func(cmd *cobra.Command, args []string) error {
@@ -35,7 +38,8 @@ func WarnOfVariables(root *cobra.Command) *cobra.Command {
 			if cmd.Flags().Lookup("config") == nil {
 				unknown.report(defaults, nameOf(cmd, &defaults))
 			}
-			defer unknown.report(defaults, nameOf(cmd, &defaults)) // if it has ended without its settings
+			// Also warn if the command returns before it has read its settings.
+			defer unknown.report(defaults, nameOf(cmd, &defaults))
 			return run(cmd, args)
 		}
 	}
@@ -45,7 +49,7 @@ func WarnOfVariables(root *cobra.Command) *cobra.Command {
 	return root
 }
 
-// unknownKey finds the *unknownVariables in the context of a command.
+// unknownKey is the key of the *unknownVariables in the context of a command.
 type unknownKey struct{}
 
 // unknownVariables has the warnings that a command still has to print.
@@ -54,8 +58,9 @@ type unknownVariables struct {
 	warnings []warning
 }
 
-// report prints the warnings once, at every log level: a misspelt name can leave a store open. It
-// prints no values, which may be secrets. Child processes do not repeat the warnings.
+// report prints the warnings once. It does so at every log level, because a misspelt variable can
+// leave a store unprotected. It prints no values, which may be secrets. It adds the variables to
+// OSTOR_IGNORE_VARIABLES, so that child processes do not repeat the warnings.
 func (u *unknownVariables) report(c daemon.Config, process string) {
 	c.Log = "warn"
 	log, err := c.Logger(u.w)
@@ -68,14 +73,15 @@ func (u *unknownVariables) report(c daemon.Config, process string) {
 		names = append(names, w.where)
 	}
 	u.warnings = nil
-	_ = os.Setenv(ignoreVariable, strings.Join(names, ",")) // at worst, children warn too
+	_ = os.Setenv(ignoreVariable, strings.Join(names, ",")) // If this fails, the children just warn again.
 }
 
 func ignored() []string {
 	return strings.Fields(strings.ReplaceAll(os.Getenv(ignoreVariable), ",", " "))
 }
 
-// ofPlatform matches what Kubernetes and Docker set for a service that is named ostor or ostor-....
+// ofPlatform matches the variables that Kubernetes and Docker set for a service whose name is ostor
+// or begins with ostor-, such as OSTOR_SERVICE_HOST.
 var ofPlatform = regexp.MustCompile(
 	`^\w*(_SERVICE_(HOST|PORT\w*)=|_PORT=(tcp|udp|sctp)://|_PORT_\d+_(TCP|UDP|SCTP)\w*=)`)
 

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// stderrOf runs a command of a program that has three: one with settings, one without, and one that
-// fails before it reads them.
+// stderrOf runs a small program with args, and returns what it logs. The program has three
+// commands: "with" reads settings, "without" has none, and "early" fails before it reads them.
 func stderrOf(args ...string) string {
 	root := &cobra.Command{Use: "ostor-x", SilenceErrors: true, SilenceUsage: true}
 	with := &cobra.Command{Use: "with"}
@@ -71,10 +71,18 @@ func TestUnknownVariables(t *testing.T) {
 			t.Run(tc.variable+"/"+command, func(t *testing.T) {
 				onlyVariable(t, tc.variable, tc.text)
 				log := stderrOf(strings.Fields(command)...)
-				if tc.want == "" && log != "" || strings.Contains(log, "hidden") || tc.want != "" &&
-					(strings.Count(log, "WARN") != 1 || !strings.Contains(log, tc.variable) ||
-						!strings.Contains(log, tc.want)) {
-					t.Errorf("got %q, want %q", log, tc.want)
+				if strings.Contains(log, "hidden") {
+					t.Errorf("the log shows the value: %q", log)
+				}
+				if tc.want == "" {
+					if log != "" {
+						t.Errorf("got %q, want no warning", log)
+					}
+					return
+				}
+				namesBoth := strings.Contains(log, tc.variable) && strings.Contains(log, tc.want)
+				if strings.Count(log, "WARN") != 1 || !namesBoth {
+					t.Errorf("got %q, want one warning with %q", log, tc.want)
 				}
 			})
 		}

@@ -41,7 +41,9 @@ func writeFile(t *testing.T, name, text string) string {
 	return file
 }
 
-// expect checks that a setting has a value, or that the error has all the parts that follow a "!".
+// expect loads the settings with args, and checks that the setting name has the value want. If want
+// begins with "!", it expects an error instead, which must contain each part of want that follows a
+// "!". what names the case in failures.
 func expect(t *testing.T, what, name, want string, args ...string) {
 	t.Helper()
 	c, _, err := load(args...)
@@ -57,7 +59,8 @@ func expect(t *testing.T, what, name, want string, args ...string) {
 	}
 }
 
-// fieldOf prints the field of a setting as Go does, so that the test does not depend on the table.
+// fieldOf formats the field of a setting with package fmt, so that the test does not depend on how
+// the table of settings spells values.
 func fieldOf(c daemon.Config, name string) string {
 	for field, value := range reflect.ValueOf(c).Fields() {
 		if field.Tag.Get("mapstructure") == name {
@@ -119,7 +122,8 @@ func TestValues(t *testing.T) {
 		{"website-domain", "bücher.example", "!xn--"},
 	} {
 		t.Run(tc.name+"="+tc.text, func(t *testing.T) {
-			at := func(location string) string { // an error also names the place
+			// at returns the expected result. An error must also say where the value was set.
+			at := func(location string) string {
 				if strings.HasPrefix(tc.want, "!") {
 					return tc.want + "!" + location
 				}
@@ -137,7 +141,7 @@ func TestValues(t *testing.T) {
 			for _, f := range files {
 				_, err := parseFile(filepath.Ext(f[0]), []byte(f[1]))
 				if err != nil && !strings.Contains(f[1], `"`+tc.text) {
-					continue // the format wants quotes
+					continue // In this format, the text is not valid without quotes.
 				}
 				file := writeFile(t, f[0], f[1])
 				expect(t, f[1], tc.name, at(tc.name+" in "+file), "--config", file)
@@ -203,8 +207,8 @@ func TestFiles(t *testing.T) {
 	}
 }
 
-// TestSettingsOfOthers checks that a doubtful setting of a server does not stop a command that does
-// not use it.
+// TestSettingsOfOthers checks that a bad value for a server's setting does not stop a command that
+// does not use the setting.
 func TestSettingsOfOthers(t *testing.T) {
 	t.Parallel()
 	if _, err := parseArgs(t, "--config",
@@ -232,9 +236,14 @@ func TestWarnings(t *testing.T) {
 				}
 			}
 			level, advice, _ := strings.Cut(tc.want, ".*")
-			if err != nil || !strings.Contains(about, level) || !strings.Contains(about, advice) ||
-				tc.want == "" && about != "" || strings.Contains(log, "hidden") {
+			if err != nil || !strings.Contains(about, level) || !strings.Contains(about, advice) {
 				t.Errorf("got %q, %v; want %q", log, err, tc.want)
+			}
+			if tc.want == "" && about != "" {
+				t.Errorf("got %q, want no warning", about)
+			}
+			if strings.Contains(log, "hidden") {
+				t.Errorf("the log shows the value: %q", log)
 			}
 		})
 	}
@@ -255,7 +264,8 @@ func TestGatewaySwitches(t *testing.T) {
 	expect(t, "variable", "sigv2", off)
 }
 
-// TestRootPassword checks that the password is the text that its author sees.
+// TestRootPassword checks that the password is the text that its author sees in an editor: without
+// a byte order mark or a line end, and also if the file is in UTF-16.
 func TestRootPassword(t *testing.T) {
 	t.Setenv("OSTOR_ROOT_USER", "\ufeffroot\r")
 	for _, tc := range []struct{ variable, file, want string }{
@@ -273,9 +283,15 @@ func TestRootPassword(t *testing.T) {
 			t.Fatal(err)
 		}
 		k, err := c.RootKey()
-		if k.AccessKey != "root" || tc.want != "" && (err != nil || k.Secret != tc.want) ||
-			tc.want == "" && (err == nil || !strings.Contains(err.Error(), "several lines")) {
-			t.Errorf("%+q: got %q, %q, %v", tc, k.AccessKey, k.Secret, err)
+		if k.AccessKey != "root" {
+			t.Errorf("%+q: got the access key %q, want root", tc, k.AccessKey)
+		}
+		if tc.want == "" {
+			if err == nil || !strings.Contains(err.Error(), "several lines") {
+				t.Errorf("%+q: got %v, want an error about several lines", tc, err)
+			}
+		} else if err != nil || k.Secret != tc.want {
+			t.Errorf("%+q: got %q, %v", tc, k.Secret, err)
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 
 const prefix = settings.VariablePrefix
 
-// variableOf returns the variable that has a value for a setting. A blank variable has none, unless
-// an agent has set it for its child.
+// variableOf returns the name of the environment variable that sets a setting. A blank variable
+// counts as unset, unless an agent has passed it to its child.
 func variableOf(name string) (variable string, ok bool) {
 	own := settings.Get(name).Variable()
 	if _, isSet := os.LookupEnv(own); isSet && isPassedByAgent(name) {
@@ -33,7 +33,7 @@ func isPassedByAgent(name string) bool {
 	return os.Getenv(settings.FromAgentVariable) != "" && settings.Get(name).UsedBy&settings.Agentd != 0
 }
 
-// adviceForCluster says how to make a setting that no host has for itself.
+// adviceForCluster says how to set a setting that exists only for the whole cluster.
 func adviceForCluster(name string) string {
 	return "this is a setting of the whole cluster: run ostor config set " + name + "=VALUE"
 }

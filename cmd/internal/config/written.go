@@ -11,11 +11,12 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// The formats give # and $ a meaning, and secrets often contain these signs. The functions here
-// compare what a parser returns with what the line says. The parser's value stays the value of the
-// setting, because users and backups were made with it.
+// Secrets often contain # or $, to which the file formats give a meaning. The functions in this
+// file detect that case, by comparing the parser's value with the text of the line. The setting
+// keeps the parser's value, because existing users and backups were created with it.
 
-// written is a value as its line has it. It is zero if the parser's value is beyond doubt.
+// written describes a value that its author may have meant differently than the parser has read it.
+// It is zero if there is no such doubt.
 type written struct {
 	// readings has what the author may have meant, the literal text first.
 	readings []string
@@ -23,13 +24,15 @@ type written struct {
 	uncut string
 }
 
-// noteWritten handles a setting whose value is in doubt. It follows loader.set.
+// noteWritten handles a value that the parser may have misread. Call it after loader.set.
 func (l *loader) noteWritten(name string, v value) {
 	switch {
-	case name == "backup-passphrase" && v.readings != nil: // only the repository can decide
+	case name == "backup-passphrase" && v.readings != nil:
+		// Only an attempt to open the repository can show which reading is right.
 		l.config.UnclearPassphrase = &daemon.Unclear{Where: v.where(name), Readings: v.readings}
 	case v.uncut == "":
-	case name == "audit-token" && !reference.MatchString(v.uncut): // no receiver accepts a part of a token
+	case name == "audit-token" && !reference.MatchString(v.uncut):
+		// No receiver accepts a part of a token, so using the whole token cannot break anything.
 		l.config.AuditToken = v.uncut
 	default:
 		l.warnings = append(l.warnings, warning{"a value is cut at # or $", v.where(name),
@@ -45,7 +48,8 @@ var (
 	lineEnds      = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 )
 
-// writtenVariable looks at the last line that sets a key. variables is the result of the parser.
+// writtenVariable checks the last line that sets key in a file of variables for other readings.
+// variables has the values that the parser has found.
 func writtenVariable(text []byte, key string, variables map[string]string) (w written) {
 	file := lineEnds.Replace(string(text))
 	starts := regexp.MustCompile(`(?m)^\s*(export\s+)?`+regexp.QuoteMeta(key)+`(\s*=|:\s)`).FindAllStringIndex(file, -1)
@@ -64,15 +68,22 @@ func writtenVariable(text []byte, key string, variables map[string]string) (w wr
 		word = inner[1] + inner[2]
 		cut = false
 	}
+
 	parsed := parse.Trim(variables[key])
 	bySystemd := parse.Trim(asSystemdReads(rest))
-	if parsed == bySystemd || parsed != "" && reference.MatchString(word) || parsed == "" && word == "" {
+	isResolvedReference := parsed != "" && reference.MatchString(word)
+	isEmpty := parsed == "" && word == ""
+	if parsed == bySystemd || isResolvedReference || isEmpty {
 		return w
 	}
+
+	// The parser replaces an undefined $NAME by nothing, which also cuts the value.
 	for _, m := range bareReference.FindAllStringSubmatch(word, -1) {
 		_, inFile := variables[m[1]]
 		_, inEnvironment := os.LookupEnv(m[1])
-		cut = cut || !inFile && !inEnvironment && parsed != word
+		if !inFile && !inEnvironment && parsed != word {
+			cut = true
+		}
 	}
 	w.readings = []string{literal, bySystemd, word}
 	if cut {
@@ -85,9 +96,13 @@ func writtenVariable(text []byte, key string, variables map[string]string) (w wr
 // no comments after a value, and expands no variables.
 func asSystemdReads(text string) string {
 	var value []byte
-	var quote byte
-	for i, bare := 0, false; i < len(text); i++ {
-		switch c := text[i]; {
+	var quote byte // the quote that is open, or 0
+	bare := false  // true within text without quotes, where quotes and blanks are ordinary characters
+	for i := 0; i < len(text); i++ {
+		c := text[i]
+		isQuote := c == '"' || c == '\''
+		isBlank := c == ' ' || c == '\t'
+		switch {
 		case quote != 0 && c == quote:
 			quote = 0
 		case c == '\\' && quote != '\'' && i+1 < len(text):
@@ -103,9 +118,9 @@ func asSystemdReads(text string) string {
 			value = append(value, c)
 		case c == '\n':
 			return string(value)
-		case !bare && (c == '"' || c == '\''):
+		case !bare && isQuote:
 			quote = c
-		case bare || c != ' ' && c != '\t':
+		case bare || !isBlank:
 			value = append(value, c)
 			bare = true
 		}
@@ -113,7 +128,8 @@ func asSystemdReads(text string) string {
 	return string(value)
 }
 
-// writtenYAML looks at a value without quotes. YAML drops a first word with &, and all from " #".
+// writtenYAML checks an unquoted YAML value for other readings. YAML drops a first word that begins
+// with &, and everything from " #" on.
 func writtenYAML(text []byte, n *yaml.Node) (w written) {
 	lines := strings.Split(lineEnds.Replace(string(text)), "\n")
 	if n.Kind != yaml.ScalarNode || n.Style != 0 || n.Line > len(lines) {
@@ -127,7 +143,7 @@ func writtenYAML(text []byte, n *yaml.Node) (w written) {
 		return written{readings: []string{line}, uncut: comment.ReplaceAllString(line, "")}
 	case n.Value == "":
 	case isNull:
-		w.readings = []string{""} // ~ or null
+		w.readings = []string{""} // The line says ~ or null.
 	case n.Anchor != "", strings.HasPrefix(parse.Trim(after), "#"):
 		w.readings = []string{line}
 	}

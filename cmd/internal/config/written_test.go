@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestPassphraseInFiles checks that a passphrase is either clear, or comes with its literal text.
+// TestPassphraseInFiles checks the value of a backup passphrase in each file format. If the parser
+// may have misread it, the literal text of the line must be kept as another reading.
 func TestPassphraseInFiles(t *testing.T) {
 	t.Setenv("SECRET", "from outside")
 	const variable, key, clear = "OSTOR_BACKUP_PASSPHRASE=", "backup-passphrase: ", "(clear)"
@@ -54,7 +55,8 @@ func TestPassphraseInFiles(t *testing.T) {
 	}
 }
 
-// TestCutValues checks that no other setting loses a part of a word silently.
+// TestCutValues checks that a value which the parser cuts at # or $ causes a warning, or is kept
+// whole as the audit token is.
 func TestCutValues(t *testing.T) {
 	t.Setenv("SECRET", "outside")
 	for _, tc := range []struct {
