@@ -29,7 +29,7 @@ func (a *ACL) Write(x *XML) {
 	x.Close("AccessControlPolicy")
 }
 
-// grants writes an element with grants.
+// grants writes an element with the given name that has a Grant element for each grant.
 func (x *XML) grants(name string, grants []Grant) {
 	x.Open(name)
 	for i := range grants {
@@ -52,7 +52,7 @@ func (x *XML) grants(name string, grants []Grant) {
 
 // GivenACL is the access control policy document of a request.
 type GivenACL struct {
-	OwnerID string // "" = not given
+	OwnerID string // empty if the document names no owner
 	Grants  []GivenGrant
 }
 
@@ -62,7 +62,7 @@ type GivenGrant struct {
 	Permission     string
 }
 
-// grantsXML is an element with grants in a request.
+// grantsXML is a list of grants in the document of a request, as encoding/xml decodes it.
 type grantsXML struct {
 	Grants []struct {
 		Grantee struct {
@@ -75,8 +75,8 @@ type grantsXML struct {
 	} `xml:"Grant"`
 }
 
-// parse returns the grants. ok is false when a grantee has no name or several names, or when the
-// type of a grantee does not fit its name.
+// parse returns the grants. ok is false unless each grantee has exactly one of ID, EmailAddress and
+// URI. It is also false if a grantee has an xsi:type that does not fit that element.
 func (in *grantsXML) parse() (out []GivenGrant, ok bool) {
 	for i := range in.Grants {
 		g := &in.Grants[i]
@@ -93,7 +93,10 @@ func (in *grantsXML) parse() (out []GivenGrant, ok bool) {
 				kind = f.kind
 			}
 		}
-		if kind == "" || g.Grantee.Type != "" && g.Grantee.Type != kind {
+		if kind == "" {
+			return nil, false
+		}
+		if g.Grantee.Type != "" && g.Grantee.Type != kind {
 			return nil, false
 		}
 		out = append(out, n)
@@ -117,8 +120,9 @@ func ParseACL(doc []byte) (GivenACL, error) {
 	var in aclXML
 	if err := DecodeXML(bytes.NewReader(doc), int64(len(doc)), &in); err != nil {
 		if e, ok := errors.AsType[*Error](err); ok && e.Is(ErrMalformedXML) {
-			position := strings.TrimPrefix(e.Message, ErrMalformedXML.Message) // what MalformedXML has added
-			return GivenACL{}, ErrMalformedACL.With(ErrMalformedACL.Message + position)
+			// Keep the explanation that MalformedXML has appended to the standard message.
+			explanation := strings.TrimPrefix(e.Message, ErrMalformedXML.Message)
+			return GivenACL{}, ErrMalformedACL.With(ErrMalformedACL.Message + explanation)
 		}
 		return GivenACL{}, ErrMalformedACL
 	}

@@ -17,11 +17,13 @@ type XML struct {
 	send func([]byte)
 }
 
-// maxXMLBuffer is the size from which on a document is sent in pieces. A listing can have 6 MB.
+// maxXMLBuffer is the size at which the buffer is flushed, so that a large document is sent in
+// pieces. A listing can have 6 MB.
 const maxXMLBuffer = 100 << 10
 
-// Reset starts a new document in the same buffer. When the document becomes large, it passes the
-// beginning to send, and continues with an empty buffer. send may be nil.
+// Reset starts a new document in the same buffer. Whenever the buffer is full, XML passes its bytes
+// to send and continues with an empty buffer. If send is nil, the whole document stays in the
+// buffer.
 func (x *XML) Reset(send func([]byte)) {
 	x.b = x.b[:0]
 	x.send = send
@@ -47,8 +49,8 @@ func (x *XML) Begin(root string) {
 	x.b = append(x.b, ` xmlns="`+Namespace+`">`...)
 }
 
-// BeginBare writes the declaration and opens a root element without a namespace, as error documents
-// have it.
+// BeginBare writes the declaration and opens a root element without a namespace. Error documents
+// begin this way.
 func (x *XML) BeginBare(root string) {
 	x.b = append(x.b, `<?xml version="1.0" encoding="UTF-8"?>`...)
 	x.b = append(x.b, '\n')
@@ -84,7 +86,7 @@ func (x *XML) Text(name, s string) {
 	x.Close(name)
 }
 
-// Raw writes elements that are XML already.
+// Raw appends text that is already XML, without escaping it.
 func (x *XML) Raw(elements string) { x.b = append(x.b, elements...) }
 
 // Optional writes an element that holds s, unless s is empty.
@@ -151,11 +153,11 @@ func appendDigits(b []byte, v, n int) []byte {
 	return append(b, d[:n]...)
 }
 
-// appendText appends s as character data. Control characters become character references, also
-// characters that XML 1.0 does not allow. S3 does the same: clients with such keys ask for
-// encoding-type=url. Bytes that are not UTF-8 become U+FFFD.
+// appendText appends s as escaped character data. Control characters become character references,
+// even those that XML 1.0 forbids. S3 does the same, and clients whose keys have such characters
+// ask for encoding-type=url. Bytes that are not UTF-8 become U+FFFD.
 func appendText(b []byte, s string) []byte {
-	from := 0
+	from := 0 // s[from:i] needs no escaping, and has not been appended yet
 	for i := 0; i < len(s); {
 		c := s[i]
 		if c >= utf8.RuneSelf {
@@ -201,8 +203,8 @@ var textSafe = func() (t [utf8.RuneSelf]bool) {
 }()
 
 // URLEncode encodes a name for encoding-type=url. It writes every byte as %XX, except "/" and the
-// unreserved characters of RFC 3986. Decoders of paths and decoders of queries, which read "+" as a
-// space, both get the name back.
+// unreserved characters of RFC 3986. A client gets the name back whether it decodes the result as a
+// path or as a query, in which "+" would mean a space.
 func URLEncode(s string) string {
 	n := 0
 	for i := range len(s) {
@@ -225,6 +227,7 @@ func URLEncode(s string) string {
 	return string(b)
 }
 
+// urlSafe marks the bytes that URLEncode does not escape.
 var urlSafe = func() (t [256]bool) {
 	for _, c := range []byte("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.~/") {
 		t[c] = true

@@ -20,7 +20,7 @@ type AttributeParts struct {
 	Parts      []ListedPart
 }
 
-// Write writes the document. S3 writes this ETag without quotes.
+// Write writes the document. As in S3, the ETag has no quotes in this reply.
 func (a *ObjectAttributes) Write(x *XML) {
 	x.Begin("GetObjectAttributesResponse")
 	x.Optional("ETag", a.ETag)

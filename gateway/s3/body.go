@@ -31,38 +31,46 @@ type Body struct {
 	src     io.Reader
 	chunks  *chunkReader // nil when the body is not aws-chunked
 	size    int64
-	left    int64
-	err     error // returned by all later calls, also io.EOF
+	left    int64 // decoded bytes that have not been read yet
+	err     error // the first error or io.EOF; all later calls of Read return it
 	payload PayloadMode
 
-	wantSHA256 [sha256.Size]byte // with PayloadHashed
+	wantSHA256 [sha256.Size]byte // the hash that the client sent, if payload is PayloadHashed
 	wantMD5    [md5.Size]byte
 	hasMD5     bool
 	want       []byte // the checksum that the client sent; nil when it sent none
 
-	algorithm ChecksumAlgorithm // of want and value
-	md5       hash.Hash         // nil after RandomETag
-	sha256    hash.Hash         // nil when nothing needs it
-	other     hash.Hash         // of algorithm, when it has no field here; see newHash
+	algorithm ChecksumAlgorithm // the algorithm of the checksums in want and value
+	md5       hash.Hash         // nil if the ETag is random; see RandomETag
+	sha256    hash.Hash         // nil if neither the signature nor the checksum needs SHA-256
+	other     hash.Hash         // computes a checksum that is no CRC, MD5 or SHA-256; see newHash
 	crc32     uint32
 	crc64     uint64
 
 	sumMD5    [md5.Size]byte // random bytes when md5 is nil
-	owesMD5   bool           // sumMD5 is left to ETag, so that the bytes are stored while they are hashed
 	sumSHA256 [sha256.Size]byte
 	value     []byte // the computed checksum
+
+	// owesMD5 is set if finish has not filled sumMD5, because no check needs it. ETag then computes
+	// the sum, so the caller can store the last bytes while they are still being hashed.
+	owesMD5 bool
 }
 
 // BodyOptions describes a body. [OpenBody] fills them from a request. For a form, the gateway fills
 // them itself.
 type BodyOptions struct {
-	Size     int64 // after decoding; must be known
-	Payload  PayloadMode
-	SHA256   [sha256.Size]byte // with PayloadHashed
-	Chunks   ChunkVerifier     // with the modes whose chunks are signed
-	MD5      []byte            // of Content-MD5; nil when there is none
-	Checksum Checksum          // of a header; without a Value it is computed and not compared
-	Trailer  ChecksumAlgorithm // of the checksum that the trailer will have
+	Size    int64 // the length of the decoded body, which must be known
+	Payload PayloadMode
+	SHA256  [sha256.Size]byte // the expected hash, if Payload is PayloadHashed
+	Chunks  ChunkVerifier     // nil unless the body has signed chunks
+	MD5     []byte            // the decoded Content-MD5 header; nil when there is none
+
+	// Checksum comes from an x-amz-checksum-* header. If it has an Algorithm but no Value, the Body
+	// computes the checksum and compares it with nothing.
+	Checksum Checksum
+
+	// Trailer is the algorithm of the checksum that will follow the body in a trailer.
+	Trailer ChecksumAlgorithm
 }
 
 // NewBody returns a Body that reads from src.
@@ -93,8 +101,10 @@ func NewBody(src io.Reader, o BodyOptions) *Body {
 	return b
 }
 
+// startHashes creates the hashes that the signature and the checksum need, unless they exist.
 func (b *Body) startHashes() {
-	if b.sha256 == nil && (b.payload == PayloadHashed || b.algorithm == ChecksumSHA256) {
+	needsSHA256 := b.payload == PayloadHashed || b.algorithm == ChecksumSHA256
+	if needsSHA256 && b.sha256 == nil {
 		b.sha256 = sha256.New()
 	}
 	if b.other == nil {
@@ -122,10 +132,13 @@ func OpenBody(r *http.Request, sig *Signature, maxBytes int64) (*Body, error) {
 			return nil, err
 		}
 	}
-	if (o.Payload == PayloadChunked || o.Payload == PayloadChunkedTrailer) != (o.Chunks != nil) {
+	hasSignedChunks := o.Payload == PayloadChunked || o.Payload == PayloadChunkedTrailer
+	canVerifyChunks := o.Chunks != nil
+	if hasSignedChunks != canVerifyChunks {
 		return nil, ErrInvalidRequest.With("A body with signed chunks needs a request that is signed with AWS " +
 			"Signature Version 4 in the Authorization header.")
 	}
+
 	o.Size = r.ContentLength
 	if o.Payload.Chunked() {
 		var err error
@@ -134,7 +147,7 @@ func OpenBody(r *http.Request, sig *Signature, maxBytes int64) (*Body, error) {
 			return nil, err
 		}
 	} else if len(r.TransferEncoding) > 0 {
-		o.Size = -1 // the body is chunked, so Content-Length does not count
+		o.Size = -1 // with a Transfer-Encoding, Content-Length does not count
 	}
 	switch {
 	case o.Size < 0:
@@ -142,6 +155,7 @@ func OpenBody(r *http.Request, sig *Signature, maxBytes int64) (*Body, error) {
 	case o.Size > maxBytes:
 		return nil, TooLarge(o.Size, maxBytes)
 	}
+
 	if v, ok := r.Header["Content-Md5"]; ok {
 		sum, err := base64.StdEncoding.Strict().DecodeString(v[0])
 		if err != nil || len(sum) != md5.Size || len(v) != 1 {
@@ -163,7 +177,7 @@ func decodedLength(r *http.Request) (int64, error) {
 		return -1, nil
 	}
 	n, err := strconv.ParseInt(v[0], 10, 64)
-	if err != nil || len(v) != 1 || v[0][0] < '0' || v[0][0] > '9' {
+	if err != nil || len(v) != 1 || hasSign(v[0]) {
 		return 0, ErrInvalidArgument.With("x-amz-decoded-content-length is not a number of bytes.")
 	}
 	if r.ContentLength >= 0 && r.ContentLength < n {
@@ -171,6 +185,12 @@ func decodedLength(r *http.Request) (int64, error) {
 			"encoded body.")
 	}
 	return n, nil
+}
+
+// hasSign reports whether a number begins with "+" or "-". strconv accepts a sign, which the
+// numbers in headers must not have.
+func hasSign(number string) bool {
+	return strings.HasPrefix(number, "+") || strings.HasPrefix(number, "-")
 }
 
 // ContentEncoding returns the content encoding to store with an object. It leaves out aws-chunked,
@@ -195,12 +215,12 @@ func ContentEncoding(h http.Header) string {
 func (o *BodyOptions) readChecksum(h http.Header) error {
 	found := false
 	for name, v := range h {
-		if len(name) < len("X-Amz-Checksum-") || name[:len("X-Amz-Checksum-")] != "X-Amz-Checksum-" {
+		if !strings.HasPrefix(name, "X-Amz-Checksum-") {
 			continue
 		}
 		switch name {
 		case "X-Amz-Checksum-Type", "X-Amz-Checksum-Algorithm", "X-Amz-Checksum-Mode":
-			continue // these have no checksum in them
+			continue // these headers carry no checksum value
 		}
 		a, ok := ChecksumOfHeader(strings.ToLower(name))
 		if !ok {
@@ -220,6 +240,7 @@ func (o *BodyOptions) readChecksum(h http.Header) error {
 		}
 		o.Checksum = c
 	}
+
 	if v, ok := h["X-Amz-Trailer"]; ok {
 		if !o.Payload.Trailing() {
 			return ErrInvalidRequest.With("x-amz-trailer needs a payload with a trailer.")
@@ -236,11 +257,14 @@ func (o *BodyOptions) readChecksum(h http.Header) error {
 	} else if o.Payload == PayloadChunkedTrailer {
 		return ErrMalformedTrailer.With("The payload has a trailer that x-amz-trailer does not announce.")
 	}
+
 	if v := h.Get("X-Amz-Sdk-Checksum-Algorithm"); v != "" {
 		a, err := ParseChecksumAlgorithm(v)
-		switch given := max(o.Checksum.Algorithm, o.Trailer); {
-		case err != nil:
+		if err != nil {
 			return err
+		}
+		given := max(o.Checksum.Algorithm, o.Trailer) // at most one of the two is set
+		switch {
 		case given == ChecksumNone:
 			return ErrInvalidRequest.With("x-amz-sdk-checksum-algorithm specified, but no corresponding " +
 				"x-amz-checksum-* or x-amz-trailer headers were found.")
@@ -257,7 +281,8 @@ func (b *Body) Size() int64 { return b.size }
 // Digested reports whether the client sent a Content-MD5 or a checksum. Some operations require
 // one.
 func (b *Body) Digested() bool {
-	return b.hasMD5 || b.want != nil || b.chunks != nil && b.chunks.announce != 0
+	hasChecksumTrailer := b.chunks != nil && b.chunks.announce != ChecksumNone
+	return b.hasMD5 || b.want != nil || hasChecksumTrailer
 }
 
 // Algorithm returns the algorithm of the checksum that the client sent or that Compute asked for.
@@ -278,9 +303,9 @@ func (b *Body) Compute(a ChecksumAlgorithm) error {
 		strings.ToLower(a.String()) + ", actual checksum Type: " + strings.ToLower(b.algorithm.String()))
 }
 
-// RandomETag makes the ETag random, which saves the MD5 of the body. Call it after Compute, and
-// before the first Read. When a Content-MD5 or a checksum needs the MD5, it changes nothing: the
-// MD5 is the ETag.
+// RandomETag makes the ETag random, which saves computing the MD5 of the body. Call it after
+// Compute, and before the first Read. If a Content-MD5 or a checksum needs the MD5 anyway,
+// RandomETag does nothing, and the MD5 stays the ETag.
 func (b *Body) RandomETag() {
 	if !b.verifiesMD5() {
 		b.md5 = nil
@@ -289,16 +314,16 @@ func (b *Body) RandomETag() {
 
 func (b *Body) verifiesMD5() bool { return b.hasMD5 || b.algorithm == ChecksumMD5 }
 
-// UseMD5 makes the Body compute its MD5 with h, a new hash. It changes nothing after the first
-// bytes, or when the Body needs no MD5.
+// UseMD5 makes the Body compute its MD5 with h, which must be an unused hash. UseMD5 does nothing
+// if bytes have been read already, or if the Body needs no MD5.
 func (b *Body) UseMD5(h hash.Hash) {
 	if b.md5 != nil && b.left == b.size {
 		b.md5 = h
 	}
 }
 
-// hashStep is how many bytes pass through all hashes before the next bytes do. They stay in the
-// cache of the processor meanwhile.
+// hashStep is the size of the pieces in which a Body feeds its hashes. A piece is small enough to
+// stay in the CPU cache while all hashes read it.
 const hashStep = 32 << 10
 
 // Read implements io.Reader. It returns the last bytes together with io.EOF, or together with the
@@ -319,7 +344,8 @@ func (b *Body) Read(p []byte) (int, error) {
 		n, err = b.src.Read(p)
 		b.hash(p[:n])
 		b.left -= int64(n)
-		if err != nil && (err != io.EOF || b.left > 0) {
+		isCleanEnd := err == io.EOF && b.left <= 0
+		if err != nil && !isCleanEnd {
 			b.err = bodyError(err)
 			return n, b.err
 		}
@@ -346,6 +372,7 @@ func (b *Body) ReadAll(buf []byte) ([]byte, error) {
 	}
 }
 
+// hash feeds p to all hashes and CRCs that are in use.
 func (b *Body) hash(p []byte) {
 	for len(p) > 0 {
 		q := p[:min(len(p), hashStep)]
@@ -375,9 +402,11 @@ func (b *Body) hash(p []byte) {
 func (b *Body) finish() error {
 	if b.chunks != nil { // read the last chunk and the trailer
 		var one [1]byte
-		if _, err := b.src.Read(one[:]); err == nil {
+		_, err := b.src.Read(one[:])
+		if err == nil {
 			return malformedChunk("it is longer than x-amz-decoded-content-length")
-		} else if err != io.EOF {
+		}
+		if err != io.EOF {
 			return err
 		}
 		if b.chunks.announce != ChecksumNone {
@@ -388,6 +417,8 @@ func (b *Body) finish() error {
 			b.want = c.Value
 		}
 	}
+
+	// Compute the sums.
 	switch {
 	case b.md5 == nil:
 		rand.Read(b.sumMD5[:]) // never fails
@@ -413,6 +444,8 @@ func (b *Body) finish() error {
 			b.value = b.other.Sum(nil)
 		}
 	}
+
+	// Compare the computed sums with the sums that the client sent.
 	switch {
 	case b.payload == PayloadHashed && subtle.ConstantTimeCompare(b.sumSHA256[:], b.wantSHA256[:]) == 0:
 		return Explain(ErrXAmzContentSHA256Mismatch,

@@ -6,7 +6,7 @@ import "time"
 type ListedBucket struct {
 	Name    string
 	Created time.Time
-	Region  string // "" = left out
+	Region  string // left out of the reply if empty
 }
 
 // BucketARN returns the ARN of a bucket.
@@ -16,8 +16,8 @@ func BucketARN(name string) string { return "arn:aws:s3:::" + name }
 type ListBucketsResult struct {
 	Owner     Owner
 	Buckets   []ListedBucket // sorted by name
-	Prefix    string         // of the request; "" = left out
-	NextToken string         // "" = this is the last page
+	Prefix    string         // the prefix that the request has asked for; left out if empty
+	NextToken string         // empty on the last page
 }
 
 // Write writes the document.

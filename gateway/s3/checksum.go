@@ -29,11 +29,11 @@ const (
 	ChecksumCRC64NVME
 	ChecksumSHA1
 	ChecksumSHA256
-	ChecksumMD5 // not the Content-MD5, which is not stored
+	ChecksumMD5 // x-amz-checksum-md5; the header Content-MD5 is not stored
 	ChecksumSHA512
-	ChecksumXXHASH3 // of 64 bits
+	ChecksumXXHASH3 // XXH3 with 64 bits
 	ChecksumXXHASH64
-	ChecksumXXHASH128 // XXH3 of 128 bits
+	ChecksumXXHASH128 // XXH3 with 128 bits
 )
 
 // Values of x-amz-checksum-type.
@@ -46,7 +46,7 @@ var checksums = [...]struct {
 	name    string // as in x-amz-checksum-algorithm
 	header  string // name of the header or trailer, in lower case
 	element string // name of the XML element
-	size    int    // of a value in bytes
+	size    int    // length of a checksum in bytes
 }{
 	ChecksumNone:      {},
 	ChecksumCRC32:     {"CRC32", "x-amz-checksum-crc32", "ChecksumCRC32", 4},
@@ -71,7 +71,7 @@ func (a ChecksumAlgorithm) Header() string { return checksums[a].header }
 // Element returns the name of the XML element, such as "ChecksumCRC32".
 func (a ChecksumAlgorithm) Element() string { return checksums[a].element }
 
-// Size returns the length of a value in bytes.
+// Size returns the length of a checksum of this algorithm in bytes.
 func (a ChecksumAlgorithm) Size() int { return checksums[a].size }
 
 // FullObject reports whether the checksum of an object can be computed from the checksums of its
@@ -123,8 +123,8 @@ type Checksum struct {
 	Value     []byte // raw bytes, big endian for numbers; nil when there is none
 }
 
-// Text returns the value as headers and XML have it: in base64, followed by "-N" when the checksum
-// is a composite one of N parts.
+// Text returns the checksum as it is written in headers and XML: in base64, followed by "-N" if it
+// is a composite checksum of N parts.
 func (c Checksum) Text(parts int) string {
 	s := base64.StdEncoding.EncodeToString(c.Value)
 	if c.Composite {
@@ -141,13 +141,14 @@ func (c Checksum) Type() string {
 	return ChecksumFullObject
 }
 
-// ParseChecksum reads a value in base64. A composite value ends with "-N", and parts is N then.
-// parts is 0 otherwise. It returns ErrBadDigest when the text is not a value of the algorithm.
+// ParseChecksum reads a checksum in base64. A composite checksum ends with "-N", and N is returned
+// as parts. For other checksums, parts is 0. ParseChecksum returns ErrBadDigest if the text is not
+// a checksum of the algorithm a.
 func ParseChecksum(a ChecksumAlgorithm, text string) (c Checksum, parts int, err error) {
 	b64, digits, composite := strings.Cut(text, "-")
 	if composite {
 		parts, err = strconv.Atoi(digits)
-		if err != nil || parts < 1 || parts > 10000 || digits[0] < '1' || digits[0] > '9' {
+		if err != nil || parts < 1 || parts > 10000 || hasSign(digits) || digits[0] == '0' {
 			return Checksum{}, 0, invalidChecksum(a)
 		}
 	}
@@ -187,8 +188,9 @@ func SumChecksum(a ChecksumAlgorithm, b []byte) Checksum {
 	return c
 }
 
-// newHash returns the hash of an algorithm that only checksums use. It returns nil for the others:
-// CRCs need no hash, and a [Body] has an MD5 and a SHA-256 of its own.
+// newHash returns a hash for the algorithms that need no special handling. It returns nil for the
+// CRCs, which are computed without a hash.Hash. It also returns nil for MD5 and SHA-256, for which
+// a [Body] has separate hashes, because the ETag and the signature need them too.
 func newHash(a ChecksumAlgorithm) hash.Hash {
 	switch a {
 	case ChecksumSHA1:
@@ -210,13 +212,14 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // PartChecksum is the checksum of one part, as [CombineChecksums] needs it.
 type PartChecksum struct {
 	Value []byte // raw bytes
-	Size  int64  // of the part in bytes
+	Size  int64  // the length of the part in bytes
 }
 
 // CombineChecksums returns the checksum of an object from the checksums of its parts, which must be
-// in order. A composite checksum is the checksum of all values in a row. Otherwise the result is
-// the checksum of the whole content, which is possible only for CRCs. CombineChecksums returns
-// ErrInvalidRequest when the algorithm does not support the type, or when a part has no checksum.
+// in order. A composite checksum is the checksum of the parts' concatenated checksums. Otherwise
+// the result is the checksum of the whole content, which is possible only for CRCs.
+// CombineChecksums returns ErrInvalidRequest when the algorithm does not support the type, or when
+// a part has no checksum.
 func CombineChecksums(a ChecksumAlgorithm, composite bool, parts []PartChecksum) (Checksum, error) {
 	for i := range parts {
 		if a == ChecksumNone || len(parts[i].Value) != a.Size() {

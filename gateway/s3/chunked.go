@@ -21,37 +21,40 @@ import (
 //
 //  1. It returns io.EOF only when every signature was right, exactly want bytes came, and the
 //     source ended after the last CRLF.
-//  2. There is one way to read a body. Sizes have no leading zeros, signs, prefixes or spaces, and
-//     lines end with CRLF. A line of the trailer may have one LF before its CRLF: minio-go sends
-//     it, because it is part of the canonical trailer. And see skipSecondEnd.
+//  2. The framing is strict, so a body cannot be read in two ways. Sizes have no leading zeros,
+//     signs, prefixes or spaces, and lines end with CRLF. There are two exceptions. A line of the
+//     trailer may have one LF before its CRLF: minio-go sends that LF, because it is part of the
+//     canonical trailer. And the SDK for C++ may repeat the last chunk; see skipSecondEnd.
 //
 // Its caller is Body, which does not call Read again after an error.
 type chunkReader struct {
 	src    *bufio.Reader
 	verify ChunkVerifier // nil when the chunks are not signed
-	sha    hash.Hash     // of the data of the current chunk; nil without verify
+	sha    hash.Hash     // hashes the data of the current chunk; nil when the chunks are not signed
 	want   int64         // decoded bytes that are still to come
-	left   int64         // bytes that are left of the current chunk
+	left   int64         // unread bytes of the current chunk
 
 	trailer  bool                  // a trailer may follow
-	announce ChecksumAlgorithm     // the only field that the trailer may have
-	value    string                // of this field, after it was read
-	sum      [sha256.Size]byte     // scratch
-	sig      [2 * sha256.Size]byte // of the current chunk
-	chunks   int                   // that were begun; CRLF comes between them
-	size     int64                 // of the current chunk
+	announce ChecksumAlgorithm     // the checksum that x-amz-trailer announces for the trailer
+	value    string                // the checksum in the trailer, once it has been read
+	sum      [sha256.Size]byte     // a buffer for the hash of the current chunk
+	sig      [2 * sha256.Size]byte // the signature of the current chunk, in hex
+	chunks   int                   // the number of chunks that have begun
+	size     int64                 // the size of the current chunk
 }
 
-// minSignedChunk is the smallest size of a signed chunk that is not the last one, as in S3. The
-// signature of a chunk takes as long as the hash of 1000 bytes.
+// minSignedChunk is the smallest size of a signed chunk that is not the last one, as in S3. Tiny
+// chunks would be costly: verifying one signature takes as long as hashing 1000 bytes.
 const minSignedChunk = 8192
 
-// malformedChunk returns the error for every fault in the framing. It has Amazon's code.
+// malformedChunk returns the error for any fault in the framing of an aws-chunked body. The code is
+// IncompleteBody, as at Amazon.
 func malformedChunk(what string) error {
 	return ErrIncompleteBody.With("The aws-chunked body is malformed: " + what + ".")
 }
 
-// Read implements io.Reader. It returns io.EOF only when invariant 1 holds.
+// Read implements io.Reader. It returns io.EOF only after it has verified the whole body: see
+// invariant 1 of chunkReader.
 func (c *chunkReader) Read(p []byte) (int, error) {
 	if c.left == 0 {
 		size, err := c.header()
@@ -64,6 +67,8 @@ func (c *chunkReader) Read(p []byte) (int, error) {
 		if size > c.want {
 			return 0, malformedChunk("it is longer than x-amz-decoded-content-length")
 		}
+		// Another chunk with data follows. So the previous chunk, whose size is still in c.size,
+		// was not the last one and must not be small.
 		if c.verify != nil && c.chunks > 1 && c.size < minSignedChunk {
 			return 0, Explain(ErrInvalidChunkSize, Detail{"Chunk", strconv.Itoa(c.chunks)},
 				Detail{"BadChunkSize", strconv.FormatInt(c.size, 10)})
@@ -103,7 +108,7 @@ func (c *chunkReader) header() (int64, error) {
 	switch {
 	case errors.Is(err, strconv.ErrRange):
 		return 0, malformedChunk("a chunk's size is too large")
-	case err != nil || digits[0] == '0' && digits != "0":
+	case err != nil || (len(digits) > 1 && digits[0] == '0'):
 		return 0, malformedChunk("a chunk's size is not a plain hexadecimal number")
 	}
 	if c.verify == nil {
@@ -145,15 +150,19 @@ func (c *chunkReader) end() error {
 	if c.want != 0 {
 		return ErrIncompleteBody.With("The body is shorter than x-amz-decoded-content-length.")
 	}
+
+	var err error
 	if c.trailer {
 		c.skipSecondEnd()
-		if err := c.readTrailer(); err != nil {
-			return err
-		}
-	} else if err := c.newline("there is something after the last chunk"); err != nil {
+		err = c.readTrailer()
+	} else {
+		err = c.newline("there is something after the last chunk")
+	}
+	if err != nil {
 		return err
 	}
-	_, err := c.src.ReadByte()
+
+	_, err = c.src.ReadByte()
 	if err == nil {
 		return malformedChunk("there is something after its end")
 	}
@@ -171,11 +180,12 @@ func (c *chunkReader) skipSecondEnd() {
 		return
 	}
 	if b, err := c.src.Peek(len(again)); err == nil && string(b) == again {
-		_, _ = c.src.Discard(len(again)) // the bytes are in the buffer
+		_, _ = c.src.Discard(len(again)) // cannot fail: Peek has buffered the bytes
 	}
 }
 
-// readTrailer reads the announced field, its signature in a signed body, and an empty line.
+// readTrailer reads the trailer: the checksum that x-amz-trailer has announced, the trailer's
+// signature if the body is signed, and an empty line.
 func (c *chunkReader) readTrailer() error {
 	if c.announce != ChecksumNone {
 		var err error
@@ -216,7 +226,8 @@ func (c *chunkReader) field(name string) (string, error) {
 	return value, nil
 }
 
-// line returns the next line without its CRLF. When an LF is before the CRLF, it stays in the line.
+// line returns the next line without its CRLF. If the line ends with LF CR LF, the first LF stays
+// in the result.
 func (c *chunkReader) line() (string, error) {
 	b, err := c.src.ReadSlice('\n')
 	if err == bufio.ErrBufferFull {
@@ -232,7 +243,7 @@ func (c *chunkReader) line() (string, error) {
 	return line, err
 }
 
-// newline reads a CRLF. Its error says what is wrong when something else comes.
+// newline reads a CRLF. If something else comes, it returns an error with the explanation what.
 func (c *chunkReader) newline(what string) error {
 	b, err := c.src.Peek(2)
 	if err != nil {
@@ -255,7 +266,7 @@ func bodyError(err error) error {
 	}
 	var t timeout
 	switch {
-	case err == io.EOF: // callers must not take the error for the end
+	case err == io.EOF: // io.EOF is not wrapped, so no caller can mistake it for a clean end
 		return ErrIncompleteBody
 	case errors.As(err, &t) && t.Timeout():
 		return fmt.Errorf("%w: %w", ErrRequestTimeout, err)

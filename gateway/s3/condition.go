@@ -9,10 +9,10 @@ import (
 // Conditions are the headers that make a request depend on the state of the object. The zero value
 // has no conditions.
 type Conditions struct {
-	IfMatch           string    // as sent: "*" or ETags separated by commas; "" = none
-	IfNoneMatch       string    // like IfMatch
-	IfModifiedSince   time.Time // zero when it is missing or not a date
-	IfUnmodifiedSince time.Time // like IfModifiedSince
+	IfMatch           string    // "*" or ETags separated by commas, as sent; empty if the header is missing
+	IfNoneMatch       string    // "*" or ETags, in the same form as IfMatch
+	IfModifiedSince   time.Time // zero if the header is missing or not a date
+	IfUnmodifiedSince time.Time // zero if the header is missing or not a date
 }
 
 // ParseConditions reads the conditions of a GET or HEAD request.
@@ -26,6 +26,7 @@ func ParseCopyConditions(h http.Header) Conditions {
 		"X-Amz-Copy-Source-If-Modified-Since", "X-Amz-Copy-Source-If-Unmodified-Since")
 }
 
+// conditions reads the conditions from the four headers with the given names.
 func conditions(h http.Header, match, noneMatch, modified, unmodified string) (c Conditions) {
 	if v := h[match]; len(v) > 0 {
 		c.IfMatch = strings.Join(v, ",")
@@ -79,10 +80,11 @@ func (c *Conditions) EvaluateCopy(etag string, modified time.Time) error {
 	return nil
 }
 
-// RangeHolds reports whether the server may answer a Range header with a part of the object.
-// Without an If-Range header it may. With one, the object must be the one that the client already
-// has a part of. Otherwise the client gets the whole object, so that it does not join parts of two
-// objects. ETags are compared strongly, and dates must be equal (RFC 9110, 13.1.5).
+// RangeHolds evaluates If-Range: it reports whether the server may answer a Range header with a
+// part of the object. Without If-Range the result is true. With If-Range, the object must still
+// have the ETag or date that the header names. Otherwise the client gets the whole object, so that
+// it does not join parts of two versions. ETags are compared strongly, and dates must be equal (RFC
+// 9110, 13.1.5).
 func RangeHolds(h http.Header, etag string, modified time.Time) bool {
 	v, ok := h["If-Range"]
 	if !ok {

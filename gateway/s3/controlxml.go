@@ -19,8 +19,8 @@ func WriteResourceTags(x *XML, tags []Tag) {
 	x.Close("ListTagsForResourceResult")
 }
 
-// WriteControl writes the document as S3 Control does. Its clients find no code in the error
-// document of S3.
+// WriteControl writes the error document in the format of S3 Control. Clients of S3 Control would
+// not find the error code in the format of S3.
 func (e *ErrorReply) WriteControl(x *XML) {
 	x.BeginBare("ErrorResponse")
 	x.Open("Error")

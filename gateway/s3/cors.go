@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// CORSConfiguration is the request body of PutBucketCors. Buckets store it.
+// CORSConfiguration is the request body of PutBucketCors, and what a bucket stores for CORS.
 type CORSConfiguration struct {
 	Rules []CORSRule `xml:"CORSRule"`
 }
 
-// CORSRule allows web pages of other origins to make requests. An origin and a header have at most
-// one "*".
+// CORSRule allows web pages of other origins to make requests. Each pattern in Origins and Headers
+// may have one wildcard "*".
 type CORSRule struct {
 	ID      string   `xml:"ID"`
 	Origins []string `xml:"AllowedOrigin"`
@@ -43,7 +43,8 @@ func (c *CORSConfiguration) Check() error {
 	if len(c.Rules) == 0 || len(c.Rules) > maxCORSRules {
 		return MalformedXML("A bucket can have 1 to 100 elements CORSRule.")
 	}
-	useful := false // an origin that never matches does no harm beside others
+	// A pattern that no origin can match is refused only if all patterns are like that.
+	anyOriginCanMatch := false
 	for i := range c.Rules {
 		r := &c.Rules[i]
 		switch {
@@ -67,7 +68,7 @@ func (c *CORSConfiguration) Check() error {
 				return ErrInvalidRequest.With("AllowedOrigin " + quoteBriefly(o) +
 					" can not have more than one wildcard.")
 			}
-			useful = useful || checkOrigin(o) == nil
+			anyOriginCanMatch = anyOriginCanMatch || checkOrigin(o) == nil
 		}
 		for _, h := range r.Headers {
 			if strings.Count(h, "*") > 1 {
@@ -81,23 +82,27 @@ func (c *CORSConfiguration) Check() error {
 					" contains wildcard. We currently do not support wildcard for ExposeHeader.")
 			}
 		}
-		for _, text := range slices.Concat(r.Origins, r.Headers, r.Expose) { // replies have them in headers
+		// These values appear in the headers of replies, so they must be printable ASCII without
+		// spaces.
+		for _, text := range slices.Concat(r.Origins, r.Headers, r.Expose) {
 			if text == "" || strings.ContainsFunc(text, func(c rune) bool { return c <= ' ' || c >= 0x7f }) {
 				return ErrInvalidRequest.With(quoteBriefly(text) + " is neither an origin nor the name of a header.")
 			}
 		}
 	}
-	if !useful {
+	if !anyOriginCanMatch {
 		return checkOrigin(c.Rules[0].Origins[0])
 	}
 	return nil
 }
 
-// checkOrigin refuses the patterns that no origin of a browser can match.
+// checkOrigin returns an error for an AllowedOrigin pattern that cannot match any Origin header of
+// a browser.
 func checkOrigin(pattern string) error {
 	_, host, _ := strings.Cut(pattern, "://")
 	_, path, _ := strings.Cut(host, "/")
-	if strings.ContainsAny(pattern, `,"'?#`) || path != "" && path != "*" {
+	hasPath := path != "" && path != "*"
+	if hasPath || strings.ContainsAny(pattern, `,"'?#`) {
 		return ErrInvalidRequest.With("AllowedOrigin " + quoteBriefly(pattern) + " is not an origin. Write one " +
 			"scheme and host without a path, such as https://www.example.com, in each AllowedOrigin.")
 	}
@@ -121,7 +126,8 @@ func (c *CORSConfiguration) Match(origin, method string, headers []string) (rule
 var defaultPorts = map[string]string{"http": ":80", "https": ":443"}
 
 // matchOrigin reports whether the origin of a request matches a pattern. People copy patterns from
-// an address bar, so one with a scheme may have capitals, the default port, and a slash at its end.
+// an address bar, so a pattern with a scheme may have capitals, the default port, and a final
+// slash.
 func matchOrigin(pattern, origin string) bool {
 	if matchStar(pattern, origin) {
 		return true
@@ -134,10 +140,16 @@ func matchOrigin(pattern, origin string) bool {
 	if strings.Count(pattern, "/") > len("//") {
 		pattern = strings.TrimSuffix(strings.TrimSuffix(pattern, "/*"), "/")
 	}
+	if matchStar(pattern, origin) {
+		return true
+	}
+	// Browsers leave out the default port, which the pattern may have. The colons of an IPv6
+	// address stand before its "]".
 	hasPort := strings.LastIndex(host, ":") > strings.LastIndex(host, "]")
-	return matchStar(pattern, origin) || !hasPort && matchStar(pattern, origin+defaultPorts[scheme])
+	return !hasPort && matchStar(pattern, origin+defaultPorts[scheme])
 }
 
+// allows reports whether each of the header names matches an AllowedHeader of the rule.
 func (r *CORSRule) allows(headers []string) bool {
 	for _, h := range headers {
 		h = strings.ToLower(h)
@@ -184,5 +196,5 @@ func (c *CORSConfiguration) Write(x *XML) {
 	x.Close("CORSConfiguration")
 }
 
-// quoteBriefly quotes the beginning of a text for an error.
+// quoteBriefly quotes the first 300 characters of a text, for an error message.
 func quoteBriefly(text string) string { return fmt.Sprintf("%.300q", text) }

@@ -9,13 +9,17 @@ const nvmePolynomial = 0x9a6c9329ac4bc9b5
 // CRC(A)·x^(8·len(B)) + CRC(B), because the initial and the final inversion cancel out. Mark Adler
 // explains it at https://stackoverflow.com/a/23126768.
 type crcField[T uint32 | uint64] struct {
-	poly   T
-	one    T     // x^0
-	powers [48]T // x^(8·2^i), for lengths up to 2^48 bytes, which no object reaches
+	poly T
+	one  T // the polynomial 1, that is x^0
+
+	// powers[i] is x^(8·2^i). Multiplying a CRC by powers[i] shifts the CRC past 2^i bytes. This
+	// covers lengths up to 2^48 bytes, which no object reaches.
+	powers [48]T
 }
 
 func newCRCField[T uint32 | uint64](poly T) *crcField[T] {
-	f := &crcField[T]{poly: poly, one: ^(^T(0) >> 1)}
+	highestBit := ^(^T(0) >> 1)
+	f := &crcField[T]{poly: poly, one: highestBit}
 	p := f.one >> 8 // x^8
 	for i := range f.powers {
 		f.powers[i] = p

@@ -8,22 +8,38 @@ import (
 	"strings"
 )
 
-// Limits of a document of any size. A short element or attribute takes twenty times its bytes in
-// memory.
+// These limits apply to a request document however few bytes it has. A limit on bytes is not
+// enough, because a short element or attribute takes twenty times its bytes in memory.
 const (
-	maxXMLDepth    = 16       // replication and lifecycle rules, the deepest documents of S3, use 7
-	maxXMLItems    = 50_010   // elements, attributes and comments; 10,000 parts with two checksums have 50,001
-	maxXMLChildren = 1100     // of one element; S3 allows 1,000 rules or keys, and settings beside them
-	maxXMLToken    = 64 << 10 // bytes of a tag or text; enough for a key with all characters escaped
+	// maxXMLDepth limits the nesting of elements. The deepest documents of S3, with replication or
+	// lifecycle rules, have 7 levels.
+	maxXMLDepth = 16
+
+	// maxXMLItems limits the number of elements, attributes and comments. A list of 10,000 parts
+	// with two checksums each has 50,001.
+	maxXMLItems = 50_010
+
+	// maxXMLChildren limits the children of one element. S3 allows 1,000 rules or keys in a
+	// document, and a few settings beside them.
+	maxXMLChildren = 1100
+
+	// maxXMLToken limits the bytes of one tag or text. It is enough for a key in which all
+	// characters are escaped.
+	maxXMLToken = 64 << 10
 )
 
-// Limits of the documents for which Amazon allows more.
+// Some documents need higher limits, because Amazon accepts more in them.
 const (
-	maxRulesItems   = 100_010 // 1,000 lifecycle rules with 10 tags and all transitions have 92,001
-	maxCORSChildren = 2200    // the shortest headers of a CORS rule that has 64 KiB
+	// maxRulesItems replaces maxXMLItems for lifecycle and replication rules. 1,000 lifecycle rules
+	// with 10 tags and all transitions have 92,001 items.
+	maxRulesItems = 100_010
+
+	// maxCORSChildren replaces maxXMLChildren for a CORS rule. It is enough for a rule of 64 KiB
+	// that is filled with the shortest headers.
+	maxCORSChildren = 2200
 )
 
-// manyChildren is a document whose root has more than maxXMLChildren.
+// manyChildren is implemented by documents whose root may have more than maxXMLChildren children.
 type manyChildren interface{ maxChildren() int }
 
 // Document is a request document of S3.
@@ -33,14 +49,14 @@ type Document interface {
 }
 
 // DecodeXML reads one document from r into v, a pointer to a struct with xml tags. It reads r to
-// its end, but at most maxBytes. When it returns nil and r is a [Body], the body is therefore
-// verified.
+// its end, but at most maxBytes. If r is a [Body], a result of nil therefore means that the body
+// has been verified.
 //
 // It returns ErrMaxMessageLengthExceeded for more than maxBytes, ErrMissingRequestBody for an empty
 // document, and ErrMalformedXML with the line and the cause for
 //
 //   - document types, processing instructions, and entities other than the five of XML
-//   - encodings other than Unicode encodings, and declared ones with one byte for each character
+//   - encodings other than Unicode, unless the document declares a single-byte encoding
 //   - more than 16 levels, 50,010 elements, 1,100 children of an element, or 64 KiB in one tag or
 //     text. Lifecycle and replication rules may have 100,010 elements, and a CORS rule may have
 //     2,200 children
@@ -49,8 +65,8 @@ type Document interface {
 //     elements, and values of the wrong type, unless the schema knows that they do no harm.
 //     Namespaces and the order of elements do not matter
 //
-// It returns ErrNotImplemented for elements of Amazon that ask for something ostor does not do, and
-// an error of r unchanged.
+// It returns ErrNotImplemented for elements that Amazon knows, but that ask for something ostor
+// does not do. Errors of r are returned unchanged.
 func DecodeXML(r io.Reader, maxBytes int64, v any) error {
 	src := &xmlSource{r: r, left: maxBytes}
 	text, err := xmlText(src)
@@ -60,6 +76,7 @@ func DecodeXML(r io.Reader, maxBytes int64, v any) error {
 		}
 		return malformedAt(1, "%s", err)
 	}
+
 	guard := &xmlGuard{src: tokenLimit{r: text}, rootChildren: maxXMLChildren, mostItems: maxXMLItems}
 	guard.in = xml.NewDecoder(&guard.src)
 	if m, ok := v.(manyChildren); ok {
@@ -72,12 +89,13 @@ func DecodeXML(r io.Reader, maxBytes int64, v any) error {
 		}
 		guard.mostItems = max(guard.mostItems, guard.root.mostItems)
 	}
+
 	err = xml.NewTokenDecoder(guard).Decode(v)
-	for err == nil { // the rest, after the root element
+	for err == nil { // check what follows the root element
 		_, err = guard.Token()
 	}
 	switch {
-	case src.err != nil: // this is the cause of the parser's error
+	case src.err != nil: // a read error is the real cause of any error of the parser
 		return src.err
 	case src.n == 0:
 		return ErrMissingRequestBody
@@ -100,32 +118,34 @@ func DecodeXML(r io.Reader, maxBytes int64, v any) error {
 
 const xmlSpace = " \t\r\n"
 
-// xmlGuard passes on the tokens that a request may have, and refuses the others. It returns io.EOF
-// only after a whole document.
+// xmlGuard stands between the XML tokenizer and the decoder. It passes on the tokens that the
+// limits and the schema allow, and returns an error for any other token. It returns io.EOF only
+// after a whole document.
 type xmlGuard struct {
 	in           *xml.Decoder
 	src          tokenLimit
-	root         *element // nil: all elements are accepted
-	rootChildren int      // that the root may have
-	mostItems    int
+	root         *element // the schema of the document; if nil, all elements are accepted
+	rootChildren int      // the number of children that the root may have
+	mostItems    int      // how many elements, attributes and comments the document may have
 
-	open  [maxXMLDepth + 1]openElement // by depth; the first one is the document
-	depth int
-	items int
-	next  xml.Token // the end of an element, after its value was returned
-	value []byte    // text of the innermost element so far, if it must be checked
+	open  [maxXMLDepth + 1]openElement // the stack of open elements; open[0] stands for the document
+	depth int                          // the index of the innermost open element
+	items int                          // the elements, attributes and comments so far
+	next  xml.Token                    // an end tag that waits while Token returns the element's respelled value
+	value []byte                       // the text of the innermost element so far, if the schema checks that text
 }
 
 // openElement is an element whose end has not come yet.
 type openElement struct {
-	name     xml.Name // with the prefix, not the namespace
+	name     xml.Name // as written: Space is the prefix, not the namespace
 	line     int
 	children int
-	schema   *element // nil: it is not checked
+	schema   *element // nil if the element is not checked
 	seen     childSet
-	comma    bool // it has one outside of its children
+	comma    bool // the element has a comma in the text between its children
 }
 
+// Token implements xml.TokenReader.
 func (g *xmlGuard) Token() (xml.Token, error) {
 	if tok := g.next; tok != nil {
 		g.next = nil
@@ -142,6 +162,8 @@ func (g *xmlGuard) Token() (xml.Token, error) {
 	case xml.StartElement:
 		err = g.start(t, line)
 	case xml.EndElement:
+		// The text method has kept back a time or an ETag. Return that value in its usual spelling,
+		// and return the end tag in the next call.
 		if e := g.open[g.depth].schema; e != nil && e.isRespelled() {
 			tok = xml.CharData(e.respell(string(g.value)))
 			g.next = t
@@ -165,6 +187,7 @@ func (g *xmlGuard) Token() (xml.Token, error) {
 	return tok, nil
 }
 
+// start checks a start tag against the limits and the schema, and opens its element.
 func (g *xmlGuard) start(t xml.StartElement, line int) error {
 	parent := &g.open[g.depth]
 	most := maxXMLChildren
@@ -196,20 +219,26 @@ func (g *xmlGuard) start(t xml.StartElement, line int) error {
 	return nil
 }
 
-// schemaOf returns the schema of an element that begins, if it may stand there.
+// schemaOf returns the schema of the element that the start tag t opens, or nil if that element is
+// not checked. It returns an error if the element or its attributes are not allowed there.
 func (g *xmlGuard) schemaOf(t xml.StartElement, line int) (e *element, err error) {
-	switch parent, name := &g.open[g.depth], t.Name.Local; {
-	case g.root == nil, g.depth > 0 && parent.schema == nil:
+	parent := &g.open[g.depth]
+	name := t.Name.Local
+	isRoot := g.depth == 0
+	switch {
+	case g.root == nil:
 		return nil, nil
-	case g.depth > 0:
+	case isRoot && !g.root.takesName(name):
+		return nil, g.wrongRoot(name, line)
+	case isRoot:
+		e = g.root
+	case parent.schema == nil:
+		return nil, nil
+	default:
 		e, err = parent.schema.enter(name, line, &parent.seen)
 		if e == nil {
 			return nil, err
 		}
-	case g.root.takesName(name):
-		e = g.root
-	default:
-		return nil, g.wrongRoot(name, line)
 	}
 	for _, a := range t.Attr {
 		if !e.attributes && !aboutXML(a.Name) {
@@ -223,13 +252,22 @@ func (g *xmlGuard) wrongRoot(name string, line int) error {
 	return malformedAt(line, "the document is %s. This request takes %s", shortened(name), g.root.name)
 }
 
-// aboutXML reports whether an attribute is for XML tools, and says nothing about the request. An
-// element with xsi:nil is an empty one.
+// aboutXML reports whether an attribute is meant for XML tools, and says nothing about the request.
+// This includes xsi:nil: an element with that attribute is read as an empty element.
 func aboutXML(a xml.Name) bool {
-	return a.Space == "xmlns" || a.Space == "xml" || a.Local == "xmlns" || a.Local == "schemaLocation" ||
-		a.Local == "noNamespaceSchemaLocation" || a.Space != "" && (a.Local == "nil" || a.Local == "type")
+	if a.Space == "xmlns" || a.Space == "xml" {
+		return true
+	}
+	switch a.Local {
+	case "xmlns", "schemaLocation", "noNamespaceSchemaLocation":
+		return true
+	case "nil", "type":
+		return a.Space != "" // only with a prefix, as in xsi:nil
+	}
+	return false
 }
 
+// end closes the innermost element at the end tag t, and checks its content against the schema.
 func (g *xmlGuard) end(t xml.EndElement, line int) error {
 	e := &g.open[g.depth]
 	switch {
@@ -243,10 +281,14 @@ func (g *xmlGuard) end(t xml.EndElement, line int) error {
 	if e.schema == nil {
 		return nil
 	}
-	if g.depth == 0 && e.children == 0 && !g.root.isNamed(e.name.Local) { // an empty Retention removes one
+	// An empty root must have the right name, because it can mean something: an empty Retention
+	// removes the retention.
+	if g.depth == 0 && e.children == 0 && !g.root.isNamed(e.name.Local) {
 		return g.wrongRoot(e.name.Local, e.line)
 	}
-	if e.comma && e.children == 0 { // a Filter would be read as empty, and select everything
+	// A comma is tolerated only between children. Otherwise a Filter with only a comma would be
+	// read as empty, and select all objects.
+	if e.comma && e.children == 0 {
 		return malformedAt(e.line, `%s has the text "," outside of an element. %s`, e.schema.name, e.schema.advice(""))
 	}
 	value := g.value
@@ -257,32 +299,37 @@ func (g *xmlGuard) end(t xml.EndElement, line int) error {
 	return e.schema.leave(e.line, e.seen, string(value))
 }
 
-// separators removes what scripts leave between elements: the commas of an array in a template of
-// JavaScript, and escapes that a shell has not expanded.
+// separators removes stray text that scripts leave between elements: the commas that JavaScript
+// writes for an array in a template, and escapes such as \n that a shell has not expanded.
 var separators = strings.NewReplacer(",", "", `\n`, "", `\r`, "", `\t`, "")
 
-// text checks a piece of text. Comments and CDATA sections split the value of an element.
+// text checks a piece of text, and returns what the decoder gets for it. The value of an element
+// comes in several pieces if it has comments or CDATA sections.
 func (g *xmlGuard) text(t xml.CharData, line int) (xml.CharData, error) {
 	e := g.open[g.depth].schema
 	trimmed := bytes.Trim(t, xmlSpace)
 	switch {
-	case g.depth > 0 && (e == nil || e.content == contentText):
+	case g.depth > 0 && e == nil:
 		return t, nil
-	case g.depth > 0 && e.content != contentGroup:
+	case g.depth > 0 && e.content == contentText:
+		return t, nil
+	case g.depth > 0 && e.content != contentGroup: // collect the value, to check it at the end tag
 		g.value = append(g.value, t...)
 		if len(g.value) > maxXMLToken {
 			return nil, errLongToken
 		}
-		if e.isRespelled() { // the value follows at the end of the element
+		if e.isRespelled() { // Token returns the whole value when the element ends
 			return nil, nil
 		}
 		return trimmed, nil
-	case len(trimmed) == 0, strings.Trim(separators.Replace(string(trimmed)), xmlSpace) == "":
+	case len(trimmed) == 0, strings.Trim(separators.Replace(string(trimmed)), xmlSpace) == "": // only separators
 		if bytes.ContainsRune(trimmed, ',') {
 			g.open[g.depth].comma = true
 		}
 		return t, nil
 	}
+
+	// No text is allowed here. Report the line of its first visible character.
 	line += bytes.Count(t[:bytes.Index(t, trimmed)], []byte("\n"))
 	if g.depth == 0 {
 		return nil, malformedAt(line, "the text %q is outside of the root element", shortened(string(trimmed)))
@@ -291,6 +338,7 @@ func (g *xmlGuard) text(t xml.CharData, line int) (xml.CharData, error) {
 		e.advice(""))
 }
 
+// count adds elements, attributes or comments to the total, and enforces the limit of items.
 func (g *xmlGuard) count(items, line int) error {
 	g.items += items
 	if g.items > g.mostItems {
@@ -299,7 +347,7 @@ func (g *xmlGuard) count(items, line int) error {
 	return nil
 }
 
-// finish returns io.EOF if the input may end here.
+// finish is called at the end of the input. It returns io.EOF if the document is complete.
 func (g *xmlGuard) finish(line int) error {
 	switch e := &g.open[g.depth]; {
 	case g.depth > 0:
@@ -312,7 +360,7 @@ func (g *xmlGuard) finish(line int) error {
 
 var errLongToken = errors.New("a tag or text has more than 64 KiB")
 
-// tokenLimit ends a token that is too long.
+// tokenLimit is a reader that fails when the parser reads too many bytes for a single token.
 type tokenLimit struct {
 	r    io.Reader
 	left int // bytes that the parser may read before its next token
@@ -331,8 +379,8 @@ func (l *tokenLimit) Read(p []byte) (int, error) {
 type xmlSource struct {
 	r    io.Reader
 	left int64
-	n    int64 // bytes read
-	err  error // of r, except io.EOF, or the limit that was exceeded
+	n    int64 // the number of bytes that were read
+	err  error // an error of r other than io.EOF, or ErrMaxMessageLengthExceeded
 }
 
 func (s *xmlSource) Read(p []byte) (int, error) {

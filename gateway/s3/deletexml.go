@@ -6,7 +6,8 @@ type Delete struct {
 	Objects []DeleteObject `xml:"Object"`
 }
 
-// DeleteObject names one object of a [Delete]. Its conditions are the same as in DeleteObject.
+// DeleteObject names one object of a [Delete]. ETag, LastModifiedTime and Size are conditions, as
+// in the operation DeleteObject.
 type DeleteObject struct {
 	Key              string  `xml:"Key"`
 	VersionID        string  `xml:"VersionId"`
@@ -18,11 +19,11 @@ type DeleteObject struct {
 // DeletedObject is the result for one object of a [Delete].
 type DeletedObject struct {
 	Key                   string
-	VersionID             string // of the request
+	VersionID             string // the version that the request has named
 	DeleteMarker          bool
 	DeleteMarkerVersionID string
 	Err                   *Error // nil when the object was deleted
-	Message               string // of Err
+	Message               string // the message that the reply shows for Err
 }
 
 // WriteDeleteResult writes the reply of DeleteObjects. With quiet, it writes only the errors.

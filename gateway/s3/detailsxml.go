@@ -8,13 +8,14 @@ import (
 
 // ObjectDetails is what MinIO adds to the objects of a listing with metadata=true.
 type ObjectDetails struct {
-	Metadata map[string]string // by the name of the header
-	Tags     string            // as in x-amz-tagging
+	Metadata map[string]string // maps the names of headers to their values
+	Tags     string            // encoded as in the header x-amz-tagging
 }
 
 var elementName = regexp.MustCompile(`^[A-Za-z][\w.-]*$`)
 
-// details leaves out headers whose names no element can have.
+// details writes the metadata and tags of a listed object. Each header becomes an element of the
+// same name, so headers whose names are not valid in XML are left out.
 func (x *XML) details(d *ObjectDetails) {
 	if len(d.Metadata) > 0 {
 		x.Open("UserMetadata")

@@ -1,5 +1,5 @@
 // Package s3 has the messages of the S3 protocol: it parses requests and writes replies. It knows
-// no server and imports no other package of this module.
+// nothing about servers or storage.
 //
 //   - errors.go, errorxml.go: the error codes and error documents
 //   - body.go, chunked.go: the body of a request, verified while it is read

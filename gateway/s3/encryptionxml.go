@@ -8,7 +8,7 @@ type BucketEncryption struct {
 	Rules   []EncryptionRule `xml:"Rule"`
 }
 
-// EncryptionRule is the rule of a BucketEncryption. It has exactly one.
+// EncryptionRule is a rule of a BucketEncryption. A valid document has exactly one rule.
 type EncryptionRule struct {
 	Default *struct {
 		Algorithm string  `xml:"SSEAlgorithm"`

@@ -3,9 +3,9 @@ package s3
 import "net/http"
 
 // Error is an error as S3 shows it to a client. Code and Status are part of the protocol, and
-// Message is for people. The values of this file are shared and must not change: [Error.With]
-// returns a copy with another message. Compare with errors.Is(err, s3.ErrNoSuchKey), which compares
-// codes, or get the *Error from a chain with errors.AsType[*s3.Error].
+// Message is for people. The Err variables are shared and must not be changed: [Error.With] returns
+// a copy with another message. Compare with errors.Is(err, s3.ErrNoSuchKey), which compares codes,
+// or get the *Error from a chain with errors.AsType[*s3.Error].
 type Error struct {
 	Code    string // as in the API reference, "Error responses"
 	Message string // a sentence without secrets
@@ -215,7 +215,8 @@ var (
 		"The e-mail address that you provided does not match any account on record.", http.StatusBadRequest}
 	ErrUserKeyMustBeSpecified = &Error{"UserKeyMustBeSpecified",
 		"User key must be specified.", http.StatusBadRequest}
-	// ErrVersionExists is only for imports. Amazon S3 has no such error.
+	// ErrVersionExists is returned only when versions are imported from another store. Amazon S3
+	// has no such error.
 	ErrVersionExists = &Error{"VersionAlreadyExists",
 		"The key has a different version with this id, or a newer null version.", http.StatusConflict}
 	ErrXAmzContentSHA256Mismatch = &Error{"XAmzContentSHA256Mismatch",

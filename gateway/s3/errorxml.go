@@ -15,15 +15,17 @@ import (
 type ErrorReply struct {
 	Code, Message, Resource, Region, RequestID, HostID string
 
-	Details []Detail // elements of this code, in the order of S3; empty ones are left out
+	Details []Detail // additional elements, in the order of S3; empty ones are left out
 }
 
-// Detail is an element that only the error documents of some codes have. The client sees its value,
-// so it must be a limit, or data that the client sent or may read.
+// Detail is an additional element of an error document, such as MaxSizeAllowed for EntityTooLarge.
+// The client sees the value, so the value must be a limit, or data that the client sent or may
+// read.
 type Detail struct{ Name, Value string }
 
-// maxDetailBytes is the limit of a value in a document. Longer values are cut. Keys are never that
-// long. It has room for three digits for each byte of [SignatureDetails].
+// maxDetailBytes limits the value of a Detail in an error document. Longer values are truncated,
+// but a key always fits. The hex dumps of [SignatureDetails] take three characters for each byte,
+// so they show a third as many bytes.
 const maxDetailBytes = 6144
 
 // Explain returns err with details for the error document. errors.Is and errors.AsType still find
@@ -45,7 +47,8 @@ func DetailsOf(err error) []Detail {
 	return nil
 }
 
-// Sizes returns the details of a size that exceeds a limit.
+// Sizes returns two details for an error about a size: the actual size in an element called name,
+// and the allowed bytes in an element called limit.
 func Sizes(name string, size int64, limit string, bytes int64) []Detail {
 	return []Detail{{name, strconv.FormatInt(size, 10)}, {limit, strconv.FormatInt(bytes, 10)}}
 }
@@ -72,7 +75,8 @@ func SignatureDetails(accessKey, provided string, toSign, canonical []byte) []De
 		{"StringToSignBytes", octets}, {"CanonicalRequest", request}, {"CanonicalRequestBytes", requestOctets}}
 }
 
-// signedText returns b as text and in hex. It returns nothing when b has secrets.
+// signedText returns the beginning of b as text and in hex. It returns empty strings if b has a
+// security token or an encryption key.
 func signedText(b []byte) (text, octets string) {
 	if lower := bytes.ToLower(b); bytes.Contains(lower, []byte("x-amz-security-token")) ||
 		bytes.Contains(lower, []byte("encryption-customer-key")) {
@@ -102,7 +106,7 @@ func (e *ErrorReply) writeCause(x *XML) {
 	x.Text("Code", e.Code)
 	x.Text("Message", replaceInvalid(e.Message))
 	for _, d := range e.Details {
-		// A character that is cut becomes U+FFFD.
+		// If the truncation splits a character, the rest of that character becomes U+FFFD.
 		x.Optional(d.Name, replaceInvalid(d.Value[:min(len(d.Value), maxDetailBytes)]))
 	}
 }
@@ -110,7 +114,8 @@ func (e *ErrorReply) writeCause(x *XML) {
 // replaceInvalid replaces characters that XML 1.0 does not allow by U+FFFD.
 func replaceInvalid(s string) string {
 	return strings.Map(func(r rune) rune {
-		if r < ' ' && r != '\t' && r != '\n' && r != '\r' || r == 0xFFFE || r == 0xFFFF {
+		isForbiddenControl := r < ' ' && r != '\t' && r != '\n' && r != '\r'
+		if isForbiddenControl || r == 0xFFFE || r == 0xFFFF {
 			return utf8.RuneError
 		}
 		return r

@@ -19,12 +19,12 @@ const randomSuffix = "-1"
 // RandomETag returns a new random ETag.
 func RandomETag() string {
 	var b [md5.Size]byte
-	rand.Read(b[:]) // never fails: Go 1.24
+	rand.Read(b[:]) // never fails
 	return hex.EncodeToString(b[:]) + randomSuffix
 }
 
-// IsMD5 reports whether the ETag of an object without parts is the MD5 of its bytes. Random
-// ETags are not, and an imported one can be any text.
+// IsMD5 reports whether an ETag has the form of an MD5. For an object without parts, such an ETag
+// is the MD5 of its bytes. A random ETag has another form, and an imported ETag can be any text.
 func IsMD5(etag string) bool {
 	return len(etag) == 2*md5.Size && strings.Trim(etag, "0123456789abcdefABCDEF") == ""
 }
@@ -42,8 +42,8 @@ func TrimETag(s string) string {
 func QuoteETag(etag string) string { return `"` + etag + `"` }
 
 // MultipartETag returns the ETag of the object that consists of parts with the given ETags, in
-// order. It returns ErrInvalidPart when one of them is no ETag of a part: 32 hex digits, with
-// randomSuffix when they are random.
+// order. The ETag of a part is 32 hex digits, followed by randomSuffix if it is random. For any
+// other text, MultipartETag returns ErrInvalidPart.
 func MultipartETag(parts []string) (string, error) {
 	h := md5.New()
 	var sum [md5.Size]byte
@@ -57,7 +57,7 @@ func MultipartETag(parts []string) (string, error) {
 		}
 		h.Write(sum[:])
 	}
-	b := make([]byte, 0, 2*md5.Size+6)
+	b := make([]byte, 0, 2*md5.Size+len("-10000"))
 	b = hex.AppendEncode(b, h.Sum(sum[:0]))
 	b = append(b, '-')
 	return string(strconv.AppendInt(b, int64(len(parts)), 10)), nil

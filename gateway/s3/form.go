@@ -11,24 +11,29 @@ import (
 )
 
 const (
-	maxFormFields = 20 << 10 // bytes before the file (POST Object: 20 KB)
-	maxFormType   = 1 << 10  // bytes of the Content-Type; it is read before the sender is authenticated
+	// maxFormFields limits the bytes of a form before its file. S3 allows 20 KB ("POST Object").
+	maxFormFields = 20 << 10
+
+	// maxFormType limits the bytes of the Content-Type header, which is parsed before the sender is
+	// authenticated.
+	maxFormType = 1 << 10
 )
 
 // Form is a POST Object request in multipart/form-data, read up to the first byte of its file.
 // Names of fields are in lower case.
 type Form struct {
-	Fields   []FormField // in order, without the file
-	FileName string      // without directories
+	Fields   []FormField // the fields before the file, in order
+	FileName string      // the name of the uploaded file, without directories
+
 	// Size is the length of the file, provided that it is the last field, and that the form ends
 	// with the closing boundary and CRLF. It is -1 for a small file, or a form without a length.
 	Size int64
 
 	src    *bufio.Reader
 	from   *countingReader // the source of src
-	delim  []byte          // the end of a line, "--" and the boundary
-	length int64           // of the request; -1 if it is not known
-	rest   int64           // bytes of the request from the start of the file
+	delim  []byte          // what ends a field: a line ending, "--" and the boundary
+	length int64           // the length of the request body; -1 if it is not known
+	rest   int64           // the bytes from the start of the file to the end of the request
 }
 
 // FormField is a field of a form.
@@ -44,9 +49,9 @@ func (f *Form) Get(name string) string {
 	return ""
 }
 
-// ExpandFileName replaces ${filename} in the fields by the name of the file. It leaves out fields
-// whose value is signed or a signature. All values together may not become longer than the fields
-// of a form may be, because a name can be repeated a thousand times.
+// ExpandFileName replaces ${filename} in the fields by the name of the file. It does not change the
+// policy or its signature. A form could repeat ${filename} a thousand times, so the expanded values
+// together must also stay within maxFormFields.
 func (f *Form) ExpandFileName() error {
 	const variable = "${filename}"
 	left := maxFormFields
@@ -65,8 +70,8 @@ func (f *Form) ExpandFileName() error {
 }
 
 // OpenForm reads a form up to the first byte of its file. It reads at most maxFormFields bytes and
-// one buffer. The caller reads the file from Content. length is -1 if it is not known. Size is -1
-// if the file has at most small bytes.
+// one buffer. The caller reads the file from Content. length is the length of the body, or -1 if it
+// is not known. If the file has at most small bytes, the Size of the form is -1.
 //
 // Errors: ErrRequestIsNotMultiPartContent, ErrMalformedPOSTRequest,
 // ErrMaxPostPreDataLengthExceeded, ErrIncorrectNumberOfFilesInPost, ErrInvalidArgument for a field
@@ -78,20 +83,25 @@ func OpenForm(contentType string, length int64, body io.Reader, small int64) (*F
 	}
 	from := &countingReader{r: body}
 	f := &Form{src: bufio.NewReader(from), from: from, length: length, Size: -1, delim: []byte("\r\n--" + boundary)}
-	if err := f.readFields(); err == io.EOF {
+	err = f.readFields()
+	if err == io.EOF {
 		return nil, ErrMalformedPOSTRequest
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, bodyError(err)
 	}
 	if length < 0 {
 		return f, nil
 	}
+
+	// Estimate the size of the file: assume that only the closing boundary line follows it.
 	f.rest = length - f.read()
-	newline := bytes.IndexByte(f.delim, '-')
-	if size := f.rest - int64(len(f.delim)+len("--")+newline); size > small {
+	lineEnding := bytes.IndexByte(f.delim, '-') // 2 for CRLF, 1 for LF
+	closingLine := len(f.delim) + len("--") + lineEnding
+	if size := f.rest - int64(closingLine); size > small {
 		f.Size = size
 	}
-	if f.rest < int64(len(f.delim)+2) {
+	if f.rest < int64(len(f.delim)+len("--")) {
 		return nil, ErrMalformedPOSTRequest
 	}
 	return f, nil
@@ -99,7 +109,7 @@ func OpenForm(contentType string, length int64, body io.Reader, small int64) (*F
 
 // readFields reads the form up to the first byte of the file.
 func (f *Form) readFields() error {
-	boundary := string(f.delim[2:])
+	boundary := string(f.delim[len("\r\n"):])
 	for line := ""; line != boundary; { // skip a preamble
 		raw, err := f.rawLine()
 		if err != nil {
@@ -109,10 +119,13 @@ func (f *Form) readFields() error {
 		if line == boundary+"--" {
 			return ErrIncorrectNumberOfFilesInPost
 		}
-		if line == boundary && !strings.HasSuffix(raw, "\r\n") { // a script that ends its lines with LF
+		// Some scripts end their lines with LF alone. The delimiter then has no CR.
+		if line == boundary && !strings.HasSuffix(raw, "\r\n") {
 			f.delim = f.delim[1:]
 		}
 	}
+
+	// Read the fields until the file begins.
 	for {
 		name, err := f.partHeader()
 		if err != nil || name == "file" {
@@ -144,27 +157,34 @@ func formBoundary(contentType string) (string, error) {
 	return boundary, nil
 }
 
-// maxLooseParameters bounds the work for a header, because each may be searched to its end.
+// maxLooseParameters limits how many parameters headerParameters reads from a malformed header. It
+// bounds the work, because the search for each parameter may scan the rest of the header.
 const maxLooseParameters = 6
 
-// looseParameter is a parameter at the start of a text. Its value ends at a semicolon that is not
-// between quotes.
+// looseParameter matches one name=value parameter at the start of a text. The value ends at a
+// semicolon that is not between quotes. The groups are the name, a quoted value and a bare value.
+// Text that is no parameter matches up to the next semicolon, with empty groups.
 var looseParameter = regexp.MustCompile(`^\s*([^=;\s]+)\s*=\s*(?:"(.*?)"\s*(?:;|$)|([^;]*);?)|^[^;]*;?`)
 
-// headerParameters splits a Content-Type or a Content-Disposition. Unlike package mime, it also
-// reads what clients put together themselves: values with spaces, "=" or "/" that have no quotes,
-// and file names with quotes that are not escaped.
+// headerParameters splits a Content-Type or a Content-Disposition into its first word and its
+// parameters. Unlike package mime, it also accepts the mistakes of hand-written clients: unquoted
+// values with spaces, "=" or "/", and file names with quotes that are not escaped.
 func headerParameters(header string) (kind string, params map[string]string) {
 	kind, params, err := mime.ParseMediaType(header)
 	end := strings.IndexAny(header, ";,")
 	if err == nil || end < 0 {
 		return kind, params
 	}
+
+	// Package mime has refused the header, so parse it leniently.
 	params = map[string]string{}
-	for rest, n := header[end+1:], 0; rest != "" && n < maxLooseParameters; n++ {
+	rest := header[end+1:]
+	for n := 0; rest != "" && n < maxLooseParameters; n++ {
 		m := looseParameter.FindStringSubmatch(rest)
-		if name := strings.ToLower(m[1]); params[name] == "" {
-			params[name] = m[2] + strings.TrimSpace(m[3])
+		name := strings.ToLower(m[1])
+		quotedValue, bareValue := m[2], m[3] // at most one of them is set
+		if params[name] == "" {
+			params[name] = quotedValue + strings.TrimSpace(bareValue)
 		}
 		rest = rest[len(m[0]):]
 	}
@@ -200,7 +220,8 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// read returns how many bytes of the form were read and used.
+// read returns how many bytes of the form have been consumed, without the bytes that wait in the
+// buffer.
 func (f *Form) read() int64 { return f.from.n - int64(f.src.Buffered()) }
 
 // line returns the next line without its CRLF or LF.
@@ -209,7 +230,7 @@ func (f *Form) line() (string, error) {
 	return strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r"), err
 }
 
-// rawLine returns the next line, which must fit into the buffer.
+// rawLine returns the next line with its line ending. The line must fit into the buffer.
 func (f *Form) rawLine() (string, error) {
 	b, err := f.src.ReadSlice('\n')
 	if err == bufio.ErrBufferFull || f.read() > maxFormFields {
@@ -241,7 +262,8 @@ func (f *Form) partHeader() (name string, err error) {
 		}
 		name = strings.ToLower(params["name"])
 		path := params["filename"]
-		f.FileName = path[strings.LastIndexAny(path, `/\`)+1:] // the file is the last part that is read
+		// Each part overwrites FileName. The file is the last part that is read, so its name stays.
+		f.FileName = path[strings.LastIndexAny(path, `/\`)+1:]
 	}
 	if name == "" {
 		return "", ErrMalformedPOSTRequest
@@ -265,8 +287,10 @@ func (f *Form) value() (v string, last bool, err error) {
 		if !bytes.HasSuffix(b, f.delim) {
 			continue
 		}
+		// If the first line of the form has ended with LF, but the first field ends with CRLF, that
+		// line was an exception. The delimiter then gets its CR back.
 		if f.delim[0] == '\n' && len(f.Fields) == 0 && bytes.HasSuffix(b[:len(b)-len(f.delim)], []byte("\r")) {
-			f.delim = append([]byte("\r"), f.delim...) // only the first line has ended with LF
+			f.delim = append([]byte("\r"), f.delim...)
 		}
 		rest, err := f.line()
 		if err != nil {

@@ -6,14 +6,17 @@ import (
 	"io"
 )
 
-// MaxFormEnd bounds what follows the file of a form: fields, which are ignored, and an epilogue.
+// MaxFormEnd limits the bytes that may follow the file of a form. They can be an epilogue and more
+// fields, which are ignored.
 const MaxFormEnd = 1 << 20
 
 const formBuffer = 32 << 10
 
 var (
 	errFormEnd = ErrMalformedPOSTRequest.With("More than 1 MiB follows the file of the form.")
-	// Nothing tells whether the CR before that boundary belongs to the file.
+
+	// errMixedLines refuses a form that mixes line endings, because it is not clear whether the CR
+	// before the last boundary belongs to the file.
 	errMixedLines = ErrMalformedPOSTRequest.With("The lines of the form end with LF before its file, and with CRLF " +
 		"after it. End all of them with CRLF.")
 )
@@ -25,17 +28,18 @@ var (
 func (f *Form) Content() io.Reader {
 	size := int64(formBuffer)
 	if f.length >= 0 {
-		size = min(size, f.rest+int64(len(f.delim))+2)
+		size = min(size, f.rest+int64(len(f.delim)+len("--")))
 	}
 	return &formContent{f: f, src: bufio.NewReaderSize(f.src, int(size))}
 }
 
+// formContent reads the file of a form, up to the boundary that ends it.
 type formContent struct {
 	f     *Form
 	src   *bufio.Reader
-	last  byte  // that was returned
-	ready int   // bytes at the start of src that belong to the file
-	err   error // that follows them
+	last  byte  // the last byte that Read has returned
+	ready int   // how many bytes at the start of src are known to belong to the file
+	err   error // what Read returns once the ready bytes are used up
 }
 
 func (r *formContent) Read(p []byte) (int, error) {
@@ -57,22 +61,27 @@ func (r *formContent) Read(p []byte) (int, error) {
 // rest of the form.
 func (r *formContent) scan() (int, error) {
 	delim := r.f.delim
-	if _, err := r.src.Peek(len(delim) + 2); err != nil {
+	if _, err := r.src.Peek(len(delim) + len("--")); err != nil {
 		return 0, r.cutOff(err)
 	}
 	b, _ := r.src.Peek(r.src.Buffered())
 	switch i := bytes.Index(b, delim); {
 	case i < 0:
-		return len(b) - len(delim) + 1, nil // the rest may be the start of a delimiter
+		return len(b) - len(delim) + 1, nil // keep back the last bytes, which may begin a delimiter
 	case i > 0:
 		return i, nil
 	}
+
+	// The buffer begins with the delimiter. What follows decides whether the file ends here.
 	after := b[len(delim):]
 	closing := bytes.HasPrefix(after, []byte("--"))
 	if !closing && !bytes.ContainsAny(after[:1], " \t\r\n") {
 		return 1, nil // a line of the file that only begins like the boundary
 	}
-	_, _ = r.src.Discard(len(delim)) // it is in the buffer
+	_, _ = r.src.Discard(len(delim)) // cannot fail: the delimiter is in the buffer
+
+	// In a form whose lines end with LF, the file may end with CR. If the boundary line ends with
+	// CRLF, that CR may be a part of a line ending and not of the file.
 	if delim[0] == '\n' && r.last == '\r' {
 		end, err := r.src.Peek(len("--\r"))
 		if err != nil && !r.complete(err) {
@@ -82,6 +91,8 @@ func (r *formContent) scan() (int, error) {
 			return 0, errMixedLines
 		}
 	}
+
+	// If more fields follow, the rest of the boundary line must be blank.
 	if !closing {
 		line, err := r.src.ReadSlice('\n')
 		if err != nil && err != bufio.ErrBufferFull {
@@ -117,7 +128,8 @@ func (r *formContent) cutOff(err error) error {
 	return bodyError(err)
 }
 
-// LeastSize returns how many bytes the file has at least, if the form is valid.
+// LeastSize returns a lower bound for the size of the file of a valid form. The bound is below
+// Size, because up to MaxFormEnd bytes may follow the file.
 func (f *Form) LeastSize() int64 { return max(f.Size-MaxFormEnd, 0) }
 
 // ReadFile reads the file of a form whose Size is -1. It returns ErrMissingContentLength if the
@@ -137,6 +149,7 @@ func (f *Form) ReadFile() ([]byte, error) {
 // Size bytes. It returns the last bytes together with io.EOF or the error.
 func (f *Form) File() io.Reader { return &sizedFile{content: f.Content(), left: f.Size} }
 
+// sizedFile reads the file of a form, and checks that it has the expected size.
 type sizedFile struct {
 	content io.Reader
 	left    int64
@@ -145,19 +158,22 @@ type sizedFile struct {
 func (r *sizedFile) Read(p []byte) (int, error) {
 	n, err := r.content.Read(p[:max(min(int64(len(p)), r.left), 0)])
 	r.left -= int64(n)
-	if r.left <= 0 && err == nil {
+	if r.left <= 0 && err == nil { // the file should end here, so try to read one more byte
 		_, err = r.content.Read(make([]byte, 1))
 	}
-	if r.left > 0 && err == io.EOF || r.left <= 0 && err == nil {
+	tooShort := r.left > 0 && err == io.EOF
+	tooLong := r.left <= 0 && err == nil
+	if tooShort || tooLong {
 		err = ErrMalformedPOSTRequest.With("The file must be the last field of the form, and its closing line must " +
 			"end with CRLF.")
 	}
 	return n, err
 }
 
-// Extend gives a Body that was opened with the size 0 its content: the bytes of src, however many
-// they are. The caller reads them from the result instead of the Body. That reader returns io.EOF
-// only when all checks have succeeded. After that, Size and the results of the Body are valid.
+// Extend is for content whose size is not known in advance. The Body must have been opened with the
+// size 0. Extend returns a reader that passes all bytes of src through the hashes of the Body, and
+// the caller reads from that reader instead of the Body. The reader returns io.EOF only when all
+// checks have succeeded. After that, Size and the results of the Body are valid.
 func (b *Body) Extend(src io.Reader) io.Reader { return &extendedBody{b, src} }
 
 type extendedBody struct {

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// LastImportTime returns the latest time that an imported version can have. The first is 1970.
+// LastImportTime returns the latest time that an imported version can have. The earliest is the
+// beginning of 1970.
 func LastImportTime() time.Time { return time.Date(2500, 1, 1, 0, 0, 0, 0, time.UTC) }
 
 var importedHeaders = []string{"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language",

@@ -7,26 +7,26 @@ import (
 )
 
 // ListHead is the head of a listing of objects, before its entries (API reference: ListObjects,
-// ListObjectsV2). Names are not encoded.
+// ListObjectsV2). Its keys and prefixes are plain text, which Begin encodes if URLEncode is set.
 type ListHead struct {
 	Bucket    string
 	Prefix    string
-	Delimiter string // "" = none
+	Delimiter string // empty if the request has no delimiter
 	URLEncode bool   // encoding-type=url
 	MaxKeys   int
 	Truncated bool
 
-	// Version 1.
+	// These fields are only for ListObjects, which is version 1 of the operation.
 	Marker     string
-	NextMarker string // "" = left out
+	NextMarker string // left out of the reply if empty
 
-	// Version 2.
+	// These fields are only for ListObjectsV2.
 	V2         bool
 	KeyCount   int
 	StartAfter string
-	Token      string // of the request
+	Token      string // the continuation token of the request
 	HasToken   bool   // the request had a token, which may be empty
-	NextToken  string // "" = left out
+	NextToken  string // left out of the reply if empty
 }
 
 // Begin opens a ListBucketResult and writes its head. The caller writes the entries with
@@ -34,7 +34,7 @@ type ListHead struct {
 func (h *ListHead) Begin(x *XML) {
 	x.Begin("ListBucketResult")
 	x.Text("Name", h.Bucket)
-	x.Name("Prefix", h.Prefix, h.URLEncode && (h.V2 || !sameDecoded(h.Prefix)))
+	x.Name("Prefix", h.Prefix, h.encodesPrefix())
 	if h.V2 {
 		x.optionalName("StartAfter", h.StartAfter, h.URLEncode)
 		if h.HasToken {
@@ -54,9 +54,18 @@ func (h *ListHead) Begin(x *XML) {
 	x.Bool("IsTruncated", h.Truncated)
 }
 
-// sameDecoded reports whether a client reads the same name with and without URL decoding, and XML
-// can have it. In a listing of version 1, such a prefix is not encoded. S3 documents that it is
-// encoded, but botocore, and clients that use it, do not decode it.
+// encodesPrefix reports whether the element Prefix of the reply is URL-encoded. S3 documents that
+// encoding-type=url encodes it. But in version 1 of the listing, botocore and the clients that use
+// it do not decode the prefix. So version 1 encodes the prefix only if that is necessary.
+func (h *ListHead) encodesPrefix() bool {
+	if !h.URLEncode {
+		return false
+	}
+	return h.V2 || !sameDecoded(h.Prefix)
+}
+
+// sameDecoded reports whether a name can be sent without URL encoding: decoding would not change
+// it, and XML allows all of its characters.
 func sameDecoded(name string) bool {
 	return !strings.ContainsAny(name, "%+") && replaceInvalid(name) == name
 }
@@ -83,48 +92,55 @@ type ListedObject struct {
 	ETag         string // without quotes
 	Size         int64
 	StorageClass string
-	Checksum     string // name of the algorithm; "" = left out
+	Checksum     string // the name of the checksum algorithm; left out if empty
 	ChecksumType string // FULL_OBJECT or COMPOSITE, if Checksum is not empty
-	Owner        *Owner // nil = left out
+	Owner        *Owner // left out of the reply if nil
 
-	Details *ObjectDetails // nil = left out
+	Details *ObjectDetails // left out of the reply if nil
 }
 
 // Owner is a user in a reply.
 type Owner struct {
 	ID          string
-	DisplayName string // "" = left out
+	DisplayName string // left out of the reply if empty
 }
 
-// Object writes one Contents element. A page has up to a thousand of them, so it appends the text
-// between two values in one piece.
+// Object writes one Contents element. A listing has up to a thousand of them, so for speed Object
+// appends adjacent tags as one string instead of calling Open and Close.
 func (x *XML) Object(o *ListedObject, encode bool) {
 	key := o.Key
 	if encode {
 		key = URLEncode(key)
 	}
-	b := appendText(append(x.b, "<Contents><Key>"...), key)
-	b = AppendTime(append(b, "</Key><LastModified>"...), o.Modified)
+	b := append(x.b, "<Contents><Key>"...)
+	b = appendText(b, key)
+	b = append(b, "</Key><LastModified>"...)
+	b = AppendTime(b, o.Modified)
 	x.b = append(b, "</LastModified>"...)
 	x.content(o)
 	if o.Owner != nil {
 		x.Owner("Owner", *o.Owner)
 	}
-	b = append(append(x.b, "<StorageClass>"...), o.StorageClass...)
+	b = append(x.b, "<StorageClass>"...)
+	b = append(b, o.StorageClass...)
 	x.b = append(b, "</StorageClass></Contents>"...)
 	x.sendFull()
 }
 
 // content writes the elements about the content of an object: ETag, checksum, size and details.
 func (x *XML) content(o *ListedObject) {
-	b := appendText(append(x.b, "<ETag>&quot;"...), o.ETag)
+	b := append(x.b, "<ETag>&quot;"...)
+	b = appendText(b, o.ETag)
 	b = append(b, "&quot;</ETag>"...)
 	if o.Checksum != "" {
-		b = append(append(b, "<ChecksumAlgorithm>"...), o.Checksum...)
-		b = append(append(b, "</ChecksumAlgorithm><ChecksumType>"...), o.ChecksumType...)
+		b = append(b, "<ChecksumAlgorithm>"...)
+		b = append(b, o.Checksum...)
+		b = append(b, "</ChecksumAlgorithm><ChecksumType>"...)
+		b = append(b, o.ChecksumType...)
 		b = append(b, "</ChecksumType>"...)
 	}
-	b = strconv.AppendInt(append(b, "<Size>"...), o.Size, 10)
+	b = append(b, "<Size>"...)
+	b = strconv.AppendInt(b, o.Size, 10)
 	x.b = append(b, "</Size>"...)
 	if o.Details != nil {
 		x.details(o.Details)

@@ -35,11 +35,23 @@ func (c *LockConfiguration) Check() error {
 		return nil
 	}
 	d := c.Rule.Default
-	if d == nil || d.Mode != Governance && d.Mode != Compliance || (d.Days == nil) == (d.Years == nil) {
+	if d == nil {
 		return ErrMalformedXML
 	}
-	if d.Days != nil && (*d.Days < 1 || *d.Days > maxRetentionDays) ||
-		d.Years != nil && (*d.Years < 1 || *d.Years > maxRetentionDays/365) {
+	if d.Mode != Governance && d.Mode != Compliance {
+		return ErrMalformedXML
+	}
+	hasDays, hasYears := d.Days != nil, d.Years != nil
+	if hasDays == hasYears { // the retention needs exactly one of them
+		return ErrMalformedXML
+	}
+	period := d.Days
+	longest := int64(maxRetentionDays)
+	if hasYears {
+		period = d.Years
+		longest = maxRetentionDays / 365
+	}
+	if *period < 1 || *period > longest {
 		return ErrInvalidRetentionPeriod
 	}
 	return nil

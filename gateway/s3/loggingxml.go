@@ -6,15 +6,16 @@ import "encoding/xml"
 type BucketLogging struct {
 	Bucket, Prefix string
 	KeyFormat      LogKeyFormat
-	Grants         []Grant // of the log objects, in a reply
+	Grants         []Grant // the ACL of the log objects; used only for replies
 }
 
-// LogKeyFormat is the form of the names of log objects. The numbers are stored: only append.
+// LogKeyFormat is the form of the names of log objects. Its numbers are stored, so new formats must
+// be added at the end.
 type LogKeyFormat uint8
 
-// The forms of names.
+// The formats of the names of log objects.
 const (
-	LogKeyDefault        LogKeyFormat = iota // none was given: as LogKeySimple
+	LogKeyDefault        LogKeyFormat = iota // the request named no format; works like LogKeySimple
 	LogKeySimple                             // SimplePrefix
 	LogKeyByEventTime                        // PartitionedPrefix, by the day of the requests
 	LogKeyByDeliveryTime                     // PartitionedPrefix, by the time of the delivery
@@ -89,7 +90,7 @@ func (d *BucketLoggingStatus) Parse() (l *BucketLogging, grants []GivenGrant, er
 	}
 	if f := in.Format; f != nil {
 		switch {
-		case (f.Simple == nil) == (f.Partitioned == nil): // exactly one is right
+		case (f.Simple == nil) == (f.Partitioned == nil): // the format needs exactly one of the two
 			return nil, nil, ErrMalformedXML
 		case f.Simple != nil:
 			l.KeyFormat = LogKeySimple

@@ -19,7 +19,8 @@ type CompleteMultipartUpload struct {
 	Parts []CompletedPart `xml:"Part"`
 }
 
-func (*CompleteMultipartUpload) maxChildren() int { return 10_000 } // the parts that an upload may have
+// maxChildren returns the number of parts that an upload may have.
+func (*CompleteMultipartUpload) maxChildren() int { return 10_000 }
 
 // CompletedPart names one part of a [CompleteMultipartUpload].
 type CompletedPart struct {
@@ -28,11 +29,11 @@ type CompletedPart struct {
 	Others     []struct {
 		XMLName xml.Name
 		Text    string `xml:",chardata"`
-	} `xml:",any"` // the checksum, and what ListParts says about the part
+	} `xml:",any"` // the checksum, and elements that clients copy from the reply of ListParts
 }
 
-// Checksum returns the checksum that the client sent with the part. It is zero when there is none.
-// Checksum returns ErrInvalidPart for more than one, and for one that cannot be read.
+// Checksum returns the checksum that the client sent with the part, or the zero Checksum. It
+// returns ErrInvalidPart if the part has several checksums, or a malformed checksum.
 func (p *CompletedPart) Checksum() (Checksum, error) {
 	var sum Checksum
 	for i := range p.Others {
@@ -91,7 +92,7 @@ type CopyResult struct {
 	Modified     time.Time
 	ETag         string
 	Checksum     NamedChecksum
-	ChecksumType string // only of CopyObject
+	ChecksumType string // set only in the reply of CopyObject
 }
 
 // Write writes the document. root is CopyObjectResult or CopyPartResult.
@@ -123,10 +124,10 @@ type ListPartsResult struct {
 	Owner        Owner
 	StorageClass string
 	Marker       int32
-	NextMarker   int32 // the last part of the page; 0 for none
+	NextMarker   int32 // the number of the last part on the page; 0 if the page is empty
 	MaxParts     int
 	Truncated    bool
-	Algorithm    string // checksum algorithm of the upload; "" = left out
+	Algorithm    string // the checksum algorithm of the upload; left out if empty
 	ChecksumType string
 	Parts        []ListedPart
 }
@@ -176,7 +177,7 @@ type ListUploadsResult struct {
 	Bucket         string
 	KeyMarker      string
 	UploadIDMarker string
-	NextKeyMarker  string // like NextUploadID, the end of the page, also of the last one
+	NextKeyMarker  string // with NextUploadID, names where this page ends; also set on the last page
 	NextUploadID   string
 	Prefix         string
 	Delimiter      string

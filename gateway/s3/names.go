@@ -8,10 +8,15 @@ import (
 
 // Limits of names and metadata.
 const (
-	MaxKeyBytes      = 1024    // of UTF-8
-	MaxMetadataBytes = 2 << 10 // of user metadata: values, and names without x-amz-meta-
-	// MaxFields bounds the signed headers of a request, and its query parameters. Amazon allows
-	// 8 KB of headers, which is not enough for more.
+	// MaxKeyBytes limits the length of a key in bytes of UTF-8.
+	MaxKeyBytes = 1024
+
+	// MaxMetadataBytes limits the user metadata of an object. The values count, and the names
+	// without their prefix x-amz-meta-.
+	MaxMetadataBytes = 2 << 10
+
+	// MaxFields limits the number of signed headers of a request, and the number of its query
+	// parameters. Amazon allows 8 KB of headers, so no more fit into a request there.
 	MaxFields = 512
 )
 
@@ -33,20 +38,22 @@ func CheckMinIOBucketName(s string) error {
 	if len(s) < 3 || len(s) > 63 || looksLikeIPv4(s) {
 		return ErrInvalidBucketName
 	}
-	edge := true // the next byte is the first one of a part
-	for i := 0; i < len(s); i++ {
+	atPartStart := true // the next byte is the first one of the name, or follows a period
+	for i := range len(s) {
+		isLast := i+1 == len(s)
 		switch c := s[i]; {
 		case c >= 'a' && c <= 'z', c >= '0' && c <= '9':
-			edge = false
+			atPartStart = false
 		case c == '-' || c == '_':
-			if edge || i+1 == len(s) || s[i+1] == '.' {
+			atPartEnd := isLast || s[i+1] == '.'
+			if atPartStart || atPartEnd {
 				return ErrInvalidBucketName
 			}
 		case c == '.':
-			if edge || i+1 == len(s) {
+			if atPartStart || isLast {
 				return ErrInvalidBucketName
 			}
-			edge = true
+			atPartStart = true
 		default:
 			return ErrInvalidBucketName
 		}
@@ -54,9 +61,10 @@ func CheckMinIOBucketName(s string) error {
 	return nil
 }
 
-// CheckExistingBucketName returns ErrInvalidBucketName when no bucket can have the name s. Only an
-// import creates some of these names, because MinIO lists such directories of its drive as buckets.
-// They may also have capital letters, colons, and underscores next to periods.
+// CheckExistingBucketName returns ErrInvalidBucketName when no bucket can have the name s. It is
+// more lenient than [CheckBucketName]: it also allows capital letters, colons, and underscores next
+// to periods. Only an import creates buckets with such names, because MinIO lists such directories
+// of its drive as buckets.
 func CheckExistingBucketName(s string) error {
 	if len(s) < 3 || len(s) > 63 || looksLikeIPv4(s) {
 		return ErrInvalidBucketName
@@ -64,7 +72,9 @@ func CheckExistingBucketName(s string) error {
 	for i := range len(s) {
 		switch c := s[i]; {
 		case c >= 'a' && c <= 'z', c >= '0' && c <= '9', c >= 'A' && c <= 'Z':
-		case i == 0 || i+1 == len(s), c != '-' && c != '.' && c != '_' && c != ':':
+		case i == 0 || i+1 == len(s): // the name must begin and end with a letter or digit
+			return ErrInvalidBucketName
+		case c != '-' && c != '.' && c != '_' && c != ':':
 			return ErrInvalidBucketName
 		case s[i:i+2] == "..", s[i:i+2] == ".-", s[i:i+2] == "-.":
 			return ErrInvalidBucketName
@@ -73,6 +83,7 @@ func CheckExistingBucketName(s string) error {
 	return nil
 }
 
+// looksLikeIPv4 reports whether s has exactly three periods, and otherwise only digits.
 func looksLikeIPv4(s string) bool {
 	parts := 1
 	for i := 0; i < len(s); i++ {
@@ -119,43 +130,59 @@ func CheckKey(s string) error {
 // ErrInvalidArgument unless the name is a token (RFC 9110, 5.6.2) and the value has no control
 // characters. With a colon or a line feed, one parameter could look like several signed headers.
 func CheckHeaderParam(name, value string) error {
-	if name == "" || strings.ContainsFunc(name, func(r rune) bool {
-		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' ||
-			strings.ContainsRune("!#$%&'*+-.^_`|~", r))
-	}) {
+	if name == "" || strings.ContainsFunc(name, isNotInToken) {
 		return ErrInvalidArgument.With("The query parameter " + strconv.Quote(name) + " is not the name of a header.")
 	}
-	if strings.ContainsFunc(value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }) {
+	if strings.ContainsFunc(value, isControlButTab) {
 		return ErrInvalidArgument.With("The query parameter " + name + " has control characters.")
 	}
 	return nil
 }
 
-// ReplicaHeader marks a request of replication. Its value is the time of the original version, in
-// RFC 3339. Other S3 servers ignore it. ostor gives the replica this time, marks it, and does not
-// replicate it again. The header must be signed.
+// isNotInToken reports whether r is forbidden in a token of HTTP, such as the name of a header.
+func isNotInToken(r rune) bool {
+	switch {
+	case r >= 'a' && r <= 'z', r >= 'A' && r <= 'Z', r >= '0' && r <= '9':
+		return false
+	}
+	return !strings.ContainsRune("!#$%&'*+-.^_`|~", r)
+}
+
+// isControlButTab reports whether r is an ASCII control character other than the tab.
+func isControlButTab(r rune) bool {
+	if r == '\t' {
+		return false
+	}
+	return r < ' ' || r == 0x7f
+}
+
+// ReplicaHeader marks a request that replication sends. Its value is the time of the original
+// version, in RFC 3339. ostor gives the new version this time, marks the version as a replica, and
+// does not replicate it again. Other S3 servers ignore the header. It must be signed.
 const ReplicaHeader = "X-Ostor-Replica"
 
 // NullVersion is the id of a version that was written without versioning.
 const NullVersion = "null"
 
-// KeepACLHeader makes an upload or a copy fail if its ACL would be ignored, as it is for callers
-// with the policies of MinIO. Any value counts.
+// KeepACLHeader makes an upload or a copy fail if its ACL would be ignored. ostor ignores an ACL
+// that the caller may not set, if the caller's policies were translated from MinIO. The value of
+// the header does not matter.
 const KeepACLHeader = "X-Ostor-Keep-Acl"
 
 // ImportHeader marks a request that copies a version from another store. Its value is the time of
-// the version there, in RFC 3339. Only system users may send it, and it must be signed, like the
-// other headers of imports.
+// the version in that store, in RFC 3339. Only system users may send this header. Like the other
+// headers of imports, it must be signed.
 const ImportHeader = "X-Ostor-Import"
 
 // Other headers of imports.
 const (
 	// ImportVersionHeader has the id that the version has in the other store, or "null".
 	ImportVersionHeader = "X-Ostor-Import-Version"
-	// ImportOrderHeader has a time that orders the versions of a key, if that is not the time of
-	// the version: at Amazon S3 that is the start of an upload.
+	// ImportOrderHeader has the time by which the version is sorted among the versions of its key.
+	// It can differ from the version's own time: at Amazon S3, a version has the time at which its
+	// upload began.
 	ImportOrderHeader = "X-Ostor-Import-Order"
-	// ImportETagHeader has the ETag that the version has there.
+	// ImportETagHeader has the ETag that the version has in the other store.
 	ImportETagHeader = "X-Ostor-Import-Etag"
 )
 
@@ -166,31 +193,33 @@ const (
 	// ReplicaOwnerHeader says that the replica belongs to the owner of its bucket. The caller needs
 	// s3:ObjectOwnerOverrideToBucketOwner.
 	ReplicaOwnerHeader = "X-Ostor-Replica-Owner"
-	// ReplicaRetainedHeader has a retention of the original that has passed: MODE DATE. The headers
-	// of S3 take only future dates. It counts if the caller has s3:PutObjectRetention.
+	// ReplicaRetainedHeader has an expired retention of the original, as "MODE DATE". The object
+	// lock headers of S3 cannot carry it, because they take only future dates. The header has an
+	// effect only if the caller has s3:PutObjectRetention.
 	ReplicaRetainedHeader = "X-Ostor-Replica-Retained"
 	// ReplicaPositionHeader has the position of the original among the versions of its key. It
 	// decides whether the replica becomes the current version.
 	ReplicaPositionHeader = "X-Ostor-Replica-Position"
-	// ReplicaStampHeader says when the tags, the lock or the ACL in a request were set. The request
-	// changes nothing if the version has a later change of them.
+	// ReplicaStampHeader says when the tags, the lock or the ACL in a request were set on the
+	// original. The request changes nothing if the replica already has a later change of that
+	// setting.
 	ReplicaStampHeader = "X-Ostor-Replica-Stamp"
 	// ReplicaCurrentHeader is in the reply to a new replica. It is "true" if the replica is the
 	// current version, and otherwise "false".
 	ReplicaCurrentHeader = "X-Ostor-Replica-Current"
 )
 
-// Shown returns a name as text that browsers show completely: with visible symbols for control
-// characters, and replacement characters for bytes that are not UTF-8.
+// Shown returns a name in a form that browsers display completely. Control characters become
+// visible symbols, and bytes that are not UTF-8 become replacement characters.
 func Shown(name string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
 		case r < ' ':
-			return 0x2400 + r // SYMBOL FOR ...
+			return 0x2400 + r // the symbol for r in Unicode's block "Control Pictures"
 		case r == 0x7f:
-			return 0x2421
-		case r >= 0x80 && r < 0xa0:
-			return 0xfffd
+			return 0x2421 // Unicode's symbol for DEL
+		case r >= 0x80 && r < 0xa0: // these control characters have no symbols
+			return utf8.RuneError
 		}
 		return r
 	}, strings.ToValidUTF8(name, "\ufffd"))

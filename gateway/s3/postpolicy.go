@@ -18,18 +18,20 @@ import (
 type PostPolicy struct {
 	expires    time.Time
 	conditions []postCondition
-	min, max   int64 // of the file in bytes
+	min, max   int64 // the allowed size of the file in bytes
 }
 
+// postCondition is one condition of a PostPolicy about a field of the form.
 type postCondition struct {
-	field  string // lower case
+	field  string // the name of the field, in lower case
 	value  string
-	shown  string // the field as it is in the policy
-	prefix bool   // starts-with, else eq
-	length bool   // a content-length-range without numbers
-	never  bool   // it names no field, so it always fails
+	shown  string // the field as the policy spells it, for error messages
+	prefix bool   // the operator is starts-with; otherwise it is eq
+	length bool   // the condition is a content-length-range whose bounds are not numbers
+	never  bool   // the condition names no field, so it always fails
 }
 
+// String returns the condition as error messages show it.
 func (c *postCondition) String() string {
 	op := "eq"
 	switch {
@@ -69,13 +71,19 @@ func policyFailed(what string) error {
 	return ErrAccessDenied.With("Invalid according to Policy: " + what)
 }
 
-// seemsCondition reports whether an unknown member of a policy is a condition in the wrong place.
-// Others, such as a version or a comment, do no harm.
+// conditionWords are parts of the names that conditions usually have.
+var conditionWords = []string{"acl", "bucket", "cache", "condition", "content", "expir", "key", "length",
+	"redirect", "size", "success", "tagging", "x-amz"}
+
+// seemsCondition reports whether an unknown top-level member of a policy looks like a condition
+// that was put outside of the list "conditions". Other unknown members, such as a version or a
+// comment, do no harm.
 func seemsCondition(name string, value json.RawMessage) bool {
+	if value[0] == '[' || value[0] == '{' {
+		return true
+	}
 	name = strings.ToLower(name)
-	return value[0] == '[' || value[0] == '{' || slices.ContainsFunc([]string{"acl", "bucket", "cache", "condition",
-		"content", "expir", "key", "length", "redirect", "size", "success", "tagging", "x-amz"},
-		func(word string) bool { return strings.Contains(name, word) })
+	return slices.ContainsFunc(conditionWords, func(word string) bool { return strings.Contains(name, word) })
 }
 
 // ParsePostPolicy reads a policy in base64. It returns ErrInvalidPolicyDocument when the policy is
@@ -94,6 +102,7 @@ func ParsePostPolicy(encoded string, maxBytes int64) (*PostPolicy, error) {
 	if err := json.Unmarshal(text, &doc); err != nil {
 		return nil, badPolicy("Invalid JSON.")
 	}
+
 	p := &PostPolicy{max: maxBytes}
 	var expiration string
 	if json.Unmarshal(doc["expiration"], &expiration) != nil {
@@ -104,6 +113,7 @@ func ParsePostPolicy(encoded string, maxBytes int64) (*PostPolicy, error) {
 	if !ok {
 		return nil, badPolicy("Invalid 'expiration' value: " + strconv.Quote(expiration))
 	}
+
 	var conditions []json.RawMessage
 	if json.Unmarshal(doc["conditions"], &conditions) != nil || conditions == nil {
 		return nil, badPolicy("Policy missing conditions.")
@@ -121,34 +131,40 @@ func ParsePostPolicy(encoded string, maxBytes int64) (*PostPolicy, error) {
 	return p, nil
 }
 
-// plainBase64 removes space and padding, and replaces the alphabet for URLs.
+// plainBase64 turns variants of base64 into the standard alphabet without padding. It removes
+// spaces and padding, and translates the characters of the URL-safe alphabet.
 var plainBase64 = strings.NewReplacer(" ", "", "\t", "", "=", "", "-", "+", "_", "/")
 
-// policyToken is a string in either kind of quotes, or a comma before the end of a list or object.
-// A string that is not closed matches too, so that the text is searched only once.
+// policyToken matches what strictJSON may have to rewrite: a string in double or single quotes, or
+// a comma before the end of a list or object. An unclosed string matches too, so that the text is
+// scanned only once.
 var policyToken = regexp.MustCompile(`(?s)"(?:[^"\\]|\\.)*"?|'(?:[^'\\]|\\.)*'?|[\[{,]?\s*,\s*[\]}]`)
 
-// policyEscapes has the escapes that policies have and JSON has not ("POST Policy", "Character
-// Escaping"), and the escapes that must stay as they are.
+// policyEscapes converts the content of a string in a policy to JSON. It translates the escapes
+// that only policies have ("POST Policy", "Character Escaping"), and escapes bare double quotes. It
+// maps \\ and \" to themselves, so that their second character is not read again.
 var policyEscapes = strings.NewReplacer(`\\`, `\\`, `\"`, `\"`, `\$`, `$`, `\v`, `\u000b`, `\'`, `'`, `"`, `\"`)
 
-// strictJSON returns a policy as JSON. Amazon also takes strings in single quotes, more escapes,
-// and a comma after the last item, which its own example has.
+// strictJSON converts a policy to standard JSON. Beyond JSON, Amazon accepts strings in single
+// quotes, more escapes, and a comma after the last item. Amazon's own example has such a comma.
 func strictJSON(policy []byte) []byte {
 	return policyToken.ReplaceAllFunc(policy, func(token []byte) []byte {
 		switch {
 		case token[0] == '"' || token[0] == '\'':
-			if len(token) == 1 || token[len(token)-1] != token[0] {
+			isClosed := len(token) > 1 && token[len(token)-1] == token[0]
+			if !isClosed {
 				return token
 			}
 			return []byte(`"` + policyEscapes.Replace(string(token[1:len(token)-1])) + `"`)
-		case token[0] == '[' || token[0] == '{' || bytes.Count(token, []byte(",")) > 1: // it follows no item
-			return token
+		case token[0] == '[' || token[0] == '{' || bytes.Count(token, []byte(",")) > 1:
+			return token // no item precedes the comma, so the JSON parser will refuse it
 		}
 		return bytes.Replace(token, []byte(","), []byte(" "), 1)
 	})
 }
 
+// addCondition parses and adds one condition, which is {"field": "value"} or a list of an operator
+// and two operands.
 func (p *PostPolicy) addCondition(raw json.RawMessage) error {
 	var object map[string]any
 	if json.Unmarshal(raw, &object) == nil {
@@ -164,6 +180,7 @@ func (p *PostPolicy) addCondition(raw json.RawMessage) error {
 		}
 		return nil
 	}
+
 	var list []any
 	if json.Unmarshal(raw, &list) != nil || len(list) != 3 {
 		return badPolicy("Invalid condition: want an object of strings or a list of three.")
@@ -172,43 +189,45 @@ func (p *PostPolicy) addCondition(raw json.RawMessage) error {
 	if strings.EqualFold(op, "content-length-range") {
 		return p.addRange(list[1], list[2])
 	}
-	field, ok1 := list[1].(string)
-	value, ok2 := list[2].(string)
-	name, dollar := strings.CutPrefix(field, "$")
-	c := postCondition{
-		field: strings.ToLower(name), value: value, shown: field,
-		prefix: strings.EqualFold(op, "starts-with"), never: !dollar,
-	}
-	if !ok1 || !ok2 || !c.prefix && !strings.EqualFold(op, "eq") {
+	field, fieldIsString := list[1].(string)
+	value, valueIsString := list[2].(string)
+	isPrefix := strings.EqualFold(op, "starts-with")
+	isKnownOp := isPrefix || strings.EqualFold(op, "eq")
+	if !fieldIsString || !valueIsString || !isKnownOp {
 		return badPolicy("Invalid condition of " + strconv.Quote(op) + ".")
 	}
-	p.conditions = append(p.conditions, c)
+	name, hasDollar := strings.CutPrefix(field, "$")
+	p.conditions = append(p.conditions, postCondition{
+		field: strings.ToLower(name), value: value, shown: field, prefix: isPrefix, never: !hasDollar,
+	})
 	return nil
 }
 
-// addRange adds a content-length-range. A range without numbers is a condition that always fails,
-// as in S3.
+// addRange adds a content-length-range. As in S3, a range whose bounds are strings but no valid
+// numbers becomes a condition that always fails.
 func (p *PostPolicy) addRange(from, to any) error {
-	lo, ok1 := policyNumber(from)
-	hi, ok2 := policyNumber(to)
-	if ok1 && ok2 {
+	lo, fromIsNumber := policyNumber(from)
+	hi, toIsNumber := policyNumber(to)
+	if fromIsNumber && toIsNumber {
 		p.min = max(p.min, lo)
 		p.max = min(p.max, hi)
 		return nil
 	}
-	a, text1 := from.(string)
-	b, text2 := to.(string)
-	if !text1 || !text2 {
+	fromText, fromIsString := from.(string)
+	toText, toIsString := to.(string)
+	if !fromIsString || !toIsString {
 		return badPolicy("content-length-range needs two numbers.")
 	}
-	p.conditions = append(p.conditions, postCondition{shown: a, value: b, length: true, never: true})
+	p.conditions = append(p.conditions, postCondition{shown: fromText, value: toText, length: true, never: true})
 	return nil
 }
 
+// policyNumber reads a bound of a content-length-range: a whole number that is not negative, as a
+// JSON number or in a string.
 func policyNumber(v any) (int64, bool) {
 	switch n := v.(type) {
 	case float64:
-		n = min(n, 1<<62) // for clients that mean "no limit"
+		n = min(n, 1<<62) // some clients send a huge number to mean "no limit"
 		return int64(n), n >= 0 && n == float64(int64(n))
 	case string:
 		i, err := strconv.ParseInt(n, 10, 64)
@@ -217,15 +236,16 @@ func policyNumber(v any) (int64, bool) {
 	return 0, false
 }
 
-// checksumField reports whether a field only describes the content of the file.
+// checksumField reports whether a field of a form carries a checksum of the file, or names its
+// algorithm.
 func checksumField(name string) bool {
 	return strings.HasPrefix(name, "x-amz-checksum-") || name == "x-amz-sdk-checksum-algorithm" || name == "content-md5"
 }
 
 // Check returns ErrAccessDenied when a form does not fulfil the policy at time now. fields must
-// include "bucket", and "key" as the object gets it. A condition must name every field, so that the
-// signer has seen it. Exceptions are x-ignore-*, checksums of the file, and the fields of the
-// signature.
+// include "bucket", and "key" with the final key of the object. Each field must be named in a
+// condition, so that the form has nothing that the signer has not seen. Exceptions are x-ignore-*,
+// checksums of the file, and the fields of the signature.
 func (p *PostPolicy) Check(fields []FormField, now time.Time) error {
 	if !now.Before(p.expires) {
 		return policyFailed("Policy expired.")

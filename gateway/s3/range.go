@@ -12,9 +12,9 @@ type Range struct {
 }
 
 // ParseRange reads a Range header for an object of size bytes. ok is false when the reply must be
-// the whole object. That is so without a header, and for another unit, a malformed value or several
-// ranges, which S3 ignores too. It returns ErrInvalidRange when the range begins after the end of
-// the object.
+// the whole object: if the header is empty or malformed, has another unit than bytes, or has
+// several ranges. S3 ignores such headers too. ParseRange returns ErrInvalidRange when the range
+// begins after the end of the object.
 func ParseRange(header string, size int64) (r Range, ok bool, err error) {
 	spec, found := cutPrefixFold(header, "bytes=")
 	if !found {
@@ -60,16 +60,16 @@ func ParseRange(header string, size int64) (r Range, ok bool, err error) {
 // malformed, and the code of ErrInvalidRange with the status 400 when the range does not lie within
 // the source.
 func ParseCopyRange(header string, size int64) (Range, error) {
-	spec, found := strings.CutPrefix(header, "bytes=")
-	first, last, dash := strings.Cut(spec, "-")
-	from, ok1 := parseOffset(first)
-	to, ok2 := parseOffset(last)
-	if !found || !dash || !ok1 || !ok2 || to < from {
+	spec, hasUnit := strings.CutPrefix(header, "bytes=")
+	first, last, hasDash := strings.Cut(spec, "-")
+	from, fromIsValid := parseOffset(first)
+	to, toIsValid := parseOffset(last)
+	if !hasUnit || !hasDash || !fromIsValid || !toIsValid || to < from {
 		return Range{}, BadArgument("x-amz-copy-source-range", header,
 			"The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the "+
 				"zero-based offsets of the first and last bytes to copy.")
 	}
-	if to >= size { // Amazon's code is InvalidArgument, but Ceph's s3-tests demand this one
+	if to >= size { // Amazon answers InvalidArgument, but Ceph's s3-tests demand InvalidRange
 		return Range{}, &Error{ErrInvalidRange.Code,
 			"Range specified is not valid for source object of size: " + strconv.FormatInt(size, 10),
 			http.StatusBadRequest}
@@ -77,8 +77,9 @@ func ParseCopyRange(header string, size int64) (Range, error) {
 	return Range{from, to - from + 1}, nil
 }
 
-// maxOffset replaces larger numbers. No object is that long.
-const maxOffset = 1 << 59 // ten times as much still fits into an int64
+// maxOffset is what parseOffset returns for all larger numbers. No object is that long, and ten
+// times maxOffset still fits into an int64.
+const maxOffset = 1 << 59
 
 // parseOffset reads a decimal number of any length. It accepts only digits.
 func parseOffset(s string) (int64, bool) {
@@ -94,7 +95,7 @@ func parseOffset(s string) (int64, bool) {
 		}
 		n = n*10 + int64(c)
 		if n > maxOffset {
-			n = maxOffset / 10 // the next digit cannot make it overflow
+			n = maxOffset / 10 // keeps n from overflowing while the other digits are checked
 			over = true
 		}
 	}

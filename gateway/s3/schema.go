@@ -8,32 +8,33 @@ import (
 	"time"
 )
 
-// element describes an element of a request document, and what it may contain. schemas.go has the
-// elements of all documents. encoding/xml drops what it does not know, so [DecodeXML] checks each
-// token against them first: a filter with a misspelled condition would select all objects.
+// element is the schema of an element of a request document: it says what the element may contain.
+// schemas.go has the schemas of all documents. [DecodeXML] checks each token against its schema,
+// because encoding/xml silently drops unknown elements. Without that check, a filter with a
+// misspelled condition would select all objects.
 type element struct {
 	name    string
 	content content
-	needed  bool // its parent is not valid without it
-	repeats bool
+	needed  bool // the parent must have this element
+	repeats bool // the parent may have this element more than once
 
-	children []element // of a group; at most 64
-	choices  []choice  // of a group
-	values   []string  // of an enumeration; of a refused element, the values that ask for nothing
-	refusal  *Error    // of a refused element; its message is the reason
-	ifEmpty  *Error    // of a group without children; nil: that is no error in itself
+	children []element // the elements that a group may have; at most 64
+	choices  []choice  // the children of a group that exclude each other
+	values   []string  // the values of an enumeration, or the harmless values of a refused element
+	refusal  *Error    // the error for a refused element; its message gives the reason
+	ifEmpty  *Error    // the error for a group without children; nil if the group may be empty
 
-	mostChildren int // of a group; 0 = maxXMLChildren
-	mostItems    int // in the document of a root; 0 = maxXMLItems
+	mostChildren int // limits the children of a group; 0 means maxXMLChildren
+	mostItems    int // in a root, limits the items of the document; 0 means maxXMLItems
 
-	aliases    []string // other names of a root
-	exact      bool     // a root that has no other name, not even an unknown one
-	attributes bool     // it may have attributes
-	lenient    bool     // a group whose unknown children are ignored, because none can change its meaning
-	emptyIsOK  bool     // a number, boolean or time that may be empty, because that does no harm
+	aliases    []string // other names that a root may have
+	exact      bool     // this root does not accept an unknown name; see takesName
+	attributes bool     // the element may have attributes
+	lenient    bool     // this group ignores unknown children, because none can change its meaning
+	emptyIsOK  bool     // this number, boolean or time may be empty, because that does no harm
 }
 
-// content is the kind of what an element contains.
+// content says what an element contains: other elements, or a value of some type.
 type content uint8
 
 const (
@@ -45,15 +46,16 @@ const (
 	contentBool
 	contentTime
 	contentETag
-	contentRefused // a request for something that ostor does not do
+	contentRefused // the element asks for a feature that ostor does not have
 )
 
-// choice is children that exclude each other.
+// choice is a set of children of which an element may have only one.
 type choice struct {
 	names  []string
-	needed bool // one of them must be there
+	needed bool // the element must have one of these children
 }
 
+// group returns the schema of an element that contains other elements.
 func group(name string, children ...element) element { return element{name: name, children: children} }
 
 func textOf(name string) element  { return element{name: name, content: contentText} }
@@ -67,20 +69,25 @@ func enumOf(name string, values ...string) element {
 	return element{name: name, content: contentEnum, values: values}
 }
 
-// refusedOf returns an element that is only accepted when it is empty or has a harmless value.
+// refusedOf returns the schema of an element that asks for a feature that ostor does not have. The
+// element is accepted only if it is empty or has one of the harmless values.
 func refusedOf(name string, refusal *Error, harmless ...string) element {
 	return element{name: name, content: contentRefused, refusal: refusal, values: harmless}
 }
 
+// must makes the element required in its parent.
 func (e element) must() element {
 	e.needed = true
 	return e
 }
+
+// many lets the parent have the element more than once.
 func (e element) many() element {
 	e.repeats = true
 	return e
 }
 
+// alias gives a root other names that it accepts.
 func (e element) alias(names ...string) element {
 	e.aliases = names
 	return e
@@ -91,28 +98,37 @@ func (e element) withAttributes() element {
 	return e
 }
 
+// exactly makes a root refuse unknown names.
 func (e element) exactly() element {
 	e.exact = true
 	return e
 }
+
+// withOthers makes a group ignore unknown children.
 func (e element) withOthers() element {
 	e.lenient = true
 	return e
 }
+
+// orEmpty lets a number, boolean or time be empty.
 func (e element) orEmpty() element {
 	e.emptyIsOK = true
 	return e
 }
 
+// withChildren raises the limit for the children of a group.
 func (e element) withChildren(most int) element {
 	e.mostChildren = most
 	return e
 }
+
+// withItems raises the limit for the items of the document that has this root.
 func (e element) withItems(most int) element {
 	e.mostItems = most
 	return e
 }
 
+// notEmpty makes a group without children fail with err.
 func (e element) notEmpty(err *Error) element {
 	e.ifEmpty = err
 	return e
@@ -122,8 +138,9 @@ func (e *element) isNamed(name string) bool {
 	return name == e.name || slices.Contains(e.aliases, name)
 }
 
-// takesName reports whether a root may have a name. Libraries name roots after their own types, so
-// any name is accepted, except the names of other documents: these were sent to the wrong address.
+// takesName reports whether the root e is accepted under a name. Libraries name roots after their
+// own types, so unknown names are accepted, unless e is exact. The names of other S3 documents are
+// refused, because the client has sent such a document to the wrong operation.
 func (e *element) takesName(name string) bool {
 	if e.isNamed(name) {
 		return true
@@ -136,21 +153,25 @@ func (e *element) takesName(name string) bool {
 	return !e.exact
 }
 
+// oneOf demands that a group has exactly one of the named children.
 func (e element) oneOf(names ...string) element {
-	e.choices = append(slices.Clip(e.choices), choice{names, true})
+	e.choices = append(slices.Clip(e.choices), choice{names: names, needed: true})
 	return e
 }
 
+// atMostOneOf makes the named children of a group exclude each other.
 func (e element) atMostOneOf(names ...string) element {
-	e.choices = append(slices.Clip(e.choices), choice{names, false})
+	e.choices = append(slices.Clip(e.choices), choice{names: names})
 	return e
 }
 
-// childSet has a bit for each child of an element that the document has.
+// childSet records which children of an element have been seen in a document. Bit i stands for
+// element.children[i].
 type childSet uint64
 
 func (s childSet) has(index int) bool { return s&(1<<index) != 0 }
 
+// index returns the position of the child with the given name in e.children, or -1.
 func (e *element) index(name string) int {
 	for i := range e.children {
 		if e.children[i].name == name {
@@ -160,8 +181,8 @@ func (e *element) index(name string) int {
 	return -1
 }
 
-// enter returns the child of e that begins in a line, and adds it to seen. It returns nil for a
-// child that is ignored.
+// enter checks that e may have a child with the given name, adds the child to seen, and returns its
+// schema. It returns nil and no error for a child that is ignored. line is for error messages.
 func (e *element) enter(name string, line int, seen *childSet) (*element, error) {
 	switch e.content {
 	case contentGroup:
@@ -171,11 +192,13 @@ func (e *element) enter(name string, line int, seen *childSet) (*element, error)
 		return nil, malformedAt(line, "%s has the element %s, but takes only a value", e.name, shortened(name))
 	}
 	i := e.index(name)
-	if i < 0 && e.lenient &&
-		!slices.ContainsFunc(e.children, func(c element) bool { return strings.EqualFold(c.name, name) }) {
-		return nil, nil
-	}
 	if i < 0 {
+		// Even a lenient group refuses a known name in the wrong case, which the decoder would
+		// drop.
+		differsInCase := func(c element) bool { return strings.EqualFold(c.name, name) }
+		if e.lenient && !slices.ContainsFunc(e.children, differsInCase) {
+			return nil, nil
+		}
 		return nil, malformedAt(line, "%s is not an element of %s. %s", shortened(name), e.name, e.advice(name))
 	}
 	child := &e.children[i]
@@ -192,7 +215,7 @@ func (e *element) enter(name string, line int, seen *childSet) (*element, error)
 	return child, nil
 }
 
-// chosen returns the child of a choice that the document has, or "".
+// chosen returns the name of the child of the choice c that has been seen, or "" if none has.
 func (e *element) chosen(c choice, seen childSet) string {
 	for _, name := range c.names {
 		if seen.has(e.index(name)) {
@@ -220,7 +243,8 @@ func (e *element) advice(unknown string) string {
 	return "It takes " + listed(names)
 }
 
-// leave checks an element at its end. It began in a line, and had these children or this value.
+// leave checks an element at its end tag. line is where the element began. seen has its children if
+// it is a group, and value has its text otherwise.
 func (e *element) leave(line int, seen childSet, value string) error {
 	switch e.content {
 	case contentGroup:
@@ -231,12 +255,16 @@ func (e *element) leave(line int, seen childSet, value string) error {
 		}
 		return nil
 	}
-	if want := e.wantedFor(value); want != "" && (value != "" || !e.emptyIsOK) {
+	if value == "" && e.emptyIsOK {
+		return nil
+	}
+	if want := e.wantedFor(value); want != "" {
 		return malformedAt(line, "%s is %q. Write %s", e.name, shortened(value), want)
 	}
 	return nil
 }
 
+// checkComplete returns an error if the group e lacks a child that it needs.
 func (e *element) checkComplete(line int, seen childSet) error {
 	if seen == 0 && e.ifEmpty != nil {
 		return e.ifEmpty
@@ -254,8 +282,9 @@ func (e *element) checkComplete(line int, seen childSet) error {
 	return nil
 }
 
-// wantedFor describes the values of e if value is not one of them. Otherwise it returns "". An
-// empty number or boolean is not valid, although encoding/xml would read it as 0 or false.
+// wantedFor returns "" if value is valid for e. Otherwise it describes the valid values, for an
+// error message. An empty number or boolean is not valid, although encoding/xml would read it as 0
+// or false.
 func (e *element) wantedFor(value string) string {
 	switch e.content {
 	case contentEnum:
@@ -282,17 +311,20 @@ func (e *element) wantedFor(value string) string {
 	return ""
 }
 
-// isRespelled reports whether clients spell the values of e in ways that handlers do not read.
+// isRespelled reports whether e is a time or an ETag. Clients spell these in many ways, so respell
+// normalizes them before a handler sees them.
 func (e *element) isRespelled() bool { return e.content == contentTime || e.content == contentETag }
 
-// etagQuotes are the quotes of an ETag, also as JSON or a second encoder of XML has left them.
-// Amazon ignores any number of them.
+// etagQuotes removes the quotes of an ETag, also quotes that were escaped for JSON, or escaped
+// twice for XML. Amazon ignores any number of quotes.
 var etagQuotes = strings.NewReplacer(`\"`, "", `"`, "", "&quot;", "", "&#34;", "")
 
 // respell returns a time or an ETag in its usual spelling.
 func (e *element) respell(value string) string {
 	switch {
-	case value == "", e.content == contentTime && strings.TrimSpace(value) == "":
+	case value == "":
+		return value
+	case e.content == contentTime && strings.TrimSpace(value) == "":
 		return value
 	case e.content == contentETag:
 		if bare := etagQuotes.Replace(TrimETag(value)); bare != TrimETag(value) {
@@ -300,18 +332,19 @@ func (e *element) respell(value string) string {
 		}
 		return value
 	}
-	t, _ := ParseISOTime(value) // leave refuses other text
+	t, _ := ParseISOTime(value) // element.leave reports the error if the value is no time
 	return t.Format(time.RFC3339Nano)
 }
 
 // keepsSpace reports whether space around the value of e belongs to the value, as in XML Schema.
 func (e *element) keepsSpace() bool { return e.content == contentText || e.content == contentEnum }
 
+// refused returns the error for an element that asks for a feature that ostor does not have.
 func (e *element) refused(line int) error {
 	return e.refusal.With(fmt.Sprintf("In line %d: %s is not supported. %s", line, e.name, e.refusal.Message))
 }
 
-// MalformedXML returns ErrMalformedXML with a sentence about the cause after the one of Amazon.
+// MalformedXML returns ErrMalformedXML with the cause appended to Amazon's standard message.
 func MalformedXML(cause string) error {
 	return ErrMalformedXML.With(ErrMalformedXML.Message + " " + cause)
 }
@@ -320,7 +353,7 @@ func malformedAt(line int, format string, args ...any) error {
 	return MalformedXML(fmt.Sprintf("In line %d: %s.", line, fmt.Sprintf(format, args...)))
 }
 
-// listed returns "a, b or c".
+// listed joins names for a message, as in "a, b or c".
 func listed(names []string) string {
 	last := len(names) - 1
 	if last == 0 {
@@ -329,7 +362,7 @@ func listed(names []string) string {
 	return strings.Join(names[:last], ", ") + " or " + names[last]
 }
 
-// shortened returns as much of a client's text as a message shows.
+// shortened truncates a client's text to the 100 bytes that an error message shows.
 func shortened(s string) string {
 	const most = 100
 	if len(s) > most {

@@ -1,11 +1,12 @@
 package s3
 
-// schemas has the request documents by the names of their roots. They follow the API reference.
-// TestDocumentsOfSDK in package gateway compares them with the AWS SDK, and checks that the
-// handlers read what they accept.
+// schemas maps the names of root elements to the schemas of the request documents. The schemas
+// follow the API reference. TestDocumentsOfSDK in package gateway compares them with the AWS SDK,
+// and checks that the handlers read all that the schemas accept.
 //
-// Values for which Amazon has another error than MalformedXML are text here, and the handlers check
-// them. Aliases are the roots that some releases of SDKs send, also without content.
+// If Amazon answers a wrong value with another error than MalformedXML, the element is plain text
+// here, and its handler checks the value. Aliases are the names that some releases of SDKs give to
+// a root. Unlike unknown names, aliases are also accepted for an empty root.
 var schemas = byName(
 	lifecycleSchema(), replicationSchema(), notificationSchema(), websiteSchema(), inventorySchema(),
 	completeSchema(),
@@ -32,7 +33,8 @@ var schemas = byName(
 
 	group("VersioningConfiguration", enumOf("Status", "Enabled", "Suspended", ""),
 		enumOf("MfaDelete", "Enabled", "Disabled", ""),
-		refusedOf("MFADelete", ErrNotImplemented.With("ostor has no MFA delete."), "Disabled"), // MinIO's SDKs
+		// MinIO's SDKs spell MfaDelete with capitals.
+		refusedOf("MFADelete", ErrNotImplemented.With("ostor has no MFA delete."), "Disabled"),
 		refusedOf("ExcludedPrefixes", onlyMinIO(versionsOfAll)).many(),
 		refusedOf("ExcludeFolders", onlyMinIO(versionsOfAll), "false", "False"),
 		refusedOf("PurgeOnDelete", onlyMinIO(versionsOfAll))),
@@ -109,7 +111,8 @@ var (
 
 const versionsOfAll = "ostor keeps the versions of all objects of a bucket."
 
-// onlyMinIO returns the refusal of an extension. It has the code that Amazon answers.
+// onlyMinIO returns the error for an element that is an extension of MinIO. The code is
+// MalformedXML, which Amazon also answers.
 func onlyMinIO(advice string) *Error {
 	return ErrMalformedXML.With("It is an extension of MinIO. " + advice)
 }
@@ -122,6 +125,7 @@ func byName(roots ...element) map[string]*element {
 	return all
 }
 
+// grantsElement returns the schema of a list of grants that has the given name.
 func grantsElement(name string) element {
 	return group(name, group("Grant",
 		group("Grantee", textOf("ID"), textOf("EmailAddress"), textOf("URI"), textOf("DisplayName")).
@@ -186,7 +190,7 @@ func notificationSchema() element {
 				refusedOf("S3Metadata", onlyCeph), refusedOf("S3Tags", onlyCeph)))...).many()
 	}
 	return group("NotificationConfiguration", rule("Topic"), rule("Queue"),
-		rule("CloudFunction", textOf("InvocationRole")), // events need no role
+		rule("CloudFunction", textOf("InvocationRole")), // the role is accepted, but ostor needs none for events
 		group("EventBridgeConfiguration")).exactly()
 }
 
