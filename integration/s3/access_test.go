@@ -16,11 +16,13 @@ func TestVersionsHaveOneName(t *testing.T) {
 	s.bucket("box")
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "null version"})
 	s.want(200, "", ask{method: "PUT", target: "/box/last", body: "x"})
-	// A listing returns another id of the null version, as a marker.
+	// In NextVersionIdMarker, a listing gives the null version a second id: its position.
 	inner := s.want(200, "", ask{method: "GET", target: "/box?versions&max-keys=1"}).between("NextVersionIdMarker")
 	s.versioning("box", "Enabled")
 	var id string
-	for !strings.ContainsAny(id, "abcdef") { // the id must have letters; its low digits count up
+	// The id must contain a letter, so that its upper-case spelling differs. The low digits of
+	// version ids count up, so a letter comes soon.
+	for !strings.ContainsAny(id, "abcdef") {
 		id = s.want(200, "", ask{method: "PUT", target: "/box/key", body: "secret"}).header.Get("X-Amz-Version-Id")
 	}
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "public"})
@@ -61,8 +63,8 @@ func TestVersionsHaveOneName(t *testing.T) {
 	}
 }
 
-// TestServiceBucketHasNoName tries to reach the records of users and uploads with the name of a
-// bucket.
+// TestServiceBucketHasNoName checks that no bucket name leads to the internal records of users and
+// uploads.
 func TestServiceBucketHasNoName(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -71,20 +73,23 @@ func TestServiceBucketHasNoName(t *testing.T) {
 	for _, name := range []string{"/u/" + user, "//u/" + user, "/%2Fu%2F" + user, "/.service/u/" + user,
 		"/service/u/" + user, "/%00/u/" + user, "/0000000000000000/u/" + user, "/u", "/m", "/tmp/x", "/..%2Fu/" + user,
 		"/%2e%2e/u/" + user, "/box/..%2F..%2Fu%2F" + user, "/box//u/" + user} {
+		belowBox := strings.HasPrefix(name, "/box/")
 		for _, method := range []string{"GET", "HEAD", "PUT", "DELETE"} {
 			got := s.do(ask{method: method, target: name})
 			if got.status >= 500 || strings.Contains(got.body, "alice@") {
 				t.Errorf("%s %s: %d %s", method, name, got.status, got.body)
 			}
-			if got.status == http.StatusOK && method != "PUT" && !strings.HasPrefix(name, "/box/") && got.body != "" &&
-				!strings.Contains(got.body, "ListBucketResult") {
+			showsContent := got.status == http.StatusOK && method != "PUT" && got.body != ""
+			isListing := strings.Contains(got.body, "ListBucketResult")
+			if showsContent && !belowBox && !isListing {
 				t.Errorf("%s %s shows %s", method, name, got.body)
 			}
 		}
 		s.do(ask{method: "GET", target: "/",
 			host: strings.Trim(strings.ReplaceAll(name, "/", "."), ".") + "." + domain})
 		got := s.do(ask{method: "PUT", target: "/box/copy", header: []string{"X-Amz-Copy-Source: " + name}})
-		if got.status < 400 && !strings.HasPrefix(name, "/box/") || got.status >= 500 {
+		copiedFromOutside := got.status < 400 && !belowBox
+		if copiedFromOutside || got.status >= 500 {
 			t.Errorf("copy of %s: %d %s", name, got.status, got.body)
 		}
 	}
@@ -92,8 +97,9 @@ func TestServiceBucketHasNoName(t *testing.T) {
 	for _, resource := range []string{"/u/*", "u/*", ".service/*", "box/../u/*", "../u/*"} {
 		doc := `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::` + resource +
 			`"}]}`
-		if got := s.do(ask{method: "PUT", target: "/box?policy", body: doc}); got.status == 204 &&
-			resource != "box/../u/*" || got.status >= 500 {
+		got := s.do(ask{method: "PUT", target: "/box?policy", body: doc})
+		wronglyAccepted := got.status == 204 && resource != "box/../u/*"
+		if wronglyAccepted || got.status >= 500 {
 			t.Errorf("a policy of %s: %d %s", resource, got.status, got.body)
 		}
 	}
@@ -114,8 +120,8 @@ func TestServiceBucketHasNoName(t *testing.T) {
 	}
 }
 
-// TestConcurrentACLChanges sets the ACL of a bucket with fifty clients at once. Each change starts
-// again when another one was faster, and must succeed in the end.
+// TestConcurrentACLChanges sets the ACL of a bucket with fifty clients at once. The gateway retries
+// a change that loses the race against another change, so every request must succeed.
 func TestConcurrentACLChanges(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)

@@ -18,11 +18,11 @@ import (
 	"ostor/migrate"
 )
 
-// reporter is a site that reports its changes as MinIO does. The test says what it reports, because
-// MinIO can also lose reports.
+// reporter is a site that streams events as MinIO does. It sends only the events that the test
+// passes to report, so that the test can lose events as MinIO sometimes does.
 type reporter struct {
 	*site
-	listings atomic.Int64 // pages of listings of all keys
+	listings atomic.Int64 // counts requests that list the versions of a whole bucket
 
 	mu      sync.Mutex
 	streams map[chan string]bool
@@ -69,7 +69,7 @@ func (r *reporter) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	}
 }
 
-// report reports a change to all who listen.
+// report sends an event to all open streams.
 func (r *reporter) report(what, bucket, key, version string) {
 	name, err := json.Marshal(key)
 	must.Succeed(r.t, err)
@@ -82,7 +82,7 @@ func (r *reporter) report(what, bucket, key, version string) {
 	}
 }
 
-// hangUp ends all connections.
+// hangUp closes all event streams.
 func (r *reporter) hangUp() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -92,8 +92,9 @@ func (r *reporter) hangUp() {
 	}
 }
 
-// TestMigrateListens follows a source that reports its changes. The target gets each of them
-// without another listing. What is not reported arrives after a lost connection, and at the end.
+// TestMigrateListens follows a source that reports its changes as events. The target must get each
+// reported change without another listing. A change without an event must arrive after the next
+// reconnection, or in the last pass.
 func TestMigrateListens(t *testing.T) {
 	t.Parallel()
 	from, url := newReporter(t)
@@ -121,15 +122,14 @@ func TestMigrateListens(t *testing.T) {
 			Note: func(text string) { notes <- text }, Synced: func(p migrate.Pass) { passes <- p }})
 	}()
 	<-passes
-	// awaitCopy waits until both sites have the same.
+	// awaitCopy waits until the buckets have the same contents on both sites.
 	awaitCopy := func(buckets ...string) {
 		t.Helper()
 		tick := time.NewTicker(20 * time.Millisecond)
 		defer tick.Stop()
 		for end := time.Now().Add(time.Minute); ; <-tick.C {
-			if !slices.ContainsFunc(buckets, func(b string) bool {
-				return !slices.Equal(to.everything(b), from.everything(b))
-			}) {
+			differs := func(b string) bool { return !slices.Equal(to.everything(b), from.everything(b)) }
+			if !slices.ContainsFunc(buckets, differs) {
 				return
 			}
 			if time.Now().After(end) {
@@ -148,7 +148,8 @@ func TestMigrateListens(t *testing.T) {
 		{"new and changed objects", func() {
 			do(200, "PUT", "/plain/a%2Bb%20c/%C3%BC%2541", "new")
 			from.report("ObjectCreated:Put", "plain", old, "")
-			do(200, "PUT", "/plain/a1", "changed") // a10 to a19 have the same prefix
+			// The key a1 is a prefix of a10 to a19, and these keys must stay as they are.
+			do(200, "PUT", "/plain/a1", "changed")
 			from.report("ObjectCreated:Put", "plain", "a1", "")
 		}},
 		{"a deleted object", func() {
@@ -206,7 +207,8 @@ func TestMigrateListens(t *testing.T) {
 		t.Errorf("%d pages of listings were read for reported changes", n)
 	}
 
-	do(200, "PUT", "/plain/lost", "x") // nobody reports it
+	// This change gets no event, so only the listing after the lost connection can find it.
+	do(200, "PUT", "/plain/lost", "x")
 	from.hangUp()
 	if text := <-notes; !strings.Contains(text, "all keys are listed when it is back") {
 		t.Errorf("after a lost connection: %s", text)
@@ -214,6 +216,7 @@ func TestMigrateListens(t *testing.T) {
 	awaitCopy("plain")
 	<-passes
 
+	// These changes get no events either. The last pass must find them.
 	do(200, "PUT", "/plain/last", "x")
 	do(204, "DELETE", "/plain/lost", "")
 	do(204, "PUT", "/later?tagging", "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>")

@@ -10,7 +10,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestFormAttacks changes a valid form, as TestAttacks does with other requests.
+// TestFormAttacks tampers with a valid POST form, as TestAttacks does with other requests. The
+// gateway must refuse each form, and write nothing.
 func TestFormAttacks(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -47,7 +48,7 @@ func TestFormAttacks(t *testing.T) {
 	}{
 		{name: "bad signature", codes: "SignatureDoesNotMatch", form: func(f *form) {
 			v := signature(f)
-			first := "0" // valid in hex and in base64
+			first := "0" // "0" and "1" are valid both in hex and in base64
 			if (*v)[0] == '0' {
 				first = "1"
 			}

@@ -18,7 +18,8 @@ import (
 	"ostor/internal/testkit/testcluster"
 )
 
-// isLargeForm reports whether a route of the console gets a selection or the parts of an upload.
+// isLargeForm reports whether a route of the console takes a long list: the selected objects, or
+// the parts of an upload.
 func isLargeForm(path string) bool {
 	return slices.Contains([]string{"delete", "move", "complete"}, filepath.Base(path))
 }
@@ -27,13 +28,13 @@ func isLargeForm(path string) bool {
 type consoleUser struct {
 	*frugalSite
 	name    string
-	who     *account.User // nil = not signed in
+	who     *account.User // nil if the user is not signed in
 	console http.Handler
 	cookie  string
 }
 
-// consoleRoutes has each route of the console for a stranger, a customer and an operator. It also
-// has each form that their pages show, with the values that the page suggests.
+// consoleRoutes returns each route of the console three times: for a stranger, a customer and an
+// operator. It also returns each form on their pages, with the values that the page suggests.
 func (s *frugalSite) consoleRoutes() (routes []*route) {
 	c := console.New(console.Options{Gateway: s.gateway.Gateway, Accounts: s.accounts, Region: "us-east-1",
 		Endpoint: func(*http.Request) string { return s.gateway.URL }, Logger: testcluster.Logger()})
@@ -72,7 +73,9 @@ func (s *frugalSite) consoleRoutes() (routes []*route) {
 			}
 			routes = append(routes, v.route(pattern, valid, in))
 		}
-		for _, path := range []string{"/buckets/box/delete", "/buckets/box/move"} { // a script adds the selection
+		// In a browser, a script adds the selected objects to these two forms, so the test builds
+		// them itself.
+		for _, path := range []string{"/buckets/box/delete", "/buckets/box/move"} {
 			forms[path] = ask{method: "POST", target: path, body: "ask=1&key=key&folder=to", header: []string{formType}}
 		}
 		for _, name := range slices.Sorted(maps.Keys(forms)) {
@@ -86,8 +89,9 @@ func (s *frugalSite) consoleRoutes() (routes []*route) {
 	return routes
 }
 
-// reaches reports whether the user gets all inputs for a path. Others get only those that need
-// no knowledge of the route, because they are refused, or have the same page as this user.
+// reaches reports whether this user is the one whom the test sends with all hostile inputs to path.
+// The other users get only the generic inputs, because the console refuses them or shows them the
+// same page.
 func (v *consoleUser) reaches(path string) bool {
 	if v.who == nil {
 		return path == "/login"
@@ -95,7 +99,8 @@ func (v *consoleUser) reaches(path string) bool {
 	return v.who.System == strings.HasPrefix(path, "/admin")
 }
 
-// makeContent makes what the pages of alice show, unless it exists.
+// makeContent creates the IAM entities, the bucket and the object that alice's pages show, if they
+// are missing.
 func (s *frugalSite) makeContent() {
 	s.makeEntities()
 	s.do(ask{method: "PUT", target: "/box"})
@@ -128,7 +133,7 @@ func (v *consoleUser) send(a ask) *httptest.ResponseRecorder {
 	return w
 }
 
-// signIn begins a new session, because the last route may have ended one.
+// signIn starts a new session, because the previous route may have signed the user out.
 func (v *consoleUser) signIn() {
 	if v.who == nil {
 		return
@@ -148,7 +153,8 @@ func (v *consoleUser) findForms(page ask, forms map[string]ask) {
 	must.Succeed(v.t, err)
 	for form := range root.Descendants() {
 		target := cmp.Or(attribute(form, "hx-post"), attribute(form, "action"))
-		if form.Data != "form" || attribute(form, "method") != "post" && attribute(form, "hx-post") == "" {
+		isPosted := attribute(form, "method") == "post" || attribute(form, "hx-post") != ""
+		if form.Data != "form" || !isPosted {
 			continue
 		}
 		values, buttons := fieldsOf(form)
@@ -168,7 +174,8 @@ func (v *consoleUser) findForms(page ask, forms map[string]ask) {
 func fieldsOf(form *html.Node) (values url.Values, buttons []string) {
 	values = url.Values{}
 	for n := range form.Descendants() {
-		name, value := attribute(n, "name"), attribute(n, "value")
+		name := attribute(n, "name")
+		value := attribute(n, "value")
 		switch {
 		case n.Data == "button" && name != "":
 			buttons = append(buttons, url.Values{name: {value}}.Encode())

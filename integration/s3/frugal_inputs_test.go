@@ -55,7 +55,8 @@ func hostileTexts(size int) []hostileText {
 	return textsBySize[size]
 }
 
-// hostileForms yields a form with one hostile field at a time: one of its own, or of more.
+// hostileForms yields copies of a valid form in which one field at a time is hostile. It covers the
+// fields of the form, and the further fields named in more.
 func hostileForms(valid url.Values, more []string, size int) iter.Seq2[string, string] {
 	return func(yield func(name, form string) bool) {
 		for _, field := range distinct(slices.Concat(slices.Collect(maps.Keys(valid)), more)) {
@@ -74,8 +75,8 @@ func hostileForms(valid url.Values, more []string, size int) iter.Seq2[string, s
 	}
 }
 
-// repeatedField returns a form of about size bytes. It has fewer fields than the limit for forms of
-// that size.
+// repeatedField returns a form of about size bytes that repeats one field. The values are long, so
+// that the form stays below the limit on the number of fields.
 func repeatedField(name string, size int) string {
 	const bytesForEach = 128
 	return numberedTo(name+"=#"+repeatTo("a", bytesForEach)+"&", size)
@@ -83,7 +84,8 @@ func repeatedField(name string, size int) string {
 
 func distinct(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
 
-// inputs collects the generators of a route's inputs. Each begins with the valid request.
+// inputs collects the generators of a route's hostile inputs. Each input is a changed copy of the
+// valid request.
 type inputs struct {
 	valid ask
 	parts []iter.Seq[input]
@@ -146,7 +148,8 @@ var (
 	}
 )
 
-// head adds what is hostile to any route: its path, unknown parameters, and common headers.
+// head adds inputs that apply to any route: long paths, unknown parameters, and oversized common
+// headers.
 func (in *inputs) head() *inputs {
 	path, query, _ := strings.Cut(in.valid.target, "?")
 	in.add(maps.All(anyQueries), func(a *ask, text string) {
@@ -161,20 +164,22 @@ func (in *inputs) head() *inputs {
 // bodies adds the bodies that are hostile to any route.
 func (in *inputs) bodies() *inputs { return in.add(maps.All(anyBodies), setBody) }
 
-// parameters makes each parameter of the request hostile, and each of more.
+// parameters adds inputs in which one query parameter is hostile. It covers the parameters of the
+// valid request, and those named in more.
 func (in *inputs) parameters(more ...string) *inputs {
 	path, query, _ := strings.Cut(in.valid.target, "?")
-	valid, _ := url.ParseQuery(query) // the tests wrote it
+	valid, _ := url.ParseQuery(query) // the test's own query is valid
 	return in.add(hostileForms(valid, more, headSize), func(a *ask, text string) { a.target = path + "?" + text })
 }
 
-// fields makes each field of a form in the body hostile, and each of more.
+// fields adds inputs in which one field of the posted form is hostile. It covers the fields of the
+// valid request, and those named in more.
 func (in *inputs) fields(size int, more ...string) *inputs {
-	valid, _ := url.ParseQuery(in.valid.body) // the tests wrote it
+	valid, _ := url.ParseQuery(in.valid.body) // the test's own form is valid
 	return in.add(hostileForms(valid, more, size), setBody)
 }
 
-// headers sends each of some headers with a long list.
+// headers adds one input for each named header, with a long list as the header's value.
 func (in *inputs) headers(names ...string) *inputs {
 	lines := map[string]string{}
 	for _, name := range names {
@@ -190,12 +195,14 @@ func (in *inputs) headers(names ...string) *inputs {
 
 var xmlStart = regexp.MustCompile(`<(\w+)>`)
 
-// elements repeats, nests and fills each element of an XML body.
+// elements adds inputs in which one element of the XML body is repeated, deeply nested, or filled
+// with a long text.
 func (in *inputs) elements() *inputs {
 	doc := in.valid.body
 	documents := func(yield func(name, doc string) bool) {
 		for _, at := range xmlStart.FindAllStringSubmatchIndex(doc, -1) {
-			name, before := doc[at[2]:at[3]], doc[:at[0]]
+			name := doc[at[2]:at[3]]
+			before := doc[:at[0]]
 			content, after, _ := strings.Cut(doc[at[1]:], "</"+name+">")
 			start, end := "<"+name+">", "</"+name+">"
 			for _, size := range []int{smallBody, bigBody} {
@@ -218,7 +225,8 @@ func (in *inputs) elements() *inputs {
 	})
 }
 
-// hostileJSON yields documents in which one place is hostile. A place is a document with % in it.
+// hostileJSON yields JSON documents with one hostile value each. A template is a document with a %
+// where that value goes.
 func hostileJSON(places []string, sizes ...int) iter.Seq2[string, string] {
 	return func(yield func(name, doc string) bool) {
 		for _, size := range sizes {
@@ -242,7 +250,8 @@ func hostileJSON(places []string, sizes ...int) iter.Seq2[string, string] {
 	}
 }
 
-// placesOf returns a place for each name, in a document with further members.
+// templatesOf returns a template for hostileJSON for each name: an object with the given members,
+// and a last member with that name and the value %.
 func placesOf(names []string, members string) (places []string) {
 	for _, name := range names {
 		places = append(places, `{`+members+`"`+name+`":%}`)

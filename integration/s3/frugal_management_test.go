@@ -26,7 +26,8 @@ type apiSchema struct {
 	Properties map[string]*apiSchema
 }
 
-// places returns a place for the value of a schema, and for each value in it.
+// templates returns templates for hostileJSON: one for the schema's whole value, and one for each
+// value nested in it.
 func (s *apiSchema) places(all map[string]*apiSchema) []string {
 	if s.Ref != "" {
 		s = all[filepath.Base(s.Ref)]
@@ -47,14 +48,16 @@ func (s *apiSchema) places(all map[string]*apiSchema) []string {
 
 var pathVariable = regexp.MustCompile(`\{[\w$]+\}`)
 
-// pathWith fills the variables of a path with values by their names, and the others with "app".
+// pathWith replaces each variable of a path, such as {bucket}, with its entry in values, or else
+// with "app".
 func pathWith(path string, values map[string]string) string {
 	return pathVariable.ReplaceAllStringFunc(strings.TrimSuffix(path, "{$}"), func(variable string) string {
 		return cmp.Or(values[strings.Trim(variable, "{}")], "app")
 	})
 }
 
-// managementRoutes has each operation for an operator, and for a customer, who may only trace.
+// managementRoutes returns each operation of the management API twice: for an operator, and for a
+// customer. A customer may only trace requests.
 func (s *frugalSite) managementRoutes() (routes []*route) {
 	var api struct {
 		Components struct{ Schemas map[string]*apiSchema }
@@ -100,7 +103,8 @@ func (s *frugalSite) managementRoutes() (routes []*route) {
 		s.searchOfAccessLog())
 }
 
-// traceOfFullLog returns the trace of a customer whose failed requests fill the gateway's memory.
+// traceOfFullLog returns a route on which a customer traces their failed requests, which fill the
+// gateway's log in memory.
 func (s *frugalSite) traceOfFullLog(limit int, most budget) *route {
 	query := map[string]string{"all requests": fmt.Sprintf(`{"limit":%d}`, limit)}
 	valid := ask{method: "POST", target: admin.Prefix + admin.RequestsPath, who: &s.carol}
@@ -116,7 +120,8 @@ func (s *frugalSite) traceOfFullLog(limit int, most budget) *route {
 	return r
 }
 
-// searchOfAccessLog returns the trace of a customer whose requests have filled a long access log.
+// searchOfAccessLog returns a route on which a customer searches a long access log that is full of
+// their requests.
 func (s *frugalSite) searchOfAccessLog() *route {
 	const all = `{"log":true,"limit":10000}`
 	queries := map[string]string{
@@ -143,7 +148,7 @@ func (s *frugalSite) searchOfAccessLog() *route {
 	return r
 }
 
-// asCustomer returns a route of the operators with the keys of a customer.
+// asCustomer returns a route that sends an operator's request with the keys of a customer.
 func (s *frugalSite) asCustomer(name string, valid ask, refused bool) *route {
 	valid.who = &s.carol
 	r := s.route(name+" of a customer", inputsFor(valid).head().bodies())
@@ -151,11 +156,15 @@ func (s *frugalSite) asCustomer(name string, valid ask, refused bool) *route {
 	return r
 }
 
+// deletionsLast sorts routes by the first letter of their HTTP method in reverse, so that DELETE
+// comes last.
 func deletionsLast(routes []*route) []*route {
 	slices.SortStableFunc(routes, func(a, b *route) int { return strings.Compare(b.name[:1], a.name[:1]) })
 	return routes
 }
 
+// legacyRoutes returns each request of the older management API, for an operator and for a
+// customer.
 func (s *frugalSite) legacyRoutes() (routes []*route) {
 	parameters := s.inSource("gateway/admin/*.go", `q\.(?:get|has|Lookup)\("([\w-]+)"`)
 	for _, resource := range s.inSource("gateway/admin/*.go", `"(ostor-[a-z]+)":`) {

@@ -26,8 +26,9 @@ import (
 	"ostor/internal/testkit/testcluster"
 )
 
-// frugalAPIs find the routes of TestFrugal. A table that its package does not export is read from
-// the source, so atLeast notices when that stops working.
+// frugalAPIs lists the APIs of TestFrugal, each with a function that finds its routes. Some of
+// these functions search the product's source, because the table of routes is not exported. atLeast
+// is the least number of routes to expect, so that the test fails if such a search breaks.
 var frugalAPIs = []struct {
 	name    string
 	atLeast int
@@ -44,7 +45,7 @@ var frugalAPIs = []struct {
 	{"sign-on", 2, (*frugalSite).signOnRoutes},
 }
 
-// frugalSite is a site whose gateway also answers the trace.
+// frugalSite is a site whose gateway also answers requests for a trace.
 type frugalSite struct {
 	*site
 	requests  *requests.Log
@@ -95,17 +96,20 @@ func (s *frugalSite) route(name string, in *inputs) *route {
 		request: func(a ask) *http.Request { return s.direct(&a) }}
 }
 
-// s3Routes has S3, S3 Control and websites. TestAttacks checks that each operation has a sample.
+// s3Routes returns the routes of S3, S3 Control and websites. They come from the samples, and
+// TestAttacks checks that each operation has a sample.
 func (s *frugalSite) s3Routes() (routes []*route) {
 	headers := s.inSource("gateway/*.go", `"((?:[Xx]-[Aa]mz|[Xx]-[Mm]inio|If|Content|Access-Control)-[\w-]*\w|Range)"`)
 	parameters := s.inSource("gateway/op_list*.go", `(?:query|q)\.\w+\("([\w-]+)"`)
 	for _, sm := range s.samples() {
 		in := inputsFor(sm.ask).head().parameters().elements()
 		path, _, _ := strings.Cut(sm.target, "?")
-		if sm.op != "PutObject" && sm.op != "UploadPart" { // these store any body
+		// PutObject and UploadPart get no hostile bodies, because they just store any body.
+		if sm.op != "PutObject" && sm.op != "UploadPart" {
 			in.bodies()
 		}
-		if strings.Count(path, "/") > 1 || sm.host != "" || sm.op == "CreateBucket" || sm.op == "PutBucketAcl" {
+		isAboutObject := strings.Count(path, "/") > 1 || sm.host != ""
+		if isAboutObject || sm.op == "CreateBucket" || sm.op == "PutBucketAcl" {
 			in.headers(headers...)
 		}
 		if strings.HasPrefix(sm.op, "List") && !strings.HasSuffix(sm.op, "Configurations") {
@@ -115,7 +119,9 @@ func (s *frugalSite) s3Routes() (routes []*route) {
 			in.add(hostileJSON([]string{`{"Statement":%}`, `{"Statement":{"Action":%}}`}, 19<<10), setBody)
 		}
 		r := s.route(sm.op, in)
-		if sm.op == "DeleteObjects" { // its reply repeats each key, and is streamed
+		// DeleteObjects may send a larger reply, because it repeats each key. That reply is
+		// streamed.
+		if sm.op == "DeleteObjects" {
 			r.budget = usualBudget
 			r.budget.reply += len("&quot;") * bigBody
 		}
@@ -212,8 +218,8 @@ const (
 		`"Action":"sts:*"}]}`
 )
 
-// makeEntities gives alice a user, a group, a role and a policy with the name "app", unless she
-// has them.
+// makeEntities creates a user, a group, a role and a policy named "app" in alice's account, if they
+// are missing.
 func (s *frugalSite) makeEntities() {
 	for _, action := range []string{"CreateUser&UserName=app", "CreateGroup&GroupName=app",
 		"CreateRole&RoleName=app&AssumeRolePolicyDocument=" + url.QueryEscape(trustAnybody),

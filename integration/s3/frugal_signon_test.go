@@ -26,7 +26,7 @@ func (s *frugalSite) signOnRoutes() []*route {
 	v.console = console.New(console.Options{Gateway: s.gateway.Gateway, Accounts: s.accounts, SignOn: service,
 		Endpoint: func(*http.Request) string { return s.gateway.URL }, Logger: testcluster.Logger()})
 
-	// The callback reads its parameters only for a browser that has begun to sign in.
+	// The callback reads its parameters only if the browser has started a sign-on, so start one.
 	begin := ask{method: "GET", target: "/sign-on?next=/"}
 	begun := v.send(begin)
 	if begun.Code != http.StatusSeeOther {
@@ -46,7 +46,7 @@ func (s *frugalSite) signOnRoutes() []*route {
 	}
 }
 
-// refusingIdentityProvider starts an identity provider that accepts no code.
+// refusingIdentityProvider starts an identity provider that refuses every authorization code.
 func (s *frugalSite) refusingIdentityProvider() *sso.Config {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/.well-known/openid-configuration" {

@@ -20,9 +20,9 @@ import (
 
 // budget is what one request may cost. docs/reference/security.md promises these limits.
 type budget struct {
-	memory    uint64 // in use at the same time, besides the body
-	allocated uint64 // in total, which stands for the CPU time
-	reply     int
+	memory    uint64 // bytes in use at one time, not counting the body
+	allocated uint64 // bytes allocated in total, as a stand-in for CPU time
+	reply     int    // bytes in the reply
 }
 
 var (
@@ -31,21 +31,22 @@ var (
 	policyBudget = budget{memory: 8 << 20, allocated: mostAllocated, reply: usualBudget.reply}
 	// largeBudget is for the few routes whose valid input lists thousands of things.
 	largeBudget = budget{memory: 16 << 20, allocated: 64 << 20, reply: 8 << 20}
-	// rulesBudget is for 1,000 long rules.
+	// rulesBudget is for a lifecycle configuration with 1,000 long rules.
 	rulesBudget = budget{memory: 64 << 20, allocated: 256 << 20, reply: usualBudget.reply}
-	// serialBudget is for the requests of which a gateway works on only a few at a time.
+	// serialBudget is for requests whose concurrency the gateway limits to a few at a time.
 	serialBudget = budget{memory: 64 << 20, allocated: 256 << 20, reply: 24 << 20}
 )
 
 // mostOfPage bounds a reply that shows what is stored, such as a page of the audit log.
 const mostOfPage = 1 << 20
 
-// memoryCap ends the process of TestFrugal, so that a wasteful route cannot exhaust the machine.
+// memoryCap is the live heap size at which the process of TestFrugal panics, so that a wasteful
+// route cannot exhaust the machine's memory.
 const memoryCap = 512 << 20
 
 // TestFrugal sends oversized, nested and repeated input to each route that a customer or a limited
-// administrator can reach, and holds each request to its budget. It takes the routes from the
-// tables of the product (see frugalAPIs), so it covers a new route by itself.
+// administrator can reach, and checks that each request stays within its budget. It takes the
+// routes from the product's own tables (see frugalAPIs), so it covers a new route automatically.
 //
 // It runs in a process of its own, whose garbage collector stops the world. So the memory in use is
 // exact after each collection, and no other test adds to it.
@@ -79,15 +80,15 @@ func TestFrugal(t *testing.T) {
 	}
 }
 
-// route is a request, with the inputs that replace its parts.
+// route is one operation of an API, with the hostile inputs to send to it.
 type route struct {
 	name    string
-	prepare func() // makes what the request needs, which an earlier route may have deleted
+	prepare func() // creates what the request needs; an earlier route may have deleted it
 	inputs  func(yield func(input) bool)
 	request func(ask) *http.Request
 	handler http.Handler
-	budget  budget // zero = usualBudget
-	refused bool   // the caller is refused, so nothing may read the body
+	budget  budget // the zero value means usualBudget
+	refused bool   // the caller has no access, so the handler must not read the body
 }
 
 // input is a request with one hostile part.
@@ -105,7 +106,8 @@ func (r *route) try(t *testing.T) (requests int) {
 	for in := range r.inputs {
 		requests++
 		excess := r.excess(&in)
-		// What the servers do in the background can only add to a cost, so it is measured again.
+		// Background work of the servers can only add to a cost, so measure again if the cost is
+		// too high.
 		for try := 1; try < mostTries && excess != ""; try++ {
 			excess = r.excess(&in)
 		}
@@ -121,7 +123,8 @@ func (r *route) try(t *testing.T) (requests int) {
 	return requests
 }
 
-// excess sends a request, and says how it has exceeded its budget.
+// excess sends a request, and describes how it exceeded its budget. It returns "" if the request
+// stayed within the budget.
 func (r *route) excess(in *input) string {
 	most := cmp.Or(r.budget, usualBudget)
 	body := uint64(len(in.body))
@@ -141,7 +144,7 @@ func (r *route) excess(in *input) string {
 		return fmt.Sprintf("%d bytes of the body were read before the refusal", got.read)
 	case allocated > most.allocated:
 		return fmt.Sprintf("status %d after allocating %d KiB", got.status, allocated>>10)
-	case allocated <= most.memory+body: // so it cannot have used more at a time
+	case allocated <= most.memory+body: // the peak cannot be higher than the total
 		return ""
 	}
 	request = r.request(in.ask)
@@ -152,12 +155,13 @@ func (r *route) excess(in *input) string {
 	return ""
 }
 
-// countedReply is a client that keeps only the beginning of a reply. It leaves an endless reply.
+// countedReply is an http.ResponseWriter that counts the bytes of a reply, and keeps only its
+// beginning. It cancels the request if the reply is an endless event stream.
 type countedReply struct {
 	header       http.Header
 	status, size int
 	beginning    string
-	read         int // of the request's body
+	read         int // bytes that the handler read from the request's body
 	leave        context.CancelFunc
 }
 
@@ -211,27 +215,32 @@ func heapMetric(name string) uint64 {
 // heapPeak is the most memory that was in use after a collection.
 var heapPeak atomic.Uint64
 
+// gcSentinel is an object whose finalizer runs after each garbage collection.
 type gcSentinel struct{ _ *int }
 
 // watchHeap updates heapPeak after each collection, and enforces memoryCap.
-func watchHeap(mark *gcSentinel) {
+func watchHeap(sentinel *gcSentinel) {
 	live := heapMetric("/gc/heap/live:bytes")
 	if live > memoryCap {
-		debug.SetTraceback("all") // it shows the route
+		debug.SetTraceback("all") // the stacks of all goroutines show which route is to blame
 		panic(fmt.Sprintf("%d MiB of memory are in use", live>>20))
 	}
 	if live > heapPeak.Load() {
 		heapPeak.Store(live)
 	}
-	runtime.SetFinalizer(mark, watchHeap)
+	runtime.SetFinalizer(sentinel, watchHeap)
 }
 
 // peakOf returns the most memory that f uses at a time. It collects garbage whenever the heap has
 // grown by step bytes, or by a hundredth if that is more.
 func peakOf(step uint64, f func()) uint64 {
-	inUse() // the first collection leaves what is in pools
+	// Collect garbage once before the baseline is taken: a sync.Pool keeps its items until the
+	// second collection.
+	inUse()
 	base := inUse()
-	defer debug.SetGCPercent(debug.SetGCPercent(max(int(100*step/base), 1)))
+	percent := max(int(100*step/base), 1)
+	previous := debug.SetGCPercent(percent)
+	defer debug.SetGCPercent(previous)
 	heapPeak.Store(base)
 	f()
 	return heapPeak.Load() - base

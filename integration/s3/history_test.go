@@ -33,7 +33,9 @@ func TestUsageHistory(t *testing.T) {
 	s.traffic.Close()
 	periods, _, err := traffic.Periods{FS: s.cluster.FS}.List("", 0, false)
 	must.Succeed(t, err)
-	end := periods[0].Start.Add(periods[0].Length) // of the hour, which may have ended meanwhile
+	// Take the end of the hour from the recorded period, because the current hour may already be
+	// the next one.
+	end := periods[0].Start.Add(periods[0].Length)
 	r := history.New(history.Options{Topology: s.topology, Traffic: traffic.Periods{FS: s.cluster.FS},
 		Logger: slog.New(slog.DiscardHandler), Clock: func() time.Time { return end.Add(3 * time.Minute) },
 		Space: func() (free, size uint64, err error) { return 60, 100, nil },
@@ -52,7 +54,8 @@ func TestUsageHistory(t *testing.T) {
 			t.Errorf("%s: %+v", of, p)
 		}
 	}
-	// Two bills that meet within an hour have this hour once.
+	// If one billing period ends and the next begins within an hour, only the first period counts
+	// that hour.
 	middle := end.Add(-time.Hour + time.Nanosecond).UTC().Format(time.RFC3339Nano)
 	first, _ := manage[admin.UsageHistory](s, 200, "GET", "/usage-history?bucket=box&to="+middle+from, "")
 	second, _ := manage[admin.UsageHistory](s, 200, "GET", "/usage-history?bucket=box&from="+middle, "")
@@ -69,10 +72,14 @@ func TestUsageHistory(t *testing.T) {
 		a.who = &s.root
 		got := s.want(200, "", a)
 		lines := strings.Split(got.body, "\n")
-		if len(lines) != 3 || got.header.Get("Content-Type") != "text/csv; charset=utf-8" ||
-			lines[0] != "time,bytes,objects,requests,bytesIn,bytesOut,storageUsedBytes,storageTotalBytes" ||
-			!strings.HasPrefix(lines[1], end.Add(-time.Hour).UTC().Format(time.DateOnly)+"T00:00:00Z,5,1,") ||
-			!strings.HasSuffix(lines[1], ",40,100") {
+		isCSV := got.header.Get("Content-Type") == "text/csv; charset=utf-8"
+		if !isCSV || len(lines) != 3 {
+			t.Fatalf("%v\n%s", got.header, got.body)
+		}
+		const heading = "time,bytes,objects,requests,bytesIn,bytesOut,storageUsedBytes,storageTotalBytes"
+		day := end.Add(-time.Hour).UTC().Format(time.DateOnly)
+		rightRow := strings.HasPrefix(lines[1], day+"T00:00:00Z,5,1,") && strings.HasSuffix(lines[1], ",40,100")
+		if lines[0] != heading || !rightRow {
 			t.Errorf("%v\n%s", got.header, got.body)
 		}
 	}
@@ -82,7 +89,8 @@ func TestUsageHistory(t *testing.T) {
 	manage[problem](s, 400, "GET", "/usage-history?to=2020-01-01T00:00:00Z&from=2020-01-01T00:00:00Z", "")
 }
 
-// TestSummaryAndSearchOfManyBuckets has more buckets than one request searches.
+// TestSummaryAndSearchOfManyBuckets checks the usage summary and the search for buckets in a store
+// with more buckets than one request may search.
 func TestSummaryAndSearchOfManyBuckets(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "creates 10,000 buckets")
@@ -93,14 +101,23 @@ func TestSummaryAndSearchOfManyBuckets(t *testing.T) {
 			Logger: slog.New(slog.DiscardHandler), Clock: func() time.Time { return time.Now().Add(later) },
 			Space: func() (free, size uint64, err error) { return 60, 100, nil }}).Record(t.Context()))
 	}
+	// check reads the usage summary. recorded says whether the summary must come from the recorded
+	// history.
 	check := func(query string, recorded bool, buckets, bytes int64, accounts int) {
 		t.Helper()
 		got, _ := manage[admin.UsageSummary](s, 200, "GET", "/usage-summary"+query, "")
-		if got.Recorded != recorded || got.Incomplete || got.Total.Buckets != buckets || got.Total.Bytes != bytes ||
-			len(got.Accounts) != accounts || got.Accounts[0].TotalBytes != bytes ||
-			len(got.Buckets) != min(20, int(buckets)) || got.Buckets[0].Bucket != "the-last" ||
-			got.Buckets[0].Owner != got.Accounts[0].Owner {
-			t.Errorf("got %+v", got)
+		if got.Recorded != recorded || got.Incomplete {
+			t.Errorf("want a complete summary with Recorded=%t, got %+v", recorded, got)
+		}
+		if got.Total.Buckets != buckets || got.Total.Bytes != bytes {
+			t.Errorf("want %d buckets with %d bytes, got %+v", buckets, bytes, got)
+		}
+		if len(got.Accounts) != accounts || len(got.Buckets) != min(20, int(buckets)) {
+			t.Fatalf("wrong number of accounts or buckets in %+v", got)
+		}
+		topAccount, topBucket := got.Accounts[0], got.Buckets[0]
+		if topAccount.TotalBytes != bytes || topBucket.Bucket != "the-last" || topBucket.Owner != topAccount.Owner {
+			t.Errorf("want the-last and its owner first, got %+v", got)
 		}
 	}
 	s.bucket("the-last")

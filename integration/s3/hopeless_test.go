@@ -7,15 +7,17 @@ import (
 	"ostor/gateway"
 )
 
-// TestHopelessReplication puts rules whose destination would refuse every copy, in this cluster and
-// in another one.
+// TestHopelessReplication checks that a replication rule is refused if its destination would refuse
+// every copy. It tries a destination in this cluster, and one in another cluster.
 func TestHopelessReplication(t *testing.T) {
 	t.Parallel()
-	s, far := newReplicatingSite(t), newReplicatingSite(t)
+	s := newReplicatingSite(t)
+	far := newReplicatingSite(t)
 	const infrequent = "<StorageClass>STANDARD_IA</StorageClass>"
 	for from, to := range map[string]*replicatingSite{"/near": s, "/far": far} {
 		var geo []string
-		if key := far.alice.Keys[0]; to == far {
+		if to == far {
+			key := far.alice.Keys[0]
 			geo = []string{"X-Amz-Geo-Endpoint: " + far.gateway.URL, "X-Amz-Geo-Access-Key: " + key.AccessKey,
 				"X-Amz-Geo-Access-Secret: " + key.Secret}
 		}
@@ -30,11 +32,14 @@ func TestHopelessReplication(t *testing.T) {
 		s.want(400, "InvalidStorageClass", put(replicaRule("copies", "", "<StorageClass>GLACIER</StorageClass>")))
 		s.want(200, "", put(strings.Replace(replicaRule("copies", "", infrequent), "Enabled", "Disabled", 1)))
 		s.want(200, "", put(replicaRule("copies", "", "<StorageClass>STANDARD</StorageClass>")))
-		geo = nil // the stored server counts too
+		// Without these headers, the gateway must check the destination server that it has stored.
+		geo = nil
 		s.want(400, "InvalidStorageClass", put(replicaRule("copies", "", infrequent)))
 
 		s.want(200, "", lock(from, ""))
-		s.want(200, "", put(replicaRule("copies", "", ""))) // objects without a lock arrive
+		// Without a default retention the rule is accepted, because the destination takes objects
+		// that have no lock.
+		s.want(200, "", put(replicaRule("copies", "", "")))
 		s.want(200, "", lock(from, "<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>1</Days>"+
 			"</DefaultRetention></Rule>"))
 		s.want(400, "InvalidRequest", put(replicaRule("copies", "", "")))
@@ -46,7 +51,8 @@ func TestHopelessReplication(t *testing.T) {
 			"</SourceSelectionCriteria>",
 		"<EncryptionConfiguration><ReplicaKmsKeyID>arn:aws:key</ReplicaKmsKeyID></EncryptionConfiguration>")})
 
-	// Where every class is accepted, the rule is. The question leaves no upload.
+	// If the destination accepts every storage class, the rule is accepted. The gateway's probe of
+	// the destination must leave no multipart upload behind.
 	anyClass := gateway.Options{AnyClass: func() bool { return true }}
 	s.with(anyClass).want(200, "", ask{method: "PUT", target: "/near?replication",
 		body: replicaRule("copies", "", infrequent)})
@@ -59,8 +65,9 @@ func TestHopelessReplication(t *testing.T) {
 	}
 }
 
-// TestHopelessConfigurations puts the other configurations that could never take effect, each
-// beside one that can.
+// TestHopelessConfigurations checks that encryption, inventory, lifecycle, replication and website
+// configurations are refused if they could never take effect. Each case also has a similar
+// configuration that must be accepted.
 func TestHopelessConfigurations(t *testing.T) {
 	t.Parallel()
 	s := newReplicatingSite(t)

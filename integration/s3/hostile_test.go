@@ -4,6 +4,7 @@ import (
 	"html"
 	"strings"
 	"testing"
+	"time"
 
 	"ostor/internal/testkit/longtest"
 )
@@ -48,7 +49,8 @@ func TestDocumentBombs(t *testing.T) {
 		a.body = body
 		a.header = nil
 		for _, h := range sm.header {
-			if !strings.HasPrefix(h, "X-Amz-Acl") { // it excludes a document
+			// Drop X-Amz-Acl, because a request cannot have both that header and an ACL document.
+			if !strings.HasPrefix(h, "X-Amz-Acl") {
 				a.header = append(a.header, h)
 			}
 		}
@@ -106,7 +108,8 @@ func TestDocumentBombs(t *testing.T) {
 	t.Logf("%d documents to %d operations", tried, kinds+1)
 }
 
-// TestHostileNames uses paths to an object of another user wherever a request can contain a key.
+// TestHostileNames tries path traversal to another user's object, wherever a request can contain a
+// key.
 func TestHostileNames(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1)
@@ -117,8 +120,9 @@ func TestHostileNames(t *testing.T) {
 		"/bobs/secret", "//bobs/secret", "%00/../bobs/secret", "secret%00", "..%00/bobs/secret",
 		"%c0%ae%c0%ae/bobs/secret", "..;/bobs/secret", "%0a../bobs/secret", "....//bobs/secret"}
 	bobs := func() string {
-		return s.want(200, "", ask{method: "GET", target: "/bobs?versions", who: &s.bob}).
-			body + s.want(200, "", ask{method: "GET", target: "/bobs?uploads", who: &s.bob}).body
+		versions := s.want(200, "", ask{method: "GET", target: "/bobs?versions", who: &s.bob})
+		uploads := s.want(200, "", ask{method: "GET", target: "/bobs?uploads", who: &s.bob})
+		return versions.body + uploads.body
 	}
 	before := bobs()
 	tried := 0
@@ -144,10 +148,10 @@ func TestHostileNames(t *testing.T) {
 		for _, source := range []string{"box/" + key, "/box/" + key, "box%2F" + key, key} {
 			try(ask{method: "PUT", target: "/box/copied", header: []string{"X-Amz-Copy-Source: " + source}})
 		}
-		for _, place := range []string{"prefix=", "marker=", "list-type=2&start-after=",
+		for _, parameter := range []string{"prefix=", "marker=", "list-type=2&start-after=",
 			"list-type=2&continuation-token=", "delimiter=", "versions&key-marker=", "uploads&key-marker=",
 			"uploads&prefix="} {
-			try(ask{method: "GET", target: "/box?" + place + strings.ReplaceAll(key, ";", "%3B")})
+			try(ask{method: "GET", target: "/box?" + parameter + strings.ReplaceAll(key, ";", "%3B")})
 		}
 		doc := "<Delete><Object><Key>" + html.EscapeString(key) + "</Key></Object></Delete>"
 		try(ask{method: "POST", target: "/box?delete", body: doc, header: []string{md5Header(doc)}})
@@ -216,10 +220,11 @@ func TestOthersUploads(t *testing.T) {
 		a.anonymous = true
 		s.want(403, "AccessDenied", a)
 	}
-	for _, a := range requests("/bobs/parts", f.upload) { // the bucket belongs to bob
+	// Bob must not reach alice's upload through his own bucket either.
+	for _, a := range requests("/bobs/parts", f.upload) {
 		a.who = &s.bob
 		if len(a.header) > 0 {
-			continue // bob cannot read the source
+			continue // skip the copy of a part, because bob cannot read its source
 		}
 		s.want(404, "NoSuchUpload", a)
 	}
@@ -234,7 +239,8 @@ func TestOthersUploads(t *testing.T) {
 	}
 }
 
-// TestHeaderInjection puts line ends into every value that can return in a header of the reply.
+// TestHeaderInjection puts line breaks into every value that the gateway can echo in a header of
+// its reply.
 func TestHeaderInjection(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -249,7 +255,8 @@ func TestHeaderInjection(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box?acl", header: []string{"X-Amz-Acl: public-read"}})
 	s.want(200, "", ask{method: "PUT", target: "/box/page", body: "<script>",
 		header: []string{"X-Amz-Acl: public-read"}})
-	// A browser would run the script with the server's address.
+	// An anonymous request must not override the reply's headers. A browser would otherwise run the
+	// script under the server's origin.
 	for _, name := range []string{"cache-control", "content-disposition", "content-type"} {
 		s.want(400, "InvalidRequest", ask{method: "GET", target: "/box/page?response-" + name + "=text/html",
 			anonymous: true})
@@ -261,7 +268,7 @@ func TestHeaderInjection(t *testing.T) {
 	var answers []answer
 	for _, name := range []string{"Content-Type", "x-amz-meta-a", "success_action_redirect", "Cache-Control",
 		"success_action_status"} {
-		f := form{fields: append(signV2(&s.alice, policy(3600e9, inBox, anyKey, `["starts-with", "$`+name+`", ""]`)),
+		f := form{fields: append(signV2(&s.alice, policy(time.Hour, inBox, anyKey, `["starts-with", "$`+name+`", ""]`)),
 			"key", "k", name, "http://x\r\nSet-Cookie: a=b"), file: "x"}
 		answers = append(answers, s.do(f.ask("/box")), s.do(ask{method: "HEAD", target: "/box/k"}))
 	}
@@ -277,8 +284,8 @@ func TestHeaderInjection(t *testing.T) {
 	}
 }
 
-// TestNoSideDoors requests paths of administration pages on the public port. They are names of
-// buckets.
+// TestNoSideDoors requests the usual paths of administration and debug pages on the public port.
+// The gateway must treat them as bucket names.
 func TestNoSideDoors(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -287,8 +294,9 @@ func TestNoSideDoors(t *testing.T) {
 		"/cgi-bin/x", "/server-status"} {
 		for _, anonymous := range []bool{true, false} {
 			got := s.do(ask{method: "GET", target: path, anonymous: anonymous})
-			if got.status != 404 && got.status != 400 || got.code() != "NoSuchBucket" &&
-				got.code() != "InvalidBucketName" {
+			rightStatus := got.status == 404 || got.status == 400
+			rightCode := got.code() == "NoSuchBucket" || got.code() == "InvalidBucketName"
+			if !rightStatus || !rightCode {
 				t.Errorf("GET %s: %d %s", path, got.status, got.body)
 			}
 		}

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestImportHexIDs imports versions of SeaweedFS. Their ids have the form of ostor's, but are much
-// higher, and fall with time.
+// TestImportHexIDs imports versions from SeaweedFS. Their ids look like ostor's, but are much
+// higher, and a newer version has a lower id.
 func TestImportHexIDs(t *testing.T) {
 	t.Parallel()
 	const older, newer = "670b2231a67cb609b208e193d05d5c98", "670b22319da8089e6a69443c558c69e0"

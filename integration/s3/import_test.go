@@ -16,17 +16,18 @@ import (
 	"ostor/gateway/changes"
 )
 
-// Version ids as MinIO and Amazon S3 make them.
+// These version ids have the formats of MinIO and Amazon S3.
 const (
 	minioID  = "4f7b1f3e-8d0c-4b57-9d4c-2a1f7f1f0c11"
 	minioID2 = "00000000-8d0c-4b57-9d4c-2a1f7f1f0c12"
 	amazonID = "3sL4kqtJlcpXroDTDmJ.rmSpXd3dIbrH"
 )
 
-// imported returns a request that copies a version from another store.
-func (s *site) imported(method, target, id, time, body string, header ...string) ask {
+// imported returns a request that imports a version from another store, with the given version id.
+// The version's time is 2020-01-02T03:04 and the given seconds.
+func (s *site) imported(method, target, id, seconds, body string, header ...string) ask {
 	return ask{method: method, target: target, body: body, who: &s.root, header: append(header,
-		"X-Ostor-Import: 2020-01-02T03:04:"+time+"Z", "X-Ostor-Import-Version: "+id)}
+		"X-Ostor-Import: 2020-01-02T03:04:"+seconds+"Z", "X-Ostor-Import-Version: "+id)}
 }
 
 // versionsOf returns the version ids in a listing, from new to old.
@@ -50,7 +51,8 @@ func TestImport(t *testing.T) {
 		"<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Years>2</Years></DefaultRetention></Rule>" +
 		"</ObjectLockConfiguration>"})
 
-	// 1. A newer version comes first, and both are sent twice, like after a lost reply.
+	// 1. Import the newer version before the older one. Send each import twice, as a client does
+	//    after a lost reply.
 	const etag = `X-Ostor-Import-Etag: "0123456789abcdef0123456789abcdef-7"`
 	for range 2 {
 		s.want(200, "", s.imported("PUT", "/box/key", amazonID, "06.789", "new"))
@@ -65,7 +67,7 @@ func TestImport(t *testing.T) {
 		t.Errorf("the bucket has the versions %q, want %q", got, want)
 	}
 
-	// 2. Clients find the version by the id that they know, with all that belongs to it.
+	// 2. Clients find the version by its original id, with its ETag, time, metadata and tags.
 	at := "/box/key?versionId=" + minioID
 	got := s.want(200, "", ask{method: "GET", target: at, who: &s.root})
 	for name, want := range map[string]string{"ETag": `"0123456789abcdef0123456789abcdef-7"`,
@@ -85,14 +87,14 @@ func TestImport(t *testing.T) {
 		t.Errorf("a copy has the version ids %q", ids)
 	}
 
-	// 3. What customers write here stays the current version.
+	// 3. A version that a client writes here stays the current version, even after a later import.
 	s.want(200, "", ask{method: "PUT", target: "/box/key", who: &s.root, body: "here"})
 	s.want(200, "", s.imported("PUT", "/box/key", "0123456789012345", "59", "late"))
 	if got := s.want(200, "", ask{method: "GET", target: "/box/key", who: &s.root}); got.body != "here" {
 		t.Errorf("the current version is %q", got.body)
 	}
 
-	// 4. Object lock holds for imported versions, with the dates of the other store.
+	// 4. Object lock protects imported versions, with the retention dates of the other store.
 	const mode = "X-Amz-Object-Lock-Mode: COMPLIANCE"
 	sum := md5.Sum([]byte("x"))
 	digest := "Content-MD5: " + base64.StdEncoding.EncodeToString(sum[:])
@@ -100,8 +102,8 @@ func TestImport(t *testing.T) {
 		"X-Amz-Object-Lock-Retain-Until-Date: 2100-01-01T00:00:00Z"))
 	s.want(200, "", s.imported("PUT", "/box/locked", minioID2, "02", "x", mode, digest,
 		"X-Amz-Object-Lock-Retain-Until-Date: 2021-01-01T00:00:00Z"))
-	if etag := s.want(200, "", ask{method: "HEAD", target: "/box/locked", who: &s.root}).header.Get("ETag"); etag !=
-		`"`+hex.EncodeToString(sum[:])+`"` {
+	head := s.want(200, "", ask{method: "HEAD", target: "/box/locked", who: &s.root})
+	if etag := head.header.Get("ETag"); etag != `"`+hex.EncodeToString(sum[:])+`"` {
 		t.Errorf("got the ETag %s", etag)
 	}
 	s.want(403, "AccessDenied", ask{method: "DELETE", target: "/box/locked?versionId=" + minioID, who: &s.root})
@@ -128,22 +130,22 @@ func TestImportedParts(t *testing.T) {
 		s.want(200, "", s.imported("POST", at, "null", "05", completeXML(strings.Trim(etagOf(first), `"`),
 			strings.Trim(etagOf("end"), `"`)), "X-Ostor-Import-Etag: some-2"))
 	}
-	if got := s.want(200, "", ask{method: "GET", target: "/box?uploads", who: &s.root}); strings.Contains(got.body,
-		"<Upload>") {
-		t.Errorf("the second upload is left: %s", got.body)
+	uploads := s.want(200, "", ask{method: "GET", target: "/box?uploads", who: &s.root})
+	if strings.Contains(uploads.body, "<Upload>") {
+		t.Errorf("the second upload is left: %s", uploads.body)
 	}
 	got := s.want(206, "", ask{method: "GET", target: "/box/key?partNumber=2", who: &s.root})
 	if got.body != "end" || got.header.Get("ETag") != `"some-2"` || got.header.Get("X-Amz-Mp-Parts-Count") != "2" {
 		t.Errorf("part 2 is %q with %v", got.body, got.header)
 	}
 
-	// A null version replaces an older one. An older one is refused.
+	// An imported null version replaces the existing null version only if it is newer.
 	s.want(409, "VersionAlreadyExists", s.imported("PUT", "/box/key", "null", "04", "older"))
 	s.want(200, "", s.imported("PUT", "/box/key", "null", "06", "newer"))
 	s.want(204, "", s.imported("DELETE", "/box/key?versionId=null", "null", "06", ""))
 	s.want(404, "NoSuchKey", ask{method: "GET", target: "/box/key", who: &s.root})
 
-	// The deletion of an import spares what was written here.
+	// An import neither deletes nor replaces a null version that a client has written here.
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "here", who: &s.root})
 	s.want(204, "", s.imported("DELETE", "/box/key?versionId=null", "null", "06", ""))
 	s.want(409, "VersionAlreadyExists", s.imported("PUT", "/box/key", "null", "07", "late"))
@@ -152,7 +154,8 @@ func TestImportedParts(t *testing.T) {
 	}
 }
 
-// TestImportIsNoUpload imports what no client may upload.
+// TestImportIsNoUpload checks that an import accepts tags and metadata that a normal upload
+// refuses.
 func TestImportIsNoUpload(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -167,8 +170,10 @@ func TestImportIsNoUpload(t *testing.T) {
 		s.want(200, "", ask{method: "PUT", target: "/box/copy", who: &s.root,
 			header: []string{"X-Amz-Copy-Source: " + upload.target}})
 		got := s.want(200, "", ask{method: "GET", target: upload.target, who: &s.root}).header.Get(name)
-		if tags := s.want(200, "", ask{method: "GET", target: "/box/copy?tagging", who: &s.root}); got != value &&
-			tags.between("Key")+"="+tags.between("Value") != "aws:a=?" {
+		// Tags do not return in a header, so the test reads them from the copy.
+		tags := s.want(200, "", ask{method: "GET", target: "/box/copy?tagging", who: &s.root})
+		hasTag := tags.between("Key")+"="+tags.between("Value") == "aws:a=?"
+		if got != value && !hasTag {
 			t.Errorf("%s is %.20q", name, got)
 		}
 		if code != "" {
@@ -180,8 +185,8 @@ func TestImportIsNoUpload(t *testing.T) {
 	s.want(400, "InvalidTag", s.imported("PUT", "/box?tagging", "null", "05", tagXML("ostor:unknown", "b")))
 }
 
-// TestImportOfTheFuture imports a version whose store had a wrong clock, and replicates it with
-// the older ones.
+// TestImportOfTheFuture imports a version with a date far in the future, as from a store with a
+// wrong clock. Replication must copy it in order with the older versions.
 func TestImportOfTheFuture(t *testing.T) {
 	t.Parallel()
 	s := newReplicatingSite(t)
@@ -202,7 +207,8 @@ func TestImportOfTheFuture(t *testing.T) {
 	}
 	s.replicate("box", "copies", nil)
 	manage[admin.ReplicationPage](s.site, 200, "POST", "/buckets/box/replicate", "")
-	s.want(200, "", ask{method: "PUT", target: "/box/key?tagging", body: tagXML("a", "b")}) // so a gateway looks now
+	// Change the object, so that a gateway starts to replicate at once.
+	s.want(200, "", ask{method: "PUT", target: "/box/key?tagging", body: tagXML("a", "b")})
 	s.wait("/box/key", "COMPLETED")
 	if got := s.versions("copies", "key"); !slices.Equal(got, []string{etagOf("x"), etagOf("newer"), etagOf("old")}) {
 		t.Errorf("the destination has %q", got)
@@ -213,8 +219,8 @@ func TestImportOfTheFuture(t *testing.T) {
 	}
 }
 
-// TestImportedEvents checks that nobody hears of an import, and that the event of a later change
-// has the version id that clients know.
+// TestImportedEvents checks that an import produces no event, and that the event of a later change
+// has the imported version id.
 func TestImportedEvents(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -235,14 +241,14 @@ func TestImportedEvents(t *testing.T) {
 func TestImportIsForAdministrators(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
-	s.bucket("box") // of alice
+	s.bucket("box") // the bucket belongs to alice
 	s.want(200, "", ask{method: "PUT", target: "/own", who: &s.root})
 	asAlice := s.imported("PUT", "/box/key", "null", "05", "x")
 	asAlice.who = nil
 	s.want(403, "AccessDenied", asAlice)
-	s.want(403, "AccessDenied", s.imported("PUT", "/box/key", "null", "05", "x")) // not a bucket of root
+	s.want(403, "AccessDenied", s.imported("PUT", "/box/key", "null", "05", "x")) // root does not own the bucket
 	req := s.signed(ask{method: "PUT", target: "/own/key", who: &s.root, body: "x"})
-	req.Header.Set("X-Ostor-Import", "2020-01-02T03:04:05Z") // not signed
+	req.Header.Set("X-Ostor-Import", "2020-01-02T03:04:05Z") // added after the signature
 	if got := s.send(req); got.status != http.StatusForbidden {
 		t.Errorf("an import with a header that is not signed gets %d", got.status)
 	}

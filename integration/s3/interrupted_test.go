@@ -44,6 +44,7 @@ func (s *site) finishInterrupted() {
 	}
 }
 
+// changing matches the XML elements whose values differ between buckets or runs.
 var changing = regexp.MustCompile(`<(LastModified|CreationDate|Initiated|UploadId|NextUploadIdMarker|VersionId|` +
 	`Name|Bucket|RequestId|HostId|Resource)>[^<]*</`)
 
@@ -84,11 +85,14 @@ var stepKeys = []string{"a/1", "b/1", "c/1", "d/1", "e/1", "new/1", "up/1"}
 // interrupted is an operation that is interrupted at each of its steps.
 type interrupted struct {
 	name    string
-	bucket  bool                       // the bucket exists before
-	objects bool                       // the bucket has objects
-	ask     func(b, upload string) ask // the request; upload is a running upload of up/1 with one part
-	partly  bool                       // it works key by key, so that any state between is correct
-	again   []int                      // the possible statuses of a repeated request
+	bucket  bool // the bucket exists before the operation
+	objects bool // the bucket has objects
+
+	// ask returns the request. upload is the id of an unfinished upload of up/1 with one part.
+	ask func(b, upload string) ask
+
+	partly bool  // the operation works key by key, so a partial result is correct too
+	again  []int // the possible statuses of a repeated request
 }
 
 var largeBody = strings.Repeat("0123456789abcdef", 20<<10)
@@ -120,7 +124,8 @@ var interruptions = []interrupted{
 	{"AbortMultipartUpload", true, true, request("DELETE", "/{b}/up/1?uploadId={u}", ""), false, []int{204, 404}},
 }
 
-// request returns a function that makes the request for a bucket {b} and an upload {u}.
+// request returns a function that builds a request. That function replaces {b} with the name of a
+// bucket, and {u} with the id of an upload.
 func request(method, target, body string, header ...string) func(b, upload string) ask {
 	return func(b, upload string) ask {
 		r := strings.NewReplacer("{b}", b, "{u}", upload)
@@ -132,7 +137,8 @@ func request(method, target, body string, header ...string) func(b, upload strin
 	}
 }
 
-// prepare creates the bucket and objects that the operation needs, and returns the running upload.
+// prepare creates the bucket and the objects that the operation needs, and returns the id of the
+// unfinished upload.
 func (s *site) prepare(in *interrupted, bucket string) (upload string) {
 	s.t.Helper()
 	if in.bucket {
@@ -173,7 +179,7 @@ func TestGatewayKilledBetweenSteps(t *testing.T) {
 				t.Fatal("the operation has no visible effect")
 			}
 			for n := 1; ; n++ {
-				over := true
+				pastLastStep := true
 				for _, after := range []bool{false, true} {
 					bucket := fmt.Sprintf("%s%d-%v", name, n, after)
 					u := s.prepare(in, bucket)
@@ -181,7 +187,7 @@ func TestGatewayKilledBetweenSteps(t *testing.T) {
 					dying := s.through(view)
 					dying.do(in.ask(bucket, u)) // any reply is possible
 					dying.gateway.Stop()
-					over = over && view.taken() < n
+					pastLastStep = pastLastStep && view.taken() < n
 					s.finishInterrupted()
 					if got := s.state(bucket); got != old && got != done && !in.partly {
 						t.Errorf("killed at step %d, after it: %v: got\n%s\nwant\n%s\nor\n%s", n, after, got, old, done)
@@ -196,7 +202,7 @@ func TestGatewayKilledBetweenSteps(t *testing.T) {
 							again.status, again.body)
 					}
 				}
-				if over {
+				if pastLastStep {
 					t.Logf("%d steps", n-1)
 					return
 				}
@@ -208,8 +214,8 @@ func TestGatewayKilledBetweenSteps(t *testing.T) {
 	}
 }
 
-// checkUsable checks that every name server accepts writes in the bucket. It creates a bucket that
-// was deleted.
+// checkUsable checks that every name server accepts writes in the bucket. If the bucket was
+// deleted, it first creates the bucket again.
 func (s *site) checkUsable(in *interrupted, bucket string) {
 	s.t.Helper()
 	if a := s.do(ask{method: "HEAD", target: "/" + bucket}); a.status == 404 {
@@ -220,18 +226,18 @@ func (s *site) checkUsable(in *interrupted, bucket string) {
 	}
 }
 
-// TestDeletionsInterleave stops a deletion of a bucket at each of its steps. Meanwhile a second
-// deletion or a finisher runs to each of its steps, and clients write to the bucket. Then both
-// continue, and a third gateway finishes the rest. Acknowledged objects must exist, and the bucket
-// must be usable.
+// TestDeletionsInterleave pauses the deletion of a bucket at each of its steps. Meanwhile a second
+// deletion or a finisher runs up to each of its own steps, and clients write to the bucket. Then
+// both continue, and a third gateway finishes what is left. No acknowledged object may be lost, and
+// the bucket must be usable.
 func TestDeletionsInterleave(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "starts a cluster for each step")
 	for _, tc := range []struct {
 		name     string
-		finisher bool // the second is a finisher, which assumes that the first is dead
-		object   bool // the bucket has an object, which is deleted before the second begins
-		late     bool // the object is deleted after the second has stopped: both may find it
+		finisher bool // the second actor is a finisher, which assumes that the first gateway is dead
+		object   bool // the bucket has an object, which is deleted before the second actor starts
+		late     bool // the object is deleted only after the second actor has paused, so both may find it
 	}{
 		{"a deletion", false, true, false},
 		{"a deletion that meets an object", false, true, true},
@@ -242,7 +248,8 @@ func TestDeletionsInterleave(t *testing.T) {
 			s := newSite(t, 2, 1)
 			deepest := 0
 			for n, reached := 1, true; reached; n++ {
-				for m, more := 1+n%2, true; more; m += 2 { // every second pair
+				// Try only every second combination of steps n and m.
+				for m, more := 1+n%2, true; more; m += 2 {
 					in := &interleaving{site: s, bucket: fmt.Sprintf("twice-%d-%d", n, m), acked: map[string]bool{},
 						n: n, m: m}
 					reached, more = in.run(tc.finisher, tc.object, tc.late)
@@ -258,7 +265,8 @@ func TestDeletionsInterleave(t *testing.T) {
 	}
 }
 
-// interleaving is one run: the first deletion stops at step n, and the second at step m.
+// interleaving is one run of TestDeletionsInterleave. The first deletion pauses at step n, and the
+// second actor at step m.
 type interleaving struct {
 	*site
 	bucket string
@@ -266,24 +274,27 @@ type interleaving struct {
 	acked  map[string]bool
 }
 
-// looksEmpty is a topology in which a deletion reads no object, as if all had arrived just after
-// that. So it meets them when it holds the bucket.
+// looksEmpty is a topology in which a deletion's first check finds no objects, as if they had all
+// arrived just after that check. The deletion then finds them only once it has closed the bucket.
 type looksEmpty struct{ cluster.Topology }
 
 func (looksEmpty) Shares(cluster.BucketID) ([]cluster.Share, error) { return nil, nil }
 
-// run reports whether each of the two reached its step.
+// run deletes the bucket with both actors, and checks the result. It reports whether the first
+// actor reached step n, and whether the second reached step m.
 func (in *interleaving) run(finisher, object, late bool) (first, second bool) {
 	s := in.site
 	s.want(200, "", ask{method: "PUT", target: "/" + in.bucket})
 	if object {
 		s.want(200, "", ask{method: "PUT", target: "/" + in.bucket + "/k0/x", body: "x"})
 	}
-	clear := func(now bool) {
+	deleteObjectIf := func(now bool) {
 		if object && now {
 			s.do(ask{method: "DELETE", target: "/" + in.bucket + "/k0/x"}) // fails while the bucket is sealed
 		}
 	}
+
+	// The second actor deletes the bucket or finishes the deletion, and pauses at step m.
 	stopped := make(chan struct{})
 	goOn := make(chan struct{})
 	ended := make(chan struct{})
@@ -309,11 +320,14 @@ func (in *interleaving) run(finisher, object, late bool) (first, second bool) {
 			}
 		}
 	}
+
+	// At step n, the first deletion starts the second actor, and waits until that one pauses or
+	// ends.
 	one := &steps{Topology: looksEmpty{s.topology}, before: func(step int) error {
 		if step != in.n {
 			return nil
 		}
-		clear(!late)
+		deleteObjectIf(!late)
 		go func() {
 			defer close(ended)
 			act()
@@ -322,7 +336,7 @@ func (in *interleaving) run(finisher, object, late bool) (first, second bool) {
 		case <-stopped:
 		case <-ended:
 		}
-		clear(late)
+		deleteObjectIf(late)
 		in.write("one")
 		return nil
 	}}
@@ -397,7 +411,8 @@ func TestFinishersRace(t *testing.T) {
 			wg.Wait()
 			s.finishInterrupted()
 			a := s.do(ask{method: "HEAD", target: "/" + bucket})
-			if begun := n > 2 || n == 2; forced && begun && a.status != 404 {
+			begun := n >= 2
+			if forced && begun && a.status != 404 {
 				t.Errorf("step %d: a forced deletion was not finished: %d", n, a.status)
 			}
 			s.checkUsable(nil, bucket)
