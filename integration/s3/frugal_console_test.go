@@ -42,7 +42,7 @@ func (s *frugalSite) consoleRoutes() (routes []*route) {
 	patterns = append(patterns, "PUT /upload?path=/box/k&X-Amz-Signature=a")
 	parameters := s.inSource("console/*.go", `(?:q|Query\(\))\.(?:Get|Has)\("([\w-]+)"`)
 	fields := s.inSource("console/*.go", `(?:PostFormValue\(|[fF]orm\.Get\(|[fF]orm\[|field\()"([\w-]+)"`)
-	places := placesOf(s.inSource("console/upload.go", `json:"(\w+)`), `"key":"k","uploadId":"u",`)
+	templates := templatesOf(s.inSource("console/upload.go", `json:"(\w+)`), `"key":"k","uploadId":"u",`)
 	values := map[string]string{"bucket": "box", "account": s.bob.ID.String()}
 	s.makeContent()
 	for _, v := range []*consoleUser{{name: "a stranger"}, {name: "a customer", who: &s.alice},
@@ -65,7 +65,7 @@ func (s *frugalSite) consoleRoutes() (routes []*route) {
 				v.findForms(valid, forms)
 			case method == "GET":
 			case reaches && strings.Contains(path, "/upload") && !strings.HasSuffix(path, "/uploads"):
-				in.bodies().add(hostileJSON(places, 1500, 2*smallBody, 2*bigBody), setBody)
+				in.bodies().add(hostileJSON(templates, 1500, 2*smallBody, 2*bigBody), setBody)
 			case reaches:
 				in.bodies().fields(2*smallBody, fields...)
 			default:

@@ -227,7 +227,7 @@ func (in *inputs) elements() *inputs {
 
 // hostileJSON yields JSON documents with one hostile value each. A template is a document with a %
 // where that value goes.
-func hostileJSON(places []string, sizes ...int) iter.Seq2[string, string] {
+func hostileJSON(templates []string, sizes ...int) iter.Seq2[string, string] {
 	return func(yield func(name, doc string) bool) {
 		for _, size := range sizes {
 			values := map[string]string{
@@ -238,10 +238,10 @@ func hostileJSON(places []string, sizes ...int) iter.Seq2[string, string] {
 				"many members": "{" + numberedTo(`"#":1,`, size) + `"":1}`,
 				"nested":       repeatTo("[", min(size/2, 9000)) + repeatTo("]", min(size/2, 9000)),
 			}
-			for _, place := range places {
+			for _, template := range templates {
 				for how, value := range values {
-					name := fmt.Sprintf("%s with %s of %d KiB", place, how, size>>10)
-					if !yield(name, strings.Replace(place, "%", value, 1)) {
+					name := fmt.Sprintf("%s with %s of %d KiB", template, how, size>>10)
+					if !yield(name, strings.Replace(template, "%", value, 1)) {
 						return
 					}
 				}
@@ -252,9 +252,9 @@ func hostileJSON(places []string, sizes ...int) iter.Seq2[string, string] {
 
 // templatesOf returns a template for hostileJSON for each name: an object with the given members,
 // and a last member with that name and the value %.
-func placesOf(names []string, members string) (places []string) {
+func templatesOf(names []string, members string) (templates []string) {
 	for _, name := range names {
-		places = append(places, `{`+members+`"`+name+`":%}`)
+		templates = append(templates, `{`+members+`"`+name+`":%}`)
 	}
-	return places
+	return templates
 }

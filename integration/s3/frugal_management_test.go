@@ -28,22 +28,22 @@ type apiSchema struct {
 
 // templates returns templates for hostileJSON: one for the schema's whole value, and one for each
 // value nested in it.
-func (s *apiSchema) places(all map[string]*apiSchema) []string {
+func (s *apiSchema) templates(all map[string]*apiSchema) []string {
 	if s.Ref != "" {
 		s = all[filepath.Base(s.Ref)]
 	}
-	places := []string{"%"}
+	templates := []string{"%"}
 	if s.Items != nil {
-		for _, inner := range s.Items.places(all) {
-			places = append(places, "["+inner+"]")
+		for _, inner := range s.Items.templates(all) {
+			templates = append(templates, "["+inner+"]")
 		}
 	}
 	for name, property := range s.Properties {
-		for _, inner := range property.places(all) {
-			places = append(places, `{"`+name+`":`+inner+"}")
+		for _, inner := range property.templates(all) {
+			templates = append(templates, `{"`+name+`":`+inner+"}")
 		}
 	}
-	return places
+	return templates
 }
 
 var pathVariable = regexp.MustCompile(`\{[\w$]+\}`)
@@ -87,13 +87,13 @@ func (s *frugalSite) managementRoutes() (routes []*route) {
 			}
 			r := s.route(valid.method+" "+path, in)
 			for _, content := range operation.RequestBody.Content {
-				places := content.Schema.places(api.Components.Schemas)
+				templates := content.Schema.templates(api.Components.Schemas)
 				if path != "/apply" {
-					in.add(hostileJSON(places, 7<<10, 22<<10, midBody), setBody)
+					in.add(hostileJSON(templates, 7<<10, 22<<10, midBody), setBody)
 					continue
 				}
 				r.budget = serialBudget
-				in.add(hostileJSON(places, 7<<10), setBody)
+				in.add(hostileJSON(templates, 7<<10), setBody)
 				in.add(hostileJSON([]string{`{"account":{"users":%}}`}, 190<<10, 290<<10, bigBody), setBody)
 			}
 			routes = append(routes, r, s.asCustomer(r.name, valid, path != admin.RequestsPath))

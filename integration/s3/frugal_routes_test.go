@@ -267,7 +267,7 @@ func (s *frugalSite) stsRoutes() (routes []*route) {
 func (s *frugalSite) minioRoutes() (routes []*route) {
 	const source = "internal/iam/minioapi/*.go"
 	parameters := s.inSource(source, `(?:query|q)(?:\.Get\(|\.Has\(|\[)"(\w+)"`)
-	places := placesOf(s.inSource(source, `json:"(\w+)`), `"user":"app","group":"app",`)
+	templates := templatesOf(s.inSource(source, `json:"(\w+)`), `"user":"app","group":"app",`)
 	sealed := s.inSource(source, `"((?:PUT|POST) [\w/-]+)":.*sealedBody`)
 	for _, call := range append(s.inSource(source, `"((?:GET|PUT|POST|DELETE) [\w/-]+)":`), "GET trace") {
 		method, name, _ := strings.Cut(call, " ")
@@ -275,7 +275,7 @@ func (s *frugalSite) minioRoutes() (routes []*route) {
 			target: "/minio/admin/v3/" + name + "?accessKey=app&name=app&group=app&bucket=box&s3=true"}
 		in := inputsFor(valid).head().parameters(parameters...).bodies()
 		if method == "PUT" || method == "POST" {
-			in.add(hostileJSON(append(places, `{"Statement":%}`), smallBody), func(a *ask, doc string) {
+			in.add(hostileJSON(append(templates, `{"Statement":%}`), smallBody), func(a *ask, doc string) {
 				a.body = doc
 				if slices.Contains(sealed, call) {
 					a.body = string(must.Get(envelope.Seal(s.alice.Keys[0].Secret, []byte(doc))))
