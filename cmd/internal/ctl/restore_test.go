@@ -32,7 +32,8 @@ import (
 
 const servedBucket = "box"
 
-// servedStore is a whole store in this process, with two object servers and one of class 1.
+// servedStore is a whole store that runs in this process. It has two object servers of storage
+// class 0, and one of class 1.
 type servedStore struct {
 	*ctlHost
 	dir, backups string
@@ -58,7 +59,8 @@ func newServedStore(t *testing.T) *servedStore {
 	s.config = c
 	t.Cleanup(s.down)
 	s.up()
-	fsys, volume := s.running.Store.FS, s.running.Volume().ID
+	fsys := s.running.Store.FS
+	volume := s.running.Volume().ID
 	s.down()
 	_, err := discovery.AddClass(fsys, volume, 1, 1, discovery.Attributes{})
 	s.no(err)
@@ -69,6 +71,7 @@ func newServedStore(t *testing.T) *servedStore {
 	return s
 }
 
+// no stops the test if err is not nil.
 func (s *servedStore) no(err error) {
 	s.Helper()
 	if err != nil {
@@ -117,7 +120,7 @@ func randomBytes(n int) []byte {
 	return b
 }
 
-// storedVersion is a version with its content.
+// storedVersion is a version of an object, with the bytes that a read must return.
 type storedVersion struct {
 	key, id string
 	body    []byte
@@ -131,7 +134,8 @@ func (s *servedStore) put(key string, body []byte, sse encrypt.ServerSide) store
 	return storedVersion{key, done.VersionID, body}
 }
 
-// upload begins an upload with parts, and returns a function that completes it.
+// upload begins a multipart upload with one part for each body, and returns a function that
+// completes it.
 func (s *servedStore) upload(key string, sse encrypt.ServerSide, bodies ...[]byte) func() storedVersion {
 	s.Helper()
 	id, err := s.s3.NewMultipartUpload(s.Context(), servedBucket, key,
@@ -151,7 +155,7 @@ func (s *servedStore) upload(key string, sse encrypt.ServerSide, bodies ...[]byt
 	}
 }
 
-// copyRange makes an object of one part, which is a copy of a range.
+// copyRange creates a multipart object whose only part is a copy of a range of another object.
 func (s *servedStore) copyRange(key string, from storedVersion, offset, length int64) storedVersion {
 	s.Helper()
 	id, err := s.s3.NewMultipartUpload(s.Context(), servedBucket, key, minio.PutObjectOptions{})
@@ -164,7 +168,8 @@ func (s *servedStore) copyRange(key string, from storedVersion, offset, length i
 	return storedVersion{key, done.VersionID, from.body[offset:][:length]}
 }
 
-// read returns the error of a read. Wrong bytes fail the test.
+// read reads a version, and returns the error of the read. It fails the test if the bytes are
+// wrong.
 func (s *servedStore) read(v storedVersion) error {
 	s.Helper()
 	body, _, _, err := s.s3.GetObject(s.Context(), servedBucket, v.key, minio.GetObjectOptions{VersionID: v.id})
@@ -186,7 +191,7 @@ func (s *servedStore) classOf(key string) string {
 	return info.Metadata.Get("X-Amz-Storage-Class")
 }
 
-// linksTo returns the objects of a server to which the name server refers.
+// linksTo returns the objects on an object server that the name server refers to.
 func (s *servedStore) linksTo(server cluster.ServiceID) []cluster.ObjectID {
 	s.Helper()
 	names, err := s.running.NameServers()
@@ -196,14 +201,16 @@ func (s *servedStore) linksTo(server cluster.ServiceID) []cluster.ObjectID {
 	return page.Objects
 }
 
-// moveByRandomIDs moves all objects of a server as 0.2.0 does.
+// moveByRandomIDs moves all objects of a server as release 0.2.0 does: each copy gets a random id,
+// which does not show from which object it stems.
 func (s *servedStore) moveByRandomIDs(from, to cluster.ServiceID) {
 	s.Helper()
 	names, err := s.running.NameServers()
 	s.no(err)
 	referrers, err := names[0].FindLinks(s.Context(), from, s.linksTo(from))
 	s.no(err)
-	moved := map[cluster.ObjectID]bool{} // a part can be in two tables
+	// Move each object only once. A part can have referrers in two tables.
+	moved := map[cluster.ObjectID]bool{}
 	for _, h := range referrers {
 		if moved[h.Object] {
 			continue
@@ -235,8 +242,9 @@ func (s *servedStore) wantStatus(code int, want string) {
 	}
 }
 
-// TestRestoreFindsMoved backs up every kind of object. Then all objects move to another server, and
-// from there to another storage class. The restore must find them without the first server.
+// TestRestoreFindsMoved makes a name backup of every kind of object. Then the objects move to
+// another server, and from there to another storage class. A restore of the old names must find the
+// objects, although their first server is removed.
 func TestRestoreFindsMoved(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"by lineage", "by content"} {
@@ -253,14 +261,16 @@ func TestRestoreFindsMoved(t *testing.T) {
 			twin := randomBytes(size)
 			parts := s.upload("parts", nil, randomBytes(cluster.MinPartBytes), randomBytes(size))()
 			all := []storedVersion{
-				s.put("plain", randomBytes(size), nil), s.put("plain", randomBytes(size), nil), // an old version
+				s.put("plain", randomBytes(size), nil), // becomes an old version
+				s.put("plain", randomBytes(size), nil),
 				s.put("twin1", twin, nil), s.put("twin2", twin, nil), s.put("small", randomBytes(3000), nil),
 				s.put("secret1", twin, sse), s.put("secret2", twin, sse),
 				parts, s.upload("secret parts", sse, randomBytes(size))(),
 				s.copyRange("clone", parts, 5, size), s.copyRange("pieces", parts, cluster.MinPartBytes-size, 2*size),
 			}
 			running := []func() storedVersion{s.upload("running", nil, twin), s.upload("running", sse, twin)}
-			if how == "by lineage" { // nothing else finds an object without an MD5
+			if how == "by lineage" {
+				// Add an object without an MD5. It cannot be found by content, only by lineage.
 				random, err := tags.MapToBucketTags(map[string]string{"ostor:etag": "random"})
 				s.no(err)
 				s.no(s.s3.SetBucketTagging(t.Context(), servedBucket, random))
@@ -268,7 +278,9 @@ func TestRestoreFindsMoved(t *testing.T) {
 			}
 			s.must(onlyNames, "backup", s.dir, "--all", "--backup-dir", s.backups)
 			copyElsewhere(t, s.dir)
-			s.put("later", randomBytes(size), nil) // it loses its name, and has the size of others
+			// This object loses its name in the restore. It must not be mistaken for another object
+			// of its size.
+			s.put("later", randomBytes(size), nil)
 
 			restore := []string{"restore", s.dir, "--backup-dir", s.backups, "--all"}
 			if how == "by content" {
@@ -284,7 +296,8 @@ func TestRestoreFindsMoved(t *testing.T) {
 			s.down()
 			s.no(os.RemoveAll(filepath.Join(s.dir, "services", nsID)))
 			s.must("each name has its bytes", restore...)
-			if longtest.On(t) { // a second restore finds them again
+			if longtest.On(t) {
+				// A second restore must find the moved objects again.
 				s.must("each name has its bytes", restore...)
 			}
 			s.must(" 0 problems", "fsck", s.dir, "--payloads")
@@ -316,12 +329,13 @@ func (s *servedStore) transition(from cluster.ServiceID) {
 		ID: "cold", Status: "Enabled", RuleFilter: lifecycle.Filter{ObjectSizeGreaterThan: 1},
 		Transition: lifecycle.Transition{Days: 1, StorageClass: "STANDARD_IA"},
 	}}}))
-	const stay = 3 // an old version and two running uploads
+	const stay = 3 // an old version and two running uploads do not move
 	s.await("the objects have moved", func() bool { return len(s.linksTo(from)) == stay })
 }
 
-// TestStatusOfLostContents loses contents in each way that ostor can notice. status must report
-// that until the objects are uploaded again or deleted, without another check.
+// TestStatusOfLostContents loses the contents of objects in each way that ostor can notice. It
+// checks that status reports the loss, and that the report clears without another fsck once the
+// objects are uploaded again or deleted.
 func TestStatusOfLostContents(t *testing.T) {
 	t.Parallel()
 	s := newServedStore(t)
@@ -333,7 +347,7 @@ func TestStatusOfLostContents(t *testing.T) {
 	copyElsewhere(t, s.dir)
 	s.wantStatus(0, "All is well")
 
-	// Reads find out.
+	// First, reads discover that the contents are gone.
 	for _, id := range servers {
 		server, err := s.running.ObjectServer(id)
 		s.no(err)
@@ -353,7 +367,7 @@ func TestStatusOfLostContents(t *testing.T) {
 	s.no(s.s3.RemoveObject(t.Context(), servedBucket, "b", minio.RemoveObjectOptions{}))
 	s.wantStatus(0, "All is well")
 
-	// An administrator gives up the object servers.
+	// Second, an administrator accepts the loss of all object servers.
 	s.down()
 	for _, id := range servers {
 		s.no(os.RemoveAll(filepath.Join(s.dir, discovery.ServiceDir(id))))
@@ -364,7 +378,7 @@ func TestStatusOfLostContents(t *testing.T) {
 	s.put("a", randomBytes(70_000), nil)
 	s.wantStatus(0, "All is well")
 
-	// A restore brings back names without bytes. No client has asked for them.
+	// Third, a restore brings back names whose bytes are gone, and no client reads them.
 	s.down()
 	s.must("the bytes of 2 names are missing", "restore", s.dir, "--all", "--backup-dir", s.backups)
 	s.refused(fault.Corrupt, "its bytes are lost", "fsck", s.dir, "--rebuild")
@@ -376,8 +390,9 @@ func TestStatusOfLostContents(t *testing.T) {
 	s.wantStatus(0, "All is well")
 }
 
-// TestRestoreBesideRunning restores a name server while an object server runs, so that it cannot
-// search. Objects without a name must be kept until fsck has searched them.
+// TestRestoreBesideRunning restores a name server while an object server runs, so the restore
+// cannot search for moved objects. Objects without a name must be kept until fsck has made that
+// search.
 func TestRestoreBesideRunning(t *testing.T) {
 	t.Parallel()
 	st := startName(t)
@@ -403,7 +418,8 @@ func TestRestoreBesideRunning(t *testing.T) {
 	}
 }
 
-// copyElsewhere tells status that name backups are enough.
+// copyElsewhere creates the file by which an operator declares that the store is copied by other
+// means. status then accepts name backups as enough.
 func copyElsewhere(t *testing.T, dir string) {
 	t.Helper()
 	if err := os.WriteFile(filepath.Join(dir, "control/backups/copied-elsewhere"), nil, 0o600); err != nil {

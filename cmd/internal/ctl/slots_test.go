@@ -11,14 +11,15 @@ import (
 func TestSlots(t *testing.T) {
 	t.Parallel()
 	st := startNames(t, 2)
-	a, b := st.volume.Names[0].String(), st.volume.Names[1].String()
+	a := st.volume.Names[0].String()
+	b := st.volume.Names[1].String()
 	r := cluster.CreateEntryRequest{Bucket: 1, Entry: cluster.Entry{Key: "k", ETag: "x"}}
 	if _, err := st.names.Name.CreateEntry(t.Context(), r); err != nil {
 		t.Fatal(err)
 	}
 	for _, tc := range []struct {
 		args []string
-		want string // "!" before the text of an error
+		want string // a text of the output, or "!" and a text of the expected error
 	}{
 		{[]string{"list", st.dir}, a + "  2048"},
 		{[]string{"move", st.dir, "--service", a, "--to", b, "--count", "2000"}, "moved 2000 slots"},
@@ -30,9 +31,12 @@ func TestSlots(t *testing.T) {
 		{[]string{"move", st.dir, "--service", a, "--to", "0800000000000009"}, "!has no name server"},
 	} {
 		out, err := runOn(t, st.tmp, append([]string{"slots"}, tc.args...))
-		text, refused := strings.CutPrefix(tc.want, "!")
-		if refused != (err != nil) || !refused && !strings.Contains(out, text) ||
-			refused && !strings.Contains(err.Error(), text) {
+		text, wantsError := strings.CutPrefix(tc.want, "!")
+		got := out
+		if err != nil {
+			got = err.Error()
+		}
+		if wantsError != (err != nil) || !strings.Contains(got, text) {
 			t.Errorf("%q: %v, want %q\n%s", tc.args, err, tc.want, out)
 		}
 	}

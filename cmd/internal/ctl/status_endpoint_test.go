@@ -16,7 +16,8 @@ import (
 	"ostor/internal/testkit/storetest"
 )
 
-// TestStatusOfEndpoint asks a gateway for the status, with the keys of each role.
+// TestStatusOfEndpoint checks status --endpoint-url: the role read-only gets the report, and the
+// state is unknown for the role customers, and if no gateway answers.
 func TestStatusOfEndpoint(t *testing.T) {
 	c := storetest.Config(t)
 	s, err := ostor.Start(t.Context(), ostor.Options{Dir: filepath.Join(t.TempDir(), "data"), Config: &c})
@@ -59,8 +60,9 @@ func TestStatusOfEndpoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The gateway sees the free space of this machine, so the store may be degraded.
-	if report.Names.All == 0 || report.Names.Well != report.Names.All || report.Size == 0 ||
-		(code == 0) != (report.Status == "well") {
+	allNamesWork := report.Names.All > 0 && report.Names.Well == report.Names.All
+	codeFitsStatus := (code == 0) == (report.Status == "well")
+	if !allNamesWork || report.Size == 0 || !codeFitsStatus {
 		t.Errorf("exit code %d:\n%s", code, text)
 	}
 	text, _, _ = ask()

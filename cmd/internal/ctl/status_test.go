@@ -29,7 +29,8 @@ func init() {
 	readSpace = func(string) (free, size uint64, err error) { return 50 << 30, 100 << 30, nil }
 }
 
-// statusOf runs ostor-ctl status --json, and returns what it prints and its exit code.
+// statusOf runs ostor ctl status with and without --json. It returns the decoded report, the text,
+// and the exit code.
 func statusOf(t *testing.T, dir string) (s status.Report, text string, code int) {
 	t.Helper()
 	for _, args := range [][]string{{"status", dir}, {"status", dir, "--json"}} {
@@ -114,11 +115,11 @@ func TestStatus(t *testing.T) {
 	versions[1] = "0.4.0"
 	publish(nil)
 	_, text, code = statusOf(t, dir)
-	if code != 0 ||
-		!strings.Contains(text, "0.4.0 on host2; 0.5.0 on host1, host3") {
+	if code != 0 || !strings.Contains(text, "0.4.0 on host2; 0.5.0 on host1, host3") {
 		t.Errorf("an upgrade is under way: exit code %d\n%s", code, text)
 	}
-	// report publishes which hosts a host can't reach.
+
+	// report publishes that the host h cannot reach the given hosts.
 	report := func(h cluster.HostID, cutOff bool, hosts ...cluster.HostID) {
 		u := discovery.Unreachable{Host: h, Seq: seq, Hosts: hosts, CutOff: cutOff}
 		if err := discovery.PublishUnreachable(fsys, u); err != nil {
@@ -168,7 +169,8 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-// fakeAgent answers for the services of a heartbeat, and returns its address.
+// fakeAgent starts a server that returns metrics for the services of a heartbeat, as an agent does.
+// It returns the server's address.
 func fakeAgent(t *testing.T, b discovery.Heartbeat, version string) string {
 	t.Helper()
 	metrics := fmt.Sprintf("ostor_build_info{version=%q} 1\n", version)
@@ -200,8 +202,8 @@ func fakeAgent(t *testing.T, b discovery.Heartbeat, version string) string {
 	return address
 }
 
-// TestStatusWithoutAgents has services that were started by hand. They accept connections without
-// answering, and then their process is killed.
+// TestStatusWithoutAgents checks the status of services that were started by hand. It is unknown
+// while they accept connections without answering, and down once nothing listens.
 func TestStatusWithoutAgents(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -234,12 +236,12 @@ func TestStatusWithoutAgents(t *testing.T) {
 		t.Errorf("services hang: exit code %d\n%s", code, text)
 	}
 	_ = l.Close()
-	if _, text, code := statusOf(t, dir); code != 3 || !strings.Contains(text, "Run ostor serve "+dir+", ") {
+	if _, text, code := statusOf(t, dir); code != exitDown || !strings.Contains(text, "Run ostor serve "+dir+", ") {
 		t.Errorf("nothing runs: exit code %d\n%s", code, text)
 	}
 }
 
-// TestStatusOfHangingMount checks that status ends although a read does not.
+// TestStatusOfHangingMount checks that awaitMount times out if a read of the mount never returns.
 func TestStatusOfHangingMount(t *testing.T) {
 	t.Parallel()
 	hang := make(chan struct{})

@@ -95,6 +95,7 @@ func takeFile(cmd *cobra.Command, args []string) (dir []string, err error) {
 	return args[:last], cmd.Flags().Set("file", args[last])
 }
 
+// applyFile returns ostor admin apply, which takes the file with --file.
 func applyFile(open opener) *cobra.Command {
 	s := newApply(open)
 	s.Args = cli.OnlyDir("ostor apply DIR FILE")
@@ -102,6 +103,7 @@ func applyFile(open opener) *cobra.Command {
 	return s.Command
 }
 
+// newApply returns the command that ostor apply and ostor admin apply are made from.
 func newApply(open opener) *subcommand {
 	s := newCommand(open, &cobra.Command{
 		Use:   "apply -f FILE [--dry-run] [--wait TIME] [--watch] [-V ID]",
@@ -125,7 +127,8 @@ func newApply(open opener) *subcommand {
 	var file *apply.File
 	var report apply.Report
 	connectAndApply := s.run(func(ctx context.Context, c *client) (err error) {
-		earlier := report.Changes // of tries that failed halfway
+		// Keep the changes of earlier attempts that have failed halfway.
+		earlier := report.Changes
 		report, err = file.Apply(ctx, c.do, o)
 		report.Changes = slices.Insert(report.Changes, 0, earlier...)
 		return err
@@ -162,8 +165,10 @@ func newApply(open opener) *subcommand {
 	return s
 }
 
-// endUnlessInPod handles a mistake during --watch. Kubernetes would restart the container only
-// after minutes, and show the error until then, also when the file has been corrected.
+// endUnlessInPod handles a mistake in the file during --watch. It returns the mistake, which ends
+// the command. In Kubernetes it only prints the mistake, and the watch goes on. A container that
+// exits there is restarted only after minutes, and shows the error until then, even if the file has
+// been corrected.
 func (s *subcommand) endUnlessInPod(mistake error) error {
 	if os.Getenv("KUBERNETES_SERVICE_HOST") == "" {
 		return mistake

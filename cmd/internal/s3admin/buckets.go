@@ -15,8 +15,8 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// eachBucket calls f for one page of buckets after the other. total asks for the number of buckets,
-// which only the first page has.
+// eachBucket calls f for each page of the list of buckets. If owner is not empty, it lists only
+// that account's buckets. With total, the first page also has the number of all buckets.
 func eachBucket(ctx context.Context, c *client, owner string, total bool, f func(page *admin.BucketPage) error) error {
 	filter := url.Values{}
 	if owner != "" {
@@ -185,10 +185,12 @@ minute.`,
 	})
 }
 
-// limited is what quotas and limits are for.
+// limited names what a quota or limit applies to: an account, a bucket, or the default for all
+// accounts or all buckets.
 type limited struct {
 	*subcommand
-	bucket, everybody *string
+	bucket    *string
+	everybody *string // "user" or "bucket" if the default for that kind is meant
 }
 
 // withLimited adds the flags that name a user, a bucket, or the default for all users or buckets.
@@ -202,7 +204,7 @@ func (s *subcommand) withLimited() limited {
 	return l
 }
 
-// kind returns user or bucket.
+// kind returns whether the limits are for a "user" or for a "bucket".
 func (l limited) kind() string {
 	if *l.everybody != "" {
 		return *l.everybody
@@ -213,7 +215,7 @@ func (l limited) kind() string {
 	return "user"
 }
 
-// path returns where the API has these limits.
+// path returns the path of the management API that has these limits.
 func (l limited) path(ctx context.Context, c *client) (string, error) {
 	switch {
 	case *l.everybody != "" && *l.everybody != "user" && *l.everybody != "bucket":
@@ -227,7 +229,7 @@ func (l limited) path(ctx context.Context, c *client) (string, error) {
 	return "/users/" + id, err
 }
 
-// change changes limits. Limits that it does not name stay as they are.
+// change applies a change to the limits. Limits that the change does not name keep their values.
 func (l limited) change(ctx context.Context, c *client, change limits.Change) error {
 	path, err := l.path(ctx, c)
 	if err != nil {
@@ -241,7 +243,7 @@ func (l limited) change(ctx context.Context, c *client, change limits.Change) er
 	return err
 }
 
-// values returns the limits that apply.
+// values returns the limits in effect: the subject's own values, and the defaults for the rest.
 func (l limited) values(ctx context.Context, c *client) (v limits.Values, err error) {
 	path, err := l.path(ctx, c)
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 type client struct {
 	do    admin.Sender
 	close func() error
-	mount string      // "" for an endpoint
-	names admin.Names // of namesOf
+	mount string      // the store's directory, or "" for an endpoint
+	names admin.Names // the cache of namesOf
 }
 
 // openMount returns a client that needs no keys, because it can read the files of the cluster.
@@ -27,7 +27,7 @@ func openMount(c daemon.Config, mount string) (*client, error) {
 	return &client{do: send, close: closer, mount: mount}, nil
 }
 
-// openEndpoint returns a client with the keys of a profile, which the AWS tools use too.
+// openEndpoint returns a client for an S3 endpoint. It finds its keys as the AWS tools do.
 func openEndpoint(ctx context.Context, address, profile string) (*client, error) {
 	send, err := endpoint.Open(ctx, address, profile)
 	if err != nil {
@@ -36,33 +36,34 @@ func openEndpoint(ctx context.Context, address, profile string) (*client, error)
 	return &client{do: send, close: func() error { return nil }}, nil
 }
 
-// call sends a request and decodes the reply. Without a body, request is nil.
+// call sends a request to the management API, and decodes the reply. request is nil for a request
+// without a body.
 func call[R any](ctx context.Context, c *client, method, path string, request any) (reply R, err error) {
 	reply, _, err = callIf[R](ctx, c, method, path, "", request)
 	return reply, err
 }
 
-// eachPage calls f for one page of a list after the other. filter selects what is listed. f returns
-// where the next page begins, "" after the last one.
+// eachPage calls f for each page of the list at path. filter selects what is listed. f returns the
+// position at which the next page begins, or "" after the last page.
 func eachPage[P any](ctx context.Context, c *client, path string, filter url.Values,
 	f func(page *P) (next string, err error)) error {
 	filter.Set("limit", "1000")
-	for after, more := "", true; more; more = after != "" {
+	after := ""
+	for {
 		filter.Set("after", after)
 		page, err := call[P](ctx, c, "GET", path+"?"+filter.Encode(), nil)
 		if err != nil {
 			return err
 		}
 		after, err = f(&page)
-		if err != nil {
+		if err != nil || after == "" {
 			return err
 		}
 	}
-	return nil
 }
 
-// callIf is call for a resource that must have an ETag, unless that is empty. It returns the new
-// one.
+// callIf is like call, but the request fails unless the resource has the ETag ifMatch. An empty
+// ifMatch sets no condition. It also returns the ETag of the reply.
 func callIf[R any](ctx context.Context, c *client, method, path, ifMatch string, request any) (R, string, error) {
 	return admin.Call[R](ctx, c.do, method, path, ifMatch, request)
 }

@@ -20,7 +20,7 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// copySearch is the search of a bucket for versions that lack a copy.
+// copySearch is a command that searches a bucket for versions that have not been replicated.
 type copySearch struct {
 	*subcommand
 	bucket *string
@@ -37,7 +37,8 @@ func newCopySearch(open opener, c *cobra.Command) *copySearch {
 	return s
 }
 
-// eachPage calls page with the query of each page, and shows the progress on a terminal.
+// eachPage calls page with the URL query for each page of the search, and updates the progress bar.
+// If a later page fails, the error says how to continue from there.
 func (s *copySearch) eachPage(bar *progress.Bar, page func(query string) (searched int, next string, err error)) error {
 	for after := s.query.After; ; {
 		q := url.Values{"prefix": {s.query.Prefix}, "pending": {strconv.FormatBool(s.query.Pending)}, "after": {after}}
@@ -106,7 +107,8 @@ not touch these versions until retry-failed-copies has copied them.`,
 	})
 }
 
-// writeFailedCopy prints a line of list-failed-copies. The first one has the headings above it.
+// writeFailedCopy prints a line of list-failed-copies. If first is true, it prints the headings
+// too.
 func writeFailedCopy(w io.Writer, f *admin.FailedCopy, first bool) error {
 	const form = "%-7s  %-32s  %13v  %-20s  %-20s  %s\n"
 	if first {

@@ -35,9 +35,11 @@ A change takes effect on all gateways within five seconds.
 
 ` + adminExitCodes
 
-// whoHelp says what find takes.
+// whoHelp lists the ways to name an account or user, for help texts.
 const whoHelp = "an e-mail address, a user's name, ACCOUNT/NAME, an access key, an ARN or an id"
 
+// newNoun returns a command such as ostor bucket, with the given verbs as its subcommands. Its help
+// shows the first example of each verb.
 func newNoun(name, short, long string, verbs ...*cobra.Command) *cobra.Command {
 	noun := &cobra.Command{Use: name, Short: short, Long: long + nounHelp}
 	var examples []string
@@ -50,14 +52,16 @@ func newNoun(name, short, long string, verbs ...*cobra.Command) *cobra.Command {
 	return noun
 }
 
-// verb is a command of a noun. Its last arguments are names, and DIR may stand before them.
+// verb is a subcommand of a noun, such as show in ostor bucket show. Its last arguments name what
+// it works on, and DIR may stand before them.
 type verb struct {
 	*subcommand
-	wanted []string // as the usage calls the names
-	names  []string
+	wanted []string // the placeholders for the names in the usage line, such as BUCKET
+	names  []string // the names that the user has given
 }
 
-// newVerb returns a command. use has its name, and a word for each of its names.
+// newVerb returns a verb. use is its name, followed by a placeholder for each argument, as in "show
+// BUCKET".
 func newVerb(open opener, use, short, long string, examples ...string) *verb {
 	name, wanted, _ := strings.Cut(use, " ")
 	s := newCommand(open, &cobra.Command{Use: name + " " + wanted, Short: short, Long: long,
@@ -70,7 +74,7 @@ func newVerb(open opener, use, short, long string, examples ...string) *verb {
 	return &verb{subcommand: s, wanted: strings.Fields(wanted)}
 }
 
-// do sets the function of the command.
+// do makes f the function that the verb runs, and returns the finished command.
 func (v *verb) do(f func(ctx context.Context, c *client) error) *cobra.Command {
 	cmd := cli.RefuseEmptyFlags(cli.TakeMount(v.run(func(ctx context.Context, c *client) error {
 		return withUserNames(ctx, c, f(ctx, c))
@@ -84,16 +88,17 @@ func (v *verb) do(f func(ctx context.Context, c *client) error) *cobra.Command {
 			return next(cmd, dir)
 		}
 	}
-	cmd.Args, cmd.RunE = withNames(cmd.Args), withNames(cmd.RunE)
+	cmd.Args = withNames(cmd.Args)
+	cmd.RunE = withNames(cmd.RunE)
 	return config.WarnOfVariables(cmd)
 }
 
-// quotedOrUser matches the id of a user, or a quoted text, in which people may have written
-// anything.
+// quotedOrUser matches "user ID", or a quoted text. Quoted texts are matched only so that they can
+// be skipped: people choose them, and may have written anything there.
 var quotedOrUser = regexp.MustCompile(`"(?:\\.|[^"\\])*"|\buser [0-9a-f]{16}\b`)
 
-// withUserNames returns an error of the API whose text has names in place of the ids of users. Its
-// kind and its causes stay.
+// withUserNames replaces the ids of users in the text of an API error with their names. The error
+// keeps its kind and its causes.
 func withUserNames(ctx context.Context, c *client, err error) error {
 	if err == nil {
 		return nil
@@ -112,7 +117,7 @@ func withUserNames(ctx context.Context, c *client, err error) error {
 	return fault.Tag(fault.New(fault.KindOf(err), "%s", named), err)
 }
 
-// takeNames sets v.names, and returns the arguments before them.
+// takeNames stores the last arguments in v.names. It returns the argument DIR before them, if any.
 func (v *verb) takeNames(args []string) (dir []string, err error) {
 	first := len(args) - len(v.wanted)
 	if all, _ := v.Flags().GetBool("default"); all {
@@ -137,7 +142,8 @@ func (v *verb) takeNames(args []string) (dir []string, err error) {
 	return args[:first], nil
 }
 
-// sortFlag adds --sort to a list that has sizes. It returns whether the largest come first.
+// sortFlag adds --sort to a command that lists things with sizes. The returned function reports
+// whether to sort by size, and not by name.
 func (v *verb) sortFlag() (bySize func() (bool, error)) {
 	by := v.Flags().String("sort", "size", "`ORDER` of the list: size or name")
 	return func() (bool, error) {
@@ -148,12 +154,13 @@ func (v *verb) sortFlag() (bySize func() (bool, error)) {
 	}
 }
 
-// largestFirst sorts a list by size. Items of the same size keep their order.
+// largestFirst sorts a list by descending size. Items of the same size keep their order.
 func largestFirst[T any](list []T, size func(*T) int64) {
 	slices.SortStableFunc(list, func(a, b T) int { return cmp.Compare(size(&b), size(&a)) })
 }
 
-// quotaFlag adds --quota to a command that creates something. Without the flag, the quota is nil.
+// quotaFlag adds --quota to a command that creates something. The returned function gives the quota
+// in bytes, or nil if the flag is not set.
 func (v *verb) quotaFlag() (quota func() (*int64, error)) {
 	text := v.Flags().String("quota", "", "allow at most this `SIZE` to be stored, such as 100GB, or none")
 	return func() (*int64, error) {
@@ -171,8 +178,8 @@ func (v *verb) quotaFlag() (quota func() (*int64, error)) {
 	}
 }
 
-// findAccount returns the account that a text names. The name of a user does not stand for their
-// account, so that a change cannot reach more people than it names.
+// findAccount returns the account that a text names. It refuses the name of a user, instead of
+// taking that user's account. Otherwise a change would affect more people than the command names.
 func findAccount(ctx context.Context, c *client, text string) (admin.Who, error) {
 	w, err := findAccountOrDeleted(ctx, c, text)
 	if err == nil && !w.Deleted.IsZero() {
@@ -182,7 +189,7 @@ func findAccount(ctx context.Context, c *client, text string) (admin.Who, error)
 	return w, err
 }
 
-// findAccountOrDeleted is findAccount for a command that also takes a deleted account.
+// findAccountOrDeleted is like findAccount, but also finds an account that was deleted.
 func findAccountOrDeleted(ctx context.Context, c *client, text string) (admin.Who, error) {
 	w, err := admin.FindWhoOrDeleted(ctx, c.do, text)
 	if err == nil && w.User != "" {
@@ -201,10 +208,11 @@ func findPrincipal(ctx context.Context, c *client, text string) (admin.Who, erro
 	return w, err
 }
 
-// finder is findAccount or findPrincipal.
+// finder looks up the account or user that a text names, as findAccount and findPrincipal do.
 type finder func(ctx context.Context, c *client, text string) (admin.Who, error)
 
-// accountFilter returns the account of a flag, and the zero Who without the flag.
+// accountFilter returns the account that text, the value of --account, names. It returns the zero
+// Who if text is empty.
 func accountFilter(ctx context.Context, c *client, text string) (admin.Who, error) {
 	if text == "" {
 		return admin.Who{}, nil
@@ -212,7 +220,7 @@ func accountFilter(ctx context.Context, c *client, text string) (admin.Who, erro
 	return findAccount(ctx, c, text)
 }
 
-// done reports the new state of something.
+// done prints the new state of something, as in "The bucket photos is deleted."
 func (v *verb) done(kind, name, state string) error {
 	if *v.asJSON {
 		return writeJSON(v.OutOrStdout(), map[string]string{kind: name, "state": state})
@@ -220,7 +228,8 @@ func (v *verb) done(kind, name, state string) error {
 	return v.printf("The %s %s is %s.\n", kind, name, state)
 }
 
-// switchVerb makes enable and disable of an account or a user.
+// switchVerb returns the verb disable for an account or a user, or the verb enable if disable is
+// false.
 func switchVerb(open opener, noun, example string, find finder, disable bool) *cobra.Command {
 	name := "enable"
 	short := "let a disabled " + noun + " in again"

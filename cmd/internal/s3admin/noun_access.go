@@ -19,11 +19,12 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// This file has the lines of show that say who has access. For an account or a user, they stand
-// before the keys, because scripts take the secret key from the last line.
+// This file builds the lines in which the show commands say who has access. For an account or a
+// user, these lines come before the keys, because scripts take the secret key from the last line.
 
-// readAccess returns the access settings of the user or bucket at a path. If it cannot, it warns
-// and returns nil, because the rest of show is useful without them.
+// readAccess returns the access settings of the user or bucket at an API path. On an error it
+// prints a warning and returns nil, because the rest of a show command is useful without these
+// settings.
 func readAccess[A any](ctx context.Context, s *subcommand, c *client, path string) *A {
 	access, err := call[A](ctx, c, "GET", path+"/access", nil)
 	if err != nil {
@@ -33,7 +34,8 @@ func readAccess[A any](ctx context.Context, s *subcommand, c *client, path strin
 	return &access
 }
 
-// explainOld explains why an endpoint does not know a route about something that it has just shown.
+// explainOld adds a hint to a "not found" error from an endpoint: it may run an older release,
+// which lacks the route. Use it only for requests about something that is known to exist.
 func explainOld(c *client, err error) error {
 	if c.mount == "" && isMissing(err) {
 		return fault.Wrap(fault.NotFound, err, "the endpoint may run a release before 0.6.0")
@@ -41,7 +43,8 @@ func explainOld(c *client, err error) error {
 	return err
 }
 
-// addUserAccess adds the lines about an account, a user or a role.
+// addUserAccess adds the lines about the access of an account, a user or a role, such as their
+// groups and policies. It adds nothing if a is nil.
 func (t *table) addUserAccess(ctx context.Context, c *client, w admin.Who, a *admin.UserAccess) {
 	if a == nil {
 		return
@@ -91,7 +94,8 @@ func trustText(ctx context.Context, c *client, trust *account.Trust) string {
 	return notes(trust.Issuer, labelled("audience", trust.Audience), labelled("claims", pairsText(trust.Claims)))
 }
 
-// addBucketAccess adds the lines about a bucket.
+// addBucketAccess adds the lines about the access to a bucket, and about its other settings. It
+// adds nothing if a is nil.
 func (t *table) addBucketAccess(b *admin.Bucket, a *admin.BucketAccess) {
 	if a == nil {
 		return
@@ -130,7 +134,8 @@ func (t *table) addBucketAccess(b *admin.Bucket, a *admin.BucketAccess) {
 	}
 }
 
-// addOutlets adds the ways besides S3 on which objects or their names leave a bucket.
+// addOutlets adds a line for each feature through which objects or their names can leave a bucket,
+// such as its website, replication, events and access logs.
 func (t *table) addOutlets(a *admin.BucketAccess) {
 	if w := a.Website; w != nil {
 		t.add("website", notes(labelled("index", w.Index), labelled("error page", w.Error),
@@ -172,7 +177,8 @@ func (t *table) addPolicy(label, title string, doc json.RawMessage) {
 		lines = append(lines, title)
 	}
 	var p struct{ Statement []json.RawMessage }
-	if json.Unmarshal(doc, &p) != nil || len(p.Statement) == 0 { // a single statement needs no list
+	if json.Unmarshal(doc, &p) != nil || len(p.Statement) == 0 {
+		// Statement can be a single object instead of a list. Print the whole policy then.
 		p.Statement = []json.RawMessage{doc}
 	}
 	for _, statement := range p.Statement {
@@ -212,14 +218,15 @@ func pairsText(pairs map[string]string) string {
 	return strings.Join(all, ", ")
 }
 
-// notes joins the texts that are not empty.
+// notes joins texts with commas, and skips the empty ones.
 func notes(texts ...string) string {
 	return strings.Join(slices.DeleteFunc(texts, func(text string) bool { return text == "" }), ", ")
 }
 
-// labelled returns a value after its label, and nothing for an empty value.
+// labelled returns "LABEL VALUE", or "" if the value is empty.
 func labelled(label, value string) string { return when(value != "", label+" "+value) }
 
+// when returns text if condition is true, and otherwise "".
 func when(condition bool, text string) string {
 	if !condition {
 		return ""

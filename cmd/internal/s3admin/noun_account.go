@@ -37,7 +37,7 @@ type accountRow struct {
 	Bytes      int64  `json:"bytes"`
 	Objects    int64  `json:"objects"`
 	Buckets    int64  `json:"buckets"`
-	Unknown    bool   `json:"usageUnknown,omitempty"` // bytes and objects lack some buckets
+	Unknown    bool   `json:"usageUnknown,omitempty"` // true if the sums lack some buckets
 	QuotaBytes int64  `json:"quotaBytes"`
 	System     bool   `json:"system"`
 	Disabled   bool   `json:"disabled"`
@@ -79,8 +79,8 @@ of all objects, and unfinished uploads.`,
 	})
 }
 
-// accountRows returns all accounts by address. It sums up the list of buckets, which needs far
-// fewer requests than asking for each account.
+// accountRows returns all accounts, sorted by address. It gets their usage by adding up the list of
+// all buckets, which needs far fewer requests than asking for each account.
 func accountRows(ctx context.Context, c *client) ([]accountRow, error) {
 	defaults, err := call[limits.Defaults](ctx, c, "GET", "/defaults", nil)
 	if err != nil {
@@ -132,15 +132,18 @@ func accountState(disabled, system bool, roles []adminpolicy.Role) string {
 	return admin.StateName(disabled)
 }
 
-// accountContent is what an account has.
+// accountContent says how much an account stores, and how many buckets and users it has.
 type accountContent struct {
-	Usage   *admin.Usage `json:"usage,omitempty"` // nil while a name server cannot say it
+	Usage   *admin.Usage `json:"usage,omitempty"` // nil while a name server cannot report it
 	Buckets int64        `json:"buckets"`
-	Users   int64        `json:"users"` // and roles
+	Users   int64        `json:"users"` // counts users and roles
 }
 
+// contentOf returns the content of the account with an id. If its usage is unavailable, Usage is
+// nil and Buckets is 0.
 func contentOf(ctx context.Context, c *client, id string) (has accountContent, err error) {
-	switch used, err := call[admin.UserUsage](ctx, c, "GET", "/users/"+id+"/usage", nil); {
+	used, err := call[admin.UserUsage](ctx, c, "GET", "/users/"+id+"/usage", nil)
+	switch {
 	case err == nil:
 		has.Usage = &used.Usage
 		has.Buckets = used.Buckets
@@ -248,7 +251,9 @@ use ostor account enable to keep the account.`,
 		if err != nil {
 			return err
 		}
-		if has.Usage != nil && has.Buckets+has.Users > 0 { // the API refuses it too, but without counts
+		// The API refuses an account that is not empty too, but its error does not say what is
+		// left.
+		if has.Usage != nil && has.Buckets+has.Users > 0 {
 			return fault.New(fault.NotEmpty, "the account has %s (%s) and %s. Delete them first; these commands list "+
 				"them:\n  ostor bucket list --account %s\n  ostor user list --account %[4]s\n"+
 				"Or delete all of it with ostor account purge %[4]s",

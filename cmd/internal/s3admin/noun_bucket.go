@@ -30,15 +30,15 @@ Write BUCKET as NAME, as s3://NAME, as its ARN, or as its id.`,
 
 const bucketARN = "arn:aws:s3:::"
 
-// bucketName returns the name in s3://NAME, NAME/ or an ARN. Any other text stays as it is, so the
-// address of a folder or an object does not name its bucket.
+// bucketName returns the bucket's name from s3://NAME, NAME/ or an ARN. It never cuts a key off, so
+// the address of a folder or an object is not taken for its bucket.
 func bucketName(text string) string {
 	rest := strings.TrimPrefix(strings.TrimPrefix(text, "s3://"), bucketARN)
 	return cmp.Or(strings.TrimSuffix(rest, "/"), text)
 }
 
-// findBucket returns the name of the bucket that a text names. A name wins over an id. The result
-// may name no bucket, which the next request then says.
+// findBucket returns the name of the bucket that text names, by name or by id. If text is both, the
+// name wins. The bucket need not exist: the caller's next request then reports that.
 func findBucket(ctx context.Context, c *client, text string) (string, error) {
 	name := bucketName(text)
 	if !isID(text) {
@@ -69,16 +69,17 @@ func isID(text string) bool {
 // gets fault.NoBucket where the client of an endpoint gets fault.NotFound.
 func isMissing(err error) bool { return err != nil && admin.StatusOf(err) == http.StatusNotFound }
 
-// ownedBucket is a bucket with the address of its account, and the limits that apply.
+// ownedBucket is a bucket with the address of its account, and the limits in effect.
 type ownedBucket struct {
 	admin.Bucket
 	Account string              `json:"account"`
-	Access  *admin.BucketAccess `json:"access,omitempty"` // only of show
+	Access  *admin.BucketAccess `json:"access,omitempty"` // set only by bucket show
 	applied limits.Values
 
-	SlowListings *slowListings `json:"slowListings,omitempty"` // only of show
+	SlowListings *slowListings `json:"slowListings,omitempty"` // set only by bucket show
 }
 
+// withOwners adds to each bucket the address of its account, and the limits in effect.
 func withOwners(ctx context.Context, c *client, buckets ...admin.Bucket) ([]ownedBucket, error) {
 	defaults, err := call[limits.Defaults](ctx, c, "GET", "/defaults", nil)
 	if err != nil {
@@ -253,17 +254,21 @@ uploads. Their space is freed in the background.`,
 		}
 		path := "/buckets/" + url.PathEscape(name)
 		b, err := call[admin.Bucket](ctx, c, "GET", path, nil)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case !*force && (b.Usage == nil || b.Usage.ClassUsage != admin.ClassUsage{}):
+		}
+		isKnownEmpty := b.Usage != nil && b.Usage.ClassUsage == admin.ClassUsage{}
+		switch {
+		case !*force && !isKnownEmpty:
 			return fault.New(fault.NotEmpty, "the bucket %s is not deleted. Its content is %s. Add --force to delete "+
 				"all of it", name, contentText(b.Usage))
 		case *force && b.ObjectLock && !*locked:
 			return fault.New(fault.Denied, "the bucket %s has object lock, so some objects may be protected. Add "+
 				"--locked to delete them too", name)
 		}
-		query := fmt.Sprintf("?empty=%t&locked=%t", !*force, *locked) // an object may arrive after the count
+		// Without --force, the API must check again, because an object may have arrived since the
+		// count.
+		query := fmt.Sprintf("?empty=%t&locked=%t", !*force, *locked)
 		if _, err := call[struct{}](ctx, c, "DELETE", path+query, nil); err != nil {
 			return err
 		}

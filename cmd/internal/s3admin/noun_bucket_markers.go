@@ -6,22 +6,26 @@ import (
 	"ostor/gateway/admin"
 )
 
-// manyMarkers is the number of delete markers from which on a listing can need a second call to a
-// name server. They then take longer than a full page of objects.
+// manyMarkers is the number of delete markers at which a bucket's listings count as slow. With this
+// many, a listing can need a second call to a name server, and skipping the markers takes longer
+// than listing a full page of objects.
 const manyMarkers = 50_000
 
-// markerRule is a lifecycle rule as the AWS CLI takes it. A delete marker can only expire when its
-// key has no other version, so the rule must expire old versions too.
+// markerRule is the lifecycle rule that removes delete markers, in the form that the AWS CLI takes.
+// A delete marker can only expire when its key has no other version, so the rule expires old
+// versions too.
 const markerRule = `{"ID":"remove-delete-markers","Status":"Enabled","Filter":{},` +
 	`"NoncurrentVersionExpiration":{"NoncurrentDays":30},"Expiration":{"ExpiredObjectDeleteMarker":true}}`
 
-// slowListings says that delete markers slow the listings of a bucket, and what cures that.
+// slowListings reports that delete markers slow the listings of a bucket, with the lifecycle rule
+// that removes them.
 type slowListings struct {
 	DeleteMarkers int64           `json:"deleteMarkers"`
 	LifecycleRule json.RawMessage `json:"lifecycleRule"`
 }
 
-// slowListingsOf returns nil for a bucket with few delete markers, or whose usage is unknown.
+// slowListingsOf returns the report about slow listings for a bucket with this usage. It returns
+// nil if the bucket has few delete markers, or if its usage is unknown.
 func slowListingsOf(u *admin.Usage) *slowListings {
 	if u == nil || u.DeleteMarkers < manyMarkers {
 		return nil
@@ -36,7 +40,9 @@ func (t *table) addSlowListings(b *ownedBucket) {
 	t.add()
 	t.add(numberText(b.SlowListings.DeleteMarkers) + " delete markers slow the listings of " + b.Name + ".")
 	t.add("A lifecycle rule removes them. It also deletes old versions for good, 30 days after they became old.")
-	if b.Access == nil || len(b.Access.Lifecycle) > 0 { // the command would replace the bucket's rules
+	if b.Access == nil || len(b.Access.Lifecycle) > 0 {
+		// The bucket may have rules. Print only the new rule, because the aws command would replace
+		// them.
 		t.add("Add this rule, unless the bucket has one that does the same:")
 		t.add("  " + markerRule)
 		return

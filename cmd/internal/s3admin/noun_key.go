@@ -43,7 +43,7 @@ type ownedKey struct {
 	KeySet  string `json:"keySet,omitempty"`
 	State   string `json:"state"` // active, inactive, expired or disabled
 
-	set admin.Account // that has the key; zero for the user's own keys
+	set admin.Account // the key set that has the key; zero for the user's own keys
 }
 
 // keysOf returns the own keys of a user, and then the keys of their key sets.
@@ -104,7 +104,8 @@ func (v *verb) printNew(w admin.Who, k *admin.Key) error {
 	}{w, k}, t)
 }
 
-// secretsWanted returns whether to show secret keys, or why a client cannot get them.
+// secretsWanted reports whether the user has asked for secret keys. It returns an error if they
+// have, but the client cannot get secret keys.
 type secretsWanted func(*client) (bool, error)
 
 func (v *verb) secretsFlag() secretsWanted {
@@ -118,7 +119,8 @@ func (v *verb) secretsFlag() secretsWanted {
 	}
 }
 
-// findKeyOwner returns who has an access key. It takes nothing else, such as the name of a user.
+// findKeyOwner returns the account or user who has an access key. Unlike admin.FindWho, it accepts
+// only a key, and not the name of a user.
 func findKeyOwner(ctx context.Context, c *client, key string) (admin.Who, error) {
 	page, err := call[admin.UserPage](ctx, c, "GET", "/users?key="+url.QueryEscape(key), nil)
 	if err != nil {
@@ -188,7 +190,7 @@ func keyList(open opener) *cobra.Command {
 	})
 }
 
-// keyDetails is all that decides what an access key can do, besides the policies of its owner.
+// keyDetails is everything that decides what an access key can do, except for its owner's policies.
 type keyDetails struct {
 	ownedKey
 	Kind            string          `json:"type"` // personal or application
@@ -202,6 +204,7 @@ type keyDetails struct {
 	owner admin.Who
 }
 
+// readKey returns the details of an access key, with the reasons for which it does not work.
 func readKey(ctx context.Context, c *client, key string, secrets secretsWanted) (*keyDetails, error) {
 	p, err := readPerson(ctx, c, findKeyOwner, key, secrets)
 	if err != nil {
@@ -320,13 +323,14 @@ secret key, or reads the secret key from standard input.`,
 			return err
 		}
 		if *key != "" {
-			k.SecretKey = "" // the user knows it
+			k.SecretKey = "" // do not print a secret that the user has supplied
 		}
 		return v.printNew(w, &k)
 	})
 }
 
-// addKey adds a key to a user, or to a key set, which it makes if it is missing.
+// addKey adds a key to the user with an id. If set is not empty, the key goes into the key set of
+// that name, which addKey creates if necessary.
 func addKey(ctx context.Context, c *client, id, set string, n admin.NewKey) (admin.Key, error) {
 	u, err := call[admin.User](ctx, c, "GET", "/users/"+id, nil)
 	if err != nil {

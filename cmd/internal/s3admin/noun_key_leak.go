@@ -22,8 +22,9 @@ func keyPath(w admin.Who, key string) string {
 	return "/users/" + w.ID + "/keys/" + url.PathEscape(key)
 }
 
-// explainOldEndpoint explains the reply of a gateway that lacks a route. It is for requests that
-// follow one that the endpoint has answered.
+// explainOldEndpoint replaces the error for a missing route with the advice that the endpoint runs
+// an older release. Use it only after the endpoint has answered another request, which shows that
+// it is ostor.
 func explainOldEndpoint(err error) error {
 	if admin.LacksRoute(err) {
 		return fault.New(fault.NotSupported, "the endpoint runs a release before 0.6.0, which cannot do this: run the "+
@@ -69,7 +70,8 @@ func (v *verb) switchKey(ctx context.Context, c *client, disable bool) error {
 	return v.warnIfRefused(ctx, c, key)
 }
 
-// warnIfRefused says why a key does not work, although nobody has switched off the key itself.
+// warnIfRefused prints why a key that was just enabled or created still does not work, for example
+// because its user is disabled.
 func (v *verb) warnIfRefused(ctx context.Context, c *client, key string) error {
 	k, err := readKey(ctx, c, key, func(*client) (bool, error) { return false, nil })
 	if err != nil || k.Refused == "" {
@@ -111,17 +113,20 @@ so that the setting root-user or ostor apply does not bring it back.`,
 			_, _ = fmt.Fprintln(v.ErrOrStderr(), "If root-user or a file for ostor apply has the old key, remove it "+
 				"there before the next start or apply.")
 		}
-		// The old key may have signed these requests, and then nothing more can be read.
+		// Ignore the error. The old key may have signed this command's requests, and then they fail
+		// from here on.
 		_ = v.warnIfRefused(ctx, c, k.AccessKey)
 		return nil
 	})
 }
 
-// errNoKeyOwner returns the error for an access key that nobody has, with what the audit log knows.
+// errNoKeyOwner returns the error for an access key that nobody has. If the audit log knows the
+// key, the error says whose it was, and who has created and deleted it.
 func errNoKeyOwner(ctx context.Context, c *client, key string) error {
 	h, err := call[admin.KeyHistory](ctx, c, "GET", "/keys/"+url.PathEscape(key)+"/history", nil)
+	hasHistory := err == nil && (h.Created != nil || h.Deleted != nil)
 	switch {
-	case strings.HasPrefix(key, account.TemporaryPrefix) && (err != nil || h.Created == nil && h.Deleted == nil):
+	case strings.HasPrefix(key, account.TemporaryPrefix) && !hasHistory:
 		return fault.New(fault.NotFound, "nobody has the access key %q: a temporary key ends with the key that it "+
 			"stems from, which ostor trace --since 2d --access-key %s shows", key, cli.Quote(key))
 	case errors.Is(err, context.Canceled):
@@ -158,7 +163,8 @@ func signerText(e *admin.KeyEvent) string {
 	return "the key " + e.AccessKey
 }
 
-// lastUses returns when keys were last used. It returns nil if the endpoint cannot list that.
+// lastUses returns the time of the last use of each access key. It returns nil if the endpoint runs
+// an older release that cannot list these times.
 func lastUses(ctx context.Context, c *client) (map[string]time.Time, error) {
 	all := map[string]time.Time{}
 	err := eachPage(ctx, c, "/key-uses", url.Values{}, func(page *admin.KeyUsePage) (string, error) {

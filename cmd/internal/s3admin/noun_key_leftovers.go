@@ -16,7 +16,8 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// leftover is a change that still shows in the store, with the commands that deal with it.
+// leftover is a change that an access key has made and that is still in effect, with the commands
+// that show and remove it.
 type leftover struct {
 	admin.Leftover
 	Show   string `json:"show,omitempty"`
@@ -91,7 +92,7 @@ func (r *leftoverReport) text(key string) string {
 	return b.String()
 }
 
-// nouns has the manual's words for the kinds and parts whose names differ from them.
+// nouns maps the API's names of kinds and parts to the manual's words, where these differ.
 var nouns = map[string]string{
 	"oidc-provider": "identity provider", "target": "event target", "defaults": "default limits",
 	"acl": "ACL", "abac": "ABAC setting", "cors": "CORS rules", "lifecycle": "lifecycle rules",
@@ -101,13 +102,15 @@ var nouns = map[string]string{
 
 func nounOf(name string) string { return cmp.Or(nouns[name], strings.ReplaceAll(name, "-", " ")) }
 
-// sentence says what has happened. It names the signer unless that is key itself.
+// sentence describes a leftover in words, such as "made the user bob". If another access key than
+// key has signed the change, it names that key too.
 func (l *leftover) sentence(key string) string {
 	words := []string{l.Change, "the"}
 	if l.Part != "" {
 		words = append(words, nounOf(l.Part), l.Item, "of the")
 	}
-	if l.Part == "state" { // the part exists while the thing is disabled
+	if l.Part == "state" {
+		// The part "state" exists only while something is disabled. To make it means to disable.
 		words = []string{map[string]string{"made": "disabled", "removed": "enabled"}[l.Change], "the"}
 	}
 	words = append(words, nounOf(l.Kind), l.Name)
@@ -129,13 +132,15 @@ func (l *leftover) sentence(key string) string {
 	return text
 }
 
-// commands are the patterns of the commands for a leftover. See withCommands for their variables.
+// commands are the templates of the commands that show and remove a leftover. withCommands fills in
+// their variables, such as NAME and ID.
 type commands struct{ show, remove string }
 
 const showAudit = "ostor audit --access-key=SIGNER"
 
-// commandsByPart has the commands by kind and part. A part that is not here has the command that
-// shows the whole thing. "entity" stands for accounts, users, roles and groups.
+// commandsByPart has the commands for each leftover, under the key "KIND" or "KIND PART". The kind
+// "entity" stands for accounts, users, roles and groups. A part that is not listed gets the show
+// command of its kind.
 var commandsByPart = map[string]commands{
 	"key":            {"ostor key show NAME", "ostor key delete NAME"},
 	"key secret":     {"", "ostor key replace NAME"},
@@ -196,26 +201,31 @@ var commandsByPart = map[string]commands{
 
 func awsS3(operation string) string { return "aws s3api " + operation + " --bucket NAME" }
 
-// withCommands adds the commands to a leftover. Only what the key has made gets a command that
-// removes it: what it has changed must be corrected, and the audit log has what it has removed.
+// withCommands adds the commands that show and remove a leftover. Only what the key has made gets a
+// command that removes it. What the key has changed must be corrected by hand, and what it has
+// removed can be seen only in the audit log.
 func withCommands(found *admin.Leftover) leftover {
 	l := leftover{Leftover: *found}
 	c, ok := commandsByPart[strings.TrimSpace(l.Kind+" "+l.Part)]
-	if !ok && l.Kind != "key" && l.Kind != "bucket" && l.Kind != "policy" && l.Kind != "oidc-provider" {
+	if !ok && !slices.Contains([]string{"key", "bucket", "policy", "oidc-provider"}, l.Kind) {
 		c = commandsByPart["entity "+l.Part]
 	}
 	c.show = cmp.Or(c.show, commandsByPart[l.Kind].show)
-	if l.Kind == "key" && l.Part == "" && !l.Disabled { // a deletion would let running transfers go on
+	if l.Kind == "key" && l.Part == "" && !l.Disabled {
+		// Advise to disable the key, because its running transfers would go on after a deletion.
 		c.remove = "ostor key disable NAME"
 	}
 	if l.Change != "made" && l.Part != "secret" {
 		c.remove = ""
 	}
-	if l.Change == "removed" && l.Part != "state" || c.show == "" {
+	isGone := l.Change == "removed" && l.Part != "state"
+	if isGone || c.show == "" {
 		c.show = showAudit
 	}
+
 	name := cli.Quote(l.Name)
-	if l.Kind == "key" && strings.HasPrefix(l.Name, "-") { // an intruder chooses names
+	if l.Kind == "key" && strings.HasPrefix(l.Name, "-") {
+		// An intruder can choose a key that looks like a flag, so end the flags before it.
 		name = "-- " + name
 	}
 	if l.Kind == "object" {

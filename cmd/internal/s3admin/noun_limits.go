@@ -16,16 +16,18 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// limitKind describes the verb quota or the verb limits.
+// limitKind describes one of the two verbs that show and set limits: quota or limits.
 type limitKind struct {
 	verb, short, long, example string
 	flags                      []limitFlag
 }
 
-// limitFlag is one value of a quota or of the limits.
+// limitFlag is the flag for one value of a quota or of the limits, such as --size or --get.
 type limitFlag struct {
-	name, field, help string                      // field is the name in limits.Change
-	text              func(*limits.Values) string // "" = no limit
+	name  string
+	field string // the key of the value in a limits.Change
+	help  string
+	text  func(*limits.Values) string // formats the value; returns "" if there is no limit
 }
 
 var quotaKind = limitKind{verb: "quota", short: "show or set how much the %s may store", example: "--size 1.5TB",
@@ -72,7 +74,7 @@ func countLimit(n float64, per string) string {
 
 func quotaText(bytes int64) string { return cmp.Or(bytesLimit(bytes, ""), "none") }
 
-// table returns a line for each value of this kind.
+// table returns a line for each of the kind's flags, with its value in v.
 func (k *limitKind) table(v limits.Values) (t table) {
 	for _, f := range k.flags {
 		t.add(f.name, cmp.Or(f.text(&v), "no limit"))
@@ -93,20 +95,22 @@ func (t *table) addLimits(v limits.Values) {
 	}
 }
 
-// limitsJSON returns the limits that apply, with the names of the management API.
+// limitsJSON returns the limits in effect in the form of the management API, for --json.
 func limitsJSON(v limits.Values) limits.Limits {
 	return limits.Limits{QuotaBytes: &v.Bytes, QuotaObjects: &v.Objects, Requests: &v.Default, Get: &v.Get, Put: &v.Put,
 		List: &v.List, Delete: &v.Delete, BytesOut: &v.Out, BytesIn: &v.In}
 }
 
-// limitsOf returns the limits of a bucket, or else of the account with an id.
+// limitsOf returns a handle for the limits of a bucket. If bucket is empty, it is for the account
+// with the given id.
 func (v *verb) limitsOf(bucket, id string) limited {
 	v.email = new("")
 	v.id = &id
 	return limited{v.subcommand, &bucket, new("")}
 }
 
-// subject returns the bucket or the id of the account that the argument names.
+// subject looks up the verb's first argument. It returns the name of a bucket if noun is "bucket",
+// and otherwise the id of an account.
 func (v *verb) subject(ctx context.Context, c *client, noun string) (bucket, id string, err error) {
 	if noun == "bucket" {
 		bucket, err = findBucket(ctx, c, v.names[0])
@@ -116,6 +120,7 @@ func (v *verb) subject(ctx context.Context, c *client, noun string) (bucket, id 
 	return "", w.ID, err
 }
 
+// limitVerb returns the verb quota or limits, as k says, for the noun account or bucket.
 func limitVerb(open opener, noun, example string, k limitKind) *cobra.Command {
 	command := "ostor " + noun + " " + k.verb + " "
 	v := newVerb(open, k.verb+" "+strings.ToUpper(noun), fmt.Sprintf(k.short, noun),
@@ -140,6 +145,7 @@ The command changes only the values that you give, and then prints all values th
 		}
 		l := v.limitsOf("", "")
 		if *all {
+			// The management API calls an account a user.
 			*l.everybody = strings.Replace(noun, "account", "user", 1)
 		} else {
 			*l.bucket, *l.id, err = v.subject(ctx, c, noun)
@@ -160,7 +166,8 @@ The command changes only the values that you give, and then prints all values th
 	})
 }
 
-// change returns what the flags of a command change.
+// change returns the change of limits that the flags of cmd ask for. With reset, each limit that no
+// flag sets returns to its default.
 func (k *limitKind) change(cmd *cobra.Command, reset bool) (limits.Change, error) {
 	change := limits.Change{}
 	for _, f := range k.flags {
@@ -178,11 +185,13 @@ func (k *limitKind) change(cmd *cobra.Command, reset bool) (limits.Change, error
 	return change, nil
 }
 
-// setLimit adds the value of a flag to a change. It refuses a size without a unit, because that
-// means gigabytes to set-quotas, and kilobytes to set-limits.
+// setLimit adds the value of a flag to a change. It refuses a size without a unit as ambiguous:
+// such a number means gigabytes in ostor admin set-quotas, and kilobytes in set-limits.
 func setLimit(change limits.Change, flag, field, text string) error {
 	isSize := strings.Contains(strings.ToLower(field), "bytes")
-	if n, err := parse.Decimal(strings.TrimSuffix(text, "/s")); isSize && err == nil && n > 0 {
+	n, numberErr := parse.Decimal(strings.TrimSuffix(text, "/s"))
+	lacksUnit := numberErr == nil && n > 0
+	if isSize && lacksUnit {
 		return cli.Usage(fault.New(fault.Invalid, "--%s %s has no unit: write it as in 500MB or 1.5TB, or write "+
 			"none for no limit", flag, text))
 	}
@@ -190,7 +199,8 @@ func setLimit(change limits.Change, flag, field, text string) error {
 	if err == nil {
 		return nil
 	}
-	if errors.Is(err, parse.ErrNoSize) { // its advice allows a number without a unit
+	if errors.Is(err, parse.ErrNoSize) {
+		// Replace the parser's advice, which would allow a number without a unit.
 		err = fmt.Errorf("%.80q is not a size; write a size such as 500MB or 1.5GiB", text)
 	}
 	return cli.Usage(fault.New(fault.Invalid, "--%s: %s; none or 0 means no limit", flag, err))

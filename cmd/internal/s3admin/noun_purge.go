@@ -27,11 +27,11 @@ import (
 // rules make it safe.
 //
 //  1. Nothing is deleted until the account has been disabled for account.MaxTTL, and a search after
-//     that time has found no protected version. Before, the customer could still add a lock.
+//     that time has found no protected version. Until then, the customer could still add a lock.
 //  2. A bucket with object lock is emptied version by version, and deleted only if it is empty.
 //     Another account may be allowed to write to it, and could add a lock after the search.
-//  3. Each deletion names the state in which the bucket belonged to the account. The operator could
-//     give it to another account meanwhile.
+//  3. Each deletion in a bucket carries the ETag that the bucket had when it still belonged to the
+//     account. So it fails if the operator has given the bucket to another account meanwhile.
 //  4. The account is deleted last, so that an interrupted run can be repeated.
 
 func accountPurge(open opener) *cobra.Command {
@@ -83,7 +83,8 @@ func (p *purge) run(ctx context.Context, dryRun, yes bool) error {
 	if err != nil {
 		return err
 	}
-	if has.administrators && p.c.mount == "" { // the command could disable the keys with which it works
+	if has.administrators && p.c.mount == "" {
+		// Through an endpoint, the command could disable the very keys that sign its requests.
 		return fault.New(fault.Denied, "%s can manage the store: purge it on a host that has the store's directory",
 			root.Email)
 	}
@@ -106,8 +107,8 @@ func (p *purge) run(ctx context.Context, dryRun, yes bool) error {
 	return p.finished(has)
 }
 
-// repeat ends a run for an account that is deleted already. An earlier run may have been
-// interrupted before it removed the groups and policies.
+// repeat finishes the purge of an account that is already deleted. It sends the deletion again,
+// because an earlier run may have been interrupted before it removed the groups and policies.
 func (p *purge) repeat(ctx context.Context, dryRun bool) error {
 	if !dryRun {
 		if _, err := call[struct{}](ctx, p.c, "DELETE", p.path(), nil); err != nil && !isMissing(err) {
@@ -134,22 +135,26 @@ func (p *purge) checkSystem(ctx context.Context, root *admin.User) error {
 	if !root.System {
 		return nil
 	}
-	others := false
+	hasOther := false
 	err := eachPage(ctx, p.c, "/accounts", url.Values{}, func(page *admin.UserPage) (string, error) {
 		for i := range page.Users {
 			u := &page.Users[i]
-			others = others || u.System && len(u.Roles) == 0 && !u.Disabled && u.ID != root.ID
+			canManageAll := u.System && len(u.Roles) == 0 && !u.Disabled
+			if canManageAll && u.ID != root.ID {
+				hasOther = true
+			}
 		}
 		return page.Next, nil
 	})
-	if err != nil || others {
+	if err != nil || hasOther {
 		return err
 	}
 	return fault.New(fault.Denied, "%s is the last system account that works: first make another one with ostor "+
 		"account create --system", root.Email)
 }
 
-// confirm shows what would go, and returns nil if the operator agrees.
+// confirm shows what the purge would delete. It returns nil if yes is true, or if the operator
+// types the account's address.
 func (p *purge) confirm(has *holdings, yes bool) error {
 	if !*p.asJSON {
 		if err := p.report(has, "unchanged"); err != nil {
@@ -163,7 +168,8 @@ func (p *purge) confirm(has *holdings, yes bool) error {
 		return cli.Usage(fault.New(fault.Invalid, "nothing is deleted: add --yes to delete the account for good, or "+
 			"--dry-run to see only what would go"))
 	}
-	if *p.asJSON || !progress.IsTerminal(p.OutOrStdout()) { // the operator has not seen the preview
+	if *p.asJSON || !progress.IsTerminal(p.OutOrStdout()) {
+		// The operator has not seen the preview on the standard output, so show it here.
 		if err := has.table().write(p.ErrOrStderr()); err != nil {
 			return err
 		}
@@ -184,8 +190,9 @@ func isTerminal(in io.Reader) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// lockOut disables the account, and returns what it has when no gateway accepts its keys any more.
-// If something is protected by then, the account gets its former state back.
+// lockOut disables the account, and waits until no gateway accepts its keys any more. Then it
+// returns what the account has. If object lock protects a version by then, lockOut restores the
+// account's former state, and returns an error.
 func (p *purge) lockOut(ctx context.Context, wasDisabled bool) (*holdings, error) {
 	if err := p.setDisabled(ctx, true); err != nil {
 		return nil, err
@@ -222,7 +229,8 @@ func (p *purge) setDisabled(ctx context.Context, disabled bool) error {
 	return err
 }
 
-// checkDisabled lets another operator stop the run by enabling the account.
+// checkDisabled returns an error if the account is enabled. So another operator can stop a purge by
+// enabling the account.
 func (p *purge) checkDisabled(ctx context.Context) error {
 	root, err := call[admin.User](ctx, p.c, "GET", p.path(), nil)
 	if err == nil && !root.Disabled {
@@ -241,7 +249,8 @@ func (p *purge) deleteAll(ctx context.Context, has *holdings) error {
 	if err := p.checkDisabled(ctx); err != nil {
 		return err
 	}
-	_, err := call[struct{}](ctx, p.c, "DELETE", p.path(), nil) // with its keys, groups and policies
+	// This also deletes the account's keys, groups and policies.
+	_, err := call[struct{}](ctx, p.c, "DELETE", p.path(), nil)
 	return err
 }
 
@@ -249,7 +258,8 @@ func (p *purge) deleteBuckets(ctx context.Context, has *holdings) error {
 	bar := progress.Start(p.ErrOrStderr(), "deleting versions", progress.Items)
 	defer bar.Finish()
 	bar.SetTotal(has.versions(), true)
-	// Buckets with object lock come first, because only they can still turn out to be protected.
+	// Delete the buckets with object lock first. Only they can still turn out to be protected,
+	// which stops the purge.
 	for _, withLock := range []bool{true, false} {
 		for i := range has.Buckets {
 			b := &has.Buckets[i]
@@ -264,7 +274,7 @@ func (p *purge) deleteBuckets(ctx context.Context, has *holdings) error {
 	return nil
 }
 
-// bucketTries bounds how often the deletion of a bucket starts over because others change it.
+// bucketTries is how often a purge tries to delete a bucket that others keep changing.
 const bucketTries = 5
 
 func (p *purge) deleteBucket(ctx context.Context, b *bucketToPurge, bar *progress.Bar) (err error) {
@@ -273,16 +283,20 @@ func (p *purge) deleteBucket(ctx context.Context, b *bucketToPurge, bar *progres
 			return err
 		}
 		err = p.tryDeleteBucket(ctx, b, bar)
-		switch kind := fault.KindOf(err); {
-		case err == nil || isMissing(err):
+		if err == nil || isMissing(err) {
 			return nil
-		case kind != fault.Precondition && kind != fault.NotEmpty && kind != fault.Exists:
+		}
+		kind := fault.KindOf(err)
+		hasChanged := kind == fault.Precondition || kind == fault.NotEmpty || kind == fault.Exists
+		if !hasChanged {
 			return err
 		}
 	}
 	return err
 }
 
+// tryDeleteBucket makes one attempt to delete a bucket with its contents, by rules 2 and 3 at the
+// top of this file. It does nothing if the bucket belongs to another account by now.
 func (p *purge) tryDeleteBucket(ctx context.Context, b *bucketToPurge, bar *progress.Bar) error {
 	path := "/buckets/" + url.PathEscape(b.Name)
 	now, etag, err := callIf[admin.Bucket](ctx, p.c, "GET", path, "", nil)
@@ -311,8 +325,8 @@ func (p *purge) tryDeleteBucket(ctx context.Context, b *bucketToPurge, bar *prog
 	return err
 }
 
-// principalsAtOnce is how many users are deleted at once. One that the operator has made takes
-// seconds.
+// principalsAtOnce is how many users and roles a purge deletes in parallel. The deletion of a user
+// that the operator has created takes seconds.
 const principalsAtOnce = 16
 
 func (p *purge) deletePrincipals(ctx context.Context, ids []string) error {

@@ -12,7 +12,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// holdings are what ostor account purge deletes.
+// holdings lists everything in an account that ostor account purge deletes.
 type holdings struct {
 	Account           string          `json:"account"`
 	ID                string          `json:"id"`
@@ -20,18 +20,18 @@ type holdings struct {
 	Users             []string        `json:"users"`
 	Roles             []string        `json:"roles"`
 	Groups            []string        `json:"groups"`
-	Policies          []string        `json:"policies"` // the managed ones
+	Policies          []string        `json:"policies"` // only the managed policies
 	IdentityProviders []string        `json:"identityProviders"`
 	Keys              int64           `json:"keys"`
 	Buckets           []bucketToPurge `json:"buckets"`
 
 	principalIDs   []string
-	administrators bool // the account or one of its users may use the management API
+	administrators bool // true if the account or one of its users may use the management API
 }
 
 type bucketToPurge struct {
 	Name       string       `json:"name"`
-	Usage      *admin.Usage `json:"usage,omitempty"` // nil while a name server cannot say it
+	Usage      *admin.Usage `json:"usage,omitempty"` // nil while a name server cannot report it
 	ObjectLock bool         `json:"objectLock"`
 	Locks      admin.Locks  `json:"locks,omitzero"`
 }
@@ -87,7 +87,8 @@ func (h *holdings) addPerson(p *person) {
 	h.principalIDs = append(h.principalIDs, p.ID)
 }
 
-// searchLocks reads all versions in the buckets with object lock.
+// searchLocks counts the protected versions in each bucket with object lock, and stores them in
+// has.
 func (p *purge) searchLocks(ctx context.Context, has *holdings) error {
 	var buckets []*bucketToPurge
 	var total int64
@@ -166,7 +167,8 @@ func (h *holdings) table() table {
 	return t
 }
 
-// addNames adds a line with the first of some names, unless there are none.
+// addNames adds a line with up to ten names, and the number of the others. It adds nothing if names
+// is empty.
 func (t *table) addNames(label string, names []string) {
 	const shown = 10
 	if len(names) == 0 {

@@ -71,7 +71,7 @@ func (v *verb) roleFlag() (roles func() ([]adminpolicy.Role, error)) {
 	}
 }
 
-// rolesText returns roles as ostor account role takes them.
+// rolesText joins roles with commas, which is the form that ostor account role takes.
 func rolesText(roles []adminpolicy.Role) string {
 	var names []string
 	for _, role := range roles {
@@ -80,8 +80,9 @@ func rolesText(roles []adminpolicy.Role) string {
 	return strings.Join(names, ",")
 }
 
-// warnOfManagement says what a new policy of a system account means for management, if its author
-// may not have meant that.
+// warnOfManagement warns of likely mistakes in the new policy of an administrator: an admin: action
+// that does not exist, or a policy that leaves a system account without any right to manage the
+// store.
 func (s *subcommand) warnOfManagement(u *admin.User) {
 	if !u.System && len(u.Roles) == 0 {
 		return

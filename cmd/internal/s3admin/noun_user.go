@@ -41,13 +41,14 @@ type person struct {
 	Policy   json.RawMessage `json:"operatorPolicy,omitempty"`
 	Keys     []ownedKey      `json:"keys"`
 
-	Roles  []adminpolicy.Role `json:"roles,omitempty"`  // of an administrator
-	Access *admin.UserAccess  `json:"access,omitempty"` // only of show
+	Roles  []adminpolicy.Role `json:"roles,omitempty"`  // the roles of an administrator
+	Access *admin.UserAccess  `json:"access,omitempty"` // set only by the show commands
 }
 
-// personOf describes a user of the account of root, which may be the same.
+// personOf describes the user u. root is the root user of their account, and may be u itself.
 func personOf(u, root *admin.User, secrets bool) *person {
 	w := u.Who(root.Email)
+	// The keys of a user count as disabled if the whole account is.
 	acting := *u
 	acting.Disabled = u.Disabled || root.Disabled
 	return &person{Who: w, Disabled: u.Disabled, Locked: root.Disabled, System: u.System, Created: u.Created,
@@ -61,7 +62,8 @@ func (p *person) state() string {
 	return accountState(p.Disabled, p.System, p.Roles)
 }
 
-// readPerson returns whom a text names, with the last use of their keys.
+// readPerson looks text up with find, and returns that account or user with their keys, including
+// when each key was last used.
 func readPerson(ctx context.Context, c *client, find finder, text string, secrets secretsWanted) (*person, error) {
 	show, err := secrets(c)
 	if err != nil {
@@ -79,8 +81,8 @@ func readPerson(ctx context.Context, c *client, find finder, text string, secret
 	return personOf(&u, &root, show), err
 }
 
-// readPeople returns the root user and the users of an account, or of all if it is zero. They are
-// sorted by account and name.
+// readPeople returns the root user and the users of an account, sorted by account and name. If
+// account is the zero Who, it returns the users of all accounts.
 func readPeople(ctx context.Context, c *client, account admin.Who, secrets bool) ([]*person, error) {
 	var users []admin.User
 	filter := url.Values{}
@@ -105,7 +107,8 @@ func readPeople(ctx context.Context, c *client, account admin.Who, secrets bool)
 	all := []*person{}
 	for i := range users {
 		u := &users[i]
-		if root := byID[cmp.Or(u.Owner, u.ID)]; root != nil { // a new account may have missed its page
+		// Skip a user whose account is not listed. It was created after its page had been read.
+		if root := byID[cmp.Or(u.Owner, u.ID)]; root != nil {
 			all = append(all, personOf(u, root, secrets))
 		}
 	}
@@ -222,6 +225,7 @@ set-policy.`,
 	})
 }
 
+// withoutSchemes turns s3:// addresses and ARNs into plain BUCKET or BUCKET/FOLDER.
 func withoutSchemes(paths []string) (plain []string) {
 	for _, p := range paths {
 		if resource, isARN := strings.CutPrefix(p, bucketARN); isARN {
@@ -232,7 +236,8 @@ func withoutSchemes(paths []string) (plain []string) {
 	return plain
 }
 
-// createIn makes buckets or users in an account, which is the first one if owner is empty.
+// createIn creates buckets or users in the account that owner names, or in the first account if
+// owner is empty. It returns that account.
 func createIn(ctx context.Context, c *client, owner string, what declared.Account) (admin.Who, error) {
 	w, err := findAccount(ctx, c, cmp.Or(owner, ostor.FirstUser))
 	if err != nil {
@@ -245,9 +250,10 @@ func createIn(ctx context.Context, c *client, owner string, what declared.Accoun
 	if err != nil {
 		return w, err
 	}
-	// A request without an address is for the first account, and fails if a customer has its
-	// address.
-	if isFirst := root.System && strings.EqualFold(w.Account, ostor.FirstUser); owner != "" && !isFirst {
+	// Send no address for the first account. The API then chooses that account itself, and refuses
+	// the request if a customer has taken its address.
+	isFirst := root.System && strings.EqualFold(w.Account, ostor.FirstUser)
+	if owner != "" && !isFirst {
 		what.Email = w.Account
 	}
 	_, err = call[declared.Report](ctx, c, "POST", "/apply", declared.Request{Account: what, OnlyNew: true})

@@ -64,5 +64,6 @@ func (s *subcommand) printPolicy(p *admin.ListedPolicy, account string, warnings
 	return s.printf("%-7s %-16s %s: %s\n", p.Kind, cmp.Or(account, "-"), name, plainSlashes.Replace(text.String()))
 }
 
-// plainSlashes lets grep find the policies of programs that escape each slash in JSON.
+// plainSlashes turns \/ in JSON into /. Some programs escape each slash in a policy, and grep would
+// not find a path in it.
 var plainSlashes = strings.NewReplacer(`\\`, `\\`, `\/`, `/`)

@@ -13,12 +13,14 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// Scripts of operators read the output of the commands, so don't change it. JSON uses the
-// names of the management API.
+// Operators' scripts parse the text that this file prints, so do not change it. The JSON output
+// uses the field names of the management API.
 
-const hidden = "***" // in place of a secret key
+// hidden is printed in place of a secret key.
+const hidden = "***"
 
-// printf prints a result. Customers and endpoints choose much of it, so arguments are escaped.
+// printf prints to the standard output. It escapes its arguments, because customers and endpoints
+// choose many of them.
 func (s *subcommand) printf(format string, args ...any) error {
 	_, err := io.WriteString(s.OutOrStdout(), escape.Sprintf(format, args...))
 	return err
@@ -57,7 +59,7 @@ func writeCreated(w io.Writer, u *admin.User) error {
 	return err
 }
 
-// writeAccount prints an account.
+// writeAccount prints a key set with its user and its keys.
 func writeAccount(w io.Writer, u *admin.User, a *admin.Account) error {
 	var b strings.Builder
 	state := *u
@@ -136,7 +138,7 @@ func writeUsers(w io.Writer, users []admin.User, secrets bool) error {
 	return err
 }
 
-// The elements of query-users -X.
+// userXML is a user in the output of query-users -X.
 type userXML struct {
 	XMLName xml.Name `xml:"User"`
 	ID      string   `xml:"Id"`
@@ -154,7 +156,8 @@ type keyPairXML struct {
 
 const xmlHeader = `<?xml version="1.0" encoding="UTF-8"?>`
 
-// writeUsersXML prints the document of query-users -X. each calls a function with all users.
+// writeUsersXML prints the document of query-users -X. The function each supplies the users: it
+// calls its argument once for each page.
 func writeUsersXML(w io.Writer, secrets bool, each func(func([]admin.User) error) error) error {
 	return writeXML(w, "QueryUsersResult", "Users", func(add func(any) error) error {
 		return each(func(users []admin.User) error {
@@ -177,7 +180,8 @@ func writeUsersXML(w io.Writer, secrets bool, each func(func([]admin.User) error
 	})
 }
 
-// writeXML prints a document with a list. fill adds the items.
+// writeXML prints an XML document whose root element holds one list. It calls fill, which passes
+// each item of the list to add.
 func writeXML(w io.Writer, root, list string, fill func(add func(any) error) error) error {
 	if _, err := fmt.Fprintf(w, "%s<%s><%s>", xmlHeader, root, list); err != nil {
 		return err
@@ -195,8 +199,8 @@ func writeXML(w io.Writer, root, list string, fill func(add func(any) error) err
 	return err
 }
 
-// withReferences writes the hidden characters of a document as references, which mean the same to
-// a parser and nothing to a terminal.
+// withReferences replaces the control and invisible characters in an XML document with character
+// references. A parser reads the same text, and a terminal cannot be manipulated.
 func withReferences(doc []byte) string {
 	var b strings.Builder
 	for _, r := range string(doc) {
@@ -209,7 +213,8 @@ func withReferences(doc []byte) string {
 	return b.String()
 }
 
-// bucketXML is an element of list-all-buckets -X. ostor does not certify objects, so Notary is off.
+// bucketXML is a bucket in the output of list-all-buckets -X. Notary is always "off", because ostor
+// does not certify objects.
 type bucketXML struct {
 	XMLName      xml.Name `xml:"Bucket"`
 	Name         string
@@ -220,7 +225,7 @@ type bucketXML struct {
 	TotalSize    string
 }
 
-// sizeOf returns the size of a bucket, or - while a name server cannot say it.
+// sizeOf returns the size of a bucket in bytes, or "-" while a name server cannot report it.
 func sizeOf(b *admin.Bucket) string {
 	if b.Usage == nil {
 		return "-"
@@ -272,26 +277,28 @@ func writeBucketInfo(w io.Writer, b *admin.Bucket) error {
 	return err
 }
 
-// stateJSON and changedKeyJSON are the new states of a user and of a key.
+// stateJSON is the --json output of a command that has changed the state of a user.
 type stateJSON struct {
 	UserID string `json:"UserId"`
 	State  string
 }
 
+// changedKeyJSON is the --json output of a command that has changed an access key.
 type changedKeyJSON struct {
 	UserID string `json:"UserId"`
 	admin.LegacyKey
 	State string `json:",omitempty"`
 }
 
-// accountJSON is an account with its user.
+// accountJSON is the --json output for a key set, with its user.
 type accountJSON struct {
 	UserEmail string
 	UserID    string `json:"UserId"`
 	admin.LegacyOwner
 }
 
-// jsonUser returns a user with the names of the older management API.
+// jsonUser converts a user to the form of the older management API. It includes the secret keys
+// only if secrets is true.
 func jsonUser(u *admin.User, secrets bool) admin.LegacyUser {
 	out := admin.LegacyUserOf(u)
 	keys := admin.LegacyKeys(u.Keys)
@@ -304,14 +311,15 @@ func jsonUser(u *admin.User, secrets bool) admin.LegacyUser {
 	return out
 }
 
-// writeJSON prints one line.
+// writeJSON prints v as one line of JSON.
 func writeJSON(w io.Writer, v any) error {
 	e := json.NewEncoder(w)
 	e.SetEscapeHTML(false)
 	return e.Encode(v)
 }
 
-// writeList prints an object with a list. fill adds the items.
+// writeList prints a JSON object whose only field, name, is a list. It calls fill, which passes
+// each item of the list to add.
 func writeList(w io.Writer, name string, fill func(add func(any) error) error) error {
 	if _, err := fmt.Fprintf(w, "{%q:[", name); err != nil {
 		return err

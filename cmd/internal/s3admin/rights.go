@@ -22,33 +22,41 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// findUser returns the id of the account or user that a text names.
+// findUser returns the id of the account or user that a text names. It tries, in this order: a full
+// id, an e-mail address, the other forms that admin.FindWho knows, and an id without its leading
+// zeros.
 func findUser(ctx context.Context, c *client, text string) (string, error) {
-	id, notID := cluster.ParseID(text)
-	if notID == nil && id != 0 && len(text) == len(cluster.UserID(id).String()) {
-		return cluster.UserID(id).String(), nil
+	id, idErr := cluster.ParseID(text)
+	isNumber := idErr == nil && id != 0
+	fullID := cluster.UserID(id).String()
+	if isNumber && len(text) == len(fullID) {
+		return fullID, nil
 	}
-	u, err := userByEmail(ctx, c, text)
-	if !errors.Is(err, fault.NotFound) {
-		return u.ID, err
+
+	u, emailErr := userByEmail(ctx, c, text)
+	if !errors.Is(emailErr, fault.NotFound) {
+		return u.ID, emailErr
 	}
-	switch w, other := admin.FindWho(ctx, c.do, text); {
-	case other == nil:
+
+	w, whoErr := admin.FindWho(ctx, c.do, text)
+	switch {
+	case whoErr == nil:
 		return w.ID, nil
-	case !errors.Is(other, fault.NotFound):
-		return "", other
-	case notID == nil && id != 0: // without its leading zeros
-		return cluster.UserID(id).String(), nil
+	case !errors.Is(whoErr, fault.NotFound):
+		return "", whoErr
+	case isNumber:
+		return fullID, nil
 	case !strings.Contains(text, "@"):
 		return "", fault.New(fault.NotFound, "there is no user with the address, name or access key %q", text)
-	case errors.Is(other, admin.ErrOnlyAsName): // it names the user who may be meant
-		return "", other
+	case errors.Is(whoErr, admin.ErrOnlyAsName):
+		// This error is more helpful, because it names the user who may be meant.
+		return "", whoErr
 	}
-	return "", err
+	return "", emailErr
 }
 
-// change reads a user, and stores what f changes. When somebody changes the user meanwhile, it
-// starts again.
+// change reads the user that the flags name, and applies the change that f returns for them. If
+// somebody else changes the user meanwhile, it starts again.
 func (s *subcommand) change(ctx context.Context, c *client, f func(u *admin.User) (admin.UserChange, error)) (
 	admin.User, error) {
 	id, err := s.userID(ctx, c)
@@ -71,13 +79,14 @@ func (s *subcommand) change(ctx context.Context, c *client, f func(u *admin.User
 	}
 }
 
-// identityFlags names what has a policy: a user or a group.
+// identityFlags are the flags that name the owner of a policy: a user, a key set or an operator
+// group.
 type identityFlags struct {
 	*subcommand
 	group, account *string
 }
 
-// withIdentity adds the flags that name a user, one of their accounts, or a group.
+// withIdentity adds the flags that name a user, one of their key sets, or an operator group.
 func (s *subcommand) withIdentity() identityFlags {
 	s.addUser()
 	id := identityFlags{s, s.Flags().StringP("group", "g", "", "`NAME` of an operator group"), s.accountFlag()}
@@ -87,7 +96,7 @@ func (s *subcommand) withIdentity() identityFlags {
 	return id
 }
 
-// path returns where the API has the identity.
+// path returns the path of the management API for the identity that the flags name.
 func (h identityFlags) path(ctx context.Context, c *client) (string, error) {
 	if *h.group != "" {
 		return "/groups/" + url.PathEscape(*h.group), nil
@@ -96,12 +105,13 @@ func (h identityFlags) path(ctx context.Context, c *client) (string, error) {
 	return userPath(id, *h.account), err
 }
 
-// accountFlag adds the flag that names an account of the user.
+// accountFlag adds the flag --account, which names a key set of the user.
 func (s *subcommand) accountFlag() (name *string) {
 	return s.Flags().StringP("account", "n", "", "act on the key set with this `NAME`, not on its account or user")
 }
 
-// userPath returns where the API has a user, or one of their accounts.
+// userPath returns the path of the management API for a user. If account is not empty, it returns
+// the path for the user's key set of that name.
 func userPath(id, account string) string {
 	if account == "" {
 		return "/users/" + id
@@ -109,7 +119,7 @@ func userPath(id, account string) string {
 	return "/users/" + id + "/accounts/" + url.PathEscape(account)
 }
 
-// withPolicy is the part of a user or group that has the policy.
+// withPolicy is the field with the policy in the JSON of a user, key set or group.
 type withPolicy struct {
 	Policy json.RawMessage `json:"policy"`
 }
@@ -138,9 +148,12 @@ like a bucket policy, but without principals. The effect depends on who gets the
 		if err != nil {
 			return err
 		}
-		if v, err := parse.ParseJSON(doc); err != nil {
+		v, err := parse.ParseJSON(doc)
+		if err != nil {
 			return fault.Wrap(fault.Invalid, err, "the policy in %s", *file)
-		} else if doc[v.Start] != '{' { // null would remove the policy
+		}
+		// Accept only a JSON object. The API would take null as a request to remove the policy.
+		if doc[v.Start] != '{' {
 			return fault.New(fault.Invalid, "the policy in %s is no JSON object; rm-policy removes a policy", *file)
 		}
 		path, err := id.path(ctx, c)
@@ -151,9 +164,12 @@ like a bucket policy, but without principals. The effect depends on who gets the
 		if *id.group != "" {
 			method = "PUT"
 		}
-		identity, err := call[admin.User](ctx, c, method, path, withPolicy{doc}) // or a group, or a key set
+		// The reply for a group or a key set is also decoded as a user, which has the same field
+		// for the policy.
+		identity, err := call[admin.User](ctx, c, method, path, withPolicy{doc})
 		if errors.Is(err, fault.Invalid) && len(doc) <= policy.MaxBytes {
-			// The API has seen the policy in one line, so it cannot say where the mistake is.
+			// Parse the file here for a better error. The API has seen the policy as one line, so
+			// it cannot say where the mistake is.
 			if _, mistake := policy.ParseIdentity(doc); mistake != nil {
 				return fault.Wrap(fault.Invalid, mistake, "the policy in %s is not valid", *file)
 			}
@@ -222,7 +238,8 @@ func removePolicy(open opener) *cobra.Command {
 	})
 }
 
-// printRights prints what a changed user may do, with --json.
+// printRights returns err if it is not nil. Otherwise, with --json, it prints the groups, policy
+// and trusts of a user that the command has changed.
 func (s *subcommand) printRights(u *admin.User, err error) error {
 	if err != nil || !*s.asJSON {
 		return err
@@ -287,7 +304,7 @@ func deleteGroup(open opener) *cobra.Command {
 	})
 }
 
-// setGroup makes join-group and leave-group.
+// setGroup returns the command join-group, or leave-group if join is false.
 func setGroup(open opener, name string, join bool) *cobra.Command {
 	short := "take an account or user out of an operator group"
 	if join {
@@ -415,6 +432,8 @@ with --condition.`,
 	})
 }
 
+// explain asks the API whether a user may do something, and prints the answer with the deciding
+// rule.
 func (s *subcommand) explain(ctx context.Context, c *client, user, action, resource string, conditions []string) error {
 	q := url.Values{"user": {user}, "action": {action}, "resource": {resource}, "condition": conditions}
 	if user != admin.Anonymous {
@@ -423,6 +442,8 @@ func (s *subcommand) explain(ctx context.Context, c *client, user, action, resou
 			return err
 		}
 		q.Set("user", id)
+
+		// If the user was named by one of their access keys, the policy of that key counts too.
 		owners, err := call[admin.UserPage](ctx, c, "GET", "/users?key="+url.QueryEscape(user), nil)
 		if err != nil {
 			return err

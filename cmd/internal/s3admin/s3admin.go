@@ -25,20 +25,23 @@ import (
 // Command returns ostor-s3-admin.
 func Command() *cobra.Command { return config.WarnOfVariables(rootCommand(open)) }
 
-// timeout is the longest that a command may take, except for commands that work on all buckets.
-// delete-user waits account.MaxTTL of it.
+// timeout is the longest that a command may take, unless it is marked as slow. It must be well
+// above account.MaxTTL, for which delete-user waits.
 const timeout = time.Minute
 
-// target says what a command manages.
+// target says which store a command manages, and how to reach it.
 type target struct {
 	config                   daemon.Config
 	mount, endpoint, profile string
-	onlyReads                bool // so a guess of the store does no harm
+	onlyReads                bool // true if the command changes nothing, so the store may be guessed
 }
 
-// opener returns a client.
+// opener returns a client for a target. Tests use another opener than open.
 type opener func(ctx context.Context, t target) (*client, error)
 
+// open returns a client for the first of these that is given: an endpoint or profile, a directory,
+// the store of OSTOR_MOUNT or of this host, and the endpoint in the AWS variables. A command that
+// only reads finally tries the default directory of ostor serve.
 func open(ctx context.Context, t target) (*client, error) {
 	if t.endpoint != "" || t.profile != "" {
 		return openEndpoint(ctx, t.endpoint, t.profile)
@@ -117,19 +120,20 @@ A change takes effect on all gateways within five seconds.
 
 const adminExitCodes = `Exit codes: 0 done; 1 failed, the message says why; 2 wrong usage.`
 
-// subcommand is one command with the flags that all commands have.
+// subcommand is a command of this package, with the flags that all of them share.
 type subcommand struct {
 	*cobra.Command
 	open   opener
 	config func() (daemon.Config, error)
 	target target
 	asJSON *bool
-	slow   bool // it may take longer than timeout
+	slow   bool // true if the command is exempt from timeout
 
-	email, id *string // of withUser
-	who       bool    // id has the text of --who
+	email, id *string // the values of -e and -i; see addUser
+	who       bool    // true if id holds the text of --who, which need not be an id
 }
 
+// newCommand gives c the argument DIR, and the flags that all commands share.
 func newCommand(open opener, c *cobra.Command) *subcommand {
 	name, flags, _ := strings.Cut(c.Use, " ")
 	c.Use = name + " [DIR] " + flags
@@ -147,7 +151,7 @@ func newCommand(open opener, c *cobra.Command) *subcommand {
 	c.Flags().StringVar(&s.target.profile, "profile", "",
 		"`NAME` of the profile with keys and endpoint, as for the AWS tools")
 	if err := c.Flags().SetAnnotation("profile", config.Other, nil); err != nil {
-		panic(err) // the flag is one line above
+		panic(err) // cannot happen: the flag is defined just above
 	}
 	config.Rename(c.Flags(), "profile", "aws-profile")
 	s.asJSON = c.Flags().Bool("json", false, "print JSON")
@@ -177,11 +181,12 @@ func (s *subcommand) addUser() {
 // require makes a flag required.
 func (s *subcommand) require(flag string) {
 	if err := s.MarkFlagRequired(flag); err != nil {
-		panic(err) // the flag does not exist
+		panic(err) // a programming mistake: the flag does not exist
 	}
 }
 
-// run sets the function of the command.
+// run makes f the function of the command, and returns the finished command. Before the command
+// calls f, it opens a client for the store that the arguments name.
 func (s *subcommand) run(f func(ctx context.Context, c *client) error) *cobra.Command {
 	s.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if err := s.takeDir(args); err != nil {
@@ -203,7 +208,8 @@ func (s *subcommand) run(f func(ctx context.Context, c *client) error) *cobra.Co
 			return err
 		}
 		if s.target.config.Log == "info" && !cmd.Flags().Changed("log") {
-			s.target.config.Log = "error" // people and scripts read the output
+			// Log only errors, so that the log does not clutter what people and scripts read.
+			s.target.config.Log = "error"
 		}
 		c, err := s.open(ctx, s.target)
 		if err != nil {
@@ -218,15 +224,17 @@ func (s *subcommand) run(f func(ctx context.Context, c *client) error) *cobra.Co
 	return s.Command
 }
 
-// takeDir reads the argument DIR. A stray word must not pass for it, and neither must an endpoint
-// get a change that is meant for the directory.
+// takeDir reads the argument DIR. It refuses a DIR that is no store, so that a stray word is not
+// taken for one. It also refuses DIR together with an endpoint, which could otherwise get a change
+// that is meant for the directory.
 func (s *subcommand) takeDir(args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
 	s.target.mount = cli.StoreIn(args[0])
 	switch {
-	case s.Flag(cli.MountFlag).Value.String() != "": // with that flag, an endpoint wins
+	case s.Flag(cli.MountFlag).Value.String() != "":
+		// The directory comes from --mount. That flag may be combined with an endpoint, which wins.
 		return nil
 	case s.target.endpoint != "" || s.target.profile != "":
 		return cli.Usage(fault.New(fault.Invalid, "%s names a store, and so does --endpoint-url or --aws-profile: "+
@@ -237,7 +245,7 @@ func (s *subcommand) takeDir(args []string) error {
 	return cli.Usage(daemon.IsStore(s.target.mount))
 }
 
-// runForUser is run for a command about the user that the flags name.
+// runForUser is like run, but first looks up the user that the flags name, and passes them to f.
 func (s *subcommand) runForUser(f func(ctx context.Context, c *client, u *admin.User) error) *cobra.Command {
 	return s.run(func(ctx context.Context, c *client) error {
 		u, err := s.user(ctx, c)
@@ -248,7 +256,7 @@ func (s *subcommand) runForUser(f func(ctx context.Context, c *client, u *admin.
 	})
 }
 
-// checkVolume returns an error when an endpoint serves another volume than the one that was named.
+// checkVolume returns an error if --volume is given, and the endpoint serves another volume.
 func (s *subcommand) checkVolume(ctx context.Context, c *client) error {
 	want := s.target.config.Volume
 	if want == "" || c.mount != "" {

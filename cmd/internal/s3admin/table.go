@@ -16,12 +16,13 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// table is text for people, in columns: a list below its headings, or values beside their labels.
+// table is text for people, as rows of cells. It is either a list below a row of headings, or rows
+// of a label and a value.
 type table [][]string
 
 func (t *table) add(cells ...string) { *t = append(*t, cells) }
 
-// print prints a table, or a value if the user has asked for JSON.
+// print prints value as JSON if --json is given, and otherwise the table.
 func (s *subcommand) print(value any, t table) error {
 	if *s.asJSON {
 		return writeJSON(s.OutOrStdout(), value)
@@ -45,12 +46,12 @@ func (t table) write(out io.Writer) error {
 }
 
 // forPeople reports whether a command of ostor admin writes text to a terminal. It then prints
-// names, headings and units in place of the released text, which scripts parse.
+// names, headings and units, instead of the fixed columns that scripts parse.
 func (s *subcommand) forPeople() bool {
 	return !*s.asJSON && progress.IsTerminal(s.OutOrStdout())
 }
 
-// shown returns the name of an id on a terminal, and otherwise the id.
+// shown returns how to print an account or user: by name on a terminal, and otherwise by id.
 func (s *subcommand) shown(ctx context.Context, c *client, id string) string {
 	if !s.forPeople() {
 		return id
@@ -58,8 +59,9 @@ func (s *subcommand) shown(ctx context.Context, c *client, id string) string {
 	return c.namesOf(ctx, id).Of(id)
 }
 
-// namesOf returns the names of ids. A list is worth more than its names, so after an error it
-// returns those that it has. An endpoint of an older release has none.
+// namesOf returns the names of the accounts and users with some ids. It ignores errors, and returns
+// the names that it has, because a list with ids is better than no list. An endpoint of an older
+// release gives no names.
 func (c *client) namesOf(ctx context.Context, ids ...string) admin.Names {
 	if c.names == nil {
 		c.names = admin.Names{}

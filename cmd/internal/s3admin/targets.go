@@ -106,7 +106,8 @@ func listTargets(open opener) *cobra.Command {
 	})
 }
 
-// withTarget makes a command that sends one request about a target.
+// withTarget returns a command that sends one request about the event target that --name names.
+// state is the word that it prints with --json after a success.
 func withTarget(open opener, method, path, state string, c *cobra.Command) *cobra.Command {
 	s := newCommand(open, c)
 	name := s.targetFlag()

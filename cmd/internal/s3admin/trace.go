@@ -69,7 +69,8 @@ a user's keys show their own requests.`,
 	s.MarkFlagsMutuallyExclusive("slow", "slower-than")
 	s.MarkFlagsMutuallyExclusive("id", "follow")
 	s.PreRunE = func(*cobra.Command, []string) (err error) {
-		f.ID, f.AccessKey = parse.Trim(f.ID), parse.Trim(f.AccessKey)
+		f.ID = parse.Trim(f.ID)
+		f.AccessKey = parse.Trim(f.AccessKey)
 		f.SetAddress(*address)
 		switch {
 		case *address != "" && f.Bucket == "":
@@ -102,12 +103,16 @@ a user's keys show their own requests.`,
 		if o.Unknown != nil && !errors.Is(o.Unknown, fault.NotFound) {
 			return o.Unknown
 		}
-		o.JSON, o.Out, o.Err, o.Ask = *s.asJSON, s.OutOrStdout(), s.ErrOrStderr(), askRequests(c)
+		o.JSON = *s.asJSON
+		o.Out = s.OutOrStdout()
+		o.Err = s.ErrOrStderr()
+		o.Ask = askRequests(c)
 		return trace.Run(ctx, o)
 	}))
 }
 
-// askRequests returns the function for [requests.NewSearch], and for watches.
+// askRequests returns the function that sends a query for requests to the store. It serves both
+// [requests.NewSearch] and the watch for new requests.
 func askRequests(c *client) requests.Ask {
 	return requests.WithOlderEndpoints(func(ctx context.Context, q *requests.Query) (requests.Answer, error) {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -124,21 +129,30 @@ func usage(format string, args ...any) error {
 	return cli.Usage(fault.New(fault.Invalid, format, args...))
 }
 
-// tracedUser returns the filter for what somebody has typed as a user. With a name that does not
-// exist it also returns an error, so that a typo does not look like silence. An access key stays,
-// because it selects fewer requests than its user. So does a text that the caller may not look up.
+// tracedUser turns the text of --user into the value of the filter. A name or an address becomes
+// the user's id. An access key stays as it is, because it selects fewer requests than its user. The
+// text also stays if the caller has no right to look it up.
+//
+// For a name that does not exist, tracedUser returns the text and an error, so that the user does
+// not mistake a typo for a lack of requests.
 func tracedUser(ctx context.Context, c *client, text string) (string, error) {
-	if text == "" || account.IsMadeByOstor(text) { // such a key may be temporary or deleted
+	// Do not look up a key that ostor has generated, because it may be temporary or deleted.
+	if text == "" || account.IsMadeByOstor(text) {
 		return text, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if c.mount == "" { // a refusal would go to the audit log
-		if a, err := call[requests.Answer](ctx, c, http.MethodPost, admin.RequestsPath,
-			&requests.Query{Limit: 1, Since: time.Now()}); err != nil || !a.Operator {
+
+	// Only an operator may look names up, and a refused lookup would go to the audit log. So first
+	// ask the endpoint whether the caller is an operator.
+	if c.mount == "" {
+		probe := &requests.Query{Limit: 1, Since: time.Now()}
+		a, err := call[requests.Answer](ctx, c, http.MethodPost, admin.RequestsPath, probe)
+		if err != nil || !a.Operator {
 			return text, nil //nolint:nilerr // the trace itself reports it
 		}
 	}
+
 	who, err := admin.FindWho(ctx, c.do, text)
 	if errors.Is(err, fault.NotFound) || errors.Is(err, fault.Invalid) {
 		return text, err
@@ -146,5 +160,7 @@ func tracedUser(ctx context.Context, c *client, text string) (string, error) {
 	if strings.EqualFold(text, who.Account) || strings.EqualFold(text, who.User) || who.IsQualified(text) {
 		return who.ID, nil
 	}
-	return text, nil // also while the name servers are away
+	// The text is an access key or the like, or the lookup has failed because the name servers are
+	// unreachable.
+	return text, nil
 }
