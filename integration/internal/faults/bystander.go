@@ -18,18 +18,22 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// bystander is a client whose requests need nothing of the victim. It uploads to buckets whose keys
-// are on the other hosts, and reads what it has uploaded since the fault.
+// bystander is a client whose requests do not depend on the victim, which is the host that the
+// fault hits. It uploads to buckets whose keys are on the other hosts. After the fault it also
+// reads each upload back, because only then is the object certain not to be on the victim.
 type bystander struct {
 	afterFault atomic.Bool
 	cancel     context.CancelFunc
 	working    sync.WaitGroup
-	report     workload.Report // complete after stop
+	report     workload.Report // complete once stop has returned
 }
 
-// bystanderBytes is too large for a name server to keep, so each upload needs an object server.
+// bystanderBytes is the size of the bystander's objects. They are too large for a name server to
+// embed, so each upload needs an object server.
 const bystanderBytes = 140_000
 
+// startBystander starts a bystander, which sends requests through the observer's gateway until it
+// is stopped.
 func (x *Trial) startBystander(row Row) *bystander {
 	buckets := x.bucketsBesideVictim(row)
 	client := x.observer.Client()
@@ -50,7 +54,8 @@ func (x *Trial) startBystander(row Row) *bystander {
 	return b
 }
 
-// after returns a cause that also tells the bystander of the fault.
+// after wraps the function that causes a fault, so that the bystander learns when the fault has
+// happened.
 func (b *bystander) after(cause func(*Trial)) func(*Trial) {
 	return func(x *Trial) {
 		cause(x)
@@ -73,12 +78,15 @@ func (b *bystander) stop() {
 	b.working.Wait()
 }
 
-// bucketsBesideVictim makes some buckets whose keys without a slash are not on the victim. The
-// records of the buckets may be there, because those have a second copy.
+// bucketsBesideVictim creates four buckets whose top-level keys, those without a slash, are on
+// other hosts than the victim. The records of the buckets themselves may be on the victim, because
+// each record has a second copy.
 func (x *Trial) bucketsBesideVictim(row Row) (names []string) {
 	newest := x.observer.Run("cd " + rig.Quote(x.observer.Dir()) + "/volumes/*; cat $(ls -d 0* | tail -n 1)")
 	volume, err := discovery.DecodeVolume([]byte(strings.TrimSpace(newest) + "\n"))
 	must.Succeed(x.t, err)
+
+	// Collect the slots that become unavailable with the victim.
 	var lost cluster.SlotSet
 	for _, server := range x.observer.Services().OfType("NS").On(x.victim) {
 		id, err := cluster.ParseID(server.ID)
@@ -90,6 +98,9 @@ func (x *Trial) bucketsBesideVictim(row Row) (names []string) {
 			}
 		}
 	}
+
+	// The slot of a key depends on the id of its bucket, so create buckets until enough of them
+	// fit.
 	for i := 0; len(names) < 4; i++ {
 		name := fmt.Sprintf("bystander-%s-%d", row.Name, i)
 		x.observer.Client().Put("/"+name, "")

@@ -9,10 +9,10 @@
 //     says (package promise).
 //  4. If the fault costs the victim its servers, the other hosts must take them over, but only
 //     after the leases have ended. They must then serve all data without the victim.
-//  5. It repairs the fault, as the advice of ostor status says. Former owners must end.
+//  5. It repairs the fault, as ostor status advises. The victim's former servers must exit.
 //  6. All must be well again, and the history of each key must be linearizable.
 //
-// The clients repeat no request, and no request to a gateway that the fault spares may fail. Each
+// The clients retry no request, and no request to a gateway that the fault spares may fail. Each
 // step under load leaves a report with the longest time that a client has waited.
 //
 // To add a fault, add a row to table.go, and run `make faults FAULTS=NAME` and `make docs`.

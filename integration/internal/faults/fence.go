@@ -21,15 +21,17 @@ func (s *Site) allowFencing() {
 	s.watch.Well()
 }
 
-// returnAfterFence wakes a host that was fenced although it was alive. ostor status must say what
-// to do, on that host and on the others. After these steps ostor must return by itself.
+// returnAfterFence wakes a host that was fenced although it was alive. ostor status must advise a
+// new mount, both on that host and on the others. Once the host has the new mount, ostor must serve
+// there again without further help.
 func (x *Trial) returnAfterFence() {
 	const advice = "umount -l"
 	x.observer.Await("{ ostor status || true; } | tr -s '\\n ' ' ' | grep 'have fenced it.*" + advice + "'")
 	must.Succeed(x.t, x.storage().Thaw(x.victim.Number-1))
 	x.victim.Signal(syscall.SIGCONT)
 	x.Poll.Until(x.t, "the advice on the fenced host", func() bool {
-		printed, _ := x.victim.Try("ostor status 2>&1") // the exit code is that of status
+		// ostor status fails whenever it reports a problem, so its exit code is ignored.
+		printed, _ := x.victim.Try("ostor status 2>&1")
 		return strings.Contains(strings.Join(strings.Fields(printed), " "), advice)
 	})
 	x.victim.MendMount()

@@ -29,8 +29,8 @@ func (x *Trial) cutPower() {
 	x.checkNotWell()
 }
 
-// cutPowerInHeartbeat cuts the power, and leaves what a cut in the middle of a heartbeat leaves: an
-// empty file with the next number.
+// cutPowerInHeartbeat simulates a power cut while the victim writes a heartbeat. It cuts the power,
+// and then creates an empty heartbeat file with the next sequence number.
 func (x *Trial) cutPowerInHeartbeat() {
 	host := x.victimID()
 	x.victim.CutPower(x.options.Seed)
@@ -41,7 +41,8 @@ func (x *Trial) cutPowerInHeartbeat() {
 	for {
 		seq++
 		f, err := fsys.Create(discovery.HostsDir + "/" + host.String() + "/" + fsbackend.GenerationName(seq))
-		if errors.Is(err, fs.ErrExist) { // the listing came from the cache of the mount
+		if errors.Is(err, fs.ErrExist) {
+			// LastHeartbeat has seen a stale directory listing from the cache of the mount.
 			continue
 		}
 		must.Succeed(x.t, err)
@@ -51,10 +52,13 @@ func (x *Trial) cutPowerInHeartbeat() {
 	x.checkNotWell()
 }
 
-// awaitReturn waits until the victim serves again, and its former servers have ended by themselves.
+// awaitReturn waits until the victim serves again, and the processes of its former servers have
+// exited by themselves.
 func (x *Trial) awaitReturn() {
 	x.AwaitServing()
-	if !x.options.Slow { // after the reboot of a virtual machine, new processes can have the same ids
+	// Slow hosts are virtual machines. After their reboot, new processes can have the ids of the
+	// old ones, so the wait might never end.
+	if !x.options.Slow {
 		x.victim.AwaitEnd(x.formerOwners...)
 	}
 }
@@ -71,7 +75,7 @@ func (x *Trial) addHost() {
 	x.AwaitBalance()
 }
 
-// drain moves all servers away from the victim, whose gateway goes on.
+// drain moves all servers away from the victim. The victim's gateway keeps running.
 func (x *Trial) drain() {
 	x.observer.Run("ostor ctl drain-host " + x.victim.Name)
 	x.AwaitTakeover(x.victim)

@@ -13,9 +13,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// checkCutOff checks that the victim's gateway sends load balancers and clients elsewhere. The
-// listings of all buckets need all name servers. They may succeed for some time, but must not be
-// held.
+// checkCutOff checks that the victim's gateway answers load balancers and clients with 503, so that
+// they go elsewhere. It lists the buckets of the workload in turn, which together need all name
+// servers. These listings may succeed for some time, but the gateway must not hold them.
 func (x *Trial) checkCutOff() {
 	x.victim.AwaitReadiness(http.StatusServiceUnavailable)
 	const halfOfHold = 90 * time.Second
@@ -32,8 +32,8 @@ func (x *Trial) checkCutOff() {
 	})
 }
 
-// repairNetwork connects the victim again. Its gateway must have stayed alive, and the victim
-// itself must know what is wrong.
+// repairNetwork connects the victim again. Before that, it checks that the victim's gateway still
+// runs, and that ostor status on the victim reports the lost network.
 func (x *Trial) repairNetwork() {
 	x.advised("repair its network")
 	x.observer.AwaitActive(3 * len(x.Hosts)) // two servers and a gateway for each host
@@ -41,7 +41,8 @@ func (x *Trial) repairNetwork() {
 	x.victim.Isolated.Connect()
 }
 
-// breakLink drops the packets from the victim to the third host. The observer reaches both.
+// breakLink drops the packets from the victim to the third host. The observer still reaches both
+// hosts.
 func (x *Trial) breakLink() {
 	route := "blackhole " + x.third.Isolated.Address
 	x.victim.Isolated.IP("route add " + route)
@@ -50,10 +51,12 @@ func (x *Trial) breakLink() {
 
 var nameServerPort = regexp.MustCompile(`(?m)^NS .*:(\d+)$`)
 
-// blockReports begins a download through the victim, and closes the ports of all name servers for
-// the gateway there. The client does not read, so the download lasts.
+// blockReports keeps the victim's gateway from reporting a running download to the name servers. It
+// starts the download, and then blocks the ports of all name servers on the victim. The client does
+// not read the body, so the download stays open.
 func (x *Trial) blockReports() {
-	// An agent would restart a name server that it can't reach, which then has a new and open port.
+	// Move the name servers off the victim first. Its agent would restart a name server that it
+	// can't reach, and the new process would listen on a port that is not blocked.
 	x.drain()
 	x.watch.Well()
 	client := x.victim.Client()

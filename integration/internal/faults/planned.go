@@ -10,8 +10,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// keepAsking runs ostor status again and again, until the caller stops it. The status must never be
-// DOWN or UNKNOWN.
+// keepAsking runs ostor status in a loop, until the caller calls stop. The test fails if the status
+// is ever DOWN or UNKNOWN, which are the exit codes above 1.
 func (x *Trial) keepAsking() (stop func()) {
 	stopped := make(chan struct{})
 	var asking sync.WaitGroup
@@ -34,8 +34,9 @@ func (x *Trial) keepAsking() (stop func()) {
 	}
 }
 
-// stopForGood stops the agent of the victim, which is only a note at first. It then dates the last
-// heartbeat back, so that nobody has to wait for the end of the time that a reboot may take.
+// stopForGood simulates an agent that was stopped cleanly and has not come back. At first, ostor
+// status only notes such a stop, because the host may be rebooting. The function then backdates the
+// last heartbeat, so that the test need not wait until the time for a reboot has passed.
 func (x *Trial) stopForGood() {
 	x.victim.StopAgent()
 	x.AwaitTakeover(x.victim)
@@ -55,12 +56,14 @@ func (x *Trial) killInMaintenance() {
 	x.observer.Run("ostor cluster maintenance " + x.victim.Name + " --for 1h")
 	x.watch.Quiet("host-maintenance")
 	x.victim.Kill()
-	x.checkNotWell() // clients miss its servers until the takeover
+	// The victim's servers are unavailable until the takeover, even during maintenance.
+	x.checkNotWell()
 	x.AwaitTakeover(x.victim)
 	x.watch.Quiet("host-silent")
 	x.observer.Run("ostor cluster maintenance " + x.victim.Name + " --end")
 }
 
-// stoppedTooLong is the report of a host that has not come back from a clean stop.
+// stoppedTooLong is what ostor status must report for a host that has not come back from a clean
+// stop.
 var stoppedTooLong = promise.Row{State: promise.Degraded, Check: "host-stopped", Alert: "OstorHostDown",
 	Says: "the agent of host host3 does not run", Within: health.RestartLimit + time.Minute}

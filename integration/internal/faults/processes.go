@@ -15,8 +15,8 @@ func (x *Trial) killServices(pids []int) {
 	x.victim.AwaitEnd(pids...)
 }
 
-// freezeService stops the first of some processes of the victim, and waits until the agent has
-// killed it. Until then, the status must not say that all is well.
+// freezeService sends SIGSTOP to the first process in pids, and waits until the victim's agent has
+// killed that process. As long as the process exists, ostor status must not say that all is well.
 func (x *Trial) freezeService(pids []int) {
 	if len(pids) == 0 {
 		x.t.Fatalf("%s has no process to freeze", x.victim.Name)
@@ -28,7 +28,8 @@ func (x *Trial) freezeService(pids []int) {
 	x.victim.AwaitEnd(pids[0])
 }
 
-// failSync lets the next sync of a log fail. Its server must end.
+// failSync makes the next sync of any redo log fail, and waits until the server of that log has
+// exited.
 func (x *Trial) failSync() {
 	before := x.describeProcesses()
 	x.Simulator().Ctl("fail --host all --ops datasync --name log-* --count 1")

@@ -12,17 +12,18 @@ import (
 )
 
 const (
-	quotaRoom    = 32 << 20 // free space when the limit is set
-	quotaDeletes = 40       // objects that are deleted while the quota is full
-	quotaReads   = 20       // objects that are read while the quota is far exceeded
+	quotaRoom    = 32 << 20 // the bytes that are still free when the quota is set
+	quotaDeletes = 40       // how many objects are deleted while the quota is full
+	quotaReads   = 20       // how many objects are read while the quota is far exceeded
 )
 
-// fillQuota fills the quota of ostor's directory. Deletes must go on then. After that it sets the
-// limit far below the used space for 30 s, because some file systems then refuse every write, even
-// an overwrite. Reads must go on then.
+// fillQuota fills the quota of ostor's directory, and checks that deletes still work. It then sets
+// the quota far below the used space for 30 s, and checks that reads still work. In that state some
+// file systems refuse every write, even an overwrite.
 func (x *Trial) fillQuota() {
 	for n := range quotaDeletes + quotaReads {
-		must.Succeed(x.t, x.Load.Put(x.t.Context(), n%len(x.Hosts), quotaKey(n), 1000+n%2*10_000))
+		size := 1000 + (n%2)*10_000 // a name server embeds every second object
+		must.Succeed(x.t, x.Load.Put(x.t.Context(), n%len(x.Hosts), quotaKey(n), size))
 	}
 	dir := x.victim.Dir()
 	used, err := x.storage().Used(dir)
@@ -50,6 +51,7 @@ func (x *Trial) fillQuota() {
 
 func quotaKey(n int) string { return fmt.Sprintf("quota%d/key", n) }
 
+// writeUntilFull uploads objects of 1 MiB until a gateway answers 507 Insufficient Storage.
 func (x *Trial) writeUntilFull() {
 	for n := range 1 << 10 {
 		full := false
@@ -69,7 +71,8 @@ func (x *Trial) writeUntilFull() {
 	x.t.Fatal("the quota is not full after 1 GiB")
 }
 
-// insist sends a request to one gateway after the other until it succeeds.
+// insist retries a request, each time with the next gateway, until it succeeds. The test fails
+// after the timeout.
 func (x *Trial) insist(what string, timeout time.Duration, request func(ctx context.Context, gateway int) error) {
 	ctx, cancel := context.WithTimeout(x.t.Context(), timeout)
 	defer cancel()

@@ -10,29 +10,32 @@ import (
 
 // Row is a fault, what it may do to a cluster, and its repair.
 type Row struct {
-	Name   string // chooses the row on a command line
-	Fault  string // says what happens, in reports and in the manual
-	Only   Kind   // of the sites that can have the fault; "" = all
+	Name   string // selects the row on a command line
+	Fault  string // describes the fault in reports and in the manual
+	Only   Kind   // the only kind of site that can have this fault; "" for all kinds
 	Effect Effect
 
-	// Status is how ostor must report the fault, with host3 for the name of the victim. Rows that
-	// have it are in the manual. Its field Fault stays empty.
+	// Status says how ostor must report the fault. In its text, host3 stands for the name of the
+	// victim. The manual lists the rows that have a Status. Leave Status.Fault empty: it is copied
+	// from Fault.
 	Status promise.Row
 
 	Prepare func(*Site) // runs before the victim is chosen; may be nil
 	Cause   func(*Trial)
-	Repair  func(*Trial) // nil = the cluster needs no help
+	Repair  func(*Trial) // nil if the cluster recovers without help
 
-	Balanced    bool // the fault must not begin while servers move between hosts
-	Bystander   bool // a further client measures the requests that need nothing of the lost host
-	EachHost    bool // each host is the victim in turn
-	NoTransfers bool // the load has no large transfers, which cost much processor time
-	Idle        bool // there is no load
-	Planned     bool // the status must never be DOWN or UNKNOWN meanwhile
-	MayFail     bool // requests may fail at all gateways
-	Final       bool // the cluster has other hosts afterwards, so it serves no further row
+	Balanced    bool // wait until no server moves between hosts before causing the fault
+	Bystander   bool // add a client that measures requests which do not depend on the victim
+	EachHost    bool // repeat the fault with each host as the victim
+	NoTransfers bool // leave the large transfers, which cost much CPU time, out of the load
+	Idle        bool // cause the fault without any load
+	Planned     bool // the fault is planned work, so the status must never be DOWN or UNKNOWN
+	MayFail     bool // requests may fail at all gateways, not only at the victim's
+	Final       bool // the fault adds or removes a host, so the cluster can't be used for another row
 
-	Then *Row // a further fault, which needs the state that this one leaves
+	// Then is a second fault that follows this one, because it needs the state that this one
+	// leaves.
+	Then *Row
 }
 
 // Kind is a kind of [Site].
@@ -50,16 +53,17 @@ const (
 type Effect int
 
 const (
-	// Delay lets requests wait, but all gateways answer them.
+	// Delay means that requests have to wait, but all gateways answer them.
 	Delay Effect = iota
-	// GatewayLost lets the requests to the victim's gateway fail.
+	// GatewayLost means that requests to the victim's gateway fail.
 	GatewayLost
-	// HostLost also makes other hosts take over the victim's servers.
+	// HostLost means that the victim's gateway is lost, and that other hosts take over the victim's
+	// servers.
 	HostLost
 )
 
-// Choose returns the rows for a kind of site, in the order of the table. Commas separate the names,
-// and "" means all rows.
+// Choose returns the named rows for a kind of site, in the order of the table. names is a list with
+// commas, or "" for all rows.
 func Choose(kind Kind, names string) ([]Row, error) {
 	var rows []Row
 	var known []string
@@ -91,6 +95,7 @@ func Manual() (rows []promise.Row) {
 	return rows
 }
 
+// statusFor returns what ostor status must report if the fault hits the named host.
 func (r Row) statusFor(victim string) promise.Row {
 	status := r.Status
 	status.Fault = r.Fault

@@ -13,24 +13,25 @@ import (
 	"ostor/integration/internal/workload"
 )
 
-// Site is a running cluster with clients and an operator. It takes one fault after the other.
+// Site is a running cluster with clients and an operator. Tests cause one fault after the other in
+// it.
 type Site struct {
 	*rig.Cluster
 	Load *rig.Load
 
 	t        rig.T
 	options  Options
-	unit     time.Duration  // N of the profile; a host is suspected after 4N
-	watch    *promise.Watch // nil if the hosts are slow
-	observer *rig.Host      // where the operator works
+	unit     time.Duration  // the lease profile's unit of time, N; a silent host is suspected after 4N
+	watch    *promise.Watch // checks what ostor reports; nil with Options.Slow
+	observer *rig.Host      // the host on which the operator runs commands
 }
 
 // Options are the choices for a site.
 type Options struct {
-	Profile string // of the leases
+	Profile string // the lease profile: auto, fast, default or safe
 	Seed    uint64
 	// Slow says that the hosts are virtual machines that are too slow for the times that ostor
-	// promises. The load is small then, and nobody checks the status.
+	// promises. The site then runs a small load, and does not check the status.
 	Slow bool
 }
 
@@ -50,8 +51,9 @@ func Start(t rig.T, c *rig.Cluster, o Options) *Site {
 	s := &Site{Cluster: c, t: t, options: o, unit: profile.N, observer: c.Hosts[0]}
 	c.Set("profile", o.Profile)
 	c.Set("garbage-delay", garbageDelay)
-	// MooseFS locks the chunks of a lost client for 120 s, and on a busy machine any takeover can
-	// outlast the default. The reports say how long requests have really waited.
+	// Let gateways hold requests for longer than by default. MooseFS locks the chunks of a lost
+	// client for 120 s, and on a busy machine any takeover can outlast the default. The reports say
+	// how long requests have really waited.
 	c.Set("hold-for", "3m")
 	if o.Slow {
 		c.Start(len(c.Hosts), len(c.Hosts))
@@ -80,7 +82,8 @@ func Start(t rig.T, c *rig.Cluster, o Options) *Site {
 	return s
 }
 
-// leastTakeover returns a time that each takeover exceeds, because it waits for the former owner.
+// leastTakeover returns a lower bound for the duration of a takeover, which has to wait until the
+// lease of the former owner has expired.
 func (s *Site) leastTakeover() time.Duration {
 	if s.options.Profile == "auto" {
 		return lease.Profile{N: s.unit}.Short().Wait()
@@ -109,9 +112,11 @@ func (s *Site) status() (printed string, exitCode int) {
 }
 
 func (s *Site) statusJSON() string {
-	printed, _ := s.observer.Try("ostor status --json 2>/dev/null") // the exit code is that of status
+	// ostor status fails whenever it reports a problem, so its exit code is ignored.
+	printed, _ := s.observer.Try("ostor status --json 2>/dev/null")
 	return printed
 }
 
-// garbageDelay is so short that freed blocks are used again during a fault.
+// garbageDelay is the value of the setting garbage-delay. It is so short that freed blocks are
+// reused during a fault.
 const garbageDelay = "1s"

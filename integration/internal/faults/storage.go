@@ -15,11 +15,13 @@ type Storage interface {
 	// LoseServer kills a storage server, and ReturnServer starts it again.
 	LoseServer() error
 	ReturnServer() error
-	// Used returns the lowest quota of a directory that would not be full now.
+	// Used returns the bytes that count against the quota of a directory: the lowest quota that
+	// would not be full now.
 	Used(dir string) (int64, error)
 	// SetQuota limits the bytes in a directory. 0 means no limit.
 	SetQuota(dir string, bytes int64) error
-	// AllowFencing makes the key for fencing. It returns the variables with which agents find it.
+	// AllowFencing creates the key for fencing. It returns the environment variables with which
+	// agents find the key.
 	AllowFencing() (variables []string, _ error)
 }
 
@@ -34,8 +36,9 @@ func (s *Site) storage() Storage {
 	return storage
 }
 
-// stall stops the file system for at least a minute. No process may end, and no service may be
-// claimed.
+// stall makes the file system hang on all hosts for at least a minute. The repair that it leaves in
+// x.undo ends the stall, and checks that no process has exited and no service has changed its
+// owner.
 func (x *Trial) stall() {
 	owners := func() string {
 		const newestClaims = `/services; for d in */gen; do ls $d/*.claim | tail -n 1; done`
@@ -48,7 +51,9 @@ func (x *Trial) stall() {
 	x.undo = func() {
 		time.Sleep(time.Until(end))
 		x.EndStall()
-		time.Sleep(5 * x.unit) // agents would have suspected a host by now
+		// Agents suspect a silent host after four units, so a wrong takeover would have begun after
+		// five.
+		time.Sleep(5 * x.unit)
 		if after := owners(); after != before {
 			x.t.Errorf("the processes and claims were\n%s\nand are after the stall\n%s", before, after)
 		}
@@ -59,26 +64,29 @@ func (x *Trial) loseStorageServer() {
 	must.Succeed(x.t, x.storage().LoseServer())
 	time.Sleep(20 * time.Second)
 	must.Succeed(x.t, x.storage().ReturnServer())
-	time.Sleep(5 * time.Second) // clients write while the server catches up
+	time.Sleep(5 * time.Second) // let clients write while the storage server catches up
 }
 
-// readAllFiles needs the directory of the store, a file that it makes after each round, and a
-// command for the end of a round.
+// readAllFiles is the template of a script that reads all files of all services in a background
+// loop. Its arguments are the directory of the store, a file that the script touches after each
+// round, and a command that it runs after each round.
 //
 // On ceph-fuse a read can hang for ever if another host opens the file for writing at the same
-// time, because the client wants to drop a page that the read has locked. So each reader has 5 s.
+// time, because the client wants to drop a page that the read has locked. So each cat is killed
+// after 5 s.
 const readAllFiles = `while :; do
 	find %s/services -type f -exec timeout -s KILL 5 cat {} \; || true
 	touch %s
 	%s
 done >/dev/null 2>&1 &`
 
-// startReaders lets each host read all files of all services again and again, as a backup does. So
-// the files are in the page cache of each host. The readers go on during all later rows.
+// startReaders makes each host read all files of all services in a loop, as a backup does. That
+// puts the files into the page cache of each host. The readers keep running during all later rows.
 func (x *Trial) startReaders() {
 	next := "sleep 1"
 	if x.options.Slow {
-		next = "break" // a reader would take most of the processor
+		// Read only once, because a loop would take most of the CPU of a slow host.
+		next = "break"
 	}
 	mark := func(h *rig.Host) string { return rig.Quote(h.Plain.LocalDir + "/read") }
 	for _, h := range x.Hosts {
@@ -93,5 +101,6 @@ func (x *Trial) startReaders() {
 			x.t.Fatal(fmt.Errorf("%w: %s cannot read all files", ErrStorage, h.Name))
 		}
 	}
-	time.Sleep(5 * time.Second) // new data is then in places that the readers have in their caches
+	// Give the clients time to write new data to pages that the readers have cached.
+	time.Sleep(5 * time.Second)
 }

@@ -7,9 +7,9 @@ import (
 	"ostor/integration/internal/promise"
 )
 
-// table has all faults. Final ones come last.
+// table has all faults. The rows with Final come last, because they change the cluster's hosts.
 var table = []Row{
-	// Single processes.
+	// Faults of single processes.
 	{
 		Name: "service", Fault: "a server crashes",
 		Status: mended(""),
@@ -43,7 +43,7 @@ var table = []Row{
 		},
 	},
 
-	// The configuration service.
+	// Faults of the configuration service.
 	{
 		Name: "replica", Fault: "a replica of the configuration ends", Only: Simulated, EachHost: true,
 		NoTransfers: true,
@@ -51,7 +51,8 @@ var table = []Row{
 			"OstorDegraded"),
 		Cause: func(x *Trial) { x.victim.Run("systemctl stop ostor-cfgd") },
 		Repair: func(x *Trial) {
-			x.observer.Run("ostor ctl drain-host host1; ostor ctl undrain-host host1") // changes still work
+			// The configuration must still accept changes without one replica.
+			x.observer.Run("ostor ctl drain-host host1; ostor ctl undrain-host host1")
 			x.runAdvisedSystemctl()
 		},
 	},
@@ -71,7 +72,7 @@ var table = []Row{
 		},
 	},
 
-	// Parts of the network.
+	// Faults of a part of the network.
 	{
 		Name: "link", Fault: "the link between two hosts breaks", Only: Simulated, Idle: true,
 		Status: degraded("link-broken", "can't reach host", 90*time.Second, "OstorDegraded"),
@@ -119,8 +120,9 @@ var table = []Row{
 		},
 	},
 
-	// Power cuts come before the row reader. A lost host that was reading the files of all servers
-	// blocks these servers too, so no request would need nothing of it.
+	// The power cuts must come before the row "reader", whose readers keep running. If a host is
+	// lost while it reads the files of all servers, it blocks all these servers, so the bystander
+	// would have no request that is independent of the victim.
 	{
 		Name: "power", Fault: "a host loses power, and boots again", Effect: HostLost, Balanced: true, Bystander: true,
 		Status: silent("OstorHostDown"),
@@ -131,7 +133,8 @@ var table = []Row{
 		},
 	},
 	{
-		// Fencing stays on, so the later rows show that a stall or the end of ostor fences nobody.
+		// This row leaves fencing on, so the later rows also show that no host is fenced after a
+		// stall or after ostor's processes have died.
 		Name: "fence", Fault: "a host is silent, and is fenced", Only: Real, Effect: HostLost, Balanced: true,
 		Bystander: true,
 		Prepare:   (*Site).allowFencing,
@@ -139,7 +142,7 @@ var table = []Row{
 		Repair:    (*Trial).returnAfterFence,
 	},
 
-	// A stall looks like the loss of all other hosts.
+	// To each host, a stall of the file system looks like the loss of all other hosts.
 	{
 		Name: "stall", Fault: "the file system stalls on all hosts", Balanced: true,
 		Status: promise.Row{State: promise.Unknown, Says: "does the mount hang?", Within: 30 * time.Second,
@@ -193,7 +196,8 @@ var table = []Row{
 		},
 	},
 	{
-		// A real file system may block a takeover for as long as the frozen client has its locks.
+		// Only the gateway counts as lost here, because a real file system may block a takeover for
+		// as long as the frozen client holds its locks.
 		Name: "freeze", Fault: "a host is frozen for a minute", Only: Real, Effect: GatewayLost,
 		Cause: func(x *Trial) {
 			x.victim.Freeze()
@@ -201,7 +205,8 @@ var table = []Row{
 		},
 		Repair: func(x *Trial) { x.victim.Thaw() },
 		Then: &Row{
-			// The mount goes on, so the late writes of the processes reach the file system.
+			// The mount keeps working, so the late writes of the thawed processes reach the file
+			// system.
 			Fault: "only the processes of a host are frozen", Effect: HostLost,
 			Cause:  func(x *Trial) { x.victim.Signal(syscall.SIGSTOP) },
 			Repair: func(x *Trial) { x.victim.Signal(syscall.SIGCONT) },
@@ -250,7 +255,7 @@ var table = []Row{
 		Repair: (*Trial).repairNetwork,
 	},
 
-	// The storage itself.
+	// Faults of the storage itself.
 	{
 		Name: "storage", Fault: "a storage server is away for 20 s", Only: Real, MayFail: true,
 		Cause: (*Trial).loseStorageServer,
@@ -260,7 +265,7 @@ var table = []Row{
 		Cause: (*Trial).fillQuota,
 	},
 
-	// Hosts come and go.
+	// Faults that add or remove a host.
 	{
 		Name: "add", Fault: "a host is added", Only: Simulated, Final: true, Planned: true,
 		Cause: (*Trial).addHost,
@@ -278,7 +283,8 @@ var table = []Row{
 	},
 }
 
-// successorRestarts makes the host that has taken servers over recover from its own new files.
+// successorRestarts is the second fault after a takeover. It kills the host that has taken the
+// servers over, so they must recover from the files that they have written since.
 var successorRestarts = Row{
 	Fault: "the successor is killed, and starts at once", Effect: GatewayLost,
 	Cause:  func(x *Trial) { x.victim.Kill() },
@@ -287,6 +293,7 @@ var successorRestarts = Row{
 
 var cutOff = degraded("host-cut-off", "host host3 is cut off from the network", 90*time.Second, "OstorHostCutOff")
 
+// silent returns the status that is expected when the victim sends no heartbeats.
 func silent(alert string) promise.Row {
 	return degraded("host-silent", "host host3 sends no heartbeats", 90*time.Second, alert)
 }
@@ -295,4 +302,5 @@ func degraded(check, says string, within time.Duration, alert string) promise.Ro
 	return promise.Row{State: promise.Degraded, Check: check, Says: says, Within: within, Alert: alert}
 }
 
+// mended returns the status that is expected for a fault that ostor repairs by itself.
 func mended(alert string) promise.Row { return promise.Mended("", alert) }

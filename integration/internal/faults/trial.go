@@ -11,15 +11,15 @@ import (
 	"ostor/integration/internal/workload"
 )
 
-// Trial is one fault at a site. The functions of a row get it.
+// Trial is one run of a fault at a site. It is the argument of [Row.Cause] and [Row.Repair].
 type Trial struct {
 	*Site
-	victim *rig.Host
-	third  *rig.Host      // neither the victim nor the observer, if there are three hosts
-	advice promise.Advice // of ostor status, for the repair
-	undo   func()         // a cause may leave it for its repair
+	victim *rig.Host      // the host that the fault hits
+	third  *rig.Host      // the host that is neither the victim nor the observer, if there are three
+	advice promise.Advice // what ostor status has advised for the fault
+	undo   func()         // reverts the fault; some causes set it for their repair to call
 
-	formerOwners []int // the processes of the servers that the victim loses
+	formerOwners []int // the process ids of the servers that the victim loses
 }
 
 // Try causes the fault of a row, repairs it, and checks all that the package comment lists.
@@ -87,7 +87,9 @@ func (x *Trial) run(row Row) {
 	})
 }
 
-// loseHost has two runs of the load. The first one must end while the victim is still away.
+// loseHost runs a row in which other hosts take over the victim's servers. It runs the load twice,
+// during the fault and during the repair. In between it verifies all data while the victim is still
+// down.
 func (x *Trial) loseHost(row Row) {
 	var others *bystander
 	report := x.Load.Under(row.Name+": "+row.Fault, x.victim, func() {
@@ -116,6 +118,8 @@ func (x *Trial) loseHost(row Row) {
 	x.Load.Under(row.Name+": the repair", x.victim, func() { x.repair(row) })
 }
 
+// cause causes the fault. If the row has a Status, it then waits until ostor reports the fault, and
+// keeps the advice for the repair.
 func (x *Trial) cause(row Row) {
 	begin := time.Now()
 	if row.Planned && x.watch != nil {
@@ -135,7 +139,8 @@ func (x *Trial) repair(row Row) {
 	x.awaitReturn()
 }
 
-// advised ends the test unless the advice contains some words.
+// advised fails the test unless the advice of ostor status contains the given words. On slow hosts,
+// where nobody reads the status, it does nothing.
 func (x *Trial) advised(words string) {
 	x.t.Helper()
 	if x.watch != nil {
@@ -146,12 +151,13 @@ func (x *Trial) advised(words string) {
 // runAdvisedSystemctl runs the systemctl command of the advice on the victim.
 func (x *Trial) runAdvisedSystemctl() { x.victim.Run(x.advice.Command("systemctl")) }
 
-// checkNotWell checks that not even the first status after the loss of a host says that all is
-// well, or that all hosts work.
+// checkNotWell runs ostor status once, right after the loss of a host. Even this first status must
+// not say that all is well, or that all hosts work.
 func (x *Trial) checkNotWell() {
 	x.t.Helper()
 	out, code := x.status()
-	if code == 0 || strings.Contains(out, fmt.Sprintf("%d of %[1]d work\nname", len(x.Hosts))) {
+	allHostsWork := strings.Contains(out, fmt.Sprintf("%d of %[1]d work\nname", len(x.Hosts)))
+	if code == 0 || allHostsWork {
 		x.t.Errorf("right after the fault, ostor status misses no host, and has the exit code %d:\n%s", code, out)
 	}
 }
