@@ -18,6 +18,7 @@
 //
 // # Goroutines
 //
-// Each [Process] has two: one waits for its end, and one reads its standard output. Both end with
-// the process. Each buffer of output has a lock, and no other lock is taken while it is held.
+// Each [Process] has one goroutine that waits for its exit, and package os/exec runs one for each
+// output that is collected. They end with the process. Each buffer of output has a lock, and no
+// other lock is taken while it is held.
 package harness

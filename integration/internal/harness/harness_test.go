@@ -43,7 +43,8 @@ func TestEarlyEnd(t *testing.T) {
 	}
 }
 
-// The output is whole at the end of a process, even if its last part arrives after the exit.
+// The collected output is complete when Wait returns, even if a child writes its last part after
+// the process has exited.
 func TestLateOutput(t *testing.T) {
 	t.Parallel()
 	p := Start(t, shell(`echo first; (sleep 0.1; echo last) 2>/dev/null &`), syscall.SIGTERM)
@@ -61,7 +62,8 @@ func TestStuckProcess(t *testing.T) {
 	}
 }
 
-// The child has the standard error, so the process ends only if the signal reaches the child too.
+// Stop signals the whole process group. The child here inherits the outputs, so the Process ends
+// only if the signal reaches the child too.
 func TestProcessGroup(t *testing.T) {
 	t.Parallel()
 	cmd := shell(`sh -c 'echo ready; exec sleep 600' & wait`)
@@ -106,8 +108,10 @@ func TestRetry(t *testing.T) {
 
 func TestFreePortsDiffer(t *testing.T) {
 	t.Parallel()
-	if a, b := FreePort(t), FreePort(t); a == b {
-		t.Errorf("got port %d twice", a)
+	first := FreePort(t)
+	second := FreePort(t)
+	if first == second {
+		t.Errorf("got port %d twice", first)
 	}
 }
 

@@ -24,10 +24,11 @@ func Objects(ctx context.Context, c *awss3.Client, in *awss3.ListObjectsV2Input,
 	return all, nil
 }
 
-// Listing is all that a bucket has, by key.
+// Listing has the versions, delete markers and uploads of a bucket, by key.
 type Listing map[string]*Entry
 
-// Entry is all that a key has. The SDK returns versions and delete markers in separate lists.
+// Entry has the versions, delete markers and uploads of one key. Versions and delete markers are in
+// separate lists, as the SDK returns them.
 type Entry struct {
 	Versions []types.ObjectVersion
 	Markers  []types.DeleteMarkerEntry
@@ -83,7 +84,8 @@ func (l Listing) Of(key string) *Entry {
 	return l[key]
 }
 
-// Count returns what the counters of the bucket must say, and its current versions by key.
+// Count returns the usage that the bucket's counters must show, and the current versions, sorted by
+// key.
 func (l Listing) Count() (n admin.ClassUsage, current []types.ObjectVersion) {
 	for _, key := range slices.Sorted(maps.Keys(l)) {
 		e := l[key]

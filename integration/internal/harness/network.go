@@ -20,21 +20,25 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// Free ports are below the range that the kernel hands out, so that no connection takes one while
-// its server starts. They are above the ports that browsers refuse.
+// FindPort chooses from these ports. They are below the kernel's ephemeral range, so that no
+// outgoing connection takes a port while its server starts. They are above the ports that browsers
+// refuse.
 const firstPort, portCount = 11000, 9000
 
-// Each program takes its ports in turn from a random one, so it gets none twice.
+// A test program takes consecutive ports, starting at a random one, so it gets no port twice.
 var (
-	portOffset   = rand.IntN(portCount)
-	portsTaken   atomic.Int64
-	reservations sync.Map // by port: the listener of reserve, which must not be collected
+	portOffset = rand.IntN(portCount)
+	portsTaken atomic.Int64
+	// reservations has the listeners of reserve, by port. It keeps the garbage collector from
+	// closing them.
+	reservations sync.Map
 )
 
-// reserve keeps other test programs away from a port until this one ends. The port itself cannot
-// do that, because it is free before its server starts, and while the server restarts.
+// reserve keeps other test programs away from a port until this program exits, and reports whether
+// it got the port. An abstract unix socket with the port's number serves as the lock. The TCP port
+// itself can't, because it is free before its server starts, and while the server restarts.
 func reserve(port int) bool {
-	if runtime.GOOS != "linux" { // only Linux has sockets without a file
+	if runtime.GOOS != "linux" { // only Linux has abstract sockets
 		return true
 	}
 	l, err := net.Listen("unix", "@ostor-test-port-"+strconv.Itoa(port))
@@ -45,7 +49,8 @@ func reserve(port int) bool {
 	return true
 }
 
-// FindPort returns a free port of 127.0.0.1 for a server that cannot choose one and tell it.
+// FindPort returns a free port of 127.0.0.1. It is for servers that can't choose a port themselves
+// and report it.
 func FindPort() (int, error) {
 	for range portCount {
 		port := firstPort + (portOffset+int(portsTaken.Add(1)))%portCount
@@ -76,7 +81,7 @@ func FreeAddress(t T) string {
 // Loopback returns the address of a port of 127.0.0.1.
 func Loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
 
-// Listen listens on a port of a host's address, for the time of a test.
+// Listen listens on any free port of an IP address, until the test ends.
 func Listen(t T, ip string) *net.TCPListener {
 	t.Helper()
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.ParseIP(ip)})
@@ -94,7 +99,7 @@ func Accepts(address string) error {
 	return c.Close()
 }
 
-// UnixTransport sends all requests to a unix socket.
+// UnixTransport returns a transport that sends all requests to a unix socket.
 func UnixTransport(socket string) *http.Transport {
 	return &http.Transport{DisableKeepAlives: true, DisableCompression: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -104,7 +109,8 @@ func UnixTransport(socket string) *http.Transport {
 
 // Metrics returns the text that a program serves with --metrics unix:SOCKET.
 func Metrics(socket string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second) // the program itself gives up after 10 s
+	// The timeout is longer than the 10 s after which the program itself gives up.
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	reply, err := Request{Method: http.MethodGet, URL: "http://localhost/metrics"}.Send(ctx, UnixTransport(socket))
 	if err == nil && reply.Status != http.StatusOK {

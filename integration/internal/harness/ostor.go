@@ -12,7 +12,7 @@ import (
 // Served is what `ostor serve --json` prints when it is ready.
 type Served struct {
 	Endpoint, Console string
-	Keys              // of the first user
+	Keys              // the keys of the first user
 }
 
 // Served is [Process.WaitServed] for a test.
@@ -50,9 +50,9 @@ func VolumeIn(t T, output string) (v Volume) {
 	return v
 }
 
-// User is a new user.
+// User is a user that a command has just created.
 type User struct {
-	ID string // only the output with --json is searched for it
+	ID string // set only if the command ran with --json
 	Keys
 }
 

@@ -17,7 +17,7 @@ func Children(parent int) (pids []int) {
 	all, _ := filepath.Glob("/proc/[0-9]*/status") // the pattern is valid
 	for _, name := range all {
 		if b, err := os.ReadFile(name); err == nil && strings.Contains(string(b), line) {
-			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(name))) // all such names are numbers
+			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(name))) // the matched directories are named by pid
 			pids = append(pids, pid)
 		}
 	}
@@ -36,8 +36,7 @@ func (p *Process) Freeze(t T) {
 		}
 		stopped := 0
 		for _, name := range threads {
-			b, _ := os.ReadFile(name) // the thread has ended
-			if i := bytes.LastIndexByte(b, ')'); len(b) == 0 || i > 0 && bytes.HasPrefix(b[i:], []byte(") T")) {
+			if isStoppedOrGone(name) {
 				stopped++
 			}
 		}
@@ -48,7 +47,19 @@ func (p *Process) Freeze(t T) {
 	})
 }
 
-// PeakMemory is [PeakMemory] of the process.
+// isStoppedOrGone reports whether the thread with this stat file in /proc is stopped, or has
+// exited.
+func isStoppedOrGone(statFile string) bool {
+	stat, _ := os.ReadFile(statFile)
+	if len(stat) == 0 {
+		return true // the file vanishes with its thread
+	}
+	// The state follows the name of the program, which is in parentheses and may contain some.
+	nameEnd := bytes.LastIndexByte(stat, ')')
+	return nameEnd > 0 && bytes.HasPrefix(stat[nameEnd:], []byte(") T"))
+}
+
+// PeakMemory returns the most resident memory that the process has had, in bytes.
 func (p *Process) PeakMemory() (int64, error) {
 	peak, err := PeakMemory(p.Pid())
 	if err != nil {
@@ -65,7 +76,8 @@ func ResetPeakMemory(pid int) error {
 // PeakMemory returns the most resident memory that a process has had, in bytes. It needs the
 // /proc of Linux.
 func PeakMemory(pid int) (int64, error) {
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // it goes with the process
+	// The file vanishes with the process. The missing field then reports that below.
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	_, rest, ok := strings.Cut(string(status), "VmHWM:")
 	if !ok {
 		return 0, fmt.Errorf("process %d has ended", pid)

@@ -18,7 +18,7 @@ import (
 // ErrStuck says that a process has ignored a signal, and was killed.
 var ErrStuck = errors.New("it does not stop")
 
-// stopTimeout is how long a process may need to stop at the end of a test.
+// stopTimeout is how long a process may take to exit at the end of a test.
 const stopTimeout = time.Minute
 
 // logTail is how many bytes of a log a failed test shows.
@@ -26,15 +26,15 @@ const logTail = 8000
 
 // Process is a program that runs in the background.
 type Process struct {
-	Cmd *exec.Cmd // its ProcessState is valid after the end
+	Cmd *exec.Cmd // Cmd.ProcessState is valid once the process has ended
 
 	stdout, stderr output
 	ended          chan struct{}
-	exit           error // valid after the end
+	exit           error // the result of Cmd.Wait; valid once ended is closed
 }
 
-// Start is [Launch] for a test. At the end of the test the process gets the signal stop, and must
-// end within a minute. A failed test shows the end of the log.
+// Start is [Launch] for a test. At the end of the test it sends the signal stop to the process,
+// which must exit within a minute. A failed test shows the end of the process's log.
 func Start(t T, cmd *exec.Cmd, stop syscall.Signal) *Process {
 	t.Helper()
 	p, err := Launch(cmd)
@@ -50,8 +50,9 @@ func Start(t T, cmd *exec.Cmd, stop syscall.Signal) *Process {
 	return p
 }
 
-// Launch starts a command, and collects each output that the caller has not redirected. The process
-// ends only when these outputs are whole, and so with the last child that has inherited one.
+// Launch starts a command, and collects each output that the caller has not redirected. The
+// [Process] counts as ended only when these outputs are closed, so it lasts until the last child
+// that has inherited one of them exits.
 //
 // The calling thread starts the process, so the process gets the namespaces of that thread.
 func Launch(cmd *exec.Cmd) (*Process, error) {
@@ -74,7 +75,8 @@ func Launch(cmd *exec.Cmd) (*Process, error) {
 	return p, nil
 }
 
-// AnyLine matches the first line that is not empty. Services of ostor print it when they are ready.
+// AnyLine is a pattern for [Process.WaitLine] that matches any line that is not empty. The services
+// of ostor print their first line when they are ready.
 const AnyLine = `.+`
 
 // Ready is [Process.WaitLine] for a test.
@@ -92,9 +94,10 @@ func (p *Process) WaitLine(pattern string, timeout time.Duration) ([]string, err
 	if err != nil {
 		return nil, err
 	}
-	late := time.After(timeout)
+	timedOut := time.After(timeout)
 	for {
-		ended := !p.Running() // asked first, so that the search sees the last line
+		// Check for the end before reading the output, so that the search includes the last line.
+		ended := !p.Running()
 		for line := range strings.Lines(p.Printed()) {
 			line, whole := strings.CutSuffix(line, "\n")
 			if match := re.FindStringSubmatch(line); whole && match != nil {
@@ -107,12 +110,13 @@ func (p *Process) WaitLine(pattern string, timeout time.Duration) ([]string, err
 		select {
 		case <-p.stdout.grown:
 		case <-p.ended:
-		case <-late:
+		case <-timedOut:
 			return nil, fmt.Errorf("%s was not ready in %v:\n%s", p, timeout, p.lastWords())
 		}
 	}
 }
 
+// lastWords returns the end of both outputs, for an error message.
 func (p *Process) lastWords() string { return Tail(p.Printed(), logTail) + Tail(p.Log(), logTail) }
 
 // Signal sends a signal, unless the process has ended. If the process leads a process group, the
@@ -126,8 +130,8 @@ func (p *Process) Signal(sig syscall.Signal) {
 	}
 }
 
-// Stop sends a signal, and returns the result of [Process.Wait]. A process that outlasts the
-// timeout is killed, and the error is [ErrStuck]. Stop may be called again.
+// Stop sends a signal, and returns the result of [Process.Wait]. If the process has not exited
+// after the timeout, Stop kills it and returns [ErrStuck]. Stop may be called more than once.
 func (p *Process) Stop(sig syscall.Signal, timeout time.Duration) error {
 	p.Signal(sig)
 	select {
@@ -151,7 +155,7 @@ func (p *Process) Wait() error {
 	return p.exit
 }
 
-// Ended is closed after the end of the process.
+// Ended returns a channel that is closed when the process has ended.
 func (p *Process) Ended() <-chan struct{} { return p.ended }
 
 // Running reports whether the process has not ended.
@@ -176,9 +180,9 @@ func (p *Process) Log() string { return p.stderr.String() }
 // String returns the name of the program.
 func (p *Process) String() string { return filepath.Base(p.Cmd.Path) }
 
-// output collects what a process writes, while others read it.
+// output is a buffer for what a process writes. Other goroutines may read it at the same time.
 type output struct {
-	grown chan struct{} // wakes one reader; may be nil
+	grown chan struct{} // wakes one waiting reader after each write; may be nil
 
 	mu   sync.Mutex
 	text strings.Builder

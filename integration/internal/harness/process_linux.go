@@ -6,8 +6,9 @@ import (
 )
 
 // EndWithParent makes the kernel send a signal to a command when this program dies, and returns the
-// command. The signal also comes when the thread that has started the command ends. So a program
-// must not use it if one of its goroutines ends while it is locked to a thread.
+// command. Linux also sends the signal when the thread that has started the command exits, and Go
+// ends a thread whose goroutine returns while it is locked to the thread. A program with such a
+// goroutine must not use EndWithParent.
 func EndWithParent(cmd *exec.Cmd, sig syscall.Signal) *exec.Cmd {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: sig}
 	return cmd

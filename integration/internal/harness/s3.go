@@ -35,7 +35,8 @@ func SDK(endpoint string, k Keys, options ...func(*awss3.Options)) *awss3.Client
 // NoRetries is an option of [SDK]: each request is sent once, so it has one outcome.
 func NoRetries(o *awss3.Options) { o.Retryer = aws.NopRetryer{} }
 
-// Over is an option of [SDK] that sets the transport, and a time limit for each request (0 = none).
+// Over returns an option of [SDK] that sets the transport, and a timeout for each request. A limit
+// of 0 means no timeout.
 func Over(transport http.RoundTripper, limit time.Duration) func(*awss3.Options) {
 	return func(o *awss3.Options) { o.HTTPClient = &http.Client{Transport: transport, Timeout: limit} }
 }
@@ -54,9 +55,9 @@ type Request struct {
 	Method, URL string   // the URL is sent and signed as it is escaped
 	Header      []string // each is "Name: value"
 	Body        string
-	Keys        Keys   // none = anonymous
-	Region      string // "" = the default region
-	SignBody    bool   // the signature covers the body
+	Keys        Keys   // the request is anonymous without keys
+	Region      string // "" for the default region
+	SignBody    bool   // whether the signature covers the body
 }
 
 // Reply is the reply to a [Request], with any status.
@@ -103,7 +104,8 @@ func (q Request) SignedForSTS(ctx context.Context) (*http.Request, error) {
 	return q.SignedFor(ctx, "sts")
 }
 
-// SignedFor is SignedForSTS for any service.
+// SignedFor returns the request with a signature for the named service of AWS. The signature covers
+// the body.
 func (q Request) SignedFor(ctx context.Context, service string) (*http.Request, error) {
 	q.SignBody = true
 	r, err := q.Signed(ctx)
@@ -131,7 +133,7 @@ func Exchange(transport http.RoundTripper, r *http.Request) (Reply, error) {
 	return Reply{resp.StatusCode, resp.Header, body.String()}, err
 }
 
-// ContentMD5 returns a header with the digest of a body, which some documents need.
+// ContentMD5 returns the header Content-MD5 for a body. S3 demands it with some XML documents.
 func ContentMD5(body string) string {
 	sum := md5.Sum([]byte(body))
 	return "Content-MD5: " + base64.StdEncoding.EncodeToString(sum[:])

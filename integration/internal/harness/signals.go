@@ -6,8 +6,9 @@ import (
 	"syscall"
 )
 
-// Under nohup, or in the background of a script, a test ignores SIGHUP or SIGINT, and the programs
-// that it starts would inherit that. They inherit nothing if the test catches the signal instead.
+// Under nohup, or in the background of a script, a test program starts with SIGHUP or SIGINT
+// ignored, and the programs that it starts would ignore them too. So catch these signals and drop
+// them: a child inherits an ignored signal, but not a handler.
 func init() {
 	for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT} {
 		if signal.Ignored(sig) {

@@ -13,7 +13,7 @@ type Wait struct {
 	// Timeout is the time after which the condition counts as never reached. It must be enough for
 	// a very busy machine.
 	Timeout time.Duration
-	// Pause is the time between two looks. The first three pauses are shorter.
+	// Pause is the time between two checks. The first three pauses are shorter.
 	Pause time.Duration
 }
 
@@ -23,7 +23,7 @@ func Within(timeout time.Duration) Wait { return Wait{timeout, 100 * time.Millis
 // Every returns w with another pause.
 func (w Wait) Every(d time.Duration) Wait { return Wait{w.Timeout, d} }
 
-// Until ends the test unless done returns true in time.
+// Until polls done until it returns true, and fails the test after the timeout.
 func (w Wait) Until(t T, what string, done func() bool) {
 	t.Helper()
 	if !w.Reached(done) {
@@ -31,7 +31,7 @@ func (w Wait) Until(t T, what string, done func() bool) {
 	}
 }
 
-// Reached reports whether done returns true in time.
+// Reached polls done, and reports whether it has returned true before the timeout.
 func (w Wait) Reached(done func() bool) bool {
 	return w.Retry(context.Background(), func() error {
 		if done() {
@@ -43,7 +43,7 @@ func (w Wait) Reached(done func() bool) bool {
 
 var errNotYet = errors.New("not yet")
 
-// For ends the test unless try succeeds in time. The failure shows the last error.
+// For calls try until it succeeds. After the timeout it fails the test with the last error.
 func (w Wait) For(t T, what string, try func() error) {
 	t.Helper()
 	if err := w.Retry(context.Background(), try); err != nil {
@@ -51,22 +51,26 @@ func (w Wait) For(t T, what string, try func() error) {
 	}
 }
 
-// Retry calls try until it succeeds. It returns the last error when that is [Final], the timeout
-// is used up, or ctx ends. The last try begins after the timeout has ended: on a busy machine, the
-// result of an earlier one can be many seconds old.
+// Retry calls try until it succeeds. It gives up, and returns the last error, when that error is
+// [Final], when the timeout has expired, or when ctx is done. It always makes one more try after
+// the timeout, because on a busy machine the result of an earlier try can be many seconds old.
 func (w Wait) Retry(ctx context.Context, try func() error) error {
 	end := time.Now().Add(w.Timeout)
 	isLast := w.Timeout <= 0
 	for rest := w.Pause / 8; ; rest = min(2*rest, w.Pause) {
 		err := try()
-		if err == nil || IsFinal(err) || isLast || pause.For(ctx, rest) != nil {
+		if err == nil || IsFinal(err) || isLast {
+			return err
+		}
+		if pause.For(ctx, rest) != nil {
 			return err
 		}
 		isLast = time.Now().After(end)
 	}
 }
 
-// Final marks an error that no further attempt can change. It returns nil for nil.
+// Final marks an error as permanent, so that [Wait.Retry] does not try again. It returns nil for
+// nil.
 func Final(err error) error {
 	if err == nil {
 		return nil

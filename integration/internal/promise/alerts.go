@@ -20,8 +20,8 @@ import (
 // AlertWithin is how many minutes a fault may last before its alert fires.
 const AlertWithin = 10
 
-// monitoring returns the directory with the rules. Tests run in a folder of integration, and
-// programs at the top of the repository.
+// monitoring returns the path of contrib/monitoring, which has the rules for Prometheus. The path
+// is relative: tests run in a folder of integration, and programs at the top of the repository.
 func monitoring() string {
 	const dir = "contrib/monitoring"
 	if _, err := os.Stat(dir); err == nil {
@@ -35,8 +35,8 @@ type samples map[string]float64
 
 var sampleLine = regexp.MustCompile(`(?m)^(ostor_\w+)(?:\{(.*)\})? (\S+)$`)
 
-// scrape reads all targets as Prometheus does. The clock of promtool begins at 0, so Unix times
-// become relative to the present.
+// scrape reads the metrics of all targets, as Prometheus does. It makes Unix timestamps relative to
+// the present, because the clock of promtool starts at 0.
 func (w *Watch) scrape() samples {
 	all := samples{}
 	now := float64(time.Now().Unix())
@@ -51,7 +51,8 @@ func (w *Watch) scrape() samples {
 		for _, m := range sampleLine.FindAllStringSubmatch(text, -1) {
 			value, err := strconv.ParseFloat(m[3], 64)
 			must.Succeed(w.T, err)
-			if strings.HasSuffix(m[1], "_seconds") && value > now/2 {
+			isTimestamp := strings.HasSuffix(m[1], "_seconds") && value > now/2
+			if isTimestamp {
 				value -= now
 			}
 			all[m[1]+"{"+target+","+m[2]+"}"] = value
@@ -60,15 +61,17 @@ func (w *Watch) scrape() samples {
 	return all
 }
 
-// fires lets promtool evaluate the rules of contrib/monitoring. The series have the healthy values
-// at first, and then the present ones for AlertWithin minutes. It returns an error unless one of
-// the alerts fires at the end, or none if that is wanted.
+// fires lets promtool evaluate the rules of contrib/monitoring. Each series starts with its healthy
+// value, and then keeps its present value for AlertWithin minutes. If want is true, one of the
+// named alerts must fire at the end. Otherwise none of them may fire.
 func (w *Watch) fires(present samples, want bool, alerts ...string) error {
 	rules, err := filepath.Abs(monitoring())
 	must.Succeed(w.T, err)
 	dir := w.T.TempDir()
 	chosen := w.rulesOf(alerts)
 	harness.WriteFile(w.T, dir+"/chosen.yml", chosen)
+
+	// Write a unit test for promtool, starting with its input series.
 	var b strings.Builder
 	fmt.Fprintf(&b, "rule_files: [%q, %q]\ntests:\n  - interval: 1m\n    input_series:\n",
 		rules+"/ostor.rules.yml", dir+"/chosen.yml")
@@ -82,7 +85,9 @@ func (w *Watch) fires(present samples, want bool, alerts ...string) error {
 		}
 		fmt.Fprintf(&b, "      - {series: %q, values: '%s %f+0x%d'}\n", series, first, value, AlertWithin)
 	}
-	for series := range w.healthy { // which host a target was, before it went away
+	// A target that is down has no series any more. The rules still need its last ostor_host_info,
+	// to know which host it was.
+	for series := range w.healthy {
 		if _, found := present[series]; !found && strings.HasPrefix(series, "ostor_host_info{") {
 			fmt.Fprintf(&b, "      - {series: %q, values: '1 stale'}\n", series)
 		}
@@ -99,11 +104,12 @@ func (w *Watch) fires(present samples, want bool, alerts ...string) error {
 	return err
 }
 
-// excuses are the metrics that the alerts use through a recording rule.
+// excuses names the metrics that the alerts use only through a recording rule, so that they do not
+// appear in the text of the alerts.
 const excuses = " ostor_host_info ostor_host_excused"
 
-// rulesOf returns the file of alerts without the rules of other alerts. promtool is slow with all
-// rules and their series.
+// rulesOf returns the text of ostor.alerts.yml with only the named alerts. promtool would be slow
+// with all rules and their series.
 func (w *Watch) rulesOf(alerts []string) string {
 	var file struct {
 		Groups []*struct {
@@ -123,9 +129,10 @@ func (w *Watch) rulesOf(alerts []string) string {
 	return string(text)
 }
 
-// mayUse reports whether some rules may use a series. A rule can match the metrics of both kinds of
-// servers with one pattern. The buckets of histograms matter only to the alerts about speed, which
-// no fault names.
+// mayUse reports whether the text of some rules may refer to a series. It ignores the prefixes of
+// name servers and object servers, because a rule can match both with one pattern. It leaves out
+// the buckets of histograms, because only the alerts about speed use them, and no fault expects
+// such an alert.
 func mayUse(rules, series string) bool {
 	name, _, _ := strings.Cut(series, "{")
 	stem := strings.TrimPrefix(strings.TrimPrefix(name, "ostor_ns_"), "ostor_os_")

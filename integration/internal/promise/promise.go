@@ -1,6 +1,6 @@
 // Package promise checks that "All is well" is a promise. After a test has caused a fault,
 // [Watch.Notice] waits until ostor status, its exit code, the console and an alert say so. The test
-// then follows the printed advice, and [Watch.Well] waits until all four are content again.
+// then follows the printed advice, and [Watch.Well] waits until all four report no problem again.
 //
 // The faults of one host are in integration/worstday, and those of a cluster in package faults.
 // Their tables are in docs/reference/status.md. The package has no goroutines.
@@ -29,7 +29,7 @@ import (
 // State is a headline of ostor status.
 type State string
 
-// The states.
+// These are the headlines that ostor status can print.
 const (
 	Well     State = "All is well"
 	Degraded State = "DEGRADED"
@@ -47,13 +47,13 @@ var (
 type Row struct {
 	Fault  string
 	State  State
-	Check  string        // the id in ostor status --json
-	Says   string        // a part of the problem, in status and in the console
-	Within time.Duration // for status and the console
-	Alert  string        // it fires within AlertWithin
+	Check  string        // the id of the problem in ostor status --json
+	Says   string        // words that status and the console must show for the problem
+	Within time.Duration // how soon status and the console must report the fault
+	Alert  string        // the alert that must fire within AlertWithin minutes
 	// NoConsole says that the fault stops the console too.
 	NoConsole bool
-	// Alone says that status must have no other problem, because one cause is one problem.
+	// Alone says that status must report no other problem: one cause must show as one problem.
 	Alone bool
 }
 
@@ -62,7 +62,8 @@ func Mended(fault, alert string) Row {
 	return Row{Fault: fault, State: Well, Within: 90 * time.Second, Alert: alert}
 }
 
-// Table checks the table with a name in docs/reference/status.md. make docs writes it.
+// Table checks that the named table in docs/reference/status.md has these rows. Under make docs it
+// writes the table instead.
 func Table(t *testing.T, name string, rows []Row) {
 	t.Helper()
 	cells := [][]string{{"fault", "status", "id", "it says", "within", "alert"}}
@@ -84,7 +85,7 @@ func Table(t *testing.T, name string, rows []Row) {
 	manualtest.Table(t, "../../docs/reference/status.md", name, cells)
 }
 
-// Watch looks at a store as its operator does.
+// Watch observes a store as its operator does: with ostor status, the console and the alerts.
 type Watch struct {
 	T harness.T
 	// Status runs ostor status, and returns both outputs and the exit code.
@@ -93,19 +94,20 @@ type Watch struct {
 	JSON func() string
 	// Console returns the address of the console, and the keys of a system account.
 	Console   func() (string, harness.Keys)
-	Transport http.RoundTripper // to the console; nil = the default
+	Transport http.RoundTripper // connects to the console; nil for the default transport
 	// Targets has a function for each target of Prometheus, which returns its metrics.
 	Targets map[string]func() (string, error)
 
 	browser *http.Client
-	healthy samples // of the last call of Well
+	healthy samples // the metrics at the last call of Well
 }
 
-// recovery is how long a store may need to be well, on a very busy machine.
+// recovery is how long a store may take to become well again, on a very busy machine.
 const recovery = 5 * time.Minute
 
-// Well waits until status and the console say that all is well without a note, and none of the
-// alerts of status would fire, nor one of the others that are named.
+// Well waits until status and the console say that all is well, without a note. It then waits until
+// neither the named alerts would fire, nor the general ones: OstorDown, OstorDegraded and
+// OstorHostDown.
 func (w *Watch) Well(alerts ...string) {
 	w.T.Helper()
 	wait := harness.Within(recovery).Every(time.Second)
@@ -144,25 +146,28 @@ func (w *Watch) Notice(r Row) Advice {
 	return advice
 }
 
-// Quiet waits until status says that all is well with a note of some check, and none of the alerts
-// of status would fire.
+// Quiet waits until status says that all is well, with a note from the named check. It then waits
+// until none of the general alerts would fire.
 func (w *Watch) Quiet(check string) {
 	w.T.Helper()
 	wait := harness.Within(recovery).Every(time.Second)
 	wait.For(w.T, "the note "+check, func() error {
 		r, err := w.report()
+		if err != nil {
+			return err
+		}
 		isNoted := slices.ContainsFunc(r.Notes, func(n entry) bool { return n.ID == check })
-		if err == nil && (r.Status != "well" || !isNoted) {
+		if r.Status != "well" || !isNoted {
 			return fmt.Errorf("got %+v", r)
 		}
-		return err
+		return nil
 	})
 	wait.For(w.T, "alerts that keep quiet", func() error {
 		return w.fires(w.scrape(), false, "OstorDown", "OstorDegraded", "OstorHostDown")
 	})
 }
 
-// report is a part of ostor status --json.
+// report has the fields of ostor status --json that the checks need.
 type report struct {
 	Status          string
 	Problems, Notes []entry
@@ -178,21 +183,24 @@ func (w *Watch) report() (r report, err error) {
 	return r, nil
 }
 
-// hasProblem returns an error unless the problem of a row has its id.
+// hasProblem returns an error unless ostor status --json reports the row's problem with the
+// expected id. With row.Alone, it must be the only problem.
 func (w *Watch) hasProblem(row Row) error {
 	r, err := w.report()
 	if err != nil {
 		return err
 	}
-	isIt := func(p entry) bool { return p.ID == row.Check && strings.Contains(p.What, row.Says) }
-	if !slices.ContainsFunc(r.Problems, isIt) || row.Alone && len(r.Problems) > 1 {
+	isExpected := func(p entry) bool { return p.ID == row.Check && strings.Contains(p.What, row.Says) }
+	hasTooMany := row.Alone && len(r.Problems) > 1
+	if !slices.ContainsFunc(r.Problems, isExpected) || hasTooMany {
 		return fmt.Errorf("want the problem %s (alone: %t), got %+v", row.Check, row.Alone, r.Problems)
 	}
 	return nil
 }
 
-// await ends the test unless try succeeds within a promised time. The promise is for a machine that
-// has a processor for ostor, so the time grows with the highest overload during the wait.
+// await fails the test unless try succeeds within a promised time. The promise assumes that ostor
+// has a processor to itself. On an overloaded machine, the time is multiplied by the highest load
+// per processor during the wait.
 func (w *Watch) await(promised time.Duration, what string, try func() error) {
 	w.T.Helper()
 	begun := time.Now()
@@ -206,8 +214,8 @@ func (w *Watch) await(promised time.Duration, what string, try func() error) {
 	})
 }
 
-// loadPerProcessor returns how many threads have wanted each processor in the last minute, or 0 if
-// the system does not tell.
+// loadPerProcessor returns the load average of the last minute, divided by the number of
+// processors. It returns 0 if the system does not report its load.
 func loadPerProcessor() float64 {
 	b, err := os.ReadFile("/proc/loadavg")
 	if err != nil {
@@ -220,17 +228,21 @@ func loadPerProcessor() float64 {
 	return load / float64(runtime.NumCPU())
 }
 
-// consoleLag is how long the console may need from its first visit, which comes after status.
+// consoleLag is the least time that the console gets to report a fault. It is first asked after
+// ostor status, which may have used up the promised time.
 const consoleLag = 20 * time.Second
 
-// status returns an error unless ostor status has a state, and a problem that contains some words.
+// status runs ostor status, and returns an error unless it prints the wanted state and the words in
+// says. The advice is the line below these words.
 func (w *Watch) status(want State, says string) (Advice, error) {
 	out, code := w.Status()
-	unread := want == Unknown && !strings.Contains(out, "\n\n") // only an error is printed
-	if code != exitCodes[want] || !unread && !strings.Contains(out, string(want)) || !strings.Contains(out, says) {
+	// If status can't read the store, it may print only an error, without a headline.
+	onlyError := want == Unknown && !strings.Contains(out, "\n\n")
+	hasState := code == exitCodes[want] && (onlyError || strings.Contains(out, string(want)))
+	if !hasState || !strings.Contains(out, says) {
 		return Advice{}, fmt.Errorf("want %s with %q, got exit code %d:\n%s", want, says, code, out)
 	}
-	if unread {
+	if onlyError {
 		return Advice{w.T, out}, nil
 	}
 	_, rest, _ := strings.Cut(out[strings.Index(out, says):], "\n")
@@ -240,7 +252,8 @@ func (w *Watch) status(want State, says string) (Advice, error) {
 
 var headline = regexp.MustCompile(`<h1>cluster <span class="state (\w+)">`)
 
-// console is status for the page "Cluster".
+// console returns an error unless the console's page "Cluster" shows the wanted state and the words
+// in says. It signs in if necessary.
 func (w *Watch) console(want State, says string) error {
 	address, keys := w.Console()
 	if w.browser == nil {
@@ -259,8 +272,9 @@ func (w *Watch) console(want State, says string) error {
 		return err
 	}
 	page = strings.ToLower(html.UnescapeString(page))
-	if m := headline.FindStringSubmatch(page); m == nil || m[1] != inConsole[want] ||
-		!strings.Contains(page, strings.ToLower(says)) {
+	m := headline.FindStringSubmatch(page)
+	hasState := m != nil && m[1] == inConsole[want]
+	if !hasState || !strings.Contains(page, strings.ToLower(says)) {
 		_, main, _ := strings.Cut(page, "<main")
 		return fmt.Errorf("want %s with %q, got:\n%.2000s", inConsole[want], says, main)
 	}
@@ -269,6 +283,7 @@ func (w *Watch) console(want State, says string) error {
 
 const clusterPage = "/admin"
 
+// text reads and closes the body of a response.
 func text(r *http.Response, err error) (string, error) {
 	if err != nil {
 		return "", err
@@ -288,7 +303,8 @@ type Advice struct {
 var command = regexp.MustCompile(`\b((?:ostor (?:ctl|cluster|admin|serve|backup|restore|status|fsck|jobs)|` +
 	`systemctl|journalctl|rm) .*?)(?:[.,:;](?: |$)| \(|$)`)
 
-// Command returns the whole printed command that contains some words.
+// Command returns the command in the advice that contains the given words. The test fails if there
+// is none.
 func (a Advice) Command(words string) string {
 	a.t.Helper()
 	for _, m := range command.FindAllStringSubmatch(a.Text, -1) {
@@ -300,7 +316,8 @@ func (a Advice) Command(words string) string {
 	return ""
 }
 
-// Says ends the test unless the advice contains some words. The test then does what they say.
+// Says fails the test unless the advice contains the given words. A test calls it before it does
+// what these words advise.
 func (a Advice) Says(words string) {
 	a.t.Helper()
 	if !strings.Contains(a.Text, words) {

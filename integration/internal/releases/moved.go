@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// moved says where the packages of releases are today. It has those that tests compare:
-// packages with flags, JSON fields, formats or golden files. The records in integration/compat have
-// today's paths, so run make record RELEASE=all after adding a row.
+// moved maps the path of a package in a release to its path today. It has only the packages that
+// tests compare with releases: those with flags, JSON fields, formats or golden files. The records
+// in integration/compat use today's paths, so run make record RELEASE=all after adding a row.
 var moved = map[string]string{
 	"fsbackend/fusesim":    "fsbackend/fstest/fusesim",
 	"internal/apply":       "cmd/internal/apply",

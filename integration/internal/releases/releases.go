@@ -1,7 +1,7 @@
 // Package releases gives tests the source and the programs of each released version of ostor.
 //
-// The file RELEASES at the top of the repository lists them. They come from the git history, and
-// are built once, in the cache of the user.
+// The file RELEASES at the top of the repository lists the releases. Their source comes from the
+// git history. Each is built once, and kept in the user's cache directory.
 package releases
 
 import (
@@ -48,8 +48,8 @@ func All(t testing.TB) []Release {
 	return all
 }
 
-// Since returns a release and all later ones, oldest first. A test of something that the first
-// releases lack uses it, so that a new release adds to what the test covers.
+// Since returns a release and all later ones, oldest first. It is for tests of features that the
+// first releases lack. Such a test then covers each new release without a change.
 func Since(t testing.TB, version string) []Release {
 	t.Helper()
 	all := All(t)
@@ -62,7 +62,7 @@ func Since(t testing.TB, version string) []Release {
 
 // Sample is [Since] for a test that takes long with each release. It returns the newest release,
 // and an older one that the test's seed chooses, so a new release does not make the test longer.
-// With OSTOR_UPGRADES=all, as under `make upgrades`, it leaves none out.
+// With OSTOR_UPGRADES=all, as under `make upgrades`, it returns all of them.
 func Sample(t testing.TB, version string) []Release {
 	t.Helper()
 	all := Since(t, version)
@@ -89,8 +89,8 @@ func Root(t testing.TB) string {
 	return ""
 }
 
-// AtLeast reports whether the release is that version or a later one. A suffix such as -dev does
-// not count.
+// AtLeast reports whether the release is the given version or a later one. It ignores a suffix such
+// as -dev.
 func (r Release) AtLeast(t testing.TB, version string) bool {
 	t.Helper()
 	numbers := func(version string) []int {
@@ -121,7 +121,7 @@ func (r Release) Dist(t testing.TB) string {
 	return r.part(t, "dist")
 }
 
-// Build returns the program of a Go file, built with the packages of the release.
+// Build compiles a Go file with the packages of the release, and returns the path of the program.
 func (r Release) Build(t testing.TB, file string) string {
 	t.Helper()
 	file, err := filepath.Abs(file)
@@ -131,9 +131,10 @@ func (r Release) Build(t testing.TB, file string) string {
 	return filepath.Join(r.part(t, file), "main")
 }
 
-// parts has the directories that this process has asked for, by commit and name.
+// parts caches the results of Release.part, by commit and name.
 var parts sync.Map
 
+// part lets build.sh make a part of the release, such as "src" or "bin", and returns its directory.
 func (r Release) part(t testing.TB, name string) string {
 	t.Helper()
 	key := [2]string{r.Commit, name}
