@@ -40,8 +40,8 @@ func (c Client) SDK(options ...func(*awss3.Options)) *awss3.Client {
 	return harness.SDK(c.Endpoint, c.Keys, options...)
 }
 
-// Send sends a request once. Its URL is a path, such as "/bucket/key?tagging". The client signs it,
-// unless it has keys of its own. Any goroutine may call Send.
+// Send sends a request once. q.URL is only a path, such as "/bucket/key?tagging". The request is
+// signed with the client's keys, unless q has its own. Any goroutine may call Send.
 func (c Client) Send(q harness.Request) (harness.Reply, error) {
 	ctx, cancel := context.WithTimeout(c.t.Context(), Timeout)
 	defer cancel()
@@ -59,7 +59,7 @@ func (c Client) Try(status int, q harness.Request) (harness.Reply, error) {
 	return reply, err
 }
 
-// Want is [Client.Try] for a request that must succeed.
+// Want is [Client.Try], but fails the test if the reply has another status, or does not come.
 func (c Client) Want(status int, q harness.Request) harness.Reply {
 	c.t.Helper()
 	reply, err := c.Try(status, q)

@@ -10,16 +10,16 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// Cluster is some hosts on one file system. [PlainCluster] and [IsolatedCluster] make the hosts,
-// and [Cluster.Start] makes a store and starts their agents.
+// Cluster is a set of hosts that share a file system. [PlainCluster] and [IsolatedCluster] make the
+// hosts. [Cluster.Start] creates a store and starts their agents.
 type Cluster struct {
 	Hosts    []*Host
 	FS       FileSystem
 	Programs Programs
 	Network  *Network     // nil if the hosts are plain
 	Dial     Dialer       // connects clients to the gateways
-	Keys     harness.Keys // of the clients
-	Poll     harness.Wait // for conditions whose check runs a command
+	Keys     harness.Keys // the keys with which clients sign; Start sets them
+	Poll     harness.Wait // a slower Wait, for conditions whose check runs a command
 
 	t T
 }
@@ -36,8 +36,8 @@ func (c *Cluster) Set(name, value string) {
 	}
 }
 
-// Start creates a store with so many servers, starts all agents, and creates the user of the
-// clients.
+// Start creates a store with the given numbers of servers, starts all agents, and creates the user
+// whose keys the clients use.
 func (c *Cluster) Start(nameServers, objectServers int) {
 	c.t.Helper()
 	if c.Network != nil {
@@ -64,7 +64,7 @@ func (c *Cluster) Gateways() []*Host {
 	return slices.DeleteFunc(slices.Clone(c.Hosts), func(h *Host) bool { return h.Gateway == "" })
 }
 
-// After returns the next host. The first one follows the last one.
+// After returns the host that follows h. The first host follows the last.
 func (c *Cluster) After(h *Host) *Host {
 	return c.Hosts[(slices.Index(c.Hosts, h)+1)%len(c.Hosts)]
 }
@@ -84,6 +84,7 @@ func (c *Cluster) CheckServing() error {
 	}
 	first := c.Hosts[0]
 	if first.Plain != nil && first.Plain.Alone {
+		// `ostor serve` has no agent, and so no table of services.
 		return nil
 	}
 	_, err := first.checkServices(func(all ServiceTable) bool {
@@ -106,7 +107,7 @@ func (c *Cluster) Busiest() *Host {
 	return slices.MaxFunc(c.Hosts, func(a, b *Host) int { return weight(a) - weight(b) })
 }
 
-// AwaitTakeover waits until all servers are active on other hosts than this one.
+// AwaitTakeover waits until all servers are active, and none of them runs on the host from.
 func (c *Cluster) AwaitTakeover(from *Host) {
 	c.t.Helper()
 	c.After(from).AwaitServices("the takeover from "+from.Name, func(all ServiceTable) bool {

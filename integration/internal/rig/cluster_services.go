@@ -35,7 +35,8 @@ func (h *Host) AwaitServices(what string, ok func(ServiceTable) bool) (all Servi
 	return all
 }
 
-// AwaitActive waits until the host sees exactly so many active servers and gateways.
+// AwaitActive waits until the host sees exactly count active services: servers and gateways
+// together.
 func (h *Host) AwaitActive(count int) {
 	h.t.Helper()
 	h.AwaitServices(fmt.Sprint(count, " active services"), func(all ServiceTable) bool {
@@ -43,6 +44,8 @@ func (h *Host) AwaitActive(count int) {
 	})
 }
 
+// checkServices reads the table of services once, and returns an error unless the table satisfies
+// ok.
 func (h *Host) checkServices(ok func(ServiceTable) bool) (ServiceTable, error) {
 	out, err := h.Try("ostor-ctl agent-status " + Quote(h.Dir()) + " --json")
 	if err != nil {
@@ -71,12 +74,12 @@ func (s ServiceTable) On(h *Host) ServiceTable {
 	return s.where(func(r ServiceRow) bool { return r.Host == h.ID() })
 }
 
-// Active returns the services that serve.
+// Active returns the services whose status is ACTIVE.
 func (s ServiceTable) Active() ServiceTable {
 	return s.where(func(r ServiceRow) bool { return r.Status == "ACTIVE" })
 }
 
-// AreActive reports whether there are services, and all of them serve.
+// AreActive reports whether the table is not empty, and all its services are active.
 func (s ServiceTable) AreActive() bool { return len(s) > 0 && len(s.Active()) == len(s) }
 
 func (s ServiceTable) where(keep func(ServiceRow) bool) ServiceTable {

@@ -35,7 +35,7 @@
 // Choose the simplest part that can show the behaviour. A test that needs no process is quicker
 // with internal/testkit/testcluster.
 //
-//   - [Programs] are those of the working tree, or of a release.
+//   - [Programs] is the set of programs of the working tree, or of a release.
 //   - A [Store] runs on one host, as `ostor serve` or as separate servers and gateways. Each
 //     process is a [Service], which a test can stop, kill, freeze and start again. A [Supervisor]
 //     starts processes again by itself.
@@ -50,8 +50,9 @@
 //
 // # Guarantees
 //
-// Everything belongs to a [T]. Its processes, mounts and directories go when it ends, and after a
-// failure it shows the logs. A program that is no test gets a T from [Run].
+// Everything that the rig starts belongs to a [T]. When the T ends, the rig removes its processes,
+// mounts and directories, and shows their logs if it has failed. A program that is no test gets a T
+// from [Run].
 //
 // The commands of a store do not see the user's settings of ostor or keys for S3. Each store has
 // its own directories and ports, so tests and packages can run at the same time.

@@ -10,9 +10,9 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// Exits runs a command that must end with an exit code, and must print a match of a regular
-// expression. It returns both outputs, mixed. A failure does not end the test, so any goroutine may
-// call Exits.
+// Exits runs a command, and checks that it exits with the given code and that its output matches a
+// regular expression. It returns both outputs, mixed. A failure does not end the test, so any
+// goroutine may call Exits.
 func Exits(t T, code int, pattern string, cmd *exec.Cmd) string {
 	t.Helper()
 	var out strings.Builder
@@ -42,7 +42,7 @@ func AwaitLog(t T, p *harness.Process, text string) {
 	}
 }
 
-// AwaitExit waits until a process ends by itself, which it must do with an exit code.
+// AwaitExit waits until a process exits by itself, and checks its exit code.
 func AwaitExit(t T, p *harness.Process, code int) {
 	t.Helper()
 	Wait.Until(t, fmt.Sprint("the end of ", p), func() bool { return !p.Running() })

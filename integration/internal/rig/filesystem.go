@@ -9,17 +9,19 @@ type FileSystem interface {
 	Mounts() []string
 }
 
-// FaultyFileSystem is a file system whose mounts can fail. A mount is an index of Mounts.
+// FaultyFileSystem is a file system whose mounts can fail. Each parameter mount is an index into
+// the result of Mounts.
 type FaultyFileSystem interface {
 	FileSystem
-	// Freeze stops the client of a mount until Thaw. Its calls wait, and happen late.
+	// Freeze stops the file system's client for one mount. Calls on that mount block, and take
+	// effect after Thaw.
 	Freeze(mount int) error
 	Thaw(mount int) error
-	// Break lets all calls on a mount fail.
+	// Break makes all calls on a mount fail.
 	Break(mount int) error
 	// Mend makes a mount work again. It leaves a working mount alone.
 	Mend(mount int) error
-	// Stall lets the calls on all mounts wait until EndStall.
+	// Stall makes the calls on all mounts block until EndStall.
 	Stall() error
 	EndStall() error
 }
@@ -30,7 +32,8 @@ type Directories []string
 // Mounts implements [FileSystem].
 func (d Directories) Mounts() []string { return d }
 
-// SharedDirectory returns a new directory as the file system of so many hosts. It needs no root.
+// SharedDirectory returns a new directory as a file system for the given number of hosts. It needs
+// no root.
 func SharedDirectory(t T, hosts int) Directories {
 	t.Helper()
 	return slices.Repeat(Directories{t.TempDir()}, hosts)

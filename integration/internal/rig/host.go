@@ -20,10 +20,10 @@ import (
 // Host is a member of a [Cluster]. It has a mount, a shell and an agent, which runs servers and a
 // gateway.
 type Host struct {
-	Number  int    // from 1
+	Number  int    // counts from 1
 	Name    string // such as host1
-	Gateway string // the address at which its gateway listens; "" = it has none
-	Dial    Dialer // connects from the host
+	Gateway string // the address of the host's gateway; "" if it has none
+	Dial    Dialer // opens connections from this host
 
 	// A host is either plain or isolated, and the other field is nil.
 	Plain    *PlainHost
@@ -43,7 +43,7 @@ type hostSystem interface {
 	set(name, value string)
 	startAgent()
 	stopAgent()
-	start() // all that runs after a boot
+	start() // starts all that runs after a boot
 	kill()
 	signal(sig syscall.Signal)
 	log() (string, error)
@@ -106,7 +106,8 @@ func (h *Host) Client() Client {
 	return client
 }
 
-// AwaitReadiness waits until the host's gateway gives a load balancer this status.
+// AwaitReadiness waits until the host's gateway answers /-/ready, which load balancers ask, with
+// this HTTP status.
 func (h *Host) AwaitReadiness(status int) {
 	h.t.Helper()
 	Wait.For(h.t, "the gateway of "+h.Name, func() error { return h.checkReadiness(status) })
@@ -135,10 +136,12 @@ func (h *Host) Pids(programs ...string) (pids []int) {
 		if len(words) < 2 || !slices.Contains(programs, path.Base(words[1])) {
 			continue
 		}
-		if slices.Contains(words, "--dry-run") { // the agent only tries whether a service could start
+		// With --dry-run, the agent only tests whether a service could start.
+		if slices.Contains(words, "--dry-run") {
 			continue
 		}
-		if h.Plain != nil && !slices.Contains(words, h.Plain.LocalDir) { // it belongs to another host
+		// Plain hosts see each other's processes, and only --local-dir tells them apart.
+		if h.Plain != nil && !slices.Contains(words, h.Plain.LocalDir) {
 			continue
 		}
 		pid, err := strconv.Atoi(words[0])
@@ -155,7 +158,7 @@ func (h *Host) ServerPids() []int { return h.Pids("ostor-ns", "ostor-os") }
 // ServicePids is [Host.Pids] for servers and gateways.
 func (h *Host) ServicePids() []int { return h.Pids("ostor-ns", "ostor-os", "ostor-s3gw") }
 
-// SignalPids sends a signal to those of some processes that still run.
+// SignalPids sends a signal to some processes of the host. It ignores processes that have exited.
 func (h *Host) SignalPids(sig syscall.Signal, pids ...int) {
 	h.t.Helper()
 	if len(pids) > 0 {
@@ -163,7 +166,7 @@ func (h *Host) SignalPids(sig syscall.Signal, pids ...int) {
 	}
 }
 
-// AwaitEnd waits until the processes of some services have ended.
+// AwaitEnd waits until the servers and gateways with these process ids have exited.
 func (h *Host) AwaitEnd(pids ...int) {
 	h.t.Helper()
 	h.cluster.Poll.Until(h.t, fmt.Sprintf("the end of the processes %v on %s", pids, h.Name), func() bool {

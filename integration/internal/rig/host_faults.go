@@ -7,7 +7,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// The faults of a host stand here, each with its repair. Those of its network are methods of Link.
+// This file has the faults of a host, each with its repair. The faults of a host's network are
+// methods of Link.
 
 // Signal sends a signal to all processes of the host.
 func (h *Host) Signal(sig syscall.Signal) { h.system.signal(sig) }
@@ -18,12 +19,14 @@ func (h *Host) Kill() { h.system.kill() }
 // Start starts ostor after [Host.Kill].
 func (h *Host) Start() { h.system.start() }
 
-// CutPower silences the processes of the host, its network and the client of its mount. On the
-// simulator, the seed chooses which writes without a sync are lost.
+// CutPower simulates a power cut: the host's processes, its network and its mount stop answering.
+// On the simulator, the seed chooses which unsynced writes are lost.
 func (h *Host) CutPower(seed uint64) {
 	h.t.Helper()
 	simulator, isSimulated := h.cluster.FS.(*Simulator)
-	if !isSimulated { // a killed process would close its connections, which no lost host does
+	if !isSimulated {
+		// Freeze the processes instead of killing them. A killed process would close its
+		// connections, which a host without power does not do.
 		h.Freeze()
 		return
 	}
@@ -57,7 +60,7 @@ func (h *Host) Freeze() {
 	must.Succeed(h.t, h.cluster.faultyFS().Freeze(h.mount()))
 }
 
-// Thaw undoes [Host.Freeze]. If the file system has given the host up meanwhile, the host mounts it
+// Thaw undoes [Host.Freeze]. If the file system has evicted the host meanwhile, the host mounts it
 // again.
 func (h *Host) Thaw() {
 	h.t.Helper()
@@ -66,14 +69,14 @@ func (h *Host) Thaw() {
 	h.MendMount()
 }
 
-// HangMount lets all calls on the host's mount wait, while the host keeps its locks. It needs the
+// HangMount makes all calls on the host's mount block, while the host keeps its locks. It needs the
 // simulator.
 func (h *Host) HangMount() {
 	h.t.Helper()
 	h.cluster.Simulator().Ctl(fmt.Sprint("freeze --host ", h.mount()))
 }
 
-// BreakMount lets all calls on the host's mount fail.
+// BreakMount makes all calls on the host's mount fail.
 func (h *Host) BreakMount() {
 	h.t.Helper()
 	must.Succeed(h.t, h.cluster.faultyFS().Break(h.mount()))
@@ -83,7 +86,8 @@ func (h *Host) BreakMount() {
 func (h *Host) MendMount() {
 	h.t.Helper()
 	must.Succeed(h.t, h.cluster.faultyFS().Mend(h.mount()))
-	// A virtual machine gets a new mount by a reboot, which ends its agent.
+	// Mending the mount of a virtual machine reboots that machine, which kills its agent. Start the
+	// agent again, as systemd would.
 	if h.Plain != nil && h.Plain.Restart && len(h.Plain.agentPids()) == 0 {
 		h.Kill()
 		h.Start()
@@ -93,7 +97,7 @@ func (h *Host) MendMount() {
 // mount returns the index of the host's mount.
 func (h *Host) mount() int { return h.Number - 1 }
 
-// Stall lets the calls of all hosts on the file system wait.
+// Stall makes the file system hang on all hosts.
 func (c *Cluster) Stall() {
 	c.t.Helper()
 	must.Succeed(c.t, c.faultyFS().Stall())

@@ -19,18 +19,18 @@ import (
 // /etc/ostor, and a small systemctl starts the units of contrib as the user ostor.
 type IsolatedHost struct {
 	*Link
-	Env []string // more variables of its commands
+	Env []string // additional environment variables for the host's commands
 
 	host  *Host
-	pid   int    // of its first process, as this machine sees it
-	files string // a directory with its systemctl, passwd and group
+	pid   int    // the host's first process, with the id that it has outside of the namespace
+	files string // the directory with the host's own systemctl, passwd and group
 }
 
 //go:embed host_systemctl.sh
 var systemctlScript string
 
-// IsolatedCluster returns so many isolated hosts in a new network. It needs root, and starts
-// nothing. If fs is nil, the test mounts /mnt/cluster itself.
+// IsolatedCluster returns a cluster of isolated hosts in a new network. It needs root, and starts
+// nothing. If fs is nil, the test must mount /mnt/cluster itself.
 func IsolatedCluster(t T, fs FileSystem, hosts int) *Cluster {
 	t.Helper()
 	NeedFUSE(t)
@@ -81,7 +81,9 @@ func writeHostFiles(t T) (dir string) {
 	return dir
 }
 
-// mountHostFiles needs the directories of the programs, of the units, and of writeHostFiles.
+// mountHostFiles is the template of the script that gives a new host its own directories and users.
+// Its arguments are three directories: the programs, the units of systemd, and the result of
+// writeHostFiles.
 const mountHostFiles = `mkdir -p /var/lib/ostor /etc/ostor /mnt/cluster
 mount -t proc none /proc
 mount -t tmpfs -o mode=700 none /var/lib/ostor
@@ -97,12 +99,14 @@ chmod 644 passwd group
 for f in passwd group; do mount --bind $f /etc/$f; done
 for d in /etc/nginx/conf.d /var/log/nginx; do [ ! -d $d ] || mount -t tmpfs none $d; done`
 
-// unmountOthers drops the mounts of other hosts and tests, which a new namespace has inherited and
-// would keep busy. One of them may vanish meanwhile.
+// unmountOthers is a script that drops the mounts of other hosts and tests. A new namespace
+// inherits them, and would keep them busy. The script ignores errors, because such a mount may
+// vanish meanwhile.
 const unmountOthers = `awk '$1 $3 ~ /^mfs#|fuse.ostor/ && $2 != "/mnt/cluster" {print $2}' /proc/mounts |
 	xargs -r umount --lazy --no-canonicalize || true`
 
-// shell puts the password of the cluster on the standard input, for the commands that ask for it.
+// shell returns a command that runs a script in the host's namespaces. Its standard input has the
+// password of the cluster, for the commands that ask for it.
 func (i *IsolatedHost) shell(script string) *exec.Cmd {
 	programs := i.host.cluster.Programs
 	cmd := exec.Command("nsenter", "--target", strconv.Itoa(i.pid), "--net", "--mount", "--uts", "--pid",
@@ -123,6 +127,8 @@ func (i *IsolatedHost) set(name, value string) {
 		name, Quote(name+": "+value)))
 }
 
+// start starts the agent, and before it the configuration service if that has ever run on this
+// host.
 func (i *IsolatedHost) start() {
 	i.host.Run("[ ! -e /var/lib/ostor/ostor-cfgd.service.log ] || systemctl start ostor-cfgd")
 	i.startAgent()
@@ -131,13 +137,14 @@ func (i *IsolatedHost) start() {
 func (i *IsolatedHost) kill() {
 	i.signal(syscall.SIGKILL)
 	Wait.Until(i.host.t, "the end of the processes of "+i.host.Name, func() bool {
-		// A process has closed its files when only its first thread is left, as a zombie.
+		// Wait for all threads. A process has closed its files only when nothing is left of it but
+		// its first thread, as a zombie.
 		return i.host.Run("ps -A -L -o stat=,comm= | grep '^[^Z].* ostor' || true") == ""
 	})
 }
 
-// signal reaches all processes with one call. Outside of the host's namespace that call would hit
-// the whole machine, so the script first makes sure where it is.
+// signal signals all processes of the host at once, with kill -1. Outside of the host's PID
+// namespace that would hit the whole machine, so the script first checks that it runs inside.
 func (i *IsolatedHost) signal(sig syscall.Signal) {
 	outside, err := os.Readlink("/proc/self/ns/pid")
 	must.Succeed(i.host.t, err)

@@ -26,7 +26,7 @@ type PlainHost struct {
 	Restart    bool // start the agent again if it fails by itself, as systemd does
 	Alone      bool // run `ostor serve` instead of an agent
 
-	Agent *harness.Process // the latest one; with Restart, the shell that supervises it
+	Agent *harness.Process // the agent's latest process; with Restart, the shell that supervises the agent
 
 	host *Host
 }
@@ -81,7 +81,8 @@ func (p *PlainHost) startAgent() {
 	must.Succeed(p.t, err)
 }
 
-// supervise repeats a command until it succeeds, or a signal ends it.
+// supervise is the template of a script that restarts a command until it succeeds, or a signal
+// kills it.
 const supervise = `until %s; do
 	code=$?
 	echo "the agent has ended with exit code $code"
@@ -96,7 +97,7 @@ func (p *PlainHost) agentCommand() string {
 	} else if p.host.Gateway != "" {
 		words = append(words, "--gateway", p.host.Gateway)
 	}
-	// Host.Pids knows the processes of the host by this flag.
+	// Host.Pids recognizes the processes of this host by the value of --local-dir.
 	return Quote(slices.Concat(words, []string{"--local-dir", p.LocalDir}, p.AgentFlags)...)
 }
 
@@ -108,7 +109,8 @@ func (p *PlainHost) stopAgent() {
 	Wait.Until(p.t, "the agent of "+p.host.Name+" to stop", func() bool { return !p.Agent.Running() })
 }
 
-// signal stops the agent first, so that it starts nothing meanwhile.
+// signal sends a signal to the agent and all services. It suspends the agent first, so that the
+// agent starts no new service meanwhile.
 func (p *PlainHost) signal(sig syscall.Signal) {
 	p.t.Helper()
 	agents := p.agentPids()
@@ -122,7 +124,8 @@ func (p *PlainHost) signal(sig syscall.Signal) {
 func (p *PlainHost) kill() {
 	p.t.Helper()
 	ended := harness.Within(time.Minute).Reached(func() bool {
-		p.signal(syscall.SIGKILL) // again and again, because a restart may have been under way
+		// Repeat the signal at each poll, because the restart of a process may have been under way.
+		p.signal(syscall.SIGKILL)
 		return p.Agent == nil || !p.Agent.Running()
 	})
 	if !ended {

@@ -52,7 +52,9 @@ func Quote(words ...string) string {
 // wait for daemons that the command has started. It returns after the timeout even if the command
 // hangs on a dead mount, where no signal ends it.
 func OutputWithin(timeout time.Duration, cmd *exec.Cmd) (string, error) {
-	var files [2]*os.File // a daemon would keep pipes open
+	// Collect the outputs in files. With pipes, the command would not count as ended while a daemon
+	// that it has started keeps them open.
+	var files [2]*os.File
 	for i := range files {
 		f, err := os.CreateTemp("", "output")
 		if err != nil {
@@ -62,7 +64,8 @@ func OutputWithin(timeout time.Duration, cmd *exec.Cmd) (string, error) {
 		defer f.Close()
 		files[i] = f
 	}
-	cmd.Stdout, cmd.Stderr = files[0], files[1]
+	cmd.Stdout = files[0]
+	cmd.Stderr = files[1]
 	failure := runWithin(timeout, cmd)
 	stdout, stdoutErr := os.ReadFile(files[0].Name())
 	stderr, stderrErr := os.ReadFile(files[1].Name())

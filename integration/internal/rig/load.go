@@ -10,14 +10,15 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// Load is the clients of package workload at all gateways of a cluster. They repeat no request.
+// Load runs the clients of package workload against all gateways of a cluster. They retry no
+// request.
 type Load struct {
 	*workload.Workload
-	Reports []workload.Report // one for each call of Under or Add
-	MayFail bool              // failed requests are only reported, and do not fail the test
+	Reports []workload.Report // has one report for each call of Under or Add
+	MayFail bool              // if true, failed requests are only reported, and do not fail the test
 
 	cluster  *Cluster
-	gateways []*Host // in the order of the workload's gateways
+	gateways []*Host // the host of each gateway, by its number in the workload
 }
 
 // Load is [Cluster.LoadWith] with a load that leaves most of a processor to other tests.
@@ -26,7 +27,8 @@ func (c *Cluster) Load(seed uint64) *Load {
 	return c.LoadWith(workload.Options{Seed: seed, Sharers: 3, Transfers: 2, Rest: 400 * time.Millisecond})
 }
 
-// LoadWith makes the buckets of a load. It fills in the endpoints, the keys and the dialer.
+// LoadWith creates a load and its buckets. It takes the endpoints, the keys and the dialer from the
+// cluster, and all other options from o.
 func (c *Cluster) LoadWith(o workload.Options) *Load {
 	c.t.Helper()
 	o.Keys = c.Keys
@@ -39,13 +41,13 @@ func (c *Cluster) LoadWith(o workload.Options) *Load {
 	return &Load{Workload: w, cluster: c, gateways: c.Gateways()}
 }
 
-// Under calls f while the clients work. Only the gateway of the victim, which may be nil, may fail
-// requests.
+// Under calls f while the clients send requests. Only requests to the victim's gateway may fail.
+// The victim may be nil.
 func (l *Load) Under(what string, victim *Host, f func()) workload.Report {
 	t := l.cluster.t
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel() // ends the clients if f ends the test
+	defer cancel() // stops the clients if f fails the test
 	run := l.Start(ctx, what, slices.Index(l.gateways, victim))
 	f()
 	report := run.Stop()
@@ -53,7 +55,8 @@ func (l *Load) Under(what string, victim *Host, f func()) workload.Report {
 	return report
 }
 
-// Add keeps a report, and fails the test for its errors.
+// Add appends a report to Reports and logs it. If the report has errors, the test fails, unless
+// MayFail is set.
 func (l *Load) Add(report workload.Report) {
 	t := l.cluster.t
 	t.Helper()
@@ -66,7 +69,7 @@ func (l *Load) Add(report workload.Report) {
 }
 
 // Verify reads all that the clients have ever written, and checks that the history of each key is
-// linearizable. It uses all gateways but those of some hosts that are away.
+// linearizable. It uses all gateways but those of the hosts in away, which are down.
 func (l *Load) Verify(away ...*Host) {
 	t := l.cluster.t
 	t.Helper()

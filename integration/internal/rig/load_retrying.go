@@ -18,9 +18,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// RetryingLoad is clients that store objects and read them again, each in a directory of its own.
-// They check every reply. Unlike those of a [Load], they repeat a request that fails. That suits
-// the loss of all hosts, and releases before 0.4.0, whose gateways hold no requests.
+// RetryingLoad is a set of clients that store objects and read them again, each in a directory of
+// its own. They check every reply. Unlike the clients of a [Load], they retry a request that fails.
+// That suits tests that lose all hosts, and releases before 0.4.0, whose gateways hold no requests.
 type RetryingLoad struct {
 	Gateways []*awss3.Client
 
@@ -31,9 +31,9 @@ type RetryingLoad struct {
 	clients sync.WaitGroup
 
 	mu      sync.Mutex
-	stored  []string
-	steps   [retryingClients]int
-	longest time.Duration
+	stored  []string             // the keys of all acknowledged objects
+	steps   [retryingClients]int // how many steps each client has completed
+	longest time.Duration        // see LongestWait
 }
 
 const retryingClients = 16
@@ -142,8 +142,9 @@ func (l *RetryingLoad) step(ctx context.Context, client, n int) {
 	l.mu.Unlock()
 }
 
-// contentOf returns the bytes of an object. Some are so small that name servers keep them.
-func contentOf(key string) string { return strings.Repeat(key, 1+len(key)%2*1000) }
+// contentOf returns the bytes of the object with this key. If the length of the key is even, the
+// object is so small that a name server embeds it.
+func contentOf(key string) string { return strings.Repeat(key, 1+(len(key)%2)*1000) }
 
 func (l *RetryingLoad) read(ctx context.Context, key string) {
 	l.retry(ctx, "GET "+key, func(ctx context.Context, s3 *awss3.Client) error {

@@ -12,8 +12,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// makeControlGroups makes a group below the test's group in each hierarchy in which systemd tracks
-// processes. In a common group, machines would take each other's services for their own.
+// makeControlGroups creates a control group for one machine, below the test's own group, in each
+// hierarchy in which systemd tracks processes. If machines shared a group, each would take the
+// services of the others for its own.
 func makeControlGroups(t T, name string) (groups []string) {
 	t.Helper()
 	own, err := os.ReadFile("/proc/self/cgroup")
@@ -28,7 +29,11 @@ func makeControlGroups(t T, name string) (groups []string) {
 	} {
 		var mounted unix.Statfs_t
 		path := regexp.MustCompile(`(?m)^\d+:` + hierarchy.controllers + `:(.*)$`).FindSubmatch(own)
-		if path == nil || unix.Statfs(hierarchy.mount, &mounted) != nil || mounted.Type != hierarchy.magic {
+		if path == nil {
+			continue // this process is not in the hierarchy
+		}
+		isMounted := unix.Statfs(hierarchy.mount, &mounted) == nil && mounted.Type == hierarchy.magic
+		if !isMounted {
 			continue
 		}
 		group := filepath.Join(hierarchy.mount, string(path[1]), name)
@@ -41,7 +46,7 @@ func makeControlGroups(t T, name string) (groups []string) {
 	return groups
 }
 
-// removeControlGroups also removes the groups that systemd has made below them.
+// removeControlGroups removes control groups, with the groups that systemd has made below them.
 func removeControlGroups(t T, groups []string) {
 	var dirs []string
 	for _, group := range groups {
@@ -54,7 +59,7 @@ func removeControlGroups(t T, groups []string) {
 	}
 	for _, dir := range slices.Backward(dirs) {
 		if err := os.Remove(dir); err != nil {
-			t.Log(err) // it does no harm
+			t.Log(err) // a group that stays behind does no harm
 		}
 	}
 }

@@ -20,22 +20,22 @@ import (
 // Machine is a host with systemd: a fresh Debian in systemd-nspawn, on which a test installs
 // packages. It needs root, and the archive of `make debian` in the variable OSTOR_DEBIAN.
 type Machine struct {
-	Dir string   // its root directory
-	Env []string // the variables that its administrator has exported
-	Pid int      // the process of its systemd, or 0 while it is off
+	Dir string   // the machine's root directory
+	Env []string // additional environment variables for the machine's commands
+	Pid int      // the process id of the machine's systemd, or 0 while the machine is off
 
 	// Only the machines of a [Rack] have these fields.
 	Hostname string
 	Link     *Link
 
 	t       T
-	options []string // of systemd-nspawn
+	options []string // additional flags of systemd-nspawn
 	nspawn  *harness.Process
-	groups  []string // its control groups
+	groups  []string // the directories of the machine's control groups
 }
 
-// NewMachine boots a machine whose network has only loopback. It has copies of the files in the
-// working directory of its administrator.
+// NewMachine boots a machine whose network has only loopback. It copies the given files into the
+// machine's root directory, where commands run.
 func NewMachine(t T, files ...string) *Machine {
 	t.Helper()
 	m := unpackMachine(t, files)
@@ -65,14 +65,16 @@ func unpackMachine(t T, files []string) *Machine {
 	return m
 }
 
-// For returns a copy whose commands fail a subtest. The subtest must leave the machine on.
+// For returns a copy of the machine for a subtest, so that a failed command fails that subtest. The
+// subtest must leave the machine on.
 func (m *Machine) For(t T) *Machine {
 	sub := *m
 	sub.t = t
 	return &sub
 }
 
-// bootScript enters the control groups before "--", and gives the later arguments to nspawn.
+// bootScript runs systemd-nspawn on the directory $0. The arguments before "--" are control groups,
+// which the script joins first. The later arguments are flags of nspawn.
 const bootScript = `while [ "$1" != -- ]; do echo $$ >"$1/cgroup.procs"; shift; done; shift
 	exec systemd-nspawn --directory "$0" --boot --register=no --keep-unit --link-journal=no \
 		--notify-ready=yes --console=read-only "$@"`
@@ -84,7 +86,7 @@ func (m *Machine) Boot() {
 	if m.Link != nil {
 		m.Link.Connect()
 	}
-	name := filepath.Base(m.Dir) // it is random
+	name := filepath.Base(m.Dir) // unique, because the directory has a random name
 	notifications, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: "@" + name, Net: "unixgram"})
 	must.Succeed(m.t, err)
 	defer func() { _ = notifications.Close() }()
@@ -97,7 +99,8 @@ func (m *Machine) Boot() {
 	m.nspawn = nspawn
 	go func() {
 		<-nspawn.Ended()
-		_ = notifications.Close() // a boot that fails must not wait for the timeout
+		// Interrupt awaitSystemd, so that a failed boot does not wait for the timeout.
+		_ = notifications.Close()
 	}()
 
 	m.Pid, err = awaitSystemd(notifications)
@@ -109,7 +112,8 @@ func (m *Machine) Boot() {
 
 var leaderPid = regexp.MustCompile(`X_NSPAWN_LEADER_PID=(\d+)`)
 
-// awaitSystemd reads the notifications of nspawn until systemd is ready, and returns its process.
+// awaitSystemd reads the notifications of nspawn until systemd is ready, and returns the process id
+// of systemd.
 func awaitSystemd(notifications net.Conn) (int, error) {
 	if err := notifications.SetReadDeadline(time.Now().Add(Timeout)); err != nil {
 		return 0, err
@@ -131,9 +135,10 @@ func awaitSystemd(notifications net.Conn) (int, error) {
 	}
 }
 
-// PowerOff shuts the machine down in order.
+// PowerOff shuts the machine down cleanly.
 func (m *Machine) PowerOff() {
-	_ = m.nspawn.Stop(syscall.SIGTERM, Timeout) // nspawn fails after a power cut or a failed boot
+	// Ignore the exit code, because nspawn fails after a power cut or a failed boot.
+	_ = m.nspawn.Stop(syscall.SIGTERM, Timeout)
 	m.Pid = 0
 	removeControlGroups(m.t, m.groups)
 }
@@ -145,8 +150,8 @@ func (m *Machine) Reboot() {
 	m.Boot()
 }
 
-// CutPower ends all processes of the machine at once. The others get no answer from it, not even a
-// refused connection. Its files keep what was not synced.
+// CutPower kills all processes of the machine at once. Other machines get no answer from it, not
+// even a refused connection. Unlike in a real power cut, unsynced writes are not lost.
 func (m *Machine) CutPower() {
 	m.t.Helper()
 	if m.Pid == 0 { // a signal to process 0 would kill the test's own process group
@@ -167,7 +172,7 @@ func (m *Machine) Try(script string) (string, error) {
 		"--pid", "--root", "--wd", "/bin/sh", "-ec", script)
 	shell.Env = append([]string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin", "HOME=/root",
 		"DEBIAN_FRONTEND=noninteractive"}, m.Env...)
-	shell.Stdin = strings.NewReader("a password\na password\n") // for commands that ask
+	shell.Stdin = strings.NewReader("a password\na password\n") // for commands that ask for a password
 	shell.WaitDelay = time.Minute
 	out, err := shell.CombinedOutput()
 	return string(out), err
@@ -187,7 +192,7 @@ func (m *Machine) Run(scripts ...string) string {
 	return last
 }
 
-// Refuses runs a script that must fail with some advice.
+// Refuses runs a script, and checks that it fails and prints the given advice.
 func (m *Machine) Refuses(script, advice string) {
 	m.t.Helper()
 	out, err := m.Try(script)

@@ -10,7 +10,8 @@ import (
 
 // Rack is a network of machines that share /mnt/cluster, and /backup for their backups.
 type Rack struct {
-	// Mounts has the directories that new machines see as /mnt/cluster. They take them in turn.
+	// Mounts has the directories that new machines see as /mnt/cluster. Each new machine gets the
+	// next one, round robin.
 	Mounts []string
 
 	t        T
@@ -19,8 +20,8 @@ type Rack struct {
 	machines int
 }
 
-// NewRack returns a rack without machines. They share a new directory on the cluster file system
-// that has these mount points. Without mount points, a local directory stands for it.
+// NewRack returns a rack without machines. Its machines will share a new directory on the cluster
+// file system that has these mount points. Without mount points, they share a local directory.
 func NewRack(t T, mounts ...string) *Rack {
 	t.Helper()
 	if len(mounts) == 0 {
@@ -39,7 +40,9 @@ func (r *Rack) AddMachine(files ...string) *Machine {
 	r.t.Helper()
 	mount := r.Mounts[r.machines%len(r.Mounts)]
 	r.machines++
-	link := r.network.Join(r.machines) // before the machine, so that it lasts through the shutdown
+	// Create the link before the machine. Cleanups run in reverse, so the link then outlasts the
+	// machine's shutdown.
+	link := r.network.Join(r.machines)
 
 	m := unpackMachine(r.t, files)
 	m.Link = link

@@ -9,7 +9,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// Property returns what systemd knows about a unit.
+// Property returns the value of one property of a systemd unit.
 func (m *Machine) Property(unit, name string) string {
 	m.t.Helper()
 	return strings.TrimSpace(m.Run("systemctl show --value --property " + name + " " + unit))

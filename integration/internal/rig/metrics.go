@@ -12,8 +12,8 @@ import (
 // Metrics has the value of each series, by its name with labels, such as `requests{code="200"}`.
 type Metrics map[string]float64
 
-// MetricsAt returns the metrics that a program serves with --metrics unix:SOCKET. It asks again
-// after a failure, because the program gives up on a very busy machine.
+// MetricsAt returns the metrics that a program serves with --metrics unix:SOCKET. It retries after
+// a failure, because on a very busy machine the program can time out while it gathers them.
 func MetricsAt(t T, socket string) Metrics {
 	t.Helper()
 	var text string
@@ -44,9 +44,9 @@ func MetricsIn(t T, text string) Metrics {
 func (m Metrics) Sum(name string, labels ...string) float64 {
 	var sum float64
 	for series, value := range m {
-		itsName, itsLabels, _ := strings.Cut(series, "{")
-		lacks := func(label string) bool { return !strings.Contains(","+itsLabels, ","+label) }
-		if itsName == name && !slices.ContainsFunc(labels, lacks) {
+		seriesName, seriesLabels, _ := strings.Cut(series, "{")
+		lacks := func(label string) bool { return !strings.Contains(","+seriesLabels, ","+label) }
+		if seriesName == name && !slices.ContainsFunc(labels, lacks) {
 			sum += value
 		}
 	}

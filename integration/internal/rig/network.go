@@ -27,7 +27,8 @@ type Network struct {
 func NewNetwork(t T) *Network {
 	t.Helper()
 	n := &Network{Pid: keepNamespaces(t, "unshare", "--net"), t: t}
-	// Without an address of its own, a bridge changes its address when a port comes or goes.
+	// Give the bridge a fixed MAC address. Otherwise it changes its address whenever a port is
+	// added or removed.
 	n.IP("link add br0 address 02:00:00:00:00:fd type bridge", "addr add 10.0.0.253/24 dev br0", "link set br0 up")
 	return n
 }
@@ -44,10 +45,10 @@ type Link struct {
 	Pid     int    // a process in the namespace
 
 	network *Network
-	port    string // the device on the side of the switch
+	port    string // the name of the veth device at the switch's end of the cable
 }
 
-// Join connects a new namespace, whose address ends with number.
+// Join creates a network namespace with the address 10.0.0.number, and connects it to the switch.
 func (n *Network) Join(number int) *Link {
 	n.t.Helper()
 	l := &Link{
@@ -98,8 +99,9 @@ func runIP(t T, pid int, commands []string) {
 	}
 }
 
-// keepNamespaces completes a command line that ends with unshare and its flags. It returns the id
-// of a process that keeps the new namespaces until the end of the test.
+// keepNamespaces creates namespaces, and returns the id of a process that keeps them alive until
+// the end of the test. command must end with unshare and its flags; the function appends a program
+// that sleeps.
 func keepNamespaces(t T, command ...string) int {
 	t.Helper()
 	cmd := exec.Command(command[0], command[1:]...)
@@ -112,7 +114,7 @@ func keepNamespaces(t T, command ...string) int {
 // Dialer makes connections, as the field DialContext of [http.Transport] does.
 type Dialer = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// DialerOf connects to IP addresses from the network namespace of a process.
+// DialerOf returns a Dialer that connects to IP addresses from the network namespace of a process.
 func DialerOf(pid int) Dialer {
 	return func(ctx context.Context, network, address string) (conn net.Conn, err error) {
 		err = InNetworkOf(pid, func() error {
@@ -123,7 +125,8 @@ func DialerOf(pid int) Dialer {
 	}
 }
 
-// TransportOf sends requests from the network namespace of a process, each on a new connection.
+// TransportOf returns a transport that sends requests from the network namespace of a process, each
+// on a new connection.
 func TransportOf(pid int) *http.Transport {
 	return &http.Transport{DialContext: DialerOf(pid), DisableKeepAlives: true}
 }

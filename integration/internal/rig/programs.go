@@ -55,7 +55,8 @@ func TodayWithFUSE(t T) Programs {
 // Path returns the file of a program.
 func (p Programs) Path(program string) string { return filepath.Join(string(p), program) }
 
-// Command returns a command with the variables of [Programs.Environ]. It ends if this process dies.
+// Command returns a command with the environment of [Programs.Environ]. The command is killed if
+// this process dies.
 func (p Programs) Command(program string, args ...string) *exec.Cmd {
 	cmd := exec.Command(p.Path(program), args...)
 	cmd.Env = p.Environ()

@@ -11,9 +11,9 @@ import (
 // Service is a program that runs in the background, and that a test can start again. It is killed
 // at the end of the test. A failed test shows the log of each of its processes.
 type Service struct {
-	*harness.Process        // the latest one
-	Address          string // what it has printed after "ready", if anything
-	MetricsSocket    string // set for the services of a Store
+	*harness.Process        // the process of the latest start
+	Address          string // the word that the program has printed after "ready", if any
+	MetricsSocket    string // the unix socket with the metrics; only the services of a Store have one
 
 	t       T
 	command func() *exec.Cmd
@@ -28,7 +28,7 @@ func StartService(t T, command func() *exec.Cmd) *Service {
 	return s
 }
 
-// Start starts the service after its end, and waits until it is ready.
+// Start starts a service that does not run, and waits until it is ready.
 func (s *Service) Start() {
 	s.t.Helper()
 	s.Process = harness.Start(s.t, s.command(), syscall.SIGKILL)
@@ -37,7 +37,8 @@ func (s *Service) Start() {
 	s.Address, _, _ = strings.Cut(rest, " ")
 }
 
-// Stop sends SIGTERM. The service must have run until now, and must end with exit code 0.
+// Stop stops the service with SIGTERM. The test fails if the service had exited before, or if its
+// exit code is not 0.
 func (s *Service) Stop() {
 	s.t.Helper()
 	if !s.Running() {

@@ -25,12 +25,12 @@ type Simulator struct {
 
 // SimulatorOptions are the arguments of ostor-fuse.
 type SimulatorOptions struct {
-	Program string   // the file of ostor-fuse
-	Source  string   // the directory that has the files
+	Program string   // the path of ostor-fuse
+	Source  string   // the directory that really has the files
 	Mounts  []string // a mount point for each host
-	Control string   // the socket for faults; may be ""
+	Control string   // the control socket, through which tests cause faults; may be ""
 	Flags   []string
-	Prepare func(*exec.Cmd) // changes the command; may be nil
+	Prepare func(*exec.Cmd) // changes the command before it starts; may be nil
 }
 
 // WeakMount has the flags that give the simulator the weaknesses of real file systems.
@@ -40,8 +40,8 @@ type SimulatorOptions struct {
 // docs/design/ownership.md.
 var WeakMount = []string{"--stale-rename", "5s", "--lost-append", "--local-locks", "--no-fallocate", "--no-punch-hole"}
 
-// Simulate mounts an empty file system for so many hosts, with a control socket. Its syncs do not
-// wait for the disk.
+// Simulate mounts an empty simulated file system once for each host, with a control socket. Its
+// syncs do not wait for the disk.
 func Simulate(t T, hosts int, flags ...string) *Simulator {
 	t.Helper()
 	NeedFUSE(t)
@@ -58,7 +58,8 @@ func Simulate(t T, hosts int, flags ...string) *Simulator {
 	return MountSimulator(t, o)
 }
 
-// Copies returns flags of the simulator that give it so many disks for the copies of files.
+// Copies returns the flags that give the simulator a number of disks, on which it keeps copies of
+// files.
 func Copies(t T, disks int) (flags []string) {
 	t.Helper()
 	for range disks {
@@ -91,7 +92,8 @@ func MountSimulator(t T, o SimulatorOptions) *Simulator {
 	}
 	s := &Simulator{Process: harness.Start(t, cmd, syscall.SIGTERM), Options: o, t: t}
 	s.Process.Ready(t, "^ready", Timeout)
-	t.Cleanup(func() { // calls that hang would keep the mounts busy
+	t.Cleanup(func() {
+		// End all faults before the simulator stops. Blocked calls would keep the mounts busy.
 		s.Process.Signal(syscall.SIGCONT)
 		if o.Control != "" && s.Process.Running() {
 			s.Ctl("boot --host all")

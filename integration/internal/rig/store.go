@@ -20,13 +20,13 @@ type Store struct {
 
 	// A test may change these fields at any time. They apply to the commands that it makes later.
 	Programs Programs
-	Home     string          // for all files of the host; its path is short enough for unix sockets
+	Home     string          // has all files of the host; the path is short enough for unix sockets
 	Dir      string          // the directory of the store, which does not exist at first
 	LocalDir string          // --local-dir
 	RunDir   string          // --run-dir
-	Env      []string        // more variables of all commands; the last value of a name wins
-	Flags    []string        // more flags of `ostor serve`
-	Prepare  func(*exec.Cmd) // changes each command, for example its user; may be nil
+	Env      []string        // additional variables for all commands; the last value of a name wins
+	Flags    []string        // additional flags of `ostor serve`
+	Prepare  func(*exec.Cmd) // changes each command before it starts, for example its user; may be nil
 
 	// Serve sets these fields.
 	Server  *Service
@@ -108,7 +108,8 @@ func (s *Store) Serve(flags ...string) *Store {
 func (s *Store) ServeCommand(flags ...string) *exec.Cmd {
 	args := slices.Concat([]string{"serve", s.Dir, "--json", "--listen", s.listen}, s.Flags, flags)
 	cmd := s.Command("ostor", args...)
-	setDefault(cmd, "OSTOR_CONSOLE=none") // the first releases would refuse the flag
+	// Turn the console off with a variable, because the first releases refuse the flag --console.
+	setDefault(cmd, "OSTOR_CONSOLE=none")
 	return cmd
 }
 
@@ -154,8 +155,8 @@ type Gateway struct {
 	Client
 }
 
-// StartGateway starts one more gateway. If the store's client has no keys, it creates a user first.
-// If that client has no endpoint, it gets this gateway.
+// StartGateway starts one more gateway. If the store's client has no keys yet, it creates a user
+// first. If the store's client has no endpoint yet, it points the client at the new gateway.
 func (s *Store) StartGateway(flags ...string) *Gateway {
 	s.t.Helper()
 	if s.Keys == (harness.Keys{}) {
@@ -185,7 +186,8 @@ func (s *Store) startService(command func() *exec.Cmd) *Service {
 	return service
 }
 
-// setDefault gives a command a variable, which the flags and variables of the test override.
+// setDefault adds an environment variable to a command with the lowest priority, so that the test's
+// own flags and variables override it.
 func setDefault(cmd *exec.Cmd, variable string) { cmd.Env = slices.Insert(cmd.Env, 0, variable) }
 
 // CreateUser creates a user in the running store.
@@ -201,7 +203,8 @@ func (s *Store) Run(program string, args ...string) string {
 	return harness.Run(s.t, s.Command(program, args...))
 }
 
-// Command returns a command of ostor whose variables lead it to the store.
+// Command returns a command that runs a program of ostor, with the environment variables that point
+// it at the store.
 func (s *Store) Command(program string, args ...string) *exec.Cmd {
 	return s.onHost(exec.Command(s.Programs.Path(program), args...))
 }
@@ -219,10 +222,11 @@ func (s *Store) Shell(script string) *exec.Cmd {
 	return s.onHost(cmd)
 }
 
+// onHost gives a command the environment of the store's host, and makes it die with this process.
 func (s *Store) onHost(cmd *exec.Cmd) *exec.Cmd {
-	places := []string{"HOME=" + s.Home, "OSTOR_MOUNT=" + s.Dir, "OSTOR_LOCAL_DIR=" + s.LocalDir,
+	directories := []string{"HOME=" + s.Home, "OSTOR_MOUNT=" + s.Dir, "OSTOR_LOCAL_DIR=" + s.LocalDir,
 		"OSTOR_RUN_DIR=" + s.RunDir}
-	cmd.Env = slices.Concat(s.Programs.Environ(), places, s.Env)
+	cmd.Env = slices.Concat(s.Programs.Environ(), directories, s.Env)
 	harness.EndWithParent(cmd, syscall.SIGKILL)
 	if s.Prepare != nil {
 		s.Prepare(cmd)

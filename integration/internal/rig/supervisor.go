@@ -28,12 +28,12 @@ type Supervisor struct {
 
 	mu         sync.Mutex
 	running    map[string]*harness.Process // the present or last process with each name
-	blocked    map[string]bool             // these must not start
+	blocked    map[string]bool             // the names of the processes that must not be started
 	allBlocked bool
 }
 
-// Supervise runs the commands that wanted returns, by their names. It calls wanted several times
-// a second, so the set may grow.
+// Supervise keeps the commands running that wanted returns. The keys of its map are the names of
+// the processes. Supervise calls wanted several times a second, so the set may grow.
 func Supervise(t T, logPath string, wanted func() map[string]*exec.Cmd) *Supervisor {
 	t.Helper()
 	log, err := os.OpenFile(logPath, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
@@ -57,7 +57,9 @@ func (s *Supervisor) startMissing() {
 		return
 	}
 	for name, cmd := range s.wanted() {
-		if last := s.running[name]; s.blocked[name] || last != nil && last.Running() {
+		last := s.running[name]
+		isRunning := last != nil && last.Running()
+		if isRunning || s.blocked[name] {
 			continue
 		}
 		cmd.Stderr = s.Log

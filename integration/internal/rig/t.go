@@ -24,15 +24,16 @@ const Timeout = 5 * time.Minute
 var Wait = harness.Within(Timeout)
 
 // Run lets a program that is no test use the rig. It calls f and then the cleanups, and returns the
-// failures that they have reported. As in a test, Fatal ends f. The log goes to the standard error.
-// A skip counts as a failure, because the program has not done its work.
+// failures that they have reported. As in a test, Fatal ends f. Log writes to the standard error. A
+// skip counts as a failure, because the program has not done its work.
 func Run(ctx context.Context, f func(t T)) error {
 	scope := NewScope(ctx)
 	_ = scope.Do(f) // Close returns these failures too
 	return scope.Close()
 }
 
-// Scope is [Run] in several steps, for processes whose lives overlap.
+// Scope is like [Run], but lets the caller decide when the cleanups run. It is for processes whose
+// lifetimes overlap.
 type Scope struct {
 	t      *programT
 	cancel context.CancelFunc
@@ -47,7 +48,8 @@ func NewScope(ctx context.Context) *Scope {
 // Do calls f, and returns all failures so far. What f has started lives until [Scope.Close].
 func (s *Scope) Do(f func(t T)) error {
 	var wg sync.WaitGroup
-	wg.Go(func() { f(s.t) }) // Fatal ends this goroutine
+	// f needs a goroutine of its own, because Fatal ends the calling goroutine.
+	wg.Go(func() { f(s.t) })
 	wg.Wait()
 	return s.t.err()
 }
@@ -75,7 +77,8 @@ func (t *programT) Failed() bool             { return t.err() != nil }
 func (t *programT) Log(args ...any)                 { fmt.Fprintln(os.Stderr, args...) }
 func (t *programT) Logf(format string, args ...any) { t.Log(fmt.Sprintf(format, args...)) }
 
-// Error keeps a lone error as it is, so that the caller of Run can use errors.Is.
+// Error records a failure. A single argument that is an error is kept unchanged, so that the caller
+// of Run can use errors.Is.
 func (t *programT) Error(args ...any) {
 	if len(args) == 1 {
 		if err, ok := args[0].(error); ok {

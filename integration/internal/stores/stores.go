@@ -19,7 +19,7 @@ import (
 // Site says where a server has its files, and how clients reach it.
 type Site struct {
 	Dir, Address string
-	Keys         harness.Keys // of the administrator
+	Keys         harness.Keys // the keys of the server's administrator
 }
 
 // Command returns a command that runs in s.Dir, without the environment of this program.
@@ -37,7 +37,7 @@ func (s Site) MinIO(ctx context.Context, program string, flags ...string) *exec.
 		append(flags, "server", "--quiet", "--address", s.Address, filepath.Join(s.Dir, "data"))...)
 }
 
-// GarageKeys have the form that Garage demands.
+// GarageKeys are keys in the format that Garage demands.
 var GarageKeys = harness.Keys{AccessKey: "GK" + strings.Repeat("1", 24), SecretKey: strings.Repeat("2", 64)}
 
 // Garage returns the command of a single node. Call [Site.SetUpGarage] after its start.
@@ -60,7 +60,7 @@ api_bind_addr = %q
 	return s.Command(ctx, []string{"RUST_LOG=warn"}, program, "-c", "garage.toml", "server"), err
 }
 
-// SetUpGarage waits for a new node, and gives it a layout and the keys.
+// SetUpGarage waits until a new node answers, and then gives it a layout and the site's keys.
 func (s Site) SetUpGarage(ctx context.Context, server *harness.Process) error {
 	garage := func(args string) (string, error) {
 		return harness.Output(s.Command(ctx, nil, server.Cmd.Path, strings.Fields("-c garage.toml "+args)...))
@@ -88,11 +88,13 @@ func (s Site) SetUpGarage(ctx context.Context, server *harness.Process) error {
 	return nil
 }
 
-// SeaweedFSReader may only read the bucket "shared".
+// SeaweedFSReader has the keys of a user of SeaweedFS who may only read and list the bucket
+// "shared".
 var SeaweedFSReader = harness.Keys{AccessKey: "reader", SecretKey: "reader-secret"}
 
 // SeaweedFS returns the command of a process with master, volume server, filer and S3 gateway.
-// After its end, clean removes the sockets that no flag can move into s.Dir.
+// Call clean after the process has exited. It removes the sockets in /tmp, which no flag of
+// SeaweedFS can move into s.Dir.
 func (s Site) SeaweedFS(ctx context.Context, program string, flags ...string) (cmd *exec.Cmd, clean func(), err error) {
 	if err := s.write("s3.json", `{"identities": [
 {"name": "root", "credentials": [{"accessKey": %q, "secretKey": %q}], "actions": ["Admin"]},
