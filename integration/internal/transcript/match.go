@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// changing are patterns for what differs from run to run.
+// changing has the patterns for output that differs from run to run: dates, times and durations.
 var changing = []string{
 	`\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)?)?`,
 	`(?:\b[A-Z][a-z]{2} \d?\d )?\b\d\d:\d\d:\d\d`,
@@ -15,7 +15,8 @@ var changing = []string{
 }
 
 const (
-	// random matches ids and keys, if the word has a digit.
+	// random matches long words. A word that has a digit counts as an id or a key, which may differ
+	// from run to run.
 	random  = `\b[0-9A-Za-z]{16,}\b`
 	version = `\b0\.\d+\.\d+\b`
 )
@@ -26,27 +27,32 @@ const (
 // durations, ids, keys and the width of columns may differ, and so may all that matches one of the
 // patterns in vary. If nothing is shown, nothing must be printed.
 //
-// values has the real value of each id, key and time that is shown.
+// values maps each id, key and time in shown to the text that was really printed in its place.
 func Match(shown, printed string, vary ...string) (values map[string]string, ok bool) {
 	shown = tidy(shown)
 	var pattern strings.Builder
-	var examples []string // of the groups in pattern
-	// The caller's patterns come first, because they can include what the others match.
+	var examples []string // the shown text for each group in pattern
+	// The caller's patterns come first, because their matches can contain a match of a built-in
+	// pattern.
 	kinds := slices.Concat(vary, []string{`(?m:^\.\.\.\n)`, `\.\.\.`, random, version}, changing)
 	finder := regexp.MustCompile("(" + strings.Join(kinds, ")|(") + ")")
 	if finder.NumSubexp() != len(kinds) {
 		panic("transcript: write groups in patterns as (?:...)")
 	}
+
+	// Turn shown into a regular expression, with a group for each part that may differ.
 	end := 0
 	for _, at := range finder.FindAllStringSubmatchIndex(shown, -1) {
 		pattern.WriteString(regexp.QuoteMeta(shown[end:at[0]]))
 		end = at[1]
-		n := 0
-		for at[2+2*n] < 0 {
-			n++
+		// Group k+1 of finder belongs to kinds[k], and starts at -1 if it has not matched.
+		kind := 0
+		for at[2*(kind+1)] < 0 {
+			kind++
 		}
-		examples = append(examples, shown[at[0]:end])
-		pattern.WriteString("(" + patternFor(kinds[n], shown[at[0]:end]) + ")")
+		example := shown[at[0]:end]
+		examples = append(examples, example)
+		pattern.WriteString("(" + patternFor(kinds[kind], example) + ")")
 	}
 	pattern.WriteString(regexp.QuoteMeta(shown[end:]))
 
@@ -56,6 +62,7 @@ func Match(shown, printed string, vary ...string) (values map[string]string, ok 
 	}
 	values = map[string]string{}
 	for i, example := range examples {
+		// Shorter texts, such as durations, are too ambiguous to be replaced in later commands.
 		if len(example) >= 16 && found[i+1] != example {
 			values[example] = found[i+1]
 		}
@@ -63,7 +70,8 @@ func Match(shown, printed string, vary ...string) (values map[string]string, ok 
 	return values, true
 }
 
-// patternFor returns what may be printed in the place of an example of this kind.
+// patternFor returns a pattern for what may be printed where the manual shows example. kind is the
+// pattern that has found the example.
 func patternFor(kind, example string) string {
 	switch {
 	case example == "...\n":

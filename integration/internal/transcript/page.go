@@ -1,10 +1,10 @@
 // Package transcript runs the commands of the manual, and compares what they print with what the
 // manual shows.
 //
-// A transcript is a block of code whose first line has a prompt. "# " is root on a server, "host2#
-// " is root on that host, "each# " is root on every host, and "$ " is a user's own computer. A
-// command goes on after a backslash, and to the end of a here-document. All other lines are its
-// output.
+// A transcript is a block of code whose first line starts with a prompt and a space. The prompt "#"
+// is root on a server, "host2#" is root on that host, "each#" is root on every host, and "$" is a
+// user's own computer. A command continues after a backslash, and to the end of a here-document.
+// All other lines are its output.
 package transcript
 
 import (
@@ -21,7 +21,7 @@ import (
 type Step struct {
 	Prompt  string // without the space: "#", "host2#", "each#" or "$"
 	Command string
-	Shown   string // the lines below it
+	Shown   string // the output that the manual shows below the command
 }
 
 // Section is a heading with the blocks of code between it and the next heading.
@@ -37,7 +37,8 @@ var (
 	typed = regexp.MustCompile(`(?m)^((?:host\d|each)?#|\$) ((?:.*\\\n)*(?:.*<<'END'.*\n(?s:.*?)^END$|.*))\n?`)
 )
 
-// Sections reads a page. Its name is relative to the folder docs.
+// Sections returns the sections of a page of the manual. page is a path relative to the folder
+// docs.
 func Sections(t testing.TB, page string) (all []Section) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(releases.Root(t), "docs", page))
@@ -50,7 +51,10 @@ func Sections(t testing.TB, page string) (all []Section) {
 			continue
 		}
 		last := &all[len(all)-1]
-		last.Blocks = append(last.Blocks, m[2]+strings.ReplaceAll("\n"+m[3], "\n    ", "\n")[1:])
+		// The block is either fenced or indented, so one of these two texts is empty.
+		fenced := m[2]
+		unindented := strings.ReplaceAll("\n"+m[3], "\n    ", "\n")[1:]
+		last.Blocks = append(last.Blocks, fenced+unindented)
 	}
 	return all
 }
@@ -65,7 +69,7 @@ func (s Section) Transcripts() (all [][]Step) {
 	return all
 }
 
-// Read returns the transcripts of a section, which must have some.
+// Read returns the transcripts of a section. The test fails if the section has none.
 func Read(t testing.TB, page, title string) [][]Step {
 	t.Helper()
 	for _, s := range Sections(t, page) {

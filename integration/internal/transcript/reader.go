@@ -17,17 +17,18 @@ import (
 type Reader struct {
 	t       testing.TB
 	run     func(Step) (printed string, err error)
-	values  map[string]string // what the manual has, and what the reader types for it
-	vary    []string
-	failing []string
+	values  map[string]string // maps a text of the manual to what the reader types instead
+	vary    []string          // see Vary
+	failing []string          // see MayFail
 }
 
-// NewReader returns a reader whose commands are run by run. That returns both output streams.
+// NewReader returns a reader that runs each command with run, which must return both output
+// streams.
 func NewReader(t testing.TB, run func(Step) (printed string, err error)) *Reader {
 	return &Reader{t: t, run: run, values: map[string]string{}}
 }
 
-// Fill names a text of the manual that readers must replace, such as an address, and its value.
+// Fill makes the reader replace a placeholder of the manual, such as an address, with a value.
 func (r *Reader) Fill(shown, value string) *Reader {
 	r.values[shown] = value
 	return r
@@ -40,7 +41,7 @@ func (r *Reader) Vary(patterns ...string) *Reader {
 	return r
 }
 
-// MayFail names parts of commands that may end with another exit code than 0.
+// MayFail allows an exit code other than 0 for each command that contains one of these texts.
 func (r *Reader) MayFail(parts ...string) *Reader {
 	r.failing = append(r.failing, parts...)
 	return r
@@ -81,7 +82,8 @@ func (r *Reader) Type(steps ...Step) (printed string) {
 	return printed
 }
 
-// Await repeats each step until it prints what the manual shows. It is for commands that only look.
+// Await repeats each step until it prints what the manual shows. Use it only for commands that
+// change nothing.
 func (r *Reader) Await(steps ...Step) {
 	r.t.Helper()
 	for _, s := range steps {
@@ -94,10 +96,13 @@ func (r *Reader) Await(steps ...Step) {
 
 var errOtherOutput = errors.New("the manual shows another output")
 
+// try runs one step, and compares its output with the manual. It remembers the real ids, keys and
+// times in the output for later steps.
 func (r *Reader) try(s Step) (string, error) {
 	mayFail := slices.ContainsFunc(r.failing, func(part string) bool { return strings.Contains(s.Command, part) })
 	var pairs []string
-	// Backwards, a text comes before those with which it begins.
+	// The Replacer prefers earlier pairs. In reverse order, a text comes before its own prefixes,
+	// so the longest one wins.
 	for _, shown := range slices.Backward(slices.Sorted(maps.Keys(r.values))) {
 		pairs = append(pairs, shown, r.values[shown])
 	}

@@ -51,7 +51,8 @@ func TestMatch(t *testing.T) {
 	}
 }
 
-// A reader keeps their shell, and copies keys from the real output.
+// A reader keeps the variables, functions and directory of the shell between commands, and types
+// the keys that were really printed.
 func TestReader(t *testing.T) {
 	t.Parallel()
 	state := filepath.Join(t.TempDir(), "state")

@@ -48,7 +48,8 @@ func (h *history) cannotRead(o object, err error) {
 	h.of(o).unreadable = err
 }
 
-// losses returns the result of an audit, given all that the versioned buckets have.
+// losses returns the result of an audit. versions has the complete listings of the versioned
+// buckets.
 func (h *history) losses(versions map[string]harness.Listing) (lost []error, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

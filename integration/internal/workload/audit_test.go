@@ -20,7 +20,7 @@ func TestAuditCounts(t *testing.T) {
 	write("deleted", "a", done)
 	write("back", "a", done)
 	write("unanswered", "a", unknown)
-	h.begin = h.begin.Add(-1) // even a coarse clock now shows a later time
+	h.begin = h.begin.Add(-1) // advance the history's clock, which may be too coarse to have moved
 	write("old", "b", done)
 	write("deleted", "", done)
 	write("back", "", done)

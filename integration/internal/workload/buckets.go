@@ -11,8 +11,10 @@ import (
 	"github.com/aws/smithy-go"
 )
 
-// bucketSteps returns the step of a client that takes one bucket after the other through its life.
-// It keeps to one gateway, because the others may cache a bucket. After an error it begins anew.
+// bucketSteps returns the step function of a client that creates, changes and deletes one bucket
+// after the other. Each call sends the next request of bucketLife. After an error the client starts
+// over with a new bucket. It always uses the same gateway, because other gateways may have stale
+// buckets in their caches.
 func (r *Run) bucketSteps(ctx context.Context, gateway int) func(*client) error {
 	made := 0
 	next := 0
@@ -51,10 +53,13 @@ func (c *client) bucketLife(ctx context.Context, name string) []func() error {
 		},
 		func() error {
 			out, err := c.s3.GetBucketTagging(ctx, &awss3.GetBucketTaggingInput{Bucket: &name})
-			if err == nil && (len(out.TagSet) != 1 || *out.TagSet[0].Value != name) {
+			if err != nil {
+				return err
+			}
+			if len(out.TagSet) != 1 || *out.TagSet[0].Value != name {
 				c.history.reject("the bucket %s has other tags than were written", name)
 			}
-			return err
+			return nil
 		},
 		func() error { return listed(true) },
 		func() error {

@@ -26,13 +26,15 @@ type client struct {
 	s3      *awss3.Client
 	gateway int
 	history *history
-	run     *Run // whose report counts the requests; nil = none
-	slow    bool // its requests take long on purpose
+	run     *Run // the run whose report counts the requests; may be nil
+	slow    bool // the requests are slow on purpose, so their duration is not reported
 	source  *rand.ChaCha8
 	rng     *rand.Rand
-	known   map[object]string // the last ETag that it has seen
+	known   map[object]string // the last ETag that this client has seen for each key
 }
 
+// client returns a new client of a gateway. Clients with different values of stream get different
+// random numbers from the same seed.
 func (w *Workload) client(gateway int, stream uint64) *client {
 	var seed [32]byte
 	binary.LittleEndian.PutUint64(seed[:], w.options.Seed)
@@ -42,7 +44,8 @@ func (w *Workload) client(gateway int, stream uint64) *client {
 		rng: rand.New(source), known: map[object]string{}}
 }
 
-// useKey does something with the key in a slot.
+// useKey sends a random operation for the key in a slot: a read, a listing, a deletion, a multipart
+// upload or a PUT.
 func (c *client) useKey(ctx context.Context, r *Run, slot int) error {
 	o := r.key(slot)
 	switch pick := c.rng.IntN(100); {
@@ -58,7 +61,8 @@ func (c *client) useKey(ctx context.Context, r *Run, slot int) error {
 	return c.put(ctx, o, c.body(), c.write(o))
 }
 
-// write chooses the condition of a write.
+// write chooses the condition of a write at random: none, If-Match with the last known ETag, or
+// If-None-Match.
 func (c *client) write(o object) step {
 	switch tag, pick := c.known[o], c.rng.IntN(10); {
 	case pick < 3:
@@ -69,8 +73,9 @@ func (c *client) write(o object) step {
 	return step{kind: putIf}
 }
 
-// body returns bytes that nobody else writes. They go to a name server, to the log of an object
-// server, or to its blocks.
+// body returns random bytes that no other request writes. The sizes cover all three ways to store
+// an object: embedded in a name server, through the log of an object server, and straight to
+// blocks.
 func (c *client) body() []byte {
 	const embedded = cluster.MaxEmbeddedBytes
 	if c.rng.IntN(25) == 0 {
@@ -85,7 +90,7 @@ func (c *client) random(size int) []byte {
 	return b
 }
 
-// send sends one request.
+// send calls request, and counts its duration and its error in the report of the run.
 func (c *client) send(what string, request func() error) error {
 	begin := time.Now()
 	err := request()
@@ -101,6 +106,7 @@ func (c *client) send(what string, request func() error) error {
 	return err
 }
 
+// get downloads an object, adds the read to the history, and checks the bytes against the ETag.
 func (c *client) get(ctx context.Context, o object, options ...func(*awss3.Options)) error {
 	return c.send("GET "+o.String(), func() error {
 		call := c.history.now()
@@ -125,7 +131,8 @@ func (c *client) get(ctx context.Context, o object, options ...func(*awss3.Optio
 	})
 }
 
-// list lists a prefix, and notes what it shows for those of some keys that are in the bucket.
+// list lists a prefix of a bucket. For each of keys that belongs to this bucket, it adds the listed
+// ETag, or the absence of the key, to the history as a read.
 func (c *client) list(ctx context.Context, bucket, prefix string, keys []object) error {
 	call := c.history.now()
 	listed := map[object]string{}
@@ -181,7 +188,8 @@ func (c *client) put(ctx context.Context, o object, body []byte, s step, options
 	})
 }
 
-// putParts makes a multipart upload. It aborts the upload if the condition is false.
+// putParts writes an object with a multipart upload. It aborts the upload if the gateway refuses
+// the completion because the condition of s is false.
 func (c *client) putParts(ctx context.Context, o object, s step) error {
 	parts := [][]byte{c.body()}
 	if c.rng.IntN(10) == 0 {
@@ -200,7 +208,7 @@ func (c *client) putParts(ctx context.Context, o object, s step) error {
 	in := &awss3.CompleteMultipartUploadInput{Bucket: &o.bucket, Key: &o.key, UploadId: id,
 		MultipartUpload: &types.CompletedMultipartUpload{}}
 	in.IfMatch, in.IfNoneMatch = s.conditions()
-	var sums []byte
+	var sums []byte // the MD5 sums of the parts, from which S3 computes the ETag
 	for i, part := range parts {
 		number := int32(i + 1)
 		sum := md5.Sum(part)
@@ -217,14 +225,18 @@ func (c *client) putParts(ctx context.Context, o object, s step) error {
 	}
 	s.value = fmt.Sprintf(`"%x-%d"`, md5.Sum(sums), len(parts))
 	c.history.offer(o, s.value, md5.Sum(bytes.Join(parts, nil)))
-	if err := c.change("complete an upload", o, s, func() (*string, error) {
+	err := c.change("complete an upload", o, s, func() (*string, error) {
 		out, err := c.s3.CompleteMultipartUpload(ctx, in)
 		if err != nil {
 			return nil, err
 		}
 		return out.VersionId, nil
-	}); err != nil || c.known[o] == s.value {
+	})
+	if err != nil {
 		return err
+	}
+	if c.known[o] == s.value {
+		return nil // the condition was true, so the upload is complete
 	}
 	return c.send("abort an upload of "+o.String(), func() error {
 		_, err := c.s3.AbortMultipartUpload(ctx,
@@ -233,7 +245,8 @@ func (c *client) putParts(ctx context.Context, o object, s step) error {
 	})
 }
 
-// change sends a request that changes a key. A false condition is no error.
+// change sends a request that changes a key, and adds its outcome to the history. A refusal because
+// of a false condition does not count as an error.
 func (c *client) change(what string, o object, s step, request func() (version *string, err error)) error {
 	return c.send(fmt.Sprintf("%s, %s", what, o), func() error {
 		call := c.history.now()
@@ -242,7 +255,7 @@ func (c *client) change(what string, o object, s step, request func() (version *
 		case err == nil:
 			c.history.changed(o, call, s, done, version)
 			c.known[o] = s.value
-		case s.kind == putIf && (harness.Status(err) == http.StatusPreconditionFailed || hasCode(err, "NoSuchKey")):
+		case s.kind == putIf && isFalseCondition(err):
 			c.history.changed(o, call, s, refused, nil)
 			return nil
 		default:
@@ -250,4 +263,10 @@ func (c *client) change(what string, o object, s step, request func() (version *
 		}
 		return err
 	})
+}
+
+// isFalseCondition reports whether err is the refusal of a conditional write. If-Match on a key
+// that does not exist is refused with NoSuchKey instead of 412.
+func isFalseCondition(err error) bool {
+	return harness.Status(err) == http.StatusPreconditionFailed || hasCode(err, "NoSuchKey")
 }

@@ -23,7 +23,7 @@ type history struct {
 
 	mu    sync.Mutex
 	keys  map[object]*register
-	wrong []error // answers that no order of requests explains
+	wrong []error // the answers that are wrong in any order of the requests
 }
 
 type object struct{ bucket, key string }
@@ -33,17 +33,17 @@ func (o object) String() string { return o.bucket + "/" + o.key }
 // register is the history of one key. Its value is an ETag, or "" for no object.
 type register struct {
 	operations []porcupine.Operation
-	sums       map[string][md5.Size]byte // of all bytes, for each value that a client has tried to write
-	versions   []string                  // that acknowledged changes have made
-	unknown    int                       // changes without an answer
+	sums       map[string][md5.Size]byte // the MD5 of the body, for each ETag that a client has tried to write
+	versions   []string                  // the version ids that acknowledged changes have returned
+	unknown    int                       // how many changes have an unknown outcome
 	unreadable error                     // why an audit could not read the key
 }
 
 // step is a request for a key. A deletion writes the value "".
 type step struct {
 	kind  kind
-	value string // that was read, or is written
-	want  string // the value that putIf expects
+	value string // the ETag that was read, or that is written
+	want  string // the ETag that putIf expects, or "" if it expects no object
 }
 
 type kind string
@@ -70,9 +70,11 @@ type outcome string
 const (
 	done    outcome = "done"
 	refused outcome = "refused" // the condition was false
-	unknown outcome = "unknown" // it happens at any later time, or never
+	unknown outcome = "unknown" // the request failed, so it may take effect at any later time, or never
 )
 
+// model tells the linearizability checker how one key behaves. Its state is the key's ETag. Step
+// reports whether a request with this outcome is possible in a state, and returns the next state.
 var model = porcupine.Model{
 	Init: func() any { return "" },
 	Step: func(state, input, output any) (bool, any) {
@@ -99,14 +101,15 @@ func (h *history) of(o object) *register {
 	return h.keys[o]
 }
 
-// offer notes a value before the request that writes it.
+// offer records that a client is about to write a value, with the MD5 of its body. It comes before
+// the request, because a reader may see the value before the writer gets its answer.
 func (h *history) offer(o object, value string, sum [md5.Size]byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.of(o).sums[value] = sum
 }
 
-// wrote reports whether a value was offered.
+// wrote reports whether any client has tried to write this value to the key.
 func (h *history) wrote(o object, value string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -114,7 +117,7 @@ func (h *history) wrote(o object, value string) bool {
 	return ok
 }
 
-// compare checks the bytes of a download.
+// compare checks that the MD5 of a download is the one that was written with its ETag.
 func (h *history) compare(o object, value string, sum [md5.Size]byte) {
 	h.mu.Lock()
 	want := h.of(o).sums[value]
@@ -124,18 +127,19 @@ func (h *history) compare(o object, value string, sum [md5.Size]byte) {
 	}
 }
 
+// reject records a wrong answer.
 func (h *history) reject(format string, args ...any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.wrong = append(h.wrong, fmt.Errorf(format, args...))
 }
 
-// saw adds a read that began at call, and has just ended.
+// saw adds a read to the history. The read began at the time call, and has just returned.
 func (h *history) saw(o object, call int64, value string) {
 	h.changed(o, call, step{kind: read, value: value}, done, nil)
 }
 
-// changed adds a request that began at call, and has just ended.
+// changed adds a request to the history. The request began at the time call, and has just returned.
 func (h *history) changed(o object, call int64, s step, out outcome, version *string) {
 	end := h.now()
 	h.mu.Lock()
@@ -151,7 +155,8 @@ func (h *history) changed(o object, call int64, s step, out outcome, version *st
 	r.operations = append(r.operations, porcupine.Operation{Input: s, Call: call, Output: out, Return: end})
 }
 
-// worn reports whether clients should leave a key alone.
+// worn reports whether clients should stop using a key, because its history has reached the limit
+// of keyLength or keyUnknown.
 func (h *history) worn(o object) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -165,7 +170,8 @@ func (h *history) objects() []object {
 	return slices.Collect(maps.Keys(h.keys))
 }
 
-// judge returns what is wrong with the history, given all that the versioned buckets have.
+// judge returns up to ten errors in the history. versions has the complete listings of the
+// versioned buckets.
 func (h *history) judge(versions map[string]harness.Listing) []error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -196,7 +202,9 @@ func (h *history) judgeKey(o object, r *register, versions map[string]harness.Li
 	return nil
 }
 
-// explains reports whether each acknowledged change has made one version, and others at most one.
+// explains reports whether the history accounts for the listed versions and delete markers of a
+// key. Each acknowledged change must have made one of them, and each change with an unknown outcome
+// at most one. No write may appear twice.
 func (r *register) explains(e *harness.Entry) bool {
 	ids := map[string]bool{}
 	values := map[string]bool{}
@@ -213,7 +221,8 @@ func (r *register) explains(e *harness.Entry) bool {
 		}
 		delete(ids, id)
 	}
-	return len(ids) <= r.unknown && len(values) == len(e.Versions)
+	hasNoDuplicates := len(values) == len(e.Versions)
+	return len(ids) <= r.unknown && hasNoDuplicates
 }
 
 func (h *history) describe(r *register) string {

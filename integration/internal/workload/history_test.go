@@ -52,13 +52,14 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// TestVersions judges a key with an acknowledged write and an acknowledged deletion.
+// TestVersions checks which listings of versions the checker accepts for a key that was written
+// once and then deleted.
 func TestVersions(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		versions   map[string]string // ETags by id
 		markers    []string
-		unanswered bool // a write of "b"
+		unanswered bool // a write of "b" has an unknown outcome
 		want       bool
 	}{
 		"one for each":           {map[string]string{"1": "a"}, []string{"2"}, false, true},

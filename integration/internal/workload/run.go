@@ -12,29 +12,40 @@ import (
 )
 
 const (
-	sharedSlots = 8  // keys that clients share at a time
-	keyLength   = 30 // requests for a key. Its last value then stays, for all later checks
-	keyUnknown  = 2  // changes of a key without an answer. Each doubles the work of the checker
-	proofSteps  = 5  // of each client, before the fault and after it
+	// sharedSlots is how many keys the clients of all gateways share at a time. A slot is a
+	// position for one key in use.
+	sharedSlots = 8
+
+	// keyLength is the number of requests after which a key is replaced by a new one. The old key
+	// keeps its last value, which all later checks read.
+	keyLength = 30
+
+	// keyUnknown is the number of changes with an unknown outcome after which a key is replaced.
+	// Each such change doubles the work of the linearizability checker.
+	keyUnknown = 2
+
+	// proofSteps is how many steps each client takes before the fault, and again after it.
+	proofSteps = 5
 )
 
-// Run is the clients at work during one fault.
+// Run is the set of clients that send requests during one fault.
 type Run struct {
 	workload *Workload
-	prefix   string // of its keys
-	abandon  context.CancelFunc
-	stopping chan struct{}
-	working  sync.WaitGroup
-	doomed   sync.WaitGroup // the clients of doomed gateways
+	prefix   string             // starts the keys and the bucket names of this run
+	abandon  context.CancelFunc // cancels the requests to doomed gateways
+	stopping chan struct{}      // closed by Stop
+	working  sync.WaitGroup     // waits for the clients of surviving gateways
+	doomed   sync.WaitGroup     // waits for the clients of doomed gateways
 
 	mu     sync.Mutex
-	slots  map[int]object // the keys in use
-	made   int            // keys
+	slots  map[int]object // the key that is in use in each slot
+	made   int            // how many keys the run has made so far
 	report Report
 }
 
-// Start starts the clients, and returns when all are at work. The fault will hit the doomed
-// gateways. Their clients take part in the history, but not in the report.
+// Start starts the clients, and returns when all are at work. doomed has the numbers of the
+// gateways that the fault will hit. The requests to these gateways count in the history, but not in
+// the report.
 func (w *Workload) Start(ctx context.Context, fault string, doomed ...int) *Run {
 	w.runs++
 	r := &Run{workload: w, prefix: fmt.Sprintf("run%d-", w.runs), stopping: make(chan struct{}),
@@ -51,6 +62,8 @@ func (w *Workload) Start(ctx context.Context, fault string, doomed ...int) *Run 
 		}
 		return c
 	}
+
+	// Start the clients of each gateway. The package comment describes them.
 	var survivors []int
 	for g := range w.gateways {
 		ctx := ctx
@@ -60,7 +73,9 @@ func (w *Workload) Start(ctx context.Context, fault string, doomed ...int) *Run 
 			group = &r.doomed
 		}
 		begin := func(step func(c *client) error) {
-			c, hasBegun := newClient(g), func() {} // a doomed gateway may be frozen already
+			c := newClient(g)
+			// Start does not wait for the clients of a doomed gateway, which may be frozen already.
+			hasBegun := func() {}
 			if group == &r.working {
 				begun.Add(1)
 				hasBegun = begun.Done
@@ -70,12 +85,16 @@ func (w *Workload) Start(ctx context.Context, fault string, doomed ...int) *Run 
 		for range w.options.Sharers {
 			begin(func(c *client) error { return c.useKey(ctx, r, c.rng.IntN(sharedSlots)) })
 		}
+		// Each gateway has two private slots after the shared ones.
 		begin(func(c *client) error { return c.useKey(ctx, r, sharedSlots+2*g+c.rng.IntN(2)) })
 		if !slices.Contains(doomed, g) {
 			survivors = append(survivors, g)
 			begin(r.bucketSteps(ctx, g))
 		}
 	}
+
+	// Start the slow transfers on the surviving gateways. Each download reads what the previous run
+	// has uploaded.
 	transfers := 0
 	if !w.NoTransfers {
 		transfers = w.options.Transfers
@@ -86,14 +105,16 @@ func (w *Workload) Start(ctx context.Context, fault string, doomed ...int) *Run 
 		down := newClient(survivors[(i+1)%len(survivors)])
 		run := w.uploads
 		begun.Add(2)
-		r.working.Go(func() { up.uploadSlowly(ctx, largeKey(i, run), i%2 == 1, begun.Done) })
+		short := i%2 == 1
+		r.working.Go(func() { up.uploadSlowly(ctx, largeKey(i, run), short, begun.Done) })
 		r.working.Go(func() { down.downloadSlowly(ctx, largeKey(i, run-1), begun.Done) })
 	}
 	begun.Wait()
 	return r
 }
 
-// work takes steps until the run stops, and then some more.
+// work is the loop of one client. It calls begun after the first proofSteps steps. Once the run
+// stops, it takes proofSteps more steps, unless one of them fails.
 func (r *Run) work(ctx context.Context, c *client, step func(*client) error, begun func()) {
 	begun = sync.OnceFunc(begun)
 	defer begun()
@@ -129,7 +150,8 @@ func (r *Run) Stop() Report {
 	return r.report
 }
 
-// key returns the key in a slot. The slots go through all buckets.
+// key returns the key in a slot. It puts a new key there if the slot is empty, or its key has had
+// enough requests. The slots are spread over all buckets.
 func (r *Run) key(slot int) object {
 	r.mu.Lock()
 	o, ok := r.slots[slot]
@@ -139,6 +161,7 @@ func (r *Run) key(slot int) object {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	// Another client may have replaced the key while the lock was released.
 	if r.slots[slot] == o {
 		r.made++
 		r.slots[slot] = object{Buckets[slot%len(Buckets)], fmt.Sprintf("%s%d/%d", r.prefix, slot, r.made)}
@@ -173,7 +196,7 @@ type Report struct {
 	Fault    string
 	Requests int
 	Errors   []error
-	Longest  time.Duration // of a request that is not slow on purpose
+	Longest  time.Duration // the longest duration of a request that is not slow on purpose
 }
 
 // Table returns a heading, and a line for each report.
@@ -186,7 +209,7 @@ func Table(reports []Report) string {
 	return text.String()
 }
 
-// Err returns the first errors, or nil.
+// Err returns an error with the first ten failed requests, or nil if none has failed.
 func (r Report) Err() error {
 	if len(r.Errors) == 0 {
 		return nil

@@ -12,16 +12,17 @@ import (
 )
 
 const (
-	largeBytes = 16 << 20 // more than the buffers of the sockets between a server and a client
-	dropBytes  = 16 << 10 // a slow transfer moves that much after each dropPause
+	largeBytes = 16 << 20 // the size of a transfer; more than the sockets between server and client can buffer
+	dropBytes  = 16 << 10 // how much a slow transfer moves after each dropPause
 	dropPause  = 100 * time.Millisecond
 )
 
 // largeKey returns the key that a transfer writes in a run. The next run reads it.
 func largeKey(transfer, run int) string { return fmt.Sprintf("large%d/%d", transfer, run%2) }
 
-// uploadSlowly calls begun in the middle of an upload. The rest of it takes 50 s, or until the run
-// stops. A short one takes 13 s, so that it ends during a takeover.
+// uploadSlowly sends the first part of a large object at full speed, calls begun, and then trickles
+// the rest. The rest takes 50 s, or 13 s if short is set, so that the upload ends during a
+// takeover. When the run stops, the upload finishes at full speed.
 func (c *client) uploadSlowly(ctx context.Context, key string, short bool, begun func()) {
 	body := &trickle{quick: largeBytes / 2, begun: sync.OnceFunc(begun), hurry: c.run.stopping}
 	defer body.begun()
@@ -29,27 +30,31 @@ func (c *client) uploadSlowly(ctx context.Context, key string, short bool, begun
 		body.quick = largeBytes / 8 * 7
 	}
 	c.slow = true
-	_ = c.put(ctx, object{Bucket, key}, c.random(largeBytes), step{kind: put}, func(o *awss3.Options) { // reported
+	// The error is in the report.
+	_ = c.put(ctx, object{Bucket, key}, c.random(largeBytes), step{kind: put}, func(o *awss3.Options) {
 		next := o.HTTPClient
 		o.HTTPClient = sender(func(r *http.Request) (*http.Response, error) {
-			body.ReadCloser, r.Body = r.Body, body
+			body.ReadCloser = r.Body
+			r.Body = body
 			return next.Do(r)
 		})
 	})
 }
 
-// downloadSlowly calls begun after the first bytes of a download. The rest of it takes 100 s, or
-// until the run stops.
+// downloadSlowly reads the first bytes of a large object, calls begun, and then trickles the rest,
+// which takes 100 s. When the run stops, the download finishes at full speed.
 func (c *client) downloadSlowly(ctx context.Context, key string, begun func()) {
 	body := &trickle{quick: dropBytes, begun: sync.OnceFunc(begun), hurry: c.run.stopping}
 	defer body.begun()
 	c.slow = true
-	_ = c.get(ctx, object{Bucket, key}, func(o *awss3.Options) { // the report has the error
+	// The error is in the report.
+	_ = c.get(ctx, object{Bucket, key}, func(o *awss3.Options) {
 		next := o.HTTPClient
 		o.HTTPClient = sender(func(r *http.Request) (*http.Response, error) {
 			reply, err := next.Do(r)
 			if err == nil {
-				body.ReadCloser, reply.Body = reply.Body, body
+				body.ReadCloser = reply.Body
+				reply.Body = body
 			}
 			return reply, err
 		})
@@ -63,9 +68,9 @@ func (s sender) Do(r *http.Request) (*http.Response, error) { return s(r) }
 // trickle is a body that becomes slow after its first bytes.
 type trickle struct {
 	io.ReadCloser
-	quick int    // bytes until the next pause
-	begun func() // called at each pause
-	hurry <-chan struct{}
+	quick int             // how many bytes may be read before the next pause
+	begun func()          // called before each pause
+	hurry <-chan struct{} // once it is closed, there are no more pauses
 }
 
 func (t *trickle) Read(p []byte) (int, error) {

@@ -5,7 +5,8 @@
 //
 //   - Some share keys with the clients of all other gateways, in plain and versioned buckets.
 //     They read, list, delete and write, also with conditions and in parts.
-//   - One does the same with keys of its own, so that nobody else can explain a 412.
+//   - One does the same with keys of its own. Nobody else changes these keys, so a wrong 412 can't
+//     be blamed on another client.
 //   - One creates, changes and deletes buckets.
 //
 // Large uploads and downloads are under way when [Workload.Start] returns, and slow until
@@ -22,8 +23,8 @@
 //
 // # Goroutines
 //
-// A [Run] has one for each client and each transfer. Stop waits for them. Write, Check and Audit
-// wait for their own. No lock is taken while another is held.
+// A [Run] has one goroutine for each client and each transfer, and Stop waits for them. Write,
+// Check and Audit wait for their own goroutines. No lock is taken while another is held.
 package workload
 
 import (
@@ -47,32 +48,34 @@ import (
 // Bucket is the first of the buckets. It has the large objects too.
 const Bucket = "workload"
 
-// Buckets has so many that each name server is likely to have some, because the keys of a small
-// bucket are mostly on one.
+// Buckets has the names of the workload's buckets. The keys of a small bucket are mostly on one
+// name server, so it takes several buckets to make it likely that each name server has some keys.
 var Buckets = []string{Bucket, "versions", "workload-2", "versions-2", "workload-3", "versions-3",
 	"workload-4", "versions-4"}
 
 func isVersioned(bucket string) bool { return strings.HasPrefix(bucket, "versions") }
 
-// timeout is the time after which a request counts as never answered. It is longer than any hold.
+// timeout is the time after which a request counts as never answered. It is longer than any gateway
+// holds a request.
 const timeout = 5 * time.Minute
 
-// insist repeats the requests of a check.
+// insist retries the requests with which Check and Audit read the store.
 var insist = harness.Within(timeout).Every(time.Second)
 
 // readers is the number of keys that a check reads at a time.
 const readers = 8
 
-// Options say where the requests go, and how many.
+// Options say where the workload sends its requests, and how many it sends.
 type Options struct {
-	Endpoints []string // of the gateways, whose numbers are the indexes
+	Endpoints []string // the URLs of the gateways; the index is a gateway's number
 	Keys      harness.Keys
-	Dial      func(ctx context.Context, network, address string) (net.Conn, error) // nil = the usual way
-	Seed      uint64
+	// Dial connects to the gateways. It may be nil.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	Seed uint64
 
-	Sharers   int           // clients of each gateway that use shared keys
-	Transfers int           // slow uploads, and as many slow downloads
-	Rest      time.Duration // longest pause between two requests, which leaves CPU time to the servers
+	Sharers   int           // how many clients of each gateway use the shared keys
+	Transfers int           // the number of slow uploads, and also of slow downloads
+	Rest      time.Duration // the longest pause between two requests; pauses leave CPU time to the servers
 }
 
 // Workload is the buckets and their history. It has one [Run] at a time.
@@ -85,14 +88,15 @@ type Workload struct {
 	gateways []*awss3.Client
 	history  *history
 	runs     int
-	uploads  int        // runs with transfers
+	uploads  int        // how many runs have had transfers
 	written  [][]object // the keys of each client of Write
 }
 
 // New makes the buckets and the first large objects. Gateways may still be starting.
 func New(ctx context.Context, o Options) (*Workload, error) {
 	w := &Workload{options: o, history: newHistory()}
-	// Go's transport repeats some requests that fail on a connection that it has used before.
+	// Use a new connection for each request. Go's transport silently retries some requests that
+	// fail on a reused connection.
 	transport := &http.Transport{DialContext: o.Dial, DisableKeepAlives: true}
 	for _, endpoint := range o.Endpoints {
 		w.gateways = append(w.gateways, harness.SDK(endpoint, o.Keys, harness.NoRetries,
@@ -113,7 +117,8 @@ func New(ctx context.Context, o Options) (*Workload, error) {
 	return w, nil
 }
 
-// makeBuckets can be repeated. Afterwards the gateway has no older settings in its cache.
+// makeBuckets creates the buckets through one gateway, and turns their versioning on. It is
+// idempotent. Afterwards that gateway has no stale settings of the buckets in its cache.
 func makeBuckets(ctx context.Context, s3 *awss3.Client) error {
 	for _, name := range Buckets {
 		if _, err := s3.CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: &name}); err != nil {
@@ -134,7 +139,8 @@ func makeBuckets(ctx context.Context, s3 *awss3.Client) error {
 // Gateway returns a client for requests that change no key of the workload.
 func (w *Workload) Gateway(number int) *awss3.Client { return w.gateways[number] }
 
-// Put stores random bytes in [Bucket] with one request. It joins the history, but no [Report].
+// Put stores random bytes in [Bucket] with one request. The request counts in the history, but in
+// no [Report].
 func (w *Workload) Put(ctx context.Context, gateway int, key string, size int) error {
 	c := w.client(gateway, rand.Uint64())
 	return c.put(ctx, object{Bucket, key}, c.random(size), step{kind: put})
@@ -150,8 +156,9 @@ func (w *Workload) Delete(ctx context.Context, gateway int, key string) error {
 	return w.client(gateway, 0).delete(ctx, object{Bucket, key})
 }
 
-// Check lists the buckets through each of some gateways, reads every key that any run has used, and
-// judges the history. It repeats requests that fail, because a gateway may just have come back.
+// Check lists the buckets through each of the given gateways, reads every key that any run has
+// used, and checks the history. It retries requests that fail, because a gateway may just have come
+// back.
 func (w *Workload) Check(ctx context.Context, gateways ...int) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -178,8 +185,8 @@ func (w *Workload) Check(ctx context.Context, gateways ...int) error {
 	return errors.Join(slices.Concat(failed, w.history.judge(versions))...)
 }
 
-// listBuckets adds to the history what the listings of a gateway show for some keys. It returns all
-// that the versioned buckets have.
+// listBuckets lists all buckets through one gateway, and adds what it sees of the given keys to the
+// history. It returns the complete listings of the versioned buckets.
 func (w *Workload) listBuckets(ctx context.Context, gateway int, keys []object) (map[string]harness.Listing, error) {
 	c := w.client(gateway, 0)
 	versions := map[string]harness.Listing{}

@@ -7,9 +7,10 @@ import (
 	"sync/atomic"
 )
 
-// Write lets some clients of each gateway write, overwrite and delete objects without a pause. The
-// client that gets the acknowledgement of the last of so many changes calls cut at once, while the
-// others go on. If a request fails before that, Write returns its error and does not call cut.
+// Write lets some clients of each gateway write, overwrite and delete objects without a pause. As
+// soon as the given number of changes is acknowledged, the client that got the last answer calls
+// cut, while the other clients go on. If a request fails before that, Write returns its error and
+// does not call cut.
 func (w *Workload) Write(ctx context.Context, clients, changes int, cut func()) error {
 	w.runs++
 	clients *= len(w.gateways)
@@ -33,7 +34,8 @@ func (w *Workload) Write(ctx context.Context, clients, changes int, cut func()) 
 					break
 				}
 			}
-			ending.Do(func() { result = err }) // after the cut, requests are expected to fail
+			// This does nothing after the cut, when requests are expected to fail.
+			ending.Do(func() { result = err })
 			abandon()
 		})
 	}
