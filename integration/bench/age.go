@@ -32,7 +32,8 @@ func runAge(c config) error {
 		c.only = "rate"
 	}
 	c.age.mib = cmp.Or(c.age.mib, 4096)
-	c.extra = "--garbage-delay 500ms " + c.extra // with a second or more, a new server first waits for gateways
+	// With a garbage delay of a second or more, a new server would first wait for the gateways.
+	c.extra = "--garbage-delay 500ms " + c.extra
 	for _, part := range []struct {
 		name string
 		run  func(config) error
@@ -58,12 +59,13 @@ func runAge(c config) error {
 	return nil
 }
 
-// sizeBetween returns a size whose logarithm is evenly distributed.
+// sizeBetween returns a random size between least and most, with a log-uniform distribution.
 func sizeBetween(least, most int) int {
 	return int(float64(least) * math.Pow(float64(most)/float64(least), rand.Float64()))
 }
 
-// ageSpace prints the space of a store beside its logs and reserves, after each step of its life.
+// ageSpace takes a store through overwrites, restarts and deletions. After each step it prints the
+// space that the store takes, without its logs and reserves.
 func ageSpace(c config, objects, least, most int) error {
 	out := newTable("                          after\tlive MiB\tspace/live\treached in s\twritten MiB")
 	return withAgedStore(c, objects, func(s *agedStore) error {
@@ -120,8 +122,9 @@ func ageSpace(c config, objects, least, most int) error {
 	})
 }
 
-// ageRate deletes two of three large objects at random. It prints how fast nine tenths of their
-// space come back, counted from the deletion, and which share of their rate clients keep meanwhile.
+// ageRate measures how fast space comes back after two thirds of some large objects are deleted at
+// random. It prints the rate from the deletion until nine tenths of the space are free, and which
+// share of their own rate the clients keep meanwhile.
 func ageRate(c config) error {
 	out := newTable("objects\t    clients\tfreed MiB\tMiB/s\tclients keep")
 	for _, tc := range []struct {
@@ -134,7 +137,7 @@ func ageRate(c config) error {
 		{16 << 20, row{op: "PUT", size: 1 << 20, conns: 4}},
 		{16 << 20, row{op: "GET", size: 16 << 20, conns: 4, objects: 32}},
 	} {
-		n := c.age.mib << 20 / tc.size
+		n := (c.age.mib << 20) / tc.size
 		err := withAgedStore(c, n, func(s *agedStore) error {
 			if err := s.put(rand.Perm(n), func(int) int { return tc.size }); err != nil {
 				return err
@@ -148,8 +151,10 @@ func ageRate(c config) error {
 	return nil
 }
 
+// rateRow deletes two thirds of the objects, and prints one row of ageRate.
 func (s *agedStore) rateRow(out table, size int, clients *sideLoad) error {
-	for _, d := range []time.Duration{time.Second, 4 * time.Second} { // the first only warms up
+	// Measure the clients alone. The first round only warms up.
+	for _, d := range []time.Duration{time.Second, 4 * time.Second} {
 		clients.ops = 0
 		clients.elapsed = 0
 		if err := clients.run(s, d); err != nil {
@@ -165,12 +170,15 @@ func (s *agedStore) rateRow(out table, size int, clients *sideLoad) error {
 	if err := s.remove(gone); err != nil {
 		return err
 	}
+
+	// Measure the clients again while the space comes back.
 	clients.stored = 0
 	begin := time.Now()
 	freed := int64(0)
 	deleted := int64(len(gone)) * int64(size)
 	for freed < deleted/10*9 && time.Since(begin) < 30*time.Second {
-		if freed < deleted/20 { // the work has not begun
+		if freed < deleted/20 {
+			// The store has hardly begun to free space, so the requests so far don't count.
 			clients.ops = 0
 			clients.elapsed = 0
 		}
@@ -194,7 +202,8 @@ func (s *agedStore) rateRow(out table, size int, clients *sideLoad) error {
 	return nil
 }
 
-// sideLoad is clients that work while space comes back. Without an operation there are none.
+// sideLoad is a set of clients that send requests while the store frees space. If op is empty,
+// there are no clients.
 type sideLoad struct {
 	row
 	ops, stored int64
@@ -221,8 +230,8 @@ func (l *sideLoad) run(s *agedStore, d time.Duration) error {
 
 func (l *sideLoad) rate() float64 { return float64(l.ops) / l.elapsed.Seconds() }
 
-// ageRestarts compares stores that got four objects before each restart with one that got the same
-// objects at once.
+// ageRestarts shows what many restarts leave behind. It compares a store that got four objects
+// before each restart with a store that got the same objects without a restart.
 func ageRestarts(c config) error {
 	out := newTable("restarts\t   stop by\tfiles at once\tfiles when idle\tMiB\tstart ms\tits CPU ms")
 	sizes := make([]int, 4*(c.age.restarts+1))
@@ -252,6 +261,8 @@ func ageRestarts(c config) error {
 	return nil
 }
 
+// restartRow prints one row of ageRestarts: the files and the space of the store, and the median
+// cost of five more starts.
 func (s *agedStore) restartRow(out table, restarts int, stop syscall.Signal) error {
 	atOnce, err := s.use()
 	if err != nil {

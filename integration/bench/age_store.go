@@ -22,11 +22,12 @@ import (
 // agedStore is a running store whose objects are known.
 type agedStore struct {
 	*served
-	sizes   []int // by key; 0 = no object
+	sizes   []int // the size of each object, by the number of its key; 0 if there is no object
 	content []byte
 }
 
-// withAgedStore calls f with a new store for so many keys. At the end it reads all objects.
+// withAgedStore calls f with a new store for the given number of keys. Afterwards it reads all
+// objects, and checks their bytes.
 func withAgedStore(c config, keys int, f func(*agedStore) error) error {
 	return inScope(c, func(c config) error {
 		s := &agedStore{sizes: make([]int, keys), content: randomBytes(16<<20 + keys)}
@@ -89,6 +90,7 @@ func (s *agedStore) some(percent int) []int {
 	return keys[:len(keys)*percent/100]
 }
 
+// live returns the total size of the objects that exist.
 func (s *agedStore) live() (bytes int64) {
 	for _, size := range s.sizes {
 		bytes += int64(size)
@@ -96,11 +98,11 @@ func (s *agedStore) live() (bytes int64) {
 	return bytes
 }
 
-// rested is what an idle store has come to.
+// rested is the state of a store after it has been idle for a while.
 type rested struct {
 	dirUse
-	reached time.Duration // when its space last changed by a hundredth
-	written float64       // bytes
+	reached time.Duration // the time until the space last changed by more than 1 %
+	written float64       // the bytes that the store has written while it was idle
 }
 
 // rest leaves the store idle for two minutes, or until its space has not changed for 50 s.
@@ -115,7 +117,8 @@ func (s *agedStore) rest() (r rested, err error) {
 		if err != nil {
 			return r, err
 		}
-		if max(r.data-level, level-r.data) > level/100 {
+		change := max(r.data-level, level-r.data)
+		if change > level/100 {
 			level = r.data
 			r.reached = time.Since(begin)
 		}
@@ -130,8 +133,9 @@ func (s *agedStore) rest() (r rested, err error) {
 	return r, err
 }
 
-// use returns what the store takes. On CephFS, du and df count holes. So there it asks the storage
-// servers, which have nothing else, and report every few seconds.
+// use returns the space that the store takes. On CephFS, du and df count holes as used, so there it
+// asks the storage servers instead. They store nothing but this store, and update their numbers
+// every few seconds.
 func (s *agedStore) use() (dirUse, error) {
 	u, err := useOf(s.c.dir)
 	if err != nil || filepath.Base(string(s.c.fs)) != "ceph.sh" {
@@ -142,14 +146,15 @@ func (s *agedStore) use() (dirUse, error) {
 		return u, err
 	}
 	stored, err := strconv.ParseInt(strings.TrimSpace(out), 10, 64)
-	u.all, u.data = stored, stored-u.logs // reserves are only lengths there
+	u.all = stored
+	u.data = stored - u.logs // reserves take no space on CephFS
 	return u, err
 }
 
-// dirUse is what a directory takes.
+// dirUse is the space and the number of files that a directory tree takes.
 type dirUse struct {
-	all, logs, data int64 // bytes; data is without logs and reserves
-	files           int   // with directories
+	all, logs, data int64 // in bytes; data is all without logs and reserves
+	files           int   // directories count as files
 }
 
 func useOf(dir string) (u dirUse, err error) {
@@ -159,12 +164,12 @@ func useOf(dir string) (u dirUse, err error) {
 			err = syscall.Lstat(path, &st)
 		}
 		if err != nil {
-			if path != dir && errors.Is(err, fs.ErrNotExist) { // it was removed meanwhile
+			if path != dir && errors.Is(err, fs.ErrNotExist) { // the file was removed during the walk
 				return nil
 			}
 			return err
 		}
-		u.all += st.Blocks*512
+		u.all += st.Blocks * 512
 		u.files++
 		if strings.HasPrefix(d.Name(), "log-") {
 			u.logs += st.Blocks * 512

@@ -21,7 +21,7 @@ import (
 // This file prints the tables of backups with contents. Each table has its own running store. The
 // store, its backups and its copies are on one file system.
 
-// backupConfig has the flags of these tables.
+// backupConfig has the flags of the tables that -backup prints.
 type backupConfig struct {
 	parts, memory                          string
 	mib, small, objects, changed, distinct int
@@ -51,7 +51,7 @@ func runBackup(c config) error {
 	if c.backup.parts == "growth" {
 		return backupGrowth(c)
 	}
-	large := c.backup.mib << 20 / largeObject
+	large := (c.backup.mib << 20) / largeObject
 	small := c.backup.small
 	type measurement = func(*backupStore) error
 	parts := map[string][]measurement{
@@ -80,14 +80,15 @@ func runBackup(c config) error {
 	return nil
 }
 
-// rates compares first backups and restores with cp -a and rclone, which take turns.
+// rates compares first backups and restores of n objects with cp -a and rclone. Each round runs all
+// of them once.
 func (s *backupStore) rates(n, size int) error {
 	if err := prepare(s.cl, "/bench/", randomBytes(size), n); err != nil {
 		return err
 	}
 	const cp, download, upload = "cp -a", "rclone sync from S3", "rclone sync to S3"
 	steps := []struct {
-		name, rclone string // rclone is the step in the same direction
+		name, rclone string // rclone names the step of rclone that copies in the same direction
 		run          func() (cost, error)
 	}{
 		{cp, download, s.copyStore},
@@ -124,7 +125,8 @@ func (s *backupStore) rates(n, size int) error {
 
 func mib(n int64) float64 { return float64(n) / (1 << 20) }
 
-// copyStore stops the server, as an administrator must for such a copy.
+// copyStore measures cp -a of the whole store. It stops the server first, as an operator must for
+// such a copy.
 func (s *backupStore) copyStore() (cost, error) {
 	s.stop()
 	c, err := s.measure(exec.Command("cp", "-a", "--reflink=never", s.path("store"), s.path("copy")), nil)
@@ -137,7 +139,7 @@ func (s *backupStore) download() (cost, error) {
 	return s.measure(s.rclone(s.c, "store:bench", s.path("files")), s.c.pids)
 }
 
-// upload copies the files of download into a new store.
+// upload measures how rclone copies the files that download has left into a new store.
 func (s *backupStore) upload() (c cost, err error) {
 	err = inScope(s.c, func(inner config) (err error) {
 		target := serve(inner, inner.tempDir(), inner.t.TempDir())
@@ -147,8 +149,8 @@ func (s *backupStore) upload() (c cost, err error) {
 	return c, errors.Join(err, os.RemoveAll(s.path("files")))
 }
 
-// changes compares the I/O of later backups with the first one. A restart moves the changes from
-// the memory of the name server into its tree.
+// changes compares the I/O of later backups with that of a first backup. One row has a restart,
+// which moves the changes from the name server's memory into its tree.
 func (s *backupStore) changes() error {
 	n := s.c.backup.objects
 	if err := s.fill(0, n, func(i int) []byte { return distinctBytes(i, smallObject) }); err != nil {
@@ -197,7 +199,8 @@ func (s *backupStore) changes() error {
 	return nil
 }
 
-// overwrite changes random ones of the n objects of fill.
+// overwrite overwrites -backup-changed objects. It chooses them at random from the first n objects
+// that fill has written.
 func (s *backupStore) overwrite(n int) error {
 	chosen := s.rng.Perm(n)[:min(n, s.c.backup.changed)]
 	return parallel(16, len(chosen), func(i int) error {
@@ -207,8 +210,9 @@ func (s *backupStore) overwrite(n int) error {
 	})
 }
 
-// memory prints the peak memory with very many objects. They are tiny, but each has a content on
-// the object server. It restores only a store for which -backup-distinct has room twice.
+// memory prints the peak memory of the backup commands with very many objects. The objects are
+// tiny, but too large to be embedded in the name server. A restore is measured only for stores with
+// at most half of -backup-distinct objects, because the disk must hold them twice.
 func (s *backupStore) memory() error {
 	out := newTable(" objects\t             command\tseconds\tCPU s\tpeak MiB\tserver's peak MiB\tdisk GB")
 	have := 0
@@ -255,6 +259,8 @@ func (s *backupStore) memory() error {
 	return nil
 }
 
+// tinyContent returns the bytes of object i for the table memory. Only the first -backup-distinct
+// objects all differ.
 func (s *backupStore) tinyContent(i int) []byte {
 	if i >= s.c.backup.distinct {
 		return checkedContent(i)
@@ -262,8 +268,8 @@ func (s *backupStore) tinyContent(i int) []byte {
 	return distinctBytes(i, checkedBytes)
 }
 
-// clients compares the rate of requests with and without a backup, in turns. The objects of each
-// row stay in the store.
+// clients compares the rate of requests with and without a running backup, in alternating rounds.
+// The objects that a row writes stay in the store for the later rows.
 func (s *backupStore) clients(n, size int) error {
 	if err := prepare(s.cl, "/bench/", randomBytes(size), n); err != nil {
 		return err
@@ -304,8 +310,8 @@ func (s *backupStore) clients(n, size int) error {
 	return nil
 }
 
-// duringBackups makes one first backup after the other while f runs. It returns the bytes that they
-// have stored.
+// duringBackups runs f, and meanwhile makes one first backup after the other, each into an empty
+// backend. It returns the bytes that these backups have stored.
 func (s *backupStore) duringBackups(f func() error) (written int64, err error) {
 	if err := s.emptyBackend(); err != nil {
 		return 0, err
@@ -324,7 +330,7 @@ func (s *backupStore) duringBackups(f func() error) (written int64, err error) {
 			}
 		case err = <-done:
 			working = false
-			_ = p.Stop(syscall.SIGINT, stopTimeout) // it reports the interruption
+			_ = p.Stop(syscall.SIGINT, stopTimeout) // an interrupted backup exits with an error
 		}
 		used, usedErr := diskUse(s.path("place"))
 		err = errors.Join(err, usedErr, s.emptyBackend())

@@ -51,10 +51,12 @@ func backupGrowth(c config) error {
 	return nil
 }
 
-// withRecords runs the store while f does. Its repository stays for the next run, but other tables
-// get a store that knows of no backups.
+// withRecords runs the store while it calls f. The store's repository stays for the next run of
+// this table. The store's records of its backups are moved aside in between, because other tables
+// use the same store and expect one without backups.
 func (g *grownBackups) withRecords(c config, k *keptStore, f func() error) error {
-	records, aside := g.path("store/control/backups"), g.path("backup-records")
+	records := g.path("store/control/backups")
+	aside := g.path("backup-records")
 	if err := os.Rename(aside, records); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -66,7 +68,7 @@ func (g *grownBackups) withRecords(c config, k *keptStore, f func() error) error
 		defer g.stop()
 		return f()
 	})
-	journals, _ := filepath.Glob(g.path("store/services/*/journal")) // the pattern is right
+	journals, _ := filepath.Glob(g.path("store/services/*/journal")) // the pattern is valid
 	for _, dir := range journals {
 		err = errors.Join(err, os.RemoveAll(dir))
 	}
@@ -103,6 +105,7 @@ func (g *grownBackups) rows() error {
 		}
 	}
 	if 2*g.objects > g.c.backup.distinct {
+		// The disk has no room for a restored copy.
 		return nil
 	}
 	return g.row("restore", 1, func() (cost, error) {
@@ -114,7 +117,8 @@ func (g *grownBackups) rows() error {
 	})
 }
 
-// change adds objects that are too large to stay with their names in a backup.
+// change adds -backup-changed new objects. They are too large for a backup to store them together
+// with their names.
 func (g *grownBackups) change() error {
 	return parallel(16, g.c.backup.changed, func(int) error {
 		i := rand.Int()
@@ -124,7 +128,8 @@ func (g *grownBackups) change() error {
 	})
 }
 
-// row prints the mean of some rounds, because some backups merge runs or list a large directory.
+// row measures some rounds of a command, and prints their mean. The median would hide the
+// occasional backup that merges sorted runs or lists a large directory.
 func (g *grownBackups) row(name string, rounds int, run func() (cost, error)) error {
 	if !wanted(g.c.only, name) {
 		return nil
@@ -135,8 +140,8 @@ func (g *grownBackups) row(name string, rounds int, run func() (cost, error)) er
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		mean.took += c.took/time.Duration(rounds)
-		mean.cpu += c.cpu/time.Duration(rounds)
+		mean.took += c.took / time.Duration(rounds)
+		mean.cpu += c.cpu / time.Duration(rounds)
 		mean.command[callReads] += c.command.plus(c.server)[callReads] / int64(rounds)
 		mean.peak = max(mean.peak, c.peak)
 	}
@@ -150,9 +155,12 @@ func (g *grownBackups) show(name string, c cost) {
 		c.cpu.Seconds()/g.small[name].Seconds(), mib(c.command.plus(c.server)[callReads]), c.peak>>20)
 }
 
-// scheduleEvery is longer than a backup of the changes takes.
+// scheduleEvery is the interval of the scheduled backups. It is longer than a backup of the changes
+// takes.
 const scheduleEvery = 3 * time.Second
 
+// scheduledRows measures the backups of one process that runs on a schedule. The process is
+// suspended between its backups.
 func (g *grownBackups) scheduledRows() error {
 	p, err := harness.Launch(g.backup(unencrypted, "--every", scheduleEvery.String()))
 	if err != nil {
@@ -178,13 +186,15 @@ func (g *grownBackups) scheduledRows() error {
 	return nil
 }
 
-// nextBackup lets a stopped schedule make one backup, after some changes and an event.
+// nextBackup measures one scheduled backup. While the process p is suspended, it changes some
+// objects and calls event. It then resumes p for one backup.
 func (g *grownBackups) nextBackup(p *harness.Process, event func()) (c cost, err error) {
 	if err := g.change(); err != nil {
 		return c, err
 	}
 	event()
-	time.Sleep(scheduleEvery) // the backup is due, and the server has done its own work
+	// Wait until the next backup is due, and the server has finished its own background work.
+	time.Sleep(scheduleEvery)
 	pids := append([]int{p.Pid()}, g.c.pids...)
 	before, err := costSoFar(pids)
 	if err != nil {
@@ -203,13 +213,15 @@ func (g *grownBackups) nextBackup(p *harness.Process, event func()) (c cost, err
 	return c, err
 }
 
-// stopAfterBackup lets a process run until it reports a backup.
+// stopAfterBackup resumes a process, waits until it reports a backup, and suspends it again.
 func stopAfterBackup(p *harness.Process) error {
 	printed := p.Printed()
-	for p.Signal(syscall.SIGCONT); p.Printed() == printed; time.Sleep(time.Millisecond) {
+	p.Signal(syscall.SIGCONT)
+	for p.Printed() == printed {
 		if !p.Running() || strings.Contains(p.Log(), "backup failed") {
 			return fmt.Errorf("%s: %s", p, p.Log())
 		}
+		time.Sleep(time.Millisecond)
 	}
 	p.Signal(syscall.SIGSTOP)
 	return nil
