@@ -57,8 +57,9 @@ func (s *site) readInventory(client *s3.Client, bucket, prefix string) *inventor
 	}
 	folder := strings.TrimSuffix(*list.Contents[at].Key, "manifest.checksum")
 	text := get(folder + "manifest.json")
-	if got, want := string(get(folder+"manifest.checksum")), strings.Trim(etagOf(string(text)), `"`); got != want {
-		s.t.Errorf("the checksum of the manifest is %q, want %q", got, want)
+	checksum := string(get(folder + "manifest.checksum"))
+	if want := strings.Trim(etagOf(string(text)), `"`); checksum != want {
+		s.t.Errorf("the checksum of the manifest is %q, want %q", checksum, want)
 	}
 	found := new(inventory)
 	must.Succeed(s.t, json.Unmarshal(text, found))
@@ -83,8 +84,8 @@ func (s *site) readInventory(client *s3.Client, bucket, prefix string) *inventor
 	return found
 }
 
-// TestInventory configures inventories with the AWS SDK. Two gateways look for work, and days last
-// some minutes.
+// TestInventory configures inventories with the AWS SDK, and checks the lists that they produce.
+// Two gateways compete for the work, and the test shortens a day to about four minutes.
 func TestInventory(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 2)
@@ -146,18 +147,21 @@ func TestInventory(t *testing.T) {
 	configure("all", "lists", types.InventoryIncludedObjectVersionsAll, "", all...)
 	configure("current", "lists", types.InventoryIncludedObjectVersionsCurrent, "dir/")
 	configure("refused", "closed", types.InventoryIncludedObjectVersionsCurrent, "")
-	for i := range 60 { // with these, the configurations do not fit into the record of the bucket
+	// Add so many configurations that they do not fit into the bucket's record.
+	for i := range 60 {
 		configure(fmt.Sprint("unused", i), "closed", types.InventoryIncludedObjectVersionsCurrent, filled(i, "p", 1024))
 	}
 
-	// Such a day has just begun. The next one could overwrite a manifest while it is read,
-	// because folders are named by the minute.
+	// Choose the length of a day so that one has just begun. If the next day began during the test,
+	// its inventory could overwrite a manifest that is being read, because folders are named by the
+	// minute.
 	now := time.Duration(time.Now().UnixNano())
 	day := now / (now / (4 * time.Minute))
 	for range 2 {
 		s.with(gateway.Options{KMS: s.kms, LifecycleDay: func() time.Duration { return day }}).withJobs()
 	}
-	var current *inventory // it comes after the other one
+	// Wait for the inventory "current". The gateway writes it after the inventory "all".
+	var current *inventory
 	harness.Within(time.Minute).Until(t, "an inventory", func() bool {
 		current = s.readInventory(client, "lists", "inv/source/current/")
 		return current != nil

@@ -14,8 +14,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// thousandRules returns lifecycle rules that do not fit into the record of a bucket. Rule i lets
-// the keys that begin with its four digits expire.
+// thousandRules returns lifecycle rules that do not fit into the record of a bucket. Rule i expires
+// the keys that begin with i, written with four digits.
 func thousandRules(name string) string {
 	return element("LifecycleConfiguration", times(1000, func(i int) string {
 		return "<Rule><ID>" + name + strconv.Itoa(i) + "</ID><Filter><Prefix>" + filled(i, "", 4) +
@@ -23,12 +23,13 @@ func thousandRules(name string) string {
 	}))
 }
 
-// piecesAway is a topology in which only background jobs can read the pieces of large settings.
-type piecesAway struct{ cluster.Topology }
+// piecesUnavailable is a topology in which requests cannot read the pieces in which large bucket
+// settings are stored. Background jobs can still read them.
+type piecesUnavailable struct{ cluster.Topology }
 
 type serverOfPieces struct{ cluster.NameServer }
 
-func (p piecesAway) NameServerOfBucket(name string) (cluster.NameServer, error) {
+func (p piecesUnavailable) NameServerOfBucket(name string) (cluster.NameServer, error) {
 	ns, err := p.Topology.NameServerOfBucket(name)
 	return serverOfPieces{ns}, err
 }
@@ -41,7 +42,8 @@ func (s serverOfPieces) ListRecords(ctx context.Context, prefix, after string, l
 	return s.NameServer.ListRecords(ctx, prefix, after, limit)
 }
 
-// TestLargeLifecycle shows the rules in replies, in the management API, and after a change.
+// TestLargeLifecycle stores and replaces 1,000 lifecycle rules. They must show in the
+// x-amz-expiration header and in the management API, also after another setting has changed.
 func TestLargeLifecycle(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1)
@@ -70,7 +72,8 @@ func TestLargeLifecycle(t *testing.T) {
 	s.want(404, "NoSuchLifecycleConfiguration", ask{method: "GET", target: "/box?lifecycle"})
 }
 
-// TestManyDestinations: the limit is checked before any destination is asked.
+// TestManyDestinations checks that the gateway enforces the limit of 200 replication destinations
+// before it contacts any of them.
 func TestManyDestinations(t *testing.T) {
 	t.Parallel()
 	s := newLargeSite(t)
@@ -87,8 +90,8 @@ func TestManyDestinations(t *testing.T) {
 	}
 }
 
-// TestLargeReplication writes while requests cannot read the rules. The object that a rule selects
-// is copied all the same, and the other one is not.
+// TestLargeReplication writes two objects while requests cannot read the bucket's replication
+// rules. The object that a rule selects must still be replicated, and the other object must not.
 func TestLargeReplication(t *testing.T) {
 	t.Parallel()
 	s := newLargeSite(t)
@@ -98,7 +101,7 @@ func TestLargeReplication(t *testing.T) {
 			return "<Rule><Prefix>" + filled(i, "", 4) + "</Prefix><Status>Enabled</Status><Destination><Bucket>" +
 				"arn:aws:s3:::copies</Bucket></Destination></Rule>"
 		}))})
-	s = s.with(gateway.Options{Topology: piecesAway{s.topology}})
+	s = s.with(gateway.Options{Topology: piecesUnavailable{s.topology}})
 	s.want(503, "ServiceUnavailable", ask{method: "GET", target: "/big?replication"})
 	s.want(503, "ServiceUnavailable", ask{method: "PUT", target: "/big?versioning", body: versioningXML("Suspended")})
 	for _, key := range []string{"0999", "other"} {
@@ -112,7 +115,7 @@ func TestLargeReplication(t *testing.T) {
 	copied("other", "")
 	copied("0999", "COMPLETED")
 
-	// The replicator has read the rules, so requests have them too.
+	// The replicator has loaded the rules into the gateway's cache, so requests can use them too.
 	s.want(200, "", ask{method: "PUT", target: "/big/0000", body: "c0ntent"})
 	copied("0000", "COMPLETED")
 	if n := s.count("/copies", "<Key>"); n != 2 {

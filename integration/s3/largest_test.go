@@ -25,17 +25,22 @@ import (
 // limit is a limit of Amazon S3, as a number of things or a size.
 type limit struct {
 	name string
-	most int
-	// send sends a request of size n for the bucket "big". All else in it is as large as it can be.
+	most int // the largest number or size that is allowed
+
+	// send sends a request of size n for the bucket "big". All other parts of the request are as
+	// large as they can be.
 	send func(s *site, n int) answer
-	// has returns the size of what the store has taken. taken is the answer to the request.
-	has    func(s *site, taken answer) int
-	beyond string // the error code for most+1
-	slow   bool
+
+	// has returns the number or size that the store has kept. taken is the reply to the request
+	// that send made.
+	has func(s *site, taken answer) int
+
+	beyond string // the error code for a request of size most+1; "" skips that check
+	slow   bool   // the case runs only with the long tests
 }
 
 // TestLargestRequests sends the largest request that Amazon allows for each limit, and reads it
-// back. One step beyond, the request must be refused, and change nothing.
+// back. A request just above the limit must be refused, and change nothing.
 func TestLargestRequests(t *testing.T) {
 	t.Parallel()
 	for _, l := range slices.Concat(settingLimits(), configurationLimits(), objectLimits) {
@@ -63,7 +68,7 @@ func TestAllSettingsAtTheirLimits(t *testing.T) {
 	t.Parallel()
 	s := newLargeSite(t)
 	all := slices.DeleteFunc(slices.Concat(configurationLimits(), settingLimits()), func(l limit) bool {
-		return l.name == "CORS bytes" // the row before it has the same setting
+		return l.name == "CORS bytes" // it would overwrite the setting of "CORS rules"
 	})
 	for _, l := range all {
 		l.reach(s)
@@ -89,6 +94,7 @@ func newLargeSite(t *testing.T) *site {
 	return s
 }
 
+// reach sends the request at the limit, which must succeed.
 func (l *limit) reach(s *site) answer {
 	s.t.Helper()
 	got := l.send(s, l.most)
@@ -98,6 +104,7 @@ func (l *limit) reach(s *site) answer {
 	return got
 }
 
+// check checks that the store has kept all of the request at the limit.
 func (l *limit) check(s *site, taken answer) {
 	s.t.Helper()
 	if got := l.has(s, taken); got != l.most {
@@ -114,7 +121,7 @@ func times(n int, text func(i int) string) string {
 	return b.String()
 }
 
-// filled returns a number, followed by a character up to a length.
+// filled returns i as four digits, padded with character to the given length.
 func filled(i int, character string, length int) string {
 	return fmt.Sprintf("%04d", i) + strings.Repeat(character, length-4)
 }
@@ -127,8 +134,8 @@ func longestTags(n int, letter string) string {
 
 func element(name, content string) string { return "<" + name + ">" + content + "</" + name + ">" }
 
-// repeated returns the limit of a document that has one part n times. The reply must have each part
-// as it was sent.
+// repeated returns the limit for a document that consists of start, n numbered parts and end. When
+// the document is read back, it must contain each part as it was sent.
 func repeated(name string, most int, beyond, target, start, end string, part func(i int) string) limit {
 	return limit{name: name, most: most, beyond: beyond,
 		send: func(s *site, n int) answer {
@@ -140,7 +147,7 @@ func repeated(name string, most int, beyond, target, start, end string, part fun
 		}}
 }
 
-// countParts returns how many of the parts a text has in their order.
+// countParts returns how many of part(0), part(1) and so on occur in text, in that order.
 func countParts(text string, part func(i int) string) int {
 	for i := 0; ; i++ {
 		_, rest, found := strings.Cut(text, part(i))
@@ -172,7 +179,8 @@ func longestLifecycleRule(i int) string {
 		"</NoncurrentVersionExpiration></Rule>"
 }
 
-// settingLimits are the limits of the settings of which a bucket has one.
+// settingLimits returns the limits of the settings that exist once for each bucket, such as its
+// lifecycle rules.
 func settingLimits() []limit {
 	const cors = "<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod>"
 	const corsEnd = "</CORSRule></CORSConfiguration>"
@@ -327,7 +335,7 @@ var objectLimits = []limit{
 			return s.do(ask{method: "PUT", target: "/big/key",
 				header: []string{"X-Amz-Meta-A: " + strings.Repeat("v", n-1)}})
 		}},
-	// Amazon limits the headers to 8 KB, which is enough for fewer than 400 with their signature.
+	// Amazon limits a request's headers to 8 KB. Fewer than 400 signed headers fit into that.
 	{name: "signed headers", most: 400,
 		send: func(s *site, n int) answer {
 			return s.do(ask{method: "PUT", target: "/big/key", header: strings.Fields(times(n, func(i int) string {
@@ -366,7 +374,9 @@ var objectLimits = []limit{
 			s.want(200, "", ask{method: "PUT", target: "/big/key", header: []string{"If-None-Match: " + etagOf("x")}})
 			got := s.do(ask{method: "PUT", target: "/big/key?tagging",
 				body: element("Tagging", element("TagSet", longestTags(n, "鍵")))})
-			if got.status != 200 { // the version with the tags becomes the current one again
+			// If the tags were refused, delete the new version, so that the version with the
+			// accepted tags is current again.
+			if got.status != 200 {
 				id := s.do(ask{method: "HEAD", target: "/big/key"}).header.Get("X-Amz-Version-Id")
 				s.want(204, "", ask{method: "DELETE", target: "/big/key?versionId=" + id})
 			}
@@ -411,8 +421,9 @@ var objectLimits = []limit{
 		has: func(_ *site, taken answer) int { return strings.Count(taken.body, "<BucketArn>arn:aws:s3:::l") }},
 }
 
-// deleteLongestKeys deletes versions whose keys need 6 bytes for each byte, with all conditions.
-// It makes the versions only for a request that is within the limit.
+// deleteLongestKeys sends a DeleteObjects for n versions, with every possible condition. The keys
+// have the greatest length, and XML needs 6 bytes for each of their characters. It creates the
+// versions only if n is within the limit.
 func deleteLongestKeys(s *site, n int) answer {
 	objects := make([]string, n)
 	inParallel(s.t, n, func(i int) error {

@@ -80,8 +80,8 @@ func (s *site) disableKey(u *account.User, disabled bool) {
 		fmt.Sprintf(`{"disabled":%t}`, disabled))
 }
 
-// TestDisabledKeyStopsEverywhere disables a key through one gateway, and tries all that stems from
-// it at another one.
+// TestDisabledKeyStopsEverywhere disables a key through one gateway. Another gateway must then
+// refuse the key, and the sessions, forms and presigned URLs that were made with it.
 func TestDisabledKeyStopsEverywhere(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -123,7 +123,12 @@ func TestDisabledKeyStopsEverywhere(t *testing.T) {
 		t.Helper()
 		ahead.Add(int64(account.MaxTTL))
 		for name, try := range ways {
-			if status := try(); (status < 300) != slices.Contains(working, name) || status >= 300 && status != 403 {
+			status := try()
+			asExpected := status == 403
+			if slices.Contains(working, name) {
+				asExpected = status < 300
+			}
+			if !asExpected {
 				t.Errorf("%s, the %s gets status %d", when, name, status)
 			}
 		}
@@ -166,11 +171,12 @@ func TestDisabledAccountEndsTransfers(t *testing.T) {
 	})
 }
 
-// checkTransfersEnd locks alice out during an upload and a download.
+// checkTransfersEnd locks alice out during an upload and a download, and checks that the gateway
+// aborts both.
 func checkTransfersEnd(t *testing.T, lockOut func(*site)) {
 	s := newSite(t, 1, 1)
 	s.bucket("box")
-	const size = 64 << 20 // more than the buffers of a connection hold
+	const size = 64 << 20 // more than fits into the buffers of a connection
 	s.want(200, "", ask{method: "PUT", target: "/box/big", body: strings.Repeat("x", size)})
 	download, err := transport.RoundTrip(s.signed(ask{method: "GET", target: "/box/big"}))
 	must.Succeed(t, err)
@@ -212,7 +218,8 @@ func checkTransfersEnd(t *testing.T, lockOut func(*site)) {
 	}
 }
 
-// TestAuditHidesUnknownKeys puts a secret key wherever an access key belongs.
+// TestAuditHidesUnknownKeys sends a secret key wherever an access key belongs. The audit log must
+// show only its first four characters.
 func TestAuditHidesUnknownKeys(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -229,7 +236,7 @@ func TestAuditHidesUnknownKeys(t *testing.T) {
 	}
 }
 
-// leftBy returns a line for each thing that a key has left behind.
+// leftBy returns a sorted line for each change that was made with a key and is still in effect.
 func (s *site) leftBy(key string) (lines []string) {
 	s.t.Helper()
 	found, _ := manage[admin.Leftovers](s, 200, "GET", "/keys/"+key+"/leftovers", "")
@@ -254,7 +261,9 @@ func (s *site) wantLeft(key string, want ...string) {
 	}
 }
 
-// TestLeftoversOfCustomersKey makes changes through a chain of a key, a user and a role.
+// TestLeftoversOfCustomersKey makes changes with a leaked key, with the key of a user that it
+// creates, and with a role that this user assumes. All of them must be listed as leftovers of the
+// leaked key.
 func TestLeftoversOfCustomersKey(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -303,7 +312,8 @@ func TestLeftoversOfCustomersKey(t *testing.T) {
 		t.Errorf("the audit log has %+v", e)
 	}
 
-	// What is put right leaves the list. The rest is found also after the keys are deleted.
+	// A change that is undone leaves the list. The other changes stay in it, even after the keys
+	// are deleted.
 	path := "/users/" + s.alice.ID.String() + "/keys/" + leaked.AccessKeyID
 	manage[admin.Key](s, 201, "POST", path+"/reissue", "{}")
 	s.callIAM(owner, 200, "DeleteAccessKey", "UserName", "backup", "AccessKeyId", ofUser.AccessKeyID)
@@ -319,7 +329,8 @@ func TestLeftoversOfCustomersKey(t *testing.T) {
 	}
 }
 
-// TestLeftoversOfOperatorsKey makes changes through the management API and through ?ostor-.
+// TestLeftoversOfOperatorsKey makes changes with an operator's leaked key, through the JSON API and
+// the older ?ostor- API. All of them must be listed as leftovers of that key.
 func TestLeftoversOfOperatorsKey(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)

@@ -16,8 +16,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestLegacyManagement sends each request of the older API, in the order of the rows. Replies must
-// have the form of a regular expression. $USER and $KEY stand for the id and a key of the new user.
+// TestLegacyManagement sends each request of the older management API, in the order of the rows.
+// The body of a successful reply must match the row's regular expression. $USER and $KEY stand for
+// the id and an access key of the new user.
 func TestLegacyManagement(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1)
@@ -117,6 +118,8 @@ func TestLegacyManagement(t *testing.T) {
 		if m == nil || got.header.Get("X-Amz-Req-Time-Micros") == "" {
 			t.Errorf("%s %s: got %s\nwant %s", tc.method, tc.target, got.body, tc.form)
 		}
+
+		// Remember the user id or the access key that the expression has captured, for later rows.
 		if len(m) == 3 {
 			id = m[1]
 		}
@@ -126,7 +129,8 @@ func TestLegacyManagement(t *testing.T) {
 	}
 }
 
-// legacyV2 signs a request of the older API as its clients do: only the first parameter.
+// legacyV2 signs a request of the older API as its clients do: with signature version 2, which
+// covers only the first query parameter.
 func legacyV2(s *site, method, target string, who *account.User) *http.Request {
 	req := s.request(ask{method: method, target: target})
 	date := time.Now().Format(time.RFC1123Z) // as date -R prints it
@@ -157,11 +161,11 @@ func TestLegacyManagementV2(t *testing.T) {
 	if got := s.send(legacyV2(s, "GET", list, &s.alice)); got.status != 403 {
 		t.Errorf("a customer: %d %s", got.status, got.body)
 	}
-	// A parameter that is not the first one would not be signed.
+	// The API's parameter must come first, because the signature covers no other parameter.
 	if got := s.send(legacyV2(s, "GET", "/?x&ostor-users", &s.root)); got.status != 403 {
 		t.Errorf("the second parameter: %d %s", got.status, got.body)
 	}
-	// So a signed request for something else does not become one of this API.
+	// Adding the parameter must not turn another signed request into a management request.
 	req := legacyV2(s, "GET", "/", &s.root)
 	req.URL.RawQuery = "ostor-users"
 	if got := s.send(req); got.status != 403 {

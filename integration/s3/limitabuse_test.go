@@ -15,8 +15,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestStrangersUseNoLimits lets strangers send requests to a bucket with limits. They are refused,
-// so they must not take requests away from the owner.
+// TestStrangersUseNoLimits sends requests without permission to a bucket with rate limits. These
+// refused requests must not use up the owner's rate.
 func TestStrangersUseNoLimits(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -40,8 +40,8 @@ func TestStrangersUseNoLimits(t *testing.T) {
 	s.want(204, "", ask{method: "DELETE", target: "/box/b"})
 }
 
-// TestSlowTransfers begins many downloads from a bucket with a small bandwidth. They must leave
-// slots of the gateway to others.
+// TestSlowTransfers starts many downloads from a bucket with a low bandwidth limit. The gateway
+// must refuse some, so that it keeps capacity for other clients.
 func TestSlowTransfers(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -81,25 +81,26 @@ func TestSlowTransfers(t *testing.T) {
 	}
 }
 
-// away is a name server that does not know buckets and what they use.
-type away struct{ cluster.NameServer }
+// unavailableNameServer is a name server that fails all calls for usage and for the buckets of an
+// owner.
+type unavailableNameServer struct{ cluster.NameServer }
 
-func (away) Usage(context.Context, cluster.UsageRequest) ([]cluster.Usage, error) {
+func (unavailableNameServer) Usage(context.Context, cluster.UsageRequest) ([]cluster.Usage, error) {
 	return nil, fault.New(fault.Unavailable, "away")
 }
 
-func (away) ListOwned(context.Context, cluster.ListBucketsRequest) (cluster.OwnedPage, error) {
+func (unavailableNameServer) ListOwned(context.Context, cluster.ListBucketsRequest) (cluster.OwnedPage, error) {
 	return cluster.OwnedPage{}, fault.New(fault.Unavailable, "away")
 }
 
-// TestQuotaWithoutNameServer overwrites an object of a user with a quota, while a name server is
-// away that the object does not need.
+// TestQuotaWithoutNameServer overwrites an object of a user who has a quota, while a name server is
+// unavailable. The overwrite must succeed, because the object does not need that server.
 func TestQuotaWithoutNameServer(t *testing.T) {
 	t.Parallel()
 	overwriteWithoutNameServer(t)
 }
 
-// BenchmarkBoundQuota fails if these overwrites wait for the name server.
+// BenchmarkBoundQuota fails if an overwrite under a quota waits for an unavailable name server.
 func BenchmarkBoundQuota(b *testing.B) {
 	for b.Loop() {
 		if took := overwriteWithoutNameServer(b); took > 5*time.Second {
@@ -116,7 +117,7 @@ func overwriteWithoutNameServer(t testing.TB) (slowest time.Duration) {
 		b, err := s.cluster.Names[n].ListBuckets(t.Context(), cluster.ListBucketsRequest{Limit: 10})
 		must.Succeed(t, err)
 		if len(b.Buckets) == 0 {
-			s.topology.SetLocalName(id, away{s.cluster.Names[n]})
+			s.topology.SetLocalName(id, unavailableNameServer{s.cluster.Names[n]})
 			defer s.topology.SetLocalName(id, s.cluster.Names[n])
 			break
 		}
@@ -132,7 +133,8 @@ func overwriteWithoutNameServer(t testing.TB) (slowest time.Duration) {
 	return slowest
 }
 
-// TestLimitOfDeletes sends a DeleteObjects above the limit. Clients repeat only whole requests.
+// TestLimitOfDeletes sends DeleteObjects faster than the bucket's limit allows. The gateway must
+// refuse a whole request and not single keys, because clients retry only whole requests.
 func TestLimitOfDeletes(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -142,7 +144,8 @@ func TestLimitOfDeletes(t *testing.T) {
 	deletion := "<Delete><Object><Key>x</Key></Object></Delete>"
 	a := ask{method: "POST", target: "/box?delete", body: deletion, header: []string{md5Header(deletion)}}
 	s.want(200, "", a)
-	for range 50 { // the budget has a new request after a second
+	// Try several times, because the limit allows one more request each second.
+	for range 50 {
 		x := s.do(a)
 		if x.status == 503 {
 			return
@@ -154,7 +157,8 @@ func TestLimitOfDeletes(t *testing.T) {
 	t.Error("50 requests at once with delete=1")
 }
 
-// TestLimitOfMissingKeys asks for an object that does not exist. Such requests count too.
+// TestLimitOfMissingKeys checks that requests for an object that does not exist count towards the
+// bucket's rate limit.
 func TestLimitOfMissingKeys(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)

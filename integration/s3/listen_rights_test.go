@@ -14,7 +14,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// iamUserWith makes a member of alice whose policy has some statements.
+// iamUserWith creates an IAM user in alice's account, with a policy of the given statements.
 func (s *site) iamUserWith(name, statements string) *account.User {
 	s.t.Helper()
 	return s.newUser(name+"@example.com", `,"owner":"`+s.alice.ID.String()+`","policy":{"Statement":[`+statements+`]}`)
@@ -33,7 +33,9 @@ func TestListenShowsNoMoreThanListing(t *testing.T) {
 		return s.iamUserWith(key, `{"Effect":"Allow","Action":"s3:*","Resource":"*",
 			"Condition":{"StringEquals":{"s3:`+key+`":"`+value+`"}}}`)
 	}
-	for key, value := range map[string]string{"delimiter": "x", "max-keys": "1"} { // a watch ignores them
+	// A request for events ignores these parameters, so they must not satisfy a condition of the
+	// policy.
+	for key, value := range map[string]string{"delimiter": "x", "max-keys": "1"} {
 		s.want(403, "AccessDenied", ask{method: "GET", target: "/box" + allEvents + "&" + key + "=" + value,
 			who: with(key, value)})
 	}
@@ -46,7 +48,9 @@ func TestListenShowsNoMoreThanListing(t *testing.T) {
 		s.want(200, "", ask{method: "PUT", target: "/box/" + key,
 			header: []string{"X-Amz-Meta-Color: red", "X-Amz-Tagging: name=" + key}})
 	}
-	lister.want("Put box/a map[]") // a read of an object has no prefix
+	// The event has no metadata. That needs the right to read the object, and a read has no
+	// s3:prefix to satisfy the condition.
+	lister.want("Put box/a map[]")
 	reader.want("Put box/b map[]", "Put box/a map[X-Amz-Meta-Color:red")
 
 	manage[any](s, 200, "PATCH", "/users/"+m.ID.String(), `{"policy":{"Statement":[{"Effect":"Allow",
@@ -111,7 +115,8 @@ func (h hookedReply) Write(b []byte) (int, error) {
 	return h.ResponseRecorder.Write(b)
 }
 
-// TestListenOfSlowClient revokes a key between two events of one round.
+// TestListenOfSlowClient revokes a key between two events that the gateway has fetched together.
+// The client must not get the second event.
 func TestListenOfSlowClient(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -119,7 +124,7 @@ func TestListenOfSlowClient(t *testing.T) {
 	m := s.iamUserWith("member", allOfS3)
 	reply := httptest.NewRecorder()
 	defer func() {
-		_ = recover() // the gateway cuts the connection
+		_ = recover() // the gateway aborts the connection with a panic
 		if got := reply.Body.String(); !strings.Contains(got, "first") || strings.Contains(got, "second") {
 			t.Errorf("want only the first event: %s", got)
 		}
@@ -130,12 +135,13 @@ func TestListenOfSlowClient(t *testing.T) {
 			s.want(200, "", ask{method: "PUT", target: "/box/second"})
 		} else if strings.Contains(text, "first") {
 			must.Succeed(t, s.accounts.RevokeKey(t.Context(), m.ID, m.Keys[0].AccessKey))
-			time.Sleep(time.Second) // a check of rights holds for so long
+			time.Sleep(time.Second) // the gateway reuses a check of rights for one second
 		}
 	}}, s.direct(&ask{method: "GET", target: "/box" + putEvents, who: m}))
 }
 
-// TestListenAfterRemoval removes buckets whose policy has hidden their keys from a member.
+// TestListenAfterRemoval deletes buckets whose policy has hidden their keys from an IAM user. The
+// user must get no events with these keys after the policy is gone with its bucket.
 func TestListenAfterRemoval(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -156,7 +162,8 @@ func TestListenAfterRemoval(t *testing.T) {
 	events.want("Put reborn/plain")
 }
 
-// TestListedDetailsOfStrangers lists a bucket in which ACLs decide.
+// TestListedDetailsOfStrangers lists a bucket with MinIO's parameter metadata=true, where ACLs
+// control the access. The listing may show only the details of objects that the caller could read.
 func TestListedDetailsOfStrangers(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -165,7 +172,8 @@ func TestListedDetailsOfStrangers(t *testing.T) {
 		header: []string{public, "X-Amz-Object-Ownership: ObjectWriter", "X-Amz-Bucket-Object-Lock-Enabled: true"}})
 	key := make([]byte, 32)
 	encode := base64.StdEncoding.EncodeToString
-	sum, empty := md5.Sum(key), md5.Sum(nil)
+	sum := md5.Sum(key)
+	empty := md5.Sum(nil)
 	const customer = "X-Amz-Server-Side-Encryption-Customer-"
 	for name, header := range map[string][]string{
 		"private": nil,

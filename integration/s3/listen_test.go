@@ -21,7 +21,8 @@ import (
 const allEvents = "?events=s3%3ABucketCreated%3A%2A&events=s3%3ABucketRemoved%3A%2A" +
 	"&events=s3%3AObjectCreated%3A%2A&events=s3%3AObjectRemoved%3A%2A"
 
-// bodyOf reads a reply. Of a stream of events, which has no end, it reads the first line.
+// bodyOf reads the body of a reply. If the reply is an endless stream of events, it reads only the
+// first line.
 func bodyOf(reply *http.Response) ([]byte, error) {
 	if reply.Header.Get("X-Ostor-Events") != "" {
 		return bufio.NewReader(reply.Body).ReadBytes('\n')
@@ -29,7 +30,7 @@ func bodyOf(reply *http.Response) ([]byte, error) {
 	return io.ReadAll(reply.Body)
 }
 
-// eventStream is the reply to a request that watches.
+// eventStream is the reply to a request that listens for events.
 type eventStream struct {
 	t     testing.TB
 	lines *json.Decoder
@@ -49,7 +50,7 @@ func (s *site) listenTo(target string, who *account.User) eventStream {
 	return eventStream{s.t, json.NewDecoder(reply.Body), cancel}
 }
 
-// want checks that the next lines with an event or an error contain the texts.
+// want reads one event or error for each text, and checks that it contains that text.
 func (e eventStream) want(texts ...string) {
 	e.t.Helper()
 	for len(texts) > 0 {
@@ -75,7 +76,8 @@ func (e eventStream) want(texts ...string) {
 	}
 }
 
-// TestListenInCluster writes through another gateway, while the key moves between name servers.
+// TestListenInCluster listens at one gateway and writes through another, while the key moves
+// between name servers. All matching events must arrive in order.
 func TestListenInCluster(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1)
@@ -88,14 +90,16 @@ func TestListenInCluster(t *testing.T) {
 	var want []string
 	v := s.topology.Volume()
 	for round := range 3 {
-		for range 70 { // more than a page
+		for range 70 { // more events than fit on one page
 			other.want(200, "", ask{method: "PUT", target: "/box/in/a.txt"})
 			other.want(204, "", ask{method: "DELETE", target: "/box/in/a.txt"})
 			want = append(want, "Put box/in/a.txt", "Delete box/in/a.txt")
 		}
 		other.want(200, "", ask{method: "PUT", target: "/box/in/a.txt"})
 		want = append(want, "Put box/in/a.txt")
-		if round < 2 { // the servers swap their slots
+		// Move the original slots of one name server to the other. After two rounds they have
+		// swapped their slots.
+		if round < 2 {
 			err := s.cluster.Names[round].MoveSlots(t.Context(), v.KeySlotsOf(v.Names[round]), v.Names[1-round])
 			must.Succeed(t, err)
 		}
@@ -144,7 +148,8 @@ func TestListenFollowsRights(t *testing.T) {
 	manage[any](s, 200, "PATCH", path, `{"policy":{"Statement":[
 		{"Effect":"Allow","Action":["s3:ListBucket","s3:Listen*"],"Resource":"arn:aws:s3:::*"},
 		{"Effect":"Deny","Action":"s3:ListenBucketNotification","Resource":"arn:aws:s3:::denied"}]}}`)
-	all, one := s.listenTo("/"+allEvents, m), s.listenTo("/box"+allEvents, m)
+	all := s.listenTo("/"+allEvents, m)
+	one := s.listenTo("/box"+allEvents, m)
 	owners := s.listenTo("/box"+allEvents, nil)
 	for _, b := range buckets {
 		s.want(200, "", ask{method: "PUT", target: "/" + b + "/a", header: []string{"X-Amz-Meta-Color: red"}})
@@ -182,7 +187,8 @@ func TestListenIsBounded(t *testing.T) {
 	bobs.want("shutting down", "unexpected EOF")
 }
 
-// TestListedDetailsFollowRights lists with MinIO's parameter metadata.
+// TestListedDetailsFollowRights lists with MinIO's parameter metadata=true. The listing must show
+// the metadata or tags of a version only to a user who may read them.
 func TestListedDetailsFollowRights(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1)
@@ -207,7 +213,8 @@ func TestListedDetailsFollowRights(t *testing.T) {
 		s.allow("/users/"+m.ID.String(), `["s3:ListBucketVersions","s3:`+action+`"]`, "*")
 		check(want)
 	}
-	// A read of an object has no prefix, so this allows none.
+	// This policy allows the listing but no details, because the read of an object has no s3:prefix
+	// to satisfy the condition.
 	manage[any](s, 200, "PATCH", "/users/"+m.ID.String(), `{"policy":{"Statement":[{"Effect":"Allow","Action":"s3:*",
 		"Resource":"*","Condition":{"StringEquals":{"s3:prefix":"a"}}}]}}`)
 	check("")

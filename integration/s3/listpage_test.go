@@ -20,13 +20,14 @@ const browserAccept = "Accept: text/html,application/xhtml+xml,application/xml;q
 
 // pageSeen is the part of a page that a browser sees.
 type pageSeen struct {
-	links    []string // resolved, in order
+	links    []string // as absolute URLs, in the order of the page
 	texts    map[string]bool
 	elements map[string]int
 	text     string
 	style    string
 }
 
+// seePage parses a page whose URL is base. It fails the test if an element has an event handler.
 func seePage(t *testing.T, base, body string) pageSeen {
 	t.Helper()
 	root, err := html.Parse(strings.NewReader(body))
@@ -118,7 +119,11 @@ func TestListingInBrowser(t *testing.T) {
 		}
 		got := s.want(200, "", a)
 		kind := got.header.Get("Content-Type")
-		if page := strings.HasPrefix(kind, "text/html"); page != tc.page || !page && kind != "application/xml" {
+		wantKind := kind == "application/xml"
+		if tc.page {
+			wantKind = strings.HasPrefix(kind, "text/html")
+		}
+		if !wantKind {
 			t.Errorf("%s: got %s", tc.name, kind)
 		}
 	}
@@ -138,9 +143,9 @@ func TestListingInBrowser(t *testing.T) {
 	if fmt.Sprint(p.links) != fmt.Sprint(want) {
 		t.Errorf("links %v\nwant %v", p.links, want)
 	}
-	if !p.texts["2024/"] || !p.texts["two.jpg"] || !p.texts["shelf"] || !strings.Contains(p.text, "1.5 KiB") ||
-		!strings.Contains(p.text, time.Now().UTC().Format("2006-01-")) ||
-		!strings.Contains(p.text, "1 folder, 1 object") {
+	showsNames := p.texts["2024/"] && p.texts["two.jpg"] && p.texts["shelf"]
+	showsDetails := strings.Contains(p.text, "1.5 KiB") && strings.Contains(p.text, time.Now().UTC().Format("2006-01-"))
+	if !showsNames || !showsDetails || !strings.Contains(p.text, "1 folder, 1 object") {
 		t.Errorf("page shows %v\n%s", p.texts, p.text)
 	}
 	sum := sha256.Sum256([]byte(p.style))
@@ -192,8 +197,9 @@ func TestListingPages(t *testing.T) {
 	}
 }
 
-// TestListingPageIsBounded requests pages whose links would repeat long parameters many times. One
-// request with a prefix of 32,000 slashes took 22 seconds of CPU time and 1.5 GB.
+// TestListingPageIsBounded requests pages whose links would repeat long parameters many times, and
+// checks that the replies stay small. Without a bound, one request with a prefix of 32,000 slashes
+// takes 22 seconds of CPU time and 1.5 GB.
 func TestListingPageIsBounded(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -236,11 +242,12 @@ func TestListingPageIsBounded(t *testing.T) {
 		names = append(names, fmt.Sprintf("d%02d", i))
 	}
 	p := seePage(t, "http://h/", get("prefix="+strings.Join(names, "/")+"/").body)
-	if !p.texts["deep"] || !p.texts["…"] || p.texts["d23"] || !p.texts["d24"] || !p.texts["d39"] {
+	showsEnd := p.texts["deep"] && p.texts["…"] && p.texts["d24"] && p.texts["d39"]
+	if !showsEnd || p.texts["d23"] {
 		t.Errorf("the page shows %v", p.texts)
 	}
-	if want := "http://h/deep?prefix=" + strings.Join(names[:39], "/") + "/"; len(p.links) == 0 ||
-		p.links[len(p.links)-1] != want {
+	parent := "http://h/deep?prefix=" + strings.Join(names[:39], "/") + "/"
+	if len(p.links) == 0 || p.links[len(p.links)-1] != parent {
 		t.Errorf("the last link is not the parent directory: %q", p.links)
 	}
 }
@@ -261,7 +268,9 @@ func TestListingOfOddKeys(t *testing.T) {
 	for range 40 {
 		b := make([]rune, 1+rng.IntN(12))
 		for i := range b {
-			for b[i] = rune(rng.IntN(0x300)); !utf8.ValidRune(b[i]) || b[i] == 0; b[i]++ {
+			b[i] = rune(rng.IntN(0x300))
+			for !utf8.ValidRune(b[i]) || b[i] == 0 {
+				b[i]++
 			}
 		}
 		keys = append(keys, string(b))
@@ -275,6 +284,8 @@ func TestListingOfOddKeys(t *testing.T) {
 	if len(stored) < 50 {
 		t.Fatalf("only %d of %d keys could be stored", len(stored), len(keys))
 	}
+
+	// Follow every link, starting at the bucket's page.
 	linked := 0
 	todo := []string{"/odd"}
 	done := map[string]bool{}
@@ -297,7 +308,8 @@ func TestListingOfOddKeys(t *testing.T) {
 		}
 		for _, l := range p.links {
 			u, err := url.Parse(l)
-			if err != nil || u.Host != "h" || u.Path != "/odd" && !strings.HasPrefix(u.Path, "/odd/") {
+			staysInBucket := err == nil && u.Host == "h" && strings.HasPrefix(u.Path+"/", "/odd/")
+			if !staysInBucket {
 				t.Errorf("seed %d: link %q leads out of the bucket", seed, l)
 				continue
 			}
@@ -315,6 +327,9 @@ func TestListingOfOddKeys(t *testing.T) {
 			linked++
 		}
 	}
+
+	// A key with the segment "." or ".." gets no link, because a browser would resolve it to
+	// another path.
 	dotted := 0
 	for key := range stored {
 		for segment := range strings.SplitSeq(key, "/") {

@@ -46,7 +46,8 @@ func TestDefaultRetention(t *testing.T) {
 	}
 }
 
-// interposed is a topology whose name servers call before ahead of some changes.
+// interposed is a topology that calls the hook before ahead of each UpdateEntry, ApplyRecords and
+// SealBucket. An error from the hook fails the call.
 type interposed struct {
 	cluster.Topology
 	before func(call string) error
@@ -97,8 +98,10 @@ func (n interposedNames) SealBucket(ctx context.Context, id cluster.BucketID, ep
 	return n.NameServer.SealBucket(ctx, id, epoch, force)
 }
 
-// TestLockDuringChangeOfKey locks a version after the gateway has looked at it. Later the gateway
-// must refuse by itself, because a name server of 0.4.0 does not.
+// TestLockDuringChangeOfKey sets a legal hold on a version after the gateway has read it for a
+// change of its encryption key. The change must be refused. The gateway must refuse a second
+// attempt without calling the name server, because a name server of release 0.4.0 would not refuse
+// it.
 func TestLockDuringChangeOfKey(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -146,14 +149,15 @@ func TestLockDuringForcedDeletion(t *testing.T) {
 
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: "x"})
 	lockFirst := sync.OnceFunc(func() { s.want(200, "", lock("box")) })
-	if err := remove("box", func(string) error {
+	err := remove("box", func(string) error {
 		lockFirst()
 		return nil
-	}); fault.KindOf(err) != fault.Denied {
+	})
+	if fault.KindOf(err) != fault.Denied {
 		t.Errorf("the deletion of a bucket that has got object lock: %v", err)
 	}
 
-	err := remove("late", func(call string) error {
+	err = remove("late", func(call string) error {
 		if call == "SealBucket" {
 			return fault.Unavailable
 		}

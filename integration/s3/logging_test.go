@@ -22,7 +22,7 @@ var logLine = regexp.MustCompile(`^([^ ]*) ([^ ]*) \[(.*?)\] ([^ ]*) ([^ ]*) ([^
 	`(-|[0-9]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ("[^"]*"|-) ("[^"]*"|-) ([^ ]*)` +
 	`(?: ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*) ([^ ]*))?.*$`)
 
-// The fields of a line.
+// These constants are the indexes of a line's fields among the submatches of logLine.
 const (
 	logOwner = iota + 1
 	logBucket
@@ -108,7 +108,8 @@ func TestAccessLogs(t *testing.T) {
 		must.Succeed(t, err)
 	}
 
-	source, key := aws.String("source"), aws.String("dir/a b+ü")
+	source := aws.String("source")
+	key := aws.String("dir/a b+ü")
 	_, err = client.PutObject(ctx, &s3.PutObjectInput{Bucket: source, Key: key, Body: strings.NewReader("12345")})
 	must.Succeed(t, err)
 	_, err = client.GetObject(ctx, &s3.GetObjectInput{Bucket: source, Key: key, Range: aws.String("bytes=1-2")})
@@ -159,14 +160,17 @@ func TestAccessLogs(t *testing.T) {
 		{"BATCH.DELETE.OBJECT", "public", alice, "412", "PreconditionFailed", "-", "-", "AuthHeader"},
 		{"REST.POST.MULTI_OBJECT_DELETE", "-", alice, "200", "-", "", "-", "AuthHeader"},
 	} {
-		if !slices.ContainsFunc(append(lines, more...), func(l []string) bool {
-			return l[logOwner] == alice && l[logOperation] == want.operation && l[logKey] == want.key &&
-				l[logRequester] == want.requester && l[logStatus] == want.status && l[logError] == want.code &&
-				(l[logSent] == want.sent || want.sent == "") && l[logSize] == want.size &&
-				l[logAuthType] == want.auth &&
-				l[logIP] == "127.0.0.1" && (l[logSignature] == "SigV4") == (want.auth != "-") &&
-				"http://"+l[logHost] == s.gateway.URL
-		}) {
+		matches := func(l []string) bool {
+			sameRequest := l[logOperation] == want.operation && l[logKey] == want.key && l[logOwner] == alice
+			sameSender := l[logRequester] == want.requester && l[logAuthType] == want.auth
+			isSigned := want.auth != "-"
+			rightSignature := (l[logSignature] == "SigV4") == isSigned
+			rightAddresses := l[logIP] == "127.0.0.1" && "http://"+l[logHost] == s.gateway.URL
+			sameReply := l[logStatus] == want.status && l[logError] == want.code && l[logSize] == want.size
+			sameSent := want.sent == "" || l[logSent] == want.sent
+			return sameRequest && sameSender && rightSignature && rightAddresses && sameReply && sameSent
+		}
+		if !slices.ContainsFunc(append(lines, more...), matches) {
 			t.Errorf("no line for %v in", want)
 			for _, l := range lines {
 				t.Log(l[0])
@@ -174,17 +178,21 @@ func TestAccessLogs(t *testing.T) {
 		}
 	}
 	for _, l := range lines {
-		switch {
-		case l[logBucket] != "source":
+		if l[logBucket] != "source" {
 			t.Errorf("a line of another bucket: %s", l[0])
-		case l[logRequester] == s.bob.ID.String() && (l[logByACL] != "Yes" || l[logAgent] != `"a%22 200 - %22b"`):
-			t.Errorf("bob needed the ACL, and has sent quotes: %s", l[0])
-		case l[logStatus] == "404" &&
-			(l[logURI] != `"GET /source/none?versionId=null HTTP/1.1"` || l[logVersion] != "null"):
-			t.Errorf("another URL: %s", l[0])
+		}
+		if l[logRequester] == s.bob.ID.String() {
+			if l[logByACL] != "Yes" || l[logAgent] != `"a%22 200 - %22b"` {
+				t.Errorf("bob needed the ACL, and has sent quotes: %s", l[0])
+			}
+		}
+		if l[logStatus] == "404" {
+			if l[logURI] != `"GET /source/none?versionId=null HTTP/1.1"` || l[logVersion] != "null" {
+				t.Errorf("another URL: %s", l[0])
+			}
 		}
 	}
-	// The owner and the grants are as in Amazon's logs.
+	// A log object has the same owner and grants as at Amazon.
 	got := s.want(200, "", ask{method: "GET", target: "/logs/" + keys[0] + "?acl"})
 	for _, part := range []string{"<Owner><ID>3272ee65a908a767</ID><DisplayName>s3-log-service</DisplayName></Owner>",
 		"<ID>" + alice + "</ID><DisplayName>alice@example.com</DisplayName></Grantee><Permission>FULL_CONTROL<",
@@ -197,8 +205,8 @@ func TestAccessLogs(t *testing.T) {
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/logs/" + keys[0], who: &s.carol})
 }
 
-// TestLogsOfLogs: a bucket that logs into itself also has lines about its log objects. When the
-// delivery is not allowed any more, lines are dropped.
+// TestLogsOfLogs checks that a bucket that logs into itself gets lines about its own log objects.
+// Once the bucket's ACL forbids the delivery, the gateway must drop the lines.
 func TestLogsOfLogs(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
