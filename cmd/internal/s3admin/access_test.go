@@ -30,7 +30,9 @@ func (s *server) wantShown(t *testing.T, line string, patterns ...string) {
 		}
 	}
 	for _, line := range []string{line, line + " --json"} {
-		if local, remote := s.succeeds(t, line), s.ostor(line, "--aws-profile", "shop"); local != remote {
+		local := s.succeeds(t, line)
+		remote := s.ostor(line, "--aws-profile", "shop")
+		if local != remote {
 			t.Errorf("%s prints\n%s\nbut through the endpoint\n%s", line, local, remote)
 		}
 	}
@@ -45,6 +47,8 @@ func managedPolicy(name, action string) entity.Details {
 		All: []entity.Version{{Number: 1, Document: entity.Document{Text: allow(action)}}}}}
 }
 
+// TestShowUserAccess checks that user show and account show print each kind of policy, group and
+// trust.
 func TestShowUserAccess(t *testing.T) {
 	s := startServer(t)
 	s.useProfile(t)
@@ -82,7 +86,8 @@ func TestShowUserAccess(t *testing.T) {
 	s.wantShown(t, "user show web", `disabled by +the operator`)
 }
 
-// configure sends a setting of a bucket with the keys of the profile.
+// configure sends a PUT of doc to target, signed with the keys of the profile "shop". It stops the
+// test if the request fails.
 func configure(t *testing.T, target, doc string) {
 	t.Helper()
 	c, err := openEndpoint(t.Context(), "", "shop")
@@ -99,6 +104,7 @@ func configure(t *testing.T, target, doc string) {
 	}
 }
 
+// TestShowBucketAccess checks that bucket show prints each setting of a bucket, and no secrets.
 func TestShowBucketAccess(t *testing.T) {
 	s := startServer(t)
 	s.useProfile(t)
@@ -108,7 +114,8 @@ func TestShowBucketAccess(t *testing.T) {
 		`policy +none`)
 
 	s.request(t, "PATCH "+admin.Prefix+`/settings {"ostor.local_replication.enabled":"1"}`)
-	s.restart(t) // so that the setting applies at once
+	// Restart, so that the setting applies at once.
+	s.restart(t)
 	other := startServer(t)
 	must.Succeed(t, other.client(other.AccessKey, other.SecretKey).CreateBucket(t.Context(), "far", true))
 	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))

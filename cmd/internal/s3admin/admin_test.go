@@ -21,7 +21,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// volume is the users' part of a volume, in memory: one administrator at a time.
+// volume is a fake volume in memory, with only the records of users and buckets. It has no lock, so
+// run one command at a time.
 type volume struct {
 	cluster.NameServer
 	cluster.Topology
@@ -80,7 +81,7 @@ func (v *volume) ApplyRecords(_ context.Context, changes []cluster.RecordChange)
 	return nil
 }
 
-// run runs the command and returns its output.
+// run runs a command of ostor admin on the fake volume, and returns its output.
 func (v *volume) run(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	open := func(_ context.Context, to target) (*client, error) {
@@ -110,7 +111,8 @@ func (v *volume) run(t *testing.T, args ...string) (string, error) {
 
 func newVolume() *volume { return &volume{records: map[string]cluster.Record{}} }
 
-// expect checks output against a form, and returns its groups.
+// expect stops the test unless a command has succeeded, and all its output matches the regular
+// expression form. It returns the submatches.
 func expect(t *testing.T, what, got string, err error, form string) []string {
 	t.Helper()
 	m := regexp.MustCompile("^" + form + "$").FindStringSubmatch(got)
@@ -127,13 +129,16 @@ func TestCommands(t *testing.T) {
 	m := expect(t, "create-user", out, err,
 		`UserEmail:user@email\.com\nUserId:([0-9a-f]{16})\nKeyPair\[0\]:S3AccessKeyId:([0-9a-f]{16}[A-Z0-9]{4})\n`+
 			`KeyPair\[0\]:S3SecretAccessKey:([A-Za-z0-9]{40})\nFlags:none\n`)
-	id, key, secret := m[1], m[2], m[3]
+	id := m[1]
+	key := m[2]
+	secret := m[3]
 
 	out, err = v.run(t, "gen-access-key", "-i", strings.TrimLeft(id, "0"))
 	m = expect(t, "gen-access-key", out, err,
 		`Generate access key: user id=`+id+`, access key id=(`+id+`[A-Z0-9]{4}),\n`+
 			`secret access key=([A-Za-z0-9]{40})\n`)
-	key2, secret2 := m[1], m[2]
+	key2 := m[1]
+	secret2 := m[2]
 
 	out, err = v.run(t, "query-user-info", "-e", "user@email.com")
 	expect(t, "query-user-info", out, err,
@@ -217,7 +222,8 @@ func TestUsage(t *testing.T) {
 	}
 }
 
-// TestPublishedSamples prints the users of published sample output.
+// TestPublishedSamples checks that query-users prints exactly the published sample output, which
+// scripts rely on.
 func TestPublishedSamples(t *testing.T) {
 	t.Parallel()
 	user := func(id cluster.UserID, email string, pairs ...string) admin.User {

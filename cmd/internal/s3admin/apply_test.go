@@ -29,7 +29,8 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// declaring is a server, and a directory with the sample of package apply.
+// declaring is the fixture for tests of ostor apply: a running server, and a directory with the
+// sample file from the package apply.
 type declaring struct {
 	*testing.T
 	*server
@@ -63,10 +64,12 @@ func (d *declaring) command(line string) string {
 	return out
 }
 
-// apply applies a text. The dry run must foretell the changes, and a second run must find none.
+// apply writes text to the file, applies it, and checks that the output has the lines in want. A
+// dry run must predict the changes, and a second run must find nothing to change.
 func (d *declaring) apply(text string, want ...string) {
 	d.Helper()
 	d.write(text)
+	// unchanged runs apply with flags, and checks that the run adds nothing to the audit log.
 	unchanged := func(flags string) string {
 		before := d.audit()
 		out := d.command("apply -f " + d.file + flags)
@@ -101,7 +104,8 @@ func (d *declaring) audit() string {
 	return log
 }
 
-// expect sends requests of S3. Each line has the access key, method, target and status.
+// expect sends S3 requests that are signed with secret, and checks their status. Each line has the
+// form "ACCESS-KEY METHOD TARGET STATUS".
 func (d *declaring) expect(secret string, lines ...string) {
 	d.Helper()
 	for _, line := range lines {
@@ -135,7 +139,8 @@ func TestApply(t *testing.T) {
 		"web PUT /reports/public/a 403", "web DELETE /photos 403", "web PUT /photos/a?acl 403",
 		"web PUT /photos 200", "web PUT /another 403")
 
-	d.via = profile // so that the gateway follows at once
+	// Apply through the endpoint from here on, so that the gateway sees each change at once.
+	d.via = profile
 	d.apply(strings.NewReplacer("Effect: Allow", "Action: s3:*", "Action: s3:*", "Effect: Allow").Replace(d.sample),
 		"Nothing to change.")
 	d.apply(strings.NewReplacer("secrets/web", "secrets/other", "[photos]", "[photos/new/]", "10GB", "20GB",
@@ -149,7 +154,8 @@ func TestApply(t *testing.T) {
 	d.expect(otherSecret, "web PUT /photos/new/a 200", "web PUT /photos/a 403", "ann GET /photos 403",
 		"ann PUT /reports/a 403", "ann DELETE /reports/a 204", "boss GET / 403")
 
-	d.apply(d.sample) // it does not say that anybody is enabled
+	// The sample does not say that anybody is enabled, so the disabled user and key stay disabled.
+	d.apply(d.sample)
 	d.expect(otherSecret, "acme-web GET /acme/a 403", "boss GET / 403")
 	d.apply("buckets: [photos]", "not in the file: user web", "Nothing to change.")
 	d.apply(`
@@ -163,7 +169,8 @@ users:
 	d.expect(otherSecret, "ann GET /photos/a 403")
 }
 
-// TestApplyIAM lets declared owners make users themselves. Later runs leave these alone.
+// TestApplyIAM checks that root keys from the file may create users through the IAM API, and that a
+// later apply leaves these users alone.
 func TestApplyIAM(t *testing.T) {
 	d := startDeclaring(t)
 	d.apply(d.sample)
@@ -185,7 +192,8 @@ func TestApplyIAM(t *testing.T) {
 	d.apply(d.sample, "Nothing to change.")
 }
 
-// TestApplyConflicts checks that a conflict in the last account keeps the first one from changing.
+// TestApplyConflicts checks that apply refuses a file with a conflict before it changes anything,
+// even if the conflict is in the last account of the file.
 func TestApplyConflicts(t *testing.T) {
 	d := startDeclaring(t)
 	d.apply(d.sample)
@@ -235,6 +243,8 @@ func TestApplyConflicts(t *testing.T) {
 	d.expect(webSecret, "bob GET /acme 200", "bob PUT /acme/a 403")
 }
 
+// TestApplyTruncated applies the sample cut off at and within each line, as after an incomplete
+// write. No such file may delete anything.
 func TestApplyTruncated(t *testing.T) {
 	d := startDeclaring(t)
 	d.apply(d.sample)
@@ -259,7 +269,8 @@ func TestApplyTruncated(t *testing.T) {
 	d.expect(webSecret, "web PUT /photos/a 200")
 }
 
-// TestApplyTogether loses the reply to the first changes, and lets four runs at once do the rest.
+// TestApplyTogether interrupts an apply by losing the reply to its first changes. Then it checks
+// that four concurrent runs make each of the remaining changes exactly once.
 func TestApplyTogether(t *testing.T) {
 	d := startDeclaring(t)
 	users := "\nusers:\n"
@@ -304,8 +315,8 @@ func TestApplyTogether(t *testing.T) {
 	d.expect(webSecret, "key0 GET /photos 200", "key99 GET /photos 200")
 }
 
-// TestApplyWatch starts before the store, follows a change of a secret, and ends at a mistake. In a
-// pod it goes on, and reports the correction.
+// TestApplyWatch checks that apply --watch waits for the store, and applies a changed secret. After
+// a mistake in the file it exits, except in a pod, where it goes on and applies the corrected file.
 func TestApplyWatch(t *testing.T) {
 	t.Run("in a shell", func(t *testing.T) { watchFile(t, "") })
 	t.Run("in a pod", func(t *testing.T) { watchFile(t, "127.0.0.1") })
@@ -354,7 +365,8 @@ func watchFile(t *testing.T, kubernetes string) {
 	}
 }
 
-// TestApplyFirstUser uses a store without the first user, as a new cluster is.
+// TestApplyFirstUser checks that apply needs --create-first-user in a store without the first
+// account, as in a new cluster.
 func TestApplyFirstUser(t *testing.T) {
 	d := startDeclaring(t)
 	d.command("delete-user -e " + ostor.FirstUser)

@@ -27,7 +27,8 @@ import (
 var rewrite = flag.Bool("rewrite", false,
 	"update the output in docs/reference/management.md and testdata/transcript.md")
 
-// TestDocument plays the examples of the manual, and a transcript of the whole interface.
+// TestDocument runs the examples in the manual and in a transcript of the whole interface, and
+// checks that they print what these documents show.
 func TestDocument(t *testing.T) {
 	longtest.Only(t, "waits for the end of periods")
 	for _, file := range []string{"../../../docs/reference/management.md", "testdata/transcript.md"} {
@@ -59,12 +60,14 @@ func TestDeclaredAccounts(t *testing.T) {
 	}
 }
 
-// asAdmin spells each command of the documents as one of ostor admin, to which play adds the store.
+// asAdmin rewrites each command in the documents as a command of ostor admin. It drops DIR, because
+// play adds the flags for the store.
 var asAdmin = strings.NewReplacer("$ ostor-s3-admin ", "$ ostor admin ",
 	"$ ostor apply DIR ", "$ ostor admin apply -f ")
 
-// play runs the commands and requests in the code blocks of a file on a new server, in their order.
-// Each block has a command after "$ " or a request, and then the output.
+// play runs the commands and requests in the code blocks of a file on a new server, in their order,
+// and compares their output with the file. The first line of a block is a command after "$ ", or an
+// HTTP request. The rest is its output. With -rewrite, play updates the file instead of failing.
 func play(t *testing.T, file string) {
 	name, err := filepath.Abs(file)
 	if err != nil {
@@ -89,8 +92,10 @@ func play(t *testing.T, file string) {
 			t.Fatal(err)
 		}
 	}
+	// If a period of usage is about to end, wait, so that all traffic of the test falls into one
+	// period.
 	if left := time.Until(time.Now().Truncate(30 * time.Minute).Add(30 * time.Minute)); left < time.Minute {
-		time.Sleep(left + time.Second) // the traffic of the test belongs to one period
+		time.Sleep(left + time.Second)
 	}
 	s := startServer(t)
 	s.useProfile(t)
@@ -99,7 +104,8 @@ func play(t *testing.T, file string) {
 	e.replace(strings.Join([]string{s.AccessKey, s.SecretKey, s.admin.AccessKeyID, s.admin.SecretAccessKey}, " "))
 	s.recordUsage(t)
 	const maxLines = 40
-	renamed := map[string]string{} // ids that the document had, and the ids that stand in their places
+	// renamed maps each id in the document to the id that this run shows in its place.
+	renamed := map[string]string{}
 	document := string(b)
 	played := regexp.MustCompile("(?s)```\n(.*?)```").ReplaceAllStringFunc(document, func(block string) string {
 		line, before, _ := strings.Cut(strings.TrimPrefix(block, "```\n"), "\n")
@@ -125,7 +131,8 @@ func play(t *testing.T, file string) {
 		}
 		return "```\n" + line + "\n" + out + "```"
 	})
-	// JSON has no fraction for a time that happens to be a whole second.
+	// Ignore fractions of seconds, because JSON has none for a time that happens to be a whole
+	// second.
 	if whole := strings.NewReplacer(":35.123Z", ":35Z"); whole.Replace(played) == whole.Replace(document) {
 		return
 	}
@@ -137,7 +144,8 @@ func play(t *testing.T, file string) {
 	}
 }
 
-// recordUsage records the usage of this hour now, and not after its end.
+// recordUsage records the usage of the current hour at once, with a clock that is past the end of
+// the hour.
 func (s *server) recordUsage(t *testing.T) {
 	t.Helper()
 	c := daemon.Defaults()
@@ -160,7 +168,8 @@ func (s *server) request(t *testing.T, line string) string {
 	method, rest, _ := strings.Cut(line, " ")
 	target, body, _ := strings.Cut(rest, " ")
 	if strings.HasPrefix(target, "/?ostor-usage") && !s.restarted {
-		s.restart(t) // so that the period is over
+		// A restart ends the current period of usage, so that the request finds its statistics.
+		s.restart(t)
 	}
 	c, err := openEndpoint(t.Context(), "", "shop")
 	if err != nil {
@@ -185,7 +194,7 @@ func (s *server) request(t *testing.T, line string) string {
 	return reply.Status + "\n" + string(text)
 }
 
-// examples replace ids, keys and times, which are different in each run.
+// examples maps the stable ids and keys that the documents show to the real ones of this run.
 type examples map[string]string
 
 var (
@@ -225,9 +234,11 @@ func hostname() string {
 	return regexp.QuoteMeta(name) + `\b`
 }
 
+// replace replaces the ids, keys and times in a command's output with stable examples.
 func (e examples) replace(out string) string {
 	out = variables.ReplaceAllStringFunc(out, func(v string) string {
-		if regexp.MustCompile(`^(00|01|08|10)000000`).MatchString(v) { // nobody, the volume and its servers
+		// These ids are the same in each run: the zero id, and those of the volume and its servers.
+		if regexp.MustCompile(`^(00|01|08|10)000000`).MatchString(v) {
 			return v
 		}
 		for shown, is := range e {
@@ -245,22 +256,23 @@ func (e examples) replace(out string) string {
 	return out
 }
 
-// invent returns an example for an id, an access key or a secret key. Ids ascend.
+// invent returns a new example value for a real id, access key or secret key. Each example id is
+// greater than the ones before it.
 func (e examples) invent(v string) string {
 	sum := sha256.Sum256(fmt.Append(nil, len(e)))
 	if strings.HasPrefix(v, "s3-usage-") {
 		return "s3-usage-" + e.replace(v[9:25]) + "-20261221T093235Z-1648"
 	}
 	switch len(v) {
-	case 40:
+	case 40: // a secret key
 		return strings.NewReplacer("+", "x", "/", "y", "=", "z").Replace(base64.StdEncoding.EncodeToString(sum[:30]))
-	case 20:
+	case 20: // an access key, which begins with the id of its user
 		return e.replace(v[:16]) + strings.ToUpper(hex.EncodeToString(sum[:2]))
 	}
 	return fmt.Sprintf("%02x", 0x20+4*len(e)) + hex.EncodeToString(sum[:7])
 }
 
-// real returns a command with the values of this run.
+// real replaces the example values in a command with the real values of this run.
 func (e examples) real(command string) string {
 	return variables.ReplaceAllStringFunc(command, func(v string) string {
 		if is, ok := e[v]; ok {
@@ -270,7 +282,8 @@ func (e examples) real(command string) string {
 	})
 }
 
-// readable sorts users by the ids that the document shows, and indents long JSON.
+// readable prepares output for a document. It sorts users by their example ids, so that the order
+// is the same in each run, and indents long JSON.
 func readable(out string, isTable bool) string {
 	if out == "" {
 		return ""

@@ -25,7 +25,7 @@ type server struct {
 	*ostor.Server
 	dir, runDir string
 	options     ostor.Options
-	admin       aws.Credentials // of useProfile
+	admin       aws.Credentials // the keys in the profile "shop"; see useProfile
 	restarted   bool
 }
 
@@ -93,12 +93,13 @@ func (s *server) writeProfile(t *testing.T) {
 	if err := os.WriteFile(profile, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("AWS_CA_BUNDLE", "") // most machines do not have it, and the SDK behaves differently then
+	// Clear this variable, which most machines lack. If it is set, the SDK behaves differently.
+	t.Setenv("AWS_CA_BUNDLE", "")
 	t.Setenv("AWS_CONFIG_FILE", profile)
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", filepath.Join(t.TempDir(), "none"))
 }
 
-// store makes buckets of the first user with an object in each.
+// store creates buckets in the first account, each with the 5-byte object dir/a.
 func (s *server) store(t *testing.T, buckets ...string) {
 	t.Helper()
 	client := s.client(s.AccessKey, s.SecretKey)
@@ -157,7 +158,8 @@ func TestServer(t *testing.T) {
 			}
 			outputs = append(outputs, out)
 		}
-		if tc.args != "query-user-info -e admin" && outputs[0] != outputs[1] { // an endpoint sends no secrets
+		// query-user-info prints secret keys, which an endpoint does not send.
+		if tc.args != "query-user-info -e admin" && outputs[0] != outputs[1] {
 			t.Errorf("%s printed\n%s\nand through the endpoint\n%s", tc.args, outputs[0], outputs[1])
 		}
 	}
@@ -195,7 +197,7 @@ func TestServer(t *testing.T) {
 	}
 }
 
-// TestPublishedBuckets prints the buckets of published sample output.
+// TestPublishedBuckets checks that buckets are printed exactly as in the published sample output.
 func TestPublishedBuckets(t *testing.T) {
 	t.Parallel()
 	bucket := func(name, created, versioning string, size int64) admin.Bucket {

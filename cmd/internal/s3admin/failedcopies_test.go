@@ -12,14 +12,17 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestFailedCopies lets a copy fail because its destination is missing, and tries it again.
+// TestFailedCopies makes a replication fail by deleting its destination. It checks that
+// list-failed-copies shows the version, and that retry-failed-copies copies it once that is
+// possible.
 func TestFailedCopies(t *testing.T) {
 	s := startServer(t)
 	s.useProfile(t)
 	client := s.client(s.AccessKey, s.SecretKey)
 	ctx := t.Context()
 	const from, to = "from", "copies"
-	create := func(name string) { // object lock brings versioning
+	create := func(name string) {
+		// Replication needs versioning, which a bucket with object lock has.
 		must.Succeed(t, client.CreateBucket(ctx, name, true))
 	}
 	replicate := func(status string) {

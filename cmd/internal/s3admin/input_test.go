@@ -17,7 +17,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// outcome is a command, and a text that its output or its error must have.
+// outcome is a command with its expected result. If fail is empty, the command must succeed and
+// print out. Otherwise its error must contain fail.
 type outcome struct {
 	args      []string
 	out, fail string
@@ -26,8 +27,11 @@ type outcome struct {
 func (o outcome) check(t *testing.T, run func(args ...string) (string, error)) {
 	t.Helper()
 	out, err := run(o.args...)
-	if o.fail == "" && (err != nil || !strings.Contains(out, o.out)) ||
-		o.fail != "" && (err == nil || !strings.Contains(err.Error(), o.fail)) {
+	asExpected := err == nil && strings.Contains(out, o.out)
+	if o.fail != "" {
+		asExpected = err != nil && strings.Contains(err.Error(), o.fail)
+	}
+	if !asExpected {
 		t.Errorf("%q printed %q, %v; want %q", o.args, out, err, o.out+o.fail)
 	}
 }
@@ -84,7 +88,8 @@ func TestTypedValues(t *testing.T) {
 	}
 }
 
-// TestSecretsWithMarks reads secrets as Notepad and PowerShell save them.
+// TestSecretsWithMarks checks that secrets are read correctly with the byte order marks and the
+// encodings with which Notepad and PowerShell save them.
 func TestSecretsWithMarks(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"\ufeffsecret\r\n", "\xff\xfes\x00e\x00c\x00r\x00e\x00t\x00\r\x00\n\x00"} {
@@ -100,7 +105,8 @@ func TestSecretsWithMarks(t *testing.T) {
 	}
 }
 
-// TestOtherServers talks to servers that choose their replies.
+// TestOtherServers runs commands against a server that is hostile, or is not ostor. Control
+// characters in its replies must be escaped, and a foreign reply must give a clear error.
 func TestOtherServers(t *testing.T) {
 	const evil = "\x1b[31m\nforged\u009b\u202e"
 	var status int

@@ -14,7 +14,8 @@ import (
 	"ostor/internal/s3client/s3api"
 )
 
-// minioExport returns the name of an export of MinIO from that year.
+// minioExport zips the test data of an IAM export from that year's MinIO, and returns the file's
+// path.
 func minioExport(t *testing.T, year string) string {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "myminio-iam-info.zip")
@@ -29,7 +30,7 @@ func minioExport(t *testing.T, year string) string {
 	return name
 }
 
-// minioClient is an application that was made for MinIO.
+// minioClient is an S3 client with keys that were imported from MinIO.
 type minioClient struct {
 	*s3api.Client
 	t *testing.T
@@ -39,8 +40,8 @@ func (s *server) minioClient(t *testing.T, accessKey, secret string) minioClient
 	return minioClient{s.client(accessKey, secret), t}
 }
 
-// try sends a request such as "PUT photos/a", and returns its error code, "" if it succeeds. LIST
-// without a bucket returns the buckets.
+// try sends a request such as "PUT photos/a". It returns the S3 error code, or "" for a success.
+// For LIST without a bucket, it returns the names of the buckets.
 func (c minioClient) try(request string) string {
 	c.t.Helper()
 	method, resource, _ := strings.Cut(request, " ")
@@ -77,8 +78,8 @@ func (c minioClient) try(request string) string {
 	return ""
 }
 
-// TestImportMinIOUsers lets applications of a MinIO server go on with their keys. The wanted
-// answers come from MinIO.
+// TestImportMinIOUsers imports the users of a MinIO server, and checks that their keys have the
+// same rights afterwards. The expected answers are those that MinIO gives.
 func TestImportMinIOUsers(t *testing.T) {
 	s := startServer(t)
 	s.useProfile(t)
@@ -158,7 +159,8 @@ func TestImportMinIOUsers(t *testing.T) {
 		for r := range tc.answers {
 			requests = append(requests, r)
 		}
-		slices.SortFunc(requests, func(a, b string) int { return strings.Compare(b, a) }) // PUT first, GET later
+		// Sort in reverse alphabetical order, so that PUT and MAKE run before LIST and GET.
+		slices.SortFunc(requests, func(a, b string) int { return strings.Compare(b, a) })
 		for _, r := range requests {
 			if got := c.try(r); got != tc.answers[r] {
 				t.Errorf("%s: %s: %q, want %q", tc.key, r, got, tc.answers[r])

@@ -9,8 +9,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestSlowListings: the advice appears only for many delete markers, and has no command that would
-// replace the lifecycle rules of a bucket. e2e.TestOldBucket runs the command.
+// TestSlowListings checks that bucket show gives its advice only for many delete markers, and
+// prints no command that would replace a bucket's lifecycle rules. e2e.TestOldBucket runs the
+// command.
 func TestSlowListings(t *testing.T) {
 	t.Parallel()
 	ruled := &admin.BucketAccess{Lifecycle: []json.RawMessage{json.RawMessage(`{}`)}}

@@ -12,14 +12,16 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// expect runs command lines. Each is followed by a pattern for its output.
+// expect runs command lines, and checks their output. steps alternates between a command line and a
+// regular expression. where has the flags that name the store, or is nil for its directory.
 func (s *server) expect(t *testing.T, where []string, steps ...string) {
 	t.Helper()
 	for i := 0; i < len(steps); i += 2 {
 		out := s.ostor(steps[i], where...)
 		want := steps[i+1]
-		if !regexp.MustCompile("(?s)"+want).MatchString(out) ||
-			strings.Contains(out, "Error: ") != strings.Contains(want, "Error: ") {
+		matches := regexp.MustCompile("(?s)" + want).MatchString(out)
+		hasFailed := strings.Contains(out, "Error: ")
+		if !matches || hasFailed != strings.Contains(want, "Error: ") {
 			t.Errorf("%s: want %s, got\n%s", steps[i], want, out)
 		}
 	}
@@ -39,7 +41,8 @@ func (s *server) useNewAccount(t *testing.T, arguments string) []string {
 	return []string{"--aws-profile", "shop"}
 }
 
-// TestCommandsOfRoles runs the commands that each role is for.
+// TestCommandsOfRoles checks which commands an administrator with the role read-only or customers
+// may run.
 func TestCommandsOfRoles(t *testing.T) {
 	s := startServer(t)
 	s.expect(t, nil, "account create shop@example.com", "", "bucket create invoices --account shop@example.com", "",
@@ -74,7 +77,8 @@ func TestCommandsOfRoles(t *testing.T) {
 		"account create both@example.com --system --role customers", "Error: ")
 }
 
-// TestLockedOutOperator follows the manual's way back in.
+// TestLockedOutOperator lets a system account lock itself out with a policy. It checks that the
+// manual's remedy, rm-policy on a host of the store, works.
 func TestLockedOutOperator(t *testing.T) {
 	s := startServer(t)
 	operator := s.useNewAccount(t, "ops@example.com --system")

@@ -15,7 +15,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// ostor runs a command line of ostor on the server. The output ends with the error.
+// ostor runs a command line of ostor on the server, and returns its output. If the command fails,
+// the output ends with "Error: " and the error. where replaces the flags that name the store.
 func (s *server) ostor(line string, where ...string) string {
 	if where == nil {
 		where = []string{"--mount", s.dir, "--run-dir", s.runDir}
@@ -35,7 +36,8 @@ func (s *server) ostor(line string, where ...string) string {
 	return out.String()
 }
 
-// TestNouns manages a store through its directory, and another one through an endpoint.
+// TestNouns runs nounSteps twice, each time on a new store: through the store's directory, and
+// through an endpoint.
 func TestNouns(t *testing.T) {
 	for name, where := range map[string][]string{"mount": nil, "endpoint": {"--aws-profile", "shop"}} {
 		t.Run(name, func(t *testing.T) {
@@ -44,8 +46,9 @@ func TestNouns(t *testing.T) {
 			s.store(t, "full", "more")
 			for _, step := range nounSteps {
 				out := s.ostor(step[0], where...)
-				if !regexp.MustCompile("(?s)"+step[1]).MatchString(out) ||
-					strings.Contains(out, "Error: ") != strings.HasPrefix(step[1], "Error: ") {
+				matches := regexp.MustCompile("(?s)" + step[1]).MatchString(out)
+				hasFailed := strings.Contains(out, "Error: ")
+				if !matches || hasFailed != strings.HasPrefix(step[1], "Error: ") {
 					t.Errorf("%s: want %s, got\n%s", step[0], step[1], out)
 				}
 			}
@@ -130,7 +133,8 @@ var nounSteps = [][2]string{
 	{"key replace leaked", `Error: .*It was deleted at`},
 	{"admin delete-account --who web -n odd", ``},
 
-	// Names that customers choose hide nobody, and get nothing that was meant for an address.
+	// A customer cannot choose a user name that hides another user, or that receives a change which
+	// was meant for an account's address.
 	{"user create web --account z@example.com", `user +web`},
 	{"user delete web", `Error: "web" fits 2 users.*a@example.com/web \(id .*z@example.com/web \(id `},
 	{"user create a@example.com --account z@example.com", `user +a@example.com`},
@@ -160,7 +164,8 @@ var nounSteps = [][2]string{
 	{"bucket show", `Error: want the arguments \[DIR\] BUCKET`},
 }
 
-// TestDeleteOnlyEmpty stands for an object that arrives after ostor bucket delete has counted.
+// TestDeleteOnlyEmpty checks that a DELETE with empty=true refuses a bucket with an object. That
+// protects an object which arrives after ostor bucket delete has found the bucket empty.
 func TestDeleteOnlyEmpty(t *testing.T) {
 	s := startServer(t)
 	s.useProfile(t)

@@ -12,7 +12,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// succeeds runs a command of ostor, whose last arguments may have spaces, and returns its output.
+// succeeds runs a command of ostor, checks that it succeeds, and returns its output. line is split
+// at spaces, and args are added as they are.
 func (s *server) succeeds(t *testing.T, line string, args ...string) string {
 	t.Helper()
 	out := s.ostor(line, append(args, "--mount", s.dir, "--run-dir", s.runDir)...)
@@ -29,8 +30,8 @@ func printed[T any](t *testing.T, s *server, line string, args ...string) (value
 	return value
 }
 
-// TestPrintedLimits gives each value that quota and limits print back to its flag. That must change
-// nothing.
+// TestPrintedLimits passes each value that the verbs quota and limits print back to its flag, and
+// checks that the limits are the same afterwards.
 func TestPrintedLimits(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
@@ -71,7 +72,7 @@ func TestPrintedLimits(t *testing.T) {
 	}
 }
 
-// TestAdviceIsAccepted tries the values that errors recommend.
+// TestAdviceIsAccepted checks that each value which an error message recommends is accepted.
 func TestAdviceIsAccepted(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
@@ -96,7 +97,8 @@ func TestAdviceIsAccepted(t *testing.T) {
 	}
 }
 
-// TestPrintedNames names accounts, users, roles and buckets in each way in which ostor prints them.
+// TestPrintedNames checks that commands accept each form in which ostor prints the name of an
+// account, user, role or bucket.
 func TestPrintedNames(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
@@ -126,7 +128,7 @@ func TestPrintedNames(t *testing.T) {
 		t.Errorf("the name in the console finds %+v", got)
 	}
 
-	// An ARN finds nobody in another account, and no key that looks like it.
+	// An ARN must not find a user of another account, nor an access key that looks like that ARN.
 	s.succeeds(t, "key create app --access-key "+iam+":user/gone")
 	app := printed[admin.Who](t, s, "user show app").ID
 	for _, name := range []string{iam + ":user/app", iam + ":user/" + app, iam + ":user/gone"} {
@@ -147,7 +149,8 @@ func TestPrintedNames(t *testing.T) {
 	}
 }
 
-// TestPrintedTimes begins a period of usage at times as the commands and the console print them.
+// TestPrintedTimes checks that --from accepts each form in which the commands and the console print
+// a time.
 func TestPrintedTimes(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)

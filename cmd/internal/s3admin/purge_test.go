@@ -21,8 +21,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// customer is the account shop@example.com. It has the buckets plain and vault, of which the second
-// has object lock.
+// customer is a server with the account shop@example.com. That account has the bucket plain, and
+// the bucket vault with object lock.
 type customer struct {
 	*server
 	id string
@@ -54,8 +54,9 @@ func (c *customer) want(t *testing.T, line, pattern string) {
 	}
 }
 
-// purgeWith purges the customer. It calls hook once, before the first request that begins with a
-// text such as "DELETE /buckets/plain". The request fails if hook returns an error.
+// purgeWith purges the customer, and calls hook once in between: before the first API request that
+// begins with request, such as "DELETE /buckets/plain". If hook returns an error, that request
+// fails.
 func (c *customer) purgeWith(request string, hook func() error) error {
 	var once sync.Once
 	cmd := accountPurge(func(ctx context.Context, t target) (*client, error) {
@@ -92,7 +93,8 @@ func TestPurge(t *testing.T) {
 	c.addEntity(t, c.id, managedPolicy("reader", "s3:GetObject"))
 	var work errgroup.Group
 	work.SetLimit(32)
-	for i := range 1100 { // more than a page, which ends inside a key
+	// Write more versions than fit on one page, so that a page ends among the versions of a key.
+	for i := range 1100 {
 		work.Go(func() error {
 			return c.s3.PutObject(t.Context(), s3api.Object{Bucket: "vault", Key: fmt.Sprint("k", i%3)}, nil, nil)
 		})
@@ -150,13 +152,14 @@ func TestPurgeRespectsLocks(t *testing.T) {
 		must.Succeed(t, c.s3.PutObjectRetention(t.Context(), o, s3api.Retention{Mode: mode, Until: until}))
 	}
 	must.Succeed(t, c.s3.PutObjectLegalHold(t.Context(), s3api.Object{Bucket: "vault", Key: "a"}, true))
-	must.Succeed(t, c.s3.DeleteObject(t.Context(), "vault", "a", nil)) // a marker hides the held version
+	must.Succeed(t, c.s3.DeleteObject(t.Context(), "vault", "a", nil)) // a delete marker hides the version
 	c.want(t, "account purge shop@example.com --yes", `protected +3 versions, such as a: 1 in compliance mode, `+
 		`1 in governance mode, retained until .*, 1 legal hold\nError: nothing is deleted`)
 	c.want(t, "account show shop@example.com", `state +enabled.*stores +20 B.*buckets +2\nusers +1`)
 }
 
-// TestPurgeAfterLateLock lets the customer protect an object after the preview.
+// TestPurgeAfterLateLock lets the customer lock an object after the preview. The purge must delete
+// nothing, and enable the account again.
 func TestPurgeAfterLateLock(t *testing.T) {
 	t.Parallel()
 	c := newCustomer(t)
@@ -169,7 +172,8 @@ func TestPurgeAfterLateLock(t *testing.T) {
 	c.want(t, "account show shop@example.com", `state +enabled.*stores +10 B.*buckets +2\nusers +1`)
 }
 
-// TestPurgeAfterLockOfOtherAccount protects an object after the last search.
+// TestPurgeAfterLockOfOtherAccount lets another account lock an object after the purge's last
+// search for locks. The purge must stop, and keep the object.
 func TestPurgeAfterLockOfOtherAccount(t *testing.T) {
 	t.Parallel()
 	c := newCustomer(t)
@@ -186,7 +190,8 @@ func TestPurgeAfterLockOfOtherAccount(t *testing.T) {
 	c.want(t, "account show shop@example.com", `state +disabled.*stores +10 B.*buckets +2`)
 }
 
-// TestPurgeSparesTransferredBucket gives a bucket to another account just before its deletion.
+// TestPurgeSparesTransferredBucket gives a bucket to another account just before the purge would
+// delete it, and checks that the bucket stays.
 func TestPurgeSparesTransferredBucket(t *testing.T) {
 	t.Parallel()
 	c := newCustomer(t)
@@ -198,7 +203,8 @@ func TestPurgeSparesTransferredBucket(t *testing.T) {
 	c.want(t, "bucket list", `CREATED\nplain +admin@ostor.local +5 B [^\n]*\n$`)
 }
 
-// TestPurgeIsRepeated interrupts a run between two buckets.
+// TestPurgeIsRepeated interrupts a purge between two buckets, and checks that a second run finishes
+// it.
 func TestPurgeIsRepeated(t *testing.T) {
 	t.Parallel()
 	c := newCustomer(t)
@@ -212,7 +218,8 @@ func TestPurgeIsRepeated(t *testing.T) {
 	c.want(t, "bucket list", `CREATED\n$`)
 }
 
-// TestPurgeAfterLateBucket lets the customer add a bucket after the preview.
+// TestPurgeAfterLateBucket checks that a purge also deletes a bucket that the customer has created
+// after the preview.
 func TestPurgeAfterLateBucket(t *testing.T) {
 	t.Parallel()
 	c := newCustomer(t)
@@ -220,7 +227,8 @@ func TestPurgeAfterLateBucket(t *testing.T) {
 	c.want(t, "bucket list", `CREATED\n$`)
 }
 
-// TestPurgeWithRoles lets an administrator with each role try to remove a customer.
+// TestPurgeWithRoles checks that the role customers may purge an account, and that read-only may
+// not.
 func TestPurgeWithRoles(t *testing.T) {
 	c := newCustomer(t)
 	for _, tc := range []struct{ role, want string }{

@@ -31,8 +31,8 @@ func TestRunningAndStopped(t *testing.T) {
 	}
 }
 
-// TestDescribeRunning describes a server without agents from another process. That one must reach
-// each service.
+// TestDescribeRunning describes a server without agents as another process would, through its
+// directory. It checks that the description has the details of each service.
 func TestDescribeRunning(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
@@ -50,8 +50,8 @@ func TestDescribeRunning(t *testing.T) {
 		t.Fatalf("%+v, %v", got, err)
 	}
 	for _, x := range got.Services {
-		if x.State != "manual" || x.Host != got.Hosts[0].ID || x.Address == "" ||
-			x.Names == nil && x.UsedBytes == nil {
+		hasSize := x.Names != nil || x.UsedBytes != nil
+		if x.State != "manual" || x.Host != got.Hosts[0].ID || x.Address == "" || !hasSize {
 			t.Errorf("%+v", x)
 		}
 	}

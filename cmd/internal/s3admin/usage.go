@@ -54,21 +54,25 @@ next.`,
 	})
 }
 
-// userIDOrDeleted is userID for a history, which a deleted account has too.
+// userIDOrDeleted is like userID, but also finds a deleted account, which still has a usage
+// history.
 func (s *subcommand) userIDOrDeleted(ctx context.Context, c *client) (string, error) {
 	id, err := s.userID(ctx, c)
 	if !isMissing(err) {
 		return id, err
 	}
-	w, other := admin.FindWhoOrDeleted(ctx, c.do, cmp.Or(*s.email, *s.id))
-	if isMissing(other) || other == nil && w.Deleted.IsZero() {
+
+	// Only a deleted account counts here. In all other cases the first error is the right one.
+	w, findErr := admin.FindWhoOrDeleted(ctx, c.do, cmp.Or(*s.email, *s.id))
+	isLiving := findErr == nil && w.Deleted.IsZero()
+	if isMissing(findErr) || isLiving {
 		return "", err
 	}
-	return w.ID, other
+	return w.ID, findErr
 }
 
-// historyOwner returns the id of the account whose history a text names. An id needs no record,
-// because 0.5.0 kept none for the accounts that it deleted.
+// historyOwner returns the id of the account, existing or deleted, that a text names. It accepts an
+// unknown id too, because release 0.5.0 kept no record of the accounts that it deleted.
 func historyOwner(ctx context.Context, c *client, text string) (string, error) {
 	w, err := findAccountOrDeleted(ctx, c, text)
 	if isMissing(err) && isID(text) {
@@ -109,7 +113,7 @@ type usageReport struct {
 	*subcommand
 	from, to *string
 	asCSV    *bool
-	units    bool // sizes have units
+	units    bool // true to print sizes with units, and not in bytes
 }
 
 func (s *subcommand) withUsageFlags() *usageReport {
@@ -120,11 +124,13 @@ func (s *subcommand) withUsageFlags() *usageReport {
 	return r
 }
 
-// show prints the usage of a bucket, of the account with an id, or else of the volume.
+// show prints the usage history of a bucket, or of the account with an id. If both are empty, it
+// prints the history of the whole volume.
 func (r *usageReport) show(ctx context.Context, c *client, bucket, id string) error {
 	query := url.Values{}
 	for _, f := range []struct{ name, text string }{{"from", *r.from}, {"to", *r.to}} {
-		t, err := cli.ParseTime(f.name, f.text, time.Now().UTC()) // usage has days of UTC
+		// Read a date as UTC, because the days of the usage history begin at midnight UTC.
+		t, err := cli.ParseTime(f.name, f.text, time.Now().UTC())
 		if err != nil {
 			return err
 		}

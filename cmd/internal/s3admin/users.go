@@ -57,7 +57,7 @@ so grant rights with set-policy or join-group.`,
 	})
 }
 
-// eachUser calls f for one page of users after the other. filter selects some of them.
+// eachUser calls f for each page of the list of users. filter selects which users are listed.
 func eachUser(ctx context.Context, c *client, filter url.Values, f func(users []admin.User) error) error {
 	return eachPage(ctx, c, "/users", filter, func(page *admin.UserPage) (next string, err error) {
 		return page.Next, f(page.Users)
@@ -146,7 +146,8 @@ func queryUserInfo(open opener) *cobra.Command {
 	})
 }
 
-// setState makes disable-user and enable-user. They print nothing.
+// setState returns the command disable-user, or enable-user if disable is false. These commands
+// print nothing without --json.
 func setState(open opener, name string, disable bool) *cobra.Command {
 	short := "let a disabled account or user in again"
 	if disable {
@@ -230,7 +231,7 @@ secret key, or reads the secret key from standard input.`,
 			return err
 		}
 		if *key != "" {
-			k.SecretKey = hidden // the user knows it
+			k.SecretKey = hidden // do not print a secret that the user has supplied
 		}
 		if *s.asJSON {
 			return writeJSON(s.OutOrStdout(), changedKeyJSON{UserID: id,
@@ -246,9 +247,11 @@ func (s *subcommand) expiresFlag() *string {
 		"`TIME` when the key stops working: 30d, 2027-01-31 (midnight UTC), 2027-01-31T12:00:00Z or never")
 }
 
-// newKey describes a key to make. For a given access key, it reads the secret key.
+// newKey builds the request for a new key from the flags. If accessKey is given, the key is
+// imported, and newKey reads its secret key from the standard input.
 func (s *subcommand) newKey(accessKey, expires string) (n admin.NewKey, err error) {
-	if expires != "" && expires != "-" && !strings.EqualFold(expires, "never") { // as lists print it
+	// Lists print "-" or "never" for a key that does not expire, so accept both.
+	if expires != "" && expires != "-" && !strings.EqualFold(expires, "never") {
 		t, err := parse.Future(expires, time.Now())
 		if err != nil {
 			return n, cli.Usage(fault.Wrap(fault.Invalid, err, "--expires"))
@@ -262,7 +265,7 @@ func (s *subcommand) newKey(accessKey, expires string) (n admin.NewKey, err erro
 	return n, err
 }
 
-// printUsers is query-users for a terminal.
+// printUsers prints the result of query-users for a terminal, with names and headings.
 func (s *subcommand) printUsers(ctx context.Context, c *client, filter url.Values, secrets bool) error {
 	t := table{{"ACCOUNT", "USER", "ACCESS KEY", "SECRET KEY", "ID"}}
 	if err := eachUser(ctx, c, filter, func(users []admin.User) error {
@@ -301,7 +304,8 @@ func readSecret(s *subcommand) (string, error) {
 	return nonEmpty(parse.SecretLine(s.InOrStdin()))
 }
 
-// nonEmpty refuses an empty secret, for which the API would make a random one that nobody sees.
+// nonEmpty refuses an empty secret key. The API would replace it with a random secret, which the
+// user would never see.
 func nonEmpty(secret string, err error) (string, error) {
 	if err == nil && secret == "" {
 		err = fault.New(fault.Invalid, "standard input has no secret key")
